@@ -26,6 +26,7 @@ import {
   type Offset,
   type ProducerId,
   partitionName,
+  type TopicPartition,
 } from '../model/ids.ts';
 import type { IsrChange } from '../replication/isr-changes.ts';
 import type { PartitionLookup } from '../replication/partition-lookup.ts';
@@ -43,6 +44,7 @@ import type { ConfigEntry } from './config-entry.ts';
 import { describeLogDirs, type LogDirDescription } from './describe-logs.ts';
 import { describeProducers, type ProducersAnswer } from './describe-producers.ts';
 import { describeReplicas, type ReplicasAnswer } from './describe-replicas.ts';
+import { clusterEndOffsets } from './end-offsets.ts';
 import { FetchOnce, type FetchQuestion, type FetchTerms } from './fetch-once.ts';
 import { type FetchLimits, FetchSession, type FetchSink } from './fetch-session.ts';
 import type { GroupConfig } from './group-config.ts';
@@ -153,6 +155,7 @@ export class Broker {
       ...parts,
       meters: new GroupMeters(parts.metrics),
       image: () => this.image,
+      endOffsets: (partitions) => clusterEndOffsets(this, parts.connect, partitions),
       partition: (index) => this.#replicas.partition(GROUPS_TOPIC, index),
     });
   }
@@ -233,6 +236,12 @@ export class Broker {
   /** Asks the controller to take the broker out of service before it stops; `patienceMs` at most. */
   async leave(patienceMs: number): Promise<void> {
     await this.#lifecycle?.leave(patienceMs);
+  }
+
+  /** The high watermark of a partition that this broker leads; otherwise -1. */
+  endOffset({ topic, partition }: TopicPartition): number {
+    const replica = this.#replicas.partition(topic, partition);
+    return replica?.isLed && replica.knowsSafeRecords ? replica.highWatermark : -1;
   }
 
   /** Appends batches; see `Produce.run`. */

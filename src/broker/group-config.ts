@@ -15,6 +15,8 @@ export interface GroupConfig {
   readonly commitTimeoutMs: number;
   readonly retentionMinutes: number;
   readonly retentionCheckMs: number;
+  readonly lagIntervalMs: number;
+  readonly lagMaxSeries: number;
 }
 
 const MAX_TIMER_MS = 2 ** 31 - 1;
@@ -59,6 +61,20 @@ export const groupSettings: SettingGroup<GroupConfig> = {
     min: 1,
     max: MAX_TIMER_MS,
     doc: 'How often members of a consumer group by the newer protocol (KIP-848) tell that they are there, and hear of changes.',
+  }),
+  lagIntervalMs: setting.ms({
+    key: 'group.lag.interval.ms',
+    default: 15_000,
+    min: 100,
+    max: MAX_TIMER_MS,
+    doc: 'How often a broker measures `varve_group_lag` for the groups that it coordinates.',
+  }),
+  lagMaxSeries: setting.int({
+    key: 'group.lag.max.series',
+    default: 1_000,
+    min: 0,
+    max: 100_000,
+    doc: 'Most series of `varve_group_lag` on a broker. It shows the largest lags. 0 turns the measurement off.',
   }),
   offsetsPartitions: setting.int({
     key: 'offsets.topic.num.partitions',

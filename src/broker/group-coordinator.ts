@@ -24,6 +24,7 @@ import type { NodeId, TopicPartition } from '../model/ids.ts';
 import type { Partition } from '../replication/partition.ts';
 import type { Background } from '../telemetry/background.ts';
 import type { GroupConfig } from './group-config.ts';
+import { type GroupLagParts, largestLags } from './group-lag.ts';
 import { GroupMember, type MemberSink, type Membership } from './group-member.ts';
 import type { GroupMeters } from './group-meters.ts';
 import { groupShard } from './group-runtime.ts';
@@ -40,7 +41,7 @@ const MAX_ENTRY_BYTES = 8 * 1024 * 1024;
 /** So much of a client's name goes into the ids of its members. */
 const MAX_NAME = 200;
 
-export interface GroupCoordinatorParts {
+export interface GroupCoordinatorParts extends Pick<GroupLagParts, 'endOffsets'> {
   readonly meters: GroupMeters;
   readonly clock: Clock;
   readonly timers: Timers;
@@ -73,12 +74,14 @@ export class GroupCoordinator {
   #topics: MetadataImage['topics'] | undefined;
   #turns: Promise<void> = Promise.resolve();
   #sweep: Timer | undefined;
+  #lagTimer: Timer | undefined;
   #isStopped = false;
 
   constructor(config: GroupConfig, parts: GroupCoordinatorParts) {
     this.#config = config;
     this.#parts = parts;
     this.#sweepLater();
+    if (config.lagMaxSeries > 0) this.#measureLagLater();
   }
 
   /** Takes over the groups that this broker is to coordinate now. */
@@ -95,6 +98,7 @@ export class GroupCoordinator {
   stop(): void {
     this.#isStopped = true;
     this.#sweep?.cancel();
+    this.#lagTimer?.cancel();
     for (const { shard } of this.#led.values()) shard.end(Errors.NOT_LEADER_OR_FOLLOWER);
   }
 
@@ -335,6 +339,24 @@ export class GroupCoordinator {
     const error = created?.error;
     if (error === undefined || error.row === Errors.TOPIC_ALREADY_EXISTS) return;
     throw new ApiError(Errors.COORDINATOR_NOT_AVAILABLE, `${GROUPS_TOPIC}: ${error.detail}`);
+  }
+
+  #measureLagLater(): void {
+    this.#lagTimer = this.#parts.timers.after(this.#config.lagIntervalMs, () =>
+      this.#parts.background('measure the lag of consumer groups', this.#measureLag()),
+    );
+  }
+
+  async #measureLag(): Promise<void> {
+    const shards = [...this.#led.values()]
+      .flatMap(({ shard }) => shard.runtime?.committed ?? [])
+      .filter(({ offsets }) => offsets.size > 0);
+    const parts = { ...this.#parts, nextTurn: () => this.#nextTurn() };
+    try {
+      this.#parts.meters.measuredLags(await largestLags(shards, this.#config.lagMaxSeries, parts));
+    } finally {
+      if (!this.#isStopped) this.#measureLagLater();
+    }
   }
 
   #sweepLater(): void {

@@ -1,11 +1,19 @@
-import type { Histogram, Metrics } from '../telemetry/metrics.ts';
+import type { Family, Gauge, Histogram, Metrics } from '../telemetry/metrics.ts';
+import type { GroupLag } from './group-lag.ts';
 
-/** Measures of all groups together: there may be very many, so none has a label of its own. */
+/** There may be very many groups, so only the lag has their names as labels, and its series are limited. */
 export class GroupMeters {
   readonly #commitSeconds: Histogram;
   readonly #rebalanceSeconds: Histogram;
+  readonly #lag: Family<Gauge>;
+  #lags: readonly GroupLag[] = [];
 
   constructor(metrics: Metrics) {
+    this.#lag = metrics.gauge(
+      'varve_group_lag',
+      'Records after the committed offset, for the groups that this broker coordinates. Only the largest `group.lag.max.series` are shown.',
+      ['group', 'topic', 'partition'],
+    );
     this.#commitSeconds = metrics
       .histogram('varve_group_commit_seconds', 'From taking a commit of offsets to its answer.')
       .labels();
@@ -17,6 +25,13 @@ export class GroupMeters {
       .labels();
   }
 
+  /** Replaces all series of the lag. */
+  measuredLags(lags: readonly GroupLag[]): void {
+    for (const each of this.#lags) this.#lag.remove(...labelsOf(each));
+    for (const each of lags) this.#lag.labels(...labelsOf(each)).set(each.lag);
+    this.#lags = lags;
+  }
+
   committed(milliseconds: number): void {
     this.#commitSeconds.observe(milliseconds / 1000);
   }
@@ -25,3 +40,9 @@ export class GroupMeters {
     this.#rebalanceSeconds.observe(milliseconds / 1000);
   }
 }
+
+const labelsOf = ({ groupId, topic, partition }: GroupLag): string[] => [
+  groupId,
+  topic,
+  `${partition}`,
+];

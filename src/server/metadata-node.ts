@@ -1,3 +1,4 @@
+import type { Broker } from '../broker/broker.ts';
 import { Controller } from '../controller/controller.ts';
 import type { ControllerApi, ControllerNode } from '../controller/controller-api.ts';
 import type { ControllerConfig } from '../controller/controller-config.ts';
@@ -10,7 +11,6 @@ import { isActive } from '../metadata/image.ts';
 import { lastBrokerEpoch } from '../metadata/last-broker-epoch.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import { type BrokerEpoch, NO_BROKER_EPOCH } from '../model/ids.ts';
-import type { ReplicaNetwork } from '../replication/replica-network.ts';
 import type { DataDirectory } from './data-directory.ts';
 import type { PeerDoor } from './peer-door.ts';
 
@@ -80,14 +80,14 @@ export class MetadataNode {
    * Forms or joins a cluster if the directory is of none, however long that takes, and resolves when all
    * that is committed has come here. Rejects after `giveUp`.
    */
-  async enter(replicaNetwork: () => ReplicaNetwork | undefined): Promise<void> {
+  async enter(broker: () => Broker | undefined): Promise<void> {
     const { quorum, identity } = this.#data;
     this.#previousBrokerEpoch = lastBrokerEpoch(quorum.storedRecords(), identity.nodeId);
     if (this.#peers === undefined) {
       await this.#data.leadAlone(this.replica);
       return;
     }
-    await this.#peers.listen(this.#local, replicaNetwork);
+    await this.#peers.listen(this.#local, broker);
     await this.#peers.enter();
     this.#local.controller.keepSessions(this.#env);
     this.#peers.takePart(this.#local.controller);

@@ -1,3 +1,5 @@
+import type { Broker } from '../broker/broker.ts';
+import { listEndOffsets } from '../broker/end-offsets.ts';
 import { MemoryBudget } from '../broker/memory-budget.ts';
 import type { Controller } from '../controller/controller.ts';
 import type { ControllerApi, ControllerNode } from '../controller/controller-api.ts';
@@ -15,7 +17,7 @@ import type { MetadataQuorum } from '../quorum/metadata-quorum.ts';
 import { PEER_MESSAGE_BYTES_MAX } from '../quorum/peer-frames.ts';
 import { Peers } from '../quorum/peer-network.ts';
 import { isMember, isVoter, type Member, memberOf } from '../raft/configuration.ts';
-import { type ReplicaNetwork, serveReplicas } from '../replication/replica-network.ts';
+import { serveReplicas } from '../replication/replica-network.ts';
 import { HandlerTable } from '../rpc/method.ts';
 import { NodeChannels } from '../rpc/node-channels.ts';
 import type { Listener, OnRefused, TlsOptions, Transport } from '../rpc/transport.ts';
@@ -131,17 +133,17 @@ export class PeerDoor {
   /**
    * Serves peers, who may ask this node's controller and follow its partitions.
    *
-   * @param replicaNetwork that of the broker, once it is in service
+   * @param broker undefined until the node has made it
    */
-  async listen(
-    node: ControllerNode,
-    replicaNetwork: () => ReplicaNetwork | undefined,
-  ): Promise<void> {
+  async listen(node: ControllerNode, broker: () => Broker | undefined): Promise<void> {
     const { transport, onRefused } = this.#parts;
     const { listener, tls } = this.#options;
     const table = new HandlerTable(onRefused);
     serveController(table, node);
-    serveReplicas(table, replicaNetwork);
+    serveReplicas(table, () => broker()?.replicaNetwork);
+    table.onCall(listEndOffsets, async ({ partitions }) => ({
+      offsets: partitions.map((each) => broker()?.endOffset(each) ?? -1),
+    }));
     this.#peers.addHandlers(table);
     this.#forming.addHandlers(table);
     const opening = transport.listen(listener, table, {

@@ -227,7 +227,7 @@ export class Server {
     const metadata = await this.#openMetadata(voters, peerTls, options.settings);
     this.#throwIfEnding();
     const { replica } = metadata;
-    await metadata.enter(() => this.#broker?.replicaNetwork);
+    await metadata.enter(() => this.#broker);
     this.#throwIfEnding();
     const topicDefaults = parseSettings(topicLogDefaultSettings, options.settings);
     this.#notReady = ['recovering the logs'];

@@ -5,6 +5,7 @@ import { RpcError, type Transport } from '../../src/rpc/transport.ts';
 // Loaded before: a server loads it itself, which takes time that no scheduler knows of.
 import '../../src/server/peer-door.ts';
 import { Server } from '../../src/server/server.ts';
+import type { Metrics } from '../../src/telemetry/metrics.ts';
 import { noMetrics } from '../../src/telemetry/no-metrics.ts';
 import type { DiskState } from '../simulation/env/disk-state.ts';
 import { Scheduler } from '../simulation/env/scheduler.ts';
@@ -40,6 +41,8 @@ export class ServerCluster {
   readonly errors: unknown[] = [];
   /** Told when a node cannot go on. */
   onFatal: (node: ClusterNode, error: unknown) => void = () => {};
+  /** Asked at each start of a node. */
+  metricsOf: (id: number) => Metrics = () => noMetrics;
   readonly #seed: number;
   #machines = 0;
   readonly wires: Wires;
@@ -103,7 +106,7 @@ export class ServerCluster {
         ...(signal === undefined ? {} : { signal }),
       },
       {
-        ...{ env, transport, logger: recordingLogger(node.log), metrics: noMetrics },
+        ...{ env, transport, logger: recordingLogger(node.log), metrics: this.metricsOf(id) },
         onFatal: (error) => {
           node.fatal.push(error);
           this.onFatal(node, error);

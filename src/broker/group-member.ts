@@ -1,10 +1,10 @@
 import type { Timers } from '../env/ports.ts';
 import type { Assignment, TopicPartitions } from '../group/modern-assignment.ts';
-import { AWAY_EPOCH, JOIN_EPOCH, LEAVE_EPOCH } from '../group/modern-group.ts';
+import { AWAY_EPOCH, LEAVE_EPOCH } from '../group/modern-group.ts';
 import type { HeartbeatResponse } from '../group/modern-heartbeat.ts';
 import type { HeartbeatRequest } from '../group/modern-request.ts';
 import type { OffsetToCommit } from '../group/offset-rules.ts';
-import { type ErrorRow, Errors } from '../model/errors.ts';
+import { ApiError, type ErrorRow, Errors } from '../model/errors.ts';
 import type { TopicId, TopicPartition } from '../model/ids.ts';
 import type { GroupShard } from './group-shard.ts';
 
@@ -31,10 +31,12 @@ export interface MemberNews {
   readonly memberEpoch: number;
   /** All that the member may read; null if that is as before. */
   readonly assignment: readonly AssignedPartition[] | null;
+  /** How many assignments this connection has been told. */
+  readonly assignmentNumber: number;
 }
 
 export interface MemberSink {
-  /** The member may read other partitions now. */
+  /** The member has other partitions or another epoch now. */
   changed(news: MemberNews): void;
   /** It is no member any more, or its coordinator has moved. */
   failed(error: unknown): void;
@@ -50,6 +52,9 @@ export class GroupMember {
   readonly #membership: Membership;
   readonly #sink: MemberSink;
   #memberEpoch: number;
+  #assignmentNumber = 0;
+  /** Settles when the last heartbeat is answered. */
+  #lastHeartbeat: Promise<unknown> = Promise.resolve();
   #unwatch: () => void = () => {};
   #isLookDue = false;
   #isClosed = false;
@@ -63,21 +68,29 @@ export class GroupMember {
   }
 
   /** @throws ApiError if the member is refused */
-  async join(): Promise<MemberNews> {
-    const { groupId, ownedPartitions } = this.#membership;
-    const told = this.#tell(ownedPartitions, { joining: this.#membership });
-    this.#unwatch = this.#shard.modern.watch(groupId, () => this.#lookSoon());
-    return await told;
+  join(): Promise<MemberNews> {
+    const { groupId, memberId, ownedPartitions } = this.#membership;
+    this.#unwatch = this.#shard.modern.watch(groupId, memberId, {
+      changed: () => this.#lookSoon(),
+      replaced: () =>
+        this.#fail(new ApiError(Errors.NETWORK_EXCEPTION, 'the member has opened a newer stream')),
+    });
+    return this.#inTurn(() => this.#tell(ownedPartitions, { joining: this.#membership }));
   }
 
   /**
    * The member is there.
    *
    * @param owned what it reads, if that has changed
+   * @param assignmentNumber the assignment that `owned` follows from; 0 for the newest
    * @throws ApiError if it is no member any more
    */
-  heartbeat(owned: readonly TopicPartitions[] | null): Promise<MemberNews> {
-    return this.#tell(owned);
+  heartbeat(owned: readonly TopicPartitions[] | null, assignmentNumber = 0): Promise<MemberNews> {
+    return this.#inTurn(() => {
+      // An outdated list lacks partitions that the member is about to read. They must not count as given up.
+      const isOutdated = assignmentNumber !== 0 && assignmentNumber < this.#assignmentNumber;
+      return this.#tell(isOutdated ? null : owned);
+    });
   }
 
   /** Commits offsets of partitions that the member has. One outcome for each. */
@@ -106,6 +119,22 @@ export class GroupMember {
     this.#unwatch();
   }
 
+  /** Runs one heartbeat at a time, so that a newer assignment never overtakes an older one. */
+  #inTurn<T>(heartbeat: () => Promise<T>): Promise<T> {
+    const result = this.#lastHeartbeat.then(() => {
+      if (this.#isClosed) throw new ApiError(Errors.NETWORK_EXCEPTION, 'the connection has ended');
+      return heartbeat();
+    });
+    this.#lastHeartbeat = result.catch(() => {});
+    return result;
+  }
+
+  #fail(error: unknown): void {
+    if (this.#isClosed) return;
+    this.close();
+    this.#sink.failed(error);
+  }
+
   async #tell(
     owned: readonly TopicPartitions[] | null,
     { joining, isLook = false }: { joining?: Membership; isLook?: boolean } = {},
@@ -119,7 +148,14 @@ export class GroupMember {
   }
 
   #newsOf({ memberId, memberEpoch, assignment }: HeartbeatResponse): MemberNews {
-    return { memberId, memberEpoch, assignment: assignment && this.#partitionsOf(assignment) };
+    if (assignment !== null) this.#assignmentNumber++;
+    const assignmentNumber = this.#assignmentNumber;
+    return {
+      memberId,
+      memberEpoch,
+      assignmentNumber,
+      assignment: assignment && this.#partitionsOf(assignment),
+    };
   }
 
   #partitionsOf(assignment: Assignment): AssignedPartition[] {
@@ -149,6 +185,8 @@ export class GroupMember {
       subscribedTopicRegex: joining?.subscribedTopicRegex ?? null,
       serverAssignor: null,
       sessionTimeoutMs: joining?.sessionTimeoutMs,
+      takesOverInstance:
+        instanceId !== null && this.#shard.modern.isDisconnected(groupId, instanceId),
     };
   }
 
@@ -157,16 +195,16 @@ export class GroupMember {
     if (this.#isLookDue || this.#isClosed) return;
     this.#isLookDue = true;
     this.#timers.nextTurn(() => {
-      this.#isLookDue = false;
-      if (this.#isClosed || this.#memberEpoch < JOIN_EPOCH) return;
-      this.#tell(null, { isLook: true }).then(
-        (news) => {
-          if (!this.#isClosed && news.assignment !== null) this.#sink.changed(news);
-        },
-        (error: unknown) => {
-          if (!this.#isClosed) this.#sink.failed(error);
-        },
-      );
+      this.#inTurn(() => this.#look()).catch((error: unknown) => this.#fail(error));
     });
+  }
+
+  async #look(): Promise<void> {
+    this.#isLookDue = false;
+    const before = this.#memberEpoch;
+    const news = await this.#tell(null, { isLook: true });
+    // A member that reconnects with an old epoch is fenced, so a new epoch alone is news, too.
+    const isNews = news.assignment !== null || news.memberEpoch !== before;
+    if (isNews && !this.#isClosed) this.#sink.changed(news);
   }
 }

@@ -7,6 +7,7 @@ import {
   heartbeat,
   type ModernSettings,
 } from '../group/modern-heartbeat.ts';
+import { stateOf } from '../group/modern-queries.ts';
 import type { HeartbeatRequest } from '../group/modern-request.ts';
 import {
   fenceMember,
@@ -35,6 +36,14 @@ export interface HeartbeatOrigin {
   readonly isLook?: boolean;
 }
 
+/** The open connection of a member. */
+export interface MemberWatcher {
+  /** The group has changed, or this broker no longer coordinates it. */
+  changed(): void;
+  /** The member has another connection now. This one would take its assignments away, and bring old commits. */
+  replaced(): void;
+}
+
 /** The members of modern groups in one shard: who was heard of, and who is told when a group changes. */
 export class ModernMembers {
   readonly #config: GroupConfig;
@@ -44,7 +53,9 @@ export class ModernMembers {
   readonly #topics = new GroupTopicCache();
   /** By group id, then by member id. */
   readonly #sessions = new Map<string, Map<string, Session>>();
-  readonly #watchers = new Map<string, Set<() => void>>();
+  readonly #watchers = new Map<string, Map<string, MemberWatcher>>();
+  /** When the groups that are not stable began to rebalance. */
+  readonly #rebalancingSinceMs = new Map<string, number>();
 
   constructor(config: GroupConfig, runtime: GroupRuntime, parts: GroupShardParts) {
     this.#config = config;
@@ -72,9 +83,9 @@ export class ModernMembers {
       }
     }
     this.#sessions.clear();
-    const watchers = [...this.#watchers.values()].flatMap((each) => [...each]);
+    const watchers = [...this.#watchers.values()].flatMap((each) => [...each.values()]);
     this.#watchers.clear();
-    for (const tell of watchers) tell();
+    for (const watcher of watchers) watcher.changed();
   }
 
   /** @param before records that make room for the group */
@@ -102,19 +113,30 @@ export class ModernMembers {
       if (!isLook) this.#heard(groupId, memberId);
       this.#expectRevocation(groupId, memberId);
     }
-    if (this.#runtime.latest !== latest) this.changed(groupId);
+    const [was, is] = [latest, this.#runtime.latest].map(({ modern }) => modern.get(groupId));
+    if (was !== is) this.#changed(groupId, was?.epoch !== is?.epoch);
     return await decided;
   }
 
-  /** Calls `tell` when a group changes, or this broker no longer coordinates it. The result ends that. */
-  watch(groupId: string, tell: () => void): () => void {
-    const known = this.#watchers.get(groupId) ?? new Set();
-    this.#watchers.set(groupId, known);
-    known.add(tell);
+  /** Registers the one connection of a member. The result ends that. */
+  watch(groupId: string, memberId: string, watcher: MemberWatcher): () => void {
+    this.#watchers.get(groupId)?.get(memberId)?.replaced();
+    const known = this.#watchers.get(groupId) ?? new Map<string, MemberWatcher>();
+    this.#watchers.set(groupId, known.set(memberId, watcher));
     return () => {
-      known.delete(tell);
-      if (known.size === 0 && this.#watchers.get(groupId) === known) this.#watchers.delete(groupId);
+      if (known.get(memberId) !== watcher) return;
+      known.delete(memberId);
+      if (known.size === 0) this.#watchers.delete(groupId);
     };
+  }
+
+  /** Whether a static member has joined by a stream, and has none now. Its process has probably died. */
+  isDisconnected(groupId: string, instanceId: string): boolean {
+    const group = this.#runtime.latest.modern.get(groupId);
+    const member = group?.members.get(group.instances.get(instanceId) ?? '');
+    // Only members with a stream state a session time-out.
+    if (member?.sessionTimeoutMs === undefined) return false;
+    return this.#watchers.get(groupId)?.has(member.memberId) !== true;
   }
 
   /** Undefined if the group has no such member. */
@@ -138,8 +160,19 @@ export class ModernMembers {
   }
 
   /** The state of a group has changed: its members may get other partitions. */
-  changed(groupId: string): void {
-    for (const tell of this.#watchers.get(groupId) ?? []) tell();
+  #changed(groupId: string, isNewEpoch: boolean): void {
+    for (const watcher of this.#watchers.get(groupId)?.values() ?? []) watcher.changed();
+    if (isNewEpoch || this.#rebalancingSinceMs.has(groupId)) this.#measureRebalance(groupId);
+  }
+
+  #measureRebalance(groupId: string): void {
+    const group = this.#runtime.latest.modern.get(groupId);
+    const state = group === undefined ? 'Empty' : stateOf(group);
+    const nowMs = this.#parts.clock.monotonicMs();
+    const sinceMs = this.#rebalancingSinceMs.get(groupId) ?? nowMs;
+    this.#rebalancingSinceMs.delete(groupId);
+    if (state === 'Stable') this.#parts.meters.rebalanced(nowMs - sinceMs);
+    else if (state !== 'Empty') this.#rebalancingSinceMs.set(groupId, sinceMs);
   }
 
   #topicsNow(): GroupTopics {
@@ -200,7 +233,7 @@ export class ModernMembers {
     try {
       const records = change(this.#runtime.latest, this.#topicsNow());
       this.#runtime.append(records);
-      if (records.length > 0) this.changed(groupId);
+      if (records.length > 0) this.#changed(groupId, true);
       return true;
     } catch (error) {
       if (error instanceof ApiError) return false;

@@ -1,14 +1,15 @@
 import { orAbort } from '../env/abortable.ts';
 import type { Timer } from '../env/ports.ts';
 import { partitionName, type TopicPartition } from '../model/ids.ts';
-import type { AssignedPartition, OffsetCommit } from '../rpc/group-messages.ts';
+import type { AssignedPartition, OffsetCommit, OwnedPartition } from '../rpc/group-messages.ts';
 import type { ClientEnv } from './client-env.ts';
 import type { ConsumerParts } from './consumer.ts';
+import type { StartPosition } from './consumer-options.ts';
 import { type BatchSource, RecordPuller } from './consumer-pullers.ts';
 import { argumentError, closedError, VarveError } from './errors.ts';
 import { Fetcher } from './fetcher.ts';
 import { type GroupConsumerOptions, type GroupSettings, groupSettings } from './group-options.ts';
-import { GroupSession } from './group-session.ts';
+import { GroupSession, partitionKey } from './group-session.ts';
 import { PartitionProgress } from './partition-progress.ts';
 import { PartitionReader, ReaderTable } from './partition-reader.ts';
 import { type Puller, PullIterator } from './pull-iterator.ts';
@@ -125,6 +126,16 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
     return this.#readers.all.map(({ topic, partition }) => ({ topic, partition }));
   }
 
+  /** For each partition of this member, how many records it has not been handed yet. Asks the leaders. */
+  async lag(): Promise<(TopicPartition & { readonly lag: number })[]> {
+    const readers = [...this.#readers.all];
+    const ends = await this.#findOffsets(readers, 'latest');
+    return readers.map((reader, at) => ({
+      ...placeOf(reader),
+      lag: Math.max(0, ends[at]! - reader.position),
+    }));
+  }
+
   /**
    * Stores offsets now: that all up to this record is processed, or without one, what counts as
    * processed. Rejects if the group has given the partition to another member.
@@ -186,11 +197,16 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
     this.#stopFresh();
     // The work on a record may go on meanwhile: who closes within the loop would wait for itself.
     const { assignment } = this;
-    if (assignment.length > 0) await this.#options.onRevoked?.(assignment);
-    this.#isLeaving = true;
-    const due = this.#dueOf(this.#held.values());
-    if (await this.#session.leave(due.map(commitOf))) markCommitted(due);
-    this.#parts.onClosed();
+    let due: readonly Due[] = [];
+    try {
+      if (assignment.length > 0) await this.#options.onRevoked?.(assignment);
+      due = this.#dueOf(this.#held.values());
+    } finally {
+      // A hook that fails prevents the last commit, but the member must not keep its partitions for ever.
+      this.#isLeaving = true;
+      if (await this.#session.leave(due.map(commitOf))) markCommitted(due);
+      this.#parts.onClosed();
+    }
   }
 
   #pull(): Puller<ConsumerRecord<OutputOf<K>, OutputOf<V>>> {
@@ -238,26 +254,24 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
     this.#changes = this.#changes
       .then(async () => {
         // A newer one says all that is to be known.
-        if (number === this.#assignments && this.#closing === undefined) {
-          await this.#take(partitions, membership);
-        }
+        const isNewest = (): boolean => number === this.#assignments && this.#closing === undefined;
+        if (isNewest()) await this.#take(partitions, membership);
+        if (isNewest()) this.#session.owns(this.#readers.all.map(ownedOf));
       })
       .catch((error: unknown) => this.#fail(error));
   }
 
   async #take(partitions: readonly AssignedPartition[], membership: number): Promise<void> {
-    const keyOf = (of: { readonly topicId: string; readonly partition: number }): string =>
-      `${of.topicId}/${of.partition}`;
-    const wanted = new Set(partitions.map(keyOf));
+    const wanted = new Set(partitions.map(partitionKey));
     const isKept = ({ reader, membership: since }: Held): boolean =>
-      since === membership && wanted.has(keyOf(reader));
+      since === membership && wanted.has(partitionKey(reader));
     await this.#giveUp([...this.#held.values()].filter((held) => !isKept(held)));
-    const known = new Set(this.#readers.all.map(keyOf));
-    const added = partitions.filter((each) => !known.has(keyOf(each)));
+    const known = new Set(this.#readers.all.map(partitionKey));
+    const added = partitions.filter((each) => !known.has(partitionKey(each)));
     await Promise.all(
       [...new Set(added.map(({ topic }) => topic))].map((topic) => this.#load(topic)),
     );
-    const starts = await Promise.all(added.map((each) => this.#startOf(each)));
+    const starts = await this.#startsOf(added);
     if (added.length > 0) await this.#options.onAssigned?.(added.map(placeOf));
     // Who was expelled since then has no right to them.
     if (this.#closing !== undefined || membership !== this.#membership) return;
@@ -269,7 +283,6 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
       this.#held.set(reader, { reader, progress, membership, whenIdle: undefined });
     }
     this.#fetcher.wake();
-    this.#session.owns(this.#readers.all.map(({ topicId, partition }) => ({ topicId, partition })));
   }
 
   async #load(topic: string): Promise<void> {
@@ -279,11 +292,16 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
     }
   }
 
-  async #startOf(partition: AssignedPartition): Promise<number> {
-    if (partition.committedOffset >= 0) return partition.committedOffset;
-    const { from, readCommitted, requestTimeoutMs: timeoutMs } = this.#settings.fetching;
-    const [start] = await this.#parts.offsets.find([partition], from, { readCommitted, timeoutMs });
-    return start!;
+  async #startsOf(partitions: readonly AssignedPartition[]): Promise<number[]> {
+    const unread = partitions.filter(({ committedOffset }) => committedOffset < 0);
+    const starts = (await this.#findOffsets(unread, this.#settings.fetching.from)).values();
+    return partitions.map(({ committedOffset: at }) => (at < 0 ? starts.next().value! : at));
+  }
+
+  async #findOffsets(partitions: readonly TopicPartition[], at: StartPosition): Promise<number[]> {
+    if (partitions.length === 0) return [];
+    const { readCommitted, requestTimeoutMs: timeoutMs } = this.#settings.fetching;
+    return await this.#parts.offsets.find(partitions, at, { readCommitted, timeoutMs });
   }
 
   /** Stops reading partitions, lets the work on their records end, and stores how far it came. */
@@ -372,6 +390,11 @@ const commitOf = ({ held: { reader }, offset }: Due): OffsetCommit => ({
 });
 
 const placeOf = ({ topic, partition }: TopicPartition): TopicPartition => ({ topic, partition });
+
+const ownedOf = ({ topicId, partition }: OwnedPartition): OwnedPartition => ({
+  topicId,
+  partition,
+});
 
 const lostError = (of: TopicPartition): VarveError =>
   new VarveError(

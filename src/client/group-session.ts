@@ -64,6 +64,9 @@ const MAX_HEARTBEAT_MS = 3_000;
 /** A broker that takes longer to say who the coordinator is may be frozen: any other can say it, too. */
 const ATTEMPT_TIMEOUT_MS = 3_000;
 
+/** Only a stream that lasts so long ends the backoff: a coordinator that cannot write takes a member and then drops it. */
+const STEADY_MS = 1_000;
+
 /** By these the coordinator says that it has a member no more. */
 const expelling: readonly ErrorRow[] = [
   Errors.UNKNOWN_MEMBER_ID,
@@ -78,6 +81,10 @@ const passing: readonly ErrorRow[] = [
   Errors.NONE,
 ];
 
+/** Tells a partition from that of an older topic with the same name. */
+export const partitionKey = ({ topicId, partition }: OwnedPartition): string =>
+  `${topicId}/${partition}`;
+
 /** The membership of a consumer in a group, over as many streams as it takes. */
 export class GroupSession implements TypedStreamEvents<JoinResponse> {
   readonly #settings: GroupSessionSettings;
@@ -87,7 +94,10 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
   #stream: TypedStream<JoinRequest> | undefined;
   #memberId = '';
   #memberEpoch = 0;
+  /** What the member reads, and what it was assigned since it last said so. */
   #owned: readonly OwnedPartition[] = [];
+  /** Of the newest assignment on this stream; undefined before the first. */
+  #assignmentNumber: number | undefined;
   /** Resolves when the member has given up what it had before it was expelled. */
   #isFree: Promise<void> = Promise.resolve();
   #correlationId = 0;
@@ -112,10 +122,11 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
     this.#beatLater();
   }
 
-  /** Tells what the member reads: what it has given up goes to others. */
+  /** The member has carried out the newest assignment, and reads these partitions. The rest goes to others. */
   owns(partitions: readonly OwnedPartition[]): void {
     this.#owned = partitions;
-    this.#send({ owned: { partitions } });
+    const assignmentNumber = this.#assignmentNumber;
+    if (assignmentNumber !== undefined) this.#send({ owned: { partitions, assignmentNumber } });
   }
 
   /** Resolves when the offsets are stored. Rejects if one is not, as the partition belongs to another member. */
@@ -150,7 +161,7 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
   onMessage(response: JoinResponse): void {
     const { correlationId, memberId, memberEpoch, assignment, commits } = response;
     this.#heardMs = this.#env.clock.monotonicMs();
-    this.#attempts = 0;
+    if (this.#heardMs - this.#openedMs > STEADY_MS) this.#attempts = 0;
     if (memberId !== '') {
       this.#memberId = memberId;
       this.#memberEpoch = memberEpoch;
@@ -158,7 +169,11 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
     const asked = this.#unanswered.get(correlationId);
     this.#unanswered.delete(correlationId);
     asked?.answered.resolve(commits);
-    if (assignment !== undefined) this.#events.onAssigned(assignment.partitions);
+    if (assignment === undefined) return;
+    this.#assignmentNumber = assignment.number;
+    const all = [...this.#owned, ...assignment.partitions];
+    this.#owned = [...new Map(all.map((each) => [partitionKey(each), each])).values()];
+    this.#events.onAssigned(assignment.partitions);
   }
 
   onDrain(): void {}
@@ -167,6 +182,7 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
 
   onClose(status: RpcStatus): void {
     this.#stream = undefined;
+    this.#assignmentNumber = undefined;
     if (this.#over.signal.aborted) return;
     const row = rowOfRpcStatus(status);
     const { group } = this.#settings;
@@ -236,7 +252,7 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
     const { memberId, memberEpoch } = { memberId: this.#memberId, memberEpoch: this.#memberEpoch };
     this.#send({
       membership: { ...settings, groupId, memberId, memberEpoch },
-      owned: { partitions: this.#owned },
+      owned: { partitions: this.#owned, assignmentNumber: 0 },
     });
     // Whether they have arrived is not known: to store an offset twice does no harm.
     const again = [...this.#unanswered];
@@ -253,10 +269,11 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
       this.#send({});
       const nowMs = this.#env.clock.monotonicMs();
       const silentMs = Math.round(nowMs - this.#heardMs);
-      if (this.#memberId !== '' && silentMs > sessionTimeoutMs) {
+      const isExpired = this.#memberId !== '' && silentMs > sessionTimeoutMs;
+      if (isExpired) {
         this.#expelled(`group ${group} has not been heard of for ${silentMs} ms`);
       }
-      if (nowMs - Math.max(this.#heardMs, this.#openedMs) > sessionTimeoutMs / 2) {
+      if (isExpired || nowMs - Math.max(this.#heardMs, this.#openedMs) > sessionTimeoutMs / 2) {
         // It may be frozen, and another broker coordinate the group by now.
         this.#stream?.fail({
           code: RpcCode.UNAVAILABLE,

@@ -173,7 +173,7 @@ function replace(change: GroupChange, formerId: string, request: HeartbeatReques
   const { groupId, members, targets } = change.group;
   const { memberId } = request;
   const former = members.get(formerId)!;
-  if (former.memberEpoch !== AWAY_EPOCH) {
+  if (former.memberEpoch !== AWAY_EPOCH && !request.takesOverInstance) {
     throw new ApiError(
       Errors.UNRELEASED_INSTANCE_ID,
       `member ${formerId} still uses instance id ${former.instanceId}; it has to leave first`,

@@ -20,6 +20,8 @@ export interface HeartbeatRequest {
   readonly serverAssignor: string | null;
   /** How long the member may be silent. Kafka's members cannot say that. */
   readonly sessionTimeoutMs?: number | undefined;
+  /** A static member that joins may replace the holder of its instance id, although that one has not left. */
+  readonly takesOverInstance?: boolean;
   /** The partitions that the member has. */
   readonly ownedPartitions: readonly TopicPartitions[] | null;
 }

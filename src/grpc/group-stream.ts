@@ -74,7 +74,7 @@ export class GroupStream implements TypedStreamEvents<JoinRequest> {
       ? await member.join()
       : leave
         ? await member.leave()
-        : await member.heartbeat(ownedPartitions);
+        : await member.heartbeat(ownedPartitions, owned?.assignmentNumber);
     this.#unanswered--;
     this.#send(correlationId, news ?? null, commits, rows);
   }
@@ -107,10 +107,15 @@ export class GroupStream implements TypedStreamEvents<JoinRequest> {
     rows: readonly ErrorRow[] = [],
   ): void {
     if (this.#isClosed) return;
-    const { assignment = null, memberId = '', memberEpoch = 0 } = news ?? {};
+    const {
+      assignment = null,
+      assignmentNumber: number = 0,
+      memberId = '',
+      memberEpoch = 0,
+    } = news ?? {};
     this.#stream.send({
       ...{ correlationId, memberId, memberEpoch },
-      assignment: assignment === null ? undefined : { partitions: assignment },
+      assignment: assignment === null ? undefined : { partitions: assignment, number },
       commits: commits.map(({ topic, partition }, at) => ({
         ...{ topic, partition },
         error: rows[at] === Errors.NONE ? undefined : toErrorMessage(rows[at]!),

@@ -35,6 +35,7 @@ export interface Membership {
 
 export interface OwnedPartitions {
   readonly partitions: readonly OwnedPartition[];
+  readonly assignmentNumber: number;
 }
 
 export interface OwnedPartition {
@@ -60,6 +61,7 @@ export interface JoinResponse {
 
 export interface Assignment {
   readonly partitions: readonly AssignedPartition[];
+  readonly number: number;
 }
 
 export interface AssignedPartition {

@@ -10,7 +10,9 @@ function ask(count, unary) {
   }));
   const image = {
     topicIds: new Map([[partitions[0].topic, 'id']]),
-    topics: new Map([['id', { partitions: partitions.map(() => ({ leader: 2 })) }]]),
+    topics: new Map([
+      ['id', { name: partitions[0].topic, partitions: partitions.map(() => ({ leader: 2 })) }],
+    ]),
   };
   return clusterEndOffsets({ nodeId: 1, image }, () => ({ unary, close() {} }), partitions);
 }

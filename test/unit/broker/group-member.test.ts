@@ -141,3 +141,34 @@ test('members hear when their coordinator ends', async () => {
   await world.pass(200);
   expect(a.told).toEqual(['0,1', 'NOT_COORDINATOR']);
 });
+
+test('a list of partitions that crosses a newer assignment gives nothing up', async () => {
+  const { world, join } = await groupWorld();
+  const [a, b] = [await join('a'), await join('b')];
+  await world.pass(200);
+  await world.run(a.member.heartbeat([], 1));
+  await world.pass(200);
+  expect(b.told).toEqual(['']);
+  await world.run(a.member.heartbeat([], 2));
+  await world.pass(200);
+  expect(b.told).toEqual(['', '1']);
+});
+
+test('a new connection of a member ends the old one, and gets the assignments', async () => {
+  const { world, join } = await groupWorld();
+  const halfOpen = await join('a');
+  const { memberId, memberEpoch } = halfOpen.news;
+  const again = await join('a', { memberId, memberEpoch });
+  await join('b');
+  await world.pass(200);
+  expect(halfOpen.told).toEqual(['0,1', 'NETWORK_EXCEPTION']);
+  expect(again.told).toEqual(['0,1', '0']);
+});
+
+test('a static member that has crashed is replaced at once, but a connected one is not', async () => {
+  const { join } = await groupWorld();
+  const a = await join('a', { instanceId: 'i' });
+  await expect(join('a', { instanceId: 'i' })).rejects.toThrow('still uses instance id i');
+  a.member.close();
+  expect((await join('a', { instanceId: 'i' })).told).toEqual(['0,1']);
+});

@@ -332,3 +332,23 @@ test('what cannot be is refused in words', async () => {
   const consumer = join({ topics: ['x'], sessionTimeoutMs: 3_600_000 });
   await expect(read(consumer, 1)).rejects.toThrow('has to be from 1000 to 1800000');
 });
+
+test('a member tells how many records wait in its partitions', async () => {
+  const { send, join } = await withTopic();
+  await send(...numbers(0, 20));
+  await using member = join();
+  for await (const _ of member) member.stop();
+  const lags = await member.lag();
+  expect(lags).toHaveLength(PARTITIONS);
+  expect(lags.reduce((sum, { lag }) => sum + lag, 0)).toBe(19);
+});
+
+test('a member leaves also if its hook fails, and its records come again', async () => {
+  const { send, join } = await withTopic();
+  await send(...numbers(0, 20));
+  const onRevoked = () => Promise.reject(new Error('not flushed'));
+  await expect(read(join({ onRevoked, commitIntervalMs: 60_000 }), 20)).rejects.toThrow(
+    'not flushed',
+  );
+  expect(await read(join(), 20)).toEqual(numbers(0, 20));
+});

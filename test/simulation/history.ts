@@ -1,3 +1,5 @@
+import { GroupHistory } from './group-history.ts';
+
 /**
  * What became of an operation. `failed`: it certainly changed nothing; `unknown`: it may have been
  * done, once, at any time since. A wrong class makes the checkers lie.
@@ -130,6 +132,7 @@ export class History {
   readonly marks: Mark[] = [];
   /** By members of a group. */
   readonly processed: Pick<Read, 'topic' | 'partition' | 'offset' | 'sendId'>[] = [];
+  readonly group: GroupHistory = new GroupHistory();
   readonly deletions: Deletion[] = [];
   readonly descriptions: Description[] = [];
   /** As they left the broker. */

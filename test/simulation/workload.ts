@@ -1,13 +1,14 @@
 import type { Client } from '../../src/client/client.ts';
 import type { ProducerOptions } from '../../src/client/producer-options.ts';
 import { consume } from './actors/consuming.ts';
+import { tappedTransport } from './actors/member-tap.ts';
 import { observe } from './actors/observing.ts';
 import { churn, makeTopic, tend } from './actors/owning.ts';
 import { RecordingProducer } from './actors/producing.ts';
 import { readWhole } from './actors/reading-whole.ts';
 import { connected, type Scene } from './actors/scene.ts';
 import type { TopicOwner } from './actors/topic-owner.ts';
-import { work } from './actors/working.ts';
+import { settleGroup, work } from './actors/working.ts';
 import type { SimulatedRandom } from './env/simulated-random.ts';
 import type { SimulatedTopic } from './history.ts';
 import type { LastingTopic } from './topics.ts';
@@ -59,7 +60,8 @@ export class Workload {
   async run(): Promise<void> {
     const scene = this.#scene;
     const random = scene.random.fork('workload');
-    const client = await this.#until('the first connection', connected(scene));
+    const tapped = { ...scene, transport: tappedTransport(scene) };
+    const client = await this.#until('the first connection', connected(tapped));
     this.#client = client;
     const lasting = this.#drawTopics(random);
     const owners = await this.#until(
@@ -104,7 +106,10 @@ export class Workload {
     const client = this.#client!;
     const name = 'last worker';
     const [first] = this.#owners;
-    if (scene.history.isCluster) await this.#until(name, work(name, scene, client, first!.topic));
+    if (scene.history.isCluster) {
+      await this.#until(name, work(name, scene, client, first!.topic));
+      await this.#until('the last rebalance', settleGroup(scene, client, first!));
+    }
     for (const owner of this.#owners) {
       const { topic, partitionCount } = owner;
       await this.#until(`last look at ${topic.key}`, owner.look(true));

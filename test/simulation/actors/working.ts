@@ -1,8 +1,14 @@
 import type { Client } from '../../../src/client/client.ts';
 import { VarveError } from '../../../src/client/errors.ts';
+import { isBalanced } from '../checkers/rebalances-end.ts';
 import type { SimulatedTopic } from '../history.ts';
 import { sendIdOf } from '../values.ts';
 import { answered, type Scene, sleep } from './scene.ts';
+import type { TopicOwner } from './topic-owner.ts';
+
+const GROUP = 'workers';
+/** Several times the longest session of a member that is gone. */
+const REBALANCE_MS = 30_000;
 
 /** Works in a group on the records of a topic, again and again as it leaves it, until the group has done all of them. */
 export async function work(
@@ -16,7 +22,7 @@ export async function work(
   while (!(scene.isOver() && (await isAllDone(scene, client, topic)))) {
     const slowness = random.pick([0, 0.02, 0.1]);
     const consumer = client.consumer({
-      ...{ group: 'workers', topics: [topic.name], clientId: name },
+      ...{ group: GROUP, topics: [topic.name], clientId: name },
       sessionTimeoutMs: random.pick([2_000, 6_000]),
       commitIntervalMs: random.pick([20, 500]),
       instanceId: random.pick(['', name]),
@@ -38,6 +44,32 @@ export async function work(
     await leaving;
     await sleep(scene, random.between(1, 20));
   }
+}
+
+/** Lets three members join and stay, and writes into the history what becomes of the group. */
+export async function settleGroup(
+  scene: Scene,
+  client: Client,
+  { topic, partitionCount }: Pick<TopicOwner, 'topic' | 'partitionCount'>,
+): Promise<void> {
+  const { clock } = scene.env;
+  const describe = () => answered(scene, (options) => client.admin().describeGroup(GROUP, options));
+  const members = [1, 2, 3].map(() => client.consumer({ group: GROUP, topics: [topic.name] }));
+  const look = async () => ({
+    partitionCount,
+    state: (await describe()).state,
+    shares: members.map(({ assignment }) => assignment.map(({ partition }) => partition)),
+  });
+  const endMs = clock.monotonicMs() + REBALANCE_MS;
+  let seen: Awaited<ReturnType<typeof look>>;
+  do {
+    await sleep(scene, 10);
+    seen = await look();
+  } while (!isBalanced(seen) && clock.monotonicMs() < endMs);
+  await Promise.all(members.map((member) => member.close()));
+  const { partitions } = await describe();
+  const offsets = new Map(partitions.map(({ partition, offset }) => [partition, offset]));
+  scene.history.group.settled = { ...seen, offsets };
 }
 
 /** Resolves when a member is to leave. When the load is over, it stays until everything is done. */

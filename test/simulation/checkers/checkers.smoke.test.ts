@@ -264,6 +264,38 @@ describe('the checkers', () => {
     expect(swapped(false)).toEqual(['orderIsKept']);
   });
 
+  test('find two owners of a partition, unless the first may have been expelled', () => {
+    const overlap = (lastCommitMs: number) =>
+      story(({ history: { group } }) => {
+        for (const [memberId, fromMs, sentMs] of [
+          ['a', 0, lastCommitMs],
+          ['b', 10, 30],
+        ] as const) {
+          const place = { memberId, partition: 0 };
+          group.ownerships.push({ ...place, committedOffset: 1, fromMs, untilMs: 40 });
+          group.commits.push({ ...place, offset: 1, sentMs, answeredMs: sentMs + 1 });
+        }
+      });
+    expect(overlap(5)).toEqual([]);
+    expect(overlap(15)).toEqual(['oneOwnerPerPartition']);
+    const sameEpoch = story(({ history: { group } }) => {
+      for (const owner of ['a', 'b']) group.grants.push({ owner, epoch: 3, partition: 0 });
+    });
+    expect(sameEpoch).toEqual(['oneOwnerPerPartition']);
+  });
+
+  test('find a commit that is lost, and a group that does not come to rest', () => {
+    const ending = (offset: number, ...shares: number[][]) =>
+      story(({ history: { group } }) => {
+        group.commits.push({ memberId: 'a', partition: 0, offset: 2, sentMs: 1, answeredMs: 2 });
+        const offsets = new Map([[0, offset]]);
+        group.settled = { state: 'Stable', partitionCount: 2, shares, offsets };
+      });
+    expect(ending(2, [0], [1])).toEqual([]);
+    expect(ending(1, [0], [1])).toEqual(['commitsDoNotGoBack']);
+    expect(ending(2, [0], [])).toEqual(['rebalancesEnd']);
+  });
+
   test('find a producer id that was handed out twice', () => {
     const red = story((s) => {
       s.history.producerIds.push(1, 2, 1);

@@ -8,6 +8,8 @@ export const SEEDS_FOR_TOTALS = 100;
 const NEEDED: readonly string[] = [
   ...FAULT_KINDS.map((kind) => `fault ${kind}`),
   'disks replaced',
+  'commits of the group',
+  'partitions given to members',
   'a replica cuts off records that were never safe',
   'a replica begins anew: its records do not go with those of its leader',
 ];

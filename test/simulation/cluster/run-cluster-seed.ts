@@ -59,6 +59,8 @@ export async function runPlan(
   const { acknowledged } = history;
   const counts = countLines(cluster);
   for (const [kind, count] of faults.done) counts.set(`fault ${kind}`, count);
+  counts.set('commits of the group', history.group.commits.length);
+  counts.set('partitions given to members', history.group.ownerships.length);
   counts.set('disks replaced', world.replacedDisks);
   return {
     seed: plan.seed,

@@ -28,7 +28,12 @@ import { type GroupLagParts, largestLags } from './group-lag.ts';
 import { GroupMember, type MemberSink, type Membership } from './group-member.ts';
 import type { GroupMeters } from './group-meters.ts';
 import { groupShard } from './group-runtime.ts';
-import { type CommitRequest, GroupShard, type ListedGroup } from './group-shard.ts';
+import {
+  type CommitRequest,
+  GroupShard,
+  type ListedGroup,
+  type OffsetsAsker,
+} from './group-shard.ts';
 
 /** Most requests to one shard that wait for a commit. */
 const MAX_WAITING = 100_000;
@@ -190,8 +195,8 @@ export class GroupCoordinator {
     return await (await this.shardOf(groupId)).commit(groupId, request);
   }
 
-  async offsets(groupId: string): Promise<readonly PartitionOffset[]> {
-    return (await this.shardOf(groupId)).offsets(groupId);
+  async offsets(groupId: string, asker?: OffsetsAsker): Promise<readonly PartitionOffset[]> {
+    return (await this.shardOf(groupId)).offsets(groupId, asker);
   }
 
   /** One outcome for each partition. */

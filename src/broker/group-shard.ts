@@ -20,9 +20,11 @@ import {
   offsetsOf,
   type PartitionOffset,
 } from '../group/group-state.ts';
+import { JOIN_EPOCH } from '../group/modern-group.ts';
 import type { HeartbeatResponse } from '../group/modern-heartbeat.ts';
 import {
   checkCommit,
+  checkFetch,
   type DescribedModernGroup,
   describe,
   stateOf,
@@ -50,6 +52,12 @@ import { type HeartbeatOrigin, ModernMembers } from './modern-members.ts';
 export interface CommitRequest extends MemberClaim {
   readonly generation: number;
   readonly offsets: readonly OffsetToCommit[];
+}
+
+/** A member of a modern group that asks for offsets. A tool has no id and epoch -1. */
+export interface OffsetsAsker {
+  readonly memberId: string | null;
+  readonly memberEpoch: number;
 }
 
 /** A group in a list. */
@@ -119,7 +127,7 @@ export class GroupShard {
     const modern = this.#runtime.latest.modern.get(groupId);
     if (modern !== undefined) {
       if (modern.members.size > 0)
-        return Promise.resolve(refused(Errors.INCONSISTENT_GROUP_PROTOCOL));
+        return orRefused(this.modern.joinClassic(modern, request), refused);
       try {
         this.#runtime.append(deleteGroup(modern));
       } catch (error) {
@@ -130,6 +138,9 @@ export class GroupShard {
   }
 
   sync(groupId: string, request: SyncRequest): Promise<SyncAnswer> {
+    const modern = this.#runtime.latest.modern.get(groupId);
+    if (modern !== undefined)
+      return orRefused(this.modern.syncClassic(modern, request), refusedSync);
     if (!this.#knows(groupId)) return Promise.resolve(refusedSync(Errors.UNKNOWN_MEMBER_ID));
     return this.#ask(groupId, refusedSync, (group, reply) =>
       group.sync(request, this.#nowMs, reply),
@@ -137,6 +148,10 @@ export class GroupShard {
   }
 
   heartbeat(groupId: string, claim: MemberClaim, generation: number): Promise<ErrorRow> {
+    this.modern.downgrade(groupId);
+    const modern = this.#runtime.latest.modern.get(groupId);
+    if (modern !== undefined)
+      return this.modern.heartbeatClassic(modern, claim, generation).catch(rowOf);
     if (!this.#knows(groupId)) return Promise.resolve(Errors.UNKNOWN_MEMBER_ID);
     return this.#ask(
       groupId,
@@ -147,6 +162,8 @@ export class GroupShard {
 
   leave(groupId: string, claims: readonly MemberClaim[]): Promise<readonly ErrorRow[]> {
     const refused = (row: ErrorRow): readonly ErrorRow[] => claims.map(() => row);
+    const modern = this.#runtime.latest.modern.get(groupId);
+    if (modern !== undefined) return orRefused(this.modern.leaveClassic(modern, claims), refused);
     if (!this.#knows(groupId)) return Promise.resolve(refused(Errors.UNKNOWN_MEMBER_ID));
     return this.#ask(groupId, refused, (group, reply) => reply(group.leave(claims, this.#nowMs)));
   }
@@ -157,15 +174,16 @@ export class GroupShard {
    * @throws ApiError if the member is refused, or has to join again
    */
   heartbeatModern(request: HeartbeatRequest, origin?: HeartbeatOrigin): Promise<HeartbeatResponse> {
-    const { groupId } = request;
-    const active = this.#active.get(groupId);
-    if (active?.group.isAbandoned === false) {
-      const detail = `the members of group ${groupId} use the classic protocol (JoinGroup); they have to leave first`;
-      return Promise.reject(new ApiError(Errors.INCONSISTENT_GROUP_PROTOCOL, detail));
+    const { groupId, memberEpoch } = request;
+    const classic = this.#active.get(groupId)?.group;
+    if (memberEpoch === JOIN_EPOCH && classic?.state.endsWith('Rebalance')) {
+      // Nobody knows yet who reads what. All clients try again after this error.
+      const detail = `the classic members of group ${groupId} are rebalancing; try again`;
+      return Promise.reject(new ApiError(Errors.COORDINATOR_LOAD_IN_PROGRESS, detail));
     }
-    const withoutClassic = ({ classic }: GroupState): GroupRecord[] =>
-      classic.has(groupId) ? [{ type: 'classic-group', groupId, group: null }] : [];
-    return this.modern.heartbeat(request, withoutClassic, origin).catch(rethrow);
+    const answer = this.modern.heartbeat(request, origin);
+    if (this.#runtime.latest.modern.has(groupId)) this.#forget(groupId);
+    return answer.catch(rethrow);
   }
 
   /** One outcome for each offset. */
@@ -214,7 +232,9 @@ export class GroupShard {
   }
 
   /** What a group has committed, of topics that are still there. */
-  offsets(groupId: string): PartitionOffset[] {
+  offsets(groupId: string, asker?: OffsetsAsker): PartitionOffset[] {
+    const modern = this.#runtime.latest.modern.get(groupId);
+    if (modern && asker) checkFetch(modern, asker.memberId, asker.memberEpoch);
     const image = this.#parts.image();
     return [...offsetsOf(this.#runtime.committed, groupId).values()].filter((each) =>
       isCurrent(image, each),
@@ -233,30 +253,31 @@ export class GroupShard {
 
   /** Deletes offsets of topics that no member reads. One outcome for each partition. */
   deleteOffsets(groupId: string, partitions: readonly TopicPartition[]): Promise<ErrorRow[]> {
-    return this.#runtime.write((state) => {
-      if (!isKnownGroup(state, groupId)) throw new ApiError(Errors.GROUP_ID_NOT_FOUND);
-      const isRead = readsTopic(state, groupId);
-      const deleted = partitions.filter(({ topic }) => !isRead(topic));
-      return {
-        records: deleted.map((partition) => withoutOffset(groupId, partition)),
-        response: partitions.map(({ topic }) =>
-          isRead(topic) ? Errors.GROUP_SUBSCRIBED_TO_TOPIC : Errors.NONE,
-        ),
-      };
-    });
+    return this.#runtime
+      .write((state) => {
+        if (!isKnownGroup(state, groupId)) throw new ApiError(Errors.GROUP_ID_NOT_FOUND);
+        const isRead = readsTopic(state, groupId);
+        const deleted = partitions.filter(({ topic }) => !isRead(topic));
+        return {
+          records: deleted.map((partition) => withoutOffset(groupId, partition)),
+          response: partitions.map(({ topic }) =>
+            isRead(topic) ? Errors.GROUP_SUBSCRIBED_TO_TOPIC : Errors.NONE,
+          ),
+        };
+      })
+      .catch(rethrow);
   }
 
   /** Deletes a group without members, with its offsets. */
   async delete(groupId: string): Promise<ErrorRow> {
-    const active = this.#active.get(groupId);
-    const { latest } = this.#runtime;
-    if (active?.group.isAbandoned === false || hasMembers(latest, groupId)) {
-      return Errors.NON_EMPTY_GROUP;
-    }
-    if (!isKnownGroup(latest, groupId)) return Errors.GROUP_ID_NOT_FOUND;
-    this.#active.delete(groupId);
+    if (!this.#knows(groupId)) return Errors.GROUP_ID_NOT_FOUND;
     try {
-      await this.#delete((state) => withoutGroup(state, groupId));
+      await this.#delete((state) => {
+        // A member may also join between two entries of the deletion.
+        const isJoined = this.#active.get(groupId)?.group.isAbandoned === false;
+        if (isJoined || hasMembers(state, groupId)) throw new ApiError(Errors.NON_EMPTY_GROUP);
+        return withoutGroup(state, groupId);
+      });
       return Errors.NONE;
     } catch (error) {
       return rowOf(error);
@@ -374,6 +395,8 @@ export class GroupShard {
       const row = rowOf(error);
       active.group.abandon(row, this.#nowMs);
       onFailure(row);
+      // The stored members need their timers, also if none of them ever asks again.
+      if (this.#runtime.latest.classic.get(groupId)?.members.length) this.#activate(groupId);
     }
   }
 
@@ -442,6 +465,11 @@ export class GroupShard {
     });
   }
 }
+
+const orRefused = <Answer>(
+  answer: Promise<Answer>,
+  refused: (row: ErrorRow) => Answer,
+): Promise<Answer> => answer.catch((error: unknown) => refused(rowOf(error)));
 
 function rethrow(error: unknown): never {
   const row = rowOf(error);

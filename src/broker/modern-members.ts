@@ -1,7 +1,16 @@
+import type { WriteResult } from '../coordinator/coordinator-runtime.ts';
 import type { Timer } from '../env/ports.ts';
+import type {
+  JoinAnswer,
+  JoinRequest,
+  MemberClaim,
+  SyncAnswer,
+  SyncRequest,
+} from '../group/classic-messages.ts';
 import type { GroupRecord } from '../group/group-records.ts';
-import type { GroupState } from '../group/group-state.ts';
-import { AWAY_EPOCH, LEAVE_EPOCH } from '../group/modern-group.ts';
+import { type GroupState, replayGroupRecord } from '../group/group-state.ts';
+import { heartbeatMixed, joinMixed, leaveMixed, syncMixed } from '../group/mixed-group.ts';
+import { JOIN_EPOCH, type ModernGroup } from '../group/modern-group.ts';
 import {
   type HeartbeatResponse,
   heartbeat,
@@ -15,13 +24,19 @@ import {
   revocationDeadline,
   updateMetadata,
 } from '../group/modern-upkeep.ts';
+import { downgradeGroup, upgradeGroup } from '../group/protocol-migration.ts';
 import type { GroupTopics } from '../group/subscription-topics.ts';
 import { topicByName } from '../metadata/image.ts';
-import { ApiError } from '../model/errors.ts';
+import { ApiError, type ErrorRow } from '../model/errors.ts';
 import type { TopicPartition } from '../model/ids.ts';
 import type { GroupConfig } from './group-config.ts';
 import type { GroupRuntime, GroupShardParts } from './group-runtime.ts';
 import { GroupTopicCache } from './group-topics.ts';
+
+type Decide<Response> = (
+  state: GroupState,
+  topics: GroupTopics,
+) => WriteResult<GroupRecord, Response>;
 
 interface Session {
   /** Ends the session of a member that is silent. */
@@ -88,34 +103,71 @@ export class ModernMembers {
     for (const watcher of watchers) watcher.changed();
   }
 
-  /** @param before records that make room for the group */
-  async heartbeat(
-    request: HeartbeatRequest,
-    before: (state: GroupState) => readonly GroupRecord[],
-    { isLook = false }: HeartbeatOrigin = {},
-  ): Promise<HeartbeatResponse> {
+  /** A member that joins a classic group turns it into a modern one. The caller sees to it that the group is at rest. */
+  heartbeat(request: HeartbeatRequest, origin?: HeartbeatOrigin): Promise<HeartbeatResponse> {
     const { groupId, memberId, memberEpoch } = request;
+    const decide: Decide<HeartbeatResponse> = (state, topics) => {
+      const classic = memberEpoch === JOIN_EPOCH ? state.classic.get(groupId) : undefined;
+      const upgrade = classic === undefined ? [] : upgradeGroup(groupId, classic, topics);
+      const group = upgrade.reduce(replayGroupRecord, state).modern.get(groupId);
+      const { records, response } = heartbeat(group, request, topics, this.#settings);
+      return { records: [...upgrade, ...records], response };
+    };
+    return this.#serve(groupId, memberId, decide, origin);
+  }
+
+  /** This and the next three serve classic requests to a group that is modern now. */
+  joinClassic(group: ModernGroup, request: JoinRequest): Promise<JoinAnswer> {
+    return this.#serve(group.groupId, request.memberId || request.newMemberId, (_, topics) =>
+      joinMixed(group, request, topics, this.#settings),
+    );
+  }
+
+  syncClassic(group: ModernGroup, request: SyncRequest): Promise<SyncAnswer> {
+    return this.#serve(group.groupId, request.memberId, (_, topics) => ({
+      records: [],
+      response: syncMixed(group, request, topics),
+    }));
+  }
+
+  heartbeatClassic(group: ModernGroup, claim: MemberClaim, generation: number): Promise<ErrorRow> {
+    return this.#serve(group.groupId, claim.memberId, () => ({
+      records: [],
+      response: heartbeatMixed(group, claim, generation),
+    }));
+  }
+
+  leaveClassic(group: ModernGroup, claims: readonly MemberClaim[]): Promise<readonly ErrorRow[]> {
+    return this.#serve(group.groupId, '', (_, topics) => leaveMixed(group, claims, topics));
+  }
+
+  /** Turns a group into a classic one if its last modern member has gone. */
+  downgrade(groupId: string): void {
+    const group = this.#runtime.latest.modern.get(groupId);
+    if (group === undefined) return;
+    this.#change(groupId, (_, { timestamp }) => downgradeGroup(group, timestamp));
+  }
+
+  /** Decides about a request of a member, and answers when the decision is committed. */
+  #serve<Response>(
+    groupId: string,
+    memberId: string,
+    decide: Decide<Response>,
+    { isLook = false }: HeartbeatOrigin = {},
+  ): Promise<Response> {
     const { latest } = this.#runtime;
-    let isAccepted = false;
-    const decided = this.#runtime.write((state) => {
-      const { records, response } = heartbeat(
-        state.modern.get(groupId),
-        request,
-        this.#topicsNow(),
-        this.#settings,
-      );
-      isAccepted = true;
-      return { records: [...before(state), ...records], response };
+    let records: readonly GroupRecord[] | undefined;
+    const answer = this.#runtime.write((state) => {
+      const decided = decide(state, this.#topicsNow());
+      ({ records } = decided);
+      return decided;
     });
-    // The write has taken place; only its commit is waited for.
-    if (isAccepted && memberEpoch === LEAVE_EPOCH) this.#forget(groupId, memberId);
-    else if (isAccepted && memberEpoch !== AWAY_EPOCH) {
-      if (!isLook) this.#heard(groupId, memberId);
-      this.#expectRevocation(groupId, memberId);
-    }
-    const [was, is] = [latest, this.#runtime.latest].map(({ modern }) => modern.get(groupId));
-    if (was !== is) this.#changed(groupId, was?.epoch !== is?.epoch);
-    return await decided;
+    // The write has taken place; only its commit is waited for. A refused request is no sign of life.
+    if (records === undefined) return answer;
+    if (this.#runtime.latest !== latest) this.#changed(groupId, records);
+    if (!isLook) this.#heard(groupId, memberId);
+    this.#expectRevocation(groupId, memberId);
+    return answer;
   }
 
   /** Registers the one connection of a member. The result ends that. */
@@ -159,9 +211,15 @@ export class ModernMembers {
     }
   }
 
-  /** The state of a group has changed: its members may get other partitions. */
-  #changed(groupId: string, isNewEpoch: boolean): void {
+  /** These records were appended: sessions begin and end, and members may get other partitions. */
+  #changed(groupId: string, records: readonly GroupRecord[]): void {
+    for (const record of records) {
+      if (record.type !== 'modern-member') continue;
+      if (record.value === null) this.#forget(groupId, record.memberId);
+      else this.#heard(groupId, record.memberId);
+    }
     for (const watcher of this.#watchers.get(groupId)?.values() ?? []) watcher.changed();
+    const isNewEpoch = records.some(({ type }) => type === 'modern-group');
     if (isNewEpoch || this.#rebalancingSinceMs.has(groupId)) this.#measureRebalance(groupId);
   }
 
@@ -186,14 +244,14 @@ export class ModernMembers {
     this.#sessions.set(groupId, sessions);
     const session = sessions.get(memberId) ?? { silent: undefined, slow: undefined };
     sessions.set(memberId, session);
-    const timeoutMs = member.sessionTimeoutMs ?? this.#config.modernSessionTimeoutMs;
+    const timeoutMs =
+      (member.classic ?? member).sessionTimeoutMs ?? this.#config.modernSessionTimeoutMs;
     session.silent?.cancel();
     session.silent = this.#parts.timers.after(timeoutMs, () => {
       const isOut = this.#change(groupId, (state, topics) =>
         fenceMember(state.modern.get(groupId), memberId, topics),
       );
-      if (isOut) this.#forget(groupId, memberId);
-      else this.#heard(groupId, memberId);
+      if (!isOut) this.#heard(groupId, memberId);
     });
   }
 
@@ -233,7 +291,7 @@ export class ModernMembers {
     try {
       const records = change(this.#runtime.latest, this.#topicsNow());
       this.#runtime.append(records);
-      if (records.length > 0) this.#changed(groupId, true);
+      if (records.length > 0) this.#changed(groupId, records);
       return true;
     } catch (error) {
       if (error instanceof ApiError) return false;

@@ -173,7 +173,8 @@ function replace(change: GroupChange, formerId: string, request: HeartbeatReques
   const { groupId, members, targets } = change.group;
   const { memberId } = request;
   const former = members.get(formerId)!;
-  if (former.memberEpoch !== AWAY_EPOCH && !request.takesOverInstance) {
+  // A static member of the classic protocol never says that it leaves.
+  if (former.memberEpoch !== AWAY_EPOCH && !former.classic && !request.takesOverInstance) {
     throw new ApiError(
       Errors.UNRELEASED_INSTANCE_ID,
       `member ${formerId} still uses instance id ${former.instanceId}; it has to leave first`,
@@ -226,6 +227,7 @@ function updatedMetadata(
     rebalanceTimeoutMs: request.rebalanceTimeoutMs ?? member?.rebalanceTimeoutMs ?? 0,
     serverAssignor: request.serverAssignor ?? member?.serverAssignor ?? null,
     sessionTimeoutMs: request.sessionTimeoutMs ?? member?.sessionTimeoutMs,
+    classic: request.classic,
   };
   return member !== undefined && isSameMetadata(member, next) ? member : next;
 }
@@ -239,7 +241,8 @@ const isSameMetadata = (a: MemberMetadata, b: MemberMetadata): boolean =>
   a.subscribedTopicRegex === b.subscribedTopicRegex &&
   a.rebalanceTimeoutMs === b.rebalanceTimeoutMs &&
   a.serverAssignor === b.serverAssignor &&
-  a.sessionTimeoutMs === b.sessionTimeoutMs;
+  a.sessionTimeoutMs === b.sessionTimeoutMs &&
+  a.classic === b.classic;
 
 function leave(
   group: ModernGroup | undefined,

@@ -53,7 +53,7 @@ export function checkCommit(group: ModernGroup, memberId: string, memberEpoch: n
 
 /** Refuses to read offsets for a former member. Anybody who names no member may read them. */
 export function checkFetch(group: ModernGroup, memberId: string | null, memberEpoch: number): void {
-  if (memberId === null && memberEpoch < 0) return;
+  if (!memberId && memberEpoch < 0) return;
   checkMember(group, memberId ?? '', memberEpoch);
 }
 
@@ -67,7 +67,7 @@ function checkMember(group: ModernGroup, memberId: string, memberEpoch: number):
   }
   if (member.memberEpoch !== memberEpoch) {
     throw new ApiError(
-      Errors.STALE_MEMBER_EPOCH,
+      member.classic ? Errors.ILLEGAL_GENERATION : Errors.STALE_MEMBER_EPOCH,
       `member ${memberId} comes with epoch ${memberEpoch}, but it is in epoch ${member.memberEpoch}`,
     );
   }

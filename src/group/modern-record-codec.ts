@@ -5,6 +5,7 @@ import { unreachable } from '../model/assert.ts';
 import { topicId } from '../model/ids.ts';
 import { type Assignment, assignmentOf, type TopicPartitions } from './modern-assignment.ts';
 import type {
+  ClassicMetadata,
   MemberAssignment,
   MemberMetadata,
   MemberState,
@@ -13,6 +14,7 @@ import type {
 } from './modern-records.ts';
 import {
   readCompactString,
+  readNullableCompactString,
   readString,
   writeCompactString,
   writeString,
@@ -35,6 +37,9 @@ const typeByKind: ReadonlyMap<number, ModernRecord['type']> = new Map(
 /** The only version there is of all these values. */
 const VERSION = 0;
 const METADATA_HASH_TAG = 0;
+const CLASSIC_MEMBER_TAG = 0;
+/** Stands before a tagged structure that may be null. */
+const NOT_NULL = 1;
 const INT64_BYTES = 8;
 /** Our own: Kafka passes over tags that it does not know, and will not come so far with its own. */
 const CHANGED_MS_TAG = 10_000;
@@ -185,34 +190,68 @@ function writeMember(out: ByteWriter, member: MemberMetadata): void {
   writeNullable(out, member.subscribedTopicRegex);
   out.int32(member.rebalanceTimeoutMs);
   writeNullable(out, member.serverAssignor);
-  if (member.sessionTimeoutMs === undefined) {
-    writeNoTags(out);
-    return;
+  const { classic, sessionTimeoutMs } = member;
+  out.uvarint((classic === undefined ? 0 : 1) + (sessionTimeoutMs === undefined ? 0 : 1));
+  if (classic !== undefined) {
+    const field = encodeClassic(classic);
+    out.uvarint(CLASSIC_MEMBER_TAG);
+    out.uvarint(field.length);
+    out.bytes(field);
   }
-  out.uvarint(1);
-  out.uvarint(SESSION_TIMEOUT_TAG);
-  out.uvarint(INT64_BYTES);
-  out.int64(member.sessionTimeoutMs);
+  if (sessionTimeoutMs !== undefined) {
+    out.uvarint(SESSION_TIMEOUT_TAG);
+    out.uvarint(INT64_BYTES);
+    out.int64(sessionTimeoutMs);
+  }
 }
 
 function readMember(reader: ByteReader): MemberMetadata {
   const member = readKafkaMember(reader);
   let sessionTimeoutMs: number | undefined;
+  let classic: ClassicMetadata | undefined;
   readTags(reader, (tag, field) => {
     if (tag === SESSION_TIMEOUT_TAG) sessionTimeoutMs = field.int64();
+    else if (tag === CLASSIC_MEMBER_TAG) classic = readClassic(field);
   });
-  return { ...member, sessionTimeoutMs };
+  return { ...member, sessionTimeoutMs, classic };
+}
+
+function encodeClassic({ sessionTimeoutMs, protocols }: ClassicMetadata): Uint8Array {
+  const out = new ByteWriter(128);
+  out.uvarint(NOT_NULL);
+  out.int32(sessionTimeoutMs);
+  out.uvarint(protocols.length + 1);
+  for (const { name, metadata } of protocols) {
+    writeCompactString(out, name);
+    out.uvarint(metadata.length + 1);
+    out.bytes(metadata);
+    writeNoTags(out);
+  }
+  writeNoTags(out);
+  return out.toBytes();
+}
+
+function readClassic(reader: ByteReader): ClassicMetadata | undefined {
+  if (reader.uvarint() !== NOT_NULL) return undefined;
+  const sessionTimeoutMs = reader.int32();
+  const protocols = Array.from({ length: readCount(reader, 3) }, () => {
+    const name = readCompactString(reader);
+    const metadata = new Uint8Array(reader.view(readCount(reader, 1)));
+    readTags(reader);
+    return { name, metadata };
+  });
+  return { sessionTimeoutMs, protocols };
 }
 
 const readKafkaMember = (reader: ByteReader): MemberMetadata => ({
-  instanceId: readNullable(reader),
-  rackId: readNullable(reader),
+  instanceId: readNullableCompactString(reader),
+  rackId: readNullableCompactString(reader),
   clientId: readCompactString(reader),
   clientHost: readCompactString(reader),
   subscribedTopicNames: readStrings(reader),
-  subscribedTopicRegex: readNullable(reader),
+  subscribedTopicRegex: readNullableCompactString(reader),
   rebalanceTimeoutMs: reader.int32(),
-  serverAssignor: readNullable(reader),
+  serverAssignor: readNullableCompactString(reader),
 });
 
 function readMemberAssignment(reader: ByteReader): MemberAssignment {
@@ -271,9 +310,4 @@ function readCount(reader: ByteReader, minBytes: number): number {
 function writeNullable(out: ByteWriter, text: string | null): void {
   if (text === null) out.uvarint(0);
   else writeCompactString(out, text);
-}
-
-function readNullable(reader: ByteReader): string | null {
-  const length = reader.uvarint() - 1;
-  return length < 0 ? null : Buffer.from(reader.view(length)).toString();
 }

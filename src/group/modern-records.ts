@@ -1,3 +1,4 @@
+import type { MemberProtocol } from './classic-messages.ts';
 import type { Assignment } from './modern-assignment.ts';
 
 /** What a member says of itself. */
@@ -16,6 +17,14 @@ export interface MemberMetadata {
   readonly serverAssignor: string | null;
   /** How long the member may be silent; missing for the default of the broker. */
   readonly sessionTimeoutMs?: number | undefined;
+  /** Only for a member that speaks the classic protocol. */
+  readonly classic?: ClassicMetadata | undefined;
+}
+
+/** What a classic member of a modern group has said in its JoinGroup request. */
+export interface ClassicMetadata {
+  readonly sessionTimeoutMs: number;
+  readonly protocols: readonly MemberProtocol[];
 }
 
 /**

@@ -1,6 +1,7 @@
 import { ApiError, type ErrorRow, Errors } from '../model/errors.ts';
 import type { TopicPartitions } from './modern-assignment.ts';
 import { AWAY_EPOCH, JOIN_EPOCH, LEAVE_EPOCH } from './modern-group.ts';
+import type { ClassicMetadata } from './modern-records.ts';
 
 /** A heartbeat. Null means "as before", as in Kafka's request. */
 export interface HeartbeatRequest {
@@ -20,6 +21,8 @@ export interface HeartbeatRequest {
   readonly serverAssignor: string | null;
   /** How long the member may be silent. Kafka's members cannot say that. */
   readonly sessionTimeoutMs?: number | undefined;
+  /** Only if the heartbeat stands for a JoinGroup request. */
+  readonly classic?: ClassicMetadata;
   /** A static member that joins may replace the holder of its instance id, although that one has not left. */
   readonly takesOverInstance?: boolean;
   /** The partitions that the member has. */
@@ -61,7 +64,8 @@ function checkJoin(request: HeartbeatRequest): void {
   if (request.ownedPartitions?.length !== 0) {
     refuse('who joins has no partitions, and says so with an empty list');
   }
-  if (!request.subscribedTopicNames?.length && !request.subscribedTopicRegex) {
+  // A classic member matches its pattern itself, and may have found no topic yet.
+  if (!request.classic && !request.subscribedTopicNames?.length && !request.subscribedTopicRegex) {
     refuse('who joins subscribes to topics, by name or by a regular expression');
   }
 }

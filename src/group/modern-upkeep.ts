@@ -19,7 +19,10 @@ export function revocationDeadline(
   memberId: string,
 ): RevocationDeadline | null {
   const member = group?.members.get(memberId);
-  if (member?.state !== 'unrevoked') return null;
+  if (group === undefined || member === undefined) return null;
+  // A classic member only learns what to give up when it joins again, so its time begins before that.
+  const mustRejoin = member.classic !== undefined && member.memberEpoch < group.epoch;
+  if (member.state !== 'unrevoked' && !mustRejoin) return null;
   return { memberEpoch: member.memberEpoch, timeoutMs: member.rebalanceTimeoutMs };
 }
 

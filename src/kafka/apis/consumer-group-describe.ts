@@ -9,7 +9,8 @@ import { INT32, STRING } from '../wire-types.ts';
 
 /** There are no rights, so nobody can say who has them. */
 const NOT_TOLD = -2_147_483_648;
-/** A member by this protocol; 0 would be one by the classic protocol. */
+/** The protocols that a member may speak. */
+const CLASSIC = 0;
 const CONSUMER = 1;
 
 const request = { groupIds: arrayOf('0+', STRING), includeAuthorizedOperations: bool('0+') };
@@ -69,7 +70,7 @@ async function described(groupId: string, { broker }: RequestContext) {
         ...member,
         assignment: shown(member.assigned, broker.image),
         targetAssignment: shown(member.target, broker.image),
-        memberType: CONSUMER,
+        memberType: member.classic ? CLASSIC : CONSUMER,
       })),
     };
   } catch (error) {

@@ -1,3 +1,4 @@
+import type { OffsetsAsker } from '../../broker/group-shard.ts';
 import type { PartitionOffset } from '../../group/group-state.ts';
 import { type ErrorRow, Errors } from '../../model/errors.ts';
 import { partitionName } from '../../model/ids.ts';
@@ -75,9 +76,10 @@ async function offsetsOf(
   groupId: string,
   topics: readonly AskedTopic[] | null,
   { broker }: RequestContext,
+  asker?: OffsetsAsker,
 ) {
   let row = Errors.NONE;
-  const committed = await broker.groups.offsets(groupId).catch((error: unknown) => {
+  const committed = await broker.groups.offsets(groupId, asker).catch((error: unknown) => {
     ({ row } = outcomeOf(error));
     return [];
   });
@@ -106,7 +108,7 @@ export const offsetFetch: Api = api(
       const answer = await offsetsOf(groupId, topics, context);
       return { throttleTimeMs: 0, ...answer, groups: [] };
     }
-    const answers = groups.map((each) => offsetsOf(each.groupId, each.topics, context));
+    const answers = groups.map((each) => offsetsOf(each.groupId, each.topics, context, each));
     const errorCode = Errors.NONE.code;
     return { throttleTimeMs: 0, topics: [], errorCode, groups: await Promise.all(answers) };
   },

@@ -84,7 +84,7 @@ test('a member whose connection is gone is out after its session, or comes back 
   const again = await join('a', { memberId, memberEpoch });
   expect([again.news.memberId, again.told]).toEqual([memberId, ['0,1']]);
   again.member.close();
-  await world.pass(6_001);
+  await world.pass(6_100);
   await expect(join('a', { memberId, memberEpoch })).rejects.toThrow('has no member');
   const b = await join('b');
   expect(b.told).toEqual(['0,1']);

@@ -137,7 +137,7 @@ test('a group with members is not deleted, nor are offsets of what it reads', as
   expect(await offsets()).toEqual([]);
 });
 
-test('members of the two protocols do not mix, but may follow each other', async () => {
+test('members with an assignor of their own do not mix with modern ones, but may follow them', async () => {
   const { world, settle, join, groups } = await coordinated();
   const heartbeat = (memberEpoch) =>
     world.run(

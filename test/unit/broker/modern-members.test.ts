@@ -92,3 +92,12 @@ test('offsets stay for their time after the last member has gone, however old th
   await world.pass(61_000);
   expect(await left()).toBe(0);
 });
+
+test('a foreign member id gets no offsets, but a tool does', async () => {
+  const { world, beat } = await members();
+  await beat('a', 0);
+  const fetch = (memberId, memberEpoch) =>
+    world.run(world.broker.groups.offsets('g', { memberId, memberEpoch }));
+  await expect(fetch('b', 1)).rejects.toMatchObject({ row: { name: 'UNKNOWN_MEMBER_ID' } });
+  expect([await fetch('a', 1), await fetch(null, -1)]).toEqual([[], []]);
+});

@@ -30,6 +30,19 @@ const examples = [
     '0005 0001 67 0001 6d',
     '0000 02 69 00 02 63 03 2f68 02 02 61 00 0000ea60 06 72616e6765 00',
   ],
+  [
+    {
+      ...{ type: 'modern-member', memberId: 'm' },
+      value: {
+        ...{ instanceId: null, rackId: null, clientId: 'c', clientHost: 'h', serverAssignor: null },
+        ...{ subscribedTopicNames: [], subscribedTopicRegex: null, rebalanceTimeoutMs: 9 },
+        classic: { sessionTimeoutMs: 7, protocols: [{ name: 'r', metadata: Uint8Array.of(5) }] },
+      },
+    },
+    '0005 0001 67 0001 6d',
+    // Written by the classes of Kafka 4.3.
+    '00000000026302680100000000090001000c010000000702027202050000',
+  ],
   [{ type: 'target-epoch', value: 5 }, '0006 0001 67', '0000 00000005 00'],
   [
     { type: 'member-target', memberId: 'm', value: new Map([[id, [0, 2]]]) },

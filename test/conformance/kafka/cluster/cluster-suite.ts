@@ -28,7 +28,8 @@ async function prepare(): Promise<Prepared> {
   const classPath = javaClassPath();
   const cluster = await ClusterProcesses.prepared(IDS);
   const selector = ['--set', `replica.selector.class=${SELECTOR}`];
-  for (const id of IDS) await cluster.add(id, '--rack', rackOf(id), ...selector);
+  const heartbeats = ['--set', 'group.consumer.heartbeat.interval.ms=500'];
+  for (const id of IDS) await cluster.add(id, '--rack', rackOf(id), ...selector, ...heartbeats);
   await cluster.start(...IDS);
   const client = await connect({ brokers: [cluster.node(1).address] });
   return {

@@ -3,7 +3,8 @@ import { until } from '../../../support/cluster-processes.ts';
 import { KafkaCaller } from '../../../support/kafka-caller.ts';
 import type { Suite } from '../../check.ts';
 import type { Client } from '../client.ts';
-import { GroupScene, PARTITIONS } from '../groups/group-scene.ts';
+import type { GroupProgram } from '../groups/group-program.ts';
+import { GroupScene, type Membership, PARTITIONS } from '../groups/group-scene.ts';
 import { javaClients } from '../java-clients.ts';
 import { kafkajs } from '../node-clients.ts';
 import { confluentKafka } from '../python-clients.ts';
@@ -84,6 +85,34 @@ const goesOn =
     }
   };
 
+/** Members of both protocols come and go in one group, and no record is skipped or read twice. */
+const changesProtocol =
+  (kind: Client, classic: Membership) =>
+  async (prepared: Prepared): Promise<void> => {
+    const groupId = `${kind.id}-changes-protocol`;
+    using scene = await sceneOf(prepared, kind, groupId);
+    const works = async (type: string, ...members: GroupProgram[]): Promise<void> => {
+      await until(`a stable group of type ${type}`, async () => {
+        await scene.shared(...members);
+        const group = await prepared.client.admin().describeGroup(groupId);
+        return group.type === type && group.state === 'Stable';
+      });
+      await scene.produce();
+      await scene.hasRead();
+      for (const member of members) await member.ask('commit');
+    };
+    const first = await scene.join(classic);
+    await works('classic', first);
+    const modern = await scene.join({ isModern: true }, await javaClients.prepare());
+    await works('consumer', first, modern);
+    await first.ask('leave');
+    await works('consumer', modern);
+    const last = await scene.join(classic);
+    await works('consumer', modern, last);
+    await modern.ask('leave');
+    await works('classic', last);
+  };
+
 const TOOL = 'kafka-consumer-groups';
 
 /** Groups at three nodes: with Kafka's tool, and when their coordinator dies. */
@@ -93,6 +122,14 @@ export const groupChecks: Suite<Prepared>['checks'] = {
       `a group of ${kind.name} goes on when its coordinator is killed`,
       goesOn(kind),
     ]),
+  ),
+
+  'a live group of cooperative Java consumers moves to the newer protocol and back':
+    changesProtocol(javaClients, { isCooperative: true }),
+  'a live group of KafkaJS moves to the newer protocol and back': changesProtocol(kafkajs, {}),
+  'a live group of librdkafka moves to the newer protocol and back': changesProtocol(
+    confluentKafka,
+    {},
   ),
 
   'kafka-consumer-groups describes a group, resets its offsets, and deletes it': async (

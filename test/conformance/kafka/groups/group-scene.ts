@@ -45,15 +45,15 @@ export class GroupScene implements Disposable {
   }
 
   /** A client that is no member. */
-  start(): GroupProgram {
-    const client = new GroupProgram(this.#program, this.#job);
+  start(program: Program = this.#program): GroupProgram {
+    const client = new GroupProgram(program, this.#job);
     this.#clients.push(client);
     return client;
   }
 
   /** @throws UnsupportedCommand if the client cannot be such a member */
-  async join(how: Membership = {}): Promise<GroupProgram> {
-    const member = this.start();
+  async join(how: Membership = {}, program?: Program): Promise<GroupProgram> {
+    const member = this.start(program);
     await member.ask('join', how);
     return member;
   }

@@ -17,6 +17,30 @@ export interface DirtyPart {
   readonly isDue: boolean;
 }
 
+/** A smaller active segment is not worth a pass. */
+const MIN_ROLL_BYTES = 1024 * 1024;
+
+/**
+ * Whether to close the active segment for compaction: its records have waited too long, or the log is too dirty with
+ * them. Otherwise a log with few keys would take a whole segment, which each of its readers would have to replay.
+ */
+export function isActiveSegmentDue(
+  { active, segments, firstDirtyOffset }: LogState,
+  config: TopicLogConfig,
+  nowMs: number,
+): boolean {
+  if (active === undefined) return false;
+  const firstMs = active.firstTimestampMs;
+  if (firstMs >= 0 && nowMs - firstMs > config.maxCompactionLagMs) return true;
+  // With a minimum lag the log stays dirty, and small segments would pile up.
+  if (active.sizeInBytes < MIN_ROLL_BYTES || config.minCompactionLagMs > 0) return false;
+  const dirty = segments.filter(({ endOffset }) => endOffset > firstDirtyOffset);
+  return bytesOf(dirty) / bytesOf(segments) > config.minCleanableDirtyRatio;
+}
+
+const bytesOf = (segments: readonly Segment[]): number =>
+  segments.reduce((sum, { sizeInBytes }) => sum + sizeInBytes, 0);
+
 /**
  * Finds what may be compacted of a log: closed segments whose records are all below the high
  * watermark and old enough. `null` if there is nothing.

@@ -11,7 +11,7 @@ import {
 } from '../model/ids.ts';
 import type { JournalUser } from './commit-journal.ts';
 import { type CleaningMeans, CompactionPass, type CompactionResult } from './compaction-pass.ts';
-import { type DirtyPart, findDirtyPart } from './dirty-part.ts';
+import { type DirtyPart, findDirtyPart, isActiveSegmentDue } from './dirty-part.ts';
 import { LogCorruptError, StorageError } from './disk-health.ts';
 import { type DurablePoint, isBeyond, type LogMark } from './durable-marks.ts';
 import type { Flushable } from './flusher.ts';
@@ -337,8 +337,7 @@ export class Log implements Flushable, Markable, HandleHolder, JournalUser {
   async dirtyPart(nowMs: number): Promise<DirtyPart | null> {
     const isOut = this.#refusal(Errors.KAFKA_STORAGE_ERROR) !== null || this.isDamaged;
     if (isOut || !isCompacted(this.#config)) return null;
-    const firstMs = this.#state.active?.firstTimestampMs ?? -1;
-    if (firstMs >= 0 && nowMs - firstMs > this.#config.maxCompactionLagMs) this.roll();
+    if (isActiveSegmentDue(this.#state, this.#config, nowMs)) this.roll();
     return await findDirtyPart(this.#state, this.#config, nowMs, this.#shared.readers);
   }
 

@@ -68,3 +68,20 @@ test('compaction alone deletes nothing by age or size', async () => {
   await world.run(world.log.applyRetention(1e9, offset(4)));
   expect(world.log.logStartOffset).toBe(4);
 });
+
+test('a large active segment is closed when it makes the log too dirty', async () => {
+  set({ segmentBytes: 2 ** 30, minCleanableDirtyRatio: 1 });
+  for (let at = 0; at < 4; at++) {
+    await world.appendDurably(keyedBatch([['a', 'x'.repeat(300_000)]], { timestampMs: 4000 }));
+  }
+  const dirtyEnd = async () => {
+    await found(5000, 8);
+    await world.settle(1000);
+    return (await found(5000, 8)).endOffset;
+  };
+  expect(await dirtyEnd()).toBe(3);
+  set({ minCleanableDirtyRatio: 0.5, minCompactionLagMs: 1 });
+  expect(await dirtyEnd()).toBe(3);
+  set({ minCompactionLagMs: 0 });
+  expect(await dirtyEnd()).toBe(8);
+});

@@ -17,6 +17,7 @@ import type { QuorumAddVoterOptions } from './commands/quorum-add-voter.ts';
 import type { QuorumDescribeOptions } from './commands/quorum-describe.ts';
 import type { QuorumRemoveVoterOptions } from './commands/quorum-remove-voter.ts';
 import type { QuorumTransferOptions } from './commands/quorum-transfer.ts';
+import type { ReplayOptions } from './commands/replay.ts';
 import type { SnapshotDumpOptions } from './commands/snapshot-dump.ts';
 import type { StartCommandOptions } from './commands/start.ts';
 import type { TopicAlterOptions } from './commands/topic-alter.ts';
@@ -73,6 +74,7 @@ const commands: ReadonlyMap<string, (program: Command, context: CommandContext) 
   ['topic', addTopic],
   ['produce', addProduce],
   ['consume', addConsume],
+  ['replay', addReplay],
   ['offsets', addOffsets],
   ['group', addConsumerGroup],
   ['cluster', addCluster],
@@ -255,7 +257,39 @@ function addConsume(program: Command, context: CommandContext): void {
       'read from replicas in this rack (see replica.selector.class)',
       someText,
     )
-    .option('--max-records <N>', 'stop after so many', wholeNumber(0, Number.MAX_SAFE_INTEGER))
+    .option('--max-records <N>', 'stop after so many', wholeNumber(0, Number.MAX_SAFE_INTEGER));
+  addLineFormat(command);
+  addConnection(command).action(async (topic: string, options: ConsumeOptions) => {
+    const { consume } = await import('./commands/consume.ts');
+    await consume(topic, options, context);
+  });
+}
+
+function addReplay(program: Command, context: CommandContext): void {
+  const command = program
+    .command('replay')
+    .description('print the old records, say when that is done, and go on live')
+    .argument('<TOPIC>')
+    .option(
+      '--from <WHERE>',
+      'earliest (the default), an offset, a time or how long ago (-5m)',
+      startPosition,
+    )
+    .option(
+      '--checkpoint <FILE>',
+      'keep the position in this file; if it exists, go on from there',
+      someText,
+    )
+    .option('--until-end', 'stop when the replay has caught up');
+  addLineFormat(command);
+  addConnection(command).action(async (topic: string, options: ReplayOptions) => {
+    const { replay } = await import('./commands/replay.ts');
+    await replay(topic, options, context);
+  });
+}
+
+function addLineFormat(command: Command): void {
+  command
     .addOption(
       new Option('--format <F>', 'the bytes of the value and a line feed, or a line of JSON')
         .choices(['value', 'json'])
@@ -263,10 +297,6 @@ function addConsume(program: Command, context: CommandContext): void {
     )
     .option('--key-separator <S>', 'with the value format: print the key and this first', someText)
     .addHelpText('after', `\n${CONSUME_JSON_HELP}`);
-  addConnection(command).action(async (topic: string, options: ConsumeOptions) => {
-    const { consume } = await import('./commands/consume.ts');
-    await consume(topic, options, context);
-  });
 }
 
 const CONSUME_JSON_HELP =

@@ -24,7 +24,10 @@ const textOf = <State>(saved: SavedState<State>): Uint8Array => Buffer.from(JSON
 
 function parsed<State>(bytes: Uint8Array, path: string): SavedState<State> {
   try {
-    return JSON.parse(Buffer.from(bytes).toString()) as SavedState<State>;
+    const saved = JSON.parse(Buffer.from(bytes).toString()) as SavedState<State>;
+    // The next save would overwrite a file of something else.
+    if (!Array.isArray(saved.checkpoint?.offsets)) throw new TypeError('it has no checkpoint');
+    return saved;
   } catch (cause) {
     const text = `${path} is no saved state; delete it to begin with the first record`;
     throw new VarveError('INVALID_ARGUMENT', text, { cause });

@@ -131,7 +131,7 @@ export class Projection<State> {
     if (this.#closing !== undefined) return;
     const records = replay(saved?.checkpoint ?? 'earliest');
     this.#replay = records;
-    records.caughtUp.then(this.#caughtUp.resolve, this.#caughtUp.reject);
+    records.caughtUp.then(() => this.#caughtUp.resolve(), this.#caughtUp.reject);
     if (this.#store !== undefined) this.#saveLater();
     for await (const record of records) {
       this.#isApplying = true;

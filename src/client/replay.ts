@@ -45,7 +45,7 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
   readonly #from: Checkpoint | undefined;
   readonly #admin: Admin;
   readonly #consumer: Reading<K, V>;
-  readonly #caughtUp = Promise.withResolvers<void>();
+  readonly #caughtUp = Promise.withResolvers<Checkpoint>();
   #start: Promise<void> | undefined;
   #isLive = false;
   #topicId = '';
@@ -68,8 +68,8 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
     this.#caughtUp.promise.catch(() => {});
   }
 
-  /** Resolves when all that was there at the start is processed: the loop has asked for the next record. */
-  get caughtUp(): Promise<void> {
+  /** Resolves when all that was there at the start is processed: the loop has asked for the next record. Tells where that was. */
+  get caughtUp(): Promise<Checkpoint> {
     return this.#caughtUp.promise;
   }
 
@@ -94,6 +94,7 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
     let records: AsyncIterator<ConsumerRecord<K, V>, undefined> | undefined;
     const begin = async (): Promise<IteratorResult<ConsumerRecord<K, V>, undefined>> => {
       this.#start ??= this.#begin();
+      this.#start.catch(this.#caughtUp.reject);
       await this.#start;
       records = this.#consumer[Symbol.asyncIterator]();
       return await records.next();
@@ -125,6 +126,9 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
     const { topicId, partitions } = described!;
     this.#topicId = topicId;
     const from = this.#from;
+    if (from !== undefined && from.topic !== topic) {
+      throw argumentError(`the checkpoint belongs to topic ${from.topic}, not to ${topic}`);
+    }
     if (from !== undefined && from.topicId !== topicId) {
       const text = `topic ${topic} was deleted and made anew since the checkpoint; replay it from earliest`;
       throw new VarveError('INCONSISTENT_TOPIC_ID', text);
@@ -150,6 +154,6 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
     if (this.#isLive || this.#ends.length === 0) return;
     if (this.#ends.some((end, partition) => (this.#position(partition) ?? -1) < end)) return;
     this.#isLive = true;
-    this.#caughtUp.resolve();
+    this.#caughtUp.resolve(this.checkpoint());
   }
 }

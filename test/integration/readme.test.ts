@@ -108,7 +108,7 @@ test('a worker that is killed is followed by one that goes on, and nothing is sk
   await client.close();
 });
 
-test('a projection is what it was before the restart, and what came since', async () => {
+test('a projection has the same state after a restart, a kill and a rebuild', async () => {
   const client = await connect({ brokers: [broker.address] });
   await client.admin().createTopic({ name: 'transfers', partitionCount: 3 });
   const producer = client.producer({ value: 'json' });
@@ -124,6 +124,13 @@ test('a projection is what it was before the restart, and what came since', asyn
   await Promise.all([transfer('ann', 'bob', 5), transfer('bob', 'cem', 2)]);
   expect(await balances()).toEqual({ ann: -5, bob: 3, cem: 2 });
   await transfer('cem', 'ann', 1);
+  // This run applies the new transfer, and dies before it has saved its state.
+  const dying = block('README.md', 'Rebuild a state', 'ts').replace(
+    'await client.close()',
+    "process.kill(process.pid, 'SIGKILL')",
+  );
+  const killed = spawn(process.execPath, [program('dying', dying)], { cwd: folder.path });
+  expect(await once(killed, 'exit')).toEqual([null, 'SIGKILL']);
   expect(await balances()).toEqual({ ann: -4, bob: 3, cem: 1 });
   rmSync(`${folder.path}/balances.json`);
   expect(await balances()).toEqual({ ann: -4, bob: 3, cem: 1 });

@@ -4,11 +4,11 @@ import { ChunkedOutput } from '../chunked-output.ts';
 import type { CommandContext } from '../command-context.ts';
 import { type ConnectionOptions, withClient } from '../connection.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { type ReadRecord, recordFields } from '../record-text.ts';
+import { addLine, type LineFormat } from '../record-lines.ts';
 import { clientPosition, type StartPosition } from '../start-position.ts';
 import { offsetsOf } from '../topic-offsets.ts';
 
-export interface ConsumeOptions extends ConnectionOptions {
+export interface ConsumeOptions extends ConnectionOptions, LineFormat {
   /** Reads as a member of this group, which knows how far it is. */
   readonly group?: string;
   readonly partition?: number;
@@ -19,11 +19,7 @@ export interface ConsumeOptions extends ConnectionOptions {
   readonly untilEnd?: boolean;
   readonly rack?: string;
   readonly maxRecords?: number;
-  readonly format: 'value' | 'json';
-  readonly keySeparator?: string;
 }
-
-const LINE_FEED = Buffer.from('\n');
 
 /** `varve consume`: writes records, in order within each partition, until it is told to stop. */
 export async function consume(
@@ -207,26 +203,4 @@ async function checkStart(
     ExitCode.refused,
     `${topic} ends at offset ${last}, before ${from.offset}; if that is a time, write ${from.offset}ms`,
   );
-}
-
-interface ConsumedRecord extends ReadRecord {
-  readonly partition: number;
-}
-
-/** A record as a line of what `--format` says. Null is written as nothing, and bytes as they are. */
-function addLine(
-  output: ChunkedOutput,
-  record: ConsumedRecord,
-  { format, keySeparator }: ConsumeOptions,
-): void {
-  if (format === 'json') {
-    output.add(JSON.stringify({ partition: record.partition, ...recordFields(record) }));
-  } else {
-    if (keySeparator !== undefined) {
-      if (record.key !== null) output.add(record.key);
-      output.add(keySeparator);
-    }
-    if (record.value !== null) output.add(record.value);
-  }
-  output.add(LINE_FEED);
 }

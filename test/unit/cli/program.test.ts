@@ -29,6 +29,7 @@ test('the commands are those of the documentation', () => {
     'topic delete',
     'produce',
     'consume',
+    'replay',
     'offsets',
     'group',
     'group list',

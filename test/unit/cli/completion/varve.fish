@@ -3,7 +3,7 @@ function __varve_at
     set -l place ''
     for word in (commandline -opc)[2..-1]
         set -l next (string trim -- "$place $word")
-        if contains -- "$next" 'start' 'local' 'topic' 'topic create' 'topic list' 'topic describe' 'topic alter' 'topic delete' 'produce' 'consume' 'offsets' 'group' 'group list' 'group describe' 'group reset' 'group delete' 'group delete-offsets' 'cluster' 'cluster upgrade' 'cluster describe' 'cluster health' 'broker' 'broker list' 'broker drain' 'broker remove' 'broker replace' 'partition' 'partition describe' 'partition reassign' 'partition elect' 'partition begin-anew' 'quorum' 'quorum describe' 'quorum add-voter' 'quorum remove-voter' 'quorum transfer' 'log' 'log dump' 'log verify' 'log adopt' 'snapshot' 'snapshot dump' 'config' 'config show' 'config docs' 'completion'
+        if contains -- "$next" 'start' 'local' 'topic' 'topic create' 'topic list' 'topic describe' 'topic alter' 'topic delete' 'produce' 'consume' 'replay' 'offsets' 'group' 'group list' 'group describe' 'group reset' 'group delete' 'group delete-offsets' 'cluster' 'cluster upgrade' 'cluster describe' 'cluster health' 'broker' 'broker list' 'broker drain' 'broker remove' 'broker replace' 'partition' 'partition describe' 'partition reassign' 'partition elect' 'partition begin-anew' 'quorum' 'quorum describe' 'quorum add-voter' 'quorum remove-voter' 'quorum transfer' 'log' 'log dump' 'log verify' 'log adopt' 'snapshot' 'snapshot dump' 'config' 'config show' 'config docs' 'completion'
             set place "$next"
         end
     end
@@ -14,6 +14,7 @@ complete -c varve -n '__varve_at \'\'' -f -a local -d 'run a cluster on this mac
 complete -c varve -n '__varve_at \'\'' -f -a topic -d 'make, show, change and delete topics'
 complete -c varve -n '__varve_at \'\'' -f -a produce -d 'write records, one a line of standard input'
 complete -c varve -n '__varve_at \'\'' -f -a consume -d 'print records as they arrive'
+complete -c varve -n '__varve_at \'\'' -f -a replay -d 'print the old records, say when that is done, and go on live'
 complete -c varve -n '__varve_at \'\'' -f -a offsets -d 'show the first and the next offset of partitions'
 complete -c varve -n '__varve_at \'\'' -f -a group -d 'show consumer groups, and say where they go on'
 complete -c varve -n '__varve_at \'\'' -f -a cluster -d 'about the cluster'
@@ -115,6 +116,16 @@ complete -c varve -n '__varve_at \'consume\'' -l tls-ca -r -d 'authorities to tr
 complete -c varve -n '__varve_at \'consume\'' -l tls-cert -r -d 'certificate to present, as PEM'
 complete -c varve -n '__varve_at \'consume\'' -l tls-key -r -d 'private key of the certificate, as PEM'
 complete -c varve -n '__varve_at \'consume\'' -l help -d 'show help'
+complete -c varve -n '__varve_at \'replay\'' -l from -r -d 'earliest (the default), an offset, a time or how long ago (-5m)'
+complete -c varve -n '__varve_at \'replay\'' -l checkpoint -r -d 'keep the position in this file; if it exists, go on from there'
+complete -c varve -n '__varve_at \'replay\'' -l until-end -d 'stop when the replay has caught up'
+complete -c varve -n '__varve_at \'replay\'' -l format -x -a 'value json' -d 'the bytes of the value and a line feed, or a line of JSON'
+complete -c varve -n '__varve_at \'replay\'' -l key-separator -r -d 'with the value format: print the key and this first'
+complete -c varve -n '__varve_at \'replay\'' -l brokers -r -d 'brokers to begin with (default: 127.0.0.1:9095, or VARVE_BROKERS)'
+complete -c varve -n '__varve_at \'replay\'' -l tls-ca -r -d 'authorities to trust, as PEM; switches TLS on'
+complete -c varve -n '__varve_at \'replay\'' -l tls-cert -r -d 'certificate to present, as PEM'
+complete -c varve -n '__varve_at \'replay\'' -l tls-key -r -d 'private key of the certificate, as PEM'
+complete -c varve -n '__varve_at \'replay\'' -l help -d 'show help'
 complete -c varve -n '__varve_at \'offsets\'' -l json -d 'print JSON'
 complete -c varve -n '__varve_at \'offsets\'' -l brokers -r -d 'brokers to begin with (default: 127.0.0.1:9095, or VARVE_BROKERS)'
 complete -c varve -n '__varve_at \'offsets\'' -l tls-ca -r -d 'authorities to trust, as PEM; switches TLS on'

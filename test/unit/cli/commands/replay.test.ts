@@ -1,0 +1,63 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { afterAll, expect, test } from 'vitest';
+import { Interrupted } from '../../../../src/cli/exit-code.ts';
+import { varveAtBroker } from '../at-broker.ts';
+import { BrokenPipe, Captured } from '../run-varve.ts';
+
+const { broker, run } = await varveAtBroker();
+const client = await broker.connect();
+const producer = client.producer();
+const folder = mkdtempSync(`${tmpdir()}/varve-replay-`);
+afterAll(async () => {
+  await client.close();
+  rmSync(folder, { recursive: true });
+});
+
+async function topicWith(topic, ...values) {
+  await client.admin().createTopic({ name: topic, partitionCount: 1 });
+  const send = (value) => producer.send({ topic, value });
+  await Promise.all(values.map(send));
+  const args = ['replay', topic, '--checkpoint', `${folder}/${topic}`];
+  return { send, args, untilEnd: (...more) => run([...args, '--until-end', ...more]) };
+}
+
+test('each run prints what has come since the checkpoint', async () => {
+  const { send, untilEnd } = await topicWith('runs', 'a', 'b', 'c');
+  expect(await untilEnd('--from', '1')).toEqual({
+    code: 0,
+    stdout: 'b\nc\n',
+    stderr: 'caught up with runs\n',
+  });
+  expect(await untilEnd()).toMatchObject({ code: 0, stdout: '' });
+  await send('d');
+  expect((await untilEnd('--from', '1')).stdout).toBe('d\n');
+});
+
+test('it goes on live, and Ctrl-C saves the position', async () => {
+  const { send, args, untilEnd } = await topicWith('live', 'old');
+  const stdout = new Captured();
+  const controller = new AbortController();
+  const running = run(args, { stdout, signal: controller.signal });
+  await stdout.until('old');
+  await send('new');
+  await stdout.until('new');
+  controller.abort(new Interrupted('SIGINT'));
+  expect((await running).code).toBe(130);
+  expect((await untilEnd()).stdout).toBe('');
+});
+
+test('records that could not be written come again', async () => {
+  const { args, untilEnd } = await topicWith('broken', 'a');
+  await run(args, { stdout: new BrokenPipe(0) });
+  expect((await untilEnd()).stdout).toBe('a\n');
+});
+
+test('a wrong start or checkpoint is refused by name', async () => {
+  const { untilEnd } = await topicWith('wrong');
+  expect((await untilEnd('--from', 'latest')).stderr).toContain('leaves nothing to replay');
+  writeFileSync(`${folder}/wrong`, '{"name":"my-package"}');
+  expect((await untilEnd()).stderr).toContain('is no saved state');
+  writeFileSync(`${folder}/wrong`, '{"checkpoint":{"topic":"other","topicId":"","offsets":[0]}}');
+  expect((await untilEnd()).stderr).toContain('belongs to topic other, not to wrong');
+});

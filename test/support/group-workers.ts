@@ -5,6 +5,8 @@ import { fileURLToPath } from 'node:url';
 import type { ClusterProcesses } from './cluster-processes.ts';
 
 export const WORK_TOPIC = 'work';
+export const WORK_GROUP = 'workers';
+export const SESSION_MS = 2_000;
 
 const client = fileURLToPath(new URL('../../src/client/main.ts', import.meta.url));
 
@@ -12,19 +14,33 @@ const client = fileURLToPath(new URL('../../src/client/main.ts', import.meta.url
 const program = (brokers: readonly string[]): string => `
 import { connect } from '${client}';
 const client = await connect({ brokers: ${JSON.stringify(brokers)} });
+const tell = (event) => console.log(JSON.stringify({ ...event, atMs: Date.now() }));
 const consumer = client.consumer({
-  ...{ group: 'workers', topics: ['${WORK_TOPIC}'], value: 'string', sessionTimeoutMs: 2000 },
+  ...{ group: '${WORK_GROUP}', topics: ['${WORK_TOPIC}'], value: 'string', sessionTimeoutMs: ${SESSION_MS} },
   commitIntervalMs: 50,
+  onRevoked: (partitions) => partitions.forEach(({ partition }) => tell({ partition })),
 });
-for await (const { value } of consumer) console.log(value);
+process.once('SIGTERM', () => consumer.stop());
+for await (const { partition, offset, value } of consumer) tell({ partition, record: { offset, value } });
+await client.close();
 `;
+
+/** A worker has processed a record or, without one, has stopped reading the partition. */
+export interface WorkerEvent {
+  readonly partition: number;
+  readonly record?: { readonly offset: number; readonly value: string };
+  /** In ms since 1970. */
+  readonly atMs: number;
+  readonly worker: ChildProcess;
+}
 
 /** Members of one group, a process each, and what they have processed. */
 export class GroupWorkers {
   readonly #path: string;
   readonly #living = new Set<ChildProcess>();
-  /** How often each record was processed. */
-  readonly processed = new Map<string, number>();
+  /** The values of the records that were processed. */
+  readonly processed = new Set<string>();
+  readonly events: WorkerEvent[] = [];
 
   constructor(cluster: ClusterProcesses) {
     this.#path = `${cluster.folder.path}/worker.ts`;
@@ -43,7 +59,11 @@ export class GroupWorkers {
     child.stdout.setEncoding('utf8').on('data', (text: string) => {
       const lines = `${rest}${text}`.split('\n');
       rest = lines.pop()!;
-      for (const line of lines) this.processed.set(line, (this.processed.get(line) ?? 0) + 1);
+      for (const line of lines) {
+        const event: WorkerEvent = { ...JSON.parse(line), worker: child };
+        this.events.push(event);
+        if (event.record !== undefined) this.processed.add(event.record.value);
+      }
     });
     child.once('exit', () => this.#living.delete(child));
     return child;

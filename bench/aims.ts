@@ -156,6 +156,13 @@ export const aims: readonly Aim[] = [
   },
   ...replicated,
   ...pairs,
+  {
+    work: 'a new consumer group, from connecting to its first record',
+    aim: '≤ 100 ms',
+    of: varve('group-member', 'first_record'),
+    isAtLeast: false,
+    bounds: [{ factor: 100 }],
+  },
 ];
 
 export interface Finding {

@@ -1,3 +1,4 @@
+import { type GroupResult, groupMeasurement } from './group-scenarios.ts';
 import type { ActiveResult, ConnectionsJob } from './load/connections.ts';
 import type { LoadJob, Work } from './load/job.ts';
 import { type LatencySummary, latencyMetrics } from './load/latency-summary.ts';
@@ -5,12 +6,14 @@ import type { SteadyRun } from './load/saturation.ts';
 import type { Child } from './run/child.ts';
 import { CpuWatch } from './run/cpu-watch.ts';
 import { requireOpenFiles } from './run/open-files.ts';
+import { evictFromPageCache } from './run/page-cache.ts';
 import { residentBytes } from './run/resident.ts';
 import { announced, freePort, type Workspace } from './run/workspace.ts';
 import type {
   CatchUpScenario,
   ConnectionsScenario,
   FetchScenario,
+  GroupScenario,
   LatencyScenario,
   MemoryScenario,
   Mode,
@@ -76,6 +79,7 @@ export function brokerMeasures(workspace: Workspace, driver: () => Driver): Meas
     'catch-up': (scenario, run) => bench(scenario, run).catchUp(scenario),
     startup: (scenario, run) => bench(scenario, run).startup(scenario),
     restart: (scenario, run) => bench(scenario, run).restart(scenario),
+    group: (scenario, run) => bench(scenario, run).group(scenario),
     memory: (scenario, run) => bench(scenario, run).memory(scenario),
     connections: (scenario, run) => bench(scenario, run).connections(scenario),
   };
@@ -85,6 +89,7 @@ interface Running {
   /** Its address. */
   readonly server: string;
   readonly child: Child;
+  readonly folder: string;
   /** Of all servers of the cluster. */
   readonly pids: readonly number[];
 }
@@ -172,6 +177,14 @@ class BrokerBench {
       const { metrics, records, seconds } = throughput(read.records, recordBytes, read.seconds);
       const live = [...latencyMetrics('ack', ack), ...latencyMetrics('end_to_end', endToEnd)];
       return { metrics: [...metrics, ...live], records, seconds };
+    });
+  }
+
+  async group(scenario: GroupScenario): Promise<Measurement> {
+    return await this.#withServer(async ({ server, folder }) => {
+      await this.#fill(server);
+      if (scenario.work === 'replay') evictFromPageCache(folder);
+      return groupMeasurement(scenario, await this.#work<GroupResult>(scenario.work, server));
     });
   }
 
@@ -291,7 +304,12 @@ class BrokerBench {
       const children = await Promise.all(places.map((place) => this.#startServer(place)));
       const [server, child] = [addressOf(places[0]!), children[0]!];
       try {
-        return await use({ server, child, pids: children.map(({ pid }) => pid) });
+        return await use({
+          server,
+          child,
+          folder: places[0]!.folder,
+          pids: children.map(({ pid }) => pid),
+        });
       } finally {
         await Promise.all(children.map((each) => each.stop()));
       }

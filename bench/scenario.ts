@@ -7,6 +7,7 @@ export type SystemName =
   | 'varve-librdkafka'
   | 'kafka'
   | 'kafka-defaults'
+  | 'kafka-modern'
   | 'kafka-perf'
   | 'kafka-librdkafka'
   | 'nats';
@@ -117,6 +118,13 @@ export interface ConnectionsScenario extends ScenarioBase {
   readonly recordBytes: number;
 }
 
+/** Consumer groups, or a replay, on a topic that holds `records`. `bench/load/job.ts` says what each work does. */
+export interface GroupScenario extends ScenarioBase, Records {
+  readonly kind: 'group';
+  readonly work: 'member' | 'assignment' | 'replay';
+  readonly records: number;
+}
+
 /** Brokers within a process, as tests use them. */
 export interface EmbeddedScenario extends ScenarioBase {
   readonly kind: 'embedded';
@@ -133,6 +141,7 @@ export type Scenario =
   | RestartScenario
   | MemoryScenario
   | ConnectionsScenario
+  | GroupScenario
   | EmbeddedScenario;
 
 export type ScenarioOf<Kind extends Scenario['kind']> = Extract<Scenario, { readonly kind: Kind }>;

@@ -1,3 +1,4 @@
+import { GROUP_SCENARIOS } from './group-scenarios.ts';
 import type {
   CatchUpScenario,
   FetchScenario,
@@ -237,6 +238,7 @@ export const scenarios: readonly Scenario[] = [
   ...LATENCIES,
   ...REPLICATED,
   CATCH_UP,
+  ...GROUP_SCENARIOS,
   {
     name: 'startup',
     group: 'startup',

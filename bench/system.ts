@@ -55,7 +55,17 @@ export interface Metric {
 }
 
 /** MB is 10^6 bytes; of bandwidth it counts record values, without any framing. */
-export type Unit = 'records/s' | 'MB/s' | 'ms' | 's/GiB' | 'MB' | 'KB' | 'records' | 's' | 'cores';
+export type Unit =
+  | 'records/s'
+  | 'commits/s'
+  | 'MB/s'
+  | 'ms'
+  | 's/GiB'
+  | 'MB'
+  | 'KB'
+  | 'records'
+  | 's'
+  | 'cores';
 
 /** Of which units less is better. */
 export const lowerIsBetter: ReadonlySet<Unit> = new Set(['ms', 's/GiB', 'MB', 'KB', 's', 'cores']);

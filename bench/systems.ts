@@ -25,7 +25,16 @@ export function systemsFor(
     ],
     kafka: [
       new Kafka(workspace),
-      new Kafka(workspace, 'kafka-defaults', new JavaLoad(workspace, 'Load', true)),
+      new Kafka(
+        workspace,
+        'kafka-defaults',
+        new JavaLoad(workspace, 'Load', { hasDefaults: true }),
+      ),
+      new Kafka(
+        workspace,
+        'kafka-modern',
+        new JavaLoad(workspace, 'Load', { groupProtocol: 'consumer' }),
+      ),
       new Kafka(workspace, 'kafka-perf', perf),
       new Kafka(workspace, 'kafka-librdkafka', librdkafka),
     ],

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { failover } from './failover.ts';
+import { runManyGroups } from './many-groups.ts';
 import { manyTopics } from './many-topics.ts';
 import { ClusterNodes } from './nodes.ts';
 import { recordFailover } from './record-failover.ts';
@@ -10,15 +11,16 @@ import { refill } from './refill.ts';
 import { rollingRestart } from './rolling.ts';
 import { loopback, NamespaceWires } from './wires.ts';
 
-const USAGE = `npm run bench:cluster -- failover [--rounds 50] | records [--rounds 50] | rolling [--rounds 2] | topics [--topics 10000 --partitions 10] | refill [--gib 2]
+const USAGE = `npm run bench:cluster -- failover [--rounds 50] | records [--rounds 50] | rolling [--rounds 2] | topics [--topics 10000 --partitions 10] | refill [--gib 2] | groups [--groups 10000 --rounds 4]
   three nodes in processes of their own, the built package with its defaults
   failover  kills, freezes and cuts off (as root) the active controller; how soon topics are made again, and are any lost
   records   kills, freezes, cuts off and restarts each node in turn; how long partitions take no record, and are any lost
   rolling   stops and starts one node after the other under a load that must not notice
   topics    makes many topics; what a failover, a start and the memory come to then
+  groups    commits 100 offsets for each of many groups; the size of their topic, and the time and memory of a failover
   refill    gives a node an empty disk; how fast it is filled again, and what a steady producer notices`;
 
-const MEASURES = ['failover', 'records', 'rolling', 'topics', 'refill'];
+const MEASURES = ['failover', 'records', 'rolling', 'topics', 'refill', 'groups'];
 
 /** Runs one measurement; returns the exit code. */
 async function main(): Promise<number> {
@@ -28,6 +30,7 @@ async function main(): Promise<number> {
       rounds: { type: 'string' },
       topics: { type: 'string', default: '10000' },
       partitions: { type: 'string', default: '10' },
+      groups: { type: 'string', default: '10000' },
       gib: { type: 'string', default: '2' },
     },
   });
@@ -50,6 +53,8 @@ async function main(): Promise<number> {
       return await runRecords(nodes, wires, canCut, Number(values.rounds ?? 50));
     }
     if (what === 'rolling') return await runRolling(nodes, Number(values.rounds ?? 2));
+    if (what === 'groups')
+      return await runManyGroups(nodes, folder, Number(values.groups), Number(values.rounds ?? 4));
     if (what === 'refill') return await runRefill(nodes, folder, Number(values.gib));
     return await runTopics(nodes, Number(values.topics), Number(values.partitions));
   } finally {

@@ -1,17 +1,21 @@
-import type { Mode } from '../scenario.ts';
+import type { GroupScenario, Mode } from '../scenario.ts';
 
 /** What a load process can do, in every language. */
-export type Work = 'produce' | 'fill' | 'fetch' | 'latency' | 'first';
+export type Work = 'produce' | 'fill' | 'fetch' | 'latency' | 'first' | GroupScenario['work'];
 
 /**
  * What a load process is told, as JSON in its first argument; a work does not look at the fields it
- * has no use for. All but `fetch` make the topic if it is not there.
+ * has no use for. Those that write make the topic if it is not there.
  *
  * - `produce` keeps `outstandingRecords` unacknowledged and counts what is acknowledged in the timed
  *   part; `fill` sends `records`. Both answer `records` and `seconds`.
  * - `fetch` reads the topic's `records` again and again; it answers the same, of all clients.
  * - `latency` sends `ratePerSecond` to one partition and answers `ack` and `endToEnd`.
  * - `first` says `waiting`, asks for the server until it is there, and sends one record.
+ * - `member` starts six new groups in turn, each on a new connection, and answers `firstRecordMs` of each. Then `clients`
+ *   groups commit after every record and wait for it; it answers those as `records` and `seconds`.
+ * - `assignment` starts `clients` members of one group. It answers the `seconds` until each has its even share.
+ * - `replay` reads the topic's `records` once, and answers them and the `seconds`.
  */
 export interface LoadJob {
   readonly work: Work;

@@ -1,6 +1,7 @@
 import { serveJob } from '../run/worker.ts';
 import { fetch } from './fetch.ts';
 import { first } from './first.ts';
+import { assignment, member, replay } from './groups.ts';
 import type { LoadJob, Work } from './job.ts';
 import { latency } from './latency.ts';
 import { fill, produce } from './produce.ts';
@@ -12,6 +13,9 @@ const works: Record<Work, (job: LoadJob) => Promise<object>> = {
   fetch,
   latency,
   first,
+  member,
+  assignment,
+  replay,
 };
 
 serveJob<LoadJob>((job) => works[job.work](job));

@@ -14,6 +14,12 @@ const LOADS = ['Load', 'Perf'] as const;
 /** `Load` is the bench's own, `Perf` Kafka's ProducerPerformance. */
 export type JavaLoadName = (typeof LOADS)[number];
 
+export interface JavaLoadOptions {
+  /** The producer gets no settings for speed. */
+  readonly hasDefaults: boolean;
+  readonly groupProtocol: 'classic' | 'consumer';
+}
+
 export interface KafkaPrograms {
   /** Folders of jars and classes. */
   readonly classPath: readonly string[];
@@ -35,7 +41,7 @@ export function installKafka(): KafkaPrograms {
   const jars = installKafkaJars();
   const load = installOnce(`kafka-load-${digestOf(SOURCES)}`, (folder) => {
     requireProgram('javac', '-version');
-    const sources = LOADS.map((name) => join(SOURCES, `${name}.java`));
+    const sources = [...LOADS, 'Groups'].map((name) => join(SOURCES, `${name}.java`));
     const args = ['-cp', join(jars, '*'), '-d', folder, ...sources];
     runInstaller({ file: 'javac', args, cwd: folder });
   });
@@ -60,11 +66,7 @@ export class KafkaJvm {
     return this.#start(['-Xmx512m'], [mainClass, ...args], deadlineMs);
   }
 
-  load(
-    mainClass: JavaLoadName,
-    job: LoadJob & { readonly hasDefaults: boolean },
-    deadlineMs: number,
-  ): Child {
+  load(mainClass: JavaLoadName, job: LoadJob & JavaLoadOptions, deadlineMs: number): Child {
     return this.#start(['-Xmx1g'], [mainClass, JSON.stringify(job)], deadlineMs);
   }
 

@@ -1,7 +1,7 @@
 import type { LoadJob } from '../load/job.ts';
 import type { Child } from '../run/child.ts';
 import type { Workspace } from '../run/workspace.ts';
-import { installKafka, type JavaLoadName, KafkaJvm } from './kafka-jvm.ts';
+import { installKafka, type JavaLoadName, type JavaLoadOptions, KafkaJvm } from './kafka-jvm.ts';
 import { installLibrdkafka } from './librdkafka-install.ts';
 
 /** A program that loads whatever speaks Kafka's protocol: Kafka and Varve alike. */
@@ -15,14 +15,17 @@ export interface KafkaLoad {
 export class JavaLoad implements KafkaLoad {
   readonly #workspace: Workspace;
   readonly #mainClass: JavaLoadName;
-  readonly #hasDefaults: boolean;
+  readonly #options: JavaLoadOptions;
   #jvm: KafkaJvm | undefined;
 
-  /** @param hasDefaults its producer gets no settings for speed */
-  constructor(workspace: Workspace, mainClass: JavaLoadName, hasDefaults = false) {
+  constructor(
+    workspace: Workspace,
+    mainClass: JavaLoadName,
+    options: Partial<JavaLoadOptions> = {},
+  ) {
     this.#workspace = workspace;
     this.#mainClass = mainClass;
-    this.#hasDefaults = hasDefaults;
+    this.#options = { hasDefaults: false, groupProtocol: 'classic', ...options };
   }
 
   prepare(): void {
@@ -31,7 +34,7 @@ export class JavaLoad implements KafkaLoad {
 
   start(job: LoadJob, deadlineMs: number): Child {
     if (this.#jvm === undefined) throw new Error('prepare() was not called');
-    return this.#jvm.load(this.#mainClass, { ...job, hasDefaults: this.#hasDefaults }, deadlineMs);
+    return this.#jvm.load(this.#mainClass, { ...job, ...this.#options }, deadlineMs);
   }
 }
 

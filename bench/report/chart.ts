@@ -69,6 +69,7 @@ const COLOURS: Readonly<Record<SystemName, string>> = {
   'varve-perf': '#e8a27a',
   'varve-librdkafka': '#e8a27a',
   kafka: '#5b8bd0',
+  'kafka-modern': '#5b7fb8',
   'kafka-defaults': '#9dbbe4',
   'kafka-perf': '#9dbbe4',
   'kafka-librdkafka': '#9dbbe4',

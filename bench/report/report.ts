@@ -95,6 +95,7 @@ const titles: Readonly<Record<SystemName, string>> = {
   varve: 'Varve',
   'varve-kafka': 'Varve by Kafka’s client',
   kafka: 'Kafka',
+  'kafka-modern': 'Kafka with KIP-848 groups',
   'kafka-defaults': 'Kafka by default batches',
   'varve-perf': 'Varve by perf tool',
   'kafka-perf': 'Kafka by perf tool',

@@ -63,6 +63,9 @@ public final class Load {
         case "fetch" -> load.fetch();
         case "latency" -> load.latency();
         case "first" -> load.first();
+        case "member" -> new Groups(load, job).member();
+        case "assignment" -> new Groups(load, job).assignment();
+        case "replay" -> new Groups(load, job).replay();
         default -> throw new IllegalArgumentException("unknown work " + work);
       });
       System.exit(0);
@@ -309,7 +312,7 @@ public final class Load {
     }
   }
 
-  private List<TopicPartition> allPartitions() {
+  List<TopicPartition> allPartitions() {
     return IntStream.range(0, partitions).mapToObj(i -> new TopicPartition(TOPIC, i)).toList();
   }
 
@@ -333,7 +336,7 @@ public final class Load {
     return settings;
   }
 
-  private Map<String, Object> consumerSettings() {
+  Map<String, Object> consumerSettings() {
     Map<String, Object> settings = new LinkedHashMap<>();
     settings.put("bootstrap.servers", server);
     settings.put("key.deserializer", ByteArrayDeserializer.class);
@@ -344,7 +347,7 @@ public final class Load {
     return settings;
   }
 
-  private static Map<String, ?> run(long records, long start) {
+  static Map<String, ?> run(long records, long start) {
     return run(records, start, secondsSince(start));
   }
 
@@ -367,7 +370,7 @@ public final class Load {
     return summary;
   }
 
-  private static void sleep(double seconds) throws InterruptedException {
+  static void sleep(double seconds) throws InterruptedException {
     Thread.sleep((long) (seconds * 1_000));
   }
 

@@ -43,6 +43,7 @@ func main() {
 	}
 	works := map[string]func(Job) (any, error){
 		"produce": produce, "fill": fill, "fetch": fetch, "latency": latency, "first": first,
+		"member": member, "replay": replay,
 	}
 	work, ok := works[job.Work]
 	if !ok {

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { aims } from '../../../bench/aims.ts';
+import { groupMeasurement } from '../../../bench/group-scenarios.ts';
 import { latencyMetrics } from '../../../bench/load/latency-summary.ts';
 import type { Scenario, SystemName } from '../../../bench/scenario.ts';
 import { groups, scenarios } from '../../../bench/scenarios.ts';
@@ -32,6 +33,12 @@ function metricsOf(scenario: Scenario): string[] {
       return namesOf(startup([1]).metrics);
     case 'restart':
       return namesOf(restart(1, 1, 1).metrics);
+    case 'group':
+      return groupMeasurement(scenario, {
+        records: 1,
+        seconds: 1,
+        firstRecordMs: [1, 1],
+      }).metrics.map(({ name }) => name);
     case 'memory':
       return ['idle_rss', 'loaded_rss', 'packages_rss'];
     case 'connections':

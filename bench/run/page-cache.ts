@@ -1,0 +1,12 @@
+import { execFileSync } from 'node:child_process';
+
+/** Drops the large files of a folder from the page cache, so that the next read goes to the disk. Needs GNU coreutils. */
+export function evictFromPageCache(folder: string): void {
+  // The kernel drops only pages that it has written.
+  const sync = ['-exec', 'sync', '{}', ';'];
+  const drop = ['-exec', 'dd', 'if={}', 'iflag=nocache', 'count=0', 'status=none', ';'];
+  const args = [folder, '-type', 'f', '-size', '+1M', ...sync, ...drop, '-print'];
+  if (execFileSync('find', args).length === 0) {
+    throw new Error(`no file in ${folder} could be dropped from the page cache; that needs GNU dd`);
+  }
+}

@@ -92,8 +92,8 @@ test('tagged fields of other programs are skipped', () => {
     changedMs: 0,
   });
   const member = bytes('0005 0001 67 0001 6d');
-  const classic = bytes('0000 00 00 02 63 02 68 01 00 00000001 00 01 00 02 ffff');
-  expect(decodeModernRecord({ key: member, value: classic }).value).toMatchObject({
+  const tagged = bytes('0000 00 00 02 63 02 68 01 00 00000001 00 01 07 02 ffff');
+  expect(decodeModernRecord({ key: member, value: tagged }).value).toMatchObject({
     clientId: 'c',
   });
 });

@@ -52,8 +52,8 @@ export async function replay(
     });
     const announced = records.caughtUp.then(async (checkpoint) => {
       await flush(checkpoint);
-      context.errors.tell(`caught up with ${topic}\n`);
       if (options.untilEnd) await records.close();
+      else context.errors.tell(`caught up with ${topic}\n`);
     });
     const print = async (): Promise<void> => {
       for await (const record of records) {

@@ -27,7 +27,7 @@ test('each run prints what has come since the checkpoint', async () => {
   expect(await untilEnd('--from', '1')).toEqual({
     code: 0,
     stdout: 'b\nc\n',
-    stderr: 'caught up with runs\n',
+    stderr: '',
   });
   expect(await untilEnd()).toMatchObject({ code: 0, stdout: '' });
   await send('d');
@@ -43,7 +43,9 @@ test('it goes on live, and Ctrl-C saves the position', async () => {
   await send('new');
   await stdout.until('new');
   controller.abort(new Interrupted('SIGINT'));
-  expect((await running).code).toBe(130);
+  const { code, stderr } = await running;
+  expect(code).toBe(130);
+  expect(stderr).toContain('caught up with live');
   expect((await untilEnd()).stdout).toBe('');
 });
 

@@ -8,6 +8,7 @@ import { createRequire } from 'node:module';
 import { dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'vite';
+import { pageFiles } from '../src/console/page-files.ts';
 
 const ENTRIES = ['cli/main', 'server/main', 'client/main', 'testing/main'];
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
@@ -49,6 +50,14 @@ await build({
     },
   },
   plugins: [
+    {
+      // The package carries the finished page, and needs neither its libraries nor a bundler.
+      name: 'console-page',
+      async load(id) {
+        if (!id.endsWith('/src/console/page-files.ts')) return null;
+        return `export const pageFiles = async () => (${JSON.stringify(await pageFiles())});`;
+      },
+    },
     {
       name: 'ascii',
       generateBundle(_, bundle) {

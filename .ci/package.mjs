@@ -68,7 +68,8 @@ async function withBroker(node, app, dataDir, work) {
   });
   const exited = new Promise((resolve) => child.once('exit', resolve));
   try {
-    work(await readyAddress(child));
+    const ready = await readyEvent(child);
+    await work(ready.grpc, ready.console);
     child.kill('SIGTERM');
     const code = await exited;
     if (code !== 0) throw new Error(`the broker ended with ${code}`);
@@ -80,14 +81,33 @@ async function withBroker(node, app, dataDir, work) {
   }
 }
 
-async function readyAddress(child) {
+async function readyEvent(child) {
   for await (const line of createInterface({ input: child.stdout })) {
     const message = JSON.parse(line);
     if (message.event !== 'ready') continue;
     child.stdout.resume();
-    return message.grpc;
+    return message;
   }
   throw new Error('the broker ended before it was ready');
+}
+
+/** The page, its files and the messages of `t` come from a package that has no bundler. */
+async function useConsole(url) {
+  const load = async (path, options) => {
+    const response = await fetch(url + path, options);
+    const text = await response.text();
+    if (!response.ok) throw new Error(`${url}${path} answered ${response.status}: ${text}`);
+    return text;
+  };
+  const files = (await load('')).match(/console\/[\w.]+/g);
+  const texts = await Promise.all(files.map((path) => load(path)));
+  if (!texts.join().includes('Create topic')) throw new Error(`the page is not in ${files}`);
+  const page = await load('console/api/messages', {
+    method: 'POST',
+    headers: { 'content-type': 'application/json' },
+    body: JSON.stringify({ topic: 't', order: 'newest' }),
+  });
+  if (JSON.parse(page).messages.length !== 3) throw new Error(`the console has read ${page}`);
 }
 
 const script = `
@@ -240,6 +260,9 @@ try {
         });
         if (lines.sort().join() !== 'one,three,two') throw new Error(`consumed ${lines}`);
       },
+    );
+    await check(`${name}: the console serves its page and reads messages`, () =>
+      withBroker(node, app, join(work, `data${version}`), (_, url) => useConsole(url)),
     );
   }
 } catch (error) {

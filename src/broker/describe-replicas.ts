@@ -8,6 +8,7 @@ export interface ReplicasAnswer {
   readonly detail: string;
   readonly logStartOffset: Offset;
   readonly logEndOffset: Offset;
+  readonly sizeBytes: number;
   /** All but the leader; none on an error. */
   readonly replicas: readonly ReplicaProgress[];
 }
@@ -21,11 +22,16 @@ export function describeReplicas(
   const found = lookup({ ...topicPartition, ...unclaimed });
   if ('refusal' in found) {
     const { row, detail } = found.refusal;
-    const nothing = { logStartOffset: offset(0), logEndOffset: offset(0), replicas: [] };
+    const nothing = {
+      logStartOffset: offset(0),
+      logEndOffset: offset(0),
+      sizeBytes: 0,
+      replicas: [],
+    };
     return { row: readerRow(row), detail, ...nothing };
   }
   const { log, inSync } = found.partition;
-  const { logStartOffset, logEndOffset } = log;
+  const { logStartOffset, logEndOffset, sizeInBytes: sizeBytes } = log;
   const replicas = inSync?.progress ?? [];
-  return { row: Errors.NONE, detail: '', logStartOffset, logEndOffset, replicas };
+  return { row: Errors.NONE, detail: '', logStartOffset, logEndOffset, sizeBytes, replicas };
 }

@@ -33,6 +33,8 @@ export interface CommandContext {
 export interface NodeProcess {
   /** True when it serves, false if it ends before. */
   readonly ready: Promise<boolean>;
+  /** Known when it is ready, if its console is on. */
+  readonly consoleUrl?: string | undefined;
   /** Its exit code, or the name of the signal that ended it. */
   readonly ended: Promise<number | string>;
   /** The newest line of its log, which says why it has ended. */

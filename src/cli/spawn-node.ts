@@ -14,7 +14,12 @@ export async function spawnNode(args: readonly string[], logFile: string): Promi
   const child = spawn(process.execPath, program, { stdio: ['ignore', 'pipe', log.fd] });
   const ready = Promise.withResolvers<boolean>();
   const ended = Promise.withResolvers<number | string>();
-  createInterface({ input: child.stdout! }).on('line', () => ready.resolve(true));
+  let consoleUrl: string | undefined;
+  createInterface({ input: child.stdout! }).on('line', (line) => {
+    // Options of Node can make it print lines that are no JSON.
+    consoleUrl ??= /"console":"([^"]+)"/.exec(line)?.[1];
+    ready.resolve(true);
+  });
   const end = (how: number | string): void => {
     ready.resolve(false);
     ended.resolve(how);
@@ -28,6 +33,9 @@ export async function spawnNode(args: readonly string[], logFile: string): Promi
   await log.close();
   return {
     ready: ready.promise,
+    get consoleUrl() {
+      return consoleUrl;
+    },
     ended: ended.promise,
     lastLine: async () =>
       failure ?? (await readFile(logFile, 'utf8')).trimEnd().split('\n').at(-1)!,

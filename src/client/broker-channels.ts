@@ -37,7 +37,7 @@ const MAX_MESSAGE_BYTES = 128 * 1024 * 1024;
 export class BrokerChannels {
   readonly #settings: BrokerChannelsSettings;
   readonly #env: ClientEnv;
-  readonly #transport: Transport;
+  readonly #transport: Pick<Transport, 'connect'>;
   readonly #channels = new Map<string, Channel>();
   readonly #addresses = new Map<number, string>();
   #known: readonly string[] = [];
@@ -47,7 +47,11 @@ export class BrokerChannels {
   #failures = 0;
   #closed = false;
 
-  constructor(settings: BrokerChannelsSettings, env: ClientEnv, transport: Transport) {
+  constructor(
+    settings: BrokerChannelsSettings,
+    env: ClientEnv,
+    transport: Pick<Transport, 'connect'>,
+  ) {
     if (settings.bootstrap.length === 0) {
       throw argumentError('option `brokers` is empty; give at least one HOST:PORT');
     }

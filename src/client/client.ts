@@ -33,7 +33,7 @@ export interface ClientOptions {
 /** The base of a client: the machine, and a way to reach brokers. */
 export interface ClientPorts {
   readonly env: ClientEnv;
-  readonly transport: Transport;
+  readonly transport: Pick<Transport, 'connect'>;
   readonly tls?: TlsOptions | undefined;
 }
 

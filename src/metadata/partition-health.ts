@@ -60,6 +60,23 @@ export function ailmentsOf({
 
 const NONE: readonly Ailment[] = [];
 
+/** A partition as a client sees it. */
+interface DescribedPartition {
+  readonly leaderId: number;
+  readonly replicaIds: readonly number[];
+  readonly addingIds: readonly number[];
+  readonly isrIds: readonly number[];
+  readonly minInSync: number;
+}
+
+export const problemsOf = (partition: DescribedPartition): readonly Ailment[] =>
+  ailmentsOf({
+    hasLeader: partition.leaderId >= 0,
+    replicas: partition.replicaIds.length - partition.addingIds.length,
+    inSync: partition.isrIds.length,
+    minInSync: partition.minInSync,
+  });
+
 /** How many partitions of the cluster have each problem. */
 export function countAilments(image: MetadataImage): Readonly<Record<Ailment, number>> {
   const counts = { offline: 0, 'below-minimum': 0, 'under-replicated': 0 };

@@ -351,6 +351,7 @@ export interface PartitionReplicas {
   readonly logStartOffset: number;
   readonly logEndOffset: number;
   readonly replicas: readonly ReplicaProgress[];
+  readonly sizeBytes: number;
 }
 
 export interface ReplicaProgress {

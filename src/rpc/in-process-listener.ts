@@ -1,7 +1,7 @@
 import type { Timers } from '../env/ports.ts';
 import { Errors } from '../model/errors.ts';
 import { rpcStatusOfRow } from './error-message.ts';
-import type { Listener, ListenOptions, RpcStatus, ServerHandlers } from './transport.ts';
+import type { ConnectOptions, Listener, RpcStatus, ServerHandlers } from './transport.ts';
 
 /** An open call or stream, for code that may have to end it. */
 export interface OpenCall {
@@ -20,7 +20,7 @@ export class InProcessListener implements Listener {
   #closing = false;
 
   constructor(
-    settings: { address: string; service: ServerHandlers; options: ListenOptions },
+    settings: { address: string; service: ServerHandlers; options: ConnectOptions },
     timers: Timers,
     forget: () => void,
   ) {

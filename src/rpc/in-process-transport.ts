@@ -6,7 +6,6 @@ import {
   type Channel,
   type ConnectOptions,
   type Listener,
-  type ListenOptions,
   RpcCode,
   RpcError,
   type ServerHandlers,
@@ -57,7 +56,7 @@ export class InProcessTransport implements Transport {
   async listen(
     address: string,
     service: ServerHandlers,
-    options: ListenOptions,
+    options: ConnectOptions,
   ): Promise<Listener> {
     const { host, port } = parseAddress(address);
     let free = FIRST_FREE_PORT;

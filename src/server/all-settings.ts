@@ -1,6 +1,7 @@
 import { brokerSettings } from '../broker/broker-config.ts';
 import { groupSettings } from '../broker/group-config.ts';
 import type { AnySettingGroup } from '../config/parse-settings.ts';
+import { consoleSettings } from '../console/console-config.ts';
 import { controllerSettings } from '../controller/controller-config.ts';
 import { grpcSettings } from '../grpc/grpc-config.ts';
 import { kafkaSettings } from '../kafka/kafka-config.ts';
@@ -14,6 +15,7 @@ export const allSettings: { readonly [room: string]: AnySettingGroup } = {
   server: serverSettings,
   grpc: grpcSettings,
   kafka: kafkaSettings,
+  console: consoleSettings,
   broker: brokerSettings,
   'consumer groups': groupSettings,
   controller: controllerSettings,

@@ -1,5 +1,6 @@
 import type { IncomingMessage, Server, ServerOptions, ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import type { HttpAnswer as Answer, WebConsole } from '../console/web-console.ts';
 import type { RecoveryState } from '../log/recovery-progress.ts';
 import { formatAddress, parseAddress } from '../rpc/address.ts';
 import type { Logger } from '../telemetry/logger.ts';
@@ -23,6 +24,7 @@ export interface HttpSources {
   readonly metrics: Metrics;
   readonly readiness: () => Readiness;
   readonly logger: Logger;
+  readonly console?: Pick<WebConsole, 'answer'>;
 }
 
 export interface HttpEndpoint {
@@ -33,7 +35,8 @@ export interface HttpEndpoint {
 }
 
 /**
- * Serves metrics and health, read only:
+ * Serves metrics, health and the console:
+ * - `/` and `/console/…`: the console.
  * - `/metrics`: Prometheus' text format.
  * - `/healthz`: 200 as long as the event loop turns.
  * - `/readyz`: 200 when ready, 503 with the reasons when not (a cluster without a majority is one), how far the
@@ -72,12 +75,6 @@ const limits: ServerOptions = {
   connectionsCheckingInterval: 1_000,
 };
 
-interface Answer {
-  readonly status: number;
-  readonly type: string;
-  readonly body: string;
-}
-
 async function handle(
   request: IncomingMessage,
   response: ServerResponse,
@@ -85,23 +82,33 @@ async function handle(
 ): Promise<void> {
   let answer: Answer;
   try {
-    answer = await route(request, sources);
+    answer = await route(request, response, sources);
   } catch (err) {
     sources.logger.error({ err, path: request.url }, 'an HTTP request failed');
     answer = json(500, { error: 'the request failed, the log says why' });
   }
-  const { status, type, body } = answer;
+  const { status, type, body, headers } = answer;
   response.writeHead(status, {
     'content-type': type,
     'content-length': Buffer.byteLength(body),
     'cache-control': 'no-store',
     ...(status === 405 ? { allow: 'GET, HEAD' } : {}),
+    ...headers,
   });
   response.end(body);
 }
 
-async function route(request: IncomingMessage, sources: HttpSources): Promise<Answer> {
+async function route(
+  request: IncomingMessage,
+  response: ServerResponse,
+  sources: HttpSources,
+): Promise<Answer> {
   const path = request.url?.split('?', 1)[0] ?? '';
+  if (sources.console !== undefined && (path === '/' || path.startsWith('/console/'))) {
+    const gone = new AbortController();
+    response.once('close', () => gone.abort());
+    return sources.console.answer(request, path, gone.signal);
+  }
   const page = pages.get(path);
   if (page === undefined) {
     return json(404, { error: `there is no such page, there are ${[...pages.keys()].join(', ')}` });
@@ -129,7 +136,7 @@ function reportReadiness({ readiness }: HttpSources): Answer {
   return json(state.ready ? 200 : 503, state);
 }
 
-const json = (status: number, body: unknown): Answer => ({
+export const json = (status: number, body: unknown): Answer => ({
   status,
   type: 'application/json; charset=utf-8',
   body: `${JSON.stringify(body)}\n`,

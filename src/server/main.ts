@@ -36,6 +36,8 @@ export interface RunningServer extends AsyncDisposable {
   readonly grpcAddress: string;
   /** `HOST:PORT` of metrics and health; empty if there is none. */
   readonly httpAddress: string;
+  /** The URL of the console; empty if it is off. */
+  readonly consoleUrl: string;
   /** `HOST:PORT` of each Kafka listener, in the order of the settings. */
   readonly kafkaAddresses: readonly string[];
   readonly clusterId: string;
@@ -82,6 +84,7 @@ export async function startServer(options: StartServerOptions): Promise<RunningS
   return {
     grpcAddress: server.grpcAddress,
     httpAddress: server.httpAddress,
+    consoleUrl: server.consoleUrl,
     kafkaAddresses: server.kafkaAddresses,
     clusterId: server.clusterId,
     nodeId: server.nodeId,

@@ -20,10 +20,17 @@ import { isMember, isVoter, type Member, memberOf } from '../raft/configuration.
 import { serveReplicas } from '../replication/replica-network.ts';
 import { HandlerTable } from '../rpc/method.ts';
 import { NodeChannels } from '../rpc/node-channels.ts';
-import type { Listener, OnRefused, TlsOptions, Transport } from '../rpc/transport.ts';
+import type {
+  Listener,
+  OnRefused,
+  ServerHandlers,
+  TlsOptions,
+  Transport,
+} from '../rpc/transport.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import type { DataDirectory } from './data-directory.ts';
 import { listening } from './listening.ts';
+import { serveRelay } from './relay.ts';
 
 /** Memory for everything that arrives from peers: the pieces of two snapshots, and what goes with them. */
 const MEMORY_BYTES = 4 * PEER_MESSAGE_BYTES_MAX;
@@ -56,6 +63,8 @@ export interface PeerDoorParts {
   readonly transport: Transport;
   readonly logger: Logger;
   readonly onRefused: OnRefused;
+  /** The handlers of the gRPC listener, once it is open. */
+  readonly door: () => ServerHandlers | undefined;
 }
 
 /** This node among its peers: it listens for them, forms or joins a cluster with them, and carries Raft. */
@@ -144,6 +153,7 @@ export class PeerDoor {
     table.onCall(listEndOffsets, async ({ partitions }) => ({
       offsets: partitions.map((each) => broker()?.endOffset(each) ?? -1),
     }));
+    serveRelay(table, this.#parts.door);
     this.#peers.addHandlers(table);
     this.#forming.addHandlers(table);
     const opening = transport.listen(listener, table, {

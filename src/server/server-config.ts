@@ -89,7 +89,7 @@ export const serverSettings: SettingGroup<ServerConfig> = {
   httpListener: setting.text({
     key: 'http.listener',
     default: '127.0.0.1:9644',
-    doc: 'HOST:PORT of metrics and health (/metrics, /healthz, /readyz); empty for none.',
+    doc: 'HOST:PORT of the console, metrics and health (/, /metrics, /healthz, /readyz); empty for none.',
   }),
   insecure: setting.boolean({
     key: 'insecure',

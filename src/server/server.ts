@@ -4,6 +4,7 @@ import { groupSettings } from '../broker/group-config.ts';
 import { checkUnknown, type GivenSettings, parseSettings } from '../config/parse-settings.ts';
 import { settingValues } from '../config/setting-values.ts';
 import { withoutUnitKeys } from '../config/unit-keys.ts';
+import { consoleSettings } from '../console/console-config.ts';
 import { controllerSettings } from '../controller/controller-config.ts';
 import type { Env } from '../env/ports.ts';
 import { randomId } from '../env/random-id.ts';
@@ -23,6 +24,8 @@ import type { Logger } from '../telemetry/logger.ts';
 import type { Metrics } from '../telemetry/metrics.ts';
 import { allSettings } from './all-settings.ts';
 import { CertificateWatch } from './certificate-watch.ts';
+import type { ServingNode } from './console-client.ts';
+import { ConsoleDoor } from './console-door.ts';
 import { DataDirectory } from './data-directory.ts';
 import { describeLog } from './describe-log.ts';
 import { type HttpEndpoint, type Readiness, serveHttp } from './http.ts';
@@ -89,6 +92,7 @@ export class Server {
   readonly #config: ServerConfig;
   readonly #parts: ServerParts;
   #http: HttpEndpoint | undefined;
+  #console: ConsoleDoor | undefined;
   readonly #onRefused: OnRefused;
   readonly #incarnationId: string;
   #data: DataDirectory | undefined;
@@ -165,6 +169,11 @@ export class Server {
     return this.#http?.address ?? '';
   }
 
+  /** The URL of the console; empty if it is off. */
+  get consoleUrl(): string {
+    return this.#console?.whyOff === '' ? `http://${this.httpAddress}/` : '';
+  }
+
   /** `HOST:PORT` of each Kafka listener. */
   get kafkaAddresses(): readonly string[] {
     return this.#kafka?.addresses ?? [];
@@ -207,7 +216,7 @@ export class Server {
     const { tls, kafkaPlans, kafkaTls, peerTls, voters } = await this.#checkListeners();
     const all = [tls, kafkaTls, peerTls].filter((each) => each !== undefined);
     this.#certificates = new CertificateWatch(all, { ...env, logger, metrics });
-    await this.#openHttp();
+    await this.#openHttp(options.settings);
     this.#throwIfEnding();
     this.#data = await DataDirectory.open(
       {
@@ -323,7 +332,7 @@ export class Server {
           ...{ voters, listener, advertised, clusterId, heartbeatIntervalMs, tls },
           ...{ incarnationId: this.#incarnationId, settings: sharedSettings(settings) },
         },
-        { env, transport, logger, onRefused: this.#onRefused },
+        { env, transport, logger, onRefused: this.#onRefused, door: () => this.#door?.handlers },
       );
     }
     const config = parseSettings(controllerSettings, settings);
@@ -379,14 +388,23 @@ export class Server {
     return { tls, kafkaPlans, kafkaTls, peerTls, voters };
   }
 
-  async #openHttp(): Promise<void> {
+  async #openHttp(settings: GivenSettings): Promise<void> {
     const { httpListener, insecure, httpInsecure } = this.#config;
     if (httpListener === '') return;
     checkHttpListener(httpListener, insecure || httpInsecure);
-    const { metrics, logger } = this.#parts;
+    const { env, metrics, logger } = this.#parts;
+    this.#console = new ConsoleDoor(
+      { ...this.#config, ...parseSettings(consoleSettings, settings) },
+      { env, logger, serving: () => this.#serving() },
+    );
     const readiness = (): Readiness => this.readiness;
-    const serving = serveHttp(httpListener, { metrics, readiness, logger });
+    const serving = serveHttp(httpListener, { metrics, readiness, logger, console: this.#console });
     this.#http = await listening('http.listener', httpListener, serving);
+  }
+
+  #serving(): ServingNode | string {
+    if (this.#notReady.length > 0) return this.readiness.reasons.join('; ');
+    return { broker: this.#broker!, handlers: this.#door!.handlers, peers: this.#peers?.channels };
   }
 
   async #openKafka(
@@ -437,6 +455,7 @@ export class Server {
     const patienceMs = wasReady ? this.#config.shutdownTimeoutMs : 0;
     await Promise.all([this.#kafka?.close(patienceMs), this.#grpc?.close(patienceMs)]);
     this.#broker?.stop();
+    await this.#console?.close();
     await this.#metadata?.close();
     try {
       if (!(await this.#closeData())) return;

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { type Result, runSuite, type Verdict } from './check.ts';
+import { consoleSuite } from './console/suite.ts';
 import { writeAdminMethods } from './kafka/admin/admin-methods.ts';
 import { clusterSuite } from './kafka/cluster/cluster-suite.ts';
 import { copySuite } from './kafka/disk/copy-suite.ts';
@@ -31,6 +32,7 @@ const suites: Readonly<Record<string, (folder: string) => Promise<Result[]>>> = 
   dump: (folder) => runSuite(dumpSuite, folder),
   'cut-networks': (folder) => runSuite(cutNetworkSuite, folder),
   'power-cuts': (folder) => runSuite(powerCutSuite, folder),
+  console: (folder) => runSuite(consoleSuite, folder),
   cluster: (folder) => runSuite(clusterSuite, folder),
 };
 

@@ -33,6 +33,7 @@ export const floors: ReadonlyMap<string, Room> = new Map([
   ['broker', room(6)],
   ['grpc', room(7)],
   ['kafka', room(7)],
+  ['console', room(7)],
   ['server', room(8)],
   ['cli', room(9)],
   ['testing', room(9)],
@@ -51,6 +52,9 @@ export const packageRooms: ReadonlyMap<string, string> = new Map([
   ['yaml', 'config'],
   ['@node-rs/crc32', 'codec'],
   ['@platformatic/wasm-utils', 'codec'],
+  ['preact', 'console'],
+  ['valibot', 'console'],
+  ['rolldown', 'console'],
   ['commander', 'cli'],
 ]);
 
@@ -70,6 +74,8 @@ export const nodeModules: ReadonlyMap<string, readonly string[]> = new Map([
   // For CommonJS packages, and for the host names that certificates carry.
   ['rpc', ['node:module', 'node:tls']],
   ['kafka', ['node:net', 'node:tls']],
+  // A clone bundles the page from its sources.
+  ['console', ['node:fs/promises', 'node:module']],
   ['telemetry', ['node:module']],
   ['server', ['node:fs/promises', 'node:http', 'node:module', 'node:os', 'node:process']],
   [

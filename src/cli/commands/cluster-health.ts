@@ -1,4 +1,4 @@
-import { type Ailment, ailments, ailmentsOf } from '../../metadata/partition-health.ts';
+import { type Ailment, ailments, problemsOf } from '../../metadata/partition-health.ts';
 import type { PartitionDescription } from '../../rpc/admin-messages.ts';
 import { formatColumns } from '../columns.ts';
 import type { CommandContext } from '../command-context.ts';
@@ -56,11 +56,3 @@ const row = (
   ...[each.topic, each.partition, each.leaderId < 0 ? 'none' : String(each.leaderId)],
   ...[each.replicaIds, each.isrIds, each.offlineIds, each.problems].map((list) => list.join(',')),
 ];
-
-const problemsOf = (partition: PartitionDescription): readonly Ailment[] =>
-  ailmentsOf({
-    hasLeader: partition.leaderId >= 0,
-    replicas: partition.replicaIds.length - partition.addingIds.length,
-    inSync: partition.isrIds.length,
-    minInSync: partition.minInSync,
-  });

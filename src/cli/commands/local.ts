@@ -69,7 +69,7 @@ export async function local(options: LocalCommandOptions, context: CommandContex
     );
     if (signal.aborted) return;
     await upgrade(nodes, context);
-    await output.write(summary(nodes, resolve(options.dataDir)));
+    await output.write(summary(nodes, resolve(options.dataDir), processes[0]!.consoleUrl));
     await Promise.all(processes.map(({ ended }) => ended));
   } finally {
     stop();
@@ -163,7 +163,7 @@ function startArguments(
   ];
 }
 
-function summary(nodes: readonly LocalNode[], dataDir: string): string {
+function summary(nodes: readonly LocalNode[], dataDir: string, consoleUrl?: string): string {
   const list = (kind: keyof typeof LISTENERS): string =>
     nodes.map(({ addresses }) => addresses[kind]).join(', ');
   const { grpc, kafka } = nodes[0]!.addresses;
@@ -176,6 +176,7 @@ function summary(nodes: readonly LocalNode[], dataDir: string): string {
     `  data   ${dataDir}`,
     `  logs   ${join(dataDir, 'node-*.log')}`,
     '',
+    ...(consoleUrl === undefined ? [] : [`Open the console in a browser: ${consoleUrl}`, '']),
     'Try it in another terminal:',
     `  npx varve topic create greetings${client}`,
     `  echo hello | npx varve produce greetings${client}`,

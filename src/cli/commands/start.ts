@@ -121,19 +121,27 @@ async function orBadConfig<T>(work: Promise<T>): Promise<T> {
 }
 
 async function announce(
-  { grpcAddress: grpc, kafkaAddresses: kafka, httpAddress: http, clusterId, nodeId }: RunningServer,
+  {
+    grpcAddress: grpc,
+    kafkaAddresses: kafka,
+    httpAddress: http,
+    consoleUrl,
+    clusterId,
+    nodeId,
+  }: RunningServer,
   { dataDir, json }: StartCommandOptions,
   settings: CollectedSettings['given'],
   { output }: CommandContext,
 ): Promise<void> {
   const { durability } = parseSettings(topicLogDefaultSettings, settings);
   const text = json
-    ? `${JSON.stringify({ event: 'ready', grpc, kafka, http, dataDir, clusterId, nodeId })}\n`
+    ? `${JSON.stringify({ event: 'ready', grpc, kafka, http, dataDir, clusterId, nodeId, console: consoleUrl })}\n`
     : [
         `varve ${SERVER_VERSION} is ready: node ${nodeId} of cluster ${clusterId}`,
         `  gRPC        ${grpc}`,
         `  Kafka       ${kafka.length === 0 ? 'none' : kafka.join(', ')}`,
         `  HTTP        ${http === '' ? 'none' : `http://${http}/metrics`}`,
+        `  console     ${consoleUrl || 'off'}`,
         `  data        ${dataDir}`,
         `  durability  ${durability}: ${durabilityMeaning[durability]}`,
         '',

@@ -27,7 +27,13 @@ function processes() {
       ended.resolve(0);
     };
     const lastLine = async () => `varve: the port of ${at + 1} is taken`;
-    return { ready: ready.promise, ended: ended.promise, lastLine, stop };
+    return {
+      ready: ready.promise,
+      ended: ended.promise,
+      lastLine,
+      stop,
+      consoleUrl: 'http://localhost:1/',
+    };
   };
   return { started, logs, ends, readies, stopped, spawnNode };
 }
@@ -55,6 +61,7 @@ test('a cluster from before is upgraded, and one that cannot be asked runs all t
     for (const end of ends) end(0);
     const { code, stdout, stderr } = await finished;
     expect([code, stdout.split('\n')[0]]).toEqual([0, 'varve is ready: 3 nodes']);
+    expect(stdout).toContain('Open the console in a browser: http://localhost:1/\n');
     expect(stdout).toContain('  npx varve topic create greetings\n');
     return stderr;
   };

@@ -31,6 +31,7 @@ async function start(args: readonly string[], options: RunOptions = {}) {
         grpcAddress: '127.0.0.1:9095',
         kafkaAddresses: ['127.0.0.1:9092'],
         httpAddress: '127.0.0.1:9644',
+        consoleUrl: 'http://127.0.0.1:9644/',
         clusterId: 'abc',
         nodeId: 1,
         renewCertificates: async () => {
@@ -54,6 +55,7 @@ test('it says what it serves and stops in order at a signal, with 0', async () =
   expect(stdout).toContain('  gRPC        127.0.0.1:9095\n');
   expect(stdout).toContain('  Kafka       127.0.0.1:9092\n');
   expect(stdout).toContain('  HTTP        http://127.0.0.1:9644/metrics\n');
+  expect(stdout).toContain('  console     http://127.0.0.1:9644/\n');
   expect(stdout).toContain(`  data        ${resolve('data')}\n`);
   expect(stdout).toContain('  durability  durable: ');
 });
@@ -69,7 +71,7 @@ test('a SIGHUP makes it read its certificates again', async () => {
 test('with --json it says so in one line', async () => {
   const { stdout } = await start(['--data-dir', '/data', '--json']);
   expect(stdout).toBe(
-    '{"event":"ready","grpc":"127.0.0.1:9095","kafka":["127.0.0.1:9092"],"http":"127.0.0.1:9644","dataDir":"/data","clusterId":"abc","nodeId":1}\n',
+    '{"event":"ready","grpc":"127.0.0.1:9095","kafka":["127.0.0.1:9092"],"http":"127.0.0.1:9644","dataDir":"/data","clusterId":"abc","nodeId":1,"console":"http://127.0.0.1:9644/"}\n',
   );
 });
 

@@ -1,0 +1,181 @@
+import type { ConfigEntry, QuorumDescription } from '../client/admin.ts';
+import type { GroupDescription, GroupListing } from '../client/group-admin.ts';
+import type { Ailment } from '../metadata/partition-health.ts';
+import type { PartitionDescription } from '../rpc/admin-messages.ts';
+
+/**
+ * The calls of the page: `POST api/NAME` with JSON in both directions. Page and node come from one
+ * build, so this is no public API. A number that is not known is `null`.
+ */
+export interface Api {
+  node(input: Nothing): NodeView;
+  cluster(input: Nothing): ClusterView;
+  quorum(input: Nothing): QuorumDescription;
+  brokerSettings(input: { nodeId: number }): readonly ConfigEntry[];
+  topics(input: Nothing): readonly TopicRow[];
+  topic(input: { topic: string }): TopicView;
+  topicSettings(input: { topic: string }): readonly ConfigEntry[];
+  messages(input: MessageQuery): MessagePage;
+  message(input: { topic: string; partition: number; offset: number }): Message;
+  groups(input: Nothing): { groups: readonly GroupRow[]; warnings: readonly string[] };
+  group(input: { group: string }): GroupView;
+  preview(input: { change: ChangeName; input: unknown }): Preview & { token: string };
+  confirm(input: { token: string }): { done: string };
+}
+
+type Nothing = Record<string, never>;
+export type Input<Name extends keyof Api> = Parameters<Api[Name]>[0];
+export type Output<Name extends keyof Api> = ReturnType<Api[Name]>;
+
+/** Times in ms since 1970, and a value for each. */
+export type Series = readonly [timesMs: readonly number[], values: readonly (number | null)[]];
+
+export interface NodeView {
+  readonly nodeId: number;
+  readonly version: string;
+  readonly isReadOnly: boolean;
+}
+
+/** What a partition, a topic or the cluster holds, without further replicas. */
+export interface Usage {
+  /** The span of offsets; a compacted topic has fewer records. */
+  readonly records: number | null;
+  readonly bytes: number | null;
+  /** Records that arrive per second. */
+  readonly rate: number | null;
+}
+
+export interface ClusterView extends Usage {
+  readonly clusterId: string;
+  readonly controllerId: number;
+  readonly brokers: readonly BrokerRow[];
+  readonly topicCount: number;
+  readonly partitionCount: number;
+  readonly troubledCount: number;
+  /** The worst of the partitions that have a problem. */
+  readonly troubled: readonly PartitionState[];
+  readonly rates: Series;
+}
+
+export interface BrokerRow {
+  readonly nodeId: number;
+  readonly address: string;
+  readonly rack: string;
+  readonly isInService: boolean;
+  readonly leaders: number;
+  readonly replicas: number;
+  readonly outOfSync: number;
+}
+
+export interface PartitionState extends PartitionDescription {
+  readonly topic: string;
+  /** The worst one. */
+  readonly problem: Ailment | null;
+}
+
+export interface PartitionRow extends PartitionState, Usage {
+  readonly startOffset: number | null;
+  readonly endOffset: number | null;
+}
+
+export interface TopicRow extends Usage {
+  readonly name: string;
+  readonly isInternal: boolean;
+  readonly partitionCount: number;
+  readonly replicationFactor: number;
+  readonly problem: Ailment | null;
+}
+
+export interface TopicView extends TopicRow {
+  readonly partitions: readonly PartitionRow[];
+  readonly rates: Series;
+}
+
+export interface GroupRow extends GroupListing {
+  readonly memberCount: number | null;
+  readonly topics: readonly string[];
+  readonly lag: number | null;
+}
+
+export interface GroupView extends GroupDescription {
+  readonly lag: number | null;
+  readonly lags: Series;
+}
+
+/** An offset for each partition, by its index. */
+export type Offsets = Readonly<Record<string, number>>;
+
+export interface MessageQuery {
+  readonly topic: string;
+  readonly partition?: number | undefined;
+  readonly order: 'newest' | 'oldest';
+  /** Leaves out the records before this offset or time. */
+  readonly from?: { readonly offset: number } | { readonly timestampMs: number } | undefined;
+  /** The whole key. */
+  readonly key?: string | undefined;
+  /** A part of the key, the value or a header. */
+  readonly text?: string | undefined;
+  /** `cursor` of the page before. */
+  readonly cursor?: Offsets | undefined;
+  /** `ends` of an earlier page, to get only the records that have arrived since. */
+  readonly since?: Offsets | undefined;
+}
+
+export interface MessagePage {
+  readonly messages: readonly Message[];
+  /** How many offsets this page has covered, and how many are left. */
+  readonly covered: number;
+  readonly remaining: number;
+  readonly cursor: Offsets;
+  readonly ends: Offsets;
+  /** Why partitions are missing. */
+  readonly warnings: readonly string[];
+}
+
+export interface Message {
+  readonly partition: number;
+  readonly offset: number;
+  readonly timestampMs: number;
+  readonly key: Payload | null;
+  readonly value: Payload | null;
+  /** A page has only their count. */
+  readonly headers: readonly { readonly key: string; readonly value: Payload | null }[];
+  readonly headerCount: number;
+}
+
+/** The beginning of `size` bytes, or all of them. */
+export interface Payload {
+  readonly base64: string;
+  readonly size: number;
+}
+
+export type TopicChange =
+  | 'createTopic'
+  | 'deleteTopic'
+  | 'addPartitions'
+  | 'setReplicationFactor'
+  | 'setTopicSetting'
+  | 'produce';
+export type GroupChange = 'resetOffsets' | 'deleteOffsets' | 'deleteGroup';
+export type ClusterChange =
+  | 'reassign'
+  | 'electPreferred'
+  | 'electUnclean'
+  | 'beginAnew'
+  | 'drainBroker'
+  | 'removeBroker'
+  | 'replaceBroker'
+  | 'addVoter'
+  | 'removeVoter'
+  | 'transferLeadership'
+  | 'upgradeCluster';
+export type ChangeName = TopicChange | GroupChange | ClusterChange;
+
+/** What a change would do. */
+export interface Preview {
+  readonly summary: string;
+  /** The first row names the columns. */
+  readonly table?: readonly (readonly (string | number)[])[];
+  /** Set if data may be lost: the name that the operator must type. */
+  readonly typed?: string;
+}

@@ -1,0 +1,36 @@
+import type { ObjectEntries } from 'valibot';
+import type { Outcome } from '../client/admin-calls.ts';
+import type { Preview } from './api.ts';
+import { type Fields, parse } from './inputs.ts';
+import { Refusal } from './refusal.ts';
+import type { Session } from './session.ts';
+
+/** A change that is checked and waits for its confirmation. */
+export interface Plan extends Preview {
+  /** Makes the change, and says what it has done. */
+  apply(): Promise<string>;
+}
+
+/** Checks an input and makes a plan of it. It changes nothing. */
+export type Change = (input: unknown, session: Session) => Promise<Plan>;
+
+export const change =
+  <Entries extends ObjectEntries>(
+    entries: Entries,
+    plan: (input: Fields<Entries>, session: Session) => Plan | Promise<Plan>,
+  ): Change =>
+  async (input, session) =>
+    plan(parse(entries, input), session);
+
+export const DRY_RUN: { readonly validateOnly: true } = { validateOnly: true };
+
+/** The outcomes, if none has failed. */
+export function succeeded<T>(outcomes: readonly Outcome<T>[]): readonly T[] {
+  const errors = outcomes.flatMap(({ error }) => error ?? []);
+  if (errors.length === 0) return outcomes;
+  if (outcomes.length === 1) throw errors[0]!;
+  throw new Refusal(409, `${errors.length} of ${outcomes.length} failed. ${errors[0]!.message}`);
+}
+
+export const counted = (count: number, noun: string): string =>
+  `${count.toLocaleString('en')} ${noun}${count === 1 ? '' : 's'}`;

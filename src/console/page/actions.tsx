@@ -1,0 +1,200 @@
+import { type Context, createContext, type VNode } from 'preact';
+import { useContext, useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import type { Output, Preview } from '../api.ts';
+import { call, refreshViews } from './data.tsx';
+import { count } from './format.ts';
+import type { Action } from './forms.tsx';
+import { Dialog, Notice, valuesOf } from './parts.tsx';
+import type { Params } from './route.ts';
+import { type Column, Table } from './table.tsx';
+
+type Begin = ((action: Action) => void) | undefined;
+
+/** Opens the dialog of an action. A read-only console has none, and shows no actions. */
+export const BeginAction: Context<Begin> = createContext<Begin>(undefined);
+
+export function ActionButton({ action }: { action: Action }): VNode | undefined {
+  const begin = useContext(BeginAction);
+  return (
+    begin && (
+      <button type="button" class="primary" onClick={() => begin(action)}>
+        {action.label}
+      </button>
+    )
+  );
+}
+
+export function ActionMenu({
+  of,
+  actions,
+}: {
+  of: string;
+  actions: readonly (Action | false)[];
+}): VNode | undefined {
+  const begin = useContext(BeginAction);
+  const id = useId();
+  const menu = useRef<HTMLDivElement>(null);
+  const place = (button: HTMLElement): void => {
+    const { top, right, bottom } = button.getBoundingClientRect();
+    const { clientWidth, clientHeight } = document.documentElement;
+    const isLow = bottom > clientHeight * 0.7;
+    const [above, below] = isLow ? ['auto', `${clientHeight - top}px`] : [`${bottom}px`, 'auto'];
+    menu.current!.style.inset = `${above} ${clientWidth - right}px ${below} auto`;
+  };
+  const choose = (action: Action): void => {
+    menu.current!.hidePopover();
+    begin!(action);
+  };
+  return (
+    begin && (
+      <>
+        <button
+          type="button"
+          class="more"
+          aria-label={`Actions for ${of}`}
+          popovertarget={id}
+          onClick={(event) => place(event.currentTarget)}
+        >
+          ···
+        </button>
+        <div ref={menu} id={id} popover="auto">
+          {actions.map(
+            (action) =>
+              action && (
+                <button key={action.label} type="button" onClick={() => choose(action)}>
+                  {action.label}
+                </button>
+              ),
+          )}
+        </div>
+      </>
+    )
+  );
+}
+
+export const menuColumn = <Row,>(
+  of: (row: Row) => string,
+  actions: (row: Row) => readonly (Action | false)[],
+): Column<Row> => ({
+  name: 'Actions',
+  kind: 'menu',
+  cell: (row) => <ActionMenu of={of(row)} actions={actions(row)} />,
+});
+
+interface ChangeProps {
+  readonly action: Action;
+  onClose(): void;
+  /** Tells the outcome outside the dialog. */
+  tell(text: string): void;
+}
+
+/** Every change takes the same steps: its form, the node's preview, the confirmation. */
+export function ChangeDialog({ action, onClose, tell }: ChangeProps): VNode {
+  const form = useRef<HTMLFormElement>(null);
+  const [values, setValues] = useState<Params>({});
+  const [preview, setPreview] = useState<Output<'preview'>>();
+  const [isBusy, setBusy] = useState(false);
+  const [error, setError] = useState('');
+
+  async function advance(): Promise<void> {
+    const entered = valuesOf(form.current!);
+    setBusy(true);
+    setError('');
+    try {
+      if (preview === undefined) {
+        setPreview(await call('preview', { change: action.change, input: action.input(entered) }));
+        setValues(entered);
+        return;
+      }
+      tell((await call('confirm', { token: preview.token })).done);
+      // The operator may have closed the dialog meanwhile, and gone elsewhere.
+      if (form.current !== null) {
+        onClose();
+        action.after?.(entered);
+      }
+      refreshViews();
+    } catch (failure) {
+      const { message } = failure as Error;
+      if (form.current === null) tell(`${action.label} failed: ${message}`);
+      setError(message);
+      setPreview(undefined);
+    } finally {
+      setBusy(false);
+    }
+  }
+
+  useLayoutEffect(() => {
+    if (action.form === undefined) void advance();
+  }, []);
+  // The focus avoids Confirm, so that a second Enter does not skip the preview.
+  useLayoutEffect(
+    () => form.current!.querySelector<HTMLElement>('[name=typed], .back')?.focus(),
+    [preview],
+  );
+
+  const isBlocked = isBusy || (preview !== undefined && preview.typed !== values['typed']);
+  const canGoBack = preview !== undefined && action.form !== undefined;
+  return (
+    <Dialog title={action.label} onClose={onClose}>
+      <form
+        ref={form}
+        onInput={(event) => setValues(valuesOf(event.currentTarget))}
+        onSubmit={(event) => {
+          event.preventDefault();
+          if (!isBlocked) void advance();
+        }}
+      >
+        <fieldset hidden={preview !== undefined || action.form === undefined}>
+          {action.form?.(values)}
+        </fieldset>
+        {preview && <Effects {...preview} />}
+        {error && <Notice tone="bad">{error}</Notice>}
+        <footer>
+          <button
+            type="button"
+            class={preview && 'back'}
+            onClick={canGoBack ? () => setPreview(undefined) : onClose}
+          >
+            {canGoBack ? 'Back' : 'Cancel'}
+          </button>
+          <button
+            type="submit"
+            class={preview?.typed ? 'danger' : 'primary'}
+            disabled={isBlocked}
+            // A double click on Review must not confirm.
+            onClick={(event) => event.detail > 1 && event.preventDefault()}
+          >
+            {preview ? 'Confirm' : 'Review'}
+          </button>
+        </footer>
+      </form>
+    </Dialog>
+  );
+}
+
+function Effects({ summary, table: [head = [], ...rows] = [], typed }: Preview): VNode {
+  const columns = head.map(
+    (name, at): Column<typeof head> => ({
+      name: `${name}`,
+      cell: ({ [at]: value }) => (typeof value === 'number' ? count(value) : value),
+    }),
+  );
+  return (
+    <>
+      <p>{summary}</p>
+      {rows.length > 0 && (
+        <div class="card">
+          <Table rows={rows} columns={columns} id={(row) => row[0]!} pageSize={8} />
+        </div>
+      )}
+      {typed !== undefined && (
+        <label>
+          <span>
+            Type <b>{typed}</b> to confirm
+          </span>
+          <input name="typed" autocomplete="off" autocapitalize="off" />
+        </label>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,162 @@
+import type { VNode } from 'preact';
+import type { QuorumDescription, QuorumMember } from '../../client/admin.ts';
+import type { BrokerRow, ClusterView, PartitionState } from '../api.ts';
+import { ActionMenu, menuColumn } from './actions.tsx';
+import { Chart } from './chart.tsx';
+import { chosenFirst, partitionColumns, partitionMenu, settingColumns } from './columns.tsx';
+import { Show, useCall } from './data.tsx';
+import { count, rate, size, UNKNOWN } from './format.ts';
+import { direct } from './forms.tsx';
+import { Badge, Card, Health, Stats, Title, TopicLink } from './parts.tsx';
+import { href } from './route.ts';
+import { type Column, FilteredTable, numbers, Table, wide } from './table.tsx';
+
+const clusterActions = [
+  direct('Elect preferred leaders', 'electPreferred'),
+  direct('Upgrade metadata version', 'upgradeCluster'),
+];
+
+export function ClusterPage(): VNode {
+  const loaded = useCall('cluster', {});
+  // A call of its own: without a majority it takes long.
+  const quorum = useCall('quorum', {});
+  return (
+    <>
+      <Title text="Cluster" badge={loaded.data && !loaded.error && <Verdict {...loaded.data} />}>
+        <code class="note wide">{loaded.data?.clusterId}</code>
+        <ActionMenu of="the cluster" actions={clusterActions} />
+      </Title>
+      <Show loaded={loaded}>
+        {(cluster) => (
+          <>
+            <Stats
+              of={{
+                Brokers: `${cluster.brokers.filter((each) => each.isInService).length} of ${cluster.brokers.length}`,
+                Topics: count(cluster.topicCount),
+                Partitions: count(cluster.partitionCount),
+                Messages: count(cluster.records),
+                Size: size(cluster.bytes),
+                Rate: rate(cluster.rate),
+              }}
+            />
+            <Chart title="Incoming messages" series={cluster.rates} format={rate} />
+            <Card title="Brokers">
+              <Table rows={cluster.brokers} columns={brokerColumns} id={(row) => row.nodeId} />
+            </Card>
+            {cluster.troubledCount > 0 && (
+              <Card
+                title="Partitions with problems"
+                note={`${count(cluster.troubledCount)} in all, the worst first`}
+              >
+                <Table
+                  rows={cluster.troubled}
+                  columns={troubledColumns}
+                  id={(row) => `${row.topic}-${row.partition}`}
+                  pageSize={10}
+                />
+              </Card>
+            )}
+            {!loaded.error && <Show loaded={quorum}>{(known) => <Quorum {...known} />}</Show>}
+          </>
+        )}
+      </Show>
+    </>
+  );
+}
+
+function Verdict({ controllerId, troubled, brokers }: ClusterView): VNode {
+  if (controllerId < 0) return <Badge tone="bad">No controller</Badge>;
+  const problem = troubled[0]?.problem ?? null;
+  const isShort = problem === null && brokers.some((each) => !each.isInService);
+  return isShort ? <Badge tone="warn">Broker down</Badge> : <Health problem={problem} />;
+}
+
+const brokerColumns: readonly Column<BrokerRow>[] = [
+  {
+    name: 'Broker',
+    value: (row) => row.nodeId,
+    cell: ({ nodeId }) => <a href={href('broker', { name: `${nodeId}` })}>Broker {nodeId}</a>,
+  },
+  {
+    name: 'Status',
+    cell: (row) =>
+      row.isInService ? <Badge tone="good">Up</Badge> : <Badge tone="bad">Down</Badge>,
+  },
+  wide({ name: 'Address', cell: (row) => <code>{row.address}</code> }),
+  wide({ name: 'Rack', value: (row) => row.rack || UNKNOWN }),
+  numbers('Leaders', (row) => row.leaders),
+  wide(numbers('Replicas', (row) => row.replicas)),
+  numbers('Out of sync', (row) => row.outOfSync),
+  menuColumn(
+    (row) => `broker ${row.nodeId}`,
+    ({ nodeId, isInService }) => [
+      direct('Drain broker', 'drainBroker', { nodeId }),
+      !isInService && direct('Replace lost disk', 'replaceBroker', { nodeId }),
+      !isInService && direct('Remove broker', 'removeBroker', { nodeId }),
+    ],
+  ),
+];
+
+const troubledColumns: readonly Column<PartitionState>[] = [
+  {
+    name: 'Topic',
+    kind: 'name',
+    value: (row) => row.topic,
+    cell: (row) => <TopicLink name={row.topic} tab="partitions" />,
+  },
+  ...partitionColumns,
+  partitionMenu,
+];
+
+function Quorum({ leaderId, leaderEpoch, commitIndex, members }: QuorumDescription): VNode {
+  const columns: Column<QuorumMember>[] = [
+    { name: 'Node', value: (row) => `Node ${row.nodeId}` },
+    { name: 'Role', value: (row) => (row.nodeId === leaderId ? 'controller' : row.role) },
+    {
+      name: 'Status',
+      cell: ({ heardOf }) => {
+        if (leaderId < 0) return UNKNOWN;
+        return heardOf ? <Badge tone="good">Answers</Badge> : <Badge tone="bad">Silent</Badge>;
+      },
+    },
+    wide(numbers('Last entry', (row) => row.matchIndex)),
+    numbers('Lag', (row) => row.lag),
+    menuColumn(
+      (row) => `node ${row.nodeId}`,
+      ({ nodeId, role }) => [
+        role === 'observer' && direct('Make voter', 'addVoter', { nodeId }),
+        role === 'voter' &&
+          nodeId !== leaderId &&
+          direct('Make controller', 'transferLeadership', { nodeId }),
+        direct('Remove from quorum', 'removeVoter', { nodeId }),
+      ],
+    ),
+  ];
+  return (
+    <Card
+      title="Quorum"
+      note={`Epoch ${count(leaderEpoch)} · ${count(commitIndex)} entries committed`}
+    >
+      <Table rows={members} columns={columns} id={(row) => row.nodeId} />
+    </Card>
+  );
+}
+
+export function BrokerPage({ name }: { name: string }): VNode {
+  const loaded = useCall('brokerSettings', { nodeId: Number(name) });
+  return (
+    <>
+      <Title above="Cluster" text={`Broker ${name}`} />
+      <Show loaded={loaded}>
+        {(entries) => (
+          <FilteredTable
+            title="Settings"
+            rows={chosenFirst(entries)}
+            columns={settingColumns}
+            id={(row) => row.name}
+          />
+        )}
+      </Show>
+    </>
+  );
+}

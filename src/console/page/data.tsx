@@ -1,0 +1,101 @@
+import type { ComponentChildren, VNode } from 'preact';
+import { useLayoutEffect, useState } from 'preact/hooks';
+import type { Api, Input, Output } from '../api.ts';
+import { Notice } from './parts.tsx';
+
+const REFRESH_MS = 3_000;
+const CHANGE_EVENT = 'varve-change';
+/** Views load again at once after a change, and when their tab comes back. */
+const WAKING_EVENTS = [CHANGE_EVENT, 'visibilitychange'];
+
+export const refreshViews = (): boolean => document.dispatchEvent(new Event(CHANGE_EVENT));
+
+/** Calls `listener` after each change that this page makes. Returns how to stop that. */
+export function onChange(listener: () => void): () => void {
+  document.addEventListener(CHANGE_EVENT, listener);
+  return () => document.removeEventListener(CHANGE_EVENT, listener);
+}
+
+export async function call<Name extends keyof Api>(
+  name: Name,
+  input: Input<Name>,
+  signal: AbortSignal | null = null,
+): Promise<Output<Name>> {
+  const response = await fetch(`console/api/${name}`, {
+    method: 'POST',
+    headers: { 'content-type': 'application/json' },
+    body: JSON.stringify(input),
+    signal,
+  }).catch(() => {
+    throw new Error('The node does not answer.');
+  });
+  const answer = await response.json().catch(() => undefined);
+  if (response.ok && answer !== undefined) return answer;
+  throw new Error(answer?.error ?? `The answer cannot be read (HTTP ${response.status}).`);
+}
+
+/** Runs `work` now and after each pause, while the tab is visible. Returns how to stop that. */
+export function repeat(pauseMs: number, work: (signal: AbortSignal) => Promise<void>): () => void {
+  const stopped = new AbortController();
+  const { signal } = stopped;
+  let due = Promise.withResolvers<unknown>();
+  for (const name of WAKING_EVENTS)
+    document.addEventListener(name, (event) => due.resolve(event), { signal });
+  void (async () => {
+    while (!signal.aborted) {
+      if (!document.hidden) await work(signal);
+      setTimeout(due.resolve, pauseMs);
+      await due.promise;
+      due = Promise.withResolvers();
+    }
+  })();
+  return () => stopped.abort();
+}
+
+export interface Loaded<T> {
+  readonly data?: T | undefined;
+  readonly error?: string;
+}
+
+/** Keeps the answer of a call fresh. After a failure it has the last answer and the error. */
+export function useCall<Name extends keyof Api>(
+  name: Name,
+  input: Input<Name>,
+): Loaded<Output<Name>> {
+  const key = JSON.stringify([name, input]);
+  const [state, setState] = useState<Loaded<Output<Name>> & { key: string }>({ key });
+  useLayoutEffect(() => {
+    let data: Output<Name> | undefined;
+    return repeat(REFRESH_MS, async (signal) => {
+      try {
+        data = await call(name, input, signal);
+        setState({ key, data });
+      } catch (error) {
+        if (!signal.aborted) setState({ key, data, error: (error as Error).message });
+      }
+    });
+  }, [key]);
+  return state.key === key ? state : {};
+}
+
+export function Show<T>({
+  loaded: { data, error },
+  children,
+}: {
+  loaded: Loaded<T>;
+  children: (data: T) => ComponentChildren;
+}): VNode {
+  return (
+    <>
+      {error !== undefined && (
+        <Notice tone="bad">
+          {error}
+          {data !== undefined && <small>This view shows the last known state.</small>}
+        </Notice>
+      )}
+      {data !== undefined
+        ? children(data)
+        : error === undefined && <p class="empty late">Loading…</p>}
+    </>
+  );
+}

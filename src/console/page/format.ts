@@ -1,0 +1,38 @@
+import { byteUnits, describeQuantity, timeUnits } from '../../config/units.ts';
+
+export const UNKNOWN = '–';
+
+const exact = new Intl.NumberFormat('en');
+const short = new Intl.NumberFormat('en', { notation: 'compact', maximumFractionDigits: 1 });
+const UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'];
+
+/** The client says -1 for a number that it does not know. */
+export const count = (value: number | null): string =>
+  value === null || value < 0 ? UNKNOWN : exact.format(value);
+
+export const compact = (value: number): string => short.format(value);
+
+export const rate = (value: number | null): string =>
+  value === null ? UNKNOWN : `${exact.format(Number(value.toFixed(value < 10 ? 1 : 0)))}/s`;
+
+export function size(bytes: number | null): string {
+  if (bytes === null) return UNKNOWN;
+  const power = Math.floor(Math.log2(Math.max(1, bytes)) / 10);
+  return `${(bytes / 1024 ** power).toFixed(power === 0 ? 0 : 1)} ${UNITS[power]}`;
+}
+
+/** A large duration or size as people say it, `7 d`; empty for other settings. */
+export function inUnits(name: string, value: string): string {
+  const kind = /\.(ms|bytes)$/.exec(name)?.[1];
+  if (kind === undefined || !/^\d{4,15}$/.test(value)) return '';
+  return describeQuantity(Number(value), kind === 'ms' ? timeUnits : byteUnits);
+}
+
+/** In the browser's zone: `2026-01-31 12:00:00.000`. A producer may send any number as a time. */
+export function time(ms: number): string {
+  if (ms < 0) return UNKNOWN;
+  const local = new Date(ms - new Date(ms).getTimezoneOffset() * 60_000);
+  return Number.isNaN(local.getTime())
+    ? `${ms} ms`
+    : local.toISOString().replace('T', ' ').slice(0, -1);
+}

@@ -1,0 +1,128 @@
+import type { ComponentChildren, VNode } from 'preact';
+import { useLayoutEffect, useRef } from 'preact/hooks';
+import type { PartitionState } from '../api.ts';
+import { href } from './route.ts';
+
+type Tone = 'good' | 'warn' | 'bad' | 'plain';
+type With<Props> = Props & { children?: ComponentChildren };
+
+export const Badge = ({ tone = 'plain', children }: With<{ tone?: Tone }>): VNode => (
+  <span class={`badge ${tone}`}>{children}</span>
+);
+
+export const Notice = ({ tone, children }: With<{ tone: Tone }>): VNode => (
+  <p class={`notice ${tone}`} role="alert">
+    {children}
+  </p>
+);
+
+export const Warnings = ({ of }: { of: readonly string[] }): VNode => (
+  <>
+    {of.map((text) => (
+      <Notice key={text} tone="warn">
+        {text}
+      </Notice>
+    ))}
+  </>
+);
+
+const PROBLEMS = {
+  offline: ['bad', 'Offline'],
+  'below-minimum': ['bad', 'Too few in sync'],
+  'under-replicated': ['warn', 'Under-replicated'],
+  none: ['good', 'Healthy'],
+} as const;
+
+export function Health({ problem }: Pick<PartitionState, 'problem'>): VNode {
+  const [tone, label] = PROBLEMS[problem ?? 'none'];
+  return <Badge tone={tone}>{label}</Badge>;
+}
+
+export const TopicLink = ({ name, tab = '' }: { name: string; tab?: string }): VNode => (
+  <a href={href('topic', { name, tab })}>{name}</a>
+);
+
+/** The head of a page; its children are the actions. */
+export function Title({
+  text,
+  above,
+  badge,
+  children,
+}: With<{ text: string; above?: string; badge?: ComponentChildren }>): VNode {
+  useLayoutEffect(() => {
+    document.title = `${text} · Varve`;
+  }, [text]);
+  return (
+    <div class="title">
+      {above !== undefined && (
+        <a class="above" href={href(above.toLowerCase())}>
+          {above}
+        </a>
+      )}
+      <h1>{text}</h1>
+      {badge}
+      <div class="actions">{children}</div>
+    </div>
+  );
+}
+
+export const Stats = ({ of }: { of: Readonly<Record<string, string>> }): VNode => (
+  <dl class="stats">
+    {Object.entries(of).map(([label, value]) => (
+      <div key={label}>
+        <dt>{label}</dt>
+        <dd>{value}</dd>
+      </div>
+    ))}
+  </dl>
+);
+
+export const Card = ({
+  title,
+  note,
+  children,
+}: With<{ title: string; note?: ComponentChildren }>): VNode => (
+  <section class="card" aria-label={title}>
+    <header>
+      <h2>{title}</h2>
+      <div class="note">{note}</div>
+    </header>
+    {children}
+  </section>
+);
+
+/** The browser's modal dialog keeps the focus inside, closes on Escape and gives the focus back. */
+export function Dialog({
+  title,
+  kind = '',
+  onClose,
+  children,
+}: With<{ title: string; kind?: string; onClose(): void }>): VNode {
+  const dialog = useRef<HTMLDialogElement>(null);
+  useLayoutEffect(() => {
+    const element = dialog.current!;
+    element.showModal();
+    element.querySelector<HTMLElement>('input, select, textarea')?.focus();
+    return () => element.close();
+  }, []);
+  return (
+    <dialog
+      ref={dialog}
+      class={kind}
+      aria-label={title}
+      onClose={() => dialog.current && onClose()}
+    >
+      <header>
+        <h2>{title}</h2>
+        <button type="button" class="quiet" aria-label="Close" onClick={onClose}>
+          ✕
+        </button>
+      </header>
+      {children}
+    </dialog>
+  );
+}
+
+/** The named fields of a form, as text. */
+export const valuesOf = (form: HTMLFormElement): Record<string, string> =>
+  Object.fromEntries(Array.from(new FormData(form), ([name, value]) => [name, String(value)]));

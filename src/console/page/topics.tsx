@@ -1,0 +1,146 @@
+import type { VNode } from 'preact';
+import type { ConfigEntry } from '../../client/admin.ts';
+import type { PartitionRow, TopicRow, TopicView } from '../api.ts';
+import { ActionButton, ActionMenu, menuColumn } from './actions.tsx';
+import { Chart } from './chart.tsx';
+import {
+  chosenFirst,
+  healthColumn,
+  partitionColumns,
+  partitionMenu,
+  settingColumns,
+  usageColumns,
+} from './columns.tsx';
+import { Show, useCall } from './data.tsx';
+import { count, rate, size } from './format.ts';
+import { createTopic, direct, editSetting, produce, topicActions } from './forms.tsx';
+import { GroupList } from './groups.tsx';
+import { Messages } from './messages.tsx';
+import { Badge, Card, Health, Stats, Title, TopicLink } from './parts.tsx';
+import { href, type Params } from './route.ts';
+import { type Column, FilteredTable, numbers, Table, wide } from './table.tsx';
+
+const topicColumns: readonly Column<TopicRow>[] = [
+  {
+    name: 'Name',
+    kind: 'name',
+    value: (row) => row.name,
+    cell: ({ name, isInternal }) => (
+      <>
+        <TopicLink name={name} /> {isInternal && <Badge>internal</Badge>}
+      </>
+    ),
+  },
+  healthColumn,
+  wide(numbers('Partitions', (row) => row.partitionCount)),
+  wide(numbers('Replicas', (row) => row.replicationFactor)),
+  ...usageColumns,
+];
+
+export function TopicsPage(): VNode {
+  const loaded = useCall('topics', {});
+  return (
+    <>
+      <Title text="Topics">
+        <ActionButton action={createTopic} />
+      </Title>
+      <Show loaded={loaded}>
+        {(topics) => (
+          <FilteredTable
+            title="All topics"
+            rows={topics.toSorted((a, b) => Number(a.isInternal) - Number(b.isInternal))}
+            columns={topicColumns}
+            id={(row) => row.name}
+            empty="The cluster has no topics yet."
+          />
+        )}
+      </Show>
+    </>
+  );
+}
+
+const TABS = { '': 'Messages', partitions: 'Partitions', groups: 'Groups', settings: 'Settings' };
+
+export function TopicPage({ name, params }: { name: string; params: Params }): VNode {
+  const loaded = useCall('topic', { topic: name });
+  const { data, error } = loaded;
+  const { tab = '' } = params;
+  return (
+    <>
+      <Title above="Topics" text={name} badge={data && !error && <Health problem={data.problem} />}>
+        {data && !data.isInternal && <ActionButton action={produce(name)} />}
+        {data && <ActionMenu of="the topic" actions={topicActions(data)} />}
+      </Title>
+      <Show loaded={loaded}>
+        {(topic) => (
+          <>
+            <Stats
+              of={{
+                Messages: count(topic.records),
+                Size: size(topic.bytes),
+                Rate: rate(topic.rate),
+                Partitions: count(topic.partitionCount),
+                Replicas: count(topic.replicationFactor),
+              }}
+            />
+            <nav class="tabs" aria-label="Topic">
+              {Object.entries(TABS).map(([id, label]) => (
+                <a
+                  key={id}
+                  href={href('topic', { name, tab: id })}
+                  aria-current={id === tab && 'page'}
+                >
+                  {label}
+                </a>
+              ))}
+            </nav>
+            {tab === '' && <Messages topic={topic} params={params} />}
+            {tab === 'partitions' && <Partitions {...topic} />}
+            {tab === 'groups' && <GroupList topic={name} />}
+            {tab === 'settings' && <Settings topic={name} />}
+          </>
+        )}
+      </Show>
+    </>
+  );
+}
+
+const columns: readonly Column<PartitionRow>[] = [
+  ...partitionColumns,
+  wide(numbers('First offset', (row) => row.startOffset)),
+  wide(numbers('Next offset', (row) => row.endOffset)),
+  ...usageColumns,
+  partitionMenu,
+];
+
+const Partitions = ({ rates, partitions }: TopicView): VNode => (
+  <>
+    <Chart title="Incoming messages" series={rates} format={rate} />
+    <Card title="Partitions">
+      <Table rows={partitions} columns={columns} id={(row) => row.partition} />
+    </Card>
+  </>
+);
+
+function Settings({ topic }: { topic: string }): VNode {
+  const loaded = useCall('topicSettings', { topic });
+  const menu = menuColumn<ConfigEntry>(
+    (row) => row.name,
+    ({ name, value, source }) => [
+      editSetting(topic, name, value),
+      source === 'topic' && direct('Reset to default', 'setTopicSetting', { topic, name }),
+    ],
+  );
+  return (
+    <Show loaded={loaded}>
+      {(entries) => (
+        <FilteredTable
+          title="Settings"
+          rows={chosenFirst(entries)}
+          columns={[...settingColumns, menu]}
+          id={(row) => row.name}
+        />
+      )}
+    </Show>
+  );
+}

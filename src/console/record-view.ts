@@ -1,0 +1,46 @@
+import type { ConsumerRecord } from '../client/record-decoder.ts';
+import type { Message, MessageQuery, Payload } from './api.ts';
+
+/** How much of a record goes to the browser. */
+export interface Extent {
+  readonly bytes: number;
+  readonly headers: number;
+}
+
+export const EXCERPT: Extent = { bytes: 256, headers: 0 };
+export const WHOLE: Extent = { bytes: 1024 * 1024, headers: 100 };
+const HEADER_BYTES = 4096;
+
+export function messageOf(record: ConsumerRecord, { bytes, headers }: Extent): Message {
+  return {
+    partition: record.partition,
+    offset: record.offset,
+    timestampMs: record.timestampMs,
+    key: payloadOf(record.key, bytes),
+    value: payloadOf(record.value, bytes),
+    headers: record.headers.slice(0, headers).map(({ key, value }) => ({
+      key: key.slice(0, HEADER_BYTES),
+      value: payloadOf(value, HEADER_BYTES),
+    })),
+    headerCount: record.headers.length,
+  };
+}
+
+const payloadOf = (bytes: Uint8Array | null, max: number): Payload | null =>
+  bytes && { base64: bufferOf(bytes).toString('base64', 0, max), size: bytes.length };
+
+/** The search of a query. It compares bytes, so it decodes no record. */
+export function matcherOf({ key, text }: MessageQuery): (record: ConsumerRecord) => boolean {
+  const [whole, part] = [Buffer.from(key ?? ''), Buffer.from(text ?? '')];
+  const hasPart = (bytes: Uint8Array | null): boolean =>
+    bytes !== null && bufferOf(bytes).includes(part);
+  return (record) =>
+    (key === undefined || (record.key !== null && whole.equals(record.key))) &&
+    (text === undefined ||
+      hasPart(record.value) ||
+      hasPart(record.key) ||
+      record.headers.some((header) => header.key.includes(text) || hasPart(header.value)));
+}
+
+const bufferOf = (bytes: Uint8Array): Buffer =>
+  Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);

@@ -1,0 +1,128 @@
+import * as v from 'valibot';
+import type { TopicChange } from './api.ts';
+import { type Change, change, counted, DRY_RUN, succeeded } from './change.ts';
+import { planMoves } from './cluster-changes.ts';
+import { list, partition, text, topic, whole } from './inputs.ts';
+import { Refusal } from './refusal.ts';
+
+const pairs = v.optional(
+  list(v.strictTuple([text(1, 256), text(0, 4096)], 'must be NAME=VALUE'), 100),
+  [],
+);
+const replicationFactor = whole(1, 32_767);
+const DELIVERY_MS = 15_000;
+
+export const topicChanges: Readonly<Record<TopicChange, Change>> = {
+  createTopic: change(
+    {
+      topic,
+      partitions: v.optional(whole(1)),
+      replicationFactor: v.optional(replicationFactor),
+      settings: pairs,
+    },
+    async ({ topic, partitions = 0, replicationFactor = 0, settings }, { admin }) => {
+      const configs = Object.fromEntries(settings);
+      const spec = { name: topic, partitionCount: partitions, replicationFactor, configs };
+      const made = await admin.createTopic(spec, DRY_RUN);
+      return {
+        summary: `Creates ${topic} with ${counted(made.partitionCount, 'partition')} and ${counted(made.replicationFactor, 'replica')} of each.`,
+        table: [['Setting', 'Value'], ...Object.entries(configs)],
+        async apply() {
+          await admin.createTopic(spec);
+          return `Created ${topic}.`;
+        },
+      };
+    },
+  ),
+
+  deleteTopic: change({ topic }, async ({ topic }, { admin }) => {
+    const { topicId, partitions } = await admin.describeTopic(topic);
+    return {
+      summary: `Deletes ${topic} and all messages in its ${counted(partitions.length, 'partition')}. This cannot be undone.`,
+      typed: topic,
+      async apply() {
+        if ((await admin.describeTopic(topic)).topicId !== topicId) {
+          throw new Refusal(409, `${topic} was made anew since the preview; review it again`);
+        }
+        await admin.deleteTopic(topic);
+        return `Deleted ${topic}.`;
+      },
+    };
+  }),
+
+  addPartitions: change(
+    { topic, partitions: whole(1) },
+    async ({ topic, partitions }, { admin }) => {
+      const wanted = [{ name: topic, totalCount: partitions }];
+      succeeded(await admin.createPartitions(wanted, DRY_RUN));
+      return {
+        summary: `Grows ${topic} to ${partitions} partitions. New messages of a key may go to another partition than its older ones. This cannot be undone.`,
+        async apply() {
+          succeeded(await admin.createPartitions(wanted));
+          return `${topic} has ${partitions} partitions.`;
+        },
+      };
+    },
+  ),
+
+  setReplicationFactor: change({ topic, replicationFactor }, (wanted, { admin }) =>
+    planMoves(
+      admin,
+      { topics: [wanted] },
+      `Gives each partition of ${wanted.topic} ${counted(wanted.replicationFactor, 'replica')}.`,
+    ),
+  ),
+
+  setTopicSetting: change(
+    { topic, name: text(1, 256), value: v.optional(text(0, 4096)) },
+    async ({ topic, name, value }, { admin }) => {
+      const wanted = [
+        { name: topic, ...(value === undefined ? { unset: [name] } : { set: { [name]: value } }) },
+      ];
+      succeeded(await admin.alterConfigs(wanted, DRY_RUN));
+      const [configs] = succeeded(await admin.describeConfigs([topic]));
+      const before = configs!.entries.find((entry) => entry.name === name)?.value ?? '';
+      return {
+        summary: `Changes ${name} of ${topic}.`,
+        table: [
+          ['Now', 'After'],
+          [before, value ?? 'the default'],
+        ],
+        async apply() {
+          succeeded(await admin.alterConfigs(wanted));
+          return `Changed ${name} of ${topic}.`;
+        },
+      };
+    },
+  ),
+
+  produce: change(
+    {
+      topic,
+      partition: v.optional(partition),
+      key: v.optional(text(0, 4096)),
+      value: v.nullable(text(0, 256 * 1024)),
+      headers: pairs,
+    },
+    async ({ topic, partition, key = null, value, headers }, { admin, client }) => {
+      await admin.describeTopic(topic);
+      const record = {
+        topic,
+        key,
+        value,
+        headers: headers.map(([key, value]) => ({ key, value })),
+        ...(partition === undefined ? {} : { partition }),
+      };
+      const what =
+        value === null ? 'a tombstone' : `a value of ${counted(Buffer.byteLength(value), 'byte')}`;
+      return {
+        summary: `Sends ${what} ${key === null ? 'without' : 'with'} a key to ${topic}. Its consumers will receive it.`,
+        async apply() {
+          const producer = client.producer({ deliveryTimeoutMs: DELIVERY_MS });
+          const stored = await producer.send(record).finally(() => producer.close());
+          return `Stored at offset ${stored.offset} of partition ${stored.partition}.`;
+        },
+      };
+    },
+  ),
+};

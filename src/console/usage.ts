@@ -1,0 +1,61 @@
+import type { Admin } from '../client/admin.ts';
+import type { TopicDescription } from '../client/admin-calls.ts';
+import { VarveError } from '../client/errors.ts';
+import type { GroupDescription } from '../client/group-admin.ts';
+import { partitionName } from '../model/ids.ts';
+import type { PartitionReplicas } from '../rpc/admin-messages.ts';
+import type { Usage } from './api.ts';
+
+/** A broker that hangs must not hold up what the others can tell. */
+export const BRIEFLY: { readonly timeoutMs: number } = { timeoutMs: 3_000 };
+
+export type LogExtent = Pick<PartitionReplicas, 'logStartOffset' | 'logEndOffset' | 'sizeBytes'>;
+
+/** The logs of topics by partition name, without those whose leaders do not answer. */
+export async function measureLogs(
+  admin: Admin,
+  topics: readonly TopicDescription[],
+): Promise<Map<string, LogExtent>> {
+  const led = topics
+    .flatMap(({ name, partitions }) =>
+      partitions.map(({ partition, leaderId }) => ({ topic: name, partition, leaderId })),
+    )
+    .filter(({ leaderId }) => leaderId >= 0);
+  const byLeader = Map.groupBy(led, ({ leaderId }) => leaderId);
+  const answers = await Promise.all(
+    Array.from(byLeader.values(), (some) => orNothing(admin.describeReplicas(some, BRIEFLY))),
+  );
+  const logs = answers.flatMap((each) => each ?? []).filter(({ error }) => error === undefined);
+  return new Map(logs.map((log) => [partitionName(log), log]));
+}
+
+/** Turns a failure of the cluster into `undefined`. A bug stays an exception. */
+export async function orNothing<T>(call: Promise<T>): Promise<T | undefined> {
+  try {
+    return await call;
+  } catch (error) {
+    if (VarveError.is(error)) return undefined;
+    throw error;
+  }
+}
+
+export const usageOf = (log: LogExtent | undefined, rate: number | null): Usage => ({
+  records: log === undefined ? null : log.logEndOffset - log.logStartOffset,
+  bytes: log?.sizeBytes ?? null,
+  rate,
+});
+
+export const totalOf = (parts: readonly Usage[]): Usage => ({
+  records: sumOf(parts.map(({ records }) => records)),
+  bytes: sumOf(parts.map(({ bytes }) => bytes)),
+  rate: sumOf(parts.map(({ rate }) => rate)),
+});
+
+export const lagOf = ({ partitions }: GroupDescription): number | null =>
+  sumOf(partitions.map(({ lag }) => (lag < 0 ? null : lag)));
+
+/** The sum of the known values; `null` if all are unknown. */
+function sumOf(values: readonly (number | null)[]): number | null {
+  const known = values.filter((value) => value !== null);
+  return known.length === 0 && values.length > 0 ? null : known.reduce((a, b) => a + b, 0);
+}

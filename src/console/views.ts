@@ -1,0 +1,131 @@
+import type { TopicDescription } from '../client/admin-calls.ts';
+import { ailments, problemsOf } from '../metadata/partition-health.ts';
+import { partitionName } from '../model/ids.ts';
+import { formatAddress } from '../rpc/address.ts';
+import type { Broker } from '../rpc/admin-messages.ts';
+import type {
+  BrokerRow,
+  ClusterView,
+  GroupView,
+  Output,
+  PartitionState,
+  TopicRow,
+  TopicView,
+  Usage,
+} from './api.ts';
+import { ALL_TOPICS } from './monitor.ts';
+import type { Session } from './session.ts';
+import { BRIEFLY, lagOf, measureLogs, totalOf, usageOf } from './usage.ts';
+
+const TROUBLED_MAX = 200;
+
+export async function clusterView({ admin, monitor, sampled }: Session): Promise<ClusterView> {
+  const [cluster, topics] = await Promise.all([
+    admin.describeCluster(),
+    admin.describeTopics([]),
+    sampled,
+  ]);
+  const partitions = topics.flatMap(statesOf);
+  const troubled = worstFirst(partitions);
+  const brokers = [
+    ...cluster.brokers.map((broker) => brokerRow(broker, true, partitions)),
+    ...cluster.fencedBrokers.map((broker) => brokerRow(broker, false, partitions)),
+  ];
+  return {
+    clusterId: cluster.clusterId,
+    controllerId: cluster.controllerId,
+    brokers: brokers.sort((a, b) => a.nodeId - b.nodeId),
+    topicCount: topics.filter(({ internal }) => !internal).length,
+    partitionCount: partitions.length,
+    troubledCount: troubled.length,
+    troubled: troubled.slice(0, TROUBLED_MAX),
+    rates: monitor.rates.of(ALL_TOPICS),
+    ...totalOf(partitions.map((each) => monitor.usageOf(each))),
+  };
+}
+
+export async function topicsView({ admin, monitor, sampled }: Session): Promise<TopicRow[]> {
+  const [topics] = await Promise.all([admin.describeTopics([]), sampled]);
+  return topics.map((topic) =>
+    topicRow(
+      topic,
+      statesOf(topic).map((each) => ({ ...each, ...monitor.usageOf(each) })),
+    ),
+  );
+}
+
+export async function topicView({ admin, monitor }: Session, name: string): Promise<TopicView> {
+  const topic = await admin.describeTopic(name);
+  const logs = await measureLogs(admin, [topic]);
+  const partitions = statesOf(topic).map((state) => {
+    const log = logs.get(partitionName(state));
+    return {
+      ...state,
+      ...usageOf(log, monitor.usageOf(state).rate),
+      startOffset: log?.logStartOffset ?? null,
+      endOffset: log?.logEndOffset ?? null,
+    };
+  });
+  return { ...topicRow(topic, partitions), partitions, rates: monitor.rates.of(name) };
+}
+
+export async function groupsView({ admin, monitor, sampled }: Session): Promise<Output<'groups'>> {
+  const [{ groups, errors }] = await Promise.all([admin.listGroups(BRIEFLY), sampled]);
+  return {
+    groups: groups.map((listing) => {
+      const group = monitor.groupOf(listing.groupId);
+      return {
+        ...listing,
+        memberCount: group?.members.length ?? null,
+        topics: [...new Set(group?.partitions.map(({ topic }) => topic))],
+        lag: group === undefined ? null : lagOf(group),
+      };
+    }),
+    warnings: errors.map(({ message }) => `Some groups are missing: ${message}`),
+  };
+}
+
+export async function groupView({ admin, monitor }: Session, groupId: string): Promise<GroupView> {
+  const group = await admin.describeGroup(groupId);
+  return { ...group, lag: lagOf(group), lags: monitor.lags.of(groupId) };
+}
+
+const statesOf = ({ name, partitions }: TopicDescription): PartitionState[] =>
+  partitions.map((each) => ({ ...each, topic: name, problem: problemsOf(each)[0] ?? null }));
+
+/** The partitions that have a problem. */
+const worstFirst = (partitions: readonly PartitionState[]): PartitionState[] =>
+  ailments.flatMap((ailment) => partitions.filter(({ problem }) => problem === ailment));
+
+function brokerRow(
+  broker: Broker,
+  isInService: boolean,
+  partitions: readonly PartitionState[],
+): BrokerRow {
+  const { nodeId, rack } = broker;
+  const held = partitions.filter(({ replicaIds }) => replicaIds.includes(nodeId));
+  return {
+    nodeId,
+    address: formatAddress(broker),
+    rack,
+    isInService,
+    leaders: held.filter(({ leaderId }) => leaderId === nodeId).length,
+    replicas: held.length,
+    outOfSync: held.filter(({ isrIds }) => !isrIds.includes(nodeId)).length,
+  };
+}
+
+function topicRow(
+  { name, internal }: TopicDescription,
+  partitions: readonly (PartitionState & Usage)[],
+): TopicRow {
+  const { replicaIds, removingIds } = partitions[0]!;
+  return {
+    name,
+    isInternal: internal,
+    partitionCount: partitions.length,
+    replicationFactor: replicaIds.length - removingIds.length,
+    problem: worstFirst(partitions)[0]?.problem ?? null,
+    ...totalOf(partitions),
+  };
+}

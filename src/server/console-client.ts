@@ -1,0 +1,58 @@
+import { type Client, openClient } from '../client/client.ts';
+import type { Env } from '../env/ports.ts';
+import { listedBrokers, type MetadataImage } from '../metadata/image.ts';
+import type { NodeId } from '../model/ids.ts';
+import { formatAddress } from '../rpc/address.ts';
+import { InProcessTransport } from '../rpc/in-process-transport.ts';
+import type { NodeChannels } from '../rpc/node-channels.ts';
+import type { Channel, ConnectOptions, ServerHandlers } from '../rpc/transport.ts';
+import type { Logger } from '../telemetry/logger.ts';
+import { relayedPath } from './relay.ts';
+
+/** The parts of a node that serves. */
+export interface ServingNode {
+  readonly broker: { readonly nodeId: NodeId; readonly image: MetadataImage };
+  readonly handlers: ServerHandlers;
+  readonly peers: NodeChannels | undefined;
+}
+
+const SELF = 'this-node:1';
+const REQUEST_TIMEOUT_MS = 15_000;
+const REQUEST_BYTES_MAX = 16 * 1024 * 1024;
+
+/**
+ * Opens the ordinary client for the console. It calls this node inside the process, and other
+ * brokers through their peer ports, so it needs no certificate of its own.
+ */
+export async function openConsoleClient(
+  { broker, handlers, peers }: ServingNode,
+  { env, logger }: { readonly env: Env; readonly logger: Logger },
+  first: string = SELF,
+): Promise<Client> {
+  const onUnexpectedError = (err: unknown): void => logger.error({ err }, 'unexpected error');
+  const inside = new InProcessTransport({ onUnexpectedError }, env.timers);
+  await inside.listen(SELF, handlers, { maxMessageBytes: REQUEST_BYTES_MAX });
+  const self = broker.image.brokers.get(broker.nodeId);
+  const ownAddress = self && formatAddress(self);
+
+  function connect(address: string, options: ConnectOptions): Channel {
+    if (address === SELF || address === ownAddress) return inside.connect(SELF, options);
+    // While no broker in service has the address, calls fail as they would at a closed port.
+    const closedPort = inside.connect(address, options);
+    const peer = (): Channel => {
+      const found = listedBrokers(broker.image).find((each) => formatAddress(each) === address);
+      return (found && peers?.to(found.nodeId)) ?? closedPort;
+    };
+    return {
+      unary: (path, request, limits) => peer().unary(relayedPath(path), request, limits),
+      stream: (path, events) => peer().stream(relayedPath(path), events),
+      // The connections to peers belong to the node.
+      close: () => closedPort.close(),
+    };
+  }
+
+  return await openClient(
+    { brokers: [first], requestTimeoutMs: REQUEST_TIMEOUT_MS },
+    { env, transport: { connect } },
+  );
+}

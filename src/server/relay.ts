@@ -1,0 +1,31 @@
+import { ApiError, Errors } from '../model/errors.ts';
+import { adminMethods } from '../rpc/admin-service.ts';
+import { groupMethods } from '../rpc/group-service.ts';
+import { fetchMethod, produceMethod } from '../rpc/log-service.ts';
+import type { HandlerTable } from '../rpc/method.ts';
+import type { ServerHandlers } from '../rpc/transport.ts';
+
+/** The path on the peer port. It differs, so that a client with the wrong port is still refused. */
+export const relayedPath = (path: string): string =>
+  path.replace('/varve.', '/varve.internal.relay.');
+
+/**
+ * Serves the public API to the consoles of other nodes. Nodes can always reach each other's peer
+ * ports, while the gRPC listener may need a client certificate or have an address for outsiders.
+ *
+ * @param door the handlers of the gRPC listener, once it is open
+ */
+export function serveRelay(table: HandlerTable, door: () => ServerHandlers | undefined): void {
+  const open = (): ServerHandlers => {
+    const handlers = door();
+    if (handlers !== undefined) return handlers;
+    throw new ApiError(Errors.NETWORK_EXCEPTION, 'the node is starting');
+  };
+  const { join: _, ...groupCalls } = groupMethods;
+  for (const { path } of [...Object.values(adminMethods), ...Object.values(groupCalls)]) {
+    table.unary.set(relayedPath(path), async (...call) => open().unary.get(path)!(...call));
+  }
+  for (const { path } of [fetchMethod, produceMethod]) {
+    table.streams.set(relayedPath(path), (...call) => open().streams.get(path)!(...call));
+  }
+}

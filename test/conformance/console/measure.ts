@@ -1,0 +1,50 @@
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Page } from 'playwright-core';
+import { buildPackage } from '../../../bench/varve.ts';
+import { TemporaryFolder } from '../../support/processes.ts';
+import { PAGES, sendOrders, startScene, visit } from './scene.ts';
+
+/** Times the console of the built package, with 1,000 topics and a million messages in one of them. */
+using folder = new TemporaryFolder();
+await using scene = await startScene(join(buildPackage(folder.path), 'dist/cli/main.js'));
+for (let made = 0; made < 1_000; made += 50) {
+  const topics = Array.from({ length: 50 }, (_, at) => ({
+    name: `topic-${made + at}`,
+    partitionCount: 1,
+  }));
+  for (const { error } of await scene.client.admin().createTopics(topics)) if (error) throw error;
+}
+await sendOrders(scene.client, 0, 1_000_000);
+// The new replicas settle first.
+await sleep(10_000);
+
+/** Ms from the start of the navigation to the first frame with rows. */
+async function untilRows(page: Page): Promise<number> {
+  const timeMs = await page.waitForFunction(
+    () => document.querySelector('tbody, .progress') && performance.now(),
+  );
+  return Math.round((await timeMs.jsonValue())!);
+}
+
+async function measure(name: string, place: string): Promise<void> {
+  const times: number[] = [];
+  for (const node of [1, 2, 3])
+    await visit(scene, place, async (page) => times.push(await untilRows(page)), { node });
+  console.log(`${name}: ${times.join(', ')} ms`);
+}
+
+await measure('first visit after the start of each node', 'cluster');
+for (const [name, place] of Object.entries(PAGES)) await measure(name, place);
+await visit(scene, 'topic?name=orders&key=order-0', async (page) => {
+  for (;;) {
+    console.log(
+      `search for the oldest key, ${await untilRows(page)} ms: ${await page.textContent('.progress')}`,
+    );
+    const further = page.getByRole('button', { name: 'Search further' });
+    if ((await further.count()) === 0) break;
+    await further.click();
+    await page.waitForSelector('[aria-disabled=true]', { state: 'detached' });
+  }
+  console.log(`found: ${await page.locator('td.key').allInnerTexts()}`);
+});

@@ -1,0 +1,131 @@
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
+import type { Browser, BrowserContextOptions, Page } from 'playwright-core';
+import { type Client, connect } from '../../../src/client/main.ts';
+import { ClusterProcesses } from '../../support/cluster-processes.ts';
+import { launchBrowser } from './browser.ts';
+
+const pem = (name: string): string =>
+  fileURLToPath(new URL(`../../fixtures/tls/${name}`, import.meta.url));
+
+/** Both listeners ask for certificates, of two authorities, and the console has none of its own. */
+const SETTINGS = {
+  'grpc.tls.cert.file': pem('server.crt'),
+  'grpc.tls.key.file': pem('server.key'),
+  'grpc.tls.client.ca.file': pem('ca.crt'),
+  'peer.tls.cert.file': pem('node.crt'),
+  'peer.tls.key.file': pem('node.key'),
+  'peer.tls.ca.file': pem('nodes-ca.crt'),
+  'console.enable': 'true',
+  'offsets.topic.num.partitions': '6',
+};
+
+export const PHONE: BrowserContextOptions = {
+  viewport: { width: 375, height: 760 },
+  isMobile: true,
+  hasTouch: true,
+};
+
+/** Every page, by the fragment of its URL. */
+export const PAGES: Readonly<Record<string, string>> = {
+  cluster: 'cluster',
+  broker: 'broker?name=2',
+  topics: 'topics',
+  messages: 'topic?name=orders',
+  partitions: 'topic?name=orders&tab=partitions',
+  settings: 'topic?name=orders&tab=settings',
+  groups: 'groups',
+  group: 'group?name=billing',
+};
+
+export const GROUPS: readonly string[] = [
+  'analytics',
+  'billing',
+  'fraud-check',
+  'mailer',
+  'search-index',
+  'shipping',
+];
+
+/** Three nodes with TLS, a client and a browser. The console of node 3 is read-only. */
+export interface Scene extends AsyncDisposable {
+  readonly cluster: ClusterProcesses;
+  readonly client: Client;
+  readonly browser: Browser;
+}
+
+/** @param program of the nodes; the sources if it is left out */
+export async function startScene(program?: string): Promise<Scene> {
+  await using stack = new AsyncDisposableStack();
+  const browser = stack.use(await launchBrowser());
+  const options = Object.entries(SETTINGS).flatMap(([key, value]) => ['--set', `${key}=${value}`]);
+  const cluster = stack.use(await ClusterProcesses.prepared([1, 2, 3], ...options));
+  for (const [id, node] of cluster.nodes) {
+    node.program = program;
+    node.variables = { VARVE_BROKER_RACK: `zone-${id}`, VARVE_CONSOLE_READ_ONLY: `${id === 3}` };
+  }
+  await cluster.start(1, 2, 3);
+  const [ca, cert, key] = ['ca.crt', 'client.crt', 'client.key'].map((name) =>
+    readFileSync(pem(name)),
+  );
+  const client = stack.use(
+    await connect({ brokers: [cluster.node(1).address], tls: { ca: ca!, cert: cert!, key: key! } }),
+  );
+  const admin = client.admin();
+  await admin.createTopic({ name: 'orders', partitionCount: 6, configs: { 'retention.ms': -1 } });
+  for (const group of GROUPS)
+    await admin.resetGroupOffsets(group, [{ topic: 'orders', to: 'earliest' }]);
+  const owned = stack.move();
+  return { cluster, client, browser, [Symbol.asyncDispose]: () => owned.disposeAsync() };
+}
+
+/** Sends the orders with the numbers from `from` to below `to`. */
+export async function sendOrders(
+  client: Client,
+  from: number,
+  to: number,
+  timeOf: (id: number) => number = Date.now,
+): Promise<void> {
+  await using producer = client.producer({ key: 'string', value: 'json' });
+  const send = (id: number) =>
+    producer.send({
+      topic: 'orders',
+      key: `order-${id}`,
+      value: {
+        id,
+        status: ['paid', 'packed', 'shipped'][id % 3],
+        total: ((id * 7919) % 20_000) / 100,
+        items: [{ sku: `A-${id % 977}`, count: 1 + (id % 4) }],
+      },
+      headers: { source: 'checkout' },
+      timestampMs: timeOf(id),
+    });
+  for (let at = from; at < to; at += 10_000) {
+    await Promise.all(Array.from({ length: Math.min(10_000, to - at) }, (_, i) => send(at + i)));
+  }
+}
+
+/** Uses a page. Fails also if the page throws, breaks its content policy or asks another host. */
+export async function visit(
+  { browser, cluster }: Scene,
+  place: string,
+  use: (page: Page) => Promise<unknown>,
+  { node = 1, ...options }: BrowserContextOptions & { readonly node?: number } = {},
+): Promise<void> {
+  await using page = await browser.newPage({ timezoneId: 'UTC', ...options });
+  const base = `http://${cluster.node(node).httpAddress}/`;
+  const faults: string[] = [];
+  page.setDefaultTimeout(60_000);
+  page.on('pageerror', (error) => faults.push(`${error.stack}`));
+  page.on(
+    'console',
+    (line) => /Content.Security|Trusted/.test(line.text()) && faults.push(line.text()),
+  );
+  page.on('request', (request) => request.url().startsWith(base) || faults.push(request.url()));
+  await page.goto(`${base}#/${place}`);
+  await use(page).catch(async (error: Error) => {
+    faults.push(`${error.stack}`, (await page.textContent('body'))!.slice(-1500));
+  });
+  assert.ok(faults.length === 0, faults.join('\n'));
+}

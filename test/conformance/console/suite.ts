@@ -1,0 +1,312 @@
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import type { Locator, Page } from 'playwright-core';
+import { until } from '../../support/cluster-processes.ts';
+import type { Suite } from '../check.ts';
+import { GROUPS, PAGES, PHONE, type Scene, sendOrders, startScene, visit } from './scene.ts';
+
+const ORDERS = 3_000;
+/** One order a second. */
+const timeOf = (id: number): number => Date.parse('2024-01-01T00:00:00Z') + id * 1000;
+
+const click = (page: Page, name: string): Promise<void> =>
+  page.getByRole('button', { name, exact: true }).click();
+const fill = (page: Page, label: string, text: string): Promise<void> =>
+  page.getByLabel(label, { exact: true }).last().fill(text);
+const see = (where: Page | Locator, text: string | RegExp): Promise<void> =>
+  where.getByText(text).first().waitFor();
+const card = (page: Page, name: string): Locator => page.getByRole('region', { name, exact: true });
+const row = (where: Page | Locator, hasText: string): Locator =>
+  where.locator('tbody tr', { hasText });
+
+async function choose(page: Page, of: string, action: string): Promise<void> {
+  await click(page, `Actions for ${of}`);
+  await click(page, action);
+}
+
+async function confirm(page: Page, done: string): Promise<void> {
+  await click(page, 'Confirm');
+  await see(page.locator('.toast'), done);
+}
+
+async function seeOrders(page: Page, first: number, count: number, step: number): Promise<void> {
+  const keys = Array.from({ length: count }, (_, at) => `order-${first + at * step}`).join();
+  await until(keys, async () => (await page.locator('td.key').allInnerTexts()).join() === keys);
+}
+
+const on =
+  (
+    place: string,
+    check: (page: Page, scene: Scene) => Promise<void>,
+    options?: Parameters<typeof visit>[3],
+  ) =>
+  (scene: Scene): Promise<void> =>
+    visit(scene, place, (page) => check(page, scene), options);
+
+/** The console in Chromium, against three nodes whose listeners ask for certificates. */
+export const consoleSuite: Suite<Scene> = {
+  name: 'console',
+  async prepare() {
+    await using stack = new AsyncDisposableStack();
+    const scene = stack.use(await startScene());
+    await sendOrders(scene.client, 0, ORDERS, timeOf);
+    stack.move();
+    return scene;
+  },
+  checks: {
+    'shows brokers, racks, the quorum and the settings of another broker': on(
+      'cluster',
+      async (page) => {
+        await see(page, '3 of 3');
+        await see(card(page, 'Quorum'), /^controller$/);
+        await see(row(page, 'Broker 3'), 'zone-3');
+        await page.getByRole('link', { name: 'Broker 2' }).click();
+        await see(row(page, 'broker.rack'), 'zone-2');
+        await click(page, 'Next');
+        await see(page, /^51–\d+ of/);
+        await fill(page, 'Filter', 'console.');
+        await click(page, 'Name');
+        await see(page.locator('tbody tr').first(), 'console.allowed.hosts');
+      },
+    ),
+
+    async 'each node shows the messages and groups of all brokers'(scene) {
+      for (const node of [1, 2, 3]) {
+        await visit(
+          scene,
+          'topic?name=orders',
+          async (page) => {
+            await seeOrders(page, ORDERS - 1, 50, -1);
+            await page.locator('.tabs').getByText('Groups').click();
+            for (const group of GROUPS) await see(row(page, group), '3,000');
+          },
+          { node },
+        );
+      }
+    },
+
+    'finds messages by page, time, key and text': on(
+      'topic?name=orders',
+      async (page) => {
+        await click(page, 'Load more');
+        await seeOrders(page, ORDERS - 1, 100, -1);
+        await fill(page, 'Key equals', 'order-7');
+        await click(page, 'Search');
+        await seeOrders(page, 7, 1, 0);
+        await see(page, 'Searched 3,000 of 3,000 messages');
+        await page.goBack();
+        await seeOrders(page, ORDERS - 1, 50, -1);
+        await page.getByLabel('Show').selectOption('oldest');
+        await seeOrders(page, 0, 50, 1);
+        await page.getByLabel('Show').selectOption('time');
+        await fill(page, 'Local time', '2024-01-01T01:10');
+        await fill(page, 'Contains', 'packed');
+        await click(page, 'Search');
+        await seeOrders(page, 601, 50, 3);
+        await page.reload();
+        await seeOrders(page, 601, 50, 3);
+      },
+      { timezoneId: 'Europe/Berlin' },
+    ),
+
+    'a reset shows its effect first, and the lag is charted': on(
+      'group?name=billing',
+      async (page, { client }) => {
+        const lag = async () =>
+          (await client.admin().describeGroup('billing')).partitions.reduce(
+            (sum, each) => sum + each.lag,
+            0,
+          );
+        await page
+          .getByRole('img', { name: 'Lag over time. Peak 3,000' })
+          .locator('canvas')
+          .waitFor();
+        await click(page, 'Reset offsets');
+        await page.getByLabel('Continue at').selectOption('time');
+        await fill(page, 'Local time', '2024-01-01T00:10');
+        await click(page, 'Review');
+        await see(row(page, 'orders-5'), /skips \d+ messages/);
+        assert.equal(await lag(), ORDERS);
+        await confirm(page, 'Reset the offsets');
+        assert.equal(await lag(), ORDERS - 600);
+      },
+    ),
+
+    'the live tail shows each new message once, and says what it skips': on(
+      'topic?name=orders',
+      async (page, { client }) => {
+        await seeOrders(page, ORDERS - 1, 50, -1);
+        await click(page, 'Live');
+        for (const more of [0, 1]) {
+          await sendOrders(client, ORDERS + more, ORDERS + more + 1, timeOf);
+          await seeOrders(page, ORDERS + more, 51 + more, -1);
+        }
+        await sendOrders(client, ORDERS + 2, 2 * ORDERS, timeOf);
+        await see(page, /The live tail skipped [\d,]+/);
+      },
+    ),
+
+    'creates, fills, changes and deletes a topic': on('topics', async (page, { client }) => {
+      await click(page, 'Create topic');
+      await fill(page, 'Name', 'no spaces');
+      await click(page, 'Review');
+      await see(page.getByRole('alert'), 'no spaces');
+      await fill(page, 'Name', 'drafts');
+      await fill(page, 'Partitions', '3');
+      await click(page, 'Review');
+      await confirm(page, 'Created drafts');
+      for (const partition of [0, 1, 2]) {
+        await click(page, 'Send message');
+        await fill(page, 'Value', `grüße ${partition}`);
+        await fill(page, 'Partition', `${partition}`);
+        await click(page, 'Review');
+        await confirm(page, `Stored at offset 0 of partition ${partition}`);
+        await row(page, `grüße ${partition}`).waitFor();
+      }
+      await page.getByRole('link', { name: 'Settings' }).click();
+      await choose(page, 'retention.bytes', 'Change setting');
+      await fill(page, 'retention.bytes', '123456789');
+      await click(page, 'Review');
+      await confirm(page, 'Changed retention.bytes');
+      await see(row(page, '123456789'), /^topic$/);
+      await choose(page, 'the topic', 'Delete topic');
+      await fill(page, 'Type drafts to confirm', 'draft');
+      assert.ok(await page.getByRole('button', { name: 'Confirm' }).isDisabled());
+      await fill(page, 'Type drafts to confirm', 'drafts');
+      await confirm(page, 'Deleted drafts');
+      await until(
+        'the topic is gone',
+        async () => !(await client.admin().listTopics()).some(({ name }) => name === 'drafts'),
+      );
+    }),
+
+    'what comes from users stays text, and bytes stay bytes': on(
+      'groups',
+      async (page, { client }) => {
+        const markup = '<img src=x> & ../#?=%';
+        await client.admin().createTopic({ name: 'odd', partitionCount: 1 });
+        await using producer = client.producer();
+        await producer.send({
+          topic: 'odd',
+          key: markup,
+          value: `{"n":12345678901234567890,"t":"${markup}"}`,
+          headers: { [markup]: markup },
+        });
+        await producer.send({ topic: 'odd', value: Uint8Array.of(0, 255, 65) });
+        await client.admin().resetGroupOffsets(markup, [{ topic: 'odd', to: 'earliest' }]);
+        await page.getByRole('link', { name: markup }).click();
+        await page.getByRole('link', { name: '0', exact: true }).click();
+        await row(page, markup).click();
+        await see(card(page, 'Value'), '12345678901234567890');
+        for (const part of ['Key', 'Value', 'Headers']) await see(card(page, part), markup);
+        assert.equal(await page.locator('main img').count(), 0);
+        await click(page, 'Close');
+        await row(page, '00 ff 41').click();
+        await see(card(page, 'Value'), '..A');
+        const [download] = await Promise.all([page.waitForEvent('download'), click(page, 'Save')]);
+        assert.deepEqual([...readFileSync(await download.path())], [0, 255, 65]);
+      },
+    ),
+
+    'works by keyboard alone': on('cluster', async (page) => {
+      const { keyboard } = page;
+      await see(page, '3 of 3');
+      await keyboard.press('Control+k');
+      await keyboard.type('orde');
+      await see(page.getByRole('dialog'), 'orders');
+      await keyboard.press('Enter');
+      await see(page, 'Showing 50');
+      for (const key of ['/', 'ArrowDown', 'ArrowDown', 'Enter']) await keyboard.press(key);
+      await see(card(page, 'Key'), (await page.locator('td.key').nth(1).textContent())!);
+      await keyboard.press('Escape');
+      await page.locator('tr:nth-child(2) button:focus').waitFor();
+    }),
+
+    'every page fits a phone, and the theme is remembered': on(
+      'cluster',
+      async (page) => {
+        const background = () => page.evaluate('getComputedStyle(document.body).backgroundColor');
+        const light = await background();
+        await click(page, 'Switch between light and dark');
+        for (const place of Object.values(PAGES)) {
+          await page.goto(page.url().replace(/#.*/, `#/${place}`));
+          await page.reload();
+          await page.waitForSelector('tbody');
+          assert.equal(
+            await page.evaluate('document.documentElement.scrollWidth'),
+            PHONE.viewport!.width,
+            place,
+          );
+        }
+        assert.notEqual(await background(), light);
+      },
+      PHONE,
+    ),
+
+    'a read-only console offers no change': on(
+      'topic?name=orders',
+      async (page) => {
+        await see(page, 'read-only');
+        await see(page, 'Showing 50');
+        assert.equal(await page.getByRole('button', { name: /Send|Actions/ }).count(), 0);
+      },
+      { node: 3 },
+    ),
+
+    async 'a page of another site can neither read, change nor frame it'({ browser, cluster }) {
+      const base = `http://${cluster.node(1).httpAddress}`;
+      await using site = createServer((_, response) => {
+        response
+          .writeHead(200, { 'content-type': 'text/html' })
+          .end(`<iframe src="${base}/"></iframe>`);
+      });
+      await once(site.listen(0, '127.0.0.1'), 'listening');
+      await using page = await browser.newPage();
+      await page.goto(`http://127.0.0.1:${(site.address() as AddressInfo).port}/`);
+      assert.ok(!page.frames()[1]!.url().startsWith(base));
+      const post = (url: string, body: string) =>
+        page.evaluate(
+          ([url, body]) =>
+            fetch(url, {
+              method: 'POST',
+              body,
+              headers: { 'content-type': 'application/json' },
+            }).then(
+              ({ status }) => status,
+              () => 'blocked',
+            ),
+          [url, body] as const,
+        );
+      assert.equal(await post(`${base}/console/api/topics`, '{}'), 'blocked');
+      assert.equal(
+        await post(`${base}/console/api/preview`, '{"change":"electPreferred","input":{}}'),
+        'blocked',
+      );
+      // A name that points at the node, as after DNS rebinding.
+      await page.goto(`${base.replace('127.0.0.1', 'elsewhere.test')}/healthz`);
+      assert.equal(await post('/console/api/topics', '{}'), 403);
+    },
+
+    'shows a dead broker, still reads all messages, and says when its own node is gone': on(
+      'cluster',
+      async (page, { cluster }) => {
+        await see(page, '3 of 3');
+        await cluster.node(2).kill();
+        await see(row(page, 'Broker 2'), 'Down');
+        await see(card(page, 'Partitions with problems'), '2 down');
+        await page.goto(page.url().replace(/#.*/, '#/topic?name=orders&start=oldest'));
+        await until('all partitions are read', async () => {
+          await page.reload();
+          await page.waitForSelector('.progress, .notice');
+          return (await page.getByRole('alert').count()) === 0;
+        });
+        await seeOrders(page, 0, 50, 1);
+        assert.equal(await cluster.node(1).stop(), 0);
+        await see(page, 'The node does not answer');
+      },
+    ),
+  },
+};

@@ -1,0 +1,60 @@
+import { expect, test } from 'vitest';
+import type { MessagePage } from '../../../src/console/api.ts';
+import { consoleWorld } from './console-world.ts';
+
+const numbersOf = ({ messages }: MessagePage): number[] =>
+  messages.map(({ key }) => Number(atob(key!.base64).slice(1)));
+
+test.each(['newest', 'oldest'] as const)(
+  'pages hold each message once, the %s first',
+  async (order) => {
+    const { call, send } = await consoleWorld();
+    await send(170);
+    const pages = [await call('messages', { topic: 't', order })];
+    while (pages.at(-1)!.remaining > 0)
+      pages.push(await call('messages', { topic: 't', order, cursor: pages.at(-1)!.cursor }));
+    const all = [...Array(170).keys()];
+    expect(pages.flatMap(numbersOf)).toEqual(order === 'oldest' ? all : all.reverse());
+    expect(pages.map(({ covered }) => covered)).toEqual([50, 50, 50, 20]);
+  },
+);
+
+test('finds by offset, time, key, text, and since an earlier page', async () => {
+  const { call, send, startMs } = await consoleWorld();
+  const find = async (more: object) =>
+    numbersOf(await call('messages', { topic: 't', order: 'oldest', ...more }));
+  await send(28);
+  const { ends } = await call('messages', { topic: 't', order: 'newest' });
+  await send(2);
+  expect(await find({ since: ends })).toEqual([28, 29]);
+  expect(await find({ partition: 1, from: { offset: 8 } })).toEqual([25, 28]);
+  expect(await find({ from: { offset: 99 } })).toEqual([]);
+  expect(await find({ from: { timestampMs: startMs + 28 } })).toEqual([28, 29]);
+  expect(await find({ key: 'k2' })).toEqual([2]);
+  expect(await find({ text: '7.' })).toEqual([7, 17, 27]);
+  await expect(call('message', { topic: 't', partition: 0, offset: 10 })).rejects.toThrow(
+    't-0 has no message at offset 10',
+  );
+});
+
+test('a search that runs out of time says how far it has looked, and can go on', async () => {
+  const { call, send, env } = await consoleWorld();
+  await send(900);
+  let nowMs = 0;
+  const slow = { ...env, clock: { wallMs: () => 0, monotonicMs: () => (nowMs += 600) } };
+  const query = { topic: 't', order: 'newest', key: 'k1' } as const;
+  const first = await call('messages', query, { env: slow });
+  expect(first).toMatchObject({ messages: [], covered: 75, remaining: 825 });
+  const second = await call('messages', { ...query, cursor: first.cursor });
+  expect([numbersOf(second), second.covered]).toEqual([[1], 825]);
+});
+
+test('a partition without a leader is named, and the others are read', async () => {
+  const { call, send, make, cluster, pass } = await consoleWorld([1, 2, 3]);
+  await send(3);
+  await make('reassign', { topic: 't', partition: 1, replicaIds: [3] });
+  await cluster.stop(3);
+  await pass(2_000);
+  const page = await call('messages', { topic: 't', order: 'oldest' });
+  expect([numbersOf(page), page.warnings]).toEqual([[0, 2], ['Partition 1 has no leader.']]);
+});

@@ -1,0 +1,23 @@
+import { expect, test } from 'vitest';
+import { hexDump, jsonTokens, textOf } from '../../../../src/console/page/payload.ts';
+
+const payload = (bytes: Buffer, size = bytes.length) => ({
+  base64: bytes.toString('base64'),
+  size,
+});
+
+test('tells text from bytes, also where an excerpt ends inside a character', () => {
+  const cut = Buffer.from('aü').subarray(0, 2);
+  expect(textOf(payload(cut, 3))).toBe('a');
+  expect(textOf(payload(cut))).toBeUndefined();
+  expect(textOf(payload(Buffer.of(0, 0, 0, 7)))).toBeUndefined();
+  expect(textOf(payload(Buffer.from('日本\n')))).toBe('日本\n');
+  expect(hexDump(Buffer.from('A\0'))).toMatch(/^000000 {2}41 00 +A\.$/);
+});
+
+test('indents JSON and changes nothing else', () => {
+  expect(jsonTokens('{"2":1.50,"1":[],"1":"\\",{"}')!.join('')).toBe(
+    '{\n  "2": 1.50,\n  "1": [],\n  "1": "\\",{"\n}',
+  );
+  expect(jsonTokens('{"a":')).toBeUndefined();
+});

@@ -1,0 +1,34 @@
+import { expect, test } from 'vitest';
+import { consoleWorld } from './console-world.ts';
+
+test('creates, grows and configures a topic, and previews change nothing', async () => {
+  const { call, make, preview } = await consoleWorld();
+  const topic = 'u';
+  const retention = async () =>
+    (await call('topicSettings', { topic })).find(({ name }) => name === 'retention.ms');
+  await make('createTopic', { topic, partitions: 2, settings: [['retention.ms', '30d']] });
+  await expect(preview('addPartitions', { topic, partitions: 1 })).rejects.toThrow('topic u');
+  await make('addPartitions', { topic, partitions: 4 });
+  expect((await call('topic', { topic })).partitionCount).toBe(4);
+  await preview('setTopicSetting', { topic, name: 'retention.ms', value: '1000' });
+  expect(await retention()).toMatchObject({ value: '2592000000', source: 'topic' });
+  await make('setTopicSetting', { topic, name: 'retention.ms' });
+  expect(await retention()).toMatchObject({ source: 'default' });
+});
+
+test('does not delete a topic that was made anew after the preview', async () => {
+  const { call, make, preview } = await consoleWorld();
+  const { token } = await preview('deleteTopic', { topic: 't' });
+  await make('deleteTopic', { topic: 't' });
+  await make('createTopic', { topic: 't' });
+  await expect(call('confirm', { token })).rejects.toThrow('made anew');
+});
+
+test('sends a tombstone with headers', async () => {
+  const { call, make } = await consoleWorld();
+  await make('produce', { topic: 't', partition: 2, key: 'k', value: null, headers: [['a', 'b']] });
+  expect(await call('message', { topic: 't', partition: 2, offset: 0 })).toMatchObject({
+    value: null,
+    headers: [{ key: 'a', value: { base64: btoa('b') } }],
+  });
+});

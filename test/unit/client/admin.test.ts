@@ -6,7 +6,7 @@ import { LeaderCalls } from '../../../src/client/leader-calls.ts';
 import { Errors } from '../../../src/model/errors.ts';
 import { toErrorMessage } from '../../../src/rpc/error-message.ts';
 import { simulatedEnv } from '../../simulation/env/simulated-env.ts';
-import { fakeWorld } from '../../support/fake-broker-client.ts';
+import { clientWorld } from '../../support/client-world.ts';
 
 /** An admin whose calls are written down and answered with `answer`. */
 function setUp(answer: unknown) {
@@ -27,7 +27,7 @@ function setUp(answer: unknown) {
 const exists = toErrorMessage(Errors.TOPIC_ALREADY_EXISTS);
 
 test('topics are made, listed and told apart by a real call', async () => {
-  const { client, run, failure } = await fakeWorld();
+  const { client, run, failure, cluster } = await clientWorld();
   const admin = client.admin();
   const made = await run(admin.createTopic({ name: 'orders', partitionCount: 3 }));
   expect(made).toMatchObject({ name: 'orders', partitionCount: 3 });
@@ -37,13 +37,15 @@ test('topics are made, listed and told apart by a real call', async () => {
   expect(described.partitions).toHaveLength(3);
   const again = await failure(admin.createTopic({ name: 'orders' }));
   expect(again).toMatchObject({ code: 'TOPIC_ALREADY_EXISTS' });
-  expect(again.message).toBe('topic orders: a topic of that name exists');
-  expect((await run(admin.capabilities())).clusterId).toBe('fake');
+  expect(again.message).toBe('topic orders: topic "orders" exists');
+  expect((await run(admin.capabilities())).clusterId).toBe(
+    cluster.servers.node(1).server.clusterId,
+  );
   expect((await run(admin.describeCluster())).brokers).toHaveLength(1);
 });
 
 test('a list answers item by item and does not throw', async () => {
-  const { client, run } = await fakeWorld();
+  const { client, run } = await clientWorld();
   const admin = client.admin();
   await run(admin.createTopic({ name: 'a' }));
   const outcomes = await run(admin.createTopics([{ name: 'a' }, { name: 'b' }]));
@@ -179,10 +181,10 @@ test('the quorum is told with roles, and changed by node', async () => {
 });
 
 test('offsets are told of partitions with a leader, and why not of another one', async () => {
-  const world = await fakeWorld({ nodes: 2 });
-  world.cluster.addTopic('orders', 2);
-  world.cluster.moveLeader('orders', 1, 2);
-  await world.run(world.cluster.stopNode(2));
+  const world = await clientWorld({ nodes: 2 });
+  await world.cluster.addTopic('orders', 2);
+  await world.cluster.move('orders', 1, 2);
+  await world.cluster.killNode(2);
   const asked = [0, 1].map((partition) => ({ topic: 'orders', partition, at: 'latest' }) as const);
   const [first, second] = await world.run(world.client.admin().listOffsets(asked));
   expect(first).toMatchObject({ partition: 0, offset: 0, error: undefined });

@@ -1,15 +1,12 @@
 import { expect, test } from 'vitest';
 import { openClient } from '../../../src/client/client.ts';
 import { connect } from '../../../src/client/connect.ts';
-import { simulatedEnv } from '../../simulation/env/simulated-env.ts';
-import { FakeCluster } from '../../support/fake-broker.ts';
-import { fakeWorld } from '../../support/fake-broker-client.ts';
+import { brokerWorld, clientWorld } from '../../support/client-world.ts';
 
 test('connecting fails at once when nobody is there, and says what to check', async () => {
-  const { env, scheduler } = simulatedEnv({ seed: 1 });
-  const { transport } = await FakeCluster.start(env.timers);
+  const { env, wire: transport, run } = await brokerWorld();
   const opening = openClient({ brokers: ['nowhere:9095'] }, { env, transport });
-  await expect(scheduler.complete(opening)).rejects.toThrow(
+  await expect(run(opening)).rejects.toThrow(
     /no broker can be reached at nowhere:9095 .*gRPC listener/,
   );
 });
@@ -34,8 +31,8 @@ test('a signal gives up connecting', async () => {
 });
 
 test('closing the client closes what was made of it, sends what waits, and refuses more', async () => {
-  const { cluster, client, run, pass } = await fakeWorld();
-  cluster.addTopic('orders');
+  const { cluster, client, run, pass, wire } = await clientWorld();
+  await cluster.addTopic('orders');
   const producer = client.producer({ lingerMs: 60_000 });
   const consumer = client.consumer({ topics: ['orders'], from: 'earliest' });
   const sent = producer.send({ topic: 'orders', value: 'x' });
@@ -46,7 +43,7 @@ test('closing the client closes what was made of it, sends what waits, and refus
   await run(Promise.all([client.close(), client.close(), client[Symbol.asyncDispose]()]));
   await run(Promise.all([sent, reading]));
   await pass(10);
-  expect(cluster.openStreams).toBe(0);
+  expect(wire.openStreams).toBe(0);
   expect(() => client.producer()).toThrow('the client is closed');
   expect(() => client.consumer({ topics: ['orders'] })).toThrow('the client is closed');
   expect(() => client.admin()).toThrow('the client is closed');
@@ -54,9 +51,9 @@ test('closing the client closes what was made of it, sends what waits, and refus
 });
 
 test('closing with a signal does not wait for what cannot be delivered', async () => {
-  const { cluster, client, run, machine } = await fakeWorld();
-  cluster.addTopic('orders');
-  cluster.onProduce = () => 'ignore';
+  const { cluster, client, run, wire, elapsedMs } = await clientWorld();
+  await cluster.addTopic('orders');
+  wire.onProduce = () => 'ignore';
   const code = client
     .producer()
     .send({ topic: 'orders', value: 'x' })
@@ -66,11 +63,11 @@ test('closing with a signal does not wait for what cannot be delivered', async (
   controller.abort();
   await run(closed);
   expect(await code).toMatch(/CLOSED|OUTCOME_UNKNOWN/);
-  expect(machine.scheduler.nowMs).toBeLessThan(1000);
+  expect(elapsedMs()).toBeLessThan(1000);
 });
 
 test('a producer that was closed is not kept', async () => {
-  const { client, run } = await fakeWorld();
+  const { client, run } = await clientWorld();
   await run(client.producer().close());
   await run(client.consumer({ topics: ['x'] }).close());
   await run(client.close());

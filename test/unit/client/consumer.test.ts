@@ -5,14 +5,15 @@ import { Errors } from '../../../src/model/errors.ts';
 import { producerId } from '../../../src/model/ids.ts';
 import { BatchView } from '../../../src/records/batch-view.ts';
 import { buildTransactionMarker } from '../../../src/records/control-batch.ts';
+import { splitBatches } from '../../../src/records/validate-batch.ts';
 import { SimulatedRandom } from '../../simulation/env/simulated-random.ts';
-import { type FakeWorld, fakeWorld } from '../../support/fake-broker-client.ts';
-import { FakePartition } from '../../support/fake-broker-partition.ts';
-import { numbers } from '../../support/fake-broker-values.ts';
+import { type ClientWorld, clientWorld } from '../../support/client-world.ts';
+import { refuseWith } from '../../support/faulty-transport.ts';
+import { numbers } from '../../support/numbered-values.ts';
 
 /** A topic with `count` numbered values in each partition, ten a batch. */
-async function filled(world: FakeWorld, count: number, partitions = 1, topic = 'orders') {
-  world.cluster.addTopic(topic, partitions);
+async function filled(world: ClientWorld, count: number, partitions = 1, topic = 'orders') {
+  await world.cluster.addTopic(topic, partitions);
   const producer = world.client.producer({ value: 'string' });
   for (let at = 0; at < count; at += 10) {
     const values = numbers(at, Math.min(at + 10, count));
@@ -22,6 +23,10 @@ async function filled(world: FakeWorld, count: number, partitions = 1, topic = '
     await world.run(producer.sendBatch(records));
   }
   return producer;
+}
+
+function changeBatches({ wire }: ClientWorld, change: (batch: BatchView) => Uint8Array): void {
+  wire.onFetched = ({ records }) => ({ records: records.flatMap(splitBatches).map(change) });
 }
 
 async function take<T>(iterable: AsyncIterable<T>, count: number): Promise<T[]> {
@@ -38,7 +43,7 @@ const all = <T>(iterable: AsyncIterable<T>): Promise<T[]> =>
 const values = (records: readonly { value: unknown }[]) => records.map(({ value }) => value);
 
 test('a topic is read from the beginning to the end, in order', async () => {
-  const world = await fakeWorld();
+  const world = await clientWorld();
   await filled(world, 100);
   const options = { topics: ['orders'], from: 'earliest', until: 'end', value: 'string' } as const;
   const records = await world.run(all(world.client.consumer(options)));
@@ -57,7 +62,7 @@ test('a topic is read from the beginning to the end, in order', async () => {
 });
 
 test('all partitions on all brokers are read, and the loop ends at the end of each', async () => {
-  const world = await fakeWorld({ nodes: 3 });
+  const world = await clientWorld({ nodes: 3 });
   await filled(world, 30, 5);
   const options = { topics: ['orders'], from: 'earliest', until: 'end', value: 'string' } as const;
   const records = await world.run(all(world.client.consumer(options)));
@@ -68,7 +73,7 @@ test('all partitions on all brokers are read, and the loop ends at the end of ea
 });
 
 test('records written after the start are not before the end', async () => {
-  const world = await fakeWorld();
+  const world = await clientWorld();
   const producer = await filled(world, 10);
   const consumer = world.client.consumer({ topics: ['orders'], from: 'earliest', until: 'end' });
   const iterator = consumer[Symbol.asyncIterator]();
@@ -80,8 +85,8 @@ test('records written after the start are not before the end', async () => {
 });
 
 test('the end of an empty topic is there at once', async () => {
-  const world = await fakeWorld();
-  world.cluster.addTopic('orders', 2);
+  const world = await clientWorld();
+  await world.cluster.addTopic('orders', 2);
   const consumer = world.client.consumer({ topics: ['orders'], from: 'earliest', until: 'end' });
   expect(await world.run(all(consumer))).toEqual([]);
 });
@@ -92,7 +97,7 @@ test.each([
   ['a time between records', { timestampMs: 25_001 }, '26'],
   ['the earliest', 'earliest', '0'],
 ] as const)('reading begins at %s', async (_name, from, first) => {
-  const world = await fakeWorld();
+  const world = await clientWorld();
   await filled(world, 40);
   const consumer = world.client.consumer({ topics: ['orders'], from, value: 'string' });
   expect(values(await world.run(take(consumer, 1)))).toEqual([first]);
@@ -101,7 +106,7 @@ test.each([
 test.each([['latest'], [{ timestampMs: 99_000 }]] as const)(
   'from %j on only new records are read',
   async (from) => {
-    const world = await fakeWorld();
+    const world = await clientWorld();
     const producer = await filled(world, 10);
     const consumer = world.client.consumer({ topics: ['orders'], from, value: 'string' });
     const next = take(consumer, 1);
@@ -112,7 +117,7 @@ test.each([['latest'], [{ timestampMs: 99_000 }]] as const)(
 );
 
 test('records that are written while a loop waits arrive', async () => {
-  const world = await fakeWorld();
+  const world = await clientWorld();
   const producer = await filled(world, 10);
   const consumer = world.client.consumer({ topics: ['orders'], from: 'earliest', value: 'string' });
   const reading = take(consumer, 20);
@@ -124,19 +129,19 @@ test('records that are written while a loop waits arrive', async () => {
 });
 
 test('leaving a loop ends the fetching, and the next loop goes on after the last record', async () => {
-  const world = await fakeWorld();
+  const world = await clientWorld();
   await filled(world, 40);
   const consumer = world.client.consumer({ topics: ['orders'], from: 'earliest', value: 'string' });
   expect(values(await world.run(take(consumer, 7)))).toEqual(numbers(0, 7));
   expect(consumer.position({ topic: 'orders', partition: 0 })).toBe(7);
   await world.pass(10);
   const producing = 1;
-  expect(world.cluster.openStreams).toBe(producing);
+  expect(world.wire.openStreams).toBe(producing);
   expect(values(await world.run(take(consumer, 5)))).toEqual(numbers(7, 12));
 });
 
 test('two loops at a time are refused', async () => {
-  const world = await fakeWorld();
+  const world = await clientWorld();
   await filled(world, 10);
   const consumer = world.client.consumer({ topics: ['orders'], from: 'earliest' });
   consumer[Symbol.asyncIterator]();
@@ -144,7 +149,7 @@ test('two loops at a time are refused', async () => {
 });
 
 test('batches come as they were produced, and count as read when they are handed out', async () => {
-  const world = await fakeWorld();
+  const world = await clientWorld();
   await filled(world, 30);
   const consumer = world.client.consumer({
     topics: ['orders'],
@@ -160,7 +165,7 @@ test('batches come as they were produced, and count as read when they are handed
 });
 
 test('a seek drops the rest of the batch that is being read and all that was fetched', async () => {
-  const world = await fakeWorld();
+  const world = await clientWorld();
   await filled(world, 100);
   const consumer = world.client.consumer({ topics: ['orders'], from: 'earliest', value: 'string' });
   const place = { topic: 'orders', partition: 0 };
@@ -177,10 +182,10 @@ test('a seek drops the rest of the batch that is being read and all that was fet
 test.each(numbers(1, 31).map(Number))(
   'seeks at any moment lead to the record asked for (seed %i)',
   async (seed) => {
-    const world = await fakeWorld({ nodes: 2 });
+    const world = await clientWorld({ nodes: 2 });
     await filled(world, 100, 2);
     const random = new SimulatedRandom(seed);
-    world.cluster.fetchLatencyMs = random.below(2) * 5;
+    world.wire.fetchLatencyMs = random.below(2) * 5;
     const options = { topics: ['orders'], from: 'earliest', prefetchBytes: 1000 } as const;
     const consumer = world.client.consumer({ ...options, value: 'string' });
     const iterator = consumer[Symbol.asyncIterator]();
@@ -192,14 +197,14 @@ test.each(numbers(1, 31).map(Number))(
       if (choice === 0) {
         expected[partition] = random.below(60);
         const seeking = consumer.seek({ ...place, offset: expected[partition]! });
-        if (random.below(2) === 0) world.cluster.dropStreams(1 + random.below(2));
+        if (random.below(2) === 0) world.wire.dropStreams(1 + random.below(2));
         await world.run(seeking);
       } else if (choice === 1) {
         consumer.pause([place]);
         await world.pass(random.below(20));
         consumer.resume([place]);
       } else if (choice === 2) {
-        world.cluster.moveLeader('orders', partition, 1 + random.below(2));
+        await world.cluster.move('orders', partition, 1 + random.below(2));
       } else if (Math.min(...expected) < 90) {
         const { value: record } = await world.run(iterator.next());
         expect(record!.offset).toBe(expected[record!.partition]);
@@ -211,7 +216,7 @@ test.each(numbers(1, 31).map(Number))(
 );
 
 test('a paused partition gives nothing, the others go on, and resume goes on where it was', async () => {
-  const world = await fakeWorld();
+  const world = await clientWorld();
   await filled(world, 20, 2);
   const consumer = world.client.consumer({ topics: ['orders'], from: 'earliest', value: 'string' });
   consumer.pause([{ topic: 'orders', partition: 0 }]);
@@ -225,8 +230,8 @@ test('a paused partition gives nothing, the others go on, and resume goes on whe
 });
 
 test('no more is fetched ahead than was allowed, plus one batch', async () => {
-  const world = await fakeWorld();
-  world.cluster.addTopic('orders');
+  const world = await clientWorld();
+  await world.cluster.addTopic('orders');
   const producer = world.client.producer({ batchBytes: 2048 });
   const value = new Uint8Array(1000);
   for (let i = 0; i < 100; i++) await world.run(producer.send({ topic: 'orders', value }));
@@ -235,8 +240,7 @@ test('no more is fetched ahead than was allowed, plus one batch', async () => {
   const iterator = consumer[Symbol.asyncIterator]();
   await world.run(iterator.next());
   await world.pass(1000);
-  const granted = () =>
-    world.cluster.fetches.reduce((sum, { creditBytes }) => sum + creditBytes, 0);
+  const granted = () => world.wire.fetches.reduce((sum, { creditBytes }) => sum + creditBytes, 0);
   expect(granted()).toBeLessThan(5000 + 1100);
   for (let i = 1; i < 50; i++) await world.run(iterator.next());
   await world.pass(1000);
@@ -244,12 +248,12 @@ test('no more is fetched ahead than was allowed, plus one batch', async () => {
 });
 
 test('a stream that breaks is opened again, and nothing is missed or repeated', async () => {
-  const world = await fakeWorld({ nodes: 2 });
+  const world = await clientWorld({ nodes: 2 });
   const producer = await filled(world, 50, 2);
   const consumer = world.client.consumer({ topics: ['orders'], from: 'earliest', value: 'string' });
   const reading = take(consumer, 200);
   for (let at = 50; at < 100; at += 10) {
-    world.cluster.dropStreams(1 + ((at / 10) % 2));
+    world.wire.dropStreams(1 + ((at / 10) % 2));
     await world.pass(20);
     const records = [0, 1].flatMap((partition) =>
       numbers(at, at + 10).map((value) => ({ topic: 'orders', partition, value })),
@@ -264,7 +268,7 @@ test('a stream that breaks is opened again, and nothing is missed or repeated', 
 });
 
 test('a consumer follows the leader, and waits for a broker that is down', async () => {
-  const world = await fakeWorld({ nodes: 2 });
+  const world = await clientWorld({ nodes: 2 });
   await filled(world, 30);
   const options = { topics: ['orders'], from: 'earliest', prefetchBytes: 300 } as const;
   const consumer = world.client.consumer({ ...options, value: 'string' });
@@ -274,10 +278,9 @@ test('a consumer follows the leader, and waits for a broker that is down', async
     for (let i = 0; i < count; i++) seen.push((await world.run(iterator.next())).value?.value);
   };
   await read(5);
-  world.cluster.moveLeader('orders', 0, 2);
-  await world.run(world.cluster.stopNode(1));
+  await world.cluster.move('orders', 0, 2);
   await read(15);
-  await world.run(world.cluster.stopNode(2));
+  await world.cluster.killNode(2);
   await world.pass(3000);
   await world.cluster.startNode(2);
   await read(10);
@@ -285,10 +288,10 @@ test('a consumer follows the leader, and waits for a broker that is down', async
 });
 
 test('partitions with a leader are read while another one has none, and that one when it has', async () => {
-  const world = await fakeWorld({ nodes: 2 });
+  const world = await clientWorld({ nodes: 2 });
   await filled(world, 10, 2);
-  world.cluster.moveLeader('orders', 1, 2);
-  await world.run(world.cluster.stopNode(2));
+  await world.cluster.move('orders', 1, 2);
+  await world.cluster.killNode(2);
   const options = { topics: ['orders'], from: 'earliest', value: 'string' } as const;
   const consumer = world.client.consumer(options);
   const iterator = consumer[Symbol.asyncIterator]();
@@ -304,10 +307,10 @@ test('partitions with a leader are read while another one has none, and that one
 });
 
 test('a loop to the end reads the partitions that it can, and then names one that it cannot', async () => {
-  const world = await fakeWorld({ nodes: 2 });
+  const world = await clientWorld({ nodes: 2 });
   await filled(world, 10, 2);
-  world.cluster.moveLeader('orders', 1, 2);
-  await world.run(world.cluster.stopNode(2));
+  await world.cluster.move('orders', 1, 2);
+  await world.cluster.killNode(2);
   const options = { topics: ['orders'], from: 'earliest', until: 'end', value: 'string' } as const;
   const seen: unknown[] = [];
   const reading = (async () => {
@@ -319,11 +322,11 @@ test('a loop to the end reads the partitions that it can, and then names one tha
 });
 
 test('a loop to the end ends when its last partition gets a leader and is empty', async () => {
-  const world = await fakeWorld({ nodes: 2 });
+  const world = await clientWorld({ nodes: 2 });
   await filled(world, 10);
-  world.cluster.addTopic('empty', 1);
-  world.cluster.moveLeader('empty', 0, 2);
-  await world.run(world.cluster.stopNode(2));
+  await world.cluster.addTopic('empty', 1);
+  await world.cluster.move('empty', 0, 2);
+  await world.cluster.killNode(2);
   const options = { topics: ['orders', 'empty'], from: 'earliest', until: 'end' } as const;
   const reading = all(world.client.consumer(options));
   await world.pass(10_000);
@@ -332,7 +335,7 @@ test('a loop to the end ends when its last partition gets a leader and is empty'
 });
 
 test('a loop to the end that waits ends when somebody seeks to the end', async () => {
-  const world = await fakeWorld();
+  const world = await clientWorld();
   await filled(world, 10);
   const partition = { topic: 'orders', partition: 0 };
   const consumer = world.client.consumer({ topics: ['orders'], from: 'earliest', until: 'end' });
@@ -344,9 +347,9 @@ test('a loop to the end that waits ends when somebody seeks to the end', async (
 });
 
 test('a position that is gone fails the loop with advice, after what could be read', async () => {
-  const world = await fakeWorld();
+  const world = await clientWorld();
   await filled(world, 10);
-  world.cluster.partition('orders').logStartOffset = 5;
+  await world.cluster.deleteRecords('orders', 0, 5);
   const consumer = world.client.consumer({ topics: ['orders'], from: { offset: 2 } });
   const error = await world.failure(all(consumer));
   expect(error.code).toBe('OFFSET_OUT_OF_RANGE');
@@ -360,9 +363,9 @@ test.each([
   ['earliest', 5],
   ['latest', 10],
 ] as const)('with onOutOfRange %s the consumer goes on at %i', async (onOutOfRange, expected) => {
-  const world = await fakeWorld();
+  const world = await clientWorld();
   const producer = await filled(world, 10);
-  world.cluster.partition('orders').logStartOffset = 5;
+  await world.cluster.deleteRecords('orders', 0, 5);
   const from = { offset: 2 };
   const consumer = world.client.consumer({ topics: ['orders'], from, onOutOfRange });
   const reading = take(consumer, 1);
@@ -372,21 +375,25 @@ test.each([
 });
 
 test('records that were read and are lost are no reason to miss those in their place', async () => {
-  const world = await fakeWorld();
-  const producer = await filled(world, 10);
+  const world = await clientWorld({ nodes: 3, settings: { 'min.insync.replicas': '1' } });
+  const { cluster } = world;
+  await filled(world, 4);
+  await cluster.move('orders', 0, 2, 3);
+  await cluster.killNode(3);
+  await cluster.fill('orders', 0, 6);
   const consumer = world.client.consumer({ topics: ['orders'], from: 'earliest' });
   await world.run(take(consumer, 10));
-  const partition = world.cluster.partition('orders');
-  partition.loseFrom(4);
-  partition.forgetProducers();
-  for (let i = 0; i < 8; i++) await world.run(producer.send({ topic: 'orders', value: `${i}` }));
-  world.cluster.dropStreams(world.cluster.partition('orders').leaderId);
+  await cluster.killNode(2);
+  await cluster.startNode(3);
+  await world.pass(2000);
+  await world.run(world.client.admin().electLeaders([], { unclean: true }));
+  await cluster.fill('orders', 0, 8);
   const records = await world.run(take(consumer, 8));
   expect(records.map(({ offset }) => offset)).toEqual([4, 5, 6, 7, 8, 9, 10, 11]);
 });
 
 test('control batches are passed over and move the position', async () => {
-  const world = await fakeWorld();
+  const world = await clientWorld();
   const producer = await filled(world, 10);
   const marker = buildTransactionMarker({
     type: 'commit',
@@ -395,10 +402,16 @@ test('control batches are passed over and move the position', async () => {
     coordinatorEpoch: 0,
     timestampMs: 0,
   });
-  const partition = world.cluster.partition('orders');
-  partition.appendRaw(new BatchView(marker, 0));
-  await world.run(producer.send({ topic: 'orders', value: 'after' }));
-  partition.appendRaw(new BatchView(marker.slice(), 0));
+  for (const value of ['marker', 'after', 'marker']) {
+    await world.run(producer.send({ topic: 'orders', value }));
+  }
+  // No client may write a marker, so markers take the place of two batches on the way.
+  changeBatches(world, (batch) => {
+    if (batch.baseOffset !== 10 && batch.baseOffset !== 12) return batch.bytes;
+    const placed = new BatchView(marker.slice(), 0);
+    placed.assignOffset(batch.baseOffset, 0);
+    return placed.bytes;
+  });
   const options = { topics: ['orders'], from: 'earliest', until: 'end', value: 'string' } as const;
   const consumer = world.client.consumer(options);
   const records = await world.run(all(consumer));
@@ -408,11 +421,11 @@ test('control batches are passed over and move the position', async () => {
 });
 
 test('a batch that fails its checksum fails the loop, unless checks are off', async () => {
-  const world = await fakeWorld();
+  const world = await clientWorld();
   await filled(world, 20);
-  const batch = world.cluster.partition('orders').batches[1]!;
-  batch.bytes[batch.bytes.length - 1]! ^= 0;
-  batch.bytes[20]! ^= 1;
+  changeBatches(world, ({ baseOffset, bytes }) =>
+    baseOffset === 10 ? bytes.with(20, bytes[20]! ^ 1) : bytes,
+  );
   const options = { topics: ['orders'], from: 'earliest', until: 'end' } as const;
   const seen: number[] = [];
   const checked = world.client.consumer(options);
@@ -429,8 +442,8 @@ test('a batch that fails its checksum fails the loop, unless checks are off', as
 });
 
 test('a record that cannot be read fails the loop there, and can be passed over', async () => {
-  const world = await fakeWorld();
-  world.cluster.addTopic('orders');
+  const world = await clientWorld();
+  await world.cluster.addTopic('orders');
   const producer = world.client.producer();
   const given = ['{"n":0}', 'not JSON', '{"n":2}'];
   await world.run(producer.sendBatch(given.map((value) => ({ topic: 'orders', value }))));
@@ -450,8 +463,8 @@ test('a record that cannot be read fails the loop there, and can be passed over'
 });
 
 test('schemas give types on both sides, and one that checks asynchronously is awaited', async () => {
-  const world = await fakeWorld();
-  world.cluster.addTopic('orders');
+  const world = await clientWorld();
+  await world.cluster.addTopic('orders');
   const order = v.object({
     id: v.number(),
     at: v.pipe(
@@ -485,56 +498,57 @@ test('schemas give types on both sides, and one that checks asynchronously is aw
 });
 
 test('a topic that does not exist fails the loop in seconds, by name', async () => {
-  const world = await fakeWorld();
+  const world = await clientWorld();
   const error = await world.failure(all(world.client.consumer({ topics: ['ordres'] })));
   expect(error.message).toContain('topic "ordres" does not exist');
-  expect(world.machine.scheduler.nowMs).toBeLessThan(5000);
+  expect(world.elapsedMs()).toBeLessThan(5000);
 });
 
 test('a topic that is deleted while it is read fails the loop', async () => {
-  const world = await fakeWorld();
+  const world = await clientWorld();
   await filled(world, 10);
   const consumer = world.client.consumer({ topics: ['orders'], from: 'earliest' });
-  const reading = world.failure(all(consumer));
-  world.cluster.removeTopic('orders');
-  world.cluster.dropStreams(1);
-  expect((await reading).code).toBe('UNKNOWN_TOPIC_OR_PARTITION');
+  const reading = all(consumer);
+  reading.catch(() => {});
+  await world.pass(100);
+  await world.cluster.removeTopic('orders');
+  expect((await world.failure(reading)).code).toBe('UNKNOWN_TOPIC_OR_PARTITION');
 });
 
 test('a topic made anew under the same name is not read on', async () => {
-  const world = await fakeWorld();
+  const world = await clientWorld();
   await filled(world, 10);
   const consumer = world.client.consumer({ topics: ['orders'], from: 'earliest' });
   await world.run(take(consumer, 10));
-  world.cluster.addTopic('orders');
+  await world.cluster.addTopic('orders');
   const error = await world.failure(all(consumer));
   expect(error.code).toBe('INCONSISTENT_TOPIC_ID');
   expect(error.message).toContain('deleted and made anew');
 });
 
 test('an error of one partition that does not pass fails the loop', async () => {
-  const world = await fakeWorld();
+  const world = await clientWorld();
   await filled(world, 10);
-  world.cluster.onFetch = () => Errors.TOPIC_AUTHORIZATION_FAILED;
+  world.wire.onFetched = refuseWith(Errors.TOPIC_AUTHORIZATION_FAILED);
   const error = await world.failure(all(world.client.consumer({ topics: ['orders'] })));
   expect(error.code).toBe('TOPIC_AUTHORIZATION_FAILED');
 });
 
 test('partitions that a topic gets are read from their beginning', async () => {
-  const world = await fakeWorld();
-  const topic = world.cluster.addTopic('orders');
+  const world = await clientWorld();
+  await world.cluster.addTopic('orders');
   const producer = world.client.producer();
   const consumer = world.client.consumer({ topics: ['orders'], value: 'string' });
   const reading = take(consumer, 1);
   await world.pass(100);
-  topic.partitions.push(new FakePartition(1));
+  await world.cluster.growTopic('orders', 2);
   await world.pass(61_000);
   await world.run(producer.send({ topic: 'orders', partition: 1, value: 'first' }));
   expect(await world.run(reading)).toMatchObject([{ partition: 1, offset: 0, value: 'first' }]);
 });
 
 test('one partition of a topic can be read, and one that is not there is told', async () => {
-  const world = await fakeWorld();
+  const world = await clientWorld();
   await filled(world, 10, 3);
   const options = { from: 'earliest', until: 'end' } as const;
   const one = world.client.consumer({ ...options, topics: [{ topic: 'orders', partition: 1 }] });
@@ -547,7 +561,7 @@ test('one partition of a topic can be read, and one that is not there is told', 
 });
 
 test('close ends a loop that waits, and a signal fails it', async () => {
-  const world = await fakeWorld();
+  const world = await clientWorld();
   await filled(world, 3);
   const closing = world.client.consumer({ topics: ['orders'], from: 'earliest' });
   const reading = all(closing);
@@ -563,11 +577,11 @@ test('close ends a loop that waits, and a signal fails it', async () => {
 });
 
 test('read_committed asks the broker for it', async () => {
-  const world = await fakeWorld();
+  const world = await clientWorld();
   await filled(world, 3);
   const options = { topics: ['orders'], from: 'earliest', until: 'end' } as const;
   await world.run(all(world.client.consumer({ ...options, isolation: 'read_committed' })));
-  expect(new Set(world.cluster.fetches.map(({ isolationLevel }) => isolationLevel))).toEqual(
+  expect(new Set(world.wire.fetches.map(({ isolationLevel }) => isolationLevel))).toEqual(
     new Set([2]),
   );
 });

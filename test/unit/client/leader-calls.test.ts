@@ -4,26 +4,24 @@ import { ClusterMetadata } from '../../../src/client/cluster-metadata.ts';
 import { LeaderCalls } from '../../../src/client/leader-calls.ts';
 import type { OffsetAnswer } from '../../../src/rpc/admin-messages.ts';
 import { adminMethods } from '../../../src/rpc/admin-service.ts';
-import { simulatedEnv } from '../../simulation/env/simulated-env.ts';
-import { FakeCluster } from '../../support/fake-broker.ts';
+import { brokerWorld } from '../../support/client-world.ts';
 
 const three = [2, 0, 1].map((partition) => ({ topic: 'orders', partition }));
 
 /** Three nodes, of which each leads one partition of `orders`; asks for the ends of all. */
 async function setUp() {
-  const { env, scheduler } = simulatedEnv({ seed: 1 });
-  const cluster = await FakeCluster.start(env.timers, { nodes: 3 });
-  cluster.addTopic('orders', 3);
-  for (const { partition } of three) cluster.partition('orders', partition).nextOffset = partition;
+  const world = await brokerWorld({ nodes: 3 });
+  const { cluster, env, wire } = world;
+  await cluster.addTopic('orders', 3);
+  for (const { partition } of three) await cluster.fill('orders', partition, partition);
   const settings = { bootstrap: cluster.addresses, tls: undefined };
-  const channels = new BrokerChannels(settings, env, cluster.transport);
+  const channels = new BrokerChannels(settings, env, wire);
   const metadata = new ClusterMetadata({ requestTimeoutMs: 2000, maxAgeMs: 60_000 }, env, channels);
   const leaders = new LeaderCalls(env, channels, metadata);
   const asked: number[] = [];
-  cluster.onCall = (method, nodeId) => {
+  wire.onCall = (method, nodeId) => {
     if (method === 'ListOffsets') asked.push(nodeId);
   };
-  const run = <T>(promise: Promise<T>): Promise<T> => scheduler.complete(promise);
   const ends = async (timeoutMs = 20_000, items = three): Promise<number[]> => {
     const answers = await leaders.call(
       adminMethods.listOffsets,
@@ -37,7 +35,7 @@ async function setUp() {
     );
     return answers.map(({ error, offset }) => (error === undefined ? offset : -7));
   };
-  return { cluster, metadata, asked, run, ends, scheduler };
+  return { ...world, metadata, asked, ends };
 }
 
 test('each leader is asked for its own, and answers come in the order of the partitions', async () => {
@@ -48,11 +46,10 @@ test('each leader is asked for its own, and answers come in the order of the par
 });
 
 test('many partitions are asked for in parts that a broker takes', async () => {
-  const { cluster, metadata, asked, run, ends } = await setUp();
-  cluster.addTopic('wide', 6_003);
-  await run(metadata.refresh('wide'));
-  const wide = Array.from({ length: 6_003 }, (_, partition) => ({ topic: 'wide', partition }));
-  expect(await run(ends(20_000, wide))).toEqual(wide.map(() => 0));
+  const { metadata, asked, run, ends } = await setUp();
+  await run(metadata.refresh('orders'));
+  const wide = Array(2_001).fill(three).flat();
+  expect(await run(ends(20_000, wide))).toEqual(wide.map(({ partition }) => partition));
   expect(asked.toSorted()).toEqual([1, 1, 1, 2, 2, 2, 3, 3, 3]);
 });
 
@@ -65,23 +62,22 @@ test('leaders that are not known are learned from the first answer', async () =>
 test('who leads no more is not asked again', async () => {
   const { cluster, metadata, run, ends } = await setUp();
   await run(metadata.refresh('orders'));
-  cluster.moveLeader('orders', 0, 3);
+  await cluster.move('orders', 0, 3);
   expect(await run(ends())).toEqual([2, 0, 1]);
 });
 
 test('a leader that is gone is waited for, or for its successor', async () => {
-  const { cluster, metadata, run, ends, scheduler } = await setUp();
+  const { cluster, metadata, run, ends } = await setUp();
+  await cluster.move('orders', 1, 2, 1, 3);
   await run(metadata.refresh('orders'));
-  await run(cluster.stopNode(2));
-  const asking = ends();
-  await scheduler.run(scheduler.nowMs + 1000);
-  cluster.moveLeader('orders', 1, 1);
-  expect(await run(asking)).toEqual([2, 0, 1]);
+  await cluster.killNode(2);
+  expect(await run(ends())).toEqual([2, 0, 1]);
 });
 
 test('when the time is up the last answer counts', async () => {
-  const { cluster, metadata, run, ends } = await setUp();
+  const { cluster, metadata, run, ends, pass } = await setUp();
+  await cluster.killNode(2);
+  await pass(2000);
   await run(metadata.refresh('orders'));
-  cluster.moveLeader('orders', 0, 9);
-  expect(await run(ends(1000))).toEqual([2, -7, 1]);
+  expect(await run(ends(1000))).toEqual([2, 0, -7]);
 });

@@ -2,28 +2,27 @@ import { expect, test } from 'vitest';
 import { BrokerChannels } from '../../../src/client/broker-channels.ts';
 import { ProducerIds } from '../../../src/client/producer-ids.ts';
 import { ApiError, Errors } from '../../../src/model/errors.ts';
-import { simulatedEnv } from '../../simulation/env/simulated-env.ts';
-import { FakeCluster } from '../../support/fake-broker.ts';
+import { brokerWorld } from '../../support/client-world.ts';
 
 async function setUp() {
-  const { env, scheduler } = simulatedEnv({ seed: 1 });
-  const cluster = await FakeCluster.start(env.timers);
+  const world = await brokerWorld();
+  const { cluster, env, wire, scheduler } = world;
   const settings = { bootstrap: cluster.addresses, tls: undefined };
-  const channels = new BrokerChannels(settings, env, cluster.transport);
+  const channels = new BrokerChannels(settings, env, wire);
   let changes = 0;
   const ids = new ProducerIds(1000, env, channels, () => changes++);
   const changed = async (count: number) => scheduler.run(() => changes >= count);
-  return { cluster, ids, changed, scheduler };
+  return { ...world, ids, changed };
 }
 
 test('one id is got, however often it is asked for', async () => {
-  const { cluster, ids, changed } = await setUp();
+  const { ids, changed, wire } = await setUp();
   ids.ask();
   ids.ask();
   await changed(1);
   ids.ask();
-  expect(ids.current).toEqual({ id: 1000, epoch: 0 });
-  expect(cluster.calls).toEqual(['AllocateProducerId']);
+  expect(ids.current).toEqual({ id: 0, epoch: 0 });
+  expect(wire.calls).toEqual(['AllocateProducerId']);
 });
 
 test('an id that is used up is replaced by another', async () => {
@@ -34,22 +33,22 @@ test('an id that is used up is replaced by another', async () => {
   expect(ids.current).toBeUndefined();
   ids.ask();
   await changed(2);
-  expect(ids.current?.id).toBe(1001);
+  expect(ids.current?.id).toBe(1);
 });
 
 test('after a failure the error is told, and a pause is kept before the next call', async () => {
-  const { cluster, ids, changed, scheduler } = await setUp();
-  cluster.onCall = () => {
+  const { ids, changed, scheduler, wire } = await setUp();
+  wire.onCall = () => {
     throw new ApiError(Errors.CLUSTER_AUTHORIZATION_FAILED);
   };
   ids.ask();
   await changed(1);
   expect(ids.error?.code).toBe('CLUSTER_AUTHORIZATION_FAILED');
   ids.ask();
-  expect(cluster.calls).toHaveLength(1);
+  expect(wire.calls).toHaveLength(1);
   expect(ids.askAtMs).toBeGreaterThan(scheduler.nowMs);
   await scheduler.run(ids.askAtMs + 1);
-  cluster.onCall = () => {};
+  wire.onCall = () => {};
   ids.ask();
   await changed(2);
   expect(ids.error).toBeUndefined();

@@ -1,0 +1,181 @@
+import type { Timers } from '../../src/env/ports.ts';
+import { type ErrorRow, Errors } from '../../src/model/errors.ts';
+import { rpcStatusOf, rpcStatusOfRow, toErrorMessage } from '../../src/rpc/error-message.ts';
+import type {
+  FetchedPartition,
+  FetchRequest,
+  ProduceRequest,
+  ProduceResponse,
+} from '../../src/rpc/log-messages.ts';
+import { fetchMethod, produceMethod } from '../../src/rpc/log-service.ts';
+import {
+  type Channel,
+  type ConnectOptions,
+  type MessageStream,
+  RpcError,
+  type StreamEvents,
+  type Transport,
+} from '../../src/rpc/transport.ts';
+
+/** What happens to a request to produce. */
+export type ProduceAction =
+  | 'answer'
+  /** The stream ends: before the broker gets the request, or in place of its answer. */
+  | 'drop before'
+  | 'drop after'
+  /** The request is lost, or its answer. */
+  | 'ignore'
+  | 'store and ignore'
+  | { readonly delayMs: number }
+  | { readonly error: ErrorRow }
+  | { readonly storeThenError: ErrorRow };
+
+/** The two directions of a stream. A filter decides what passes. */
+interface Ways {
+  toBroker(message: Uint8Array): void;
+  toClient(message: Uint8Array): void;
+}
+
+const BROKEN = rpcStatusOfRow(Errors.NETWORK_EXCEPTION);
+
+/** Stands between clients and real brokers. It records what clients ask, and injects faults. */
+export class FaultyTransport implements Transport {
+  readonly #inner: Transport;
+  readonly #timers: Timers;
+  /** The node of each open stream. */
+  readonly #streams = new Map<MessageStream, number>();
+  onProduce: (request: ProduceRequest) => ProduceAction = () => 'answer';
+  /** Returns the fields to change in what a broker sends to a reader. */
+  onFetched: (fetched: FetchedPartition) => Partial<FetchedPartition> = () => ({});
+  /** Called before each unary call. If it throws, the call fails with that error. */
+  onCall: (method: string, nodeId: number) => void = () => {};
+  /** How long records are under way to a reader. */
+  fetchLatencyMs = 0;
+  /** The credit that a producer begins with, in place of the broker's. */
+  produceCreditBytes: number | undefined;
+  readonly produced: ProduceRequest[] = [];
+  readonly fetches: FetchRequest[] = [];
+  readonly calls: string[] = [];
+
+  constructor(inner: Transport, timers: Timers) {
+    this.#inner = inner;
+    this.#timers = timers;
+  }
+
+  get openStreams(): number {
+    return this.#streams.size;
+  }
+
+  /** Cuts the open streams to a node. */
+  dropStreams(nodeId: number): void {
+    for (const [stream, to] of [...this.#streams]) if (to === nodeId) stream.fail(BROKEN);
+  }
+
+  listen(): never {
+    throw new Error('clients do not listen');
+  }
+
+  connect(address: string, options: ConnectOptions): Channel {
+    const channel = this.#inner.connect(address, options);
+    const nodeId = Number(/(\d+):/.exec(address)?.[1]);
+    return {
+      unary: async (path, request, callOptions) => {
+        const method = path.split('/').at(-1)!;
+        this.calls.push(method);
+        try {
+          this.onCall(method, nodeId);
+        } catch (error) {
+          throw new RpcError(rpcStatusOf(error));
+        }
+        return await channel.unary(path, request, callOptions);
+      },
+      stream: (path, events) => this.#open(channel, nodeId, path, events),
+      close: () => channel.close(),
+    };
+  }
+
+  #open(channel: Channel, nodeId: number, path: string, events: StreamEvents): MessageStream {
+    const stream: MessageStream = channel.stream(path, {
+      ...events,
+      onMessage: (message) => filter.toClient(message),
+      onClose: (status) => {
+        this.#streams.delete(stream);
+        events.onClose(status);
+      },
+    });
+    this.#streams.set(stream, nodeId);
+    let filter: Ways = {
+      toBroker: (message) => stream.send(message),
+      toClient: (message) => this.#streams.has(stream) && events.onMessage(message),
+    };
+    if (path === produceMethod.path) filter = this.#produceFilter(filter, stream);
+    if (path === fetchMethod.path) filter = this.#fetchFilter(filter);
+    const send = (message: Uint8Array): boolean => {
+      filter.toBroker(message);
+      return true;
+    };
+    const sendPieces = (pieces: readonly Uint8Array[], sent: () => void): boolean => {
+      this.#timers.nextTurn(sent);
+      return send(new Uint8Array(Buffer.concat(pieces)));
+    };
+    return { ...stream, send, sendPieces };
+  }
+
+  #produceFilter({ toBroker, toClient }: Ways, stream: MessageStream): Ways {
+    const sent = new Map<number, { request: ProduceRequest; action: ProduceAction }>();
+    const answer = (response: ProduceResponse) => toClient(produceMethod.response.encode(response));
+    return {
+      toBroker: (message) => {
+        // The broker writes offsets into the message.
+        const request = produceMethod.request.decode(new Uint8Array(message));
+        this.produced.push(request);
+        const action = this.onProduce(request);
+        sent.set(request.correlationId, { request, action });
+        if (action === 'drop before') stream.fail(BROKEN);
+        else if (typeof action === 'object' && 'error' in action) {
+          this.#timers.after(1, () => answer(refusal(request, action.error)));
+        } else if (action !== 'ignore') toBroker(message);
+      },
+      toClient: (message) => {
+        const response = produceMethod.response.decode(message);
+        const { request, action } = sent.get(response.correlationId) ?? {};
+        if (action === undefined) {
+          answer({ ...response, creditBytes: this.produceCreditBytes ?? response.creditBytes });
+        } else if (action === 'answer') answer(response);
+        else if (action === 'drop after') stream.fail(BROKEN);
+        else if (typeof action === 'string') return;
+        else if ('delayMs' in action) this.#timers.after(action.delayMs, () => answer(response));
+        else if ('storeThenError' in action) answer(refusal(request!, action.storeThenError));
+      },
+    };
+  }
+
+  #fetchFilter({ toBroker, toClient }: Ways): Ways {
+    const underWay: Uint8Array[] = [];
+    return {
+      toBroker: (message) => {
+        this.fetches.push(fetchMethod.request.decode(message));
+        toBroker(message);
+      },
+      toClient: (message) => {
+        const { partitions } = fetchMethod.response.decode(message);
+        const changed = partitions.map((one) => ({ ...one, ...this.onFetched(one) }));
+        underWay.push(fetchMethod.response.encode({ partitions: changed }));
+        // Each timer delivers the oldest message, which keeps the order however late a timer is.
+        this.#timers.after(this.fetchLatencyMs, () => toClient(underWay.shift()!));
+      },
+    };
+  }
+}
+
+/** For `onFetched`: an error in place of records. */
+export const refuseWith = (row: ErrorRow) => () => ({ error: toErrorMessage(row), records: [] });
+
+const refusal = ({ correlationId, partitions }: ProduceRequest, row: ErrorRow) => ({
+  correlationId,
+  creditBytes: partitions.reduce((sum, { records }) => sum + records.length, 0),
+  partitions: partitions.map(({ topic, partition }) => ({
+    ...{ topic, partition, error: toErrorMessage(row), baseOffset: -1, logAppendTimeMs: -1 },
+    ...{ logStartOffset: -1, leaderId: -1, leaderEpoch: -1 },
+  })),
+});

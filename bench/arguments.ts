@@ -1,5 +1,6 @@
 import { parseArgs } from 'node:util';
 import { aims } from './aims.ts';
+import { compared } from './compare.ts';
 import type { Scenario } from './scenario.ts';
 import { groups, scenarios } from './scenarios.ts';
 
@@ -11,6 +12,8 @@ const PEERS: readonly PeerName[] = ['varve-kafka', 'kafka', 'nats'];
 export interface Arguments {
   readonly scenarios: readonly Scenario[];
   readonly peers: readonly PeerName[];
+  /** The commit that this tree is set against. */
+  readonly compare: string | undefined;
   /** Where rows are appended; nowhere if it is not asked for. */
   readonly json: string | undefined;
   /** Length of the timed part of each measurement. */
@@ -33,6 +36,7 @@ export class UsageError extends Error {
 
 export const usage = `usage: npm run bench -- [--scenario NAME|GROUP,...] [--peers varve-kafka,kafka,nats] [--seconds N]
                         [--minutes N] [--json FILE]
+       npm run bench -- --compare REV [--scenario …]   this tree beside another commit
        npm run bench -- --aims      what the aims need, with all peers, and how they are met
        npm run bench -- --full      all of it, rows to bench/results/, aims and report
        npm run bench -- --report    summary and charts of the rows in bench/results/
@@ -47,8 +51,12 @@ export function parseArguments(argv: readonly string[], today: string): Argument
   const chosen = values.scenario ?? [];
   const needed = wantsAims && !full && chosen.length === 0 ? scenariosOfAims() : chosen;
   const peers = values.peers ?? (full || wantsAims ? [PEERS.join()] : []);
+  const { compare } = values;
+  const named = chosenScenarios(needed);
+  const ofVarve = named.filter(({ systems }) => systems.includes('varve'));
   return {
-    scenarios: chosenScenarios(needed),
+    scenarios: compare === undefined ? named : ofVarve.map(compared),
+    compare,
     peers: chosenPeers(peers),
     json: values.json ?? (full ? new URL(`${today}.jsonl`, RESULTS).pathname : undefined),
     seconds: numberUpTo(MAX_SECONDS, '--seconds', values.seconds ?? '10'),
@@ -67,6 +75,7 @@ function readOptions(argv: readonly string[]) {
       options: {
         scenario: { type: 'string', multiple: true },
         peers: { type: 'string', multiple: true },
+        compare: { type: 'string' },
         json: { type: 'string' },
         seconds: { type: 'string' },
         minutes: { type: 'string' },

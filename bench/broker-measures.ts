@@ -202,12 +202,15 @@ class BrokerBench {
     return await this.#inPlace(async (place) => {
       const child = await this.#startServer(place);
       await this.#fill(addressOf(place));
+      const fromMs = performance.now();
       if (end === 'kill') {
         child.kill();
         await child.ended;
       } else if (!(await child.stop()))
         throw new Error('the server did not stop when it was asked to');
-      return restart(await this.#timeStart(place), records, recordBytes);
+      const stop: Metric = { name: 'stop', value: performance.now() - fromMs, unit: 'ms' };
+      const started = restart(await this.#timeStart(place), records, recordBytes);
+      return end === 'kill' ? started : { ...started, metrics: [...started.metrics, stop] };
     });
   }
 

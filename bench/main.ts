@@ -2,6 +2,7 @@ import { loadavg } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { aims, judge, renderFindings } from './aims.ts';
 import { type Arguments, parseArguments, RESULTS, UsageError, usage } from './arguments.ts';
+import { VarveBefore } from './compare.ts';
 import { writeReport } from './report/report.ts';
 import { appendRows, type Outcome, type Row, type RunIdentity, readRows, toRows } from './rows.ts';
 import { identifyRun } from './run/identity.ts';
@@ -66,6 +67,7 @@ async function runAll(given: Arguments, workspace: Workspace): Promise<number> {
     console.error('TMPDIR to a folder on a disk, or take no figure marked fsync for one.');
   }
   const wanted = systemsFor(given.scenarios, given.peers, workspace);
+  if (given.compare !== undefined) wanted.push(new VarveBefore(workspace, given.compare));
   const systems = await prepared(wanted);
 
   const { outcomes, failures } = await measureAll(given, systems, workspace, run);

@@ -2,6 +2,7 @@
 export type SystemName =
   | 'limit'
   | 'varve'
+  | 'varve-before'
   | 'varve-kafka'
   | 'varve-perf'
   | 'varve-librdkafka'
@@ -53,6 +54,10 @@ export interface ProduceScenario extends ScenarioBase, Records {
   readonly kind: 'produce';
   /** Of all clients together. */
   readonly outstandingRecords: number;
+  /** `batch`: Varve's client gets many records with each call. */
+  readonly by?: 'record' | 'batch';
+  /** Of Varve's client; none if not given. */
+  readonly compression?: 'zstd';
 }
 
 /**

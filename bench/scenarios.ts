@@ -40,6 +40,14 @@ function produce(
 /** Enough bytes in flight for full batches, and few enough not to wait for memory. */
 const PRODUCED: readonly ProduceScenario[] = [
   produce('100b', '100 B', { group: 'produce', recordBytes: 100, outstandingRecords: 32_768 }),
+  produce('100b-batches', '100 B, 512 with each call', {
+    ...{ group: 'produce', systems: ['varve'], by: 'batch' },
+    ...{ recordBytes: 100, outstandingRecords: 32_768 },
+  }),
+  produce('100b-zstd', '100 B, compressed', {
+    ...{ group: 'produce', systems: ['varve'], compression: 'zstd' },
+    ...{ recordBytes: 100, outstandingRecords: 32_768 },
+  }),
   produce('1k', '1 KiB', { group: 'produce', recordBytes: KIB, outstandingRecords: 8_192 }),
   produce('16k', '16 KiB', { group: 'produce', recordBytes: 16 * KIB, outstandingRecords: 1_024 }),
   produce('1m', '1 MiB', { group: 'produce', recordBytes: MIB, outstandingRecords: 24 }),
@@ -132,7 +140,7 @@ const READERS = { 'varve-kafka': 'kafka', 'varve-librdkafka': 'kafka-librdkafka'
 const WRITERS = { 'varve-perf': 'kafka-perf', ...READERS } as const;
 
 const THROUGH_DOOR: readonly Scenario[] = [
-  ...PRODUCED.filter(({ group, recordBytes }) => group === 'produce' && recordBytes <= KIB).map(
+  ...PRODUCED.filter(({ name }) => name === 'produce-100b' || name === 'produce-1k').map(
     (scenario) => throughDoor(scenario, WRITERS),
   ),
   ...FETCHED.filter(
@@ -228,6 +236,14 @@ const RESTARTS: readonly RestartScenario[] = [
     partitions: 1_000,
     records: 200_000,
     end: 'stop',
+    columns: ['first_ack', 'stop'],
+  }),
+  restart('p10000', 'after a stop, 10,000 partitions', {
+    systems: ['varve'],
+    partitions: 10_000,
+    records: 100_000,
+    end: 'stop',
+    columns: ['first_ack', 'stop'],
   }),
 ];
 

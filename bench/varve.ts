@@ -23,6 +23,8 @@ export class Varve implements System, Driver {
   readonly #workspace: Workspace;
   readonly #isBuilt: boolean;
   readonly #door: Door;
+  /** The sources of broker and client. */
+  protected tree: string = ROOT;
   /** Of the package, or of the sources. */
   #root: string = ROOT;
 
@@ -39,7 +41,7 @@ export class Varve implements System, Driver {
   }
 
   async prepare(): Promise<void> {
-    if (this.#isBuilt) this.#root = buildPackage(this.#workspace.makeFolder('package'));
+    if (this.#isBuilt) this.#root = buildPackage(this.#workspace.makeFolder('package'), this.tree);
   }
 
   async format(): Promise<void> {}
@@ -82,7 +84,7 @@ export class Varve implements System, Driver {
   }
 
   startLoad(job: LoadJob, deadlineMs: number): Child {
-    const script = new URL('./load/main.ts', import.meta.url);
+    const script = pathToFileURL(join(this.tree, 'bench/load/main.ts'));
     return this.#workspace.startScript(script, job, deadlineMs);
   }
 
@@ -116,21 +118,21 @@ function clusterArguments({ id, peerPorts }: Member): string[] {
 }
 
 /** Makes the package as it is published, but beside the packages that are already here. */
-export function buildPackage(folder: string): string {
+export function buildPackage(folder: string, tree: string = ROOT): string {
   const { status } = spawnSync(
     process.execPath,
-    [join(ROOT, '.ci', 'build.mjs'), join(folder, 'dist')],
+    [join(tree, '.ci', 'build.mjs'), join(folder, 'dist')],
     { stdio: ['ignore', 2, 2], timeout: BUILD_TIMEOUT_MS },
   );
   if (status !== 0)
     throw new Error(`the package cannot be built: .ci/build.mjs ended with ${status}`);
   for (const name of ['proto', 'package.json']) {
-    cpSync(join(ROOT, name), join(folder, name), { recursive: true });
+    cpSync(join(tree, name), join(folder, name), { recursive: true });
   }
   symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'));
   return folder;
 }
 
-const ROOT = fileURLToPath(new URL('../', import.meta.url));
+export const ROOT: string = fileURLToPath(new URL('../', import.meta.url));
 const BUILD_TIMEOUT_MS = 120_000;
 const EMBEDDED_DEADLINE_MS = 120_000;

@@ -31,6 +31,7 @@ export interface LoadJob {
   readonly outstandingRecords: number;
   readonly records: number;
   readonly by: 'record' | 'batch';
+  readonly compression?: 'zstd';
   readonly ratePerSecond: number;
   readonly warmupSeconds: number;
   readonly seconds: number;

@@ -4,7 +4,9 @@ import { Saturation, type SteadyRun } from './saturation.ts';
 import { ensureTopic, TOPIC } from './topic.ts';
 import { ValuePool } from './value-pool.ts';
 
-/** Produces with the client's own settings, one `send()` and one result a record, for a time. */
+const RECORDS_PER_CALL = 512;
+
+/** Produces with the client's own settings, with a result for each record, for a time. */
 export async function produce(job: LoadJob): Promise<SteadyRun> {
   return await withLoads(job, (load) => load.runFor(job.warmupSeconds, job.seconds));
 }
@@ -12,7 +14,9 @@ export async function produce(job: LoadJob): Promise<SteadyRun> {
 /** The same, until a number of records is stored: it prepares a measurement and is none itself. */
 export async function fill(job: LoadJob): Promise<Omit<SteadyRun, 'fromUs'>> {
   const share = Math.ceil(job.records / job.clients);
-  const { records, seconds } = await withLoads(job, (load) => load.runThrough(share));
+  const { records, seconds } = await withLoads({ ...job, by: 'record' }, (load) =>
+    load.runThrough(share),
+  );
   return { records, seconds };
 }
 
@@ -27,20 +31,28 @@ async function withLoads(
     Array.from({ length: count }, () => connect({ brokers: [server] })),
   );
   await ensureTopic(clients[0]!, job);
+  const perCall = job.by === 'batch' ? RECORDS_PER_CALL : 1;
   const loadOf = (client: Client) => {
-    const producer = client.producer();
-    const send = () => {
+    const producer = client.producer({ compression: job.compression ?? 'none' });
+    const next = () => {
       const value = values.next();
       // Its number: every key is another, and all partitions get equally many.
       const key = partitions > 1 ? value.subarray(0, 8) : null;
-      return producer.send({ topic: TOPIC, key, value });
+      return { topic: TOPIC, key, value };
     };
-    return new Saturation(send, Math.ceil(outstandingRecords / count));
+    const outstanding = Math.ceil(outstandingRecords / count / perCall);
+    if (perCall === 1) return new Saturation(() => producer.send(next()), outstanding);
+    const sendMany = () => {
+      const records = [];
+      while (records.length < perCall) records.push(next());
+      return producer.sendBatch(records);
+    };
+    return new Saturation(sendMany, outstanding, 1);
   };
   const runs = await Promise.all(clients.map((client) => run(loadOf(client))));
   await Promise.all(clients.map((client) => client.close()));
   return {
-    records: runs.reduce((sum, { records }) => sum + records, 0),
+    records: runs.reduce((sum, { records }) => sum + records * perCall, 0),
     fromUs: Math.min(...runs.map(({ fromUs }) => fromUs)),
     seconds: Math.max(...runs.map(({ seconds }) => seconds)),
   };

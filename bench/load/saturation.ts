@@ -12,6 +12,8 @@ export interface SteadyRun extends TimedPart {
 export class Saturation {
   readonly #send: () => Promise<unknown>;
   readonly #outstanding: number;
+  /** Sends in one turn of the event loop. */
+  readonly #burst: number;
   readonly #failed = Promise.withResolvers<never>();
   #sent = 0;
   #acknowledged = 0;
@@ -19,7 +21,8 @@ export class Saturation {
   #limit = Number.POSITIVE_INFINITY;
   #isPumping = false;
 
-  constructor(send: () => Promise<unknown>, outstanding: number) {
+  constructor(send: () => Promise<unknown>, outstanding: number, burst = 512) {
+    this.#burst = burst;
     this.#send = send;
     this.#outstanding = outstanding;
   }
@@ -52,11 +55,11 @@ export class Saturation {
 
   #pump(): void {
     const room = this.#outstanding - (this.#sent - this.#acknowledged);
-    const burst = Math.min(room, this.#limit - this.#sent, BURST);
+    const burst = Math.min(room, this.#limit - this.#sent, this.#burst);
     this.#sent += burst;
     for (let i = 0; i < burst; i++) this.#send().then(this.#onResult, this.#failed.reject);
     this.#isPumping = false;
-    if (burst === BURST) this.#resume();
+    if (burst === this.#burst) this.#resume();
   }
 
   readonly #onResult = (): void => {
@@ -74,5 +77,3 @@ export class Saturation {
     await Promise.race([work, this.#failed.promise]);
   }
 }
-
-const BURST = 512;

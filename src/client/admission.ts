@@ -10,8 +10,9 @@ import { argumentError, VarveError } from './errors.ts';
 import { Fifo } from './fifo.ts';
 import { partitionIndex } from './options.ts';
 import type { Partitioner } from './partitioner.ts';
-import type { RecordMetadata } from './producer-batch.ts';
+import type { ProducerBatch, RecordMetadata } from './producer-batch.ts';
 import type { RecordAccumulator, TopicQueues } from './record-accumulator.ts';
+import type { Sender } from './sender.ts';
 
 export interface AdmissionSettings {
   readonly deliveryTimeoutMs: number;
@@ -19,6 +20,15 @@ export interface AdmissionSettings {
   /** Used instead of the built-in one. */
   readonly partitioner?: Partitioner | undefined;
 }
+
+export interface AdmissionParts {
+  readonly metadata: ClusterMetadata;
+  readonly accumulator: RecordAccumulator;
+  readonly sender: Sender;
+}
+
+/** The batch that has taken a record as its last one, or the promise of a record that has to wait. */
+export type Admitted = ProducerBatch | Promise<RecordMetadata>;
 
 /** A record that waits for its topic, its partition or room. */
 interface Waiting {
@@ -52,24 +62,26 @@ export class Admission {
   readonly #env: { readonly clock: Clock; readonly timers: Timers };
   readonly #metadata: ClusterMetadata;
   readonly #accumulator: RecordAccumulator;
+  readonly #sender: Sender;
   /** Wait for their topic, by name, or for their partition, by `partitionKey`. */
   readonly #waitingForMetadata = new Map<string, Waiting[]>();
   /** Wait for room, in order. */
   readonly #blocked = new Fifo<Waiting>();
   #serial = 0;
   #waitingCount = 0;
+  #awaitsRoom = false;
   #timer: Timer | undefined;
 
   constructor(
     settings: AdmissionSettings,
     env: { readonly clock: Clock; readonly timers: Timers },
-    metadata: ClusterMetadata,
-    accumulator: RecordAccumulator,
+    { metadata, accumulator, sender }: AdmissionParts,
   ) {
     this.#settings = settings;
     this.#env = env;
     this.#metadata = metadata;
     this.#accumulator = accumulator;
+    this.#sender = sender;
   }
 
   /**
@@ -79,17 +91,12 @@ export class Admission {
    *
    * @param wanted the partition, or -1 to have one picked
    */
-  send(
-    name: string,
-    record: NewRecord,
-    wanted: number,
-    signal: AbortSignal | undefined,
-  ): Promise<RecordMetadata> {
+  send(name: string, record: NewRecord, wanted: number, signal: AbortSignal | undefined): Admitted {
     const topic = this.#accumulator.topic(name);
     const missing = this.#missing(topic, name, wanted);
     if (topic !== undefined && missing === undefined && this.#blocked.size === 0) {
-      const sent = this.#append(topic, record, wanted);
-      if (sent !== undefined) return sent;
+      const batch = this.#append(topic, record, wanted);
+      if (batch !== undefined) return batch;
     }
     const waiting = this.#newWaiting(name, record, wanted, signal);
     if (missing === undefined) this.#block(waiting);
@@ -99,22 +106,13 @@ export class Admission {
 
   /** The promises of all records that wait. */
   waiting(): Promise<RecordMetadata>[] {
-    const strangers = [...this.#waitingForMetadata.values()].flat();
-    return [...strangers, ...this.#blocked.toArray()].map(({ promise }) => promise);
+    const unplaced = [...this.#waitingForMetadata.values()].flat();
+    return [...unplaced, ...this.#blocked.toArray()].map(({ promise }) => promise);
   }
 
   /** The topics that are sent to. */
   topics(): string[] {
     return [...this.#accumulator.topics()].map(({ name }) => name);
-  }
-
-  /** There is room again. */
-  admit(): void {
-    for (let first = this.#blocked.peek(); first !== undefined; first = this.#blocked.peek()) {
-      if (!this.#tryAdmit(first)) break;
-      this.#blocked.shift();
-      this.#waitingCount--;
-    }
   }
 
   /** Takes over what has become known of topics that are sent to, and lets in who waited for it. */
@@ -148,15 +146,13 @@ export class Admission {
   }
 
   /** `undefined` if the buffer is full. */
-  #append(
-    topic: TopicQueues,
-    record: NewRecord,
-    wanted: number,
-  ): Promise<RecordMetadata> | undefined {
+  #append(topic: TopicQueues, record: NewRecord, wanted: number): ProducerBatch | undefined {
     const partition = wanted >= 0 ? wanted : this.#choose(topic, record.key);
     const count = topic.metadata.partitions.length;
     if (partition >= count) throw noPartition(topic.metadata, partition);
-    return this.#accumulator.append(topic, record, partition);
+    const batch = this.#accumulator.append(topic, record, partition);
+    if (batch !== undefined) this.#sender.appended(batch);
+    return batch;
   }
 
   /** The choice of the caller's partitioner; -1 if there is none. */
@@ -261,7 +257,7 @@ export class Admission {
     const inOrder = [...this.#blocked.toArray(), ...arrived].sort((a, b) => a.serial - b.serial);
     this.#blocked.remove(() => true);
     for (const waiting of inOrder) this.#blocked.push(waiting);
-    this.admit();
+    this.#admit();
     // The first may be another one now.
     this.#timer?.cancel();
     this.#expireLater();
@@ -269,7 +265,26 @@ export class Admission {
 
   #block(waiting: Waiting): void {
     this.#blocked.push(waiting);
+    this.#awaitRoom();
     if (this.#timer === undefined) this.#expireLater();
+  }
+
+  /** Lets in the records that fit, in order. */
+  #admit(): void {
+    while (this.#blocked.size > 0 && this.#tryAdmit(this.#blocked.peek()!)) {
+      this.#blocked.shift();
+      this.#waitingCount--;
+    }
+    if (this.#blocked.size > 0) this.#awaitRoom();
+  }
+
+  #awaitRoom(): void {
+    if (this.#awaitsRoom) return;
+    this.#awaitsRoom = true;
+    void this.#accumulator.whenRoom().then(() => {
+      this.#awaitsRoom = false;
+      this.#admit();
+    });
   }
 
   /** False if there is no room. */
@@ -277,9 +292,9 @@ export class Admission {
     try {
       waiting.signal?.throwIfAborted();
       const topic = this.#accumulator.topic(waiting.topic)!;
-      const sent = this.#append(topic, waiting.record, waiting.wanted);
-      if (sent === undefined) return false;
-      waiting.resolve(sent);
+      const batch = this.#append(topic, waiting.record, waiting.wanted);
+      if (batch === undefined) return false;
+      waiting.resolve(batch.promiseOfLast());
     } catch (error) {
       waiting.reject(error);
     }

@@ -25,7 +25,7 @@ const MOST_RECORD_OVERHEAD_BYTES = 40;
 const MOST_HEADER_OVERHEAD_BYTES = 10;
 
 /** Tells of each record of a batch what became of it; throws for one that failed. */
-interface BatchOutcome {
+export interface BatchOutcome {
   metadataOf(index: number): RecordMetadata;
 }
 
@@ -67,10 +67,12 @@ export class ProducerBatch {
   readonly #settled = Promise.withResolvers<BatchOutcome>();
   /**
    * One reaction for all of them, instead of a closure each: reactions of a promise run in the order in
-   * which they were added, so its n-th call is for the n-th record.
+   * which they were added, so its n-th call is for the n-th promise.
    */
   readonly #tellNext = (outcome: BatchOutcome): RecordMetadata =>
-    outcome.metadataOf(this.#toldCount++);
+    outcome.metadataOf(this.#promised[this.#toldCount++]!);
+  /** The indexes of the records that have a promise of their own. */
+  readonly #promised: number[] = [];
   #toldCount = 0;
   #maxTimestamp = -1;
   #sealed: Uint8Array | undefined;
@@ -130,9 +132,23 @@ export class ProducerBatch {
   }
 
   // Hot path: the record is written at once, and nothing of it is kept but its time.
-  append(record: NewRecord): Promise<RecordMetadata> {
-    this.#write(record);
+  append(record: NewRecord): void {
+    const count = this.#timestamps.length;
+    const timestampDelta = count === 0 ? 0 : record.timestampMs - this.#timestamps[0]!;
+    writeRecord(this.#writer, record, { offsetDelta: count, timestampDelta });
+    if (record.timestampMs > this.#maxTimestamp) this.#maxTimestamp = record.timestampMs;
+    this.#timestamps.push(record.timestampMs);
+  }
+
+  /** A promise for the record that was appended last. */
+  promiseOfLast(): Promise<RecordMetadata> {
+    this.#promised.push(this.#timestamps.length - 1);
     return this.#settled.promise.then(this.#tellNext);
+  }
+
+  /** One promise for all records. */
+  get outcome(): Promise<BatchOutcome> {
+    return this.#settled.promise;
   }
 
   /** No more records: compresses what is there. */
@@ -239,20 +255,12 @@ export class ProducerBatch {
     this.#context.onSettled(this);
   }
 
-  #write(record: NewRecord): void {
-    const count = this.#timestamps.length;
-    const timestampDelta = count === 0 ? 0 : record.timestampMs - this.#timestamps[0]!;
-    writeRecord(this.#writer, record, { offsetDelta: count, timestampDelta });
-    if (record.timestampMs > this.#maxTimestamp) this.#maxTimestamp = record.timestampMs;
-    this.#timestamps.push(record.timestampMs);
-  }
-
   #take(cursor: RecordCursor, start: number, end: number): ProducerBatch {
     const half = new ProducerBatch(this.place, this.#writer.length >>> 1, this.#context);
     for (let i = start; i < end; i++) {
       assert(cursor.advance(), 'a batch has as many records as were written');
       const { key, value, headers } = cursor;
-      half.#write({ key, value, headers, timestampMs: this.#timestamps[i]! });
+      half.append({ key, value, headers, timestampMs: this.#timestamps[i]! });
     }
     half.seal();
     half.mayBeStored = this.mayBeStored;

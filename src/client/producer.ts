@@ -1,15 +1,15 @@
 import { orAbort } from '../env/abortable.ts';
-import type { RecordHeader } from '../records/record.ts';
+import type { NewRecord, RecordHeader } from '../records/record.ts';
 import type { Logger } from '../telemetry/logger.ts';
-import { Admission } from './admission.ts';
+import { Admission, type Admitted } from './admission.ts';
 import type { BrokerChannels } from './broker-channels.ts';
 import type { ClientEnv } from './client-env.ts';
 import type { ClusterMetadata } from './cluster-metadata.ts';
 import { argumentError, closedError, VarveError } from './errors.ts';
 import { partitionIndex, topicName, wholeNumber } from './options.ts';
 import { ProducerBatch, type RecordMetadata } from './producer-batch.ts';
-import { ProducerIds } from './producer-ids.ts';
 import { type ProducerLimits, type ProducerOptions, producerSettings } from './producer-options.ts';
+import { Receipts } from './receipts.ts';
 import { RecordAccumulator } from './record-accumulator.ts';
 import { Sender } from './sender.ts';
 import {
@@ -86,18 +86,15 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
     this.#encodeKey = encoderOf(options.key ?? 'bytes', 'key');
     this.#encodeValue = encoderOf(options.value ?? 'bytes', 'value');
     this.#maxRecordBytes = Math.min(parts.limits.maxBatchBytes, settings.bufferBytes);
-    const wake = (): void => this.#sender.wake();
-    const accumulator = new RecordAccumulator(settings, env, {
-      onWork: wake,
-      onBegun: (queue) => this.#sender.begun(queue),
-      onRoom: () => this.#admission.admit(),
-    });
-    const ids = settings.isIdempotent
-      ? new ProducerIds(settings.requestTimeoutMs, env, channels, wake)
-      : undefined;
+    const accumulator = new RecordAccumulator(settings, env);
+    const sender = new Sender(settings, env, { channels, metadata, accumulator, logger });
     this.#accumulator = accumulator;
-    this.#admission = new Admission({ ...settings, partitioner }, env, metadata, accumulator);
-    this.#sender = new Sender(settings, env, { channels, metadata, accumulator, ids, logger });
+    this.#sender = sender;
+    this.#admission = new Admission({ ...settings, partitioner }, env, {
+      metadata,
+      accumulator,
+      sender,
+    });
     this.#stops = [
       metadata.onChange(() => this.#admission.refresh()),
       metadata.keepFresh(() => this.#admission.topics()),
@@ -114,23 +111,24 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
     record: ProducerRecord<InputOf<K>, InputOf<V>>,
     options?: SendOptions,
   ): Promise<RecordMetadata> {
-    try {
-      if (this.#closing !== undefined) throw closedError('producer');
-      const signal = options?.signal;
-      signal?.throwIfAborted();
-      const sent = this.#sendNow(record, signal);
-      return signal === undefined ? sent : orAbort(sent, signal);
-    } catch (error) {
-      return Promise.reject(error);
-    }
+    const signal = options?.signal;
+    const admitted = this.#admit(record, signal);
+    const sent = admitted instanceof ProducerBatch ? admitted.promiseOfLast() : admitted;
+    return signal === undefined ? sent : orAbort(sent, signal);
   }
 
-  /** Sends records and waits for all. Fails with the first error; the others are sent nonetheless. */
+  /**
+   * Sends records and waits for all. It is faster than `send` for each, as the records share one promise.
+   * Fails with the first error; the others are sent nonetheless.
+   */
   sendBatch(
     records: readonly ProducerRecord<InputOf<K>, InputOf<V>>[],
     options?: SendOptions,
   ): Promise<RecordMetadata[]> {
-    return Promise.all(records.map((record) => this.send(record, options)));
+    const signal = options?.signal;
+    const receipts = new Receipts();
+    for (const record of records) receipts.add(this.#admit(record, signal));
+    return orAbort(receipts.all(), signal);
   }
 
   /** Resolves when every record sent before is stored or has failed; nothing lingers meanwhile. */
@@ -152,13 +150,22 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
     await this.close();
   }
 
-  // Hot path: what is allocated is the record as it will be written, and the promise.
-  #sendNow(
-    given: ProducerRecord<InputOf<K>, InputOf<V>>,
-    signal: AbortSignal | undefined,
-  ): Promise<RecordMetadata> {
-    const topic = topicName(given.topic);
-    const { key, value, headers, partition, timestampMs } = given;
+  #admit(given: ProducerRecord<InputOf<K>, InputOf<V>>, signal: AbortSignal | undefined): Admitted {
+    try {
+      if (this.#closing !== undefined) throw closedError('producer');
+      signal?.throwIfAborted();
+      const topic = topicName(given.topic);
+      const record = this.#recordOf(topic, given);
+      const wanted = given.partition === undefined ? -1 : partitionIndex(given.partition, topic);
+      return this.#admission.send(topic, record, wanted, signal);
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  }
+
+  // Hot path: it allocates only the record as it will be written.
+  #recordOf(topic: string, given: ProducerRecord<InputOf<K>, InputOf<V>>): NewRecord {
+    const { key, value, headers, timestampMs } = given;
     if ('timestamp' in given) {
       throw argumentError('a record has no `timestamp`; give its time as `timestampMs`');
     }
@@ -175,8 +182,7 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
         `a record for ${topic} takes ${bytes} bytes; at most ${this.#maxRecordBytes} can be sent (bufferBytes, and grpc.message.max.bytes of the broker)`,
       );
     }
-    const wanted = partition === undefined ? -1 : partitionIndex(partition, topic);
-    return this.#admission.send(topic, record, wanted, signal);
+    return record;
   }
 
   #encode(what: 'key' | 'value', topic: string, value: unknown): Uint8Array {
@@ -195,6 +201,7 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
 
   async #flush(): Promise<void> {
     const waiting = this.#admission.waiting();
+    this.#sender.wake();
     await Promise.all([this.#accumulator.flush(), Promise.allSettled(waiting)]);
   }
 

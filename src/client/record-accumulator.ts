@@ -5,7 +5,7 @@ import { BatchMemory } from './batch-memory.ts';
 import type { TopicMetadata } from './cluster-metadata.ts';
 import { PartitionQueue, type PartitionQueueSettings } from './partition-queue.ts';
 import { StickyPartitioner } from './partitioner.ts';
-import { ProducerBatch, type ProducerBatchContext, type RecordMetadata } from './producer-batch.ts';
+import { ProducerBatch, type ProducerBatchContext } from './producer-batch.ts';
 
 export interface RecordAccumulatorSettings extends PartitionQueueSettings {
   readonly compression: Compression;
@@ -15,15 +15,6 @@ export interface RecordAccumulatorSettings extends PartitionQueueSettings {
   readonly mostBatchBytes: number;
   /** Bytes of all records that are not settled. */
   readonly bufferBytes: number;
-}
-
-export interface AccumulatorEvents {
-  /** There may be something to send that was not there before. */
-  onWork(): void;
-  /** A batch was begun that may take more records. */
-  onBegun(queue: PartitionQueue): void;
-  /** A batch was settled: there is room again. */
-  onRoom(): void;
 }
 
 /** The queues of one topic. */
@@ -49,25 +40,25 @@ export class RecordAccumulator {
   readonly #settings: RecordAccumulatorSettings;
   readonly #clock: Clock;
   readonly #random: Random;
-  readonly #events: AccumulatorEvents;
   readonly #context: ProducerBatchContext;
   readonly #topics = new Map<string, TopicQueues>();
   readonly #unsettled = new Set<ProducerBatch>();
   readonly #flushes = new Set<{ readonly upTo: number; readonly done: () => void }>();
   /** Queues with something in them, those served last at the end. */
   readonly active: Set<PartitionQueue> = new Set();
+  /** Set when a batch has become full. The sender clears it. */
+  hasNewFullBatch = false;
+  #room: PromiseWithResolvers<void> | undefined;
   #usedBytes = 0;
   #serial = 0;
 
   constructor(
     settings: RecordAccumulatorSettings,
     env: { readonly clock: Clock; readonly random: Random },
-    events: AccumulatorEvents,
   ) {
     this.#settings = settings;
     this.#clock = env.clock;
     this.#random = env.random;
-    this.#events = events;
     this.#context = {
       compression: settings.compression,
       memory: new BatchMemory(settings.bufferBytes),
@@ -110,17 +101,13 @@ export class RecordAccumulator {
   }
 
   /**
-   * Takes a record in, or answers `undefined` if the buffer is full.
+   * Takes a record in and returns its batch, or `undefined` if the buffer is full.
    *
    * Hot path: one look at the topic, one at the batch; the clock only for a new batch.
    *
    * @param wanted the partition, or -1 to have one picked
    */
-  append(
-    topic: TopicQueues,
-    record: NewRecord,
-    wanted: number,
-  ): Promise<RecordMetadata> | undefined {
+  append(topic: TopicQueues, record: NewRecord, wanted: number): ProducerBatch | undefined {
     const bound = ProducerBatch.boundOf(record);
     if (this.#usedBytes > 0 && this.#usedBytes + bound > this.#settings.bufferBytes) {
       return undefined;
@@ -134,9 +121,15 @@ export class RecordAccumulator {
       batch = this.#openBatch(topic, partition, bound, isFree) ?? this.#newBatch(topic, partition);
     }
     const before = batch.plainBytes;
-    const promise = batch.append(record);
+    batch.append(record);
     this.#usedBytes += batch.plainBytes - before;
-    return promise;
+    return batch;
+  }
+
+  /** Resolves when the next batch is settled, which frees its bytes. */
+  whenRoom(): Promise<void> {
+    this.#room ??= Promise.withResolvers();
+    return this.#room.promise;
   }
 
   /** The batch is being sent. */
@@ -152,7 +145,6 @@ export class RecordAccumulator {
     if (this.#unsettled.size === 0) return Promise.resolve();
     return new Promise((resolve) => {
       this.#flushes.add({ upTo: this.#serial, done: resolve });
-      this.#events.onWork();
     });
   }
 
@@ -187,7 +179,7 @@ export class RecordAccumulator {
   #close(topic: TopicQueues, batch: ProducerBatch): void {
     batch.seal();
     topic.partitioner.batchClosed(batch.place.partition);
-    this.#events.onWork();
+    this.hasNewFullBatch = true;
   }
 
   #newBatch(topic: TopicQueues, partition: number): ProducerBatch {
@@ -204,7 +196,6 @@ export class RecordAccumulator {
     this.#usedBytes += batch.plainBytes;
     queue.add(batch);
     this.active.add(queue);
-    this.#events.onBegun(queue);
     return batch;
   }
 
@@ -219,7 +210,8 @@ export class RecordAccumulator {
       if (this.#mayBeSent(topic, partition)) this.#close(topic, open);
     }
     if (this.#flushes.size > 0) this.#endFlushes();
-    this.#events.onRoom();
+    this.#room?.resolve();
+    this.#room = undefined;
   }
 
   #split(batch: ProducerBatch, halves: readonly ProducerBatch[]): void {

@@ -16,13 +16,15 @@ import {
   type ProduceEntry,
 } from './produce-connection.ts';
 import { mayHaveStored, reactionTo } from './produce-reactions.ts';
-import type { ProducerIds } from './producer-ids.ts';
+import type { ProducerBatch, ProducerBatchPlace } from './producer-batch.ts';
+import { ProducerIds } from './producer-ids.ts';
 import { Reconnects } from './reconnects.ts';
 import type { RecordAccumulator } from './record-accumulator.ts';
 
 export interface SenderSettings extends ProduceConnectionSettings {
   /** Batches that go the same way share a message up to this size. */
   readonly messageBytes: number;
+  readonly isIdempotent: boolean;
 }
 
 /** Batches in one message: brokers take no more than 10,000. */
@@ -32,8 +34,6 @@ export interface SenderParts {
   readonly channels: BrokerChannels;
   readonly metadata: ClusterMetadata;
   readonly accumulator: RecordAccumulator;
-  /** `undefined` for a producer that is not idempotent. */
-  readonly ids: ProducerIds | undefined;
   readonly logger: Logger;
 }
 
@@ -46,6 +46,8 @@ export class Sender {
   readonly #env: ClientEnv;
   readonly #parts: SenderParts;
   readonly #leaders: LeaderFinder;
+  /** `undefined` for a producer that is not idempotent. */
+  readonly #ids: ProducerIds | undefined;
   readonly #connections = new Map<number, ProduceConnection>();
   readonly #reconnects: Reconnects;
   readonly #unlisten: () => void;
@@ -60,6 +62,9 @@ export class Sender {
     this.#env = env;
     this.#parts = parts;
     this.#leaders = new LeaderFinder(env, parts.metadata);
+    this.#ids = settings.isIdempotent
+      ? new ProducerIds(settings.requestTimeoutMs, env, parts.channels, () => this.wake())
+      : undefined;
     this.#reconnects = new Reconnects(env.random);
     this.#unlisten = parts.metadata.onChange(() => this.wake());
   }
@@ -74,16 +79,10 @@ export class Sender {
     });
   }
 
-  /**
-   * A batch was begun. To a leader that is busy it goes when it is full, or an answer has come: each of
-   * a thousand partitions would have all of them looked through for nothing.
-   */
-  begun(queue: PartitionQueue): void {
-    const { metadata, accumulator } = this.#parts;
-    const leader = metadata.topic(queue.topic)?.partitions[queue.partition];
-    const connection = leader === undefined ? undefined : this.#connections.get(leader.leaderId);
-    if (connection?.isBusy !== true || accumulator.isFlushing) this.wake();
-    else this.#wakeAt(queue.expiresAtMs, this.#env.clock.monotonicMs());
+  /** A record was appended to a batch. Hot path: most records change nothing for the sender. */
+  appended(batch: ProducerBatch): void {
+    if (this.#parts.accumulator.hasNewFullBatch) this.wake();
+    else if (batch.recordCount === 1) this.#begun(batch.place);
   }
 
   /** Fails what is not settled, and ends the streams. */
@@ -99,7 +98,20 @@ export class Sender {
     );
   }
 
+  /**
+   * A new batch for a busy leader leaves when it is full, or when an answer has come. A look at all queues
+   * for each of a thousand partitions would find nothing to send.
+   */
+  #begun({ topic, partition, createdMs }: ProducerBatchPlace): void {
+    const { metadata, accumulator } = this.#parts;
+    const leader = metadata.topic(topic)?.partitions[partition];
+    const connection = leader === undefined ? undefined : this.#connections.get(leader.leaderId);
+    if (connection?.isBusy !== true || accumulator.isFlushing) this.wake();
+    else this.#wakeAt(accumulator.topic(topic)!.queues[partition]!.expiresAtMs, createdMs);
+  }
+
   #pump(): void {
+    this.#parts.accumulator.hasNewFullBatch = false;
     const nowMs = this.#env.clock.monotonicMs();
     const { active } = this.#parts.accumulator;
     const ready = new Map<number, PartitionQueue[]>();
@@ -116,7 +128,7 @@ export class Sender {
         wakeMs = Math.min(wakeMs, found.againAtMs);
         this.#blame(queue, found.error, found.isFinal);
       } else if (!this.#hasIdentity(queue)) {
-        wakeMs = Math.min(wakeMs, this.#parts.ids!.askAtMs);
+        wakeMs = Math.min(wakeMs, this.#ids!.askAtMs);
       } else {
         wakeMs = Math.min(wakeMs, queue.wakeAtMs(nowMs));
         const queues = ready.get(found.leaderId);
@@ -141,7 +153,7 @@ export class Sender {
 
   /** False while there is no id to send under. */
   #hasIdentity(queue: PartitionQueue): boolean {
-    const { ids } = this.#parts;
+    const ids = this.#ids;
     if (ids === undefined || !queue.needsIdentity) return true;
     const { current } = ids;
     if (current !== undefined) {
@@ -218,7 +230,7 @@ export class Sender {
   #refused(
     nodeId: number,
     queue: PartitionQueue,
-    batch: ProduceEntry['batch'],
+    batch: ProducerBatch,
     answer: ProducedPartition,
     nowMs: number,
   ): void {

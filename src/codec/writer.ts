@@ -64,25 +64,19 @@ export class ByteWriter {
 
   /** Writes a 32-bit number as a zig-zag varint. */
   varint(value: number): void {
-    this.uvarint(((value << 1) ^ (value >> 31)) >>> 0);
+    this.uvarint(zigZagInt(value));
   }
 
   /** Writes a number from -2^52 to below 2^52 as a zig-zag varint. */
   varlong(value: number): void {
-    this.uvarint(value >= 0 ? value * 2 : -value * 2 - 1);
+    this.uvarint(zigZagLong(value));
   }
 
   /** Writes a safe integer from 0 on as an unsigned varint. */
   uvarint(value: number): void {
-    assert(Number.isSafeInteger(value) && value >= 0, 'only safe integers from 0 are written');
-    let rest = value;
-    let at = this.reserve(uvarintBytes(value));
-    // Shifts only work up to 32 bits.
-    for (; rest > 0x7fff_ffff; rest = Math.floor(rest / 128)) {
-      this.#bytes[at++] = (rest % 128) | 0x80;
-    }
-    for (; rest >= 0x80; rest >>>= 7) this.#bytes[at++] = (rest & 0x7f) | 0x80;
-    this.#bytes[at] = rest;
+    assertUnsigned(value);
+    const at = this.reserve(uvarintBytes(value));
+    putUvarint(this.#bytes, at, value);
   }
 
   bytes(value: Uint8Array): void {
@@ -125,13 +119,46 @@ export class ByteWriter {
   }
 }
 
-/** The number of bytes that `ByteWriter.varint` writes. */
+const zigZagInt = (value: number): number => ((value << 1) ^ (value >> 31)) >>> 0;
+const zigZagLong = (value: number): number => (value >= 0 ? value * 2 : -value * 2 - 1);
+
+/** The number of bytes that `ByteWriter.varint` writes: one for each seven bits. */
 export const varintBytes = (value: number): number =>
-  uvarintBytes(((value << 1) ^ (value >> 31)) >>> 0);
+  ((38 - Math.clz32(zigZagInt(value) | 1)) / 7) | 0;
 
 /** The number of bytes that `ByteWriter.varlong` writes. */
-export const varlongBytes = (value: number): number =>
-  uvarintBytes(value >= 0 ? value * 2 : -value * 2 - 1);
+export function varlongBytes(value: number): number {
+  if ((value | 0) === value) return varintBytes(value);
+  assertUnsigned(zigZagLong(value));
+  return uvarintBytes(zigZagLong(value));
+}
+
+/** Like `ByteWriter.varint`, into room that is reserved already. Returns the position after it. */
+export function putVarint(bytes: Uint8Array, from: number, value: number): number {
+  let at = from;
+  let rest = zigZagInt(value);
+  for (; rest >= 0x80; rest >>>= 7) bytes[at++] = rest | 0x80;
+  bytes[at] = rest;
+  return at + 1;
+}
+
+/** The same for `ByteWriter.varlong`. */
+export const putVarlong = (bytes: Uint8Array, at: number, value: number): number =>
+  (value | 0) === value ? putVarint(bytes, at, value) : putUvarint(bytes, at, zigZagLong(value));
+
+function putUvarint(bytes: Uint8Array, from: number, value: number): number {
+  let at = from;
+  let rest = value;
+  // Shifts only work up to 32 bits.
+  for (; rest > 0x7fff_ffff; rest = Math.floor(rest / 128)) bytes[at++] = (rest % 128) | 0x80;
+  for (; rest >= 0x80; rest >>>= 7) bytes[at++] = (rest & 0x7f) | 0x80;
+  bytes[at] = rest;
+  return at + 1;
+}
+
+function assertUnsigned(value: number): void {
+  assert(Number.isSafeInteger(value) && value >= 0, 'only safe integers from 0 are written');
+}
 
 function uvarintBytes(value: number): number {
   let bytes = 1;

@@ -1,4 +1,10 @@
-import { type ByteWriter, varintBytes, varlongBytes } from '../codec/writer.ts';
+import {
+  type ByteWriter,
+  putVarint,
+  putVarlong,
+  varintBytes,
+  varlongBytes,
+} from '../codec/writer.ts';
 
 /** A named value of a record. Names may repeat, and their order is kept. */
 export interface RecordHeader {
@@ -32,19 +38,19 @@ const NO_HEADERS: readonly RecordHeader[] = [];
  *     header count, then each header: name length, name in UTF-8, value length (-1 = null), value
  */
 export function writeRecord(writer: ByteWriter, record: NewRecord, place: RecordPlace): void {
+  // Hot path: it makes room once for the whole record.
   const headers = record.headers ?? NO_HEADERS;
-  writer.varint(bodyBytes(record, place));
-  writer.int8(0);
-  writer.varlong(place.timestampDelta);
-  writer.varint(place.offsetDelta);
-  writeNullable(writer, record.key);
-  writeNullable(writer, record.value);
-  writer.varint(headers.length);
-  for (const header of headers) {
-    writer.varint(Buffer.byteLength(header.key));
-    writer.utf8(header.key);
-    writeNullable(writer, header.value);
-  }
+  const body = bodyBytes(record, place);
+  let at = writer.reserve(varintBytes(body) + body);
+  const bytes = writer.memory;
+  at = putVarint(bytes, at, body);
+  bytes[at++] = 0;
+  at = putVarlong(bytes, at, place.timestampDelta);
+  at = putVarint(bytes, at, place.offsetDelta);
+  at = putNullable(bytes, at, record.key);
+  at = putNullable(bytes, at, record.value);
+  at = putVarint(bytes, at, headers.length);
+  if (headers.length > 0) putHeaders(bytes, at, headers);
 }
 
 /** The number of bytes that `writeRecord` writes. */
@@ -57,6 +63,11 @@ function bodyBytes(record: NewRecord, place: RecordPlace): number {
   const headers = record.headers ?? NO_HEADERS;
   let bytes = 1 + varlongBytes(place.timestampDelta) + varintBytes(place.offsetDelta);
   bytes += nullableBytes(record.key) + nullableBytes(record.value) + varintBytes(headers.length);
+  return headers.length === 0 ? bytes : bytes + headerBytes(headers);
+}
+
+function headerBytes(headers: readonly RecordHeader[]): number {
+  let bytes = 0;
   for (const header of headers) {
     const keyBytes = Buffer.byteLength(header.key);
     bytes += varintBytes(keyBytes) + keyBytes + nullableBytes(header.value);
@@ -64,13 +75,18 @@ function bodyBytes(record: NewRecord, place: RecordPlace): number {
   return bytes;
 }
 
-function writeNullable(writer: ByteWriter, value: Uint8Array | null): void {
-  if (value === null) {
-    writer.varint(-1);
-    return;
+function putHeaders(bytes: Uint8Array, from: number, headers: readonly RecordHeader[]): void {
+  let at = from;
+  for (const { key, value } of headers) {
+    at = putNullable(bytes, putNullable(bytes, at, Buffer.from(key)), value);
   }
-  writer.varint(value.length);
-  writer.bytes(value);
+}
+
+function putNullable(bytes: Uint8Array, at: number, value: Uint8Array | null): number {
+  if (value === null) return putVarint(bytes, at, -1);
+  const start = putVarint(bytes, at, value.length);
+  bytes.set(value, start);
+  return start + value.length;
 }
 
 const nullableBytes = (value: Uint8Array | null): number =>

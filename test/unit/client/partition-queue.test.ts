@@ -22,7 +22,8 @@ function setUp(options: Partial<typeof settings> = {}) {
   const add = (name: string, createdMs = 0): ProducerBatch => {
     const batch = newBatch(createdMs);
     const record = { key: null, value: null, timestampMs: 0 };
-    void batch.append(record).then(
+    batch.append(record);
+    void batch.promiseOfLast().then(
       () => outcomes.push(`${name} stored`),
       (error: VarveError) => outcomes.push(`${name} ${error.code}`),
     );
@@ -203,7 +204,8 @@ test('halves of a batch go one after the other while the broker knows nothing of
   queue.adopt(identity);
   const whole = newBatch();
   for (const timestampMs of [0, 1]) {
-    whole.append({ key: null, value: null, timestampMs }).catch(() => {});
+    whole.append({ key: null, value: null, timestampMs });
+    whole.outcome.catch(() => {});
   }
   whole.seal();
   queue.add(whole);
@@ -218,7 +220,7 @@ test('halves of a batch go one after the other while the broker knows nothing of
 test('what has lingered waits all the same while the leader is busy', () => {
   const { queue } = established();
   const open = newBatch();
-  void open.append({ key: null, value: null, timestampMs: 0 });
+  open.append({ key: null, value: null, timestampMs: 0 });
   queue.add(open);
   expect(queue.next(50, { ...calm, leaderIsBusy: true })).toBeUndefined();
   expect(queue.next(50, calm)).toBe(open);
@@ -246,7 +248,7 @@ test('giving all up says what may be stored', async () => {
 test('a batch lingers unless it is full, all must go, or the leader is idle', () => {
   const { queue, send } = established();
   const open = newBatch();
-  void open.append({ key: null, value: null, timestampMs: 0 });
+  open.append({ key: null, value: null, timestampMs: 0 });
   queue.add(open);
   expect(queue.next(4, calm)).toBeUndefined();
   expect(queue.wakeAtMs(4)).toBe(5);

@@ -54,7 +54,7 @@ function setUp() {
       onSettled() {},
       onSplit() {},
     });
-    void batch.append({ key: null, value: new Uint8Array(bytes), timestampMs: 0 });
+    batch.append({ key: null, value: new Uint8Array(bytes), timestampMs: 0 });
     return { queue, batch, topicId: new Uint8Array(0) };
   };
   const answer = (correlationId: number, creditBytes = 0, partitions: ProducedPartition[] = []) =>

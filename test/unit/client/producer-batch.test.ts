@@ -31,6 +31,11 @@ const record = (n: number) => ({
   timestampMs: 1000 - n,
 });
 
+function send(batch, one) {
+  batch.append(one);
+  return batch.promiseOfLast();
+}
+
 function recordsOf(bytes: Uint8Array) {
   const cursor = new RecordCursor(new BatchView(bytes, 0), { maxDecompressedBytes: 1 << 20 });
   const records: unknown[] = [];
@@ -49,7 +54,7 @@ test.each([Compression.none, Compression.gzip])(
   (compression) => {
     const { batch } = newBatch(compression);
     const records = [0, 1, 2, 3, 4].map(record);
-    for (const one of records) void batch.append(one);
+    for (const one of records) batch.append(one);
     const bytes = batch.bytesFor({ id: producerId(7), epoch: 2 });
     const view = new BatchView(bytes, 0);
     expect(view.isCrcValid()).toBe(true);
@@ -62,7 +67,7 @@ test.each([Compression.none, Compression.gzip])(
 
 test('another identity changes the header and nothing else', () => {
   const { batch } = newBatch();
-  void batch.append(record(1));
+  batch.append(record(1));
   batch.baseSequence = 5;
   const first = batch.bytesFor({ id: producerId(7), epoch: 0 }).slice();
   batch.baseSequence = 0;
@@ -76,27 +81,27 @@ test('what a record takes is never more than its bound', () => {
   const { batch } = newBatch();
   for (let n = 0; n < 300; n++) {
     const before = batch.plainBytes;
-    void batch.append(record(n));
+    batch.append(record(n));
     expect(batch.plainBytes - before).toBeLessThanOrEqual(ProducerBatch.boundOf(record(n)));
   }
 });
 
 test('success tells each record its offset and its time, or that of the append', async () => {
   const { batch, settled } = newBatch();
-  const sent = [batch.append(record(1)), batch.append(record(2))];
+  const sent = [send(batch, record(1)), send(batch, record(2))];
   batch.succeed(40, -1);
   const [, second] = await Promise.all(sent);
   expect(second).toEqual({ topic: 'orders', partition: 3, offset: 41, timestampMs: 998 });
   expect(settled).toEqual([batch]);
   const late = newBatch().batch;
-  const promise = late.append(record(1));
+  const promise = send(late, record(1));
   late.succeed(-1, 77);
   expect(await promise).toMatchObject({ offset: -1, timestampMs: 77 });
 });
 
 test('failure fails every record with the same error', async () => {
   const { batch } = newBatch();
-  const sent = [batch.append(record(1)), batch.append(record(2))];
+  const sent = [send(batch, record(1)), send(batch, record(2))];
   const error = new VarveError('CLOSED', 'x');
   batch.fail(error);
   const outcomes = await Promise.allSettled(sent);
@@ -106,7 +111,7 @@ test('failure fails every record with the same error', async () => {
 test('the halves of a batch hold its records and sequences, and settle its promises', async () => {
   const { batch, settled, halves } = newBatch();
   const records = [1, 2, 3, 4, 5].map(record);
-  const sent = records.map((one) => batch.append(one));
+  const sent = records.map((one) => send(batch, one));
   batch.baseSequence = 2 ** 31 - 1;
   const [first, second] = batch.split();
   expect(halves).toEqual([first, second]);
@@ -131,15 +136,15 @@ test('sequences begin again at 0 after the largest, and epochs end', () => {
 test('the memory of a batch serves the next one when it is settled, and not before', async () => {
   const memory = new BatchMemory(1 << 20);
   const first = newBatch(Compression.none, memory).batch;
-  const [told, other] = [first.append(record(1)), first.append(record(2))];
+  const [told, other] = [send(first, record(1)), send(first, record(2))];
   const { buffer } = first.bytesFor(undefined);
   const second = newBatch(Compression.none, memory).batch;
-  void second.append(record(3));
+  second.append(record(3));
   expect(second.bytesFor(undefined).buffer).not.toBe(buffer);
   first.succeed(40, -1);
   expect(() => first.bytesFor(undefined)).toThrow('settled');
   const third = newBatch(Compression.gzip, memory).batch;
-  for (const one of [4, 5, 6].map(record)) void third.append(one);
+  for (const one of [4, 5, 6].map(record)) third.append(one);
   expect([(await told).offset, (await other).offset]).toEqual([40, 41]);
   expect(plain(recordsOf(second.bytesFor(undefined)))).toEqual(plain([record(3)]));
   expect(plain(recordsOf(third.bytesFor(undefined)))).toEqual(plain([4, 5, 6].map(record)));

@@ -303,3 +303,40 @@ test.each(['gzip', 'zstd', 'lz4', 'snappy'] as const)(
     expect(await cluster.values('orders')).toEqual(numbers(0, 200));
   },
 );
+
+test.each([
+  ['there is room', {}, {}],
+  ['records wait for room', { bufferBytes: 2048 }, {}],
+  ['batches are split', {}, { 'message.max.bytes': '500' }],
+])(
+  'sendBatch and send share batches and tell each record its place, when %s',
+  async (_, options, settings) => {
+    const { cluster, client, run } = await clientWorld({ settings });
+    await cluster.addTopic('orders', 2);
+    const producer = client.producer(options);
+    await run(producer.send({ topic: 'orders', value: 'first' }));
+    const records = numbers(0, 600).map((value, i) => ({
+      ...{ topic: 'orders', partition: i % 5 < 3 ? 0 : 1, value, timestampMs: i },
+    }));
+    const calls = [0, 200, 400].flatMap((at) => [
+      producer.sendBatch(records.slice(at, at + 199)),
+      producer.send(records[at + 199]),
+    ]);
+    const told = (await run(Promise.all(calls))).flat();
+    const stored = [await cluster.values('orders', 0), await cluster.values('orders', 1)];
+    expect(
+      told.map(({ offset, ...rest }) => ({ ...rest, value: stored[rest.partition][offset] })),
+    ).toEqual(records);
+  },
+);
+
+test('sendBatch fails with the error of one record, and sends the others', async () => {
+  const { cluster, client, run, failure } = await clientWorld();
+  await cluster.addTopic('orders');
+  const producer = client.producer();
+  const records = ['a', 1, 2, 'b'].map((value) => ({ topic: 'orders', value }));
+  expect((await failure(producer.sendBatch(records))).code).toBe('SERIALIZATION_FAILED');
+  await run(producer.flush());
+  expect(await cluster.values('orders')).toEqual(['a', 'b']);
+  expect(await producer.sendBatch([])).toEqual([]);
+});

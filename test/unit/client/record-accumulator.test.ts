@@ -14,12 +14,10 @@ const settings = {
 } as const;
 
 function setUp(partitionCount = 1, bufferBytes: number = settings.bufferBytes) {
-  const told = { work: 0, room: 0 };
   const clock = { monotonicMs: () => 0, wallMs: () => 0 };
   const accumulator = new RecordAccumulator(
     { ...settings, bufferBytes },
     { clock, random: new SimulatedRandom(1) },
-    { onWork: () => told.work++, onBegun: () => told.work++, onRoom: () => told.room++ },
   );
   const leader = { leaderId: 1, leaderEpoch: 0 };
   const topic = accumulator.addTopic({
@@ -41,41 +39,41 @@ function setUp(partitionCount = 1, bufferBytes: number = settings.bufferBytes) {
     });
   const store = ({ queue, batch }: ReturnType<typeof drain>[number]) =>
     queue.stored(batch, { baseOffset: 0, logAppendTimeMs: -1 }, 0);
-  return { accumulator, topic, send, drain, store, told };
+  return { accumulator, topic, send, drain, store };
 }
 
 test('records fill a batch up to its size, and the next begins another', () => {
-  const { topic, send, told } = setUp();
-  for (let i = 0; i < 3; i++) void send(900);
-  expect(told.work).toBe(1);
+  const { topic, send, accumulator } = setUp();
+  for (let i = 0; i < 3; i++) send(900);
+  expect(accumulator.hasNewFullBatch).toBe(false);
   const first = topic.queues[0]!.open;
-  void send(900);
+  send(900);
   expect(first?.isSealed).toBe(true);
   expect(topic.queues[0]!.open?.recordCount).toBe(1);
 });
 
 test('a record larger than a batch gets one of its own', () => {
   const { topic, send } = setUp();
-  void send(9000);
+  send(9000);
   expect(topic.queues[0]!.open?.recordCount).toBe(1);
 });
 
 test('the buffer refuses what does not fit, and has room again when batches are settled', async () => {
-  const { accumulator, send, drain, store, told } = setUp(1, 15_000);
+  const { accumulator, send, drain, store } = setUp(1, 15_000);
   const sent = [0, 1, 2, 3, 4].map(() => send(2800));
   expect(sent.at(-1)).toBeDefined();
   expect(send(2800)).toBeUndefined();
+  const room = accumulator.whenRoom();
   for (const one of drain()) store(one);
-  expect(told.room).toBe(1);
+  await room;
   expect(send(2800)).toBeDefined();
   for (let i = 0; i < 9; i++) for (const one of drain()) store(one);
   expect(accumulator.usedBytes).toBe(0);
-  await Promise.all(sent);
 });
 
 test('keyless records move to another partition when the batch is full', () => {
   const { topic, send } = setUp(3);
-  for (let i = 0; i < 4; i++) void send(900, -1);
+  for (let i = 0; i < 4; i++) send(900, -1);
   const counts = topic.queues.map((queue) => queue?.open?.recordCount ?? 0).sort();
   expect(counts.filter((count) => count === 1)).toHaveLength(1);
   const sealed = topic.queues.filter((queue) => queue !== undefined && queue.open === undefined);
@@ -85,7 +83,7 @@ test('keyless records move to another partition when the batch is full', () => {
 /** As many batches as may be are on their way. */
 function saturate({ send, drain }: ReturnType<typeof setUp>) {
   const sent = [0, 1, 2, 3, 4].flatMap(() => {
-    void send(2800);
+    send(2800);
     return drain();
   });
   expect(sent).toHaveLength(5);
@@ -94,15 +92,15 @@ function saturate({ send, drain }: ReturnType<typeof setUp>) {
 
 test('a batch that cannot be sent yet takes more records, and is closed when it can', () => {
   const world = setUp();
-  const { topic, send, drain, store, told } = world;
+  const { topic, send, drain, store, accumulator } = world;
   const sent = saturate(world);
-  for (let i = 0; i < 4; i++) void send(900);
+  for (let i = 0; i < 4; i++) send(900);
   const open = topic.queues[0]!.open!;
   expect([open.recordCount, open.isSealed]).toEqual([4, false]);
-  const { work } = told;
+  expect(accumulator.hasNewFullBatch).toBe(false);
   store(sent[0]!);
   expect(open.isSealed).toBe(true);
-  expect(told.work).toBe(work + 1);
+  expect(accumulator.hasNewFullBatch).toBe(true);
   expect(drain()).toMatchObject([{ batch: open }]);
 });
 
@@ -110,7 +108,7 @@ test('a batch that cannot be sent yet is closed at its utmost size, and the next
   const world = setUp();
   const { topic, send, store } = world;
   const sent = saturate(world);
-  for (let i = 0; i < 9; i++) void send(900);
+  for (let i = 0; i < 9; i++) send(900);
   const second = topic.queues[0]!.open!;
   expect(second.recordCount).toBe(4);
   // The first of the two is next.
@@ -123,7 +121,7 @@ test('a batch that cannot be sent yet is closed at its utmost size, and the next
 test('a batch that has grown no larger than usual stays open when it can be sent', () => {
   const world = setUp();
   const sent = saturate(world);
-  void world.send(900);
+  world.send(900);
   world.store(sent[0]!);
   expect(world.topic.queues[0]!.open?.isSealed).toBe(false);
 });
@@ -134,7 +132,7 @@ test('records that may go to any partition go to another one instead of into a l
   saturate(world);
   let largest = 0;
   for (let i = 0; i < 25; i++) {
-    void send(900, -1);
+    send(900, -1);
     for (const queue of topic.queues) largest = Math.max(largest, queue?.open?.plainBytes ?? 0);
   }
   // One of them was the saturated one.
@@ -144,14 +142,14 @@ test('records that may go to any partition go to another one instead of into a l
 
 test('flush waits for what is there, not for what comes later', async () => {
   const { accumulator, send, drain, store } = setUp(2);
-  void send(10, 0);
+  send(10, 0);
   let isDone = false;
   const flushed = accumulator.flush().then(() => {
     isDone = true;
   });
   expect(accumulator.isFlushing).toBe(true);
   const [first] = drain();
-  void send(10, 1);
+  send(10, 1);
   await Promise.resolve();
   expect(isDone).toBe(false);
   store(first!);
@@ -167,8 +165,8 @@ test('a flush of nothing is done at once', async () => {
 
 test('a batch that had to be split makes later ones smaller, and its halves count for the flush', async () => {
   const { accumulator, topic, send, drain, store } = setUp();
-  void send(1200);
-  void send(1200);
+  send(1200);
+  send(1200);
   const flushed = accumulator.flush();
   const [{ queue, batch }] = drain() as [ReturnType<typeof drain>[number]];
   const halves = batch.split();

@@ -14,7 +14,7 @@ import { loopback, NamespaceWires } from './wires.ts';
 const USAGE = `npm run bench:cluster -- failover [--rounds 50] | records [--rounds 50] | rolling [--rounds 2] | topics [--topics 10000 --partitions 10] | refill [--gib 2] | groups [--groups 10000 --rounds 4]
   three nodes in processes of their own, the built package with its defaults
   failover  kills, freezes and cuts off (as root) the active controller; how soon topics are made again, and are any lost
-  records   kills, freezes, cuts off and restarts each node in turn; how long partitions take no record, and are any lost
+  records   kills, freezes, cuts off and restarts each node in turn, and kills all at once, each --rounds times; how long partitions take no record, and are any lost
   rolling   stops and starts one node after the other under a load that must not notice
   topics    makes many topics; what a failover, a start and the memory come to then
   groups    commits 100 offsets for each of many groups; the size of their topic, and the time and memory of a failover
@@ -98,7 +98,7 @@ async function runRecords(
 }
 
 function tellTimes(times: ReadonlyMap<string, readonly number[]>): void {
-  for (const [kind, each] of [...times, ['all', [...times.values()].flat()] as const]) {
+  for (const [kind, each] of times) {
     const sorted = each.toSorted((a, b) => a - b);
     const at = (share: number) =>
       sorted[Math.min(sorted.length - 1, Math.floor(share * sorted.length))]!;

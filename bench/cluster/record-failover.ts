@@ -6,9 +6,8 @@ const TOPIC = 'records';
 const PARTITIONS = 6;
 /** A record goes to each partition so often, whatever became of those before. */
 const EVERY_MS = 10;
-const CALM_MS = 2_000;
-/** After so long a fault is over, and none has to take longer. */
-const FAULT_MS = 5_000;
+/** So long the load runs undisturbed before a fault, and after all partitions have got over it. */
+const CALM_MS = 500;
 
 export interface RecordFailoverResult {
   /** Milliseconds of each fault in which the partition that was hit worst acknowledged nothing. */
@@ -20,7 +19,7 @@ export interface RecordFailoverResult {
 }
 
 /**
- * Kills, freezes, cuts off or restarts one node after the other, while records go to all partitions in an open loop;
+ * Kills, freezes, cuts off or restarts one node after the other, or kills and starts all at once, while records go to all partitions in an open loop;
  * and looks at the end which of those that were acknowledged are there.
  */
 export async function recordFailover(
@@ -33,16 +32,21 @@ export async function recordFailover(
   await client.admin().createTopic({ name: TOPIC, partitionCount: PARTITIONS });
   const load = new RecordLoad(client.producer({ value: 'string', lingerMs: 0 }));
   load.begin();
-  const kinds = ['kill', 'freeze', ...(canCut ? ['cut'] : []), 'restart'];
+  const kinds = ['kill', 'freeze', ...(canCut ? ['cut'] : []), 'restart', 'outage'];
   const times = new Map<string, number[]>();
-  for (let round = 0; round < rounds; round++) {
+  for (let round = 0; round < rounds * kinds.length; round++) {
     await untilInSync(client, nodes.ids.length);
+    // Every node has to lead something when it is hit.
+    await client.admin().electLeaders();
     await delay(CALM_MS);
+    await load.drained();
     const kind = kinds[round % kinds.length]!;
     const victim = nodes.ids[Math.floor(round / kinds.length) % nodes.ids.length]!;
     const fromMs = performance.now();
     const undo = await inject(kind, victim, nodes, wires);
-    await delay(FAULT_MS);
+    await delay(CALM_MS);
+    await load.drained();
+    await delay(CALM_MS);
     const took = load.longestSilence(fromMs);
     times.set(kind, [...(times.get(kind) ?? []), took]);
     console.error(`round ${round + 1}: ${kind} of node ${victim}: ${took.toFixed(0)} ms`);
@@ -67,6 +71,11 @@ async function inject(
   if (kind === 'kill') {
     nodes.signal(id, 'SIGKILL');
     return () => nodes.start(id);
+  }
+  if (kind === 'outage') {
+    await nodes.close();
+    await Promise.all(nodes.ids.map((each) => nodes.start(each)));
+    return async () => {};
   }
   if (kind === 'freeze') {
     nodes.signal(id, 'SIGSTOP');
@@ -136,9 +145,14 @@ class RecordLoad {
     );
   }
 
+  /** Resolves when all records that were sent so far have an outcome. */
+  async drained(): Promise<void> {
+    await Promise.all(this.#pending);
+  }
+
   async end(): Promise<{ readonly acknowledged: ReadonlySet<string>; readonly failed: number }> {
     clearInterval(this.#timer);
-    await Promise.all(this.#pending);
+    await this.drained();
     return { acknowledged: this.#acknowledged, failed: this.#failed };
   }
 

@@ -17,12 +17,21 @@ describe('the arguments of the bench', () => {
     expect(namesOf(argv)).toEqual(['produce-1k', 'startup']);
   });
 
+  test('a comparison runs the scenarios of Varve on both versions', () => {
+    const argv = ['--compare', 'v1', '--scenario', 'produce-1k,door'];
+    expect(parseArguments(argv, '2026-01-01')).toMatchObject({
+      compare: 'v1',
+      scenarios: [{ name: 'produce-1k', modes: ['fsync'], systems: ['varve-before', 'varve'] }],
+    });
+  });
+
   test('a group stands for its scenarios', () => {
     expect(namesOf(['--scenario', 'restart'])).toEqual([
       'restart-clean',
       'restart-kill',
       'restart-scan',
       'restart-p1000',
+      'restart-p10000',
     ]);
   });
 

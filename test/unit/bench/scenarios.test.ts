@@ -32,7 +32,7 @@ function metricsOf(scenario: Scenario): string[] {
     case 'startup':
       return namesOf(startup([1]).metrics);
     case 'restart':
-      return namesOf(restart(1, 1, 1).metrics);
+      return [...namesOf(restart(1, 1, 1).metrics), 'stop'];
     case 'group':
       return groupMeasurement(scenario, {
         records: 1,

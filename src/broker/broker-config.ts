@@ -1,4 +1,5 @@
 import { type SettingGroup, setting } from '../config/setting.ts';
+import { copyRateSetting } from '../replication/dynamic-settings.ts';
 
 /** Limits and defaults of the use cases. */
 export interface BrokerConfig {
@@ -43,12 +44,7 @@ export const brokerSettings: SettingGroup<BrokerConfig> = {
     max: 2 ** 31 - 1,
     doc: 'A replica that has not caught up with its leader for this long is no longer in sync: acknowledgements do not wait for it.',
   }),
-  copyBytesPerSecond: setting.bytes({
-    key: 'leader.replication.throttled.rate',
-    default: 0,
-    min: 0,
-    doc: 'Most bytes of old records that this broker sends in a second, all together, to replicas that are not in sync: new ones, and those that have to catch up. Give more than is written to their partitions, or they never do. Nobody else is held back, and nobody at all while fewer than min.insync.replicas are in sync. 0: no limit.',
-  }),
+  copyBytesPerSecond: copyRateSetting,
   replicaSelector: setting.oneOf({
     key: 'replica.selector.class',
     default: 'leader',

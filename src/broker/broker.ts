@@ -1,4 +1,6 @@
 import type { SettingValue } from '../config/setting-values.ts';
+import { alterBrokerConfigs } from '../controller/alter-broker-configs.ts';
+import { ChangePlan } from '../controller/change-plan.ts';
 import type {
   ChangedTopic,
   DeletedTopic,
@@ -17,7 +19,12 @@ import type { Clock, Random, Timers } from '../env/ports.ts';
 import type { Log } from '../log/log.ts';
 import type { LogDirectory } from '../log/log-directory.ts';
 import { type TopicLogConfig, topicLogConfig } from '../log/topic-config.ts';
-import { GROUPS_TOPIC, type MetadataImage, type TopicImage } from '../metadata/image.ts';
+import {
+  canCompact,
+  GROUPS_TOPIC,
+  type MetadataImage,
+  type TopicImage,
+} from '../metadata/image.ts';
 import { type ErrorRow, Errors } from '../model/errors.ts';
 import {
   type BrokerEpoch,
@@ -37,7 +44,7 @@ import type { Background } from '../telemetry/background.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import type { Metrics } from '../telemetry/metrics.ts';
 import type { BrokerConfig } from './broker-config.ts';
-import { alterBrokerConfigs, describeBrokerConfigs } from './broker-configs.ts';
+import { describeBrokerConfigs } from './broker-configs.ts';
 import { BrokerLifecycle } from './broker-lifecycle.ts';
 import { BrokerMeters } from './broker-meters.ts';
 import type { ConfigEntry } from './config-entry.ts';
@@ -364,16 +371,25 @@ export class Broker {
   }
 
   describeConfigs(topic: TopicImage): ConfigEntry[] {
-    return describeConfigs(topicLogConfig(this.#topicDefaults, this.image.topicDefaults), topic);
+    const { topicDefaults, brokerConfigs } = this.image;
+    const defaults = topicLogConfig(this.#topicDefaults, topicDefaults);
+    return describeConfigs(defaults, topic, brokerConfigs.get(null));
   }
 
   describeBrokerConfigs(): ConfigEntry<string | null>[] {
-    return describeBrokerConfigs(this.#parts.settings);
+    return describeBrokerConfigs(this.#parts.settings, this.image, this.nodeId);
   }
 
-  /** Why the settings of this broker cannot be changed like that; null if there is nothing to change. */
-  alterBrokerConfigs(changes: ConfigChanges): Refusal | null {
-    return alterBrokerConfigs(changes);
+  async alterBrokerConfigs(
+    changes: readonly ConfigChanges[],
+    validateOnly: boolean,
+    signal?: AbortSignal,
+  ): Promise<ChangedTopic[]> {
+    const { image } = this;
+    // An older controller does not know the call. Nothing can change before the upgrade, so any node can answer.
+    if (!canCompact(image))
+      return alterBrokerConfigs(new ChangePlan(image, image.position), changes);
+    return await this.#parts.controller.alterBrokerConfigs(changes, validateOnly, signal);
   }
 
   describeLogDirs(): Promise<LogDirDescription[]> {

@@ -5,6 +5,7 @@ import { addConnection, addGroup } from './command-groups.ts';
 import type { ClusterDescribeOptions } from './commands/cluster-describe.ts';
 import type { ClusterHealthOptions } from './commands/cluster-health.ts';
 import type { ClusterUpgradeOptions } from './commands/cluster-upgrade.ts';
+import type { ConfigAlterOptions } from './commands/config-alter.ts';
 import type { ConfigShowOptions } from './commands/config-show.ts';
 import type { ConsumeOptions } from './commands/consume.ts';
 import type { LocalCommandOptions } from './commands/local.ts';
@@ -463,6 +464,23 @@ function addConfig(program: Command, context: CommandContext): void {
     const { showConfigs } = await import('./commands/config-show.ts');
     await showConfigs(options, context);
   });
+  const set = config
+    .command('set')
+    .description('change settings of running brokers: defaults for topics, or the rate of copies')
+    .argument('<KEY=VALUE...>', 'such as log.retention.ms=3d', addKeyValue);
+  const unset = config
+    .command('unset')
+    .description('put settings back to what the brokers were started with')
+    .argument('<KEY...>');
+  for (const command of [set, unset]) {
+    command
+      .option('--node <N>', 'only for this broker', wholeNumber(0, 2 ** 31 - 1))
+      .option('--json', 'print JSON');
+    addConnection(command).action(async (given: unknown, options: ConfigAlterOptions) => {
+      const { alterConfigs } = await import('./commands/config-alter.ts');
+      await alterConfigs({ [command.name()]: given }, options, context);
+    });
+  }
   config
     .command('docs')
     .description('print all settings as a table in Markdown')

@@ -58,8 +58,8 @@ export interface CreatedTopic {
 export interface ConfigEntry {
   readonly name: string;
   readonly value: string;
-  /** Where the value comes from. */
-  readonly source: 'topic' | 'broker' | 'default' | 'unknown';
+  /** Where the value comes from. `alterBrokerConfigs` has set those of `node` and `cluster`. */
+  readonly source: 'topic' | 'node' | 'cluster' | 'broker' | 'default' | 'unknown';
   readonly documentation: string;
 }
 
@@ -242,6 +242,23 @@ export class Admin {
   async describeBrokerConfigs(options: CallOptions = {}): Promise<BrokerConfigs> {
     const answer = await this.#call(adminMethods.describeBrokerConfigs, {}, options);
     return { nodeId: answer.nodeId, entries: answer.entries.map(configEntry) };
+  }
+
+  /**
+   * Changes settings of all brokers, or of one, while they run. The cluster keeps the values, and they override those that
+   * the brokers are started with.
+   */
+  async alterBrokerConfigs(
+    changes: Omit<ConfigChanges, 'name'> & { readonly nodeId?: number | undefined },
+    options: CallOptions & ValidateOption = {},
+  ): Promise<void> {
+    onlyKnown('a change of settings', changes, { nodeId: true, set: true, unset: true });
+    const { nodeId, set = {}, unset = [] } = changes;
+    const request = {
+      nodeId: nodeId === undefined ? undefined : checkedNodeId(nodeId),
+      ...{ set: asText(set), unset, validateOnly: options.validateOnly ?? false },
+    };
+    await this.#call(adminMethods.alterBrokerConfigs, request, options);
   }
 
   /** Changes the settings that are named and leaves the others alone. */
@@ -539,6 +556,8 @@ const asText = (
 
 const sources: { readonly [name in ConfigEntryMessage['source']]: ConfigEntry['source'] } = {
   CONFIG_SOURCE_TOPIC: 'topic',
+  CONFIG_SOURCE_NODE: 'node',
+  CONFIG_SOURCE_CLUSTER: 'cluster',
   CONFIG_SOURCE_BROKER: 'broker',
   CONFIG_SOURCE_DEFAULT: 'default',
   CONFIG_SOURCE_UNSPECIFIED: 'unknown',

@@ -10,6 +10,7 @@ import type {
   ReassignPartitionsResponse,
 } from '../rpc/admin-messages.ts';
 import { allocateProducerIds } from './allocate-producer-ids.ts';
+import { alterBrokerConfigs } from './alter-broker-configs.ts';
 import { type BegunAnew, beginAnew } from './begin-anew.ts';
 import { changeIsr, type IsrRequest } from './change-isr.ts';
 import {
@@ -59,6 +60,11 @@ export interface ControllerApi extends QuorumApi {
     signal?: AbortSignal,
   ): Promise<ChangedTopic[]>;
   alterTopicConfigs(
+    changes: readonly ConfigChanges[],
+    validateOnly?: boolean,
+    signal?: AbortSignal,
+  ): Promise<ChangedTopic[]>;
+  alterBrokerConfigs(
     changes: readonly ConfigChanges[],
     validateOnly?: boolean,
     signal?: AbortSignal,
@@ -150,6 +156,18 @@ const node: Mapping<[NodeId], { readonly nodeId: number }> = {
   from: ({ nodeId }) => [codecs.nodeIdOf(nodeId)],
 };
 
+const configChanges = {
+  request: checked<ConfigChanges, messages.ConfigChanges>(
+    codecs.toConfigChanges,
+    codecs.fromConfigChanges,
+  ),
+  response: topics<ChangedTopic, messages.ChangedTopic>(
+    codecs.toChangedTopic,
+    codecs.fromChangedTopic,
+  ),
+  isRepeatable: ifOnlyChecked,
+};
+
 /**
  * All operations of the controller. Each entry defines the local call, the forwarded call, and the
  * method of `varve.internal.v1.ControllerService`, which has the name of the operation in pascal
@@ -199,19 +217,16 @@ export const operations: { readonly [Name in OperationName]: OperationOf<Control
       controller.plan(validateOnly, (plan, context) => createPartitions(plan, more, context)),
   },
   alterTopicConfigs: {
-    request: checked<ConfigChanges, messages.ConfigChanges>(
-      codecs.toConfigChanges,
-      codecs.fromConfigChanges,
-    ),
-    response: topics<ChangedTopic, messages.ChangedTopic>(
-      codecs.toChangedTopic,
-      codecs.fromChangedTopic,
-    ),
-    isRepeatable: ifOnlyChecked,
+    ...configChanges,
     run: ({ controller }, changes, validateOnly = false) =>
       controller.plan(validateOnly, (plan, { configRules }) =>
         alterTopicConfigs(plan, changes, configRules),
       ),
+  },
+  alterBrokerConfigs: {
+    ...configChanges,
+    run: ({ controller }, changes, validateOnly = false) =>
+      controller.plan(validateOnly, (plan) => alterBrokerConfigs(plan, changes)),
   },
   registerBroker: {
     request: {

@@ -25,7 +25,7 @@ export class TopicConfigRules {
   checkKey(key: string): Refusal | null {
     if (this.#settings.has(key)) return null;
     if (THROTTLED_REPLICAS.has(key)) {
-      const detail = `${key} is no setting of a topic here: moves are slowed by leader.replication.throttled.rate in the settings of each node; leave --throttle out`;
+      const detail = `${key} is no setting of a topic here: moves are slowed by leader.replication.throttled.rate in the settings of brokers (kafka-configs, varve config set); leave --throttle out`;
       return refuse('INVALID_CONFIG', detail);
     }
     const hint = hintFor(key, [...this.#settings.keys()]);

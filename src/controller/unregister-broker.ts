@@ -28,5 +28,10 @@ export function unregisterBroker(
     throw new ApiError(Errors.INVALID_REQUEST, detail);
   }
   const { brokerEpoch } = broker;
-  return { records: [{ type: 'unregister-broker', nodeId, brokerEpoch }], response: undefined };
+  const records: MetadataRecord[] = [{ type: 'unregister-broker', nodeId, brokerEpoch }];
+  // A later broker with this id does not inherit the settings.
+  for (const key of image.brokerConfigs.get(nodeId)?.keys() ?? []) {
+    records.push({ type: 'broker-config', nodeId, key, value: null });
+  }
+  return { records, response: undefined };
 }

@@ -16,7 +16,7 @@ import {
 } from '../metadata/image.ts';
 import { replicaStates } from '../metadata/partition-health.ts';
 import { minInSyncOf } from '../metadata/topic-safety.ts';
-import { Errors } from '../model/errors.ts';
+import { ApiError, Errors } from '../model/errors.ts';
 import type * as messages from '../rpc/admin-messages.ts';
 import { adminMethods } from '../rpc/admin-service.ts';
 import { toErrorMessage } from '../rpc/error-message.ts';
@@ -131,6 +131,13 @@ function serveConfigs(table: HandlerTable, broker: Broker): void {
       }))
       .sort((a, b) => (a.name < b.name ? -1 : 1)),
   }));
+  table.onCall(adminMethods.alterBrokerConfigs, async (request, { signal }) => {
+    const { nodeId = '', set, unset, validateOnly } = request;
+    const changes = [{ name: `${nodeId}`, set, unset }];
+    const { error } = (await broker.alterBrokerConfigs(changes, validateOnly, signal))[0]!;
+    if (error !== undefined) throw new ApiError(error.row, error.detail);
+    return {};
+  });
   table.onCall(adminMethods.alterConfigs, async ({ topics, validateOnly }, { signal }) => ({
     topics: outcomes(await broker.alterTopicConfigs(topics, validateOnly, signal)),
   }));
@@ -201,6 +208,8 @@ const distinct = (names: readonly string[]): string[] => [...new Set(names)];
 
 const sourceNames: { readonly [source in ConfigSource]: messages.ConfigSource } = {
   topic: 'CONFIG_SOURCE_TOPIC',
+  node: 'CONFIG_SOURCE_NODE',
+  cluster: 'CONFIG_SOURCE_CLUSTER',
   broker: 'CONFIG_SOURCE_BROKER',
   default: 'CONFIG_SOURCE_DEFAULT',
 };

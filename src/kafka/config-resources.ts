@@ -19,7 +19,13 @@ export const TOPIC = 2;
 export const BROKER = 4;
 
 /** Kafka's numbers for the source of a setting's value (`DescribeConfigsResponse.ConfigSource`). */
-const sources: { readonly [source in ConfigSource]: number } = { topic: 1, broker: 4, default: 5 };
+const sources: { readonly [source in ConfigSource]: number } = {
+  topic: 1,
+  node: 2,
+  cluster: 3,
+  broker: 4,
+  default: 5,
+};
 
 export const configSourceOf = (source: ConfigSource): number => sources[source];
 
@@ -60,47 +66,43 @@ export const alteredResources: Field<readonly AlteredResource[]> = array('0+', {
   resourceName: string('0+'),
 });
 
-/**
- * Changes the settings of resources. All topics change in one step. A broker takes its settings
- * from its file and command line, so `alterBrokerConfigs` refuses to set any.
- */
+/** Changes the settings of resources: those of all topics in one step, those of brokers in another. */
 export async function alterResources<Resource extends ConfigResource>(
   resources: readonly Resource[],
   changesOf: (resource: Resource) => ConfigChanges | Refusal,
   validateOnly: boolean,
   context: RequestContext,
 ): Promise<AlteredResource[]> {
-  const { broker } = context;
-  const plans = resources.map((resource) => {
-    const refusal = refusedResource(resource, context);
-    if (refusal !== null) return refusal;
-    const changes = changesOf(resource);
-    const isOfBroker = resource.resourceType === BROKER && !('row' in changes);
-    return isOfBroker ? broker.alterBrokerConfigs(changes) : changes;
-  });
-  const changes = plans.filter((plan): plan is ConfigChanges => plan !== null && !('row' in plan));
-  const changed = await alterTopics(changes, validateOnly, context);
-  let next = 0;
-  return resources.map(({ resourceType, resourceName }, at) => {
-    const plan = plans[at]!;
-    const isDone = plan === null || 'row' in plan;
-    const error = isDone ? (plan ?? undefined) : changed[next++]!.error;
-    return {
-      resourceType,
-      resourceName,
-      ...errorFields(error),
-    };
-  });
+  const plans = resources.map(
+    (resource) => refusedResource(resource, context) ?? changesOf(resource),
+  );
+  const errors = plans.map((plan) => ('row' in plan ? plan : undefined));
+  for (const [type, useCase] of [
+    [TOPIC, 'alterTopicConfigs'],
+    [BROKER, 'alterBrokerConfigs'],
+  ] as const) {
+    const chosen = plans.flatMap((plan, at) =>
+      resources[at]!.resourceType === type && !('row' in plan) ? [{ plan, at }] : [],
+    );
+    const changes = chosen.map(({ plan }) => plan);
+    const changed = await alter(useCase, changes, validateOnly, context);
+    for (const [i, { at }] of chosen.entries()) errors[at] = changed[i]!.error;
+  }
+  return resources.map(({ resourceType, resourceName }, at) => ({
+    ...{ resourceType, resourceName },
+    ...errorFields(errors[at]),
+  }));
 }
 
-async function alterTopics(
+async function alter(
+  useCase: 'alterTopicConfigs' | 'alterBrokerConfigs',
   changes: readonly ConfigChanges[],
   validateOnly: boolean,
   context: RequestContext,
 ): Promise<readonly ChangedTopic[]> {
   if (changes.length === 0) return [];
   try {
-    return await context.broker.alterTopicConfigs(changes, validateOnly, signalOf(context));
+    return await context.broker[useCase](changes, validateOnly, signalOf(context));
   } catch (thrown) {
     const error = outcomeOf(thrown);
     return changes.map(({ name }) => ({ name, error }));

@@ -245,9 +245,10 @@ export const clusterDefaults = (defaults: TopicLogConfig): ReadonlyMap<string, s
 export function topicLogConfig(
   defaults: TopicLogConfig,
   overrides: ReadonlyMap<string, string>,
+  keys: SettingGroup<TopicLogConfig> = topicLogSettings,
 ): TopicLogConfig {
   const values: Record<string, unknown> = { ...defaults };
-  for (const [name, declared] of Object.entries(topicLogSettings)) {
+  for (const [name, declared] of Object.entries(keys)) {
     const text = overrides.get(declared.key);
     if (text !== undefined) values[name] = declared.parse(text);
   }

@@ -8,7 +8,7 @@ import type { FeatureRange } from './metadata-records.ts';
  * 3. Partitions have several replicas, which may be eligible leaders and can move. The cluster has
  * defaults for topics. A broker can be marked as having lost its data directory.
  * 4. Topics can be compacted, and brokers keep consumer groups in such a topic. Older brokers would
- * delete its old segments.
+ * delete its old segments. Some settings of brokers can change while they run.
  */
 export const METADATA_VERSION = 'metadata.version';
 
@@ -20,7 +20,7 @@ export const supportedFeatures: readonly FeatureRange[] = [
 /** From this level on, partitions can have several replicas. */
 export const REPLICATION_LEVEL = 3;
 
-/** From this level on, topics can be compacted, and there are consumer groups. */
+/** From this level on, topics can be compacted, and there are consumer groups and dynamic settings. */
 export const COMPACTION_LEVEL = 4;
 
 /** The range of a feature; undefined if the list does not have it. */

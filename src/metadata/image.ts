@@ -11,6 +11,7 @@ import { COMPACTION_LEVEL, METADATA_VERSION, REPLICATION_LEVEL } from './feature
 import { levelOf } from './metadata-record-codec.ts';
 import type {
   BrokerChangeRecord,
+  BrokerConfigRecord,
   ClusterRecord,
   FeatureLevelRecord,
   MetadataRecord,
@@ -72,6 +73,8 @@ export interface MetadataImage {
   readonly removedTopics: RemovedTopics;
   /** Defaults for topics without the setting. They replace those in the nodes' settings. */
   readonly topicDefaults: ReadonlyMap<string, string>;
+  /** Dynamic settings by node; under null those for all brokers. */
+  readonly brokerConfigs: ReadonlyMap<NodeId | null, ReadonlyMap<string, string>>;
   /** All producer ids below this one are given out. */
   readonly nextProducerId: ProducerId;
 }
@@ -93,6 +96,7 @@ export const emptyImage: MetadataImage = {
   topicIds: new PersistentMap(),
   removedTopics: new RemovedTopics(),
   topicDefaults: new Map(),
+  brokerConfigs: new Map(),
   nextProducerId: producerId(0),
 };
 
@@ -169,6 +173,9 @@ export function* imageRecords(image: MetadataImage): Generator<MetadataRecord> {
     yield { type: 'producer-ids', nextProducerId: image.nextProducerId };
   }
   for (const [key, value] of image.topicDefaults) yield { type: 'topic-default', key, value };
+  for (const [nodeId, configs] of image.brokerConfigs) {
+    for (const [key, value] of configs) yield { type: 'broker-config', nodeId, key, value };
+  }
   for (const topicId of image.removedTopics) yield { type: 'remove-topic', topicId };
   for (const { topicId, name, partitions, configs } of image.topics.values()) {
     yield { type: 'topic', topicId, name };
@@ -205,6 +212,8 @@ function changes(
       return withTopicConfig(image, record);
     case 'topic-default':
       return { topicDefaults: new Map(image.topicDefaults).set(record.key, record.value) };
+    case 'broker-config':
+      return withBrokerConfig(image, record);
     case 'remove-topic':
       return withoutTopic(image, record.topicId);
     case 'producer-ids':
@@ -212,6 +221,18 @@ function changes(
     default:
       return unreachable(record);
   }
+}
+
+function withBrokerConfig(
+  image: MetadataImage,
+  { nodeId, key, value }: BrokerConfigRecord,
+): Partial<MetadataImage> {
+  const configs = new Map(image.brokerConfigs.get(nodeId));
+  if (value === null) configs.delete(key);
+  else configs.set(key, value);
+  const brokerConfigs = new Map(image.brokerConfigs).set(nodeId, configs);
+  if (configs.size === 0) brokerConfigs.delete(nodeId);
+  return { brokerConfigs };
 }
 
 function withCluster(image: MetadataImage, record: ClusterRecord): Partial<MetadataImage> {

@@ -1,7 +1,7 @@
 import { ByteReader, CorruptError } from '../codec/reader.ts';
 import { ByteWriter } from '../codec/writer.ts';
 import { unreachable } from '../model/assert.ts';
-import { producerId } from '../model/ids.ts';
+import { nodeId, producerId } from '../model/ids.ts';
 import {
   readBrokerChange,
   readRegisterBroker,
@@ -11,8 +11,15 @@ import {
   writeRegisterBroker,
   writeState,
 } from './broker-record-codec.ts';
-import { includesLevel, REPLICATION_LEVEL, rangeOf, supportedFeatures } from './features.ts';
 import {
+  COMPACTION_LEVEL,
+  includesLevel,
+  REPLICATION_LEVEL,
+  rangeOf,
+  supportedFeatures,
+} from './features.ts';
+import {
+  type BrokerConfigRecord,
   type ClusterRecord,
   type FeatureLevelRecord,
   METADATA_FORMAT,
@@ -56,6 +63,7 @@ const typeNumbers: { readonly [T in MetadataRecord['type']]: number } = {
   'unregister-broker': 10,
   'feature-level': 11,
   'topic-default': 12,
+  'broker-config': 13,
 };
 
 /**
@@ -87,6 +95,7 @@ function versionOf(record: MetadataRecord): number {
  */
 export const levelOf = (record: MetadataRecord): number => {
   const { type } = record;
+  if (type === 'broker-config') return COMPACTION_LEVEL;
   const isNew =
     type === 'topic-default' ||
     (type === 'partition' && record.replicas.length > 1) ||
@@ -125,6 +134,7 @@ export const isRegistration = (bytes: Uint8Array): boolean =>
  *     10 unregister-broker node int32 | broker epoch int64
  *     11 feature-level    name text | level int16
  *     12 topic-default    key text | value text
+ *     13 broker-config    node int32 (-1: all) | key text | 0 int8, or 1 int8 and value text
  *
  *     topic id: 22 characters of base64url    text: length int32 | UTF-8    nodes: count int32 | int32 each
  *     state: 0 fenced, 1 unfenced, 2 shutting down
@@ -165,9 +175,11 @@ export function encodeMetadataRecord(record: MetadataRecord): Uint8Array {
       break;
     case 'topic-config':
       out.utf8(record.topicId);
-      writeText(out, record.key);
-      out.int8(record.value === null ? 0 : 1);
-      if (record.value !== null) writeText(out, record.value);
+      writeConfig(out, record);
+      break;
+    case 'broker-config':
+      out.int32(record.nodeId ?? -1);
+      writeConfig(out, record);
       break;
     case 'topic-default':
       writeText(out, record.key);
@@ -228,6 +240,7 @@ const readers = new Map<number, (reader: ByteReader, version: number) => Metadat
   [typeNumbers['unregister-broker'], readUnregisterBroker],
   [typeNumbers['feature-level'], readFeatureLevel],
   [typeNumbers['topic-default'], readTopicDefault],
+  [typeNumbers['broker-config'], readBrokerConfig],
 ]);
 
 function readCluster(reader: ByteReader): ClusterRecord {
@@ -254,11 +267,28 @@ function readTopic(reader: ByteReader): TopicRecord {
 }
 
 function readTopicConfig(reader: ByteReader): TopicConfigRecord {
-  const id = readTopicId(reader);
+  return { type: 'topic-config', topicId: readTopicId(reader), ...readConfig(reader) };
+}
+
+function readBrokerConfig(reader: ByteReader): BrokerConfigRecord {
+  const node = reader.int32();
+  if (node < -1) throw new CorruptError(`a setting is for node ${node}`);
+  return { type: 'broker-config', nodeId: node < 0 ? null : nodeId(node), ...readConfig(reader) };
+}
+
+type Config = Pick<TopicConfigRecord, 'key' | 'value'>;
+
+function writeConfig(out: ByteWriter, { key, value }: Config): void {
+  writeText(out, key);
+  out.int8(value === null ? 0 : 1);
+  if (value !== null) writeText(out, value);
+}
+
+function readConfig(reader: ByteReader): Config {
   const key = readText(reader);
   const flag = reader.int8();
   if (flag !== 0 && flag !== 1) throw new CorruptError(`a setting has the flag ${flag}`);
-  return { type: 'topic-config', topicId: id, key, value: flag === 0 ? null : readText(reader) };
+  return { key, value: flag === 0 ? null : readText(reader) };
 }
 
 function readTopicDefault(reader: ByteReader): TopicDefaultRecord {

@@ -161,6 +161,16 @@ export interface TopicDefaultRecord {
   readonly value: string;
 }
 
+/** Changes a dynamic setting. It overrides the value that a broker was started with. */
+export interface BrokerConfigRecord {
+  readonly type: 'broker-config';
+  /** Null for all brokers. */
+  readonly nodeId: NodeId | null;
+  readonly key: string;
+  /** Null removes the override. */
+  readonly value: string | null;
+}
+
 /** Deletes a topic. Its id stays known, so that its folders are not taken for unknown ones. */
 export interface RemoveTopicRecord {
   readonly type: 'remove-topic';
@@ -185,5 +195,6 @@ export type MetadataRecord =
   | PartitionChangeRecord
   | TopicConfigRecord
   | TopicDefaultRecord
+  | BrokerConfigRecord
   | RemoveTopicRecord
   | ProducerIdsRecord;

@@ -10,11 +10,14 @@ const DEFAULT_MINIMUM = 2;
  * here, because all nodes must get the same result.
  */
 export function minInSyncOf(
-  { topicDefaults }: Pick<MetadataImage, 'topicDefaults'>,
+  { brokerConfigs, topicDefaults }: Pick<MetadataImage, 'brokerConfigs' | 'topicDefaults'>,
   { configs }: Pick<TopicImage, 'configs'>,
   { replicas, adding }: Pick<PartitionImage, 'replicas' | 'adding'>,
 ): number {
-  const text = configs.get(MIN_IN_SYNC) ?? topicDefaults.get(MIN_IN_SYNC);
+  const text =
+    configs.get(MIN_IN_SYNC) ??
+    brokerConfigs.get(null)?.get(MIN_IN_SYNC) ??
+    topicDefaults.get(MIN_IN_SYNC);
   const minimum = text === undefined ? DEFAULT_MINIMUM : Number(text);
   // New replicas do not count before they have all records. So a topic with one replica still
   // accepts records while it gets more.

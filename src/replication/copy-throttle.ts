@@ -1,4 +1,4 @@
-import type { Clock, Timers } from '../env/ports.ts';
+import type { Clock, Timer, Timers } from '../env/ports.ts';
 
 /** Reads one stretch of old records for a follower; the bytes that it was, 0 if nothing could be sent. */
 export type CopyTurn = () => number | Promise<number>;
@@ -11,21 +11,39 @@ const MAKE_UP_MS = 100;
  * more than a rate.
  */
 export class CopyThrottle {
-  /** Most that a turn is to read: about a second's worth, so that nobody waits for long. */
-  readonly bytesPerTurn: number;
-  readonly #bytesPerSecond: number;
+  /** 0 for no limit. */
+  #bytesPerSecond: number;
   readonly #clock: Clock;
   readonly #timers: Timers;
   #waiting: CopyTurn[] = [];
   #isBusy = false;
+  #pause: Timer | undefined;
   /** When the rate allows what was copied so far. */
   #allowedAtMs = 0;
 
   constructor(bytesPerSecond: number, clock: Clock, timers: Timers) {
-    this.bytesPerTurn = bytesPerSecond;
     this.#bytesPerSecond = bytesPerSecond;
     this.#clock = clock;
     this.#timers = timers;
+  }
+
+  get hasLimit(): boolean {
+    return this.#bytesPerSecond > 0;
+  }
+
+  /** Most that a turn is to read: about a second's worth, so that nobody waits for long. */
+  get bytesPerTurn(): number {
+    return this.#bytesPerSecond || Number.POSITIVE_INFINITY;
+  }
+
+  /** Takes effect at once: a pause under a very low rate could last for hours. */
+  setRate(bytesPerSecond: number): void {
+    if (bytesPerSecond === this.#bytesPerSecond) return;
+    this.#bytesPerSecond = bytesPerSecond;
+    this.#allowedAtMs = 0;
+    if (this.#pause === undefined) return;
+    this.#pause.cancel();
+    this.#pause = this.#timers.after(0, () => this.#next());
   }
 
   /** Calls `turn` when all that asked before have had theirs; never inside this call. */
@@ -39,13 +57,14 @@ export class CopyThrottle {
   #nextTurnAfter(bytes: number): void {
     const nowMs = this.#clock.monotonicMs();
     const sinceMs = Math.max(this.#allowedAtMs, nowMs - MAKE_UP_MS);
-    this.#allowedAtMs = sinceMs + (bytes * 1000) / this.#bytesPerSecond;
+    this.#allowedAtMs = sinceMs + (bytes * 1000) / this.bytesPerTurn;
     const waitMs = this.#allowedAtMs - nowMs;
-    if (waitMs > 0) this.#timers.after(waitMs, () => this.#next());
+    if (waitMs > 0) this.#pause = this.#timers.after(waitMs, () => this.#next());
     else this.#timers.nextTurn(() => this.#next());
   }
 
   #next(): void {
+    this.#pause = undefined;
     const turn = this.#waiting.shift();
     if (turn === undefined) {
       this.#isBusy = false;

@@ -228,7 +228,7 @@ export class FollowerFeed {
   /** Whether a session has to wait for its turn to copy old records; then it is in the queue. */
   #isHeldBack(session: Session): boolean {
     const { throttle } = this.#parts;
-    if (throttle === undefined || !session.partition.canWaitFor(session.nextOffset)) return false;
+    if (!throttle?.hasLimit || !session.partition.canWaitFor(session.nextOffset)) return false;
     if (session.isQueued) return true;
     session.isQueued = true;
     throttle.queue(() => {

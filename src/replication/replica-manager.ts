@@ -25,6 +25,7 @@ import type { Channel } from '../rpc/transport.ts';
 import type { Background } from '../telemetry/background.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import { CopyThrottle } from './copy-throttle.ts';
+import { copyRateOf, topicDefaultsOf } from './dynamic-settings.ts';
 import { IsrChanges, type IsrController } from './isr-changes.ts';
 import { Partition } from './partition.ts';
 import {
@@ -77,6 +78,7 @@ export class ReplicaManager implements LookupState {
   readonly #settings: ReplicaManagerSettings;
   readonly #parts: ReplicaManagerParts;
   readonly #isrChanges: IsrChanges;
+  readonly #throttle: CopyThrottle;
   /** By topic name, then by partition index: no key is built on the way of a request. */
   readonly #partitions = new Map<string, (Partition | undefined)[]>();
   #image: MetadataImage = emptyImage;
@@ -89,6 +91,7 @@ export class ReplicaManager implements LookupState {
     this.nodeId = settings.nodeId;
     this.#settings = settings;
     this.#parts = parts;
+    this.#throttle = new CopyThrottle(settings.copyBytesPerSecond, parts.clock, parts.timers);
     this.#isrChanges = new IsrChanges({
       ...parts,
       canJoin: (nodeId, brokerEpoch) => {
@@ -112,16 +115,15 @@ export class ReplicaManager implements LookupState {
 
   /** Begins to follow the metadata as this incarnation of the broker. */
   start(brokerEpoch: BrokerEpoch, image: MetadataImage): void {
-    const { clock, timers, random, logger, background } = this.#parts;
-    const { copyBytesPerSecond, servesNearby: servesReaders } = this.#settings;
+    const { timers, random, logger, background } = this.#parts;
+    const { servesNearby: servesReaders } = this.#settings;
     const clusterId = image.cluster?.clusterId ?? '';
     this.#outOfService = null;
     this.#network = new ReplicaNetwork(
       { clusterId, nodeId: this.nodeId, brokerEpoch, servesReaders },
       {
         ...{ timers, random, logger, background },
-        throttle:
-          copyBytesPerSecond > 0 ? new CopyThrottle(copyBytesPerSecond, clock, timers) : undefined,
+        throttle: this.#throttle,
         connect: (to) => this.#parts.connect(to),
         find: (position) => this.#findForFollower(position),
         reported: (partition) => this.#isrChanges.look(partition),
@@ -141,7 +143,11 @@ export class ReplicaManager implements LookupState {
       if (change.after === undefined) this.#removeTopic(change.before!);
       else this.#changeTopic(change.after, change.configsChanged ? undefined : change.partitions);
     }
-    if (image.topicDefaults !== before.topicDefaults) {
+    if (
+      image.topicDefaults !== before.topicDefaults ||
+      image.brokerConfigs !== before.brokerConfigs
+    ) {
+      this.#throttle.setRate(copyRateOf(image, this.nodeId) ?? this.#settings.copyBytesPerSecond);
       for (const topic of image.topics.values()) this.#changeTopic(topic);
     }
     image.brokers.forEachChange(before.brokers, (nodeId, old, broker) => {
@@ -296,11 +302,8 @@ export class ReplicaManager implements LookupState {
 
   /** @param partitions those that have changed; missing if the settings have, for all of them */
   #changeTopic(topic: TopicImage, partitions?: readonly number[]): void {
-    const { topicDefaults } = this.#image;
-    const config = topicLogConfig(
-      this.#settings.topicDefaults,
-      new Map([...topicDefaults, ...topic.configs]),
-    );
+    const defaults = topicDefaultsOf(this.#image, this.#settings.topicDefaults);
+    const config = topicLogConfig(defaults, topic.configs);
     for (const index of partitions ?? topic.partitions.keys()) {
       const state = topic.partitions[index]!;
       if (!state.replicas.includes(this.nodeId)) {

@@ -147,6 +147,15 @@ export interface DescribeBrokerConfigsResponse {
   readonly entries: readonly ConfigEntry[];
 }
 
+export interface AlterBrokerConfigsRequest {
+  readonly nodeId?: number | undefined;
+  readonly set: { readonly [name: string]: string };
+  readonly unset: readonly string[];
+  readonly validateOnly: boolean;
+}
+
+export type AlterBrokerConfigsResponse = Record<string, never>;
+
 export interface ConfigEntry {
   readonly name: string;
   readonly value: string;
@@ -240,6 +249,8 @@ export interface ErrorMessage {
 export type ConfigSource =
   | 'CONFIG_SOURCE_UNSPECIFIED'
   | 'CONFIG_SOURCE_TOPIC'
+  | 'CONFIG_SOURCE_NODE'
+  | 'CONFIG_SOURCE_CLUSTER'
   | 'CONFIG_SOURCE_BROKER'
   | 'CONFIG_SOURCE_DEFAULT';
 

@@ -3,6 +3,8 @@ import type {
   AddVoterResponse,
   AllocateProducerIdRequest,
   AllocateProducerIdResponse,
+  AlterBrokerConfigsRequest,
+  AlterBrokerConfigsResponse,
   AlterConfigsRequest,
   AlterConfigsResponse,
   BeginPartitionAnewRequest,
@@ -65,6 +67,7 @@ export interface AdminMethods {
     DescribeBrokerConfigsRequest,
     DescribeBrokerConfigsResponse
   >;
+  readonly alterBrokerConfigs: Method<AlterBrokerConfigsRequest, AlterBrokerConfigsResponse>;
   readonly alterConfigs: Method<AlterConfigsRequest, AlterConfigsResponse>;
   readonly listOffsets: Method<ListOffsetsRequest, ListOffsetsResponse>;
   readonly deleteRecords: Method<DeleteRecordsRequest, DeleteRecordsResponse>;
@@ -94,6 +97,7 @@ export const adminMethods: AdminMethods = {
   createPartitions: method('CreatePartitions'),
   describeConfigs: method('DescribeConfigs'),
   describeBrokerConfigs: method('DescribeBrokerConfigs'),
+  alterBrokerConfigs: method('AlterBrokerConfigs'),
   alterConfigs: method('AlterConfigs'),
   listOffsets: method('ListOffsets'),
   deleteRecords: method('DeleteRecords'),

@@ -166,6 +166,12 @@ const anyRecord: fc.Arbitrary<MetadataRecord> = fc.oneof(
     }),
     ...leadership,
   }),
+  fc.record({
+    type: fc.constant('broker-config' as const),
+    nodeId: fc.option(fc.nat()),
+    key: text,
+    value: fc.option(text),
+  }),
   fc.record({ type: fc.constant('topic-default' as const), key: text, value: text }),
   fc.record({
     type: fc.constant('topic-config' as const),

@@ -85,14 +85,20 @@ function entriesOf(resource: Resource, context: RequestContext): readonly Entry[
   const { resourceType, resourceName } = resource;
   const { broker } = context;
   if (resourceType !== TOPIC) {
-    // Only requests could set defaults that all brokers share, and brokers refuse those requests.
-    return resourceName === '' ? [] : broker.describeBrokerConfigs();
+    const entries = broker.describeBrokerConfigs();
+    return resourceName === '' ? entries.flatMap(ofAllBrokers) : entries;
   }
   const topic = topicByName(broker.image, resourceName);
   if (topic !== undefined) return broker.describeConfigs(topic);
   const row = unknownTopicRow(resourceName);
   return { row, detail: row.message };
 }
+
+/** The value that was set for all brokers, if there is one. */
+const ofAllBrokers = (entry: Entry): Entry[] =>
+  entry.synonyms
+    .filter(({ source }) => source === 'cluster')
+    .map((synonym) => ({ ...entry, ...synonym, synonyms: [synonym] }));
 
 const configOf = (entry: Entry, { includeSynonyms, includeDocumentation }: Request): Config => ({
   name: entry.name,

@@ -64,6 +64,8 @@ test('the commands are those of the documentation', () => {
     'snapshot dump',
     'config',
     'config show',
+    'config set',
+    'config unset',
     'config docs',
     'completion',
   ]);

@@ -32,7 +32,7 @@ test('resources are answered in order, whether they are topics, brokers or nothi
     expect(answer['responses']).toMatchObject([
       { resourceType: 16, resourceName: 'client', errorCode: 42 },
       { resourceType: 2, resourceName: 'a', errorCode: 0, errorMessage: null },
-      { resourceName: own, errorCode: 42, errorMessage: expect.stringContaining('command line') },
+      { resourceName: own, errorCode: 42, errorMessage: expect.stringContaining('need a restart') },
       { resourceName: 'nowhere', errorCode: 3 },
       { resourceName: '77', errorCode: 42, errorMessage: expect.stringContaining('"77"') },
       { resourceName: 'b', errorCode: 40 },

@@ -118,6 +118,8 @@ test('the records of an image build it again', () => {
     { type: 'remove-topic', topicId: B },
     { type: 'producer-ids', nextProducerId: producerId(1000) },
     { type: 'topic-default', key: 'min.insync.replicas', value: '2' },
+    { type: 'broker-config', nodeId: null, key: 'k', value: 'all' },
+    { type: 'broker-config', nodeId: nodeId(1), key: 'k', value: 'one' },
     {
       ...{ type: 'partition-change', topicId: A, index: 1, leader: nodeId(3) },
       ...{ isr: nodes(3), eligible: nodes(1) },

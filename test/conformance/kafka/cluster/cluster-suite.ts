@@ -84,6 +84,16 @@ export const clusterSuite: Suite<Prepared> = {
   name: 'Kafka tools at a cluster',
   prepare,
   checks: {
+    'kafka-configs changes settings of running brokers': async ({ tools }) => {
+      const configs = (...args: string[]) =>
+        tools.run('kafka-configs', '--entity-type', 'brokers', ...args);
+      await configs('--entity-default', '--alter', '--add-config', 'log.retention.ms=86400001');
+      const rate = 'leader.replication.throttled.rate=900000000';
+      await configs('--entity-name', '2', '--alter', '--add-config', rate);
+      const described = await configs('--describe');
+      match(described, /DYNAMIC_DEFAULT_BROKER_CONFIG:log.retention.ms=86400001/);
+      match(described, new RegExp(`DYNAMIC_BROKER_CONFIG:${rate}`));
+    },
     'kafka-reassign-partitions moves a partition, and says why it cannot throttle': async ({
       cluster,
       client,
@@ -104,7 +114,7 @@ export const clusterSuite: Suite<Prepared> = {
       const throttled = ['--execute', '--throttle', '1000000', ...plan];
       await rejects(
         tools.run('kafka-reassign-partitions', ...throttled),
-        /leader\.replication\.throttled\.rate in the settings of each node; leave --throttle out/,
+        /leader\.replication\.throttled\.rate in the settings of brokers .*; leave --throttle out/,
       );
       match(`${await replicas()}`, new RegExp(`^${before}$`));
 

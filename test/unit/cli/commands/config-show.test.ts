@@ -16,3 +16,14 @@ test('what was changed is shown, and the rest on demand', async () => {
     ...{ name: 'log.segment.bytes', value: '1073741824', source: 'default' },
   });
 });
+
+test('settings are set and unset while the broker runs', async () => {
+  const rate = 'leader.replication.throttled.rate';
+  const shown = async () => (await run(['config', 'show'])).stdout;
+  expect((await run(['config', 'set', 'log.retention.ms=3s', `${rate}=1`])).code).toBe(0);
+  await run(['config', 'set', `${rate}=2`, '--node', '1']);
+  expect(await shown()).toMatch(/rate +2 +node\n.*log\.retention\.ms +3000 +cluster\n/s);
+  await run(['config', 'unset', rate, '--node', '1']);
+  expect(await shown()).toMatch(/rate +1 +cluster\n/);
+  expect((await run(['config', 'set', 'node.id=2'])).stderr).toContain('need a restart');
+});

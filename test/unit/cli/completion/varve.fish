@@ -3,7 +3,7 @@ function __varve_at
     set -l place ''
     for word in (commandline -opc)[2..-1]
         set -l next (string trim -- "$place $word")
-        if contains -- "$next" 'start' 'local' 'topic' 'topic create' 'topic list' 'topic describe' 'topic alter' 'topic delete' 'produce' 'consume' 'replay' 'offsets' 'group' 'group list' 'group describe' 'group reset' 'group delete' 'group delete-offsets' 'cluster' 'cluster upgrade' 'cluster describe' 'cluster health' 'broker' 'broker list' 'broker drain' 'broker remove' 'broker replace' 'partition' 'partition describe' 'partition reassign' 'partition elect' 'partition begin-anew' 'quorum' 'quorum describe' 'quorum add-voter' 'quorum remove-voter' 'quorum transfer' 'log' 'log dump' 'log verify' 'log adopt' 'snapshot' 'snapshot dump' 'config' 'config show' 'config docs' 'completion'
+        if contains -- "$next" 'start' 'local' 'topic' 'topic create' 'topic list' 'topic describe' 'topic alter' 'topic delete' 'produce' 'consume' 'replay' 'offsets' 'group' 'group list' 'group describe' 'group reset' 'group delete' 'group delete-offsets' 'cluster' 'cluster upgrade' 'cluster describe' 'cluster health' 'broker' 'broker list' 'broker drain' 'broker remove' 'broker replace' 'partition' 'partition describe' 'partition reassign' 'partition elect' 'partition begin-anew' 'quorum' 'quorum describe' 'quorum add-voter' 'quorum remove-voter' 'quorum transfer' 'log' 'log dump' 'log verify' 'log adopt' 'snapshot' 'snapshot dump' 'config' 'config show' 'config set' 'config unset' 'config docs' 'completion'
             set place "$next"
         end
     end
@@ -311,6 +311,8 @@ complete -c varve -n '__varve_at \'snapshot dump\'' -l log -d 'show the entries 
 complete -c varve -n '__varve_at \'snapshot dump\'' -l json -d 'print a line of JSON for each'
 complete -c varve -n '__varve_at \'snapshot dump\'' -l help -d 'show help'
 complete -c varve -n '__varve_at \'config\'' -f -a show -d 'show the settings in effect of the first broker that --brokers names'
+complete -c varve -n '__varve_at \'config\'' -f -a set -d 'change settings of running brokers: defaults for topics, or the rate of copies'
+complete -c varve -n '__varve_at \'config\'' -f -a unset -d 'put settings back to what the brokers were started with'
 complete -c varve -n '__varve_at \'config\'' -f -a docs -d 'print all settings as a table in Markdown'
 complete -c varve -n '__varve_at \'config\'' -l help -d 'show help'
 complete -c varve -n '__varve_at \'config show\'' -l all -d 'also those that nobody has changed'
@@ -320,6 +322,20 @@ complete -c varve -n '__varve_at \'config show\'' -l tls-ca -r -d 'authorities t
 complete -c varve -n '__varve_at \'config show\'' -l tls-cert -r -d 'certificate to present, as PEM'
 complete -c varve -n '__varve_at \'config show\'' -l tls-key -r -d 'private key of the certificate, as PEM'
 complete -c varve -n '__varve_at \'config show\'' -l help -d 'show help'
+complete -c varve -n '__varve_at \'config set\'' -l node -r -d 'only for this broker'
+complete -c varve -n '__varve_at \'config set\'' -l json -d 'print JSON'
+complete -c varve -n '__varve_at \'config set\'' -l brokers -r -d 'brokers to begin with (default: 127.0.0.1:9095, or VARVE_BROKERS)'
+complete -c varve -n '__varve_at \'config set\'' -l tls-ca -r -d 'authorities to trust, as PEM; switches TLS on'
+complete -c varve -n '__varve_at \'config set\'' -l tls-cert -r -d 'certificate to present, as PEM'
+complete -c varve -n '__varve_at \'config set\'' -l tls-key -r -d 'private key of the certificate, as PEM'
+complete -c varve -n '__varve_at \'config set\'' -l help -d 'show help'
+complete -c varve -n '__varve_at \'config unset\'' -l node -r -d 'only for this broker'
+complete -c varve -n '__varve_at \'config unset\'' -l json -d 'print JSON'
+complete -c varve -n '__varve_at \'config unset\'' -l brokers -r -d 'brokers to begin with (default: 127.0.0.1:9095, or VARVE_BROKERS)'
+complete -c varve -n '__varve_at \'config unset\'' -l tls-ca -r -d 'authorities to trust, as PEM; switches TLS on'
+complete -c varve -n '__varve_at \'config unset\'' -l tls-cert -r -d 'certificate to present, as PEM'
+complete -c varve -n '__varve_at \'config unset\'' -l tls-key -r -d 'private key of the certificate, as PEM'
+complete -c varve -n '__varve_at \'config unset\'' -l help -d 'show help'
 complete -c varve -n '__varve_at \'config docs\'' -l help -d 'show help'
 complete -c varve -n '__varve_at \'completion\'' -f -a bash
 complete -c varve -n '__varve_at \'completion\'' -f -a zsh

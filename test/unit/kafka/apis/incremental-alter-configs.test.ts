@@ -61,7 +61,7 @@ test('who only asks changes nothing', async () => {
   expect(topicByName(world.world.broker.image, 'a')!.configs.size).toBe(0);
 });
 
-test('a throttle of moves is refused with where it belongs, and one that was never set can be deleted', async () => {
+test('a throttle of a topic is refused with where it belongs, and one that was never set can be deleted', async () => {
   const world = await open();
   const key = 'follower.replication.throttled.replicas';
   const ask = async (resources: readonly object[]) =>
@@ -81,9 +81,9 @@ test('a throttle of moves is refused with where it belongs, and one that was nev
   expect(await ask([change(2, 'a', key, '0:1'), change(4, '1', rate, '1')])).toMatchObject([
     {
       errorCode: 40,
-      errorMessage: expect.stringContaining(`${rate} in the settings of each node`),
+      errorMessage: expect.stringContaining(`${rate} in the settings of brokers`),
     },
-    { errorCode: 42, errorMessage: expect.stringContaining('from its file and command line') },
+    { errorCode: 0 },
   ]);
   expect(await ask([change(4, '1', rate, null), change(2, 'a', key, null)])).toMatchObject([
     { errorCode: 0, resourceType: 4 },

@@ -1,0 +1,69 @@
+import { hintFor } from '../config/parse-settings.ts';
+import { canCompact } from '../metadata/image.ts';
+import type { MetadataRecord } from '../metadata/metadata-records.ts';
+import type { NodeId } from '../model/ids.ts';
+import { copyRateSetting, dynamicSettings } from '../replication/dynamic-settings.ts';
+import type { ChangePlan } from './change-plan.ts';
+import type { ChangedTopic } from './change-topics.ts';
+import { type ConfigChanges, wantedConfigs } from './config-changes.ts';
+import { type Refusal, refuse } from './refusal.ts';
+import { shownKey, TopicConfigRules } from './topic-configs.ts';
+import { followMinimum } from './topic-defaults.ts';
+
+const keys = Object.values(dynamicSettings).map(({ key }) => key);
+
+class BrokerConfigRules extends TopicConfigRules {
+  override checkKey(key: string): Refusal | null {
+    if (keys.includes(key)) return null;
+    const detail = `${shownKey(key)} cannot change while a broker runs: only defaults for topics and ${copyRateSetting.key} can, other settings need a restart`;
+    return refuse('INVALID_REQUEST', `${detail}${hintFor(key, keys)}`);
+  }
+
+  /** `kafka-reassign-partitions --verify` deletes all of Kafka's throttles. */
+  override checkDeletedKey(): null {
+    return null;
+  }
+}
+
+const rules = new BrokerConfigRules(dynamicSettings);
+
+/** Changes dynamic settings. As in Kafka, a name is the id of a broker, or empty for all brokers. */
+export function alterBrokerConfigs(
+  plan: ChangePlan,
+  changes: readonly ConfigChanges[],
+): ChangedTopic[] {
+  const results = changes.map((change) => {
+    const { name } = change;
+    const error = alter(plan, change);
+    return error === null ? { name } : { name, error };
+  });
+  followMinimum(plan);
+  return results;
+}
+
+function alter(plan: ChangePlan, change: ConfigChanges): Refusal | null {
+  const { brokers, brokerConfigs } = plan.image;
+  const nodeId = change.name === '' ? null : (Number(change.name) as NodeId);
+  if (nodeId !== null && brokers.get(nodeId)?.nodeId.toString() !== change.name) {
+    return refuse('INVALID_REQUEST', `the cluster has no broker ${shownKey(change.name)}`);
+  }
+  const configs = brokerConfigs.get(nodeId) ?? new Map<string, string>();
+  const wanted = wantedConfigs(change, configs, rules);
+  if ('row' in wanted) return wanted;
+  const records: MetadataRecord[] = [];
+  for (const [key, value] of wanted) {
+    if ((configs.get(key) ?? null) === value) continue;
+    if (!canCompact(plan.image)) return NOT_UPGRADED;
+    if (nodeId !== null && key !== copyRateSetting.key) {
+      const detail = `${key} must be the same for all replicas: set it for all brokers (without --node, or with --entity-default)`;
+      return refuse('INVALID_CONFIG', detail);
+    }
+    records.push({ type: 'broker-config', nodeId, key, value });
+  }
+  return plan.add(records);
+}
+
+const NOT_UPGRADED = refuse(
+  'INVALID_REQUEST',
+  'older nodes cannot change their settings while they run; update all nodes, then run "varve cluster upgrade"',
+);

@@ -89,6 +89,8 @@ const CLOCK_TOLERANCE_MS = 60_000;
 const PREPARE_LIMIT = 2;
 /** How many logs are closed at a time. The disk does many fsyncs in the time of a few. */
 const CLOSED_AT_A_TIME = 64;
+/** How long a stop saves indexes and producers, at six fsyncs a log. Docker kills a process after 10 s. */
+const SAVING_MS = 4_000;
 /** How many idle files are closed at a time when there is no free file handle. */
 const GIVEN_BACK = 16;
 
@@ -309,9 +311,14 @@ export class LogDirectory {
     await this.#marksFile.stop();
     // Running deletions would otherwise change the folder after another process has taken it over.
     await Promise.allSettled(this.#leaving.values());
-    const logs = [...this.#logs.values()];
+    // The largest first, as the next start would take longest to read those.
+    const logs = [...this.#logs.values()].sort((a, b) => b.sizeInBytes - a.sizeInBytes);
+    const { clock } = this.#ports;
+    const hurryAtMs = clock.monotonicMs() + SAVING_MS;
     try {
-      await forEachLimited(logs, CLOSED_AT_A_TIME, (log) => log.close());
+      await forEachLimited(logs, CLOSED_AT_A_TIME, (log) =>
+        log.close({ isInHurry: clock.monotonicMs() > hurryAtMs }),
+      );
       await this.#retired.settled();
       // Last, so that a crash before this point counts as an unclean stop.
       await this.#marksFile.save();

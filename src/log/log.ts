@@ -474,8 +474,11 @@ export class Log implements Flushable, Markable, HandleHolder, JournalUser {
     }));
   }
 
-  /** Stops cleanly: everything is saved to disk, and the log cannot be used any more. */
-  async close(): Promise<void> {
+  /**
+   * Makes all records durable; the log cannot be used any more. In a hurry it does not save indexes
+   * and producers, and the next start rebuilds them.
+   */
+  async close({ isInHurry = false }: { readonly isInHurry?: boolean } = {}): Promise<void> {
     this.#isClosed = true;
     await this.#onDisk(async () => {
       if (this.#state.isReleased) return;
@@ -483,7 +486,7 @@ export class Log implements Flushable, Markable, HandleHolder, JournalUser {
       const { active, epochs, producers } = this.#state;
       if (this.#recovered.isSaved && this.#state.isStill(this.#recovered)) {
         this.#isClean = true;
-      } else if (this.#corrupt === null && active !== undefined) {
+      } else if (!isInHurry && this.#corrupt === null && active !== undefined) {
         // The next start ignores segments before the log start, so the mark must not count them.
         await this.#trimmer.raiseStart(this.#state.logStartOffset);
         const snapshot = encodeProducers(producers.all());

@@ -214,3 +214,31 @@ describe('retention in a data directory', () => {
     expect(world.log.logStartOffset).toBe(offset(2));
   });
 });
+
+it('a stop that runs out of time keeps all records, and the next start rebuilds the producers', async () => {
+  world = new LogWorld(3);
+  await world.start();
+  const logs = () =>
+    Array.from({ length: 100 }, (_, partition) =>
+      world.directory.openLog({ topic: 'orders', partition }, orders, world.topicConfig),
+    );
+  const batch = (baseSequence) =>
+    makeBatch({ count: 1, producer: { id: 7, epoch: 0, baseSequence } });
+  for (const log of logs()) log.append(batch(0), epoch0, 'client');
+  await world.settle(2000);
+  // Only the journal has these.
+  for (const log of logs()) log.append(batch(1), epoch0, 'client');
+  await world.settle(100);
+  const closing = world.directory.close();
+  await world.settle(0.1);
+  world.machine.pause();
+  await world.settle(5000);
+  world.machine.resume();
+  await world.run(closing);
+  await world.crashAndOpen('power');
+  expect(world.reports.filter(({ message }) => message === 'recovering a log')).toHaveLength(36);
+  for (const log of logs()) {
+    expect(log.logEndOffset).toBe(2);
+    expect(log.append(batch(1), epoch0, 'client')).toMatchObject({ duplicate: true });
+  }
+});

@@ -53,7 +53,8 @@ export class NamespaceWires implements Wires {
   }
 
   prefix(id: number): readonly string[] {
-    return ['ip', 'netns', 'exec', this.#linkOf(id)];
+    // `ip netns exec` would also hold on to all file systems that are mounted now.
+    return ['nsenter', `--net=/run/netns/${this.#linkOf(id)}`];
   }
 
   host(id: number): string {

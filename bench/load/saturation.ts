@@ -39,6 +39,14 @@ export class Saturation {
     return run;
   }
 
+  /** Sends until `end` resolves, and waits until all are acknowledged. */
+  async runUntil(end: Promise<unknown>): Promise<void> {
+    this.#resume();
+    await this.#orFailure(end);
+    this.#limit = this.#sent;
+    await this.#orFailure(this.#drained());
+  }
+
   /** Sends `count` and waits until all are acknowledged. */
   async runThrough(count: number): Promise<SteadyRun> {
     const end = timedPart();
@@ -73,7 +81,7 @@ export class Saturation {
     while (this.#acknowledged < this.#limit) await sleep(5);
   }
 
-  async #orFailure(work: Promise<void>): Promise<void> {
+  async #orFailure(work: Promise<unknown>): Promise<void> {
     await Promise.race([work, this.#failed.promise]);
   }
 }

@@ -1,9 +1,19 @@
 import { open, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { NamespaceWires } from '../../bench/cluster/wires.ts';
 import type { Client } from '../../src/client/main.ts';
-import { type ClusterProcesses, until } from '../support/cluster-processes.ts';
+import { clusterOn } from '../conformance/outages/cut-networks.ts';
+import { FragileDisk } from '../conformance/outages/fragile-disk.ts';
+import { cutPowerOf } from '../conformance/outages/power-cuts.ts';
+import { ClusterProcesses, until } from '../support/cluster-processes.ts';
+import { TemporaryFolder } from '../support/processes.ts';
 
+const IDS = [1, 2, 3];
+/** So long the load runs before each fault. */
+const CALM_MS = 500;
+/** A damaged replica has gigabytes to copy by the end of a long run. */
+const REFILL_MS = 300_000;
 /** How long a node is killed or frozen: longer than its session. */
 const FAULT_MS = 2_500;
 /** So long replicas have to get into sync at full load. */
@@ -15,51 +25,94 @@ export interface Load {
   restMs: number;
 }
 
-/** What can be done to a node while the others go on. Each resolves when the node is whole again. */
-const faults: readonly ((cluster: ClusterProcesses, id: number, topic: string) => Promise<void>)[] =
-  [
-    async (cluster, id) => {
-      await cluster.node(id).kill();
-      await sleep(FAULT_MS);
-      await cluster.start(id);
-    },
-    async (cluster, id) => {
-      cluster.signal(id, 'SIGSTOP');
-      await sleep(FAULT_MS);
-      cluster.signal(id, 'SIGCONT');
-    },
-    async (cluster, id) => {
-      await cluster.node(id).stop();
-      await cluster.start(id);
-    },
-    flipBit,
+/** Resolves when the cluster is whole again. */
+type Fault = (id: number) => Promise<void>;
+
+/** What is tried, and what is done to it. */
+export interface Subject extends AsyncDisposable {
+  readonly brokers: readonly string[];
+  /** Resolves with the number of faults when all are over, and leaves all running. */
+  disturb(client: Client, load: Load): Promise<number>;
+}
+
+/** Three nodes, to which so many faults happen. Root can also cut their networks and their power, and fill their disk. */
+export async function threeNodes(topic: string, count: number): Promise<Subject> {
+  await using stack = new AsyncDisposableStack();
+  const wires = NamespaceWires.isPossible
+    ? stack.adopt(new NamespaceWires(IDS, 'varve-stress', '10.77.79'), (made) => made.close())
+    : undefined;
+  const cluster = stack.use(wires ? clusterOn(wires) : await ClusterProcesses.prepared());
+  const faults: Fault[] = [
+    lasting(
+      (id) => cluster.node(id).kill(),
+      (id) => cluster.start(id),
+    ),
+    lasting(
+      (id) => cluster.signal(id, 'SIGSTOP'),
+      (id) => cluster.signal(id, 'SIGCONT'),
+    ),
+    lasting(
+      (id) => cluster.node(id).stop(),
+      (id) => cluster.start(id),
+      0,
+    ),
+    (id) => flipBit(cluster, id, topic),
   ];
+  if (wires === undefined) {
+    console.log('SKIPPED: cut networks, full disks and power cuts, which need root');
+  } else {
+    const image = `${stack.use(new TemporaryFolder()).path}/disk`;
+    const disk = stack.use(await FragileDisk.mounted(image, cluster.folder.path));
+    for (const node of cluster.nodes.values()) stack.defer(() => node.kill());
+    const mend = (id: number) => wires.mend(id);
+    faults.push(
+      lasting((id) => wires.cut(id), mend),
+      lasting((id) => wires.setApart(id), mend),
+      lasting(
+        () => disk.fill(),
+        () => disk.free(),
+      ),
+      () => cutPowerOf(cluster, disk),
+    );
+  }
+  await cluster.start(...IDS);
+  const owned = stack.move();
+  return {
+    brokers: IDS.map((id) => cluster.node(id).address),
+    async disturb(client, load) {
+      for (let done = 0; done < count; done++) {
+        await sleep(CALM_MS);
+        await faults[done % faults.length]!(IDS[Math.floor(done / faults.length) % IDS.length]!);
+        await untilInSync(client, topic, load);
+        if ((done + 1) % 10 === 0) console.error(`${done + 1} of ${count} faults`);
+      }
+      return count;
+    },
+    [Symbol.asyncDispose]: () => owned.disposeAsync(),
+  };
+}
+
+const lasting =
+  (begin: (id: number) => unknown, end: (id: number) => unknown, ms = FAULT_MS): Fault =>
+  async (id) => {
+    await begin(id);
+    await sleep(ms);
+    await end(id);
+  };
 
 /**
- * Does something to one node after the other, as soon as all replicas are in sync; resolves with the number of faults.
- * Two at a time could cost records for good. Followers catch up only if the machine can copy more than is sent: the
- * longer they take, the less is sent.
+ * Two faults at a time could cost records for good. Followers catch up only if the machine can copy more than is sent:
+ * the longer they take, the less is sent.
  */
-export async function disturbCluster(
-  cluster: ClusterProcesses,
-  client: Client,
-  topic: string,
-  load: Load,
-  isOver: () => boolean,
-): Promise<number> {
-  const ids = [...cluster.nodes.keys()];
-  for (let count = 0; ; count++) {
-    const sinceMs = performance.now();
-    await until('all replicas are in sync', async () => {
-      load.restMs = Math.max(0, performance.now() - sinceMs - FULL_LOAD_MS) / 4;
-      const { partitions } = await client.admin().describeTopic(topic);
-      return partitions.every(({ isrIds }) => isrIds.length === ids.length);
-    });
-    load.restMs = 0;
-    if (isOver()) return count;
-    const id = ids[Math.floor(count / faults.length) % ids.length]!;
-    await faults[count % faults.length]!(cluster, id, topic);
-  }
+async function untilInSync(client: Client, topic: string, load: Load): Promise<void> {
+  const sinceMs = performance.now();
+  const isInSync = async (): Promise<boolean> => {
+    load.restMs = Math.max(0, performance.now() - sinceMs - FULL_LOAD_MS) / 4;
+    const { partitions } = await client.admin().describeTopic(topic);
+    return partitions.every(({ isrIds }) => isrIds.length === IDS.length);
+  };
+  await until('all replicas are in sync', isInSync, REFILL_MS);
+  load.restMs = 0;
 }
 
 /** In the middle of the oldest segment, if it is closed. Each partition is damaged on one node alone. */

@@ -2,9 +2,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { Saturation } from '../../bench/load/saturation.ts';
 import { type Client, type Consumer, connect } from '../../src/client/main.ts';
-import { ClusterProcesses } from '../support/cluster-processes.ts';
 import { BrokerProcess, TemporaryFolder } from '../support/processes.ts';
-import { disturbCluster, type Load } from './cluster-faults.ts';
+import { type Load, type Subject, threeNodes } from './cluster-faults.ts';
 import { stressGroups } from './group-stress.ts';
 import { Ledger, Reading, type Verdict } from './ledger.ts';
 import { overload } from './overload.ts';
@@ -16,8 +15,6 @@ const USAGE = `usage: npm run stress -- [--minutes M] [--partitions N] [--kill-e
 const TOPIC = 'stress';
 const KEYS = 10_000;
 const VALUE_BYTES = 100;
-/** From one fault of a cluster to the next, with the time to get into sync again. */
-const CLUSTER_FAULT_SECONDS = 5;
 const OUTSTANDING = 16_384;
 /** Far more than a reader needs for what is left when the last record is acknowledged. */
 const DRAIN_MS = 120_000;
@@ -32,33 +29,17 @@ interface StressOptions {
   readonly clusterFaults: number | undefined;
 }
 
-/** What is tried, and what is done to it. */
-interface Subject extends AsyncDisposable {
-  readonly brokers: readonly string[];
-  /** Resolves with the number of faults when `isOver` says so, and leaves all running. */
-  disturb(client: Client, load: Load, isOver: () => boolean): Promise<number>;
-}
-
-async function loneBroker(everyMs: number): Promise<Subject> {
+async function loneBroker(everyMs: number, forMs: number): Promise<Subject> {
   const folder = new TemporaryFolder();
   const broker = new BrokerProcess(`${folder.path}/data`);
   await broker.start();
   return {
     brokers: [broker.address],
-    disturb: (_client, _load, isOver) => killUntil(broker, everyMs, isOver),
+    disturb: () => killUntil(broker, everyMs, performance.now() + forMs),
     async [Symbol.asyncDispose]() {
       await broker.kill();
       folder[Symbol.dispose]();
     },
-  };
-}
-
-async function threeNodes(): Promise<Subject> {
-  const cluster = await ClusterProcesses.started();
-  return {
-    brokers: [...cluster.nodes.values()].map(({ address }) => address),
-    disturb: (client, load, isOver) => disturbCluster(cluster, client, TOPIC, load, isOver),
-    [Symbol.asyncDispose]: () => cluster[Symbol.asyncDispose](),
   };
 }
 
@@ -73,8 +54,13 @@ function makeValue(key: number, number: number): Uint8Array {
   return value;
 }
 
-/** Sends keyed records as fast as the load lets it until the time is up and all are acknowledged. */
-async function produce(client: Client, ledger: Ledger, load: Load, seconds: number): Promise<void> {
+/** Sends keyed records as fast as the load lets it until the faults are over and all are acknowledged. */
+async function produce(
+  client: Client,
+  ledger: Ledger,
+  load: Load,
+  end: Promise<unknown>,
+): Promise<void> {
   await using producer = client.producer({ key: 'string' });
   let sent = 0;
   const send = async (): Promise<void> => {
@@ -89,7 +75,7 @@ async function produce(client: Client, ledger: Ledger, load: Load, seconds: numb
     });
     ledger.acknowledge(key, number, place);
   };
-  await new Saturation(send, OUTSTANDING).runFor(0, seconds);
+  await new Saturation(send, OUTSTANDING).runUntil(end);
 }
 
 /** Reads until the consumer is closed or has come to its end. */
@@ -114,11 +100,8 @@ async function read(consumer: Consumer<'string', 'bytes'>, reading: Reading): Pr
  * kill -9 and start again, over and over, so often that half of the time at least there is a service;
  * resolves with the number of kills, and leaves it running.
  */
-async function killUntil(
-  broker: BrokerProcess,
-  everyMs: number,
-  isOver: () => boolean,
-): Promise<number> {
+async function killUntil(broker: BrokerProcess, everyMs: number, endMs: number): Promise<number> {
+  const isOver = (): boolean => performance.now() >= endMs;
   let dueMs = performance.now() + everyMs;
   for (let kills = 0; ; kills++) {
     while (!isOver() && performance.now() < dueMs) await sleep(20);
@@ -133,7 +116,9 @@ async function killUntil(
 async function stress(options: StressOptions): Promise<boolean> {
   const { minutes, partitions, killEverySeconds, clusterFaults } = options;
   await using subject =
-    clusterFaults === undefined ? await loneBroker(killEverySeconds * 1_000) : await threeNodes();
+    clusterFaults === undefined
+      ? await loneBroker(killEverySeconds * 1_000, minutes * 60_000)
+      : await threeNodes(TOPIC, clusterFaults);
   const interrupted = async (): Promise<void> => {
     await subject[Symbol.asyncDispose]();
     process.exit(130);
@@ -148,19 +133,16 @@ async function stress(options: StressOptions): Promise<boolean> {
   const follower = client.consumer({ topics: [TOPIC], from: 'earliest', key: 'string' });
   const following = read(follower, along);
   const startedMs = performance.now();
-  let isOver = false;
   const load = { restMs: 0 };
-  const disturbing = subject.disturb(client, load, () => isOver);
-  // A reader or a broker that fails ends the run; without it all would wait for ever.
-  const failed = Promise.all([following, disturbing]);
+  const disturbing = subject.disturb(client, load);
+  // A reader that fails ends the run.
   await Promise.race([
-    produce(client, ledger, load, minutes * 60),
-    failed.then(() => {
+    produce(client, ledger, load, disturbing),
+    following.then(() => {
       throw new Error('the reader ended before its time');
     }),
   ]);
   const seconds = (performance.now() - startedMs) / 1_000;
-  isOver = true;
   const faults = await disturbing;
 
   const lateMs = performance.now() + DRAIN_MS;
@@ -180,7 +162,7 @@ async function stress(options: StressOptions): Promise<boolean> {
     (each) => each,
   );
   // A start that takes long leaves time for fewer.
-  const wanted = Math.floor(seconds / killEverySeconds / 4);
+  const wanted = clusterFaults ?? Math.floor(seconds / killEverySeconds / 4);
   if (faults < wanted) console.log(`void: ${faults} faults, at least ${wanted} were to come`);
   return isRight && faults >= wanted && ledger.total > 0;
 }
@@ -216,12 +198,11 @@ function parseArguments(args: readonly string[]): StressOptions {
     throw new Error(`--${name} is a number above 0, not ${values[name]}`);
   };
   const faults = number('faults', 20);
-  const usual = values.cluster ? (faults * CLUSTER_FAULT_SECONDS) / 60 : 5;
   return {
     overload: values.overload,
     groups: values.groups,
     clusterFaults: values.cluster ? faults : undefined,
-    minutes: number('minutes', values.overload ? 0.5 : usual),
+    minutes: number('minutes', values.overload ? 0.5 : 5),
     partitions: number('partitions', 4),
     killEverySeconds: number('kill-every', 5),
   };

@@ -14,11 +14,8 @@ interface Prepared extends AsyncDisposable {
   readonly wires: NamespaceWires;
 }
 
-async function prepare(): Promise<Prepared> {
-  if (!NamespaceWires.isPossible) {
-    throw new MissingToolchainError('only root can give each node a network that can be cut');
-  }
-  const wires = new NamespaceWires(IDS, 'varve-test', '10.77.78');
+/** Three nodes at the ends of these wires, not started yet. */
+export function clusterOn(wires: NamespaceWires): ClusterProcesses {
   const cluster = new ClusterProcesses();
   const voters = IDS.map((id) => `${id}@${wires.host(id)}:9093`).join(',');
   for (const id of IDS) {
@@ -29,6 +26,15 @@ async function prepare(): Promise<Prepared> {
     node.address = `${host}:9095`;
     cluster.nodes.set(id, node);
   }
+  return cluster;
+}
+
+async function prepare(): Promise<Prepared> {
+  if (!NamespaceWires.isPossible) {
+    throw new MissingToolchainError('only root can give each node a network that can be cut');
+  }
+  const wires = new NamespaceWires(IDS, 'varve-test', '10.77.78');
+  const cluster = clusterOn(wires);
   await cluster.start(...IDS);
   const client = await connect({ brokers: IDS.map((id) => cluster.node(id).address) });
   return {

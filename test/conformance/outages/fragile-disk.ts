@@ -1,7 +1,10 @@
-import { truncateSync, writeFileSync } from 'node:fs';
+import { rmSync, statfsSync, truncateSync, writeFileSync } from 'node:fs';
 import { execute } from '../command.ts';
 
-const SIZE_BYTES = 2 * 1024 ** 3;
+/** The image takes only what is written. */
+const SIZE_BYTES = 64 * 1024 ** 3;
+/** Less than a broker keeps free on a disk of that size. */
+const LEFT_BYTES = 512 * 1024 ** 2;
 /** EXT4_IOC_SHUTDOWN, which writes nothing more, not even the journal of the file system. */
 const SHUT_DOWN = `
 import fcntl, os, struct, sys
@@ -22,10 +25,21 @@ export class FragileDisk implements AsyncDisposable {
   static async mounted(image: string, path: string): Promise<FragileDisk> {
     writeFileSync(image, '');
     truncateSync(image, SIZE_BYTES);
-    await execute('mkfs.ext4', ['-q', image]);
+    await execute('mkfs.ext4', ['-q', '-E', 'lazy_journal_init=1', image]);
     const disk = new FragileDisk(image, path);
     await disk.#mount();
     return disk;
+  }
+
+  /** Another program takes nearly all free space. */
+  async fill(): Promise<void> {
+    const { bavail, bsize } = statfsSync(this.#path);
+    await execute('fallocate', ['-l', `${bavail * bsize - LEFT_BYTES}`, `${this.#path}/ballast`]);
+  }
+
+  /** It gives the space back. */
+  free(): void {
+    rmSync(`${this.#path}/ballast`);
   }
 
   /** From now on every write fails. */
@@ -47,6 +61,6 @@ export class FragileDisk implements AsyncDisposable {
   }
 
   async #mount(): Promise<void> {
-    await execute('mount', ['-o', 'loop', this.#image, this.#path]);
+    await execute('mount', ['-o', 'loop,noinit_itable', this.#image, this.#path]);
   }
 }

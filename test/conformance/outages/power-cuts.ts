@@ -1,6 +1,6 @@
 import { deepStrictEqual, notStrictEqual } from 'node:assert/strict';
 import type { Client } from '../../../src/client/main.ts';
-import { ClusterProcesses } from '../../support/cluster-processes.ts';
+import { ClusterProcesses, until } from '../../support/cluster-processes.ts';
 import { MissingToolchainError, type Suite } from '../check.ts';
 import { FragileDisk } from './fragile-disk.ts';
 import { SteadyLoad } from './steady-load.ts';
@@ -11,8 +11,16 @@ const NOTHING = { lost: 0, doubled: 0 };
 /** Three nodes on one disk. */
 interface Prepared extends AsyncDisposable {
   readonly client: Client;
-  /** All nodes lose power at once, and start again. */
+  readonly disk: FragileDisk;
   cutPower(): Promise<void>;
+}
+
+/** All nodes lose power at once, and start again. */
+export async function cutPowerOf(cluster: ClusterProcesses, disk: FragileDisk): Promise<void> {
+  await disk.cutPower();
+  await Promise.all([...cluster.nodes.values()].map((node) => node.kill()));
+  await disk.restorePower();
+  await cluster.start(...cluster.nodes.keys());
 }
 
 async function prepare(folder: string): Promise<Prepared> {
@@ -27,12 +35,8 @@ async function prepare(folder: string): Promise<Prepared> {
   const client = await cluster.connect();
   return {
     client,
-    async cutPower() {
-      await disk.cutPower();
-      await killAll();
-      await disk.restorePower();
-      await cluster.start(...ids);
-    },
+    disk,
+    cutPower: () => cutPowerOf(cluster, disk),
     async [Symbol.asyncDispose]() {
       await client.close();
       await killAll();
@@ -42,7 +46,7 @@ async function prepare(folder: string): Promise<Prepared> {
   };
 }
 
-/** The power of all nodes of a cluster is cut, while records are sent to them. */
+/** The power of all nodes of a cluster is cut, or their disk is filled, while records are sent to them. */
 export const powerCutSuite: Suite<Prepared> = {
   name: 'power cuts',
   prepare,
@@ -54,6 +58,28 @@ export const powerCutSuite: Suite<Prepared> = {
         await load.goOn(1_000);
         await cutPower();
       }
+      await load.goOn(1_000);
+      await load.end();
+      deepStrictEqual(await load.differences(), NOTHING);
+    },
+    'a full disk refuses records, keeps taking metadata, and loses nothing': async ({
+      client,
+      disk,
+    }) => {
+      const load = new SteadyLoad(client, 'full');
+      await load.begin();
+      await load.goOn(1_000);
+      await disk.fill();
+      await client.admin().createTopic({ name: 'probe' });
+      await using producer = client.producer({ deliveryTimeoutMs: 1_000 });
+      await until('the brokers refuse records', () =>
+        producer.send({ topic: 'probe', value: 'x' }).then(
+          () => false,
+          (error) => error.message.includes('log.disk.free.min.bytes'),
+        ),
+      );
+      await client.admin().deleteTopic('probe');
+      disk.free();
       await load.goOn(1_000);
       await load.end();
       deepStrictEqual(await load.differences(), NOTHING);

@@ -1,4 +1,24 @@
 import type { Env } from '../env/ports.ts';
+import type { RecordHeader } from '../records/record.ts';
+import type { ConsumedBatch } from './consumer-pullers.ts';
+import type { Puller } from './pull-iterator.ts';
+import type { ConsumerRecord } from './record-decoder.ts';
 
 /** The parts of the machine that a client uses beside a transport. */
-export type ClientEnv = Pick<Env, 'clock' | 'timers' | 'random'>;
+export interface ClientEnv extends Pick<Env, 'clock' | 'timers' | 'random'> {
+  readonly tracing?: Tracing | undefined;
+}
+
+type AnyRecord = ConsumerRecord<unknown, unknown>;
+
+/** Makes spans for the records that a client sends and reads. */
+export interface Tracing {
+  /** Calls `work` at once, within a span. */
+  send<T>(records: readonly { readonly topic: string }[], work: () => Promise<T>): Promise<T>;
+  /** Adds the headers that name the active span. */
+  withContext(headers: readonly RecordHeader[]): readonly RecordHeader[];
+  /** Each call of the handler runs within a span. */
+  handler<R extends AnyRecord>(handle: (record: R) => unknown): (record: R) => unknown;
+  /** The span of an item lasts until the loop asks for the next one. */
+  puller<T extends AnyRecord | ConsumedBatch<unknown, unknown>>(inner: Puller<T>): Puller<T>;
+}

@@ -7,6 +7,7 @@ import { silentLogger } from '../telemetry/logger.ts';
 import { unfailingLogger } from '../telemetry/unfailing-logger.ts';
 import { type Client, type ClientOptions, openClient } from './client.ts';
 import { onlyKnown } from './options.ts';
+import { loadTracing } from './tracing.ts';
 
 /** Certificates in PEM. `{}` checks the broker against the certificate authorities of the system. */
 export interface ClientTls {
@@ -20,6 +21,8 @@ export interface ClientTls {
 export interface ConnectOptions extends ClientOptions {
   /** Without it the connection is not encrypted. */
   readonly tls?: ClientTls;
+  /** False: no spans and no trace headers, even if the program has set up OpenTelemetry. */
+  readonly tracing?: boolean;
 }
 
 const names = {
@@ -28,6 +31,7 @@ const names = {
   requestTimeoutMs: true,
   signal: true,
   tls: true,
+  tracing: true,
 } as const;
 
 /**
@@ -44,7 +48,8 @@ export async function connect(options: ConnectOptions): Promise<Client> {
   const { tls } = options;
   const logger = unfailingLogger(options.logger ?? silentLogger);
   const timers = new NodeTimers({ keepProcess: true });
-  const env = { clock: new NodeClock(), timers, random: new NodeRandom() };
+  const tracing = options.tracing === false ? undefined : await loadTracing();
+  const env = { clock: new NodeClock(), timers, random: new NodeRandom(), tracing };
   const onUnexpectedError = (err: unknown): void => logger.error({ err }, 'unexpected error');
   const transport = new GrpcTransport({ onUnexpectedError }, env);
   return openClient(

@@ -89,7 +89,8 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
 
   [Symbol.asyncIterator](): AsyncIterator<ConsumerRecord<OutputOf<K>, OutputOf<V>>, undefined> {
     this.#begin();
-    return new PullIterator(new RecordPuller(this.#source(), this.#decoder));
+    const puller = new RecordPuller(this.#source(), this.#decoder);
+    return new PullIterator(this.#env.tracing?.puller(puller) ?? puller);
   }
 
   /**
@@ -100,7 +101,8 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
     return {
       [Symbol.asyncIterator]: () => {
         this.#begin();
-        return new PullIterator(new BatchPuller(this.#source(), this.#decoder));
+        const puller = new BatchPuller(this.#source(), this.#decoder);
+        return new PullIterator(this.#env.tracing?.puller(puller) ?? puller);
       },
     };
   }

@@ -98,13 +98,12 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
   }
 
   [Symbol.asyncIterator](): AsyncIterator<ConsumerRecord<OutputOf<K>, OutputOf<V>>, undefined> {
-    return new PullIterator(
-      new MemberPuller(
-        this.#pull(),
-        () => this.#isStopped,
-        this.#settings.isManual ? this.#inHand : this,
-      ),
+    const puller = new MemberPuller(
+      this.#pull(),
+      () => this.#isStopped,
+      this.#settings.isManual ? this.#inHand : this,
     );
+    return new PullIterator(this.#env.tracing?.puller(puller) ?? puller);
   }
 
   /**
@@ -115,7 +114,7 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
     options: RunOptions,
     handler: (record: ConsumerRecord<OutputOf<K>, OutputOf<V>>) => unknown,
   ): Promise<void> {
-    const runner = new RecordRunner(options, handler, this);
+    const runner = new RecordRunner(options, this.#env.tracing?.handler(handler) ?? handler, this);
     const isOver = (): boolean => this.#isStopped || runner.hasFailed;
     const records = new PullIterator(new MemberPuller(this.#pull(), isOver));
     await runner.run({ [Symbol.asyncIterator]: () => records });

@@ -3,7 +3,7 @@ import type { NewRecord, RecordHeader } from '../records/record.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import { Admission, type Admitted } from './admission.ts';
 import type { BrokerChannels } from './broker-channels.ts';
-import type { ClientEnv } from './client-env.ts';
+import type { ClientEnv, Tracing } from './client-env.ts';
 import type { ClusterMetadata } from './cluster-metadata.ts';
 import { argumentError, closedError, VarveError } from './errors.ts';
 import { partitionIndex, topicName, wholeNumber } from './options.ts';
@@ -69,6 +69,7 @@ const NO_HEADERS: readonly RecordHeader[] = [];
  */
 export class Producer<K extends Serialization = 'bytes', V extends Serialization = 'bytes'> {
   readonly #clock: TurnClock;
+  readonly #tracing: Tracing | undefined;
   readonly #encodeKey: Encoder;
   readonly #encodeValue: Encoder;
   readonly #maxRecordBytes: number;
@@ -83,6 +84,7 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
     const { partitioner } = options;
     const { channels, metadata, logger } = parts;
     this.#clock = new TurnClock(env);
+    this.#tracing = env.tracing;
     this.#encodeKey = encoderOf(options.key ?? 'bytes', 'key');
     this.#encodeValue = encoderOf(options.value ?? 'bytes', 'value');
     this.#maxRecordBytes = Math.min(parts.limits.maxBatchBytes, settings.bufferBytes);
@@ -112,9 +114,9 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
     options?: SendOptions,
   ): Promise<RecordMetadata> {
     const signal = options?.signal;
-    const admitted = this.#admit(record, signal);
-    const sent = admitted instanceof ProducerBatch ? admitted.promiseOfLast() : admitted;
-    return signal === undefined ? sent : orAbort(sent, signal);
+    if (this.#tracing === undefined) return this.#send(record, signal);
+    // With `bind`, since a closure would make every call allocate its variables.
+    return this.#tracing.send([record], this.#send.bind(this, record, signal));
   }
 
   /**
@@ -126,9 +128,12 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
     options?: SendOptions,
   ): Promise<RecordMetadata[]> {
     const signal = options?.signal;
-    const receipts = new Receipts();
-    for (const record of records) receipts.add(this.#admit(record, signal));
-    return orAbort(receipts.all(), signal);
+    const send = (): Promise<RecordMetadata[]> => {
+      const receipts = new Receipts();
+      for (const record of records) receipts.add(this.#admit(record, signal));
+      return orAbort(receipts.all(), signal);
+    };
+    return this.#tracing?.send(records, send) ?? send();
   }
 
   /** Resolves when every record sent before is stored or has failed; nothing lingers meanwhile. */
@@ -148,6 +153,15 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
+  }
+
+  #send(
+    record: ProducerRecord<InputOf<K>, InputOf<V>>,
+    signal: AbortSignal | undefined,
+  ): Promise<RecordMetadata> {
+    const admitted = this.#admit(record, signal);
+    const sent = admitted instanceof ProducerBatch ? admitted.promiseOfLast() : admitted;
+    return signal === undefined ? sent : orAbort(sent, signal);
   }
 
   #admit(given: ProducerRecord<InputOf<K>, InputOf<V>>, signal: AbortSignal | undefined): Admitted {
@@ -175,6 +189,7 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
       headers: headers === undefined ? NO_HEADERS : headersOf(headers),
       timestampMs: timestampMs === undefined ? this.#clock.wallMs() : timeOf(timestampMs),
     };
+    if (this.#tracing !== undefined) record.headers = this.#tracing.withContext(record.headers);
     const bytes = ProducerBatch.boundOf(record);
     if (bytes > this.#maxRecordBytes) {
       throw new VarveError(

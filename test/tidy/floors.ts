@@ -49,6 +49,7 @@ export const packageRooms: ReadonlyMap<string, string> = new Map([
   ['level', 'env'],
   ['pino', 'telemetry'],
   ['@prometheus-io/client', 'telemetry'],
+  ['@opentelemetry/api', 'client'],
   ['yaml', 'config'],
   ['@node-rs/crc32', 'codec'],
   ['@platformatic/wasm-utils', 'codec'],

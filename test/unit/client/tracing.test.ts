@@ -1,0 +1,74 @@
+import { context, propagation, SpanKind, SpanStatusCode, trace } from '@opentelemetry/api';
+import {
+  InMemorySpanExporter,
+  NodeTracerProvider,
+  SimpleSpanProcessor,
+} from '@opentelemetry/sdk-trace-node';
+import { expect, onTestFinished, test } from 'vitest';
+import { startBroker } from '../../../src/testing/main.ts';
+
+const all = { topics: ['t'], from: 'earliest', until: 'end' } as const;
+
+async function setUp(options = {}) {
+  const exporter = new InMemorySpanExporter();
+  new NodeTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] }).register();
+  const broker = await startBroker();
+  const client = await broker.connect(options);
+  onTestFinished(async () => {
+    for (const api of [trace, context, propagation]) api.disable();
+    await client.close();
+    await broker.close();
+  });
+  await client.admin().createTopic({ name: 't' });
+  const spans = (name) => exporter.getFinishedSpans().filter((span) => span.name === name);
+  return { client, producer: client.producer(), spans, tracer: trace.getTracer('test') };
+}
+
+const idOf = (span) => span.spanContext().spanId;
+const parentOf = (span) => span.parentSpanContext?.spanId;
+
+test('one trace leads from the caller of send into the handler of a worker', async () => {
+  const { client, producer, spans, tracer } = await setUp();
+  await tracer.startActiveSpan('request', async (span) => {
+    await producer.send({ topic: 't', value: 'x' });
+    span.end();
+  });
+  const working = client.consumer({ group: 'g', topics: ['t'] }).run({}, async () => {
+    await Promise.resolve();
+    tracer.startSpan('query').end();
+    throw new RangeError('no');
+  });
+  await expect(working).rejects.toThrow('no');
+  const chain = ['request', 'send t', 'process t', 'query'].flatMap(spans);
+  expect(chain.slice(1).map(parentOf)).toEqual(chain.slice(0, 3).map(idOf));
+  expect(chain[1].kind).toBe(SpanKind.PRODUCER);
+  expect(chain[2].status.code).toBe(SpanStatusCode.ERROR);
+  expect(chain[2].attributes).toMatchObject({ 'error.type': 'RangeError' });
+});
+
+test('loops have a span for each record, or one for each batch with links', async () => {
+  const { client, producer, spans } = await setUp();
+  await producer.sendBatch(['a', 'b'].map((value) => ({ topic: 't', value })));
+  const [sent] = spans('send t').map(idOf);
+  await Array.fromAsync(client.consumer(all));
+  for await (const _ of client.consumer({ group: 'g', topics: ['t'] })) break;
+  expect(spans('process t').map(parentOf)).toEqual([sent, sent, sent]);
+  await Array.fromAsync(client.consumer(all).batches());
+  expect(spans('process t')[3].links.map((link) => link.context.spanId)).toEqual([sent, sent]);
+});
+
+test('a record keeps a trace header of its own, and one that cannot be sent fails its span', async () => {
+  const { client, producer, spans } = await setUp();
+  await producer.send({ topic: 't', value: 'x', headers: { traceparent: 'own' } });
+  const [{ headers }] = await Array.fromAsync(client.consumer(all));
+  expect(headers.map(({ value }) => `${Buffer.from(value)}`)).toEqual(['own']);
+  await expect(producer.send({ topic: 't', value: 7 })).rejects.toThrow('of type number');
+  expect(spans('send t')[1].attributes['error.type']).toBe('SERIALIZATION_FAILED');
+});
+
+test('with tracing: false there are no spans and no headers', async () => {
+  const { client, producer, spans } = await setUp({ tracing: false });
+  await producer.send({ topic: 't', value: 'x' });
+  expect(await Array.fromAsync(client.consumer(all))).toMatchObject([{ headers: [] }]);
+  expect(['send t', 'process t'].flatMap(spans)).toEqual([]);
+});

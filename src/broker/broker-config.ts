@@ -8,6 +8,7 @@ export interface BrokerConfig {
   readonly heartbeatIntervalMs: number;
   readonly replicaLagMaxMs: number;
   readonly copyBytesPerSecond: number;
+  readonly meteredPartitionsMax: number;
   readonly replicaSelector: (typeof REPLICA_SELECTORS)[number];
 }
 
@@ -45,6 +46,12 @@ export const brokerSettings: SettingGroup<BrokerConfig> = {
     doc: 'A replica that has not caught up with its leader for this long is no longer in sync: acknowledgements do not wait for it.',
   }),
   copyBytesPerSecond: copyRateSetting,
+  meteredPartitionsMax: setting.int({
+    key: 'metrics.partitions.max',
+    default: 1_000,
+    min: 0,
+    doc: 'How many partitions, and how many topics, have metrics of their own on this broker. The rest are added up under the label `(other)`.',
+  }),
   replicaSelector: setting.oneOf({
     key: 'replica.selector.class',
     default: 'leader',

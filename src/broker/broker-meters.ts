@@ -1,17 +1,22 @@
 import type { Clock } from '../env/ports.ts';
 import { Errors } from '../model/errors.ts';
+import type { TopicPartition } from '../model/ids.ts';
+import { countRecords } from '../records/batch-view.ts';
 import type { Counter, Family, Histogram, Metrics } from '../telemetry/metrics.ts';
+import type { PartitionMeters } from './partition-meters.ts';
 import type { ProduceItem, ProduceResult } from './produce.ts';
 
-/** Counters of the use cases. The only label is the name of a row of the error table, so there are few of them. */
+/** Counters of the use cases. */
 export class BrokerMeters {
   readonly #clock: Clock;
+  readonly #partitions: PartitionMeters;
   readonly #produceSeconds: Histogram;
   readonly #producedBytes: Counter;
   readonly #produceErrors: Family<Counter>;
   readonly #fetchedBytes: Counter;
 
-  constructor(metrics: Metrics, clock: Clock) {
+  constructor(metrics: Metrics, clock: Clock, partitions: PartitionMeters) {
+    this.#partitions = partitions;
     this.#clock = clock;
     this.#produceSeconds = metrics
       .histogram(
@@ -47,9 +52,13 @@ export class BrokerMeters {
     }
   }
 
-  fetched(fetched: readonly { readonly bytes: number }[]): void {
-    let bytes = 0;
-    for (const each of fetched) bytes += each.bytes;
-    this.#fetchedBytes.add(bytes);
+  fetched(partition: TopicPartition, batches: readonly Uint8Array[]): void {
+    if (batches.length === 0) return;
+    const { fetchedRecords, fetchedBytes } = this.#partitions.of(partition);
+    for (const bytes of batches) {
+      this.#fetchedBytes.add(bytes.length);
+      fetchedBytes.add(bytes.length);
+      fetchedRecords.add(countRecords(bytes));
+    }
   }
 }

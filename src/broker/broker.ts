@@ -69,6 +69,7 @@ import {
   offsetForLeaderEpoch,
   refusedOffset,
 } from './offsets.ts';
+import { PartitionMeters } from './partition-meters.ts';
 import { Produce, type ProduceItem, type ProduceOptions, type ProduceResult } from './produce.ts';
 import { ProducerIds } from './producer-ids.ts';
 import { describeConfigs } from './topic-configs.ts';
@@ -154,10 +155,13 @@ export class Broker {
       { nodeId, topicDefaults, lagMaxMs, copyBytesPerSecond, servesNearby },
       { ...parts, controller: { changeIsr: (changes) => this.#changeIsr(changes) } },
     );
-    this.#meters = new BrokerMeters(parts.metrics, parts.clock);
+    const byPartition = new PartitionMeters(parts.metrics, config.meteredPartitionsMax, () =>
+      parts.logs.logs(),
+    );
+    this.#meters = new BrokerMeters(parts.metrics, parts.clock, byPartition);
     this.#producerIds = new ProducerIds((count) => parts.controller.allocateProducerIds(count));
     this.memory = new MemoryBudget(config.requestMemoryBytes);
-    this.#produce = new Produce(parts.clock, this.#lookup, this.memory);
+    this.#produce = new Produce(parts.clock, this.#lookup, this.memory, byPartition);
     this.groups = new GroupCoordinator(parts.groupConfig, {
       ...parts,
       meters: new GroupMeters(parts.metrics),
@@ -265,7 +269,7 @@ export class Broker {
     const ports = { timers: this.#parts.timers, memory: this.memory };
     return new FetchSession(limits, ports, this.#lookup, {
       send: (fetched) => {
-        this.#meters.fetched(fetched);
+        for (const each of fetched) this.#meters.fetched(each, each.batches);
         return sink.send(fetched);
       },
       end: () => sink.end(),
@@ -285,7 +289,10 @@ export class Broker {
     );
     // The caller handles errors.
     fetch.answered.then(
-      (answers) => this.#meters.fetched(answers),
+      (answers) => {
+        for (const { source, batches } of answers)
+          if (source) this.#meters.fetched(source, batches);
+      },
       () => {},
     );
     return fetch;

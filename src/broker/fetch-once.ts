@@ -7,6 +7,7 @@ import {
   type Offset,
   offset,
   partitionName,
+  type TopicPartition,
 } from '../model/ids.ts';
 import { hasRecordFrom } from '../records/compacted-batches.ts';
 import type { Partition, PartitionMarks } from '../replication/partition.ts';
@@ -44,6 +45,8 @@ export interface FetchAnswer {
   readonly batches: readonly Uint8Array[];
   /** Of all batches together. */
   readonly bytes: number;
+  /** The partition of the batches, which a question may name only by its topic id. */
+  readonly source?: TopicPartition;
   /** As in `LogRead`. */
   readonly release?: (() => void) | undefined;
   /** The broker to ask instead; -1 if the error does not say so, or if none is known. */
@@ -197,7 +200,8 @@ export class FetchOnce {
         giveBack?.();
         return nothing(partition, from);
       }
-      const answer = { ...success(partition), batches, bytes, release: giveBack };
+      const source = partition.topicPartition;
+      const answer = { ...success(partition), source, batches, bytes, release: giveBack };
       return { answer, end: { partition, nextOffset }, hasMore: nextOffset < highWatermark };
     };
     return outcome instanceof Promise ? outcome.then(take) : take(outcome);

@@ -5,6 +5,7 @@ import { type LeaderEpoch, NO_LEADER_EPOCH, offsetAfter, partitionName } from '.
 import type { RequiredAcks } from '../replication/partition.ts';
 import type { PartitionLookup } from '../replication/partition-lookup.ts';
 import type { MemoryBudget } from './memory-budget.ts';
+import type { PartitionMeters } from './partition-meters.ts';
 
 /** Batches for one partition; `records`, a view into a request, is taken over and written into. */
 export interface ProduceItem {
@@ -43,11 +44,18 @@ export class Produce {
   readonly #clock: Clock;
   readonly #lookup: PartitionLookup;
   readonly #budget: MemoryBudget;
+  readonly #meters: PartitionMeters;
 
-  constructor(clock: Clock, lookup: PartitionLookup, budget: MemoryBudget) {
+  constructor(
+    clock: Clock,
+    lookup: PartitionLookup,
+    budget: MemoryBudget,
+    meters: PartitionMeters,
+  ) {
     this.#clock = clock;
     this.#lookup = lookup;
     this.#budget = budget;
+    this.#meters = meters;
   }
 
   // Hot path: per item one lookup, one append and one waiter.
@@ -113,6 +121,9 @@ export class Produce {
       result.logStartOffset = partition.log.logStartOffset;
       return result;
     }
+    const { producedRecords, producedBytes } = this.#meters.of(partition.topicPartition);
+    producedRecords.add(outcome.lastOffset - outcome.baseOffset + 1);
+    producedBytes.add(item.records.length);
     const result = failedProduce(Errors.NONE, '');
     partition.whenSafe(acks, {
       offset: offsetAfter(outcome.lastOffset, 1),

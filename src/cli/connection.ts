@@ -1,5 +1,4 @@
 import type { Client, ClientTls } from '../client/main.ts';
-import type { FileSystem } from '../env/ports.ts';
 import type { CommandContext } from './command-context.ts';
 import { CommandError, ExitCode } from './exit-code.ts';
 import { brokerList } from './option-values.ts';
@@ -23,7 +22,7 @@ export async function withClient(
   work: (client: Client) => Promise<void>,
 ): Promise<void> {
   const brokers = options.brokers ?? brokersOfVariable(context.variables[BROKERS_VARIABLE]);
-  const tls = await readTlsFiles(options, context.env.files);
+  const tls = await readTlsFiles(options, context);
   const client = await context.connect({
     brokers,
     signal: context.signal,
@@ -45,9 +44,14 @@ function brokersOfVariable(text: string | undefined): readonly string[] {
 }
 
 async function readTlsFiles(
-  { tlsCa, tlsCert, tlsKey }: ConnectionOptions,
-  files: FileSystem,
+  options: ConnectionOptions,
+  { variables, env: { files } }: CommandContext,
 ): Promise<ClientTls | undefined> {
+  const {
+    tlsCa = variables['VARVE_TLS_CA'] || undefined,
+    tlsCert = variables['VARVE_TLS_CERT'] || undefined,
+    tlsKey = variables['VARVE_TLS_KEY'] || undefined,
+  } = options;
   if ((tlsCert === undefined) !== (tlsKey === undefined)) {
     throw new CommandError(ExitCode.usage, '--tls-cert and --tls-key go together, give both');
   }

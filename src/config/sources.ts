@@ -64,6 +64,9 @@ const otherVariables: ReadonlySet<string> = new Set([
   'VARVE_BROKERS',
   'VARVE_CONFIG',
   'VARVE_DEBUG',
+  'VARVE_TLS_CA',
+  'VARVE_TLS_CERT',
+  'VARVE_TLS_KEY',
 ]);
 
 function addVariables(

@@ -110,6 +110,10 @@ export class KafkaListener {
     return this.#address;
   }
 
+  get connectionCount(): number {
+    return this.#sockets.size;
+  }
+
   get text(): string {
     return formatAddress(this.address);
   }

@@ -60,6 +60,11 @@ export class DiskSpace {
     return { freeBytes: this.#freeBytes, totalBytes: this.#totalBytes };
   }
 
+  /** Whether the last look found no space for records. */
+  get isShort(): boolean {
+    return this.#isShort;
+  }
+
   /** Reserves bytes for an append. Returns an error text if there is no space for them. */
   // Hot path: called once for each append.
   take(bytes: number): string | null {

@@ -7,7 +7,8 @@ import {
   type TopicId,
   type TopicPartition,
 } from '../model/ids.ts';
-import type { Metrics } from '../telemetry/metrics.ts';
+import { type Metrics, readGauge } from '../telemetry/metrics.ts';
+import { timedFile } from '../telemetry/timed-file.ts';
 import { CommitJournal } from './commit-journal.ts';
 import { DiskHealth, LogCorruptError } from './disk-health.ts';
 import { DiskSpace } from './disk-space.ts';
@@ -126,7 +127,12 @@ export class LogDirectory {
     reporter: LogReports,
   ) {
     this.#settings = settings;
-    const files = patientFiles(ports, reporter, () => this.#giveBackHandles());
+    const patient = patientFiles(ports, reporter, () => this.#giveBackHandles());
+    const fsyncs = ports.metrics.histogram('varve_log_fsync_seconds', 'Time of fsyncs.').labels();
+    const files: FileSystem = {
+      ...patient,
+      open: async (path, mode) => timedFile(await patient.open(path, mode), ports.clock, fsyncs),
+    };
     this.#ports = { ...ports, files };
     this.#owner = owner;
     this.#reporter = reporter;
@@ -187,15 +193,21 @@ export class LogDirectory {
     this.#cleaner = new LogCleaner(config, ports, reporter, () =>
       health.failure === null ? this.#logs.values() : [],
     );
-    const damagedLogs = ports.metrics
-      .gauge('varve_log_damaged_partitions', 'Partitions that are out of service, being damaged.')
-      .labels();
-    const free = ports.metrics
-      .gauge('varve_log_disk_free_bytes', 'Free space of the disk, as of the last look at it.')
-      .labels();
+    const gauge = readGauge.bind(null, ports.metrics);
+    gauge(
+      'varve_log_damaged_partitions',
+      'Partitions that are out of service, being damaged.',
+      () => this.#damagedCount(),
+    );
+    gauge('varve_log_disk_free_bytes', 'Free space of the disk.', () => space.lastSeen.freeBytes);
+    gauge('varve_log_disk_size_bytes', 'Size of the disk.', () => space.lastSeen.totalBytes);
+    gauge(
+      'varve_log_disk_full',
+      '1 while records are refused for lack of space.',
+      () => space.isShort,
+    );
+    gauge('varve_log_disk_stalled', '1 while a write or fsync hangs.', () => this.isStalled);
     ports.metrics.beforeExpose(() => {
-      damagedLogs.set(this.#damagedCount());
-      free.set(space.lastSeen.freeBytes);
       // For the next scrape, as appends may not have looked at the disk for long.
       if (!this.#isClosed) void space.look();
     });

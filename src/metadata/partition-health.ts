@@ -77,6 +77,21 @@ export const problemsOf = (partition: DescribedPartition): readonly Ailment[] =>
     minInSync: partition.minInSync,
   });
 
+/**
+ * How many replicas of a broker have to catch up with their leader. New replicas of a move do not
+ * count, as the partition does not depend on them yet.
+ */
+export function countLagging(image: MetadataImage, node: NodeId): number {
+  let count = 0;
+  for (const { partitions } of image.topics.values()) {
+    for (const { leader, replicas, adding, isr } of partitions) {
+      const isNeeded = replicas.includes(node) && !adding.includes(node);
+      if (leader !== null && isNeeded && !isr.includes(node)) count++;
+    }
+  }
+  return count;
+}
+
 /** How many partitions of the cluster have each problem. */
 export function countAilments(image: MetadataImage): Readonly<Record<Ailment, number>> {
   const counts = { offline: 0, 'below-minimum': 0, 'under-replicated': 0 };

@@ -75,11 +75,22 @@ export class UnsupportedMagicError extends CorruptError {
  */
 export function batchSizeAt(bytes: Uint8Array, position: number): number {
   if (bytes.length - position < BATCH_LENGTH_PREFIX_BYTES) return -1;
-  const at = position + BatchField.batchLength;
-  const length =
-    (bytes[at]! << 24) | (bytes[at + 1]! << 16) | (bytes[at + 2]! << 8) | bytes[at + 3]!;
+  const length = int32At(bytes, position + BatchField.batchLength);
   return Math.max(0, length + BATCH_LENGTH_PREFIX_BYTES);
 }
+
+/** The number of records in whole batches. It reads only their headers, and allocates nothing. */
+export function countRecords(batches: Uint8Array): number {
+  let count = 0;
+  for (let at = 0; at < batches.length; ) {
+    count += int32At(batches, at + BatchField.recordCount);
+    at += Math.max(BATCH_HEADER_BYTES, batchSizeAt(batches, at));
+  }
+  return count;
+}
+
+const int32At = (bytes: Uint8Array, at: number): number =>
+  (bytes[at]! << 24) | (bytes[at + 1]! << 16) | (bytes[at + 2]! << 8) | bytes[at + 3]!;
 
 /**
  * Reads the header of one batch in place, inside a larger array. A view always covers a whole batch

@@ -28,6 +28,10 @@ export class ConnectionGuard {
     this.#timers = timers;
   }
 
+  get connectionCount(): number {
+    return this.#counts.connectionCount;
+  }
+
   watch(server: SocketServer): void {
     // Runs before anything is set up for the connection.
     server.prependListener('connection', (socket: Socket) => this.#connected(socket));

@@ -17,6 +17,10 @@ export class ConnectionLimits {
     this.#limits = limits;
   }
 
+  get connectionCount(): number {
+    return this.#open;
+  }
+
   /** Admits a connection until `left`, or returns the limit that it would exceed. */
   enter(address: string): 'total' | 'address' | null {
     const ofAddress = this.#openByAddress.get(address) ?? 0;

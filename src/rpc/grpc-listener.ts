@@ -68,6 +68,7 @@ class GrpcListener implements Listener {
   readonly #reportUnexpected: (error: unknown) => void;
   readonly #options: ListenOptions;
   readonly #server: Server;
+  readonly #guard: ConnectionGuard;
   readonly #standard: StandardServices;
   readonly #open = new Set<{ fail(status: RpcStatus): void }>();
   readonly #standardCalls = new Set<ServerInterceptingCallInterface>();
@@ -92,9 +93,9 @@ class GrpcListener implements Listener {
       'grpc-node.max_session_memory': MAX_SESSION_MIB,
       interceptors: [this.#interceptor(service)],
     });
-    const guard = new ConnectionGuard(options, env.timers);
+    this.#guard = new ConnectionGuard(options, env.timers);
     const isSetUp = setUpSessions(this.#server, options.handshakeTimeoutMs, (server) => {
-      guard.watch(server);
+      this.#guard.watch(server);
       options.tls?.whenRenewed?.(() => server.setSecureContext?.(secureContextOf(options.tls!)));
     });
     if (!isSetUp) {
@@ -114,6 +115,10 @@ class GrpcListener implements Listener {
 
   get address(): string {
     return this.#address;
+  }
+
+  get connectionCount(): number {
+    return this.#guard.connectionCount;
   }
 
   bind(host: string, address: string, credentials: ServerCredentials): Promise<void> {

@@ -217,6 +217,8 @@ export interface ServerHandlers {
 export interface Listener {
   /** `host:port` with the port that was picked. */
   readonly address: string;
+  /** Missing on transports without sockets. */
+  readonly connectionCount?: number;
   /** Sets the answer of the standard health service. */
   setServing(serving: boolean): void;
   /** Refuses new calls, gives open ones `graceMs` to end, then cuts them. */

@@ -16,6 +16,8 @@ export interface Readiness {
   readonly reasons: readonly string[];
   /** Partitions that the node should serve and cannot, at most a hundred. It is ready all the same, for the others. */
   readonly unservedPartitions?: readonly string[];
+  /** How many replicas of the node have to catch up; missing if none. */
+  readonly laggingReplicas?: number;
   /** How far the recovery of the logs is, while it goes on. */
   readonly recovery?: RecoveryState;
 }
@@ -41,6 +43,7 @@ export interface HttpEndpoint {
  * - `/healthz`: 200 as long as the event loop turns.
  * - `/readyz`: 200 when ready, 503 with the reasons when not (a cluster without a majority is one), how far the
  *   recovery of the logs is, and which partitions are not served.
+ * - `/readyz/replicas`: the same, but also 503 while replicas of the node have to catch up.
  *
  * `address` is `host:port`, an IPv6 host in brackets; port 0 picks a free one. Fails with the
  * system's error when it cannot listen there.
@@ -125,6 +128,7 @@ const pages: ReadonlyMap<string, Page> = new Map<string, Page>([
   ['/metrics', exposeMetrics],
   ['/healthz', () => json(200, { healthy: true })],
   ['/readyz', reportReadiness],
+  ['/readyz/replicas', reportReplicas],
 ]);
 
 async function exposeMetrics({ metrics }: HttpSources): Promise<Answer> {
@@ -134,6 +138,14 @@ async function exposeMetrics({ metrics }: HttpSources): Promise<Answer> {
 function reportReadiness({ readiness }: HttpSources): Answer {
   const state = readiness();
   return json(state.ready ? 200 : 503, state);
+}
+
+/** A rolling restart waits for this before it stops the next node. */
+function reportReplicas({ readiness }: HttpSources): Answer {
+  const state = readiness();
+  if (state.laggingReplicas === undefined) return json(state.ready ? 200 : 503, state);
+  const reasons = [...state.reasons, 'replicas have to catch up'];
+  return json(503, { ...state, ready: false, reasons });
 }
 
 export const json = (status: number, body: unknown): Answer => ({

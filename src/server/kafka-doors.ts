@@ -57,6 +57,10 @@ export class KafkaDoors {
     return this.#advertised;
   }
 
+  get connectionCount(): number {
+    return this.#listeners.reduce((sum, { connectionCount }) => sum + connectionCount, 0);
+  }
+
   /** Lets clients in. */
   begin(): void {
     this.#begun.resolve();

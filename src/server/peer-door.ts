@@ -125,6 +125,10 @@ export class PeerDoor {
     return this.#address;
   }
 
+  get connectionCount(): number {
+    return this.#listener?.connectionCount ?? 0;
+  }
+
   /** Reasons that keep this node from taking part in its cluster; empty if none is known. */
   get trouble(): string {
     return this.#forming.trouble;

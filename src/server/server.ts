@@ -15,6 +15,7 @@ import type { LogDirectoryOwner } from '../log/log-directory.ts';
 import type { RecoveryState } from '../log/recovery-progress.ts';
 import { topicLogDefaultSettings } from '../log/topic-config.ts';
 import { supportedFeatures } from '../metadata/features.ts';
+import { countLagging } from '../metadata/partition-health.ts';
 import { type NodeId, nodeId } from '../model/ids.ts';
 import { quorumSettings } from '../quorum/quorum-config.ts';
 import { parseAddress } from '../rpc/address.ts';
@@ -44,7 +45,11 @@ import { MetadataNode } from './metadata-node.ts';
 import type { PeerDoor } from './peer-door.ts';
 import { PeerRefusals } from './peer-refusals.ts';
 import { type ServerConfig, serverSettings } from './server-config.ts';
-import { registerServerMetrics } from './server-metrics.ts';
+import {
+  registerBrokerMetrics,
+  registerNodeMetrics,
+  registerQuorumMetrics,
+} from './server-metrics.ts';
 import { checkTogether, sharedSettings } from './setting-rules.ts';
 import { type Certificates, readTlsFiles } from './tls-files.ts';
 import { SERVER_VERSION } from './version.ts';
@@ -118,6 +123,15 @@ export class Server {
     this.#incarnationId = randomId(parts.env.random);
     const refusals = new PeerRefusals(parts.env.clock, parts.logger, parts.metrics);
     this.#onRefused = (...refused) => refusals.note(...refused);
+    registerNodeMetrics(parts.metrics, {
+      nodeId: config.nodeId,
+      isReady: () => this.readiness.ready,
+      connections: () => ({
+        grpc: this.#grpc?.connectionCount ?? 0,
+        kafka: this.#kafka?.connectionCount ?? 0,
+        peer: this.#peers?.connectionCount ?? 0,
+      }),
+    });
   }
 
   /**
@@ -194,9 +208,11 @@ export class Server {
     const reasons = [...this.#notReady, ...apart];
     const recovery = this.#recovery;
     const unserved = isStarted ? this.#broker!.unservedPartitions.slice(0, UNSERVED_MAX) : [];
+    const lagging = isStarted ? countLagging(this.#broker!.image, this.#broker!.nodeId) : 0;
     return {
       ...{ ready: reasons.length === 0, reasons },
       ...(unserved.length === 0 ? {} : { unservedPartitions: unserved }),
+      ...(lagging === 0 ? {} : { laggingReplicas: lagging }),
       ...(recovery === undefined ? {} : { recovery }),
     };
   }
@@ -236,6 +252,7 @@ export class Server {
     const metadata = await this.#openMetadata(voters, peerTls, options.settings);
     this.#throwIfEnding();
     const { replica } = metadata;
+    registerQuorumMetrics(metrics, replica, this.#data.quorum.storage);
     await metadata.enter(() => this.#broker);
     this.#throwIfEnding();
     const topicDefaults = parseSettings(topicLogDefaultSettings, options.settings);
@@ -291,7 +308,7 @@ export class Server {
     this.#throwIfEnding();
     this.#door?.begin();
     this.#kafka?.begin();
-    registerServerMetrics(metrics, this.#broker);
+    registerBrokerMetrics(metrics, this.#broker);
     this.#notReady = [];
     this.#grpc?.setServing(true);
   }

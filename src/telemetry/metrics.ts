@@ -48,6 +48,31 @@ export interface Family<Member> {
   remove(...values: readonly string[]): void;
 }
 
+/** Declares a gauge whose value is read at each scrape. */
+export function readGauge(
+  metrics: Metrics,
+  name: string,
+  help: string,
+  read: () => number | boolean,
+): void {
+  const gauge = metrics.gauge(name, help).labels();
+  metrics.beforeExpose(() => gauge.set(Number(read())));
+}
+
+/** The same with one label. `read` returns the same few keys each time, as values of the label. */
+export function readGauges(
+  metrics: Metrics,
+  name: string,
+  help: string,
+  label: string,
+  read: () => Readonly<Record<string, number>>,
+): void {
+  const family = metrics.gauge(name, help, [label]);
+  metrics.beforeExpose(() => {
+    for (const [key, value] of Object.entries(read())) family.labels(key).set(value);
+  });
+}
+
 const nameShape = /^varve(_[a-z0-9]+)+$/;
 
 /** Asserts what Prometheus' conventions and ours ask of a name. */

@@ -274,6 +274,7 @@ async function metrics(): Promise<{ types: Map<string, string>; series: string[]
 }
 
 test('health, readiness and metrics answer, by the conventions of Prometheus', async () => {
+  broker.variables = { VARVE_METRICS_PARTITIONS_MAX: '0' };
   await broker.start();
   expect(await (await get('/healthz')).json()).toEqual({ healthy: true });
   expect(await (await get('/readyz')).json()).toEqual({ ready: true, reasons: [] });
@@ -291,7 +292,7 @@ test('health, readiness and metrics answer, by the conventions of Prometheus', a
     }
   }
 
-  // Neither the number of topics nor of partitions makes more of them.
+  // Topics and partitions beyond the limit add no series.
   const names = Array.from({ length: 5 }, (_, at) => `topic-${at}`);
   for (const name of names) await ask(['topic', 'create', name, '--partitions', '5']);
   await ask(['produce', names[0]!], 'one\n');

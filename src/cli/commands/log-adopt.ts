@@ -1,8 +1,8 @@
 import { resolve } from 'node:path';
 import { nodeId } from '../../model/ids.ts';
 import { adoptLogs } from '../../server/adopt-logs.ts';
-import { pinoLogger } from '../../telemetry/pino-logger.ts';
 import type { CommandContext } from '../command-context.ts';
+import { commandLogger } from '../command-logger.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { formatCount } from '../progress.ts';
 
@@ -15,9 +15,10 @@ export interface LogAdoptOptions {
 export async function adoptFolders(
   path: string,
   options: LogAdoptOptions,
-  { env, output, errors }: CommandContext,
+  context: CommandContext,
 ): Promise<void> {
-  const logger = pinoLogger({ level: 'warn', destination: { write: (line) => errors.tell(line) } });
+  const { env, output } = context;
+  const logger = commandLogger(context, 'warn', options.json);
   const node = nodeId(options.nodeId ?? 1);
   const adopted = await adoptLogs({ dataDir: resolve(path), nodeId: node }, env, logger);
   for (const { partition, logStartOffset, logEndOffset } of adopted) {

@@ -7,8 +7,8 @@ import { topicLogDefaultSettings } from '../../log/topic-config.ts';
 import { allSettings } from '../../server/all-settings.ts';
 import type { RunningServer } from '../../server/main.ts';
 import { SERVER_VERSION } from '../../server/version.ts';
-import { pinoLogger } from '../../telemetry/pino-logger.ts';
 import type { CommandContext } from '../command-context.ts';
+import { commandLogger } from '../command-logger.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { OutputClosedError } from '../output.ts';
 
@@ -29,8 +29,8 @@ export interface StartCommandOptions {
 
 /** `varve start`: a broker that runs until the signal of the context fires, and then stops in order. */
 export async function start(options: StartCommandOptions, context: CommandContext): Promise<void> {
-  const { errors, signal } = context;
-  const logger = pinoLogger({ level: 'info', destination: { write: (line) => errors.tell(line) } });
+  const { signal } = context;
+  const logger = commandLogger(context, 'info', options.json);
   const { given, warnings } = await orBadConfig(readSettings(options, context));
   for (const warning of warnings) logger.warn({ warning }, 'a variable is ignored');
   const { dataDir } = options;

@@ -1,8 +1,13 @@
 import { expect, test } from 'vitest';
 import { BrokerMeters } from '../../../src/broker/broker-meters.ts';
+import { PartitionMeters } from '../../../src/broker/partition-meters.ts';
 import { Errors } from '../../../src/model/errors.ts';
 import { NO_LEADER_EPOCH } from '../../../src/model/ids.ts';
 import { PrometheusMetrics } from '../../../src/telemetry/prometheus-metrics.ts';
+import { makeBatch } from '../log/log-world.ts';
+
+const topicPartition = { topic: 't', partition: 0 };
+const logs = () => [{ topicPartition, sizeInBytes: 0 }];
 
 function meters() {
   let nowMs = 1_000;
@@ -10,7 +15,7 @@ function meters() {
   const clock = { monotonicMs: () => nowMs, wallMs: () => nowMs };
   return {
     metrics,
-    meters: new BrokerMeters(metrics, clock),
+    meters: new BrokerMeters(metrics, clock, new PartitionMeters(metrics, 1, logs)),
     pass: (ms: number) => {
       nowMs += ms;
     },
@@ -46,21 +51,11 @@ test('produced bytes, the time to the answer, and errors by name are counted', a
   expect(text).not.toContain('error="NONE"');
 });
 
-test('fetched bytes are counted', async () => {
+test('fetched bytes and the records of all batches are counted', async () => {
   const { metrics, meters: counted } = meters();
-  const fetched = {
-    topic: 't',
-    partition: 0,
-    correlationId: 1,
-    fromOffset: 0,
-    row: Errors.NONE,
-    detail: '',
-    marks: null,
-    batches: [],
-  };
-  counted.fetched([
-    { ...fetched, bytes: 7 },
-    { ...fetched, bytes: 5 },
-  ]);
-  expect(await metrics.expose()).toContain('varve_broker_fetched_bytes_total 12');
+  const batch = makeBatch();
+  counted.fetched(topicPartition, [Buffer.concat([batch, batch]), batch]);
+  const text = await metrics.expose();
+  expect(text).toContain(`varve_broker_fetched_bytes_total ${3 * batch.length}\n`);
+  expect(text).toContain('varve_partition_fetched_records_total{topic="t",partition="0"} 3\n');
 });

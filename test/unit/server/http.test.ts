@@ -56,7 +56,7 @@ test('other paths are not found and other methods not allowed', async () => {
   const missing = await fetch(`${url}/admin`);
   expect(missing.status).toBe(404);
   expect(await missing.json()).toEqual({
-    error: 'there is no such page, there are /metrics, /healthz, /readyz',
+    error: 'there is no such page, there are /metrics, /healthz, /readyz, /readyz/replicas',
   });
   const posted = await fetch(`${url}/metrics`, { method: 'POST', body: 'x' });
   expect(posted.status).toBe(405);

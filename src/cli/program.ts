@@ -16,6 +16,8 @@ import type { OffsetsOptions } from './commands/offsets.ts';
 import type { ProduceOptions } from './commands/produce.ts';
 import type { QuorumAddVoterOptions } from './commands/quorum-add-voter.ts';
 import type { QuorumDescribeOptions } from './commands/quorum-describe.ts';
+import type { QuorumRecoverOptions } from './commands/quorum-recover.ts';
+import type { QuorumRejoinOptions } from './commands/quorum-rejoin.ts';
 import type { QuorumRemoveVoterOptions } from './commands/quorum-remove-voter.ts';
 import type { QuorumTransferOptions } from './commands/quorum-transfer.ts';
 import type { ReplayOptions } from './commands/replay.ts';
@@ -393,6 +395,27 @@ function addQuorum(program: Command, context: CommandContext): void {
     const { transferLeadership } = await import('./commands/quorum-transfer.ts');
     await transferLeadership(nodeId, options, context);
   });
+  quorum
+    .command('recover')
+    .description('make a node the only voter, after the majority was lost for good')
+    .argument('<DIR>', 'data directory of a node that is stopped')
+    .option('--yes', 'do it; otherwise only say what may be missing')
+    .option('--json', 'print JSON')
+    .action(async (path: string, options: QuorumRecoverOptions) => {
+      const { recoverQuorum } = await import('./commands/quorum-recover.ts');
+      await recoverQuorum(path, options, context);
+    });
+  quorum
+    .command('rejoin')
+    .description('let another node join the recovered cluster with its records')
+    .argument('<DIR>', 'data directory of a node that is stopped')
+    .requiredOption('--cluster-id <ID>', 'the new id that recover has printed')
+    .option('--yes', 'do it; otherwise only say what the node gives up')
+    .option('--json', 'print JSON')
+    .action(async (path: string, options: QuorumRejoinOptions) => {
+      const { rejoinQuorum } = await import('./commands/quorum-rejoin.ts');
+      await rejoinQuorum(path, options, context);
+    });
 }
 
 function addSnapshot(program: Command, context: CommandContext): void {

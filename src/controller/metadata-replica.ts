@@ -235,13 +235,14 @@ export class MetadataReplica implements MetadataMachine {
 const FIRST_POSITION = 1;
 
 /** One record at a time: to encode a large cluster in one step would block others. */
-function* encodedRecords(image: MetadataImage): Generator<Uint8Array> {
+export function* encodedRecords(image: MetadataImage): Generator<Uint8Array> {
   for (const record of imageRecords(image)) yield encodeMetadataRecord(record);
 }
 
-function replayed(
+/** The image after encoded records, which all count as written at `position`. */
+export function replayed(
   image: MetadataImage,
-  records: readonly Uint8Array[],
+  records: Iterable<Uint8Array>,
   position: number,
 ): MetadataImage {
   let next = image;

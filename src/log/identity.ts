@@ -49,10 +49,8 @@ export async function openIdentity(
   claim: IdentityClaim,
   ports: { readonly files: FileSystem; readonly random: Random },
 ): Promise<Identity> {
-  const path = `${directory}/${IDENTITY_FILE}`;
-  const text = await readText(ports.files, path);
-  if (text === undefined) return await createIdentity(directory, claim, ports);
-  const identity = parseIdentity(path, text);
+  const identity = await readIdentity(directory, ports.files);
+  if (identity === undefined) return await createIdentity(directory, claim, ports);
   const isNamed = identity.clusterId !== '';
   if (isNamed && claim.clusterId !== null && claim.clusterId !== identity.clusterId) {
     throw new IdentityError(
@@ -72,6 +70,16 @@ export async function openIdentity(
     return identity;
   }
   return await nameCluster(directory, identity, claim.clusterId ?? randomId(ports.random), ports);
+}
+
+/** `undefined` if the folder has no identity. Throws `IdentityError` if it is damaged. */
+export async function readIdentity(
+  directory: string,
+  files: FileSystem,
+): Promise<Identity | undefined> {
+  const path = `${directory}/${IDENTITY_FILE}`;
+  const text = await readText(files, path);
+  return text === undefined ? undefined : parseIdentity(path, text);
 }
 
 /** Writes the cluster id into the identity. It is durable when this resolves. */

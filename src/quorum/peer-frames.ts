@@ -92,6 +92,7 @@ export const Refusal = {
   UNSUPPORTED_VERSION: 5,
   COPY_IN_USE: 6,
   OLDER_COPY: 7,
+  SUPERSEDED: 8,
 } as const;
 
 /** The first response accepts or refuses the hello. */

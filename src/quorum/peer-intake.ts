@@ -21,6 +21,7 @@ import {
   PROTOCOL_VERSION,
   Refusal,
 } from './peer-frames.ts';
+import { isRecoveredFrom } from './recovered-cluster-id.ts';
 
 /** After this many bytes the sender gets an answer, so that its window does not run dry. */
 const ANSWERED_BYTES = 512 * 1024;
@@ -114,6 +115,10 @@ export class PeerIntake {
       return [Refusal.UNSUPPORTED_VERSION, detail];
     }
     if (clusterId === undefined) return [Refusal.NOT_READY, `${me} has no cluster yet`];
+    if (isRecoveredFrom(clusterId, hello.clusterId)) {
+      const detail = `cluster ${hello.clusterId} was recovered without node ${from.id}, and node ${self.id} now belongs to its successor; run "varve quorum rejoin DIR --cluster-id=${clusterId}" on node ${from.id}`;
+      return [Refusal.SUPERSEDED, detail];
+    }
     if (hello.clusterId !== clusterId) {
       const detail = `${me} is of cluster ${clusterId}, not ${hello.clusterId}: give each node the addresses of its own cluster`;
       return [Refusal.OTHER_CLUSTER, detail];

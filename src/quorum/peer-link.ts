@@ -25,6 +25,8 @@ export interface LinkParts {
   unreachable(): void;
   /** Nobody listens at the address any more, so the process of the peer has ended. */
   gone(address: string): void;
+  /** A peer says that the cluster was recovered without this node, which must stop serving. */
+  superseded(detail: string): void;
 }
 
 /**
@@ -195,6 +197,7 @@ export class PeerLink {
     }
     this.#lost();
     this.#connectLater();
+    if (refusal === Refusal.SUPERSEDED) this.#parts.superseded(detail);
   }
 
   #ended(address: string, { message, isRefused }: RpcStatus): void {

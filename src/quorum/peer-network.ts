@@ -54,6 +54,8 @@ export interface PeersParts {
   addressesOf(id: NodeId): readonly string[];
   /** Nobody listens at this address of a node any more, so its process has ended. */
   gone(id: NodeId, address: string): void;
+  /** See `LinkParts`. */
+  superseded(detail: string): void;
   /** The process that serves under a node id, as far as the cluster knows. */
   processInService(id: NodeId): string | undefined;
 }
@@ -199,6 +201,7 @@ export class Peers implements PeerNetwork {
       address: (attempt) => this.#address(peer.id, attempt),
       connect: (to) => transport.connect(to, connectOptions),
       hello,
+      superseded: (detail) => this.#parts.superseded(detail),
       reachable: () => receiver.reachable(peer),
       unreachable: () => receiver.unreachable(peer),
       gone: (at) => {

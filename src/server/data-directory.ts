@@ -6,9 +6,11 @@ import { type Identity, IdentityError, nameCluster, openIdentity } from '../log/
 import { logSettings } from '../log/log-config.ts';
 import { LogDirectory, type LogDirectoryOwner } from '../log/log-directory.ts';
 import type { BrokerImage } from '../metadata/image.ts';
+import { decodeMetadataRecord } from '../metadata/metadata-record-codec.ts';
 import type { BrokerEpoch, NodeId } from '../model/ids.ts';
 import { type MetadataMachine, MetadataQuorum, NO_PEERS } from '../quorum/metadata-quorum.ts';
 import { quorumSettings } from '../quorum/quorum-config.ts';
+import { isRecoveredFrom } from '../quorum/recovered-cluster-id.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import type { Metrics } from '../telemetry/metrics.ts';
 import { checkRefused, refuseOlderCopy } from './older-copy.ts';
@@ -137,6 +139,18 @@ export class DataDirectory {
   async nameCluster(clusterId: string): Promise<void> {
     const { path } = this.#options;
     this.#identity = await nameCluster(path, this.#identity, clusterId, this.#env);
+  }
+
+  /** Refuses a voter of the old cluster that already has the id of the recovered one. */
+  checkRecoveryEnded(): void {
+    const { clusterId, nodeId } = this.#identity;
+    const [first] = this.quorum.storedRecords();
+    const record = first && decodeMetadataRecord(first);
+    if (record?.type !== 'cluster' || !isRecoveredFrom(clusterId, record.clusterId)) return;
+    if (!this.quorum.storedMembers.voters.some(({ id }) => id === nodeId)) return;
+    throw new IdentityError(
+      `"varve quorum recover" or "varve quorum rejoin" was interrupted in ${this.#options.path}; run it again`,
+    );
   }
 
   /** See `refuseOlderCopy`. */

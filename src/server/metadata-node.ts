@@ -82,6 +82,7 @@ export class MetadataNode {
    */
   async enter(broker: () => Broker | undefined): Promise<void> {
     const { quorum, identity } = this.#data;
+    this.#data.checkRecoveryEnded();
     this.#previousBrokerEpoch = lastBrokerEpoch(quorum.storedRecords(), identity.nodeId);
     if (this.#peers === undefined) {
       await this.#data.leadAlone(this.replica);

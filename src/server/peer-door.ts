@@ -65,6 +65,8 @@ export interface PeerDoorParts {
   readonly onRefused: OnRefused;
   /** The handlers of the gRPC listener, once it is open. */
   readonly door: () => ServerHandlers | undefined;
+  /** The cluster was recovered without this node. */
+  superseded(detail: string): void;
 }
 
 /** This node among its peers: it listens for them, forms or joins a cluster with them, and carries Raft. */

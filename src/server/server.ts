@@ -349,7 +349,11 @@ export class Server {
           ...{ voters, listener, advertised, clusterId, heartbeatIntervalMs, tls },
           ...{ incarnationId: this.#incarnationId, settings: sharedSettings(settings) },
         },
-        { env, transport, logger, onRefused: this.#onRefused, door: () => this.#door?.handlers },
+        {
+          ...{ env, transport, logger, onRefused: this.#onRefused },
+          door: () => this.#door?.handlers,
+          superseded: (detail) => this.#end('its cluster was recovered', new Error(detail)),
+        },
       );
     }
     const config = parseSettings(controllerSettings, settings);

@@ -1,18 +1,17 @@
 import { expect, test } from 'vitest';
-import { ClusterProcesses, until } from '../support/cluster-processes.ts';
+import { ClusterProcesses, LONG_SESSIONS, until } from '../support/cluster-processes.ts';
 import { metric, metricsOf } from '../support/processes.ts';
 
 test('metrics and probes follow the records and replicas of a cluster', async () => {
   // A replica that falls behind does not catch up at this rate.
   const slow = ['--set', 'leader.replication.throttled.rate=1'];
-  await using cluster = await ClusterProcesses.started([1, 2, 3], ...slow);
+  await using cluster = await ClusterProcesses.started([1, 2, 3], ...slow, ...LONG_SESSIONS);
   await using client = await cluster.connect();
   const admin = client.admin();
   await admin.createTopic({ name: 't', partitionCount: 1 });
   const [{ leaderId, replicaIds }] = (await admin.describeTopic('t')).partitions;
   const follower = cluster.node(replicaIds.find((id) => id !== leaderId));
   const probe = async (path) => (await fetch(`http://${follower.httpAddress}${path}`)).status;
-  // A busy machine may make the leader change.
   const total = async (name) => {
     const values = await Promise.all([...cluster.nodes.values()].map((node) => metric(node, name)));
     return values.reduce((sum, value) => sum + value);

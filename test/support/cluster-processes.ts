@@ -8,6 +8,9 @@ import { BrokerProcess, type Finished, run, TemporaryFolder } from './processes.
 /** Much more than anything here takes. */
 const PATIENCE_MS = 60_000;
 
+/** With these options a busy machine fences no broker. One that is killed is still fenced at once. */
+export const LONG_SESSIONS = ['--set', 'broker.session.timeout.ms=20000'];
+
 /** Nodes of a cluster, a process each, whose ports stay the same. */
 export class ClusterProcesses implements AsyncDisposable {
   readonly folder = new TemporaryFolder();

@@ -1,0 +1,49 @@
+import type { MetadataImage } from '../metadata/image.ts';
+import type { MetadataRecord } from '../metadata/metadata-records.ts';
+import { leaderEpoch, type NodeId, producerId } from '../model/ids.ts';
+import { ChangePlan } from './change-plan.ts';
+import { fenceBrokers } from './fence-brokers.ts';
+import { resignLeaderships } from './partition-changes.ts';
+
+/**
+ * The lost voters may have handed out numbers that the survivor never saw. Clients and the logs of
+ * other brokers still hold them, so a recovery skips far more than can have been used. Epochs have
+ * 31 bits; positions and producer ids have 53.
+ */
+export const EPOCH_GAP = 1_000_000;
+export const POSITION_GAP = 1_000_000_000;
+const PRODUCER_ID_GAP = 1_000_000_000;
+
+/**
+ * The metadata with which one node continues after the majority of the voters was lost. All other
+ * brokers are fenced. A partition that the survivor does not have in full waits for one that does.
+ */
+export function recoverImage(
+  image: MetadataImage,
+  survivor: NodeId,
+  position: number,
+): MetadataImage {
+  const others = [...image.brokers.values()]
+    .map(({ nodeId }) => nodeId)
+    .filter((id) => id !== survivor);
+  const plan = new ChangePlan(image, position);
+  // The lost metadata may have said that another broker lacks records, so none stays eligible
+  // where the survivor can lead.
+  plan.addConsequences(resignLeaderships(image, new Set(others), () => true));
+  plan.addConsequences(fenceBrokers(plan.image, others).records);
+  plan.addConsequences([...skipNumbers(plan.image)]);
+  return plan.image;
+}
+
+function* skipNumbers({ topics, nextProducerId }: MetadataImage): Generator<MetadataRecord> {
+  yield { type: 'producer-ids', nextProducerId: producerId(nextProducerId + PRODUCER_ID_GAP) };
+  for (const { topicId, partitions } of topics.values()) {
+    for (const [index, { isr, eligible, leader, ...before }] of partitions.entries()) {
+      yield {
+        ...{ type: 'partition-change', topicId, index, isr, eligible, leader },
+        leaderEpoch: leaderEpoch(before.leaderEpoch + EPOCH_GAP),
+        partitionEpoch: before.partitionEpoch + EPOCH_GAP,
+      };
+    }
+  }
+}

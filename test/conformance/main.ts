@@ -4,6 +4,10 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { type Result, runSuite, type Verdict } from './check.ts';
 import { consoleSuite } from './console/suite.ts';
+import { alertSuite } from './deploy/alerts.ts';
+import { containerSuite } from './deploy/containers.ts';
+import { kubernetesSuite, systemdSuite } from './deploy/manifests.ts';
+import { manualSuite } from './deploy/manual.ts';
 import { writeAdminMethods } from './kafka/admin/admin-methods.ts';
 import { clusterSuite } from './kafka/cluster/cluster-suite.ts';
 import { copySuite } from './kafka/disk/copy-suite.ts';
@@ -30,6 +34,11 @@ const suites: Readonly<Record<string, (folder: string) => Promise<Result[]>>> = 
   exchange: (folder) => runSuite(exchangeSuite, folder),
   copy: (folder) => runSuite(copySuite, folder),
   dump: (folder) => runSuite(dumpSuite, folder),
+  kubernetes: (folder) => runSuite(kubernetesSuite, folder),
+  systemd: (folder) => runSuite(systemdSuite, folder),
+  containers: (folder) => runSuite(containerSuite, folder),
+  alerts: (folder) => runSuite(alertSuite, folder),
+  manual: (folder) => runSuite(manualSuite, folder),
   'cut-networks': (folder) => runSuite(cutNetworkSuite, folder),
   'power-cuts': (folder) => runSuite(powerCutSuite, folder),
   console: (folder) => runSuite(consoleSuite, folder),

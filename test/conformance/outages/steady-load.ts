@@ -24,8 +24,11 @@ export class SteadyLoad {
     return this.#acknowledged.size;
   }
 
-  async begin(configs: Readonly<Record<string, string>> = {}): Promise<void> {
-    const topic = { name: this.#topic, partitionCount: PARTITIONS, replicationFactor: 3, configs };
+  async begin(
+    configs: Readonly<Record<string, string>> = {},
+    replicationFactor = 3,
+  ): Promise<void> {
+    const topic = { name: this.#topic, partitionCount: PARTITIONS, replicationFactor, configs };
     await this.#client.admin().createTopic(topic);
     this.#sending = this.#send();
     // Whoever ends the load is told.

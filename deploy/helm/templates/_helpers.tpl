@@ -1,0 +1,42 @@
+{{- define "varve.labels" -}}
+app.kubernetes.io/name: varve
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
+{{/* The settings that follow from the values. Kubernetes fills in each $(NAME). */}}
+{{- define "varve.settings" -}}
+{{- $domain := printf "%s-nodes.$(POD_NAMESPACE).svc.%s" .Release.Name .Values.clusterDomain }}
+{{- $protocol := ternary "SSL" "PLAINTEXT" .Values.tls.enabled }}
+{{- $voters := list }}
+{{- range until (int .Values.voters) }}
+{{- $voters = append $voters (printf "%d@%s-%d.%s:9093" . $.Release.Name . $domain) }}
+{{- end }}
+node.id: $(POD_INDEX)
+broker.rack: $(POD_ZONE)
+controller.quorum.voters: {{ join "," $voters }}
+peer.listener: 0.0.0.0:9093
+peer.advertised.listener: $(POD_NAME).{{ $domain }}:9093
+grpc.listener: 0.0.0.0:9095
+grpc.advertised.listener: $(POD_NAME).{{ $domain }}:9095
+kafka.listeners: {{ $protocol }}://0.0.0.0:9092
+kafka.advertised.listeners: {{ $protocol }}://$(POD_NAME).{{ $domain }}:9092
+http.listener: 0.0.0.0:9644
+http.insecure: true
+{{- if .Values.tls.enabled }}
+peer.tls.cert.file: /etc/varve/peer/tls.crt
+peer.tls.key.file: /etc/varve/peer/tls.key
+peer.tls.ca.file: /etc/varve/peer/ca.crt
+{{- range list "grpc" "kafka" }}
+{{ . }}.tls.cert.file: /etc/varve/server/tls.crt
+{{ . }}.tls.key.file: /etc/varve/server/tls.key
+{{ . }}.tls.client.ca.file: /etc/varve/server/ca.crt
+{{- end }}
+# For commands that run in the pod.
+brokers: $(POD_NAME).{{ $domain }}:9095
+tls.cert: /etc/varve/server/tls.crt
+tls.key: /etc/varve/server/tls.key
+tls.ca: /etc/varve/server/ca.crt
+{{- else }}
+insecure: true
+{{- end }}
+{{- end }}

@@ -1,0 +1,127 @@
+{{- if or (lt (int .Values.voters) 1) (gt (int .Values.voters) (int .Values.replicas)) }}
+{{- fail (printf "voters is %v; give from 1 to replicas, which is %v" .Values.voters .Values.replicas) }}
+{{- end }}
+{{- $settings := include "varve.settings" . | fromYaml }}
+{{- range $key, $value := .Values.settings }}
+{{- if kindIs "map" $value }}
+{{- fail (printf "settings.%s is nested; write each key in one piece, and with --set escape its dots: settings.num\\.partitions=3" $key) }}
+{{- end }}
+{{- $_ := set $settings $key $value }}
+{{- end -}}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ .Release.Name }}
+  labels: {{- include "varve.labels" . | nindent 4 }}
+spec:
+  serviceName: {{ .Release.Name }}-nodes
+  replicas: {{ .Values.replicas }}
+  # No pod gets ready before the other voters run. Updates still go one by one.
+  podManagementPolicy: Parallel
+  selector:
+    matchLabels: {{- include "varve.labels" . | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- include "varve.labels" . | nindent 8 }}
+      {{- with .Values.podAnnotations }}
+      annotations: {{- toYaml . | nindent 8 }}
+      {{- end }}
+    spec:
+      automountServiceAccountToken: false
+      # The variables of a service named varve would look like settings.
+      enableServiceLinks: false
+      terminationGracePeriodSeconds: {{ ternary 1 60 .Values.maintenance }}
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      {{- range $key, $value := pick .Values "nodeSelector" "tolerations" "priorityClassName" }}
+      {{- if $value }}
+      {{ $key }}: {{ toJson $value }}
+      {{- end }}
+      {{- end }}
+      {{- with .Values.image.pullSecrets }}
+      imagePullSecrets: {{ toJson . }}
+      {{- end }}
+      {{- if .Values.onePerMachine }}
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {{- include "varve.labels" . | nindent 18 }}
+      {{- end }}
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {{- include "varve.labels" . | nindent 14 }}
+      containers:
+        - name: varve
+          image: {{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
+          {{- if .Values.maintenance }}
+          command: [sleep, infinity]
+          {{- else }}
+          # Updates and the disruption budget wait until the replicas of this node are in sync.
+          readinessProbe:
+            httpGet: {path: /readyz/replicas, port: http}
+            periodSeconds: 5
+            timeoutSeconds: 5
+          # This also succeeds while the node recovers its logs or waits for other nodes.
+          livenessProbe:
+            httpGet: {path: /healthz, port: http}
+            timeoutSeconds: 10
+            failureThreshold: 6
+          {{- end }}
+          ports:
+            - {name: kafka, containerPort: 9092}
+            - {name: peer, containerPort: 9093}
+            - {name: grpc, containerPort: 9095}
+            - {name: http, containerPort: 9644}
+          env:
+            - name: POD_NAME
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: POD_NAMESPACE
+              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            - name: POD_INDEX
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}
+            # Empty unless Kubernetes copies this label from the machine (PodTopologyLabelsAdmission).
+            - name: POD_ZONE
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
+            {{- range $key, $value := $settings }}
+            - name: VARVE_{{ $key | upper | replace "." "_" }}
+              {{- /* Without toJson, a large number would get an exponent. */}}
+              value: {{ kindIs "string" $value | ternary $value (toJson $value) | quote }}
+            {{- end }}
+          resources: {{- toYaml .Values.resources | nindent 12 }}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/varve}
+      {{- if .Values.tls.enabled }}
+            - {name: peer, mountPath: /etc/varve/peer, readOnly: true}
+            - {name: server, mountPath: /etc/varve/server, readOnly: true}
+      # The mode is 0440.
+      volumes:
+        - name: peer
+          secret: {secretName: {{ .Values.tls.peerSecret }}, defaultMode: 288}
+        - name: server
+          secret: {secretName: {{ .Values.tls.serverSecret }}, defaultMode: 288}
+      {{- end }}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.storage.className }}
+        storageClassName: {{ . }}
+        {{- end }}
+        resources:
+          requests:
+            storage: {{ .Values.storage.size }}

@@ -1,0 +1,46 @@
+image:
+  # Build deploy/Dockerfile, and push it to a registry of yours.
+  repository: varve
+  # Empty: the appVersion of the chart.
+  tag: ""
+  # Such as [{name: registry}].
+  pullSecrets: []
+
+# Nodes. Drain the last one before you lower this.
+replicas: 3
+# So many of the first nodes form the cluster. Later, use `varve quorum add-voter`.
+voters: 3
+
+tls:
+  # false lets everybody who reaches a pod do anything.
+  enabled: true
+  # Each secret has tls.crt, tls.key and ca.crt. Give them different authorities.
+  peerSecret: varve-peer
+  serverSecret: varve-server
+
+# Further settings of the nodes, such as `log.retention.ms: 3d`. A change restarts them one by one.
+settings: {}
+
+storage:
+  size: 100Gi
+  # Empty: the default class.
+  className: ""
+
+# There is no CPU limit, because a throttled node misses its heartbeats.
+resources:
+  requests:
+    cpu: "1"
+    memory: 2Gi
+  limits:
+    memory: 2Gi
+
+# false lets pods share a machine, for trying it out.
+onePerMachine: true
+nodeSelector: {}
+tolerations: []
+podAnnotations: {}
+priorityClassName: ""
+clusterDomain: cluster.local
+
+# true starts the pods without their nodes, for commands that need a stopped node.
+maintenance: false

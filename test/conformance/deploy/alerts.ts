@@ -1,0 +1,245 @@
+import { deepStrictEqual, rejects } from 'node:assert/strict';
+import {
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statfsSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
+import { connect } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Client } from '../../../src/client/main.ts';
+import { parseAddress } from '../../../src/rpc/address.ts';
+import { ClusterProcesses, LONG_SESSIONS, until } from '../../support/cluster-processes.ts';
+import { metricsOf } from '../../support/processes.ts';
+import { MissingToolchainError, type Suite } from '../check.ts';
+import { execute } from '../command.ts';
+import { FragileDisk } from '../outages/fragile-disk.ts';
+import { Recording } from './recording.ts';
+import {
+  deployFile,
+  deployPath,
+  get,
+  makeCertificates,
+  owning,
+  runTool,
+  succeeds,
+  tool,
+} from './tools.ts';
+
+const FILE_HANDLES = 600;
+/** Longer than any alert waits. */
+const MINUTES = 20;
+
+/** Three nodes on a small disk of their own. Topic `single` has one replica, and `t` has three. */
+interface Scene extends AsyncDisposable {
+  readonly folder: string;
+  readonly cluster: ClusterProcesses;
+  readonly client: Client;
+  /** The node that holds `single`. */
+  readonly holder: number;
+  /** The alerts that have fired for their trouble. */
+  readonly proven: Set<string>;
+  send(topic: string, value?: string): Promise<unknown>;
+}
+
+async function prepare(folder: string): Promise<Scene> {
+  if (process.getuid?.() !== 0) {
+    throw new MissingToolchainError('only root can mount a disk that can be filled and frozen');
+  }
+  await tool('promtool');
+  await using stack = new AsyncDisposableStack();
+  await makeCertificates(folder, ['localhost']);
+  const settings = [
+    ...['log.flush.stall.ms=3000', 'log.tail.cache.bytes=0', 'group.lag.interval.ms=100'],
+    ...['offsets.topic.num.partitions=1', `peer.tls.ca.file=${folder}/peer/ca.crt`],
+    ...[`peer.tls.cert.file=${folder}/peer/tls.crt`, `peer.tls.key.file=${folder}/peer/tls.key`],
+  ].flatMap((setting) => ['--set', setting]);
+  const cluster = stack.use(
+    await ClusterProcesses.prepared([1, 2, 3], ...settings, ...LONG_SESSIONS),
+  );
+  stack.use(await FragileDisk.mounted(`${folder}/disk`, cluster.folder.path));
+  // The nodes end before their disk is unmounted.
+  for (const node of cluster.nodes.values()) {
+    stack.use(node).prefix = ['prlimit', `--nofile=${FILE_HANDLES}`];
+  }
+  await cluster.start(1, 2, 3);
+  const client = stack.use(await cluster.connect());
+  const admin = client.admin();
+  await admin.createTopic({ name: 't', configs: { 'max.message.bytes': '100000' } });
+  await admin.createTopic({ name: 'single', replicationFactor: 1 });
+  const holder = (await admin.describeTopic('single')).partitions[0]!.leaderId;
+  const producer = client.producer({ value: 'string' });
+  const send = (topic: string, value = 'x') => producer.send({ topic, value });
+  return owning(stack, { folder, cluster, client, holder, send, proven: new Set<string>() });
+}
+
+/** Records the cluster until these alerts have fired. `each` keeps the trouble going. */
+async function expectAlerts(
+  scene: Scene,
+  names: readonly string[],
+  each?: (minute: number) => unknown,
+): Promise<Recording> {
+  const recording = new Recording(scene.cluster, scene.folder);
+  await until(`${names} fire`, async () => {
+    await recording.record(MINUTES, each);
+    const fired = await recording.fired();
+    return names.every((name) => fired.includes(name));
+  });
+  for (const name of names) scene.proven.add(name);
+  return recording;
+}
+
+/** Leaves this share of the disk free. */
+async function fillDisk(path: string, freeShare: number): Promise<Disposable> {
+  const { bavail, blocks, bsize } = statfsSync(path);
+  const file = `${path}/filler-${freeShare}`;
+  await execute('fallocate', ['-l', `${Math.floor(bavail - blocks * freeShare) * bsize}`, file]);
+  return { [Symbol.dispose]: () => rmSync(file) };
+}
+
+const sendTooLarge = (scene: Scene) => rejects(scene.send('t', 'x'.repeat(200_000)));
+
+/** Checks run in this order, and the last ones leave the cluster broken. */
+export const alertSuite: Suite<Scene> = {
+  name: 'alerts',
+  prepare,
+  checks: {
+    'promtool accepts the scrape settings and the rules': async () => {
+      const files = ['prometheus', 'kubernetes'].map((name) =>
+        deployPath(`prometheus/${name}.yaml`),
+      );
+      await runTool('promtool', 'check', 'config', ...files);
+    },
+    'a healthy cluster with a producer and a group raises no alert': async (scene) => {
+      const recording = new Recording(scene.cluster, scene.folder);
+      await scene.send('t');
+      let minutes = 0;
+      for await (const _ of scene.client.consumer({
+        group: 'g',
+        topics: ['t'],
+        from: 'earliest',
+      })) {
+        await recording.record(1, () => scene.send('t'));
+        if (++minutes === 2 * MINUTES) break;
+      }
+      deepStrictEqual(await recording.fired(), []);
+    },
+    'a group that has stopped reading': async (scene) => {
+      await Promise.all(Array.from({ length: 2_000 }, () => scene.send('t')));
+      await expectAlerts(scene, ['VarveGroupFallingBehind']);
+    },
+    'records that are too large': async (scene) => {
+      await expectAlerts(scene, ['VarveProduceErrors'], () => sendTooLarge(scene));
+    },
+    'each panel of the dashboard has data': async ({ cluster, folder }) => {
+      const recording = new Recording(cluster, folder);
+      await recording.record(3);
+      const dashboard = deployFile('grafana/varve.json')
+        .replaceAll('$cluster', 'main')
+        .replaceAll('$__rate_interval', '5m');
+      const panels: { targets?: { expr: string }[] }[] = JSON.parse(dashboard).panels;
+      await recording.answers(
+        panels.flatMap(({ targets = [] }) => targets.map(({ expr }) => expr)),
+      );
+    },
+    'a client that speaks the wrong protocol': async (scene) => {
+      const url = `http://${scene.cluster.node(1).address}`;
+      await expectAlerts(scene, ['VarveClientsRefused'], () => rejects(get(url)));
+    },
+    'too many connections': async (scene) => {
+      const { kafkaAddress, pid } = scene.cluster.node(1);
+      using sockets = new DisposableStack();
+      for (let open = readdirSync(`/proc/${pid}/fd`).length; open < 0.9 * FILE_HANDLES; open++) {
+        sockets.adopt(
+          connect(parseAddress(kafkaAddress)).on('error', () => {}),
+          (socket) => socket.destroy(),
+        );
+      }
+      await expectAlerts(scene, ['VarveFileHandlesLow']);
+    },
+    'a certificate that expires in a week': async (scene) => {
+      await makeCertificates(scene.folder, ['localhost'], 7);
+      process.kill(scene.cluster.node(1).pid, 'SIGHUP');
+      await expectAlerts(scene, ['VarveCertificateExpiring']);
+    },
+    'a leader of the metadata that changes all the time': async (scene) => {
+      await expectAlerts(scene, ['VarveFrequentElections'], (minute) =>
+        succeeds(scene.client.admin().transferLeadership(1 + (minute % 3))),
+      );
+    },
+    'a follower that keeps standing still': async (scene) => {
+      const { leaderId } = (await scene.client.admin().describeTopic('t')).partitions[0]!;
+      const follower = 1 + (leaderId % 3);
+      await expectAlerts(scene, ['VarveEventLoopBlocked', 'VarveProduceSlow'], async (minute) => {
+        if (minute % 3 !== 0) return;
+        scene.cluster.signal(follower, 'SIGSTOP');
+        const resumed = sleep(700).then(() => scene.cluster.signal(follower, 'SIGCONT'));
+        await Promise.all([scene.send('t'), resumed]);
+        await sleep(30);
+      });
+    },
+    'a disk that fills up': async (scene) => {
+      using _most = await fillDisk(scene.cluster.folder.path, 0.1);
+      const recording = await expectAlerts(scene, ['VarveDiskLow']);
+      deepStrictEqual((await recording.fired()).includes('VarveDiskFull'), false);
+      using _rest = await fillDisk(scene.cluster.folder.path, 0.03);
+      await expectAlerts(scene, ['VarveDiskFull']);
+    },
+    'a disk that hangs': async (scene) => {
+      const { path } = scene.cluster.folder;
+      await execute('fsfreeze', ['--freeze', path]);
+      const alerted = expectAlerts(scene, ['VarveDiskStalled']);
+      const thawed = alerted.finally(() => execute('fsfreeze', ['--unfreeze', path]));
+      await Promise.all([thawed, scene.send('single')]);
+    },
+    'a bit that flips': async (scene) => {
+      await scene.send('single');
+      await expectAlerts(scene, ['VarveCorruptBatches'], async (minute) => {
+        if (minute !== 1) return;
+        const bytes = readFileSync(segmentOf(scene));
+        bytes[65]! ^= 1;
+        writeFileSync(segmentOf(scene), bytes, { flag: 'r+' });
+        await rejects(
+          Array.fromAsync(
+            scene.client.consumer({ topics: ['single'], from: 'earliest', until: 'end' }),
+          ),
+        );
+      });
+    },
+    'a node that is down': async (scene) => {
+      await scene.cluster.node(scene.holder).stop();
+      const ofPartitions = ['Offline', 'BelowMinimum', 'UnderReplicated'].map(
+        (each) => `VarvePartitions${each}`,
+      );
+      await expectAlerts(scene, ['VarveNodeDown', 'VarveBrokerFenced', ...ofPartitions]);
+    },
+    'a segment that has lost its end': async (scene) => {
+      truncateSync(segmentOf(scene), 10);
+      await scene.cluster.start(scene.holder);
+      await expectAlerts(scene, ['VarvePartitionDamaged']);
+    },
+    'a lost majority': async (scene) => {
+      await Promise.all([2, 3].map((id) => scene.cluster.node(id).kill()));
+      await expectAlerts(scene, ['VarveNoController', 'VarveNodeNotReady']);
+    },
+    'each alert has fired above, and the manual names the real alerts and metrics': async (
+      scene,
+    ) => {
+      const alerts = deployFile('prometheus/alerts.yaml').match(/(?<=alert: )\w+/g)!;
+      deepStrictEqual(scene.proven, new Set(alerts));
+      const manual = deployFile('MONITORING.md');
+      deepStrictEqual(new Set(manual.match(/(?<=^\| `)Varve\w+/gm)), new Set(alerts));
+      const metrics = await metricsOf(scene.cluster.node(1));
+      const named = manual.match(/varve_(?!cluster)\w+/g)!;
+      deepStrictEqual(
+        named.filter((name) => !metrics.includes(`# TYPE ${name} `)),
+        [],
+      );
+    },
+  },
+};
+
+const segmentOf = ({ cluster, holder }: Scene): string =>
+  `${cluster.dataDir(holder)}/single-0/${'0'.repeat(20)}.log`;

@@ -1,0 +1,133 @@
+import { deepStrictEqual, match, rejects, strictEqual } from 'node:assert/strict';
+import { once } from 'node:events';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { request } from 'node:https';
+import { text } from 'node:stream/consumers';
+import { parse, parseAllDocuments } from 'yaml';
+import { SERVER_VERSION } from '../../../src/server/version.ts';
+import { freePort } from '../../support/cluster-processes.ts';
+import { MissingToolchainError, type Suite } from '../check.ts';
+import { execute } from '../command.ts';
+import {
+  Daemon,
+  deployFile,
+  deployPath,
+  makeCertificates,
+  owning,
+  renderChart,
+  runTool,
+  succeeds,
+  tool,
+} from './tools.ts';
+
+/** A Kubernetes API server without machines. */
+interface ApiServer extends AsyncDisposable {
+  /** Rejects if the server refuses a manifest, or warns of it. */
+  validate(manifests: string): Promise<void>;
+}
+
+async function startApiServer(folder: string): Promise<ApiServer> {
+  await using stack = new AsyncDisposableStack();
+  const etcd = `http://127.0.0.1:${await freePort()}`;
+  const port = await freePort();
+  stack.use(
+    new Daemon([
+      ...[await tool('etcd'), `--data-dir=${folder}/etcd`],
+      ...[`--listen-client-urls=${etcd}`, `--advertise-client-urls=${etcd}`],
+      `--listen-peer-urls=http://127.0.0.1:${await freePort()}`,
+    ]),
+  );
+  await makeCertificates(folder, ['localhost']);
+  const cert = `${folder}/server/tls.crt`;
+  const key = `${folder}/server/tls.key`;
+  const token = crypto.randomUUID();
+  writeFileSync(`${folder}/tokens`, `${token},test,1,system:masters\n`);
+  const server = stack.use(
+    new Daemon([
+      ...[await tool('kube-apiserver'), `--etcd-servers=${etcd}`, `--secure-port=${port}`],
+      ...['--bind-address=127.0.0.1', '--advertise-address=127.0.0.1'],
+      ...['--endpoint-reconciler-type=none', `--token-auth-file=${folder}/tokens`],
+      ...[`--tls-cert-file=${cert}`, `--tls-private-key-file=${key}`],
+      ...[`--service-account-key-file=${cert}`, `--service-account-signing-key-file=${key}`],
+      '--service-account-issuer=test',
+    ]),
+  );
+  const call = async (path: string, body?: object): Promise<void> => {
+    const sent = request(`https://127.0.0.1:${port}${path}`, {
+      method: body === undefined ? 'GET' : 'POST',
+      headers: { authorization: `Bearer ${token}`, 'content-type': 'application/json' },
+      ca: readFileSync(`${folder}/server/ca.crt`),
+    });
+    const [response] = await once(sent.end(JSON.stringify(body)), 'response');
+    const answer = await text(response);
+    const { warning } = response.headers;
+    if (response.statusCode >= 300 || warning) throw new Error(`${path}: ${warning ?? answer}`);
+  };
+  await server.ready(() => call('/readyz'));
+  const labels = { 'pod-security.kubernetes.io/warn': 'restricted' };
+  await call('/api/v1/namespaces', { metadata: { name: 'test', labels } });
+  return owning(stack, {
+    async validate(manifests: string) {
+      const objects = parseAllDocuments(manifests).map((document) => document.toJS());
+      strictEqual(objects.length, 4);
+      for (const object of objects) {
+        const api = object.apiVersion === 'v1' ? 'api/v1' : `apis/${object.apiVersion}`;
+        const path = `/${api}/namespaces/test/${object.kind.toLowerCase()}s`;
+        await call(`${path}?dryRun=All&fieldValidation=Strict`, object);
+      }
+    },
+  });
+}
+
+export const kubernetesSuite: Suite<ApiServer> = {
+  name: 'Kubernetes manifests',
+  prepare: startApiServer,
+  checks: {
+    'the chart passes helm lint, and names this version': async () => {
+      await runTool('helm', 'lint', '--strict', deployPath('helm'));
+      strictEqual(parse(deployFile('helm/Chart.yaml')).appVersion, SERVER_VERSION);
+    },
+    'the kustomize base is the chart with its default values': async () => {
+      strictEqual(deployFile('kustomize/varve.yaml'), await renderChart());
+    },
+    'an API server accepts the base under the restricted pod security standard': async (api) => {
+      const base = await runTool('kustomize', 'build', deployPath('kustomize'));
+      await api.validate(base);
+      await rejects(api.validate(base.replace('fsGroup:', 'fsGrup:')), /unknown field/);
+      await rejects(api.validate(base.replace('NonRoot: true', 'NonRoot: false')), /restricted/);
+    },
+    'it accepts the chart with other values': async (api) => {
+      const manifests = await renderChart({
+        ...{ replicas: 7, voters: 5, maintenance: true, onePerMachine: false },
+        ...{ tls: { enabled: false }, storage: { className: 'fast' }, priorityClassName: 'high' },
+        ...{ nodeSelector: { disk: 'ssd' }, tolerations: [{ operator: 'Exists' }] },
+        ...{ podAnnotations: { a: 'b' }, image: { tag: 'next', pullSecrets: [{ name: 'pull' }] } },
+        settings: { 'log.segment.bytes': 2 ** 30 },
+      });
+      await api.validate(manifests);
+      match(manifests, /VARVE_LOG_SEGMENT_BYTES\s+value: "1073741824"/);
+    },
+    'the chart refuses values that cannot work': async () => {
+      await rejects(renderChart({ replicas: 2 }), /voters is 3/);
+      await rejects(renderChart({ settings: { num: { partitions: 3 } } }), /is nested/);
+    },
+  },
+};
+
+export const systemdSuite: Suite<AsyncDisposable> = {
+  name: 'systemd unit',
+  async prepare() {
+    if (await succeeds(execute('systemd-analyze', ['--version'])))
+      return new AsyncDisposableStack();
+    throw new MissingToolchainError('there is no systemd-analyze');
+  },
+  checks: {
+    'systemd knows each line, and rates the exposure at most 2 of 10': async () => {
+      const unit = deployPath('systemd/varve.service');
+      // An unknown line is only a warning, and other units of the machine may have warnings, too.
+      const said = await execute('sh', ['-c', 'systemd-analyze verify "$0" 2>&1', unit]);
+      deepStrictEqual(said.match(/.*varve\.service.*/g), null);
+      await execute('systemd-analyze', ['security', '--offline=true', '--threshold=20', unit]);
+    },
+  },
+};

@@ -1,0 +1,104 @@
+import { deepStrictEqual, ok, strictEqual } from 'node:assert/strict';
+import { rmSync } from 'node:fs';
+import type { Client } from '../../../src/client/main.ts';
+import { ClusterProcesses, LONG_SESSIONS, until } from '../../support/cluster-processes.ts';
+import { run } from '../../support/processes.ts';
+import { releasedProgram } from '../../support/released-program.ts';
+import type { Suite } from '../check.ts';
+import { SteadyLoad } from '../outages/steady-load.ts';
+import { deployFile, get, owning, succeeds } from './tools.ts';
+
+const FIRST = [1, 2, 3];
+
+/** A cluster of the first release, with one producer that sends through all checks. */
+interface Site extends AsyncDisposable {
+  readonly cluster: ClusterProcesses;
+  readonly client: Client;
+  readonly load: SteadyLoad;
+}
+
+async function prepare(folder: string): Promise<Site> {
+  await using stack = new AsyncDisposableStack();
+  const cluster = stack.use(await ClusterProcesses.prepared(FIRST, ...LONG_SESSIONS));
+  const program = releasedProgram(folder);
+  for (const node of cluster.nodes.values()) node.program = program;
+  await cluster.start(...FIRST);
+  const client = stack.use(await cluster.connect());
+  const load = new SteadyLoad(client, 'NAME');
+  await load.begin({}, 1);
+  return owning(stack, { cluster, client, load });
+}
+
+/** Runs a command that the manual must show, apart from its numbers. */
+async function enter({ cluster }: Site, command: string): Promise<void> {
+  const manual = deployFile('README.md') + deployFile('DISASTERS.md');
+  ok(new RegExp(command.replace(/\d/g, '\\d')).test(manual), `the manual lacks "${command}"`);
+  const brokers = [...cluster.nodes.values()].map(({ address }) => address).join();
+  const { code, stderr } = await run([...command.split(' ').slice(1), '--brokers', brokers]);
+  strictEqual(code, 0, `${command}: ${stderr}`);
+}
+
+async function start({ cluster, load }: Site, id: number): Promise<void> {
+  await cluster.start(id);
+  const probe = `http://${cluster.node(id).httpAddress}/readyz/replicas`;
+  await until(`node ${id} is in sync`, () => succeeds(get(probe)));
+  await load.goOn(100);
+}
+
+async function restartEach(site: Site): Promise<void> {
+  for (const [id, node] of site.cluster.nodes) {
+    strictEqual(await node.stop(), 0);
+    node.program = undefined;
+    await start(site, id);
+  }
+}
+
+async function voters({ client }: Site): Promise<number[]> {
+  const { members } = await client.admin().describeQuorum();
+  return members.flatMap(({ role, nodeId }) => (role === 'voter' ? [nodeId] : [])).sort();
+}
+
+/** Follows deploy/README.md on one machine. Each check goes on where the last one ended. */
+export const manualSuite: Suite<Site> = {
+  name: 'operations manual',
+  prepare,
+  checks: {
+    'upgrade from the first release, node by node': async (site) => {
+      await restartEach(site);
+      await enter(site, 'varve cluster upgrade');
+      await enter(site, 'varve topic alter NAME --replication-factor 3');
+      await until('there are three copies', async () => {
+        const { partitions } = await site.client.admin().describeTopic('NAME');
+        return partitions.every(({ isrIds }) => isrIds.length === 3);
+      });
+    },
+    'restart node by node, with three replicas': restartEach,
+    'replace a disk': async (site) => {
+      await site.cluster.node(3).kill();
+      rmSync(site.cluster.dataDir(3), { recursive: true });
+      await enter(site, 'varve broker replace 3');
+      await start(site, 3);
+      deepStrictEqual(await voters(site), FIRST);
+    },
+    'move to other machines, one by one': async (site) => {
+      const { cluster } = site;
+      for (const old of FIRST) {
+        const fresh = old + FIRST.length;
+        await cluster.add(fresh, ...LONG_SESSIONS);
+        await start(site, fresh);
+        await enter(site, `varve quorum add-voter ${fresh}`);
+        await enter(site, `varve broker drain ${old}`);
+        strictEqual(await cluster.node(old).stop(), 0);
+        await enter(site, `varve quorum remove-voter ${old}`);
+        await enter(site, `varve broker remove ${old}`);
+      }
+      deepStrictEqual(await voters(site), [4, 5, 6]);
+      await enter(site, 'varve cluster health');
+    },
+    'no send has failed meanwhile, and each record is there once': async ({ load }) => {
+      await load.goOn(100);
+      await load.end();
+      deepStrictEqual(await load.differences(), { lost: 0, doubled: 0 });
+    },
+  },
+};

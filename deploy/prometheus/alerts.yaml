@@ -5,14 +5,14 @@ groups:
       - alert: VarveNoController
         expr: max by (varve_cluster) (varve_quorum_has_leader) == 0
         for: 1m
-        labels: {severity: critical}
+        labels: { severity: critical }
         annotations:
           summary: "No node leads the metadata of {{ $labels.varve_cluster }}."
 
       - alert: VarveFrequentElections
         expr: max by (varve_cluster) (changes(varve_quorum_epoch[15m])) > 5
         for: 1m
-        labels: {severity: warning}
+        labels: { severity: warning }
         annotations:
           summary: "The voters of {{ $labels.varve_cluster }} elect again and again."
 
@@ -20,28 +20,28 @@ groups:
       - alert: VarveBrokerFenced
         expr: max by (varve_cluster) (varve_broker_fenced_brokers and on (varve_cluster, instance) varve_quorum_is_leader == 1) > 0
         for: 5m
-        labels: {severity: warning}
+        labels: { severity: warning }
         annotations:
           summary: "{{ $value }} brokers of {{ $labels.varve_cluster }} are out of service."
 
       - alert: VarvePartitionsOffline
         expr: max by (varve_cluster) (varve_broker_ailing_partitions{problem="offline"} and on (varve_cluster, instance) varve_quorum_is_leader == 1) > 0
         for: 1m
-        labels: {severity: critical}
+        labels: { severity: critical }
         annotations:
           summary: "{{ $value }} partitions of {{ $labels.varve_cluster }} have no leader."
 
       - alert: VarvePartitionsBelowMinimum
         expr: max by (varve_cluster) (varve_broker_ailing_partitions{problem="below-minimum"} and on (varve_cluster, instance) varve_quorum_is_leader == 1) > 0
         for: 1m
-        labels: {severity: critical}
+        labels: { severity: critical }
         annotations:
           summary: "{{ $value }} partitions of {{ $labels.varve_cluster }} have too few replicas in sync to take records."
 
       - alert: VarvePartitionsUnderReplicated
         expr: max by (varve_cluster) (varve_broker_ailing_partitions{problem="under-replicated"} and on (varve_cluster, instance) varve_quorum_is_leader == 1) > 0
         for: 10m
-        labels: {severity: warning}
+        labels: { severity: warning }
         annotations:
           summary: "{{ $value }} partitions of {{ $labels.varve_cluster }} lack a replica."
 
@@ -50,35 +50,35 @@ groups:
       - alert: VarveNodeDown
         expr: up{job="varve"} == 0
         for: 2m
-        labels: {severity: warning}
+        labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} does not answer."
 
       - alert: VarveNodeNotReady
         expr: varve_server_ready == 0
         for: 5m
-        labels: {severity: warning}
+        labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} runs but does not serve."
 
       - alert: VarveEventLoopBlocked
         expr: max_over_time(nodejs_eventloop_lag_max_seconds{job="varve"}[3m]) > 0.5
         for: 10m
-        labels: {severity: warning}
+        labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} keeps standing still for {{ $value | humanizeDuration }}."
 
       - alert: VarveFileHandlesLow
         expr: process_open_fds{job="varve"} / process_max_fds > 0.8
         for: 5m
-        labels: {severity: warning}
+        labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its file handles."
 
       - alert: VarveCertificateExpiring
         expr: varve_server_certificate_expiry_seconds - time() < 14 * 86400
         for: 5m
-        labels: {severity: warning}
+        labels: { severity: warning }
         annotations:
           summary: "The certificate in {{ $labels.settings }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}."
 
@@ -87,35 +87,35 @@ groups:
       - alert: VarveDiskLow
         expr: varve_log_disk_free_bytes / varve_log_disk_size_bytes < 0.15
         for: 5m
-        labels: {severity: warning}
+        labels: { severity: warning }
         annotations:
           summary: "The disk of {{ $labels.instance }} has {{ $value | humanizePercentage }} free."
 
       - alert: VarveDiskFull
         expr: varve_log_disk_full == 1
         for: 1m
-        labels: {severity: critical}
+        labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} refuses records, because its disk is full."
 
       - alert: VarveDiskStalled
         expr: varve_log_disk_stalled == 1
         for: 1m
-        labels: {severity: critical}
+        labels: { severity: critical }
         annotations:
           summary: "The disk of {{ $labels.instance }} does not answer."
 
       # increase() cannot see the first damage, with which the series begins.
       - alert: VarveCorruptBatches
         expr: increase(varve_log_corrupt_batches_total[60m]) > 0 or (varve_log_corrupt_batches_total > 0 unless varve_log_corrupt_batches_total offset 60m)
-        labels: {severity: warning}
+        labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} has found damaged records on its disk."
 
       - alert: VarvePartitionDamaged
         expr: varve_log_damaged_partitions > 0
         for: 2m
-        labels: {severity: critical}
+        labels: { severity: critical }
         annotations:
           summary: "{{ $value }} damaged partitions on {{ $labels.instance }} are out of service."
 
@@ -124,7 +124,7 @@ groups:
       - alert: VarveProduceSlow
         expr: histogram_quantile(0.99, rate(varve_broker_produce_seconds_bucket[5m])) > 0.5
         for: 10m
-        labels: {severity: warning}
+        labels: { severity: warning }
         annotations:
           summary: "One in a hundred writes to {{ $labels.instance }} takes {{ $value | humanizeDuration }} or more."
 
@@ -132,20 +132,20 @@ groups:
       - alert: VarveProduceErrors
         expr: rate(varve_broker_produce_errors_total{error!="NOT_LEADER_OR_FOLLOWER"}[5m]) > 0
         for: 10m
-        labels: {severity: warning}
+        labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} keeps refusing records with {{ $labels.error }}."
 
       - alert: VarveClientsRefused
         expr: rate(varve_peers_refused_total[5m]) > 0
         for: 10m
-        labels: {severity: warning}
+        labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} keeps refusing connections or calls."
 
       - alert: VarveGroupFallingBehind
         expr: sum by (varve_cluster, group, topic) (varve_group_lag > 1000 and delta(varve_group_lag[10m]) >= 0)
         for: 15m
-        labels: {severity: warning}
+        labels: { severity: warning }
         annotations:
           summary: "Group {{ $labels.group }} is {{ $value }} records behind in {{ $labels.topic }}, and does not catch up."

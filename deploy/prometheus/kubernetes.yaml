@@ -7,12 +7,13 @@ scrape_configs:
     kubernetes_sd_configs:
       - role: pod
         selectors:
-          - {role: pod, label: app.kubernetes.io/name=varve}
+          - { role: pod, label: app.kubernetes.io/name=varve }
     relabel_configs:
       - source_labels: [__meta_kubernetes_pod_container_port_name]
         regex: http
         action: keep
-      - source_labels: [__meta_kubernetes_namespace, __meta_kubernetes_pod_label_app_kubernetes_io_instance]
+      - source_labels:
+          [__meta_kubernetes_namespace, __meta_kubernetes_pod_label_app_kubernetes_io_instance]
         separator: /
         target_label: varve_cluster
       # The address of a pod changes with each restart, and its name does not.

@@ -5,6 +5,7 @@ scrape_configs:
   - job_name: varve
     scrape_interval: 15s
     static_configs:
-      - targets: ["varve-1.example.com:9644", "varve-2.example.com:9644", "varve-3.example.com:9644"]
+      - targets:
+          ["varve-1.example.com:9644", "varve-2.example.com:9644", "varve-3.example.com:9644"]
         labels:
           varve_cluster: main

@@ -20,7 +20,7 @@ test.each([
   ],
   [
     ['varve', 'quorum', ''],
-    ['describe', 'add-voter', 'remove-voter', 'transfer'],
+    ['describe', 'add-voter', 'remove-voter', 'transfer', 'recover', 'rejoin'],
   ],
   [['varve', 'quorum', 'remove-voter', '1', '--f'], ['--force']],
   [

@@ -56,6 +56,8 @@ test('the commands are those of the documentation', () => {
     'quorum add-voter',
     'quorum remove-voter',
     'quorum transfer',
+    'quorum recover',
+    'quorum rejoin',
     'log',
     'log dump',
     'log verify',

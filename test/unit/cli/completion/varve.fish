@@ -3,7 +3,7 @@ function __varve_at
     set -l place ''
     for word in (commandline -opc)[2..-1]
         set -l next (string trim -- "$place $word")
-        if contains -- "$next" 'start' 'local' 'topic' 'topic create' 'topic list' 'topic describe' 'topic alter' 'topic delete' 'produce' 'consume' 'replay' 'offsets' 'group' 'group list' 'group describe' 'group reset' 'group delete' 'group delete-offsets' 'cluster' 'cluster upgrade' 'cluster describe' 'cluster health' 'broker' 'broker list' 'broker drain' 'broker remove' 'broker replace' 'partition' 'partition describe' 'partition reassign' 'partition elect' 'partition begin-anew' 'quorum' 'quorum describe' 'quorum add-voter' 'quorum remove-voter' 'quorum transfer' 'log' 'log dump' 'log verify' 'log adopt' 'snapshot' 'snapshot dump' 'config' 'config show' 'config set' 'config unset' 'config docs' 'completion'
+        if contains -- "$next" 'start' 'local' 'topic' 'topic create' 'topic list' 'topic describe' 'topic alter' 'topic delete' 'produce' 'consume' 'replay' 'offsets' 'group' 'group list' 'group describe' 'group reset' 'group delete' 'group delete-offsets' 'cluster' 'cluster upgrade' 'cluster describe' 'cluster health' 'broker' 'broker list' 'broker drain' 'broker remove' 'broker replace' 'partition' 'partition describe' 'partition reassign' 'partition elect' 'partition begin-anew' 'quorum' 'quorum describe' 'quorum add-voter' 'quorum remove-voter' 'quorum transfer' 'quorum recover' 'quorum rejoin' 'log' 'log dump' 'log verify' 'log adopt' 'snapshot' 'snapshot dump' 'config' 'config show' 'config set' 'config unset' 'config docs' 'completion'
             set place "$next"
         end
     end
@@ -267,6 +267,8 @@ complete -c varve -n '__varve_at \'quorum\'' -f -a describe -d 'show the leader,
 complete -c varve -n '__varve_at \'quorum\'' -f -a add-voter -d 'let a node vote that runs as an observer and has caught up'
 complete -c varve -n '__varve_at \'quorum\'' -f -a remove-voter -d 'take a node out of the quorum'
 complete -c varve -n '__varve_at \'quorum\'' -f -a transfer -d 'make another voter the leader'
+complete -c varve -n '__varve_at \'quorum\'' -f -a recover -d 'make a node the only voter, after the majority was lost for good'
+complete -c varve -n '__varve_at \'quorum\'' -f -a rejoin -d 'let another node join the recovered cluster with its records'
 complete -c varve -n '__varve_at \'quorum\'' -l help -d 'show help'
 complete -c varve -n '__varve_at \'quorum describe\'' -l json -d 'print JSON'
 complete -c varve -n '__varve_at \'quorum describe\'' -l brokers -r -d 'brokers to begin with (default: 127.0.0.1:9095, or VARVE_BROKERS)'
@@ -293,6 +295,13 @@ complete -c varve -n '__varve_at \'quorum transfer\'' -l tls-ca -r -d 'authoriti
 complete -c varve -n '__varve_at \'quorum transfer\'' -l tls-cert -r -d 'certificate to present, as PEM'
 complete -c varve -n '__varve_at \'quorum transfer\'' -l tls-key -r -d 'private key of the certificate, as PEM'
 complete -c varve -n '__varve_at \'quorum transfer\'' -l help -d 'show help'
+complete -c varve -n '__varve_at \'quorum recover\'' -l yes -d 'do it; otherwise only say what may be missing'
+complete -c varve -n '__varve_at \'quorum recover\'' -l json -d 'print JSON'
+complete -c varve -n '__varve_at \'quorum recover\'' -l help -d 'show help'
+complete -c varve -n '__varve_at \'quorum rejoin\'' -l cluster-id -r -d 'the new id that recover has printed'
+complete -c varve -n '__varve_at \'quorum rejoin\'' -l yes -d 'do it; otherwise only say what the node gives up'
+complete -c varve -n '__varve_at \'quorum rejoin\'' -l json -d 'print JSON'
+complete -c varve -n '__varve_at \'quorum rejoin\'' -l help -d 'show help'
 complete -c varve -n '__varve_at \'log\'' -f -a dump -d 'show the batches'
 complete -c varve -n '__varve_at \'log\'' -f -a verify -d 'check batches, indexes and snapshots'
 complete -c varve -n '__varve_at \'log\'' -f -a adopt -d 'make partitions of a Kafka this node\'s, after their folders were copied in'

@@ -94,6 +94,19 @@ test('an old majority that has returned stops when it reaches the recovered node
   expect(cluster.node(1).fatal).toEqual([]);
 });
 
+test('a cluster can be recovered again, also when positions outgrow 32 bits', async () => {
+  const cluster = await disaster();
+  for (let round = 0; round < 5; round++) {
+    await rejoin(cluster, 2, await recover(cluster, 1));
+    await cluster.run(startAll(cluster, 1, 2));
+    await cluster.call(1, adminMethods.addVoter, { nodeId: 2 });
+    await cluster.pass(2_000);
+    const { topics } = await cluster.call(2, adminMethods.describeTopics, { names: ['shared'] });
+    expect(topics[0].partitions[0].isrIds.toSorted()).toEqual([1, 2]);
+    for (const id of [1, 2]) cluster.crash(id, 'power');
+  }
+});
+
 test('a mistyped id is refused, and so is a node that was recovered by itself', async () => {
   const cluster = await disaster();
   const clusterId = await recover(cluster, 1);

@@ -1,8 +1,9 @@
 import type { Random } from '../env/ports.ts';
 import { isActive, type MetadataImage, replay } from '../metadata/image.ts';
 import type { MetadataRecord, PartitionRecord } from '../metadata/metadata-records.ts';
+import { firstLeaderEpoch } from '../metadata/recovery-gaps.ts';
 import { assert } from '../model/assert.ts';
-import { leaderEpoch, type NodeId, type TopicId } from '../model/ids.ts';
+import type { NodeId, TopicId } from '../model/ids.ts';
 import type { ControllerConfig } from './controller-config.ts';
 import { type Refusal, refuse } from './refusal.ts';
 import type { TopicConfigRules } from './topic-configs.ts';
@@ -76,7 +77,7 @@ export class ChangePlan {
  * leads. Replicas that are out of service join the in-sync set later.
  */
 export function newPartitions(
-  { brokers }: MetadataImage,
+  { brokers, topics }: MetadataImage,
   topicId: TopicId,
   firstIndex: number,
   placed: readonly (readonly NodeId[])[],
@@ -88,7 +89,7 @@ export function newPartitions(
       ...{ type: 'partition', topicId, index: firstIndex + i, replicas, isr },
       ...{ eligible: [], adding: [], removing: [] },
       leader: isr[0]!,
-      leaderEpoch: leaderEpoch(0),
+      leaderEpoch: firstLeaderEpoch(topics.get(topicId)),
       partitionEpoch: 0,
     };
   });

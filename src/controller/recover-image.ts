@@ -1,18 +1,10 @@
 import type { MetadataImage } from '../metadata/image.ts';
 import type { MetadataRecord } from '../metadata/metadata-records.ts';
+import { EPOCH_GAP, PRODUCER_ID_GAP } from '../metadata/recovery-gaps.ts';
 import { leaderEpoch, type NodeId, producerId } from '../model/ids.ts';
 import { ChangePlan } from './change-plan.ts';
 import { fenceBrokers } from './fence-brokers.ts';
 import { resignLeaderships } from './partition-changes.ts';
-
-/**
- * The lost voters may have handed out numbers that the survivor never saw. Clients and the logs of
- * other brokers still hold them, so a recovery skips far more than can have been used. Epochs have
- * 31 bits; positions and producer ids have 53.
- */
-export const EPOCH_GAP = 1_000_000;
-export const POSITION_GAP = 1_000_000_000;
-const PRODUCER_ID_GAP = 1_000_000_000;
 
 /**
  * The metadata with which one node continues after the majority of the voters was lost. All other

@@ -179,7 +179,7 @@ async function openLogs(
   const defaults = parseSettings(topicLogDefaultSettings, SETTINGS);
   const directory = await data.openLogs(
     {
-      describe: ({ topic }, topicId) => describeLog(image, topic, topicId, defaults),
+      describe: (partition, topicId) => describeLog(image, partition, topicId, defaults),
       // Retention has to wait for a node that serves.
       highWatermark: (log) => log.logStartOffset,
       onFailure,

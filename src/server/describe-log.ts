@@ -1,17 +1,20 @@
 import { type TopicLogConfig, topicLogConfig } from '../log/topic-config.ts';
 import type { MetadataImage } from '../metadata/image.ts';
-import type { TopicId } from '../model/ids.ts';
+import { firstLeaderEpoch } from '../metadata/recovery-gaps.ts';
+import type { TopicId, TopicPartition } from '../model/ids.ts';
 import { topicDefaultsOf } from '../replication/dynamic-settings.ts';
 
 /** What the metadata say of a log that was found: the settings of its topic, or why it has none. */
 export function describeLog(
   image: MetadataImage,
-  topic: string,
+  { topic, partition }: TopicPartition,
   topicId: TopicId,
   defaults: TopicLogConfig,
 ): TopicLogConfig | 'deleted' | 'unknown' {
   const known = image.topics.get(topicId);
   if (known?.name === topic) {
+    // The partition was added in metadata that a recovery has lost.
+    if (partition >= known.partitions.length && firstLeaderEpoch(known) > 0) return 'unknown';
     return topicLogConfig(topicDefaultsOf(image, defaults), known.configs);
   }
   return image.removedTopics.has(topicId) ? 'deleted' : 'unknown';

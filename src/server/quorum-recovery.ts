@@ -1,8 +1,9 @@
 import { encodedRecords, replayed } from '../controller/metadata-replica.ts';
-import { EPOCH_GAP, POSITION_GAP, recoverImage } from '../controller/recover-image.ts';
+import { recoverImage } from '../controller/recover-image.ts';
 import type { Env } from '../env/ports.ts';
 import { readIdentity } from '../log/identity.ts';
 import { emptyImage, type MetadataImage, topicsByName } from '../metadata/image.ts';
+import { EPOCH_GAP, POSITION_GAP } from '../metadata/recovery-gaps.ts';
 import { leaderEpoch, type NodeId, partitionName } from '../model/ids.ts';
 import { isRecoveredFrom, recoveredClusterId } from '../quorum/recovered-cluster-id.ts';
 import { encodeSnapshot } from '../quorum/snapshot-chunks.ts';

@@ -260,7 +260,7 @@ export class Server {
     // The metadata go on to change while the logs are opened; the broker carries out what was changed.
     const { image } = replica;
     const owner: LogDirectoryOwner = {
-      describe: ({ topic }, topicId) => describeLog(image, topic, topicId, topicDefaults),
+      describe: (partition, topicId) => describeLog(image, partition, topicId, topicDefaults),
       highWatermark: (log) => this.#broker?.highWatermark(log) ?? log.logStartOffset,
       onFailure: (error) => this.#fail(error),
       onFlushStall: (stalledMs) => logger.warn({ stalledMs }, 'the disk does not answer'),

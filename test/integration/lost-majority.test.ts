@@ -1,4 +1,4 @@
-import { rmSync } from 'node:fs';
+import { readdirSync, rmSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { ClusterProcesses, LONG_SESSIONS, until } from '../support/cluster-processes.ts';
 import { run } from '../support/processes.ts';
@@ -26,8 +26,12 @@ test('a cluster that has lost its majority becomes three again, with its records
   await inSync();
   // The others go on without the survivor, so node 3 will return with another history.
   await cluster.node(1).kill();
-  await using other = client.producer({ value: 'string' });
-  await other.send({ topic: 't', partition: 0, value: 'lost' });
+  await cluster.ask(2, 'topic', 'alter', 't', '--partitions', '4');
+  {
+    await using late = await cluster.connect(2);
+    const other = late.producer({ value: 'string' });
+    for (const partition of [0, 3]) await other.send({ topic: 't', partition, value: 'lost' });
+  }
   await Promise.all([2, 3].map((id) => cluster.node(id).kill()));
   rmSync(cluster.dataDir(2), { recursive: true });
 
@@ -46,6 +50,7 @@ test('a cluster that has lost its majority becomes three again, with its records
   expect((await rejoin('--yes')).code).toBe(0);
   await admin.replaceBroker(2);
   await cluster.start(2, 3);
+  expect(readdirSync(cluster.dataDir(3))).toContainEqual(expect.stringMatching(/^t-3\..*-stray$/));
   for (const id of [2, 3]) await admin.addVoter(id);
   await send('d', 'e', 'f');
   await inSync();

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { newPartitions } from '../../../src/controller/change-plan.ts';
 import { replayed } from '../../../src/controller/metadata-replica.ts';
 import { emptyImage, topicByName } from '../../../src/metadata/image.ts';
 import { MetadataQuorum } from '../../../src/quorum/metadata-quorum.ts';
@@ -56,6 +57,8 @@ test('a recovery skips the epochs and producer ids of the lost metadata', async 
     const { leaderEpoch } = topicByName(lost, 'shared').partitions[index];
     expect(partition.leaderEpoch).toBeGreaterThan(leaderEpoch);
     expect(partition).toMatchObject({ isr: [1], eligible: [] });
+    const [added] = newPartitions(recovered, topicByName(lost, 'shared').topicId, 3, [[1]]);
+    expect(added.leaderEpoch).toBeGreaterThan(leaderEpoch);
   }
 });
 

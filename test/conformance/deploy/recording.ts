@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ClusterProcesses } from '../../support/cluster-processes.ts';
 import { metricsOf } from '../../support/processes.ts';
-import { deployPath, runTool } from './tools.ts';
+import { deployPath, promtool } from './tools.ts';
 
 /**
  * Real scrapes of a cluster, which promtool evaluates with the unchanged alert rules. Each scrape
@@ -77,6 +77,6 @@ export class Recording {
     };
     const rules = [deployPath('prometheus/alerts.yaml')];
     writeFileSync(this.#file, JSON.stringify({ rule_files: rules, tests: [test] }));
-    await runTool('promtool', 'test', 'rules', this.#file);
+    await promtool('test', 'rules', this.#file);
   }
 }

@@ -1,11 +1,12 @@
 import { type ChildProcess, spawn } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { devNull } from 'node:os';
 import { join } from 'node:path';
 import { until } from '../../support/cluster-processes.ts';
 import { LineOutput } from '../../support/processes.ts';
 import { installOnce } from '../cache.ts';
 import { execute } from '../command.ts';
+import { unpackDebian } from '../kafka/debian-packages.ts';
 
 export const PROJECT = join(import.meta.dirname, '../../..');
 export const deployPath = (name: string): string => join(PROJECT, 'deploy', name);
@@ -13,7 +14,7 @@ export const deployFile = (name: string): string => readFileSync(deployPath(name
 
 const PACKAGES = [
   ...['kubernetes-helm=4.2.0', 'kustomize=5.8.1', 'kubernetes-server=1.34.3', 'etcd=3.4.16'],
-  ...['docker-compose=5.5.1', 'prometheus=2.34.0'],
+  'docker-compose=5.5.1',
 ];
 
 /** The path of a program of these conda-forge packages. Installing them takes micromamba. */
@@ -30,6 +31,16 @@ export const runTool = async (name: string, ...args: readonly string[]): Promise
   execute(await tool(name), args, {
     env: { KUBECONFIG: devNull, DOCKER_HOST: `unix://${devNull}` },
   });
+
+/** Runs Debian's promtool: the Prometheus of conda-forge lacks it. */
+export async function promtool(...args: readonly string[]): Promise<string> {
+  const folder = await installOnce('promtool', 'debian', async (target) => {
+    await unpackDebian(target, ['prometheus']);
+    // Newer releases of Debian have a separate package.
+    if (!existsSync(`${target}/usr/bin/promtool`)) await unpackDebian(target, ['promtool']);
+  });
+  return await execute(`${folder}/usr/bin/promtool`, args);
+}
 
 /** The manifests of the chart with these top-level values changed. */
 export function renderChart(values: object = {}, release = 'varve'): Promise<string> {

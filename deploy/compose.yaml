@@ -25,6 +25,7 @@ x-node: &node
 
 x-settings: &settings
   VARVE_INSECURE: "true"
+  VARVE_CONSOLE_ENABLE: "true"
   VARVE_CONTROLLER_QUORUM_VOTERS: 1@varve-1:9093,2@varve-2:9093,3@varve-3:9093
   VARVE_PEER_LISTENER: 0.0.0.0:9093
   VARVE_GRPC_LISTENER: 0.0.0.0:9095

@@ -290,8 +290,9 @@ export class Broker {
     // The caller handles errors.
     fetch.answered.then(
       (answers) => {
-        for (const { source, batches } of answers)
-          if (source) this.#meters.fetched(source, batches);
+        for (const { source, batches } of answers) {
+          if (source !== undefined) this.#meters.fetched(source, batches);
+        }
       },
       () => {},
     );

@@ -127,9 +127,10 @@ async function runCompose(hosts: Hosts): Promise<void> {
   }
   const outside: Exec = ([, ...args], input) =>
     executeLine([process.execPath, `${PROJECT}/src/cli/main.ts`, ...args], input);
-  await withContainers(hosts, containers, '9644/readyz', () =>
-    roundTrip(outside, '--brokers', containers[0]!.env['VARVE_GRPC_ADVERTISED_LISTENER']!),
-  );
+  await withContainers(hosts, containers, '9644/readyz', async () => {
+    await roundTrip(outside, '--brokers', containers[0]!.env['VARVE_GRPC_ADVERTISED_LISTENER']!);
+    ok((await get(`http://${hosts.wires.host(1)}:9644/`)).includes('<html'), 'it has the console');
+  });
 }
 
 async function runChart(hosts: Hosts): Promise<void> {

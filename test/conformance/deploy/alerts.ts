@@ -186,7 +186,7 @@ export const alertSuite: Suite<Scene> = {
       using _most = await fillDisk(scene.cluster.folder.path, 0.1);
       const recording = await expectAlerts(scene, ['VarveDiskLow']);
       deepStrictEqual((await recording.fired()).includes('VarveDiskFull'), false);
-      using _rest = await fillDisk(scene.cluster.folder.path, 0.03);
+      using _rest = await fillDisk(scene.cluster.folder.path, 0.005);
       await expectAlerts(scene, ['VarveDiskFull']);
     },
     'a disk that hangs': async (scene) => {

@@ -1,4 +1,5 @@
 import * as v from 'valibot';
+import type { TopicDescription } from '../client/admin-calls.ts';
 import { Refusal } from './refusal.ts';
 
 export type Schema<T> = v.GenericSchema<unknown, T>;
@@ -30,6 +31,19 @@ export const offsetOrTime: Schema<{ offset: number } | { timestampMs: number }> 
   [v.strictObject({ offset }), v.strictObject({ timestampMs: offset })],
   'must be an offset, or a time from 1970 on',
 );
+
+/** All partitions of a topic, or the chosen one, which must exist. */
+export function partitionsOf(
+  { name, partitions }: TopicDescription,
+  chosen: number | undefined,
+): TopicDescription['partitions'] {
+  if (chosen === undefined) return partitions;
+  if (chosen < partitions.length) return [partitions[chosen]!];
+  throw new Refusal(
+    404,
+    `topic ${name} has partitions 0 to ${partitions.length - 1}, not ${chosen}`,
+  );
+}
 
 export type Fields<Entries extends v.ObjectEntries> = v.InferOutput<
   v.StrictObjectSchema<Entries, undefined>

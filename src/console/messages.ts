@@ -4,18 +4,25 @@ import type { Client } from '../client/client.ts';
 import type { ClientEnv } from '../client/client-env.ts';
 import type { Consumer } from '../client/consumer.ts';
 import { VarveError } from '../client/errors.ts';
-import { mapLimited } from '../log/serial-lane.ts';
+import type { Clock } from '../env/ports.ts';
+import { forEachLimited } from '../log/serial-lane.ts';
 import { partitionName } from '../model/ids.ts';
+import type { PartitionDescription } from '../rpc/admin-messages.ts';
 import type { Input, Message, MessagePage, MessageQuery } from './api.ts';
+import { partitionsOf } from './inputs.ts';
 import { PartitionScan, type ScanParts } from './partition-scan.ts';
 import { matcherOf, messageOf, WHOLE } from './record-view.ts';
 import { Refusal } from './refusal.ts';
 import { BRIEFLY } from './usage.ts';
 
 const PAGE_SIZE = 50;
-/** After this time a page begins no further read, and says how far it has come. */
+/** The offsets that the first reads of a search cover together. */
+const SEARCH_WINDOW = 20_000;
+/** The time for a first read of each partition, without which the order is not known. */
+const FIRST_READS_MS = 10_000;
+/** So long after those a page begins no further read, and says how far it has come. */
 const BUDGET_MS = 2_000;
-const READS_AT_A_TIME = 8;
+const READS_AT_A_TIME = 16;
 const WARNINGS_MAX = 5;
 
 export interface Reading {
@@ -28,11 +35,13 @@ export interface Reading {
 export async function readMessages(query: MessageQuery, reading: Reading): Promise<MessagePage> {
   const { topic, cursor, since } = query;
   const { clock, timers } = reading.env;
-  const { ranges, warnings } = await findRanges(query, reading.client.admin());
+  const warnings = new Set<string>();
+  const ranges = await findRanges(query, reading.client.admin(), warnings);
+  const window = (query.key ?? query.text) === undefined ? 2 * PAGE_SIZE : SEARCH_WINDOW;
   const parts: ScanParts = {
     isBackward: query.order === 'newest',
     limit: PAGE_SIZE,
-    firstWindow: Math.ceil((2 * PAGE_SIZE) / (ranges.length + 1)),
+    firstWindow: Math.max(4, Math.ceil(window / ranges.length)),
     matches: matcherOf(query),
     open: (partition, offset) => consumerAt({ topic, partition, offset }, reading),
     pause: () => new Promise((resolve) => timers.nextTurn(resolve)),
@@ -46,8 +55,7 @@ export async function readMessages(query: MessageQuery, reading: Reading): Promi
   });
   const remaining = (): number => scans.reduce((sum, scan) => sum + scan.remaining, 0);
   const total = remaining();
-  const deadlineMs = clock.monotonicMs() + BUDGET_MS;
-  const messages = await merge(scans, () => clock.monotonicMs() < deadlineMs, warnings);
+  const messages = await merge(scans, clock, warnings);
   return {
     messages,
     covered: total - remaining(),
@@ -58,7 +66,7 @@ export async function readMessages(query: MessageQuery, reading: Reading): Promi
       ...Object.fromEntries(scans.map((scan) => [scan.partition, scan.cursor])),
     },
     ends: { ...since, ...Object.fromEntries(ranges.map(({ partition, end }) => [partition, end])) },
-    warnings: warnings.slice(0, WARNINGS_MAX),
+    warnings: [...warnings].slice(0, WARNINGS_MAX),
   };
 }
 
@@ -76,19 +84,24 @@ export async function readMessage(place: Input<'message'>, reading: Reading): Pr
 
 async function merge(
   scans: readonly PartitionScan[],
-  hasTime: () => boolean,
-  warnings: string[],
+  clock: Clock,
+  warnings: Set<string>,
 ): Promise<Message[]> {
   const failed = new Set<PartitionScan>();
+  let deadlineMs = clock.monotonicMs() + FIRST_READS_MS;
   const canRead = (scan: PartitionScan): boolean =>
-    scan.remaining > 0 && !failed.has(scan) && hasTime();
+    scan.remaining > 0 && !failed.has(scan) && clock.monotonicMs() < deadlineMs;
   const read = (scan: PartitionScan): Promise<void> =>
     scan.read().catch((error: unknown) => {
-      if (!VarveError.is(error)) throw error;
+      warn(warnings, error);
       failed.add(scan);
-      warnings.push(error.message);
     });
-  await mapLimited(scans, READS_AT_A_TIME, async (scan) => canRead(scan) && (await read(scan)));
+  await forEachLimited(scans, READS_AT_A_TIME, async (scan) => {
+    if (canRead(scan)) await read(scan);
+    else if (scan.remaining > 0)
+      warnings.add('This page had no time for all partitions. Choose one to see its messages.');
+  });
+  deadlineMs = clock.monotonicMs() + BUDGET_MS;
   const messages: Message[] = [];
   while (messages.length < PAGE_SIZE) {
     const open = scans.filter((scan) => scan.found.length > 0 || canRead(scan));
@@ -110,39 +123,43 @@ interface Range {
 async function findRanges(
   { topic, partition: only, from = { offset: 0 } }: MessageQuery,
   admin: Admin,
-): Promise<{ ranges: Range[]; warnings: string[] }> {
-  const { partitions } = await admin.describeTopic(topic);
-  const chosen = partitions.filter(({ partition }) => partition === (only ?? partition));
-  if (chosen.length === 0) {
-    throw new Refusal(
-      404,
-      `topic ${topic} has partitions 0 to ${partitions.length - 1}, not ${only}`,
-    );
-  }
-  const { led = [], offline = [] } = Object.groupBy(chosen, ({ leaderId }) =>
-    leaderId < 0 ? 'offline' : 'led',
-  );
-  const warnings = offline.map(({ partition }) => `Partition ${partition} has no leader.`);
-  const ask = (at: OffsetSpec) =>
-    admin.listOffsets(
-      led.map(({ partition }) => ({ topic, partition, at })),
-      BRIEFLY,
-    );
-  const [starts, ends] = await Promise.all([
-    ask('offset' in from ? 'earliest' : from),
-    ask('latest'),
-  ]);
-  const ranges = starts.flatMap(({ partition, offset, error }, at) => {
-    const { offset: end, error: failure = error } = ends[at]!;
-    if (failure !== undefined) {
-      warnings.push(failure.message);
-      return [];
+  warnings: Set<string>,
+): Promise<Range[]> {
+  const chosen = partitionsOf(await admin.describeTopic(topic), only);
+  const ranges: Range[] = [];
+  async function askLeader([leaderId, led]: [number, PartitionDescription[]]): Promise<void> {
+    if (leaderId < 0) {
+      for (const { partition } of led) warnings.add(`Partition ${partition} has no leader.`);
+      return;
     }
-    // -1 says that no record is as late as the time.
-    const first = offset < 0 ? end : offset;
-    return { partition, start: Math.max(first, 'offset' in from ? from.offset : 0), end };
-  });
-  return { ranges, warnings };
+    const ask = (at: OffsetSpec) =>
+      admin.listOffsets(
+        led.map(({ partition }) => ({ topic, partition, at })),
+        BRIEFLY,
+      );
+    const [starts, ends] = await Promise.all([
+      ask('offset' in from ? 'earliest' : from),
+      ask('latest'),
+    ]);
+    for (const [at, { partition, offset, error }] of starts.entries()) {
+      const { offset: end, error: failure = error } = ends[at]!;
+      // -1 says that no record is as late as the time.
+      const start = Math.max(offset < 0 ? end : offset, 'offset' in from ? from.offset : 0);
+      if (failure === undefined) ranges.push({ partition, start, end });
+      else warn(warnings, failure);
+    }
+  }
+  const byLeader = [...Map.groupBy(chosen, ({ leaderId }) => leaderId)];
+  await Promise.all(
+    byLeader.map((each) => askLeader(each).catch((error) => warn(warnings, error))),
+  );
+  return ranges.sort((a, b) => a.partition - b.partition);
+}
+
+/** A failure of the cluster costs a page only the partitions that it concerns. */
+function warn(warnings: Set<string>, error: unknown): void {
+  if (!VarveError.is(error)) throw error;
+  warnings.add(`Some messages are missing: ${error.message}`);
 }
 
 const consumerAt = (

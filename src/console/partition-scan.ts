@@ -81,7 +81,7 @@ export class PartitionScan {
         if (record.offset >= to) break;
         if (bytes > 2 * WINDOW_BYTES) {
           // These records are much larger than those before; the next read tries fewer.
-          this.#window = Math.ceil(size / GROWTH);
+          this.#window = Math.ceil(Math.min(size / GROWTH, (record.offset - from) / 2));
           return;
         }
         if (!isBackward || reachedMs === undefined) reachedMs = record.timestampMs;

@@ -2,7 +2,7 @@ import * as v from 'valibot';
 import type { TopicChange } from './api.ts';
 import { type Change, change, counted, DRY_RUN, succeeded } from './change.ts';
 import { planMoves } from './cluster-changes.ts';
-import { list, partition, text, topic, whole } from './inputs.ts';
+import { list, partition, partitionsOf, text, topic, whole } from './inputs.ts';
 import { Refusal } from './refusal.ts';
 
 const pairs = v.optional(
@@ -105,7 +105,7 @@ export const topicChanges: Readonly<Record<TopicChange, Change>> = {
       headers: pairs,
     },
     async ({ topic, partition, key = null, value, headers }, { admin, client }) => {
-      await admin.describeTopic(topic);
+      partitionsOf(await admin.describeTopic(topic), partition);
       const record = {
         topic,
         key,

@@ -5,7 +5,13 @@ import type { NodeId } from '../model/ids.ts';
 import { formatAddress } from '../rpc/address.ts';
 import { InProcessTransport } from '../rpc/in-process-transport.ts';
 import type { NodeChannels } from '../rpc/node-channels.ts';
-import type { Channel, ConnectOptions, ServerHandlers } from '../rpc/transport.ts';
+import {
+  type Channel,
+  type ConnectOptions,
+  RpcCode,
+  RpcError,
+  type ServerHandlers,
+} from '../rpc/transport.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import { relayedPath } from './relay.ts';
 
@@ -44,7 +50,8 @@ export async function openConsoleClient(
       return (found && peers?.to(found.nodeId)) ?? closedPort;
     };
     return {
-      unary: (path, request, limits) => peer().unary(relayedPath(path), request, limits),
+      unary: (path, request, limits) =>
+        peer().unary(relayedPath(path), request, limits).catch(explainOlder),
       stream: (path, events) => peer().stream(relayedPath(path), events),
       // The connections to peers belong to the node.
       close: () => closedPort.close(),
@@ -55,4 +62,10 @@ export async function openConsoleClient(
     { brokers: [first], requestTimeoutMs: REQUEST_TIMEOUT_MS },
     { env, transport: { connect } },
   );
+}
+
+function explainOlder(error: unknown): never {
+  if (!(error instanceof RpcError) || error.status.code !== RpcCode.UNIMPLEMENTED) throw error;
+  const message = 'this broker is too old for the console; upgrade it, or use the command line';
+  throw new RpcError({ ...error.status, message });
 }

@@ -10,6 +10,9 @@ import { href, type Params } from './route.ts';
 import { type Column, Table } from './table.tsx';
 
 const ROWS_MAX = 500;
+/** A search goes on by itself for so many pages, until it has found enough. */
+const SEARCH_PAGES = 15;
+const SEARCH_MATCHES = 50;
 const LIVE_MS = 1_000;
 const STARTS = {
   '': 'Newest first',
@@ -162,7 +165,7 @@ function Results({
   onOpen(message: Message): void;
 }): VNode {
   const [loaded, setLoaded] = useState<Loaded<Listing>>({});
-  /** The page that is being read. */
+  /** Set while pages are being read. */
   const [wanted, setWanted] = useState<{ cursor?: Offsets } | undefined>({});
 
   async function read(
@@ -181,9 +184,20 @@ function Results({
     }
   }
 
+  async function readOn(from: Offsets | undefined, signal: AbortSignal): Promise<void> {
+    let [cursor, found] = [from, 0];
+    for (let pages = 0; pages < SEARCH_PAGES && found < SEARCH_MATCHES; pages++) {
+      const page = await read({ cursor }, signal);
+      if (page === undefined || page.remaining === 0 || page.warnings.length > 0) break;
+      cursor = page.cursor;
+      found += page.messages.length;
+    }
+    if (!signal.aborted) setWanted(undefined);
+  }
+
   useLayoutEffect(() => {
     const left = new AbortController();
-    if (wanted) void read(wanted, left.signal).then(() => setWanted(undefined));
+    if (wanted) void readOn(wanted.cursor, left.signal);
     return () => left.abort();
   }, [wanted]);
 
@@ -196,6 +210,7 @@ function Results({
   }, [isLive, loaded.data === undefined]);
 
   const isSearch = query.key !== undefined || query.text !== undefined;
+  const further = isSearch ? 'Search further' : 'Load more';
   return (
     <Show loaded={loaded}>
       {({ messages, warnings, covered, remaining, skipped, cursor, canContinue }) => (
@@ -215,12 +230,8 @@ function Results({
           />
           {remaining > 0 && canContinue && !isLive && (
             <footer>
-              <button
-                type="button"
-                aria-disabled={wanted !== undefined}
-                onClick={() => setWanted(wanted ?? { cursor })}
-              >
-                {isSearch ? 'Search further' : 'Load more'}
+              <button type="button" onClick={() => setWanted(wanted ? undefined : { cursor })}>
+                {wanted ? 'Stop' : further}
               </button>
             </footer>
           )}

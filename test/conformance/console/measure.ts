@@ -37,14 +37,9 @@ async function measure(name: string, place: string): Promise<void> {
 await measure('first visit after the start of each node', 'cluster');
 for (const [name, place] of Object.entries(PAGES)) await measure(name, place);
 await visit(scene, 'topic?name=orders&key=order-0', async (page) => {
-  for (;;) {
-    console.log(
-      `search for the oldest key, ${await untilRows(page)} ms: ${await page.textContent('.progress')}`,
-    );
-    const further = page.getByRole('button', { name: 'Search further' });
-    if ((await further.count()) === 0) break;
-    await further.click();
-    await page.waitForSelector('[aria-disabled=true]', { state: 'detached' });
-  }
-  console.log(`found: ${await page.locator('td.key').allInnerTexts()}`);
+  const progress = async () =>
+    `${await untilRows(page)} ms, ${await page.textContent('.progress')}`;
+  console.log(`search for the oldest key, first answer: ${await progress()}`);
+  await page.waitForSelector('td.key');
+  console.log(`found: ${await progress()}`);
 });

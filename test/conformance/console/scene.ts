@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import type { Browser, BrowserContextOptions, Page } from 'playwright-core';
 import { type Client, connect } from '../../../src/client/main.ts';
-import { ClusterProcesses } from '../../support/cluster-processes.ts';
+import { ClusterProcesses, until } from '../../support/cluster-processes.ts';
 import { launchBrowser } from './browser.ts';
 
 const pem = (name: string): string =>
@@ -74,8 +74,12 @@ export async function startScene(program?: string): Promise<Scene> {
   );
   const admin = client.admin();
   await admin.createTopic({ name: 'orders', partitionCount: 6, configs: { 'retention.ms': -1 } });
-  for (const group of GROUPS)
-    await admin.resetGroupOffsets(group, [{ topic: 'orders', to: 'earliest' }]);
+  for (const group of GROUPS) {
+    await until('all leaders know the topic', async () => {
+      const outcomes = await admin.resetGroupOffsets(group, [{ topic: 'orders', to: 'earliest' }]);
+      return outcomes.every(({ error }) => error === undefined);
+    });
+  }
   const owned = stack.move();
   return { cluster, client, browser, [Symbol.asyncDispose]: () => owned.disposeAsync() };
 }

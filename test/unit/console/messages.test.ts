@@ -39,14 +39,24 @@ test('finds by offset, time, key, text, and since an earlier page', async () => 
 
 test('a search that runs out of time says how far it has looked, and can go on', async () => {
   const { call, send, env } = await consoleWorld();
-  await send(900);
+  await send(21_000);
   let nowMs = 0;
-  const slow = { ...env, clock: { wallMs: () => 0, monotonicMs: () => (nowMs += 600) } };
+  const slow = { ...env, clock: { wallMs: () => 0, monotonicMs: () => (nowMs += 2_500) } };
   const query = { topic: 't', order: 'newest', key: 'k1' } as const;
   const first = await call('messages', query, { env: slow });
-  expect(first).toMatchObject({ messages: [], covered: 75, remaining: 825 });
+  expect(first).toMatchObject({ messages: [], covered: 20_001, remaining: 999 });
   const second = await call('messages', { ...query, cursor: first.cursor });
-  expect([numbersOf(second), second.covered]).toEqual([[1], 825]);
+  expect([numbersOf(second), second.covered]).toEqual([[1], 999]);
+});
+
+test('a page says that it had no time for some partitions', async () => {
+  const { call, send, env } = await consoleWorld();
+  await send(3);
+  let nowMs = 0;
+  const slow = { ...env, clock: { wallMs: () => 0, monotonicMs: () => (nowMs += 4_000) } };
+  const page = await call('messages', { topic: 't', order: 'oldest' }, { env: slow });
+  expect([numbersOf(page), page.remaining]).toEqual([[0, 1], 1]);
+  expect(page.warnings.join()).toContain('no time for all partitions');
 });
 
 test('a partition without a leader is named, and the others are read', async () => {

@@ -64,5 +64,5 @@ test('large records shrink the window, and the scan pauses for the broker', asyn
   while (scan.found.length === 0) await scan.read();
   expect(scan.found[0]!.offset).toBe(499);
   expect(reads).toBeLessThan(50);
-  expect(pauses).toBeGreaterThan(30);
+  expect(pauses).toBeGreaterThanOrEqual(reads - 2);
 });

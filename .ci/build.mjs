@@ -33,8 +33,11 @@ await build({
   root,
   configFile: false,
   logLevel: 'warn',
+  // As a dependency it would keep its optional peer, TypeScript, in an install without dev tools.
+  ssr: { noExternal: ['valibot'] },
   build: {
     ssr: true,
+    license: { fileName: 'LICENSES.md' },
     outDir: out,
     sourcemap: true,
     target: 'node22',

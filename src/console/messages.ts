@@ -20,7 +20,7 @@ const PAGE_SIZE = 50;
 const SEARCH_WINDOW = 20_000;
 /** The time for a first read of each partition, without which the order is not known. */
 const FIRST_READS_MS = 10_000;
-/** So long after those a page begins no further read, and says how far it has come. */
+/** The time for further reads. Then the page says how far it has come. */
 const BUDGET_MS = 2_000;
 const READS_AT_A_TIME = 16;
 const WARNINGS_MAX = 5;

@@ -82,8 +82,11 @@ export const topicChanges: Readonly<Record<TopicChange, Change>> = {
       succeeded(await admin.alterConfigs(wanted, DRY_RUN));
       const [configs] = succeeded(await admin.describeConfigs([topic]));
       const before = configs!.entries.find((entry) => entry.name === name)?.value ?? '';
+      const risk = /^(retention|cleanup)\./.test(name)
+        ? ' Messages that the new value does not keep are deleted for good.'
+        : '';
       return {
-        summary: `Changes ${name} of ${topic}.`,
+        summary: `Changes ${name} of ${topic}.${risk}`,
         table: [
           ['Now', 'After'],
           [before, value ?? 'the default'],

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { checkCircles, checkFloors, checkPackages, floors, loadedPackages } from './floors.ts';
 import { filesUnder, importsOf, roomOf, type SourceFile } from './source-files.ts';
 
-const sources = filesUnder('src', ['.ts']);
+const sources = filesUnder('src', ['.ts', '.tsx']);
 const inRooms = sources.filter((file) => roomOf(file.path) !== undefined);
 
 const file = (path: string, text: string): SourceFile => ({ path, text });
@@ -41,6 +41,11 @@ test('packages and modules of Node are imported only by the rooms that may', () 
 
 test('no circle of imports', () => {
   expect(checkCircles(sources)).toEqual([]);
+});
+
+test('a node starts without the libraries of the console', () => {
+  expect(loadedPackages(sources, 'src/console/web-console.ts')).toContain('valibot');
+  expect(loadedPackages(sources, 'src/server/main.ts')).not.toContain('valibot');
 });
 
 test('the client library loads neither broker parts nor native code', () => {

@@ -54,6 +54,7 @@ export const packageRooms: ReadonlyMap<string, string> = new Map([
   ['@node-rs/crc32', 'codec'],
   ['@platformatic/wasm-utils', 'codec'],
   ['preact', 'console'],
+  ['uplot', 'console'],
   ['valibot', 'console'],
   ['rolldown', 'console'],
   ['commander', 'cli'],

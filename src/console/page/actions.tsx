@@ -153,6 +153,7 @@ export function ChangeDialog({ action, onClose, tell }: ChangeProps): VNode {
           <button
             type="button"
             class={preview && 'back'}
+            disabled={isBusy && preview !== undefined}
             onClick={canGoBack ? () => setPreview(undefined) : onClose}
           >
             {canGoBack ? 'Back' : 'Cancel'}

@@ -16,6 +16,8 @@ import type { ClusterNodes } from './nodes.ts';
 const TOPIC = 'orders';
 const PARTITIONS = 100;
 const AT_A_TIME = 32;
+const MAX_ATTEMPTS = 60;
+const RETRY_MS = 500;
 /** Two looks of the log cleaner: one closes the segments, the next compacts them. */
 const CLEANER_MS = 35_000;
 
@@ -50,7 +52,7 @@ export async function runManyGroups(
   const live = sizes[0]!;
   const ratio = (bytes: number): string => (bytes / live).toFixed(1);
   console.log(
-    `${count} groups with ${count * PARTITIONS} offsets: ${rate.toFixed(0)} offsets/s, ${(live / 1e6).toFixed(0)} MB live`,
+    `${count} groups with ${count * PARTITIONS} offsets: ${rate.toFixed(0)} offsets/s, ${coordinators.retries} retries, ${(live / 1e6).toFixed(0)} MB live`,
   );
   console.log(
     `${GROUPS_TOPIC} to its live data: ${sizes.map(ratio).join(', ')} after each round, ${ratio(topicBytes(folder))} after ${CLEANER_MS / 1_000} s more (aim: 3)`,
@@ -89,6 +91,8 @@ class Coordinators {
   readonly #admin: Admin;
   readonly #channels: ReadonlyMap<number, Channel>;
   #leaders: readonly number[] = [];
+  /** On a machine that is too busy, nodes fall out of service for a moment. */
+  retries = 0;
 
   constructor(nodes: ClusterNodes, admin: Admin) {
     this.#admin = admin;
@@ -119,9 +123,18 @@ class Coordinators {
       offset,
       metadata: '',
     }));
-    const answer = await this.#call(groupMethods.resetOffsets, { groupId, offsets });
-    const error = answer.offsets.find((each) => each.error !== undefined)?.error;
-    if (error !== undefined) throw new Error(`a commit of ${groupId} failed with ${error.name}`);
+    for (let attempt = 1; ; attempt++) {
+      const error = await this.#call(groupMethods.resetOffsets, { groupId, offsets }).then(
+        (answer) => answer.offsets.find((each) => each.error !== undefined)?.error,
+        (failure: Error) => failure,
+      );
+      if (error === undefined) return;
+      if (attempt === MAX_ATTEMPTS)
+        throw new Error(`a commit of ${groupId} failed`, { cause: error });
+      this.retries++;
+      await sleep(RETRY_MS);
+      await this.find();
+    }
   }
 
   /** In how many partitions a group has this offset. */
@@ -134,11 +147,11 @@ class Coordinators {
     await Promise.all([...this.#channels.values()].map((channel) => channel.close()));
   }
 
-  #call<Request extends { readonly groupId: string }, Response>(
+  async #call<Request extends { readonly groupId: string }, Response>(
     method: Method<Request, Response>,
     request: Request,
   ): Promise<Response> {
-    return call(this.#channels.get(this.nodeOf(request.groupId))!, method, request, {
+    return await call(this.#channels.get(this.nodeOf(request.groupId))!, method, request, {
       timeoutMs: 30_000,
     });
   }

@@ -47,11 +47,17 @@ export function replayGroupRecord(state: GroupState, record: GroupRecord): Group
     return { ...state, modern: setOrDelete(state.modern, groupId, group ?? null) };
   }
   const { partition, committed } = record;
-  const offset = committed && { ...committed, partition };
+  const offset = committed && partitionOffset(partition, committed);
   const offsets = setOrDelete(offsetsOf(state, groupId), partitionName(partition), offset);
   const left = offsets.size === 0 ? null : offsets;
   return { ...state, offsets: setOrDelete(state.offsets, groupId, left) };
 }
+
+/** Names each field: a spread makes a larger object, and a coordinator may hold millions. */
+const partitionOffset = (
+  partition: TopicPartition,
+  { offset, leaderEpoch, metadata, committedMs, topicId }: CommittedOffset,
+): PartitionOffset => ({ partition, offset, leaderEpoch, metadata, committedMs, topicId });
 
 const setOrDelete = <V>(
   map: PersistentMap<string, V>,

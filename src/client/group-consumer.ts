@@ -218,7 +218,8 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
       take: () => {
         this.#options.signal?.throwIfAborted();
         if (this.#failure !== undefined) throw this.#failure.error;
-        return this.#fetcher.buffer.take();
+        // After the process was frozen, records arrive before any timer fires. They belong to others by now.
+        return this.#session.expireIfSilent() ? undefined : this.#fetcher.buffer.take();
       },
       wait: async () => {
         await orAbort(this.#fetcher.buffer.whenArrived(), this.#options.signal);

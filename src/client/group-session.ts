@@ -158,6 +158,16 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
     }
   }
 
+  /** Ends the membership if the coordinator has not been heard for a whole session. Tells whether it did. */
+  expireIfSilent(): boolean {
+    const { sessionTimeoutMs, group } = this.#settings;
+    const silentMs = Math.round(this.#env.clock.monotonicMs() - this.#heardMs);
+    if (this.#memberId === '' || silentMs <= sessionTimeoutMs) return false;
+    this.#expelled(`group ${group} has not been heard of for ${silentMs} ms`);
+    this.#dropStream();
+    return true;
+  }
+
   onMessage(response: JoinResponse): void {
     const { correlationId, memberId, memberEpoch, assignment, commits } = response;
     this.#heardMs = this.#env.clock.monotonicMs();
@@ -263,25 +273,19 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
   }
 
   #beatLater(): void {
-    const { sessionTimeoutMs, group } = this.#settings;
+    const { sessionTimeoutMs } = this.#settings;
     const intervalMs = Math.min(MAX_HEARTBEAT_MS, Math.ceil(sessionTimeoutMs / HEARTBEATS));
     this.#heartbeat = this.#env.timers.after(intervalMs, () => {
       this.#send({});
-      const nowMs = this.#env.clock.monotonicMs();
-      const silentMs = Math.round(nowMs - this.#heardMs);
-      const isExpired = this.#memberId !== '' && silentMs > sessionTimeoutMs;
-      if (isExpired) {
-        this.#expelled(`group ${group} has not been heard of for ${silentMs} ms`);
-      }
-      if (isExpired || nowMs - Math.max(this.#heardMs, this.#openedMs) > sessionTimeoutMs / 2) {
-        // It may be frozen, and another broker coordinate the group by now.
-        this.#stream?.fail({
-          code: RpcCode.UNAVAILABLE,
-          message: 'the coordinator does not answer',
-        });
-      }
+      const quietMs = this.#env.clock.monotonicMs() - Math.max(this.#heardMs, this.#openedMs);
+      // The coordinator may be frozen, and another broker coordinate the group by now.
+      if (!this.expireIfSilent() && quietMs > sessionTimeoutMs / 2) this.#dropStream();
       this.#beatLater();
     });
+  }
+
+  #dropStream(): void {
+    this.#stream?.fail({ code: RpcCode.UNAVAILABLE, message: 'the coordinator does not answer' });
   }
 
   #expelled(reason: string): void {

@@ -207,6 +207,7 @@ const metadataOf = (member: ModernMember): MemberMetadata => ({
   rebalanceTimeoutMs: member.rebalanceTimeoutMs,
   serverAssignor: member.serverAssignor,
   sessionTimeoutMs: member.sessionTimeoutMs,
+  classic: member.classic,
 });
 
 /** What is known of the member now; the member itself if the request says nothing new. */

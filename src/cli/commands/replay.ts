@@ -63,6 +63,13 @@ export async function replay(
         if (records.isLive || output.isFull) await flush(records.checkpoint());
       }
     };
-    await Promise.all([print(), announced]).finally(save);
+    try {
+      await Promise.all([print(), announced]);
+    } finally {
+      await records.close();
+      // Two saves must not write the file at the same time.
+      await Promise.allSettled([announced]);
+      await save();
+    }
   });
 }

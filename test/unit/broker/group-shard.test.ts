@@ -1,4 +1,6 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
+import { PartitionLog } from '../../../src/coordinator/partition-log.ts';
+import { ApiError, Errors } from '../../../src/model/errors.ts';
 import { BrokerWorld } from './broker-world.ts';
 
 const SETTINGS = { 'offsets.topic.num.partitions': '1', 'group.max.size': '2' };
@@ -155,4 +157,30 @@ test('members with an assignor of their own do not mix with modern ones, but may
   expect((await world.run(groups.list()))[0]).toMatchObject({ type: 'consumer', state: 'Stable' });
   await heartbeat(-1);
   expect((await world.run(join())).row.name).toBe('NONE');
+});
+
+test('a dead member is expelled also if the log refuses the first attempt', async () => {
+  const { world, settle, groups } = await coordinated();
+  await settle();
+  using append = vi.spyOn(PartitionLog.prototype, 'append').mockImplementationOnce(() => {
+    throw new ApiError(Errors.NOT_ENOUGH_REPLICAS);
+  });
+  await world.pass(21_000);
+  expect(append).toHaveBeenCalledTimes(2);
+  expect((await world.run(groups.delete('g'))).name).toBe('NONE');
+});
+
+test('bad requests get a named error each, and the group goes on', async () => {
+  const { world, settle, commit, heartbeat, groups } = await coordinated();
+  const member = await settle();
+  for (const name of ['', 'g'.repeat(1_025)]) {
+    await expect(groups.find(name)).rejects.toMatchObject({ row: Errors.INVALID_GROUP_ID });
+  }
+  expect(await commit(1, { ...member, memberId: 'stranger' })).toBe('UNKNOWN_MEMBER_ID');
+  const partition = { topic: 't', partition: 0 };
+  const offsets = [{ partition, offset: 1, leaderEpoch: 0, metadata: 'm'.repeat(4_097) }];
+  expect(await world.run(groups.commit('g', { ...member, offsets }))).toEqual([
+    Errors.OFFSET_METADATA_TOO_LARGE,
+  ]);
+  expect([await heartbeat(member), await commit(2, member)]).toEqual(['NONE', 'NONE']);
 });

@@ -1,3 +1,4 @@
+import { cpus } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Page } from 'playwright-core';
@@ -19,7 +20,7 @@ await sendOrders(scene.client, 0, 1_000_000);
 // The new replicas settle first.
 await sleep(10_000);
 
-/** Ms from the start of the navigation to the first frame with rows. */
+/** Ms from the start of the navigation until the page has rows. */
 async function untilRows(page: Page): Promise<number> {
   const timeMs = await page.waitForFunction(
     () => document.querySelector('tbody, .progress') && performance.now(),
@@ -27,11 +28,27 @@ async function untilRows(page: Page): Promise<number> {
   return Math.round((await timeMs.jsonValue())!);
 }
 
+/** Waits a while for idle processors: a new window keeps them busy, and so may other programs. */
+async function settled(): Promise<boolean> {
+  const idleMs = (): number =>
+    cpus().reduce((sum, { times }) => sum + times.idle, 0) / cpus().length;
+  for (let tries = 0; tries < 12; tries++) {
+    const before = idleMs();
+    await sleep(500);
+    if (idleMs() - before > 300) return true;
+  }
+  return false;
+}
+
 async function measure(name: string, place: string): Promise<void> {
-  const times: number[] = [];
-  for (const node of [1, 2, 3])
-    await visit(scene, place, async (page) => times.push(await untilRows(page)), { node });
-  console.log(`${name}: ${times.join(', ')} ms`);
+  const times: string[] = [];
+  for (const { httpAddress } of scene.cluster.nodes.values()) {
+    await using page = await scene.browser.newPage();
+    const note = (await settled()) ? '' : ' (busy machine)';
+    await page.goto(`http://${httpAddress}/#/${place}`, { waitUntil: 'commit' });
+    times.push(`${await untilRows(page)} ms${note}`);
+  }
+  console.log(`${name}: ${times.join(', ')}`);
 }
 
 await measure('first visit after the start of each node', 'cluster');

@@ -172,6 +172,15 @@ export const consoleSuite: Suite<Scene> = {
       await click(page, 'Review');
       await confirm(page, 'Changed retention.bytes');
       await see(row(page, '123456789'), /^topic$/);
+      await page.getByRole('link', { name: 'Partitions' }).click();
+      await choose(page, 'the topic', 'Add partitions');
+      await click(page, 'Review');
+      await confirm(page, 'drafts has 4 partitions');
+      await choose(page, 'drafts-3', 'Move replicas');
+      await fill(page, 'Brokers, the preferred leader first', '3, 2');
+      await click(page, 'Review');
+      await confirm(page, 'Began to move 1 partition');
+      await see(page.locator('tbody tr').last(), /^3\s*2\s*$/);
       await choose(page, 'the topic', 'Delete topic');
       await fill(page, 'Type drafts to confirm', 'draft');
       assert.ok(await page.getByRole('button', { name: 'Confirm' }).isDisabled());

@@ -162,6 +162,7 @@ export type ClusterChange =
   | 'electPreferred'
   | 'electUnclean'
   | 'beginAnew'
+  | 'setBrokerSetting'
   | 'drainBroker'
   | 'removeBroker'
   | 'replaceBroker'

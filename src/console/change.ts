@@ -34,3 +34,9 @@ export function succeeded<T>(outcomes: readonly Outcome<T>[]): readonly T[] {
 
 export const counted = (count: number, noun: string): string =>
   `${count.toLocaleString('en')} ${noun}${count === 1 ? '' : 's'}`;
+
+/** A sentence for the preview of a setting that decides which messages are kept. */
+export const riskOf = (setting: string): string =>
+  /^(log\.)?(retention|cleanup)\./.test(setting)
+    ? ' Messages that the new value does not keep are deleted for good.'
+    : '';

@@ -2,8 +2,8 @@ import * as v from 'valibot';
 import type { Admin, ReassignmentRequest } from '../client/admin.ts';
 import { partitionName, type TopicPartition } from '../model/ids.ts';
 import type { ClusterChange } from './api.ts';
-import { type Change, change, counted, DRY_RUN, type Plan, succeeded } from './change.ts';
-import { list, nodeId, partition, topic } from './inputs.ts';
+import { type Change, change, counted, DRY_RUN, type Plan, riskOf, succeeded } from './change.ts';
+import { list, nodeId, partition, text, topic } from './inputs.ts';
 import { Refusal } from './refusal.ts';
 
 export const clusterChanges: Readonly<Record<ClusterChange, Change>> = {
@@ -41,6 +41,24 @@ export const clusterChanges: Readonly<Record<ClusterChange, Change>> = {
       },
     };
   }),
+
+  setBrokerSetting: change(
+    { nodeId: v.optional(nodeId), name: text(1, 256), value: v.optional(text(0, 4096)) },
+    async ({ nodeId, name, value }, { admin }) => {
+      const wanted = {
+        nodeId,
+        ...(value === undefined ? { unset: [name] } : { set: { [name]: value } }),
+      };
+      await admin.alterBrokerConfigs(wanted, DRY_RUN);
+      const what = `${name} for ${nodeId === undefined ? 'all brokers' : `broker ${nodeId}`}`;
+      const summary =
+        value === undefined ? `Removes the override of ${what}.` : `Sets ${what} to ${value}.`;
+      return {
+        summary: summary + riskOf(name),
+        apply: () => admin.alterBrokerConfigs(wanted).then(() => `Changed ${what}.`),
+      };
+    },
+  ),
 
   drainBroker: change({ nodeId }, ({ nodeId }, { admin }) =>
     planMoves(admin, { drainedIds: [nodeId] }, `Moves all replicas of broker ${nodeId} to others.`),

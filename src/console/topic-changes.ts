@@ -1,6 +1,6 @@
 import * as v from 'valibot';
 import type { TopicChange } from './api.ts';
-import { type Change, change, counted, DRY_RUN, succeeded } from './change.ts';
+import { type Change, change, counted, DRY_RUN, riskOf, succeeded } from './change.ts';
 import { planMoves } from './cluster-changes.ts';
 import { list, partition, partitionsOf, text, topic, whole } from './inputs.ts';
 import { Refusal } from './refusal.ts';
@@ -82,11 +82,8 @@ export const topicChanges: Readonly<Record<TopicChange, Change>> = {
       succeeded(await admin.alterConfigs(wanted, DRY_RUN));
       const [configs] = succeeded(await admin.describeConfigs([topic]));
       const before = configs!.entries.find((entry) => entry.name === name)?.value ?? '';
-      const risk = /^(retention|cleanup)\./.test(name)
-        ? ' Messages that the new value does not keep are deleted for good.'
-        : '';
       return {
-        summary: `Changes ${name} of ${topic}.${risk}`,
+        summary: `Changes ${name} of ${topic}.${riskOf(name)}`,
         table: [
           ['Now', 'After'],
           [before, value ?? 'the default'],

@@ -1,12 +1,12 @@
 import type { VNode } from 'preact';
-import type { QuorumDescription, QuorumMember } from '../../client/admin.ts';
+import type { ConfigEntry, QuorumDescription, QuorumMember } from '../../client/admin.ts';
 import type { BrokerRow, ClusterView, PartitionState } from '../api.ts';
 import { ActionMenu, menuColumn } from './actions.tsx';
 import { Chart } from './chart.tsx';
 import { chosenFirst, partitionColumns, partitionMenu, settingColumns } from './columns.tsx';
 import { Show, useCall } from './data.tsx';
 import { count, rate, size, UNKNOWN } from './format.ts';
-import { direct } from './forms.tsx';
+import { direct, editBrokerSetting } from './forms.tsx';
 import { Badge, Card, Health, Stats, Title, TopicLink } from './parts.tsx';
 import { href } from './route.ts';
 import { type Column, FilteredTable, numbers, Table, wide } from './table.tsx';
@@ -143,7 +143,16 @@ function Quorum({ leaderId, leaderEpoch, commitIndex, members }: QuorumDescripti
 }
 
 export function BrokerPage({ name }: { name: string }): VNode {
-  const loaded = useCall('brokerSettings', { nodeId: Number(name) });
+  const nodeId = Number(name);
+  const loaded = useCall('brokerSettings', { nodeId });
+  const menu = menuColumn<ConfigEntry>(
+    (row) => row.name,
+    ({ name, value, source }) => [
+      editBrokerSetting(nodeId, name, value),
+      source === 'node' && direct('Remove override', 'setBrokerSetting', { nodeId, name }),
+      source === 'cluster' && direct('Remove override', 'setBrokerSetting', { name }),
+    ],
+  );
   return (
     <>
       <Title above="Cluster" text={`Broker ${name}`} />
@@ -152,7 +161,7 @@ export function BrokerPage({ name }: { name: string }): VNode {
           <FilteredTable
             title="Settings"
             rows={chosenFirst(entries)}
-            columns={settingColumns}
+            columns={[...settingColumns, menu]}
             id={(row) => row.name}
           />
         )}

@@ -194,6 +194,25 @@ export const editSetting = (topic: string, name: string, initial: string): Actio
   input: ({ value }) => ({ topic, name, value }),
 });
 
+export const editBrokerSetting = (nodeId: number, name: string, initial: string): Action => ({
+  label: 'Change setting',
+  change: 'setBrokerSetting',
+  form: () => (
+    <>
+      <Field label={name} name="value" initial={initial} blank="" />
+      <Choice
+        label="Applies to"
+        name="node"
+        options={[
+          ['', 'All brokers'],
+          [`${nodeId}`, `Broker ${nodeId}`],
+        ]}
+      />
+    </>
+  ),
+  input: ({ value, node }) => ({ nodeId: numberOf(node), name, value }),
+});
+
 export function partitionActions(state: PartitionState): (Action | false)[] {
   const { topic, partition, leaderId, replicaIds, addingIds, removingIds } = state;
   const place = { topic, partition };

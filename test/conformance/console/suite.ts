@@ -73,6 +73,23 @@ export const consoleSuite: Suite<Scene> = {
       },
     ),
 
+    'changes a setting of another broker, and takes that back': on(
+      'broker?name=2',
+      async (page) => {
+        const name = 'leader.replication.throttled.rate';
+        await fill(page, 'Filter', name);
+        await choose(page, name, 'Change setting');
+        await fill(page, name, '123456789');
+        await page.getByLabel('Applies to').selectOption('2');
+        await click(page, 'Review');
+        await confirm(page, `Changed ${name} for broker 2`);
+        await see(row(page, '123456789'), /^node$/);
+        await choose(page, name, 'Remove override');
+        await click(page, 'Confirm');
+        await see(row(page, name), /^default$/);
+      },
+    ),
+
     async 'each node shows the messages and groups of all brokers'(scene) {
       for (const node of [1, 2, 3]) {
         await visit(

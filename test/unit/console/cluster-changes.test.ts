@@ -40,3 +40,15 @@ test('moves a partition, elects its leader, and gives it up only after a typed n
   expect((await state()).problem).toBe(null);
   expect(await make('replaceBroker', { nodeId: 3 })).toContain('can start empty');
 });
+
+test('sets a broker setting for the cluster, and refuses one that needs a restart', async () => {
+  const { call, make, preview } = await consoleWorld();
+  const setting = { name: 'leader.replication.throttled.rate', value: '1000000' };
+  await make('setBrokerSetting', setting);
+  expect(await call('brokerSettings', { nodeId: 1 })).toContainEqual(
+    expect.objectContaining({ ...setting, source: 'cluster' }),
+  );
+  await expect(preview('setBrokerSetting', { name: 'node.id', value: '7' })).rejects.toThrow(
+    'node.id',
+  );
+});

@@ -33,35 +33,39 @@ const durable = figure('varve', 'fsync');
 const varve = figure('varve');
 const kafka = figure('kafka');
 const kafkaNoFsync = figure('kafka', 'no-fsync');
-const natsNoFsync = figure('nats', 'no-fsync');
+const nats = figure('nats', 'fsync');
 const limit = figure('limit', 'fsync');
 
-const fetched = (size: string, title: string): Aim[] =>
-  [
-    { name: `fetch-${size}-batches`, by: 'by batch iterator', factor: 2 },
-    { name: `fetch-${size}`, by: 'by record iterator', factor: 1 },
-  ].map(({ name, by, factor }) => ({
-    work: `fetch ${title}, every record decoded and touched, ${by}`,
-    aim: `≥ ${factor}× Kafka's consumer`,
-    of: varve(name, 'throughput'),
-    isAtLeast: true,
-    bounds: [{ factor, of: kafka(`fetch-${size}`, 'throughput') }],
-  }));
+/** At least so many times the throughput of Kafka without fsync. */
+const aheadOfKafka = (work: string, of: Figure, factor: number, scenario = of.scenario): Aim => ({
+  ...{ work, of, isAtLeast: true },
+  aim: `≥ ${factor}× Kafka${of.mode === 'fsync' ? ' without fsync' : ''}`,
+  bounds: [{ factor, of: (of.mode === 'fsync' ? kafkaNoFsync : kafka)(scenario, of.metric) }],
+});
 
-const atOneThousandASecond = (name: string, metric: string): Aim => ({
+const manyClients: readonly Aim[] = (['varve', 'varve-kafka'] as const).flatMap((system) => [
+  aheadOfKafka(
+    `50 producers, ${system}`,
+    figure(system, 'fsync')('produce-c50', 'throughput'),
+    1.5,
+  ),
+  aheadOfKafka(`50 readers, ${system}`, figure(system)('fetch-c50', 'throughput'), 1.5),
+]);
+
+const atOneThousandASecond = (name: string, factor: number): Aim => ({
   work: `one record end to end, durable, ${name}`,
-  aim: '≤ 0.5× Kafka without fsync',
-  of: durable('latency-1000ps', metric),
+  aim: `≤ ${factor}× the machine's append and fsync`,
+  of: durable('latency-1000ps', `end_to_end_${name}`),
   isAtLeast: false,
-  bounds: [{ factor: 0.5, of: kafkaNoFsync('latency-1000ps', metric) }],
+  bounds: [{ factor, of: limit('latency-1000ps', `end_to_end_${name}`) }],
 });
 
 const replicated: readonly Aim[] = [
   ...(
     [
       ['100 B', 'produce-100b', 2.5, 'kafka-defaults'],
-      ['100 B', 'produce-100b', 1, 'kafka'],
-      ['1 KiB', 'produce-1k', 2, 'kafka'],
+      ['100 B', 'produce-100b', 2, 'kafka'],
+      ['1 KiB', 'produce-1k', 2.5, 'kafka'],
     ] as const
   ).map(([size, name, factor, system]) => ({
     work: `produce ${size}, 3 replicas, durable`,
@@ -77,6 +81,13 @@ const replicated: readonly Aim[] = [
     isAtLeast: false,
     bounds: [{ factor: 0.5, of: kafkaNoFsync('replicated-latency-1000ps', `end_to_end_${name}`) }],
   })),
+  {
+    work: 'one record end to end, 3 replicas, durable, p99',
+    aim: '≤ 1.5× NATS with fsync',
+    of: durable('replicated-latency-1000ps', 'end_to_end_p99'),
+    isAtLeast: false,
+    bounds: [{ factor: 1.5, of: nats('replicated-latency-1000ps', 'end_to_end_p99') }],
+  },
 ];
 
 /** Every pair of a scenario that sets systems against each other. */
@@ -91,20 +102,13 @@ const pairs: readonly Aim[] = scenarios.flatMap(({ name, against = {} }) =>
 );
 
 export const aims: readonly Aim[] = [
-  ...[2, 3].map((factor) => ({
-    work: 'produce 100 B, 1 partition, durable',
-    aim: `≥ ${factor}× Kafka with 256-KiB batches without fsync`,
-    of: durable('produce-100b', 'throughput'),
-    isAtLeast: true,
-    bounds: [{ factor, of: kafkaNoFsync('produce-100b', 'throughput') }],
-  })),
-  {
-    work: 'produce 100 B, 1 partition, durable',
-    aim: '≥ 4× NATS fast ingest',
-    of: durable('produce-100b', 'throughput'),
-    isAtLeast: true,
-    bounds: [{ factor: 4, of: natsNoFsync('produce-100b', 'throughput') }],
-  },
+  aheadOfKafka('produce 100 B, durable, send()', durable('produce-100b', 'throughput'), 2),
+  aheadOfKafka(
+    'produce 100 B, durable, sendBatch()',
+    durable('produce-100b-batches', 'throughput'),
+    4,
+    'produce-100b',
+  ),
   {
     work: 'produce 1 KiB, durable',
     aim: '≥ the lower of 2× Kafka without fsync and 0.7 of the limit',
@@ -115,10 +119,11 @@ export const aims: readonly Aim[] = [
       { factor: 0.7, of: limit('produce-1k', 'throughput') },
     ],
   },
-  ...fetched('1k', '1 KiB'),
-  ...fetched('100b', '100 B'),
-  atOneThousandASecond('mean', 'end_to_end_mean'),
-  atOneThousandASecond('p99', 'end_to_end_p99'),
+  aheadOfKafka('read 100 B, every value touched', varve('fetch-100b', 'throughput'), 1.5),
+  aheadOfKafka('read 1 KiB, every value touched', varve('fetch-1k', 'throughput'), 1.5),
+  atOneThousandASecond('p50', 1.3),
+  atOneThousandASecond('p99', 2),
+  ...manyClients,
   {
     work: '1,000 partitions, durable',
     aim: '≥ 0.7 of 10 partitions',
@@ -128,10 +133,10 @@ export const aims: readonly Aim[] = [
   },
   {
     work: 'process start to first acknowledged record, built package',
-    aim: "≤ 1/10 of Kafka's",
+    aim: '≤ 200 ms',
     of: varve('startup', 'first_ack'),
     isAtLeast: false,
-    bounds: [{ factor: 0.1, of: kafka('startup', 'first_ack') }],
+    bounds: [{ factor: 200 }],
   },
   {
     work: 'idle memory',

@@ -93,6 +93,7 @@ function panelsOf({ scenario, rows }: Measured): Panel[] {
 /** In this order, so that what is loaded by the same client stands side by side. */
 const titles: Readonly<Record<SystemName, string>> = {
   varve: 'Varve',
+  'varve-before': 'Varve before',
   'varve-kafka': 'Varve by Kafka’s client',
   kafka: 'Kafka',
   'kafka-modern': 'Kafka with KIP-848 groups',

@@ -50,7 +50,7 @@ describe('the arguments of the bench', () => {
     const names = given.scenarios.map(({ name }) => name);
     expect(names).toContain('produce-p10');
     expect(names).toContain('door-fetch-100b');
-    expect(names).not.toContain('produce-c50');
+    expect(names).not.toContain('produce-1m');
     expect(namesOf(['--aims', '--scenario', 'startup'])).toEqual(['startup']);
   });
 

@@ -293,7 +293,8 @@ export class Sender {
 
   #wakeAt(atMs: number, nowMs: number): void {
     // A timer that fires too early does no harm, and making one each turn would cost.
-    if (this.#timerAtMs > nowMs && this.#timerAtMs <= atMs) return;
+    // An overdue one stays too: `#begun` has not looked at the queues that it was set for.
+    if (this.#timerAtMs <= atMs) return;
     this.#timer?.cancel();
     this.#timer = undefined;
     this.#timerAtMs = atMs;

@@ -2,7 +2,12 @@ import { expect, test } from 'vitest';
 import type { ProducerOptions } from '../../../src/client/producer-options.ts';
 import { Errors } from '../../../src/model/errors.ts';
 import { SimulatedRandom } from '../../simulation/env/simulated-random.ts';
-import { type ClientWorld, clientWorld } from '../../support/client-world.ts';
+import {
+  anotherClient,
+  brokerWorld,
+  type ClientWorld,
+  clientWorld,
+} from '../../support/client-world.ts';
 import type { ProduceAction } from '../../support/faulty-transport.ts';
 import { batchesOf, numbers } from '../../support/numbered-values.ts';
 
@@ -336,3 +341,25 @@ test.each(numbers(1, 41).map(Number))(
     expect(acknowledged.length).toBeGreaterThan(100);
   },
 );
+
+test('a new batch for a busy leader does not cancel an overdue retry for another leader', async () => {
+  const world = await brokerWorld({ nodes: 2 });
+  await world.cluster.addTopic('orders', 2);
+  const { timers } = world.env;
+  // Timers fire late, as they do in a busy event loop.
+  const late = {
+    after: (ms, fn) => timers.after(ms + 2_000, fn),
+    nextTurn: (fn) => timers.nextTurn(fn),
+  };
+  const client = await anotherClient({ ...world, env: { ...world.env, timers: late } });
+  const producer = client.producer({ lingerMs: 0 });
+  const send = (partition) => producer.send({ topic: 'orders', partition, value: 'x' });
+  await world.run(Promise.all([send(0), send(1)]));
+  script(world, ['ignore', 'ignore', { error: Errors.NOT_ENOUGH_REPLICAS }]);
+  for (const partition of [0, 0, 1, 0]) {
+    void send(partition);
+    await world.pass(1_000);
+  }
+  await world.pass(2_000);
+  expect(await world.cluster.values('orders', 1)).toHaveLength(2);
+});

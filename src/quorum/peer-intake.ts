@@ -116,7 +116,7 @@ export class PeerIntake {
     }
     if (clusterId === undefined) return [Refusal.NOT_READY, `${me} has no cluster yet`];
     if (isRecoveredFrom(clusterId, hello.clusterId)) {
-      const detail = `cluster ${hello.clusterId} was recovered without node ${from.id}, and node ${self.id} now belongs to its successor; run "varve quorum rejoin DIR --cluster-id=${clusterId}" on node ${from.id}`;
+      const detail = `cluster ${hello.clusterId} was recovered without node ${from.id}, and node ${self.id} now belongs to its successor; if the recovery was a mistake, stop node ${self.id}; otherwise stop node ${from.id} and run "varve quorum rejoin DIR --cluster-id=${clusterId}" there`;
       return [Refusal.SUPERSEDED, detail];
     }
     if (hello.clusterId !== clusterId) {

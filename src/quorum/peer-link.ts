@@ -25,7 +25,7 @@ export interface LinkParts {
   unreachable(): void;
   /** Nobody listens at the address any more, so the process of the peer has ended. */
   gone(address: string): void;
-  /** A peer says that the cluster was recovered without this node, which must stop serving. */
+  /** A peer says that the cluster was recovered without this node. */
   superseded(detail: string): void;
 }
 

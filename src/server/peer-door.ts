@@ -65,7 +65,7 @@ export interface PeerDoorParts {
   readonly onRefused: OnRefused;
   /** The handlers of the gRPC listener, once it is open. */
   readonly door: () => ServerHandlers | undefined;
-  /** The cluster was recovered without this node. */
+  /** The cluster was recovered without this node, which must give up its start. */
   superseded(detail: string): void;
 }
 
@@ -84,6 +84,7 @@ export class PeerDoor {
   #image: () => MetadataImage | undefined = () => undefined;
   /** That of this node, once it takes part. */
   #controller: Controller | undefined;
+  #hasKnownLeader = false;
 
   constructor(data: DataDirectory, options: PeerDoorOptions, parts: PeerDoorParts) {
     const { identity } = data;
@@ -106,6 +107,7 @@ export class PeerDoor {
       {
         ...{ ...parts.env, ...parts, addressesOf: (id) => this.#addressesOf(id) },
         gone: (id, address) => this.#controller?.processIsGone(id, address),
+        superseded: (detail) => this.#superseded(detail),
         processInService: (id) => this.#image()?.brokers.get(id)?.incarnationId,
       },
     );
@@ -189,6 +191,7 @@ export class PeerDoor {
     const { replica } = controller;
     this.#controller = controller;
     replica.onLeader(() => {
+      this.#hasKnownLeader ||= replica.leaderId !== null;
       if (replica.leaderId === identity.nodeId) this.#peers.retry();
     });
     this.#image = () => replica.image;
@@ -213,6 +216,14 @@ export class PeerDoor {
     this.giveUp();
     await this.#peers.close();
     await Promise.all([this.#listener?.close(CLOSE_GRACE_MS), this.channels.close()]);
+  }
+
+  /**
+   * Keeps old voters that return from reviving their cluster. A process that has known a leader goes
+   * on: the recovery may be a mistake, and one node must not stop a working majority.
+   */
+  #superseded(detail: string): void {
+    if (!this.#hasKnownLeader) this.#parts.superseded(detail);
   }
 
   /** A node that has moved says so itself when it starts; the settings help when many have moved. */

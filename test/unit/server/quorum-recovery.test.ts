@@ -85,16 +85,43 @@ test('old voters that rejoin do not elect each other, and take the recovered met
   expect(await cluster.topics(2)).toEqual(['shared', 'single']);
 });
 
-test('an old majority that has returned stops when it reaches the recovered node', async () => {
+test('an old majority that returns refuses to start beside the recovered node', async () => {
   const cluster = await disaster();
   const clusterId = await recover(cluster, 1);
   cluster.onFatal = ({ id }) => queueMicrotask(() => cluster.crash(id));
-  await cluster.run(startAll(cluster, 2, 3));
   await cluster.run(cluster.start(1));
+  startAll(cluster, 2, 3).catch(() => {});
   await cluster.pass(10_000);
   for (const id of [2, 3]) expect(`${cluster.node(id).fatal}`).toContain(`=${clusterId}`);
   expect(await cluster.topics(1)).toEqual(['shared', 'single']);
   expect(cluster.node(1).fatal).toEqual([]);
+});
+
+test('a node that was recovered by mistake does not stop a healthy majority', async () => {
+  const cluster = await ServerCluster.started(1);
+  await cluster.stop(1);
+  await recover(cluster, 1);
+  await cluster.run(cluster.start(1));
+  await cluster.pass(10_000);
+  const majority = [2, 3].map((id) => cluster.node(id));
+  expect(majority.flatMap(({ fatal }) => fatal)).toEqual([]);
+  expect(JSON.stringify(majority.map(({ log }) => log))).toContain('stop node 1');
+  await cluster.createTopic(2, 'later');
+  expect(await cluster.topics(1)).toEqual([]);
+});
+
+test('an old observer that still runs does not serve in the recovered cluster', async () => {
+  const cluster = await ServerCluster.started(1);
+  await cluster.run(cluster.start(4));
+  const { leaderId } = await cluster.call(1, adminMethods.describeQuorum, {});
+  await cluster.pass(500);
+  for (const id of [1, 2, 3]) cluster.crash(id, 'power');
+  await recover(cluster, leaderId);
+  await cluster.run(cluster.start(leaderId));
+  await cluster.pass(10_000);
+  const { brokers } = await cluster.call(leaderId, adminMethods.describeCluster, {});
+  expect(brokers.map(({ nodeId }) => nodeId)).toEqual([leaderId]);
+  expect(cluster.node(4).server.readiness.ready).toBe(false);
 });
 
 test('a cluster can be recovered again, also when positions outgrow 32 bits', async () => {

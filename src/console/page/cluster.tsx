@@ -3,13 +3,14 @@ import type { ConfigEntry, QuorumDescription, QuorumMember } from '../../client/
 import type { BrokerRow, ClusterView, PartitionState } from '../api.ts';
 import { ActionMenu, menuColumn } from './actions.tsx';
 import { Chart } from './chart.tsx';
-import { chosenFirst, partitionColumns, partitionMenu, settingColumns } from './columns.tsx';
+import { partitionColumns, partitionMenu } from './columns.tsx';
 import { Show, useCall } from './data.tsx';
 import { count, rate, size, UNKNOWN } from './format.ts';
 import { direct, editBrokerSetting } from './forms.tsx';
 import { Badge, Card, Health, Stats, Title, TopicLink } from './parts.tsx';
 import { href } from './route.ts';
-import { type Column, FilteredTable, numbers, Table, wide } from './table.tsx';
+import { SettingList } from './settings.tsx';
+import { type Column, numbers, Table, wide } from './table.tsx';
 
 const clusterActions = [
   direct('Elect preferred leaders', 'electPreferred'),
@@ -156,16 +157,7 @@ export function BrokerPage({ name }: { name: string }): VNode {
   return (
     <>
       <Title above="Cluster" text={`Broker ${name}`} />
-      <Show loaded={loaded}>
-        {(entries) => (
-          <FilteredTable
-            title="Settings"
-            rows={chosenFirst(entries)}
-            columns={[...settingColumns, menu]}
-            id={(row) => row.name}
-          />
-        )}
-      </Show>
+      <SettingList loaded={loaded} menu={menu} />
     </>
   );
 }

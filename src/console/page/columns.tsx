@@ -1,7 +1,6 @@
-import type { ConfigEntry } from '../../client/admin.ts';
 import type { PartitionState, Usage } from '../api.ts';
 import { menuColumn } from './actions.tsx';
-import { inUnits, rate, size } from './format.ts';
+import { rate, size } from './format.ts';
 import { partitionActions } from './forms.tsx';
 import { Badge, Health } from './parts.tsx';
 import { type Column, numbers, wide } from './table.tsx';
@@ -49,36 +48,3 @@ export const partitionMenu: Column<PartitionState> = menuColumn(
   ({ topic, partition }) => `${topic}-${partition}`,
   partitionActions,
 );
-
-export const settingColumns: readonly Column<ConfigEntry>[] = [
-  {
-    name: 'Name',
-    kind: 'name',
-    value: (row) => row.name,
-    cell: ({ name, documentation }) => (
-      <>
-        <code>{name.split(/(?<=\.)/).map((part, at) => [part, <wbr key={at} />])}</code>
-        <small class="wide">{documentation.replaceAll('`', '')}</small>
-      </>
-    ),
-  },
-  {
-    name: 'Value',
-    kind: 'name',
-    cell: ({ name, value }) => (
-      <>
-        <code>{value}</code>
-        <small>{inUnits(name, value)}</small>
-      </>
-    ),
-  },
-  {
-    name: 'Source',
-    value: (row) => row.source,
-    cell: ({ source }) => <Badge tone={source === 'default' ? 'plain' : 'good'}>{source}</Badge>,
-  },
-];
-
-/** Puts the settings first that somebody has chosen. */
-export const chosenFirst = (entries: readonly ConfigEntry[]): ConfigEntry[] =>
-  entries.toSorted((a, b) => Number(a.source === 'default') - Number(b.source === 'default'));

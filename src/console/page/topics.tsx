@@ -3,14 +3,7 @@ import type { ConfigEntry } from '../../client/admin.ts';
 import type { PartitionRow, TopicRow, TopicView } from '../api.ts';
 import { ActionButton, ActionMenu, menuColumn } from './actions.tsx';
 import { Chart } from './chart.tsx';
-import {
-  chosenFirst,
-  healthColumn,
-  partitionColumns,
-  partitionMenu,
-  settingColumns,
-  usageColumns,
-} from './columns.tsx';
+import { healthColumn, partitionColumns, partitionMenu, usageColumns } from './columns.tsx';
 import { Show, useCall } from './data.tsx';
 import { count, rate, size } from './format.ts';
 import { createTopic, direct, editSetting, produce, topicActions } from './forms.tsx';
@@ -18,6 +11,7 @@ import { GroupList } from './groups.tsx';
 import { Messages } from './messages.tsx';
 import { Badge, Card, Health, Stats, Title, TopicLink } from './parts.tsx';
 import { href, type Params } from './route.ts';
+import { SettingList } from './settings.tsx';
 import { type Column, FilteredTable, numbers, Table, wide } from './table.tsx';
 
 const topicColumns: readonly Column<TopicRow>[] = [
@@ -131,16 +125,5 @@ function Settings({ topic }: { topic: string }): VNode {
       source === 'topic' && direct('Reset to default', 'setTopicSetting', { topic, name }),
     ],
   );
-  return (
-    <Show loaded={loaded}>
-      {(entries) => (
-        <FilteredTable
-          title="Settings"
-          rows={chosenFirst(entries)}
-          columns={[...settingColumns, menu]}
-          id={(row) => row.name}
-        />
-      )}
-    </Show>
-  );
+  return <SettingList loaded={loaded} menu={menu} />;
 }

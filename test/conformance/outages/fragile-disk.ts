@@ -54,6 +54,8 @@ export class FragileDisk implements AsyncDisposable {
   async restorePower(): Promise<void> {
     await execute('umount', [this.#path]);
     await this.#mount();
+    // Fails in that case, so that no node gets the blame.
+    writeFileSync(`${this.#path}/powered`, 'yes');
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

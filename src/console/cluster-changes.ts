@@ -55,6 +55,7 @@ export const clusterChanges: Readonly<Record<ClusterChange, Change>> = {
         value === undefined ? `Removes the override of ${what}.` : `Sets ${what} to ${value}.`;
       return {
         summary: summary + riskOf(name),
+        ...(riskOf(name) === '' ? {} : { typed: 'all topics' }),
         apply: () => admin.alterBrokerConfigs(wanted).then(() => `Changed ${what}.`),
       };
     },

@@ -48,6 +48,8 @@ test('sets a broker setting for the cluster, and refuses one that needs a restar
   expect(await call('brokerSettings', { nodeId: 1 })).toContainEqual(
     expect.objectContaining({ ...setting, source: 'cluster' }),
   );
+  const retention = { name: 'log.retention.ms', value: '1' };
+  expect(await preview('setBrokerSetting', retention)).toMatchObject({ typed: 'all topics' });
   await expect(preview('setBrokerSetting', { name: 'node.id', value: '7' })).rejects.toThrow(
     'node.id',
   );

@@ -4,6 +4,7 @@ import { JVM_FLAGS } from '../disk/java-programs.ts';
 
 /** Main classes that the scripts of a Kafka start. */
 const TOOLS = {
+  'kafka-configs': 'kafka.admin.ConfigCommand',
   'kafka-console-consumer': 'org.apache.kafka.tools.consumer.ConsoleConsumer',
   'kafka-consumer-groups': 'org.apache.kafka.tools.consumer.group.ConsumerGroupCommand',
   'kafka-features': 'org.apache.kafka.tools.FeatureCommand',

@@ -255,8 +255,12 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
       .then(async () => {
         // A newer one says all that is to be known.
         const isNewest = (): boolean => number === this.#assignments && this.#closing === undefined;
-        if (isNewest()) await this.#take(partitions, membership);
-        if (isNewest()) this.#session.owns(this.#readers.all.map(ownedOf));
+        try {
+          if (isNewest()) await this.#take(partitions, membership);
+        } finally {
+          // Other members wait for this, also if a hook has failed.
+          if (isNewest()) this.#session.owns(this.#readers.all.map(ownedOf));
+        }
       })
       .catch((error: unknown) => this.#fail(error));
   }
@@ -312,12 +316,15 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
       this.#fetcher.stop(reader);
     }
     await Promise.all(lost.map((held) => whenIdle(held)));
-    await this.#options.onRevoked?.(lost.map(({ reader }) => placeOf(reader)));
-    // Others begin where the last commit was.
-    await this.#commit(lost).catch(() => {});
-    for (const { reader } of lost) {
-      this.#readers.remove(reader);
-      this.#held.delete(reader);
+    try {
+      await this.#options.onRevoked?.(lost.map(({ reader }) => placeOf(reader)));
+      // Others begin where the last commit was.
+      await this.#commit(lost).catch(() => {});
+    } finally {
+      for (const { reader } of lost) {
+        this.#readers.remove(reader);
+        this.#held.delete(reader);
+      }
     }
   }
 

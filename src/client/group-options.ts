@@ -31,9 +31,9 @@ export interface GroupConsumerOptions<
   readonly commitIntervalMs?: number;
   /** A member that is silent for so long is out of the group, in ms; 10,000 by default. */
   readonly sessionTimeoutMs?: number;
-  /** How long the member may take to finish its work on partitions that it gives up, in ms; 60,000 by default. */
+  /** How long the member may take to finish its work on partitions that it gives up, in ms; by default the maximum, 24 days. */
   readonly rebalanceTimeoutMs?: number;
-  /** A name that outlives restarts: who comes back under it within the session gets its partitions back. */
+  /** A name that outlives restarts: a member that comes back under it within the session gets its partitions back. */
   readonly instanceId?: string;
   /** The program, as tools show it; `varve` by default. */
   readonly clientId?: string;
@@ -78,7 +78,7 @@ export function groupSettings(
 ): GroupSettings {
   onlyKnown('a member of a group', options, names);
   const { group, from = 'earliest', commit = 'auto', commitIntervalMs = 500 } = options;
-  const { sessionTimeoutMs = 10_000, rebalanceTimeoutMs = 60_000 } = options;
+  const { sessionTimeoutMs = 10_000, rebalanceTimeoutMs = MAX_TIMEOUT_MS } = options;
   const { instanceId = '', clientId = 'varve' } = options;
   if (text('group', group) === '') {
     throw argumentError('option `group` is empty; give the id of a group');

@@ -352,3 +352,18 @@ test('a member leaves also if its hook fails, and its records come again', async
   );
   expect(await read(join(), 20)).toEqual(numbers(0, 20));
 });
+
+test('a member whose hook fails in a rebalance still hands the partitions over', async () => {
+  const { send, join } = await withTopic();
+  await send(...numbers(0, 20));
+  const onRevoked = () => Promise.reject(new Error('not flushed'));
+  const first = join({ onRevoked, commitIntervalMs: 60_000 });
+  let processed = 0;
+  const work = first.run({}, () => processed++);
+  await until(() => processed === 20);
+  const second = join();
+  await expect(work).rejects.toThrow('not flushed');
+  // The first member is not closed, and has committed nothing.
+  expect(await read(second, 1)).toHaveLength(1);
+  await expect(first.close()).rejects.toThrow('not flushed');
+});

@@ -32,3 +32,8 @@ test.each([
 ])('%o is refused in words', (more, message) => {
   expect(() => settingsOf(more)).toThrow(message);
 });
+
+test('a handler has the longest time that the protocol allows, unless the user limits it', () => {
+  expect(settingsOf({}).session.rebalanceTimeoutMs).toBe(2 ** 31 - 1);
+  expect(settingsOf({ rebalanceTimeoutMs: 5 }).session.rebalanceTimeoutMs).toBe(5);
+});

@@ -187,7 +187,7 @@ function replace(change: GroupChange, formerId: string, request: HeartbeatReques
     );
   }
   removeMember(change, formerId);
-  change.add({ type: 'modern-member', groupId, memberId, value: metadataOf(former) });
+  change.add({ type: 'modern-member', groupId, memberId, value: inheritedMetadata(former) });
   const target = targets.get(formerId) ?? noPartitions;
   change.add({ type: 'member-target', groupId, memberId, value: target });
   const { assigned } = former;
@@ -197,7 +197,8 @@ function replace(change: GroupChange, formerId: string, request: HeartbeatReques
   return change.group.members.get(memberId)!;
 }
 
-const metadataOf = (member: ModernMember): MemberMetadata => ({
+/** Leaves out the session time-out: the successor may be a Kafka consumer, whose heartbeats are too rare for it. */
+const inheritedMetadata = (member: ModernMember): MemberMetadata => ({
   instanceId: member.instanceId,
   rackId: member.rackId,
   clientId: member.clientId,
@@ -206,7 +207,6 @@ const metadataOf = (member: ModernMember): MemberMetadata => ({
   subscribedTopicRegex: member.subscribedTopicRegex,
   rebalanceTimeoutMs: member.rebalanceTimeoutMs,
   serverAssignor: member.serverAssignor,
-  sessionTimeoutMs: member.sessionTimeoutMs,
   classic: member.classic,
 });
 

@@ -146,3 +146,13 @@ test('the assignor that most members want is used', () => {
   const sizes = [...group.state.targets.values()].map((each) => [...each.values()].flat().length);
   expect(sizes.sort()).toEqual([2, 4]);
 });
+
+test('a Kafka consumer does not inherit the session time-out of the static member that it replaces', () => {
+  const group = groupWith(topicsOf(a));
+  group.ask(join('x', ['a'], { ...away, sessionTimeoutMs: 2_000 }));
+  group.ask(beat('x', 1, away));
+  expect(group.state.members.get('x').sessionTimeoutMs).toBe(2_000);
+  group.ask(beat('x', -2, away));
+  group.ask(join('y', ['a'], away));
+  expect(group.state.members.get('y').sessionTimeoutMs).toBeUndefined();
+});

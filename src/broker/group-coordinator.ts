@@ -290,7 +290,7 @@ export class GroupCoordinator {
     this.#parts.background(
       'read the log of consumer groups',
       groups.catch((error: unknown) => {
-        // Whoever asks next makes another attempt.
+        // The next request makes another attempt.
         const wasEnded = shard.isEnded;
         shard.end(Errors.KAFKA_STORAGE_ERROR);
         if (!wasEnded) throw error;

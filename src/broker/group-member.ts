@@ -14,7 +14,7 @@ export interface Membership
   readonly rebalanceTimeoutMs: number;
   /** Missing for the default of the broker. */
   readonly sessionTimeoutMs: number | undefined;
-  /** What it still reads; empty for a new member. */
+  /** The partitions that the member still reads; empty for a new member. */
   readonly ownedPartitions: readonly TopicPartitions[];
 }
 
@@ -25,7 +25,7 @@ export interface AssignedPartition extends TopicPartition {
   readonly committedOffset: number;
 }
 
-/** What a member is told. */
+/** An update that the coordinator sends to a member. */
 export interface MemberNews {
   readonly memberId: string;
   readonly memberEpoch: number;

@@ -85,7 +85,7 @@ const DELETIONS_AT_A_TIME = 100;
 /**
  * The groups of one partition of `__consumer_offsets`, for as long as this broker coordinates them.
  *
- * Offsets and what a group has agreed on are in the log. Who is joining, and who was heard of when, is in memory alone:
+ * Offsets and what a group has agreed on are in the log. Pending joins and heartbeat times are only in memory:
  * a new coordinator gives all members a new session.
  */
 export class GroupShard {
@@ -231,7 +231,7 @@ export class GroupShard {
     return this.#activate(groupId).group.checkCommit(claim, generation, this.#nowMs);
   }
 
-  /** What a group has committed, of topics that are still there. */
+  /** The offsets that a group has committed for topics that still exist. */
   offsets(groupId: string, asker?: OffsetsAsker): PartitionOffset[] {
     const modern = this.#runtime.latest.modern.get(groupId);
     if (modern && asker) checkFetch(modern, asker.memberId, asker.memberEpoch);
@@ -476,7 +476,7 @@ function rethrow(error: unknown): never {
   throw row === (error as ApiError).row ? error : new ApiError(row, (error as ApiError).message);
 }
 
-/** What members are told when the log of the groups does not take something. */
+/** The error that members get when the log of the groups refuses a write. */
 function rowOf(error: unknown): ErrorRow {
   if (!(error instanceof ApiError)) throw error;
   switch (error.row) {

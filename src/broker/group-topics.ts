@@ -7,7 +7,7 @@ import {
 } from '../metadata/image.ts';
 
 /**
- * The topics of the cluster as groups see them. What has not changed stays the same object, so that groups need not look at
+ * The topics of the cluster as groups see them. An unchanged topic stays the same object, so that groups need not look at
  * it again.
  */
 export class GroupTopicCache {

@@ -45,7 +45,7 @@ interface Session {
   slow: { readonly timer: Timer; readonly memberEpoch: number } | undefined;
 }
 
-/** What the broker knows of a heartbeat beside the request. */
+/** Tells whether the member or the broker caused a heartbeat. */
 export interface HeartbeatOrigin {
   /** The broker asks for a member that has an open connection. That does not say that it is alive. */
   readonly isLook?: boolean;
@@ -59,7 +59,7 @@ export interface MemberWatcher {
   replaced(): void;
 }
 
-/** The members of modern groups in one shard: who was heard of, and who is told when a group changes. */
+/** The members of modern groups in one shard: their sessions, and the connections to notify when a group changes. */
 export class ModernMembers {
   readonly #config: GroupConfig;
   readonly #settings: ModernSettings;

@@ -46,7 +46,7 @@ export interface GroupMember {
   readonly clientId: string;
   /** Its address. */
   readonly host: string;
-  /** What it reads. */
+  /** The partitions that the member reads. */
   readonly partitions: readonly TopicPartition[];
 }
 
@@ -68,7 +68,7 @@ export interface GroupPartition extends TopicPartition {
 
 export interface GroupDescription extends Omit<GroupListing, 'coordinatorId'> {
   readonly members: readonly GroupMember[];
-  /** What members read, and what the group has committed. Sorted by topic and index. */
+  /** The partitions that a member reads or that have a committed offset. Sorted by topic and index. */
   readonly partitions: readonly GroupPartition[];
 }
 
@@ -275,7 +275,7 @@ export class GroupAdmin {
         return { ...reset, partition: partitionIndex(partition, topicName(topic)) };
       }
       const { partitions, error } = topics.get(topic)!;
-      // Whoever is asked for its first partition says that there is no such topic.
+      // For an unknown topic, the request for its first partition returns the error.
       const indexes = error === undefined ? partitions.map((each) => each.partition) : [0];
       return indexes.map((index) => ({ ...reset, partition: index }));
     });
@@ -325,7 +325,7 @@ export class GroupAdmin {
         const { nodeId } = await this.#channels.callAny(
           groupMethods.findCoordinator,
           { groupId },
-          // Who has sent us to the wrong broker may be cut off from the other nodes.
+          // The broker that named the wrong coordinator may be cut off from the other nodes.
           { ...limits, attemptTimeoutMs: ATTEMPT_TIMEOUT_MS, passedOver: attempt },
         );
         const response = await this.#callNode(nodeId, method, request, limits);

@@ -194,7 +194,7 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
     this.#commitTimer?.cancel();
     this.#fetcher.close();
     this.#stopFresh();
-    // The work on a record may go on meanwhile: who closes within the loop would wait for itself.
+    // The work on a record may go on meanwhile: a handler that calls `close` would wait for itself.
     const { assignment } = this;
     let due: readonly Due[] = [];
     try {
@@ -277,7 +277,7 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
     );
     const starts = await this.#startsOf(added);
     if (added.length > 0) await this.#options.onAssigned?.(added.map(placeOf));
-    // Who was expelled since then has no right to them.
+    // The group may have expelled this member meanwhile.
     if (this.#closing !== undefined || membership !== this.#membership) return;
     for (const [at, { topicId, committedOffset, ...place }] of added.entries()) {
       const range = { position: starts[at]!, endOffset: Number.POSITIVE_INFINITY };
@@ -358,7 +358,7 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
   }
 
   async #commit(all: Iterable<Held>): Promise<void> {
-    // Who leaves stores with it what is due.
+    // The request to leave carries the last commit.
     if (this.#isLeaving) await this.#closing;
     const due = this.#dueOf(all);
     if (due.length === 0) return;

@@ -42,7 +42,7 @@ export interface GroupSessionEvents {
   /** All that the member may read from now on. */
   onAssigned(partitions: readonly AssignedPartition[]): void;
   /**
-   * The group goes on without this member: others read its partitions. It joins again when the result resolves. Who still
+   * The group goes on without this member: others read its partitions. It joins again when the result resolves. A member that still
    * works on records would get new partitions, and not read them.
    */
   onExpelled(): Promise<void>;
@@ -94,7 +94,7 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
   #stream: TypedStream<JoinRequest> | undefined;
   #memberId = '';
   #memberEpoch = 0;
-  /** What the member reads, and what it was assigned since it last said so. */
+  /** The partitions that the member reads, and those it was assigned since it last said so. */
   #owned: readonly OwnedPartition[] = [];
   /** Of the newest assignment on this stream; undefined before the first. */
   #assignmentNumber: number | undefined;
@@ -145,7 +145,7 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
     if (this.#over.signal.aborted) return false;
     const timer = this.#env.timers.after(this.#settings.requestTimeoutMs, () => this.#end());
     try {
-      // Who has not been answered yet may be a member all the same.
+      // The coordinator may have accepted a join that it has not answered yet.
       if (this.#memberId === '' && this.#stream === undefined) return false;
       const stored = await this.#ask({ commits, leave: true });
       return stored.every(({ error }) => error === undefined);
@@ -200,7 +200,7 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
       { group, code: row.name, reason: status.message },
       'member lost its stream',
     );
-    // Who was no member yet need not join again only to leave.
+    // A consumer that was not a member yet need not join again only to leave.
     if (this.#memberId === '') this.#rejectAll(closedError('consumer'));
     if (expelling.includes(row)) this.#expelled(status.message);
     else if (!row.retriable && !passing.includes(row)) {

@@ -47,7 +47,7 @@ export class Projection<State> {
   #hasChanged = false;
   /** A record is in hand: the checkpoint is beyond it already, and the state is not. */
   #isApplying = false;
-  /** Who wants a save while a record is applied waits until that is done. */
+  /** A caller that asks for a save while a record is applied waits until that is done. */
   #due: PromiseWithResolvers<void> | undefined;
   /** No record is applied meanwhile: state and checkpoint would not fit. */
   #saving: Promise<void> | undefined;

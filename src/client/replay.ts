@@ -26,7 +26,7 @@ export interface ReplayOptions<K extends Serialization = 'bytes', V extends Seri
   readonly from?: Exclude<StartPosition, 'latest'> | Checkpoint;
 }
 
-/** What a replay needs of the consumer that reads for it. */
+/** The part of a consumer that a replay uses. */
 type Reading<K, V> = AsyncIterable<ConsumerRecord<K, V>> &
   Pick<Consumer, 'position' | 'seek' | 'close'>;
 
@@ -64,7 +64,7 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
     this.#from = from;
     this.#admin = admin;
     this.#consumer = consume(() => this.#look());
-    // Who does not wait for it hears of a failure in the loop.
+    // A caller that does not await `caughtUp` gets the error from the loop.
     this.#caughtUp.promise.catch(() => {});
   }
 

@@ -2,14 +2,14 @@ import { assert } from '../model/assert.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import type { ShardLog } from './shard-log.ts';
 
-/** What a shard is made of; all of it pure. */
+/** The pure parts that define a shard. */
 export interface Shard<State, Rec, Encoded = Uint8Array> {
   /** The state after a record; `position` is that of the entry the record is in. */
   replay(state: State, record: Rec, position: number): State;
   encode(record: Rec): Encoded;
 }
 
-/** What a write has decided: records, and the answer once they are committed. */
+/** The result of a write: records, and the answer once they are committed. */
 export interface WriteResult<Rec, Response> {
   readonly records: readonly Rec[];
   readonly response: Response;
@@ -172,7 +172,7 @@ export class CoordinatorRuntime<State, Rec, Encoded = Uint8Array> {
     for (const waiter of this.#waiters.splice(0, settled)) waiter.resolve();
   }
 
-  /** Rejects those who wait for `position` or less. What they wait for may still be committed. */
+  /** Rejects the requests that wait for `position` or less. Their records may still be committed. */
   expire(position: number, error: ApiError): void {
     let late = 0;
     while (late < this.#waiters.length && this.#waiters[late]!.position <= position) late++;

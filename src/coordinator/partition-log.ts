@@ -79,7 +79,7 @@ export class PartitionLog implements ShardLog<KeyedBytes> {
   }
 }
 
-/** Calls `visit` for each record of whole batches. What it is given is a view, which later reads may overwrite. */
+/** Calls `visit` for each record of whole batches. `visit` gets a view, which later reads may overwrite. */
 export function visitRecords(
   batches: Uint8Array,
   visit: (record: KeyedBytes, offset: Offset) => void,

@@ -81,7 +81,7 @@ export class PartitionShard<State, Rec> {
     return this.#endedBy !== null;
   }
 
-  /** Refuses everything from now on. Who waits is told to look for another coordinator. */
+  /** Refuses everything from now on. Waiting clients are told to look for another coordinator. */
   end(row: ErrorRow): void {
     if (this.#endedBy !== null) return;
     this.#endedBy = row;
@@ -136,7 +136,7 @@ export class PartitionShard<State, Rec> {
     return state;
   }
 
-  /** What was appended before the last look and is not committed has taken too long. */
+  /** A write times out if it was appended before the last check and is still not committed. */
   #lookLater(): void {
     this.#look = this.#parts.timers.after(this.#settings.commitTimeoutMs, () => {
       const late = new ApiError(

@@ -1,7 +1,7 @@
 /**
  * The log of an event-sourced shard: the quorum for the controller, a partition for the other
  * coordinators. Positions rise; an entry is all that one `append` was given, and it is committed
- * whole or not at all. Whoever owns log and runtime tells the runtime what is committed
+ * whole or not at all. The owner of the log and the runtime tells the runtime what is committed
  * (`CoordinatorRuntime.committedTo`), and when that will not be known any more (`retire`).
  */
 export interface ShardLog<Encoded = Uint8Array> {

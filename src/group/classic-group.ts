@@ -21,7 +21,7 @@ export interface ClassicSettings {
   readonly initialRebalanceDelayMs: number;
 }
 
-/** What the group asks the log to keep. The time is added there. */
+/** The state that the group stores in the log. The caller adds the time. */
 export type GroupToStore = Omit<StoredGroup, 'changedMs'>;
 
 const NOTHING = new Uint8Array(0);
@@ -29,9 +29,9 @@ const NEVER = Number.POSITIVE_INFINITY;
 
 /**
  * A group by Kafka's classic protocol. All members join; one of them, the leader, assigns the partitions, and each
- * fetches its part. Whoever comes, goes or is silent for too long starts that again, in a new generation.
+ * fetches its part. A member that joins, leaves or is silent for too long starts that again, in a new generation.
  *
- * Pure: time comes in with each call. The caller asks `deadlineMs` when to call `expire`. What the log is to keep goes to
+ * Pure: time comes in with each call. The caller asks `deadlineMs` when to call `expire`. The group passes its state to
  * `store`, which may throw; the group is then of no use any more. The caller sends answers when all that was
  * stored before them is committed.
  */
@@ -205,7 +205,7 @@ export class ClassicGroup {
     };
   }
 
-  /** What members say of themselves under the protocol that the group uses. */
+  /** The members' metadata for the protocol that the group uses. */
   subscriptions(): Uint8Array[] {
     return [...this.#members.values()].map((member) => member.metadataFor(this.#protocol));
   }

@@ -14,7 +14,7 @@ export type Reply<Answer> = (answer: Answer) => void;
 const NEW_MEMBER_MS = 300_000;
 const NOTHING = new Uint8Array(0);
 
-/** What a member says of itself. */
+/** The details that a member sends about itself. */
 type MemberFacts = Pick<
   JoinRequest,
   'instanceId' | 'clientId' | 'clientHost' | 'rebalanceTimeoutMs' | 'sessionTimeoutMs' | 'protocols'

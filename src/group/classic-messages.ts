@@ -6,7 +6,7 @@ export interface MemberProtocol {
   readonly metadata: Uint8Array;
 }
 
-/** Who a member says that it is. */
+/** The identity that a member claims in a request. */
 export interface MemberClaim {
   /** Empty if the coordinator has not given it an id yet. */
   readonly memberId: string;

@@ -17,7 +17,7 @@ export const assignedPartitions = (assignment: Uint8Array): readonly TopicPartit
 /** All that the coordinator needs to assign partitions to a classic member. */
 export interface ConsumerSubscription {
   readonly topics: readonly string[];
-  /** What a cooperative member still reads. An eager one has given up everything before it joins. */
+  /** The partitions that a cooperative member still reads. An eager one has given up everything before it joins. */
   readonly owned: readonly TopicPartition[];
   readonly rackId: string | null;
 }

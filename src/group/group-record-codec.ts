@@ -13,7 +13,7 @@ import {
   writeString,
 } from './record-strings.ts';
 
-/** What a key begins with. 0 is an old form of 1. */
+/** A key begins with its type. 0 is an old form of 1. */
 const OFFSET_KEY = 1;
 const GROUP_KEY = 2;
 

@@ -24,7 +24,7 @@ export interface StoredMember {
   readonly clientHost: string;
   readonly rebalanceTimeoutMs: number;
   readonly sessionTimeoutMs: number;
-  /** What the member has said under the chosen protocol. */
+  /** The member's metadata for the chosen protocol. */
   readonly subscription: Uint8Array;
   /** Empty until the leader of the group has assigned something. */
   readonly assignment: Uint8Array;
@@ -42,7 +42,7 @@ export interface StoredGroup {
   readonly members: readonly StoredMember[];
 }
 
-/** What the log of groups says. A null means that there is none any more. */
+/** A record in the log of groups. A null value is a tombstone. */
 export type GroupRecord =
   | {
       readonly type: 'offset';

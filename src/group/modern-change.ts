@@ -25,7 +25,7 @@ export class GroupChange {
   }
 }
 
-/** Removes a member. What it had is free at once. */
+/** Removes a member. Its partitions are free at once. */
 export function removeMember(change: GroupChange, memberId: string): void {
   const { groupId } = change.group;
   change.add({ type: 'member-assignment', groupId, memberId, value: null });

@@ -21,7 +21,7 @@ export interface ModernMember extends MemberMetadata, MemberAssignment {
   readonly subscription: string;
 }
 
-/** What some members subscribe to. */
+/** A subscription that one or more members share. */
 export interface Subscription {
   readonly names: readonly string[];
   readonly expression: string | null;
@@ -44,9 +44,9 @@ export interface ModernGroup {
   /** Members mostly subscribe to the same, so there are few of these. */
   readonly subscriptions: PersistentMap<string, Subscription>;
   readonly expressions: PersistentMap<string, ResolvedExpression>;
-  /** What each member is to have in the end, by member id. */
+  /** The target assignment of each member, by member id. */
   readonly targets: PersistentMap<string, Assignment>;
-  /** Who may read a partition, or has not confirmed yet that it stopped. */
+  /** The member that may read a partition, or has not confirmed yet that it stopped. */
   readonly owners: PersistentMap<TopicId, PersistentMap<number, string>>;
 }
 
@@ -103,7 +103,7 @@ const setOrDelete = <K extends string | number, V>(
   value: V | null,
 ): PersistentMap<K, V> => (value === null ? map.delete(key) : map.set(key, value));
 
-/** What a member has that was never given anything. */
+/** The assignment of a new member. */
 const nothingAssigned: MemberAssignment = {
   memberEpoch: JOIN_EPOCH,
   previousMemberEpoch: JOIN_EPOCH,

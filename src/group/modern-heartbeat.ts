@@ -210,7 +210,7 @@ const inheritedMetadata = (member: ModernMember): MemberMetadata => ({
   classic: member.classic,
 });
 
-/** What is known of the member now; the member itself if the request says nothing new. */
+/** The member's metadata after this request; the member itself if the request says nothing new. */
 function updatedMetadata(
   member: ModernMember | undefined,
   request: HeartbeatRequest,

@@ -10,7 +10,7 @@ export interface DescribedMember extends ModernMember {
   readonly target: Assignment;
 }
 
-/** What ConsumerGroupDescribe and ListGroups tell. */
+/** A group as ConsumerGroupDescribe and ListGroups report it. */
 export interface DescribedModernGroup {
   readonly groupId: string;
   readonly state: ModernGroupState;

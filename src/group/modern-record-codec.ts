@@ -20,7 +20,7 @@ import {
   writeString,
 } from './record-strings.ts';
 
-/** What a key begins with (`ConsumerGroup*Key.json` in Kafka). */
+/** A key begins with one of these types (`ConsumerGroup*Key.json` in Kafka). */
 const keyKinds = {
   'modern-group': 3,
   'modern-member': 5,

@@ -1,7 +1,7 @@
 import type { MemberProtocol } from './classic-messages.ts';
 import type { Assignment } from './modern-assignment.ts';
 
-/** What a member says of itself. */
+/** The details that a member sends about itself. */
 export interface MemberMetadata {
   /** Null for a dynamic member. */
   readonly instanceId: string | null;
@@ -21,7 +21,7 @@ export interface MemberMetadata {
   readonly classic?: ClassicMetadata | undefined;
 }
 
-/** What a classic member of a modern group has said in its JoinGroup request. */
+/** The details that a classic member of a modern group sent in its JoinGroup request. */
 export interface ClassicMetadata {
   readonly sessionTimeoutMs: number;
   readonly protocols: readonly MemberProtocol[];
@@ -33,7 +33,7 @@ export interface ClassicMetadata {
  */
 export type MemberState = 'stable' | 'unrevoked' | 'unreleased';
 
-/** What a member may read now. */
+/** The partitions that a member may read now. */
 export interface MemberAssignment {
   /** The target that the member has reached; -2 while a static member is away. */
   readonly memberEpoch: number;
@@ -41,7 +41,7 @@ export interface MemberAssignment {
   readonly previousMemberEpoch: number;
   readonly state: MemberState;
   readonly assigned: Assignment;
-  /** What the member was told to give up, and has not yet confirmed. */
+  /** The member must give up these partitions, and has not confirmed that yet. */
   readonly pendingRevocation: Assignment;
 }
 
@@ -55,7 +55,7 @@ export interface ResolvedExpression {
 }
 
 /**
- * What a modern group (KIP-848) writes to the log of groups, record for record as Kafka does. A null
+ * A modern group (KIP-848) writes the same records to the log of groups as Kafka does. A null
  * means that there is none any more.
  */
 export type ModernRecord =

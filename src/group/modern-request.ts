@@ -59,14 +59,14 @@ export function checkHeartbeat(request: HeartbeatRequest, assignors: readonly st
 
 function checkJoin(request: HeartbeatRequest): void {
   if (request.rebalanceTimeoutMs === null) {
-    refuse('who joins says how long it needs to give up partitions (rebalance time-out)');
+    refuse('a joining member says how long it needs to give up partitions (rebalance time-out)');
   }
   if (request.ownedPartitions?.length !== 0) {
-    refuse('who joins has no partitions, and says so with an empty list');
+    refuse('a joining member has no partitions, and says so with an empty list');
   }
   // A classic member matches its pattern itself, and may have found no topic yet.
   if (!request.classic && !request.subscribedTopicNames?.length && !request.subscribedTopicRegex) {
-    refuse('who joins subscribes to topics, by name or by a regular expression');
+    refuse('a joining member subscribes to topics, by name or by a regular expression');
   }
 }
 

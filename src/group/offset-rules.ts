@@ -75,7 +75,7 @@ export function withoutGroup(state: GroupState, groupId: string): GroupRecord[] 
 }
 
 /**
- * What has expired of a group (KIP-211). The time of an offset begins when the group has no members any more, or no longer
+ * Deletes the expired offsets of a group (KIP-211). The time of an offset begins when the group has no members any more, or no longer
  * reads the topic. A group without members and offsets is deleted.
  */
 export function expireGroup(

@@ -9,7 +9,7 @@ export interface AssignedMember {
   readonly rackId: string | null;
   /** The topics that it subscribes to. Members who subscribe to the same have the same array. */
   readonly topics: readonly GroupTopic[];
-  /** What the assignor gave it the last time. */
+  /** The partitions that the assignor last gave to the member. */
   readonly target: Assignment;
 }
 

@@ -54,9 +54,9 @@ export function upgradeGroup(
 interface UpgradedMember {
   readonly memberId: string;
   readonly metadata: MemberMetadata;
-  /** What the leader assigned to it. */
+  /** The partitions that the leader assigned to the member. */
   readonly given: readonly TopicPartition[];
-  /** What it read when it joined. */
+  /** The partitions that the member read when it joined. */
   readonly owned: readonly TopicPartition[];
 }
 

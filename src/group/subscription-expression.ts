@@ -1,13 +1,13 @@
 import { ExpressionError, linearExpression } from '../codec/linear-expression.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 
-/** What an expression matched in a list of names. */
+/** The names in a list that an expression matched. */
 interface Match {
   readonly names: readonly string[];
   readonly topics: readonly string[];
 }
 
-/** What differs between two sorted lists. */
+/** The difference between two sorted lists. */
 interface Difference {
   readonly before: readonly string[];
   readonly after: readonly string[];

@@ -6,7 +6,7 @@ export interface Suite<Prepared extends AsyncDisposable> {
   readonly checks: { readonly [name: string]: (prepared: Prepared) => Promise<void> };
 }
 
-/** This machine lacks what a suite needs. */
+/** This machine lacks what a suite or one of its checks needs. */
 export class MissingToolchainError extends Error {
   override readonly name = 'MissingToolchainError';
 }
@@ -34,10 +34,8 @@ export async function runSuite<Prepared extends AsyncDisposable>(
       results.push({ suite: suite.name, check, ...(await verdictOf(run(prepared))) });
     }
   } catch (error) {
-    const verdict = error instanceof MissingToolchainError ? 'skipped' : 'failed';
-    const reason = describe(error);
     for (const check of Object.keys(suite.checks).slice(results.length)) {
-      results.push({ suite: suite.name, check, verdict, reason });
+      results.push({ suite: suite.name, check, ...verdictOfError(error) });
     }
   }
   return results;
@@ -48,9 +46,11 @@ async function verdictOf(check: Promise<void>): Promise<Pick<Result, 'verdict' |
     await check;
     return { verdict: 'passed', reason: '' };
   } catch (error) {
-    return { verdict: 'failed', reason: describe(error) };
+    return verdictOfError(error);
   }
 }
 
-const describe = (error: unknown): string =>
-  error instanceof MissingToolchainError ? error.message : String((error as Error).stack ?? error);
+const verdictOfError = (error: unknown): Pick<Result, 'verdict' | 'reason'> =>
+  error instanceof MissingToolchainError
+    ? { verdict: 'skipped', reason: error.message }
+    : { verdict: 'failed', reason: String((error as Error).stack ?? error) };

@@ -1,11 +1,12 @@
-import { deepStrictEqual, doesNotMatch, match } from 'node:assert/strict';
+import { deepStrictEqual, doesNotMatch, match, strictEqual } from 'node:assert/strict';
 import { until } from '../../../support/cluster-processes.ts';
 import { KafkaCaller } from '../../../support/kafka-caller.ts';
 import type { Suite } from '../../check.ts';
 import type { Client } from '../client.ts';
+import { CLIENTS } from '../clients.ts';
 import type { GroupProgram } from '../groups/group-program.ts';
 import { GroupScene, type Membership, PARTITIONS } from '../groups/group-scene.ts';
-import { javaClients } from '../java-clients.ts';
+import { javaClients, javaTools } from '../java-clients.ts';
 import { kafkajs } from '../node-clients.ts';
 import { confluentKafka } from '../python-clients.ts';
 import type { Prepared } from './cluster-suite.ts';
@@ -45,45 +46,92 @@ async function coordinatorOf(server: string, groupId: string): Promise<number | 
   }
 }
 
+/** The offsets that the coordinator has for a group. Some clients cannot ask for them. */
+async function offsetsOf({ client }: Prepared, groupId: string): Promise<number[]> {
+  const { partitions } = await client.admin().describeGroup(groupId);
+  return partitions.map(({ offset }) => offset);
+}
+
+/** Waits, because some clients only commit by a timer. */
+const hasCommitted = (prepared: Prepared, { groupId, end }: GroupScene): Promise<void> =>
+  until(`offset ${end} is committed`, async () => {
+    // The group may not exist yet.
+    const offsets = await offsetsOf(prepared, groupId).catch(() => []);
+    return PARTITIONS.every((partition) => offsets[partition] === end);
+  });
+
+/** Kills the coordinator of a group, and runs `body` when another broker has taken over the offsets. */
+async function afterFailover(
+  prepared: Prepared,
+  { groupId }: GroupScene,
+  body: () => Promise<void>,
+): Promise<void> {
+  const { cluster } = prepared;
+  const offsets = await offsetsOf(prepared, groupId);
+  const killed = (await coordinatorOf(cluster.node(1).kafkaAddress, groupId))!;
+  const other = cluster.node(killed === 1 ? 2 : 1).kafkaAddress;
+  await cluster.node(killed).kill();
+  try {
+    await until('another coordinator', async () => {
+      const found = await coordinatorOf(other, groupId);
+      return found !== undefined && found !== killed;
+    });
+    deepStrictEqual(await offsetsOf(prepared, groupId), offsets);
+    await body();
+  } finally {
+    await cluster.start(killed);
+  }
+}
+
 const goesOn =
   (kind: Client) =>
   async (prepared: Prepared): Promise<void> => {
-    const { cluster } = prepared;
-    const groupId = `${kind.id}-goes-on`;
-    using scene = await sceneOf(prepared, kind, groupId);
+    using scene = await sceneOf(prepared, kind, `${kind.id}-goes-on`);
+    const commit = async (...members: GroupProgram[]): Promise<void> => {
+      await Promise.all(members.map((member) => member.ask('commit')));
+      await hasCommitted(prepared, scene);
+    };
     const first = await scene.join();
     await scene.shared(first);
     await scene.hasRead();
-    await first.ask('commit');
+    await commit(first);
     const second = await scene.join();
     await scene.shared(first, second);
-    const committed = async (metadata: string): Promise<void> => {
-      const wanted = PARTITIONS.map((partition) => [partition, scene.end, metadata]);
-      for (const member of [first, second]) await member.ask('commit', { metadata });
-      deepStrictEqual(await scene.start().ask('committed'), wanted);
-    };
     await scene.produce();
     await scene.hasRead();
-    await committed('before');
-    const offsets = await scene.start().ask('committed');
-
-    const killed = (await coordinatorOf(cluster.node(1).kafkaAddress, groupId))!;
-    const other = cluster.node(killed === 1 ? 2 : 1).kafkaAddress;
-    await cluster.node(killed).kill();
-    try {
-      await until('another coordinator', async () => {
-        const found = await coordinatorOf(other, groupId);
-        return found !== undefined && found !== killed;
-      });
-      deepStrictEqual(await scene.start().ask('committed'), offsets);
+    await commit(first, second);
+    await afterFailover(prepared, scene, async () => {
       await scene.produce();
       await scene.hasReachedEnd();
       await scene.shared(first, second);
-      await committed('after');
-    } finally {
-      await cluster.start(killed);
-    }
+      await commit(first, second);
+      // The new coordinator has to carry out a rebalance, too.
+      await second.ask('leave');
+      await scene.shared(first);
+      await scene.produce();
+      await scene.hasReachedEnd();
+      await commit(first);
+    });
   };
+
+async function consoleConsumerGoesOn(prepared: Prepared): Promise<void> {
+  const groupId = 'tools-goes-on';
+  using scene = await sceneOf(prepared, javaTools, groupId);
+  const count = 2 * scene.end * PARTITIONS.length;
+  const printed = prepared.tools.run(
+    'kafka-console-consumer',
+    ...['--topic', groupId, '--group', groupId, '--from-beginning'],
+    ...['--max-messages', `${count}`, '--timeout-ms', '45000'],
+    ...['--command-property', 'auto.commit.interval.ms=100'],
+  );
+  printed.catch(() => {});
+  await hasCommitted(prepared, scene);
+  await afterFailover(prepared, scene, async () => {
+    await scene.produce();
+    strictEqual((await printed).match(/^record \d+$/gm)?.length, count);
+    await hasCommitted(prepared, scene);
+  });
+}
 
 /** Members of both protocols come and go in one group, and no record is skipped or read twice. */
 const changesProtocol =
@@ -118,9 +166,9 @@ const TOOL = 'kafka-consumer-groups';
 /** Groups at three nodes: with Kafka's tool, and when their coordinator dies. */
 export const groupChecks: Suite<Prepared>['checks'] = {
   ...Object.fromEntries(
-    [kafkajs, confluentKafka, javaClients].map((kind) => [
+    CLIENTS.map((kind) => [
       `a group of ${kind.name} goes on when its coordinator is killed`,
-      goesOn(kind),
+      kind === javaTools ? consoleConsumerGoesOn : goesOn(kind),
     ]),
   ),
 

@@ -207,6 +207,7 @@ const inheritedMetadata = (member: ModernMember): MemberMetadata => ({
   subscribedTopicRegex: member.subscribedTopicRegex,
   rebalanceTimeoutMs: member.rebalanceTimeoutMs,
   serverAssignor: member.serverAssignor,
+  sessionTimeoutMs: undefined,
   classic: member.classic,
 });
 

@@ -68,6 +68,11 @@ export class BrokerChannels {
     this.#known = [...this.#addresses.values()];
   }
 
+  /** The brokers that were in service at the last answer. */
+  get nodeIds(): number[] {
+    return [...this.#addresses.keys()];
+  }
+
   /** The connection to a node, `undefined` if its address is not known. */
   channelOf(nodeId: number): Channel | undefined {
     const address = this.#addresses.get(nodeId);

@@ -13,6 +13,7 @@ import type { ClientEnv } from './client-env.ts';
 import type { ClusterMetadata } from './cluster-metadata.ts';
 import type { ConsumerSettings } from './consumer-options.ts';
 import { errorOfMessage, errorOfStatus, VarveError } from './errors.ts';
+import { FenceWatch } from './fence-watch.ts';
 import { FetchBuffer } from './fetch-buffer.ts';
 import { FetchConnection } from './fetch-connection.ts';
 import { LeaderFinder } from './leader-finder.ts';
@@ -34,6 +35,8 @@ const NO_BYTES = new Uint8Array(0);
 const REPLICA_FAILURES_MAX = 3;
 /** As long as Kafka's clients stay with a choice. */
 const LOOK_NEARBY_MS = 5 * 60_000;
+/** A broker that has sent nothing for so long has no new records, or hangs. */
+const SILENT_MS = 1000;
 
 /**
  * Fetches partitions ahead of who reads them: one stream a leader, opened again after a loss, with
@@ -50,6 +53,9 @@ export class Fetcher {
   readonly #budget: PrefetchBudget;
   readonly #connections = new Map<number, FetchConnection>();
   readonly #reconnects: Reconnects;
+  readonly #watch: FenceWatch;
+  /** The brokers that have sent something since the watch last looked. */
+  readonly #heard = new Set<number>();
   readonly #unlisten: () => void;
   #turnIsDue = false;
   #timer: Timer | undefined;
@@ -72,6 +78,13 @@ export class Fetcher {
     this.buffer = new FetchBuffer(settings.checkCrcs, (reader) =>
       reader.link?.connection.stop(reader),
     );
+    this.#watch = new FenceWatch(SILENT_MS, env, parts.channels, {
+      silent: () =>
+        this.#connections.size === 0
+          ? undefined
+          : [...this.#connections.keys()].filter((nodeId) => !this.#heard.delete(nodeId)),
+      onFenced: (nodeId) => this.#fenced(nodeId),
+    });
     this.#unlisten = parts.metadata.onChange(() => this.wake());
     this.wake();
   }
@@ -147,6 +160,18 @@ export class Fetcher {
     this.#timer = this.#env.timers.after(Math.max(0, wakeMs - nowMs), () => this.wake());
   }
 
+  /** Readers of a fenced follower go back to the leader. Those of a fenced leader ask who leads now. */
+  #fenced(nodeId: number): void {
+    for (const reader of this.#readers.all) {
+      if (reader.link?.connection.nodeId !== nodeId) continue;
+      if (reader.replicaId === nodeId) {
+        this.#beginAgain(reader);
+        reader.leaveReplica();
+      }
+      void this.#parts.metadata.refresh(reader.topic, nodeId);
+    }
+  }
+
   /** The old one does not say so while it is cut off from the other nodes. */
   #hasNewLeader({ topic, partition, link }: PartitionReader): boolean {
     const known = this.#parts.metadata.topic(topic)?.partitions[partition];
@@ -207,6 +232,7 @@ export class Fetcher {
       },
     );
     this.#connections.set(nodeId, connection);
+    this.#watch.begin();
     return connection;
   }
 
@@ -239,6 +265,7 @@ export class Fetcher {
     const reader = this.#readers.get(topic, partition);
     const link = reader?.link;
     this.#reconnects.reached(connection.nodeId);
+    this.#heard.add(connection.nodeId);
     if (link?.connection !== connection || link.correlationId !== correlationId) {
       // Asked for before a seek or a pause.
       connection.release(bytes.length);

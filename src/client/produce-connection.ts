@@ -87,6 +87,10 @@ export class ProduceConnection implements TypedStreamEvents<ProduceResponse> {
     return this.#inFlight.size >= 2;
   }
 
+  get unanswered(): ProduceEntry[] {
+    return [...this.#inFlight.values()].flatMap(({ entries }) => entries);
+  }
+
   /** The broker has spoken: it can be reached. */
   get isWelcomed(): boolean {
     return this.#isWelcomed;
@@ -131,6 +135,11 @@ export class ProduceConnection implements TypedStreamEvents<ProduceResponse> {
     return this.#closed.promise;
   }
 
+  /** Ends the stream as if it had broken, so that its batches go to their new leaders. */
+  abandon(): void {
+    this.#stream.fail({ code: RpcCode.UNAVAILABLE, message: 'the broker is out of service' });
+  }
+
   onMessage(response: ProduceResponse): void {
     this.#isWelcomed = true;
     if (response.creditBytes > 0) this.#credit.grant(response.creditBytes);
@@ -151,7 +160,7 @@ export class ProduceConnection implements TypedStreamEvents<ProduceResponse> {
   onClose(status: RpcStatus): void {
     this.#watch?.cancel();
     this.#watch = undefined;
-    const unanswered = [...this.#inFlight.values()].flatMap(({ entries }) => entries);
+    const { unanswered } = this;
     this.#inFlight.clear();
     this.#isClosing = true;
     this.#closed.resolve();
@@ -177,19 +186,20 @@ export class ProduceConnection implements TypedStreamEvents<ProduceResponse> {
   /** One timer for the oldest request, or for the broker's first word. */
   #keepWatch(): void {
     if (this.#watch !== undefined) return;
-    const sinceMs = this.#waitingSinceMs();
+    const sinceMs = this.waitingSinceMs;
     if (sinceMs === undefined) return;
     const dueMs = sinceMs + this.#settings.requestTimeoutMs + GRACE_MS;
     this.#watch = this.#timers.after(dueMs - this.#clock.monotonicMs(), () => {
       this.#watch = undefined;
-      const oldestMs = this.#waitingSinceMs();
+      const oldestMs = this.waitingSinceMs;
       // The answer may have come meanwhile, and the timer stands for another one now.
       if (oldestMs !== undefined && oldestMs <= sinceMs) this.#timedOut();
       else this.#keepWatch();
     });
   }
 
-  #waitingSinceMs(): number | undefined {
+  /** Since when the broker owes its greeting or an answer; undefined if it owes nothing. */
+  get waitingSinceMs(): number | undefined {
     if (!this.#isWelcomed) return this.#openedMs;
     for (const { sentMs } of this.#inFlight.values()) return sentMs;
     return undefined;

@@ -1,4 +1,5 @@
 import type { Timer } from '../env/ports.ts';
+import type { TopicPartition } from '../model/ids.ts';
 import { rowOfRpcStatus } from '../rpc/error-message.ts';
 import type { ProducedPartition } from '../rpc/log-messages.ts';
 import type { RpcStatus } from '../rpc/transport.ts';
@@ -8,6 +9,7 @@ import type { BrokerChannels } from './broker-channels.ts';
 import type { ClientEnv } from './client-env.ts';
 import type { ClusterMetadata } from './cluster-metadata.ts';
 import { errorOfMessage, errorOfStatus, type VarveError } from './errors.ts';
+import { FenceWatch } from './fence-watch.ts';
 import { LeaderFinder } from './leader-finder.ts';
 import type { PartitionQueue } from './partition-queue.ts';
 import {
@@ -29,6 +31,9 @@ export interface SenderSettings extends ProduceConnectionSettings {
 
 /** Batches in one message: brokers take no more than 10,000. */
 const MAX_ENTRIES = 1000;
+/** A leader that owes an answer for so long may hang. The sender then asks the other brokers, so often. */
+const SILENT_MS = 1000;
+const WATCH_MS = 100;
 
 export interface SenderParts {
   readonly channels: BrokerChannels;
@@ -50,6 +55,7 @@ export class Sender {
   readonly #ids: ProducerIds | undefined;
   readonly #connections = new Map<number, ProduceConnection>();
   readonly #reconnects: Reconnects;
+  readonly #watch: FenceWatch;
   readonly #unlisten: () => void;
   #turnIsDue = false;
   #timer: Timer | undefined;
@@ -66,6 +72,10 @@ export class Sender {
       ? new ProducerIds(settings.requestTimeoutMs, env, parts.channels, () => this.wake())
       : undefined;
     this.#reconnects = new Reconnects(env.random);
+    this.#watch = new FenceWatch(WATCH_MS, env, parts.channels, {
+      silent: () => this.#silentLeaders(),
+      onFenced: (nodeId) => this.#fenced(nodeId),
+    });
     this.#unlisten = parts.metadata.onChange(() => this.wake());
   }
 
@@ -103,9 +113,8 @@ export class Sender {
    * for each of a thousand partitions would find nothing to send.
    */
   #begun({ topic, partition, createdMs }: ProducerBatchPlace): void {
-    const { metadata, accumulator } = this.#parts;
-    const leader = metadata.topic(topic)?.partitions[partition];
-    const connection = leader === undefined ? undefined : this.#connections.get(leader.leaderId);
+    const { accumulator } = this.#parts;
+    const connection = this.#connections.get(this.#leaderOf({ topic, partition }));
     if (connection?.isBusy !== true || accumulator.isFlushing) this.wake();
     else this.#wakeAt(accumulator.topic(topic)!.queues[partition]!.expiresAtMs, createdMs);
   }
@@ -142,6 +151,29 @@ export class Sender {
       else wakeMs = Math.min(wakeMs, this.#reconnects.atMs(leaderId));
     }
     this.#wakeAt(wakeMs, nowMs);
+    this.#watch.begin();
+  }
+
+  #silentLeaders(): number[] | undefined {
+    if (this.#closed || this.#parts.accumulator.active.size === 0) return undefined;
+    const nowMs = this.#env.clock.monotonicMs();
+    return [...this.#connections]
+      .filter(([, { waitingSinceMs = nowMs }]) => nowMs - waitingSinceMs >= SILENT_MS)
+      .map(([nodeId]) => nodeId);
+  }
+
+  /** Stops waiting for a fenced broker once another one leads. Until then its answer may still come. */
+  #fenced(nodeId: number): void {
+    void this.#refreshTopicsOf(nodeId).then(() => {
+      const connection = this.#connections.get(nodeId);
+      const leaders = connection?.unanswered.map(({ queue }) => this.#leaderOf(queue));
+      if (leaders?.some((leaderId) => leaderId >= 0 && leaderId !== nodeId)) connection!.abandon();
+    });
+  }
+
+  /** -1 if it is not known. */
+  #leaderOf({ topic, partition }: TopicPartition): number {
+    return this.#parts.metadata.topic(topic)?.partitions[partition]?.leaderId ?? -1;
   }
 
   /** Nothing can be sent for a partition: those who wait are told why, now or when time is up. */
@@ -173,7 +205,7 @@ export class Sender {
     const channel = this.#parts.channels.channelOf(nodeId);
     if (channel === undefined) {
       this.#reconnects.postpone(nodeId, nowMs);
-      this.#refreshTopicsOf(nodeId);
+      void this.#refreshTopicsOf(nodeId);
       return undefined;
     }
     const connection = new ProduceConnection(this.#settings, this.#env, channel, {
@@ -265,30 +297,27 @@ export class Sender {
     // The broker itself may be at fault, and a repetition does no harm.
     const isPassing = row.retriable || row.name === 'UNKNOWN_SERVER_ERROR' || row.name === 'NONE';
     for (const { queue, batch } of unanswered) {
-      void this.#parts.metadata.refresh(queue.topic);
+      void this.#parts.metadata.refresh(queue.topic, nodeId);
       const reaction = isPassing ? 'refresh' : 'fail';
       queue.refused(batch, { error, reaction, mayBeStored: true, retryAtMs: atMs });
     }
     // Refused although nothing was under way: it is the stream that is refused, for good.
     if (!isPassing && unanswered.length === 0) this.#failAllTo(nodeId, error);
-    if (unanswered.length === 0) this.#refreshTopicsOf(nodeId);
+    if (unanswered.length === 0) void this.#refreshTopicsOf(nodeId);
     this.wake();
   }
 
   #failAllTo(nodeId: number, error: VarveError): void {
     for (const queue of this.#parts.accumulator.active) {
-      const leader = this.#parts.metadata.topic(queue.topic)?.partitions[queue.partition];
-      if (leader?.leaderId === nodeId) queue.failAll(error);
+      if (this.#leaderOf(queue) === nodeId) queue.failAll(error);
     }
   }
 
   /** The node may be gone, and its partitions led by others. */
-  #refreshTopicsOf(nodeId: number): void {
+  async #refreshTopicsOf(nodeId: number): Promise<void> {
     const { accumulator, metadata } = this.#parts;
-    for (const queue of accumulator.active) {
-      const leader = metadata.topic(queue.topic)?.partitions[queue.partition];
-      if (leader?.leaderId === nodeId) void metadata.refresh(queue.topic);
-    }
+    const led = [...accumulator.active].filter((queue) => this.#leaderOf(queue) === nodeId);
+    await Promise.all(led.map(({ topic }) => metadata.refresh(topic, nodeId)));
   }
 
   #wakeAt(atMs: number, nowMs: number): void {

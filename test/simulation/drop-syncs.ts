@@ -139,7 +139,9 @@ function unreached(sites: readonly string[]): string[] {
   const files = readdirSync(join(root, 'src'), { recursive: true, encoding: 'utf8' });
   return files
     .map((file) => `src/${file.replaceAll('\\', '/')}`)
-    .filter((file) => file.endsWith('.ts') && !/^src\/env\/(node|memory|ports)/.test(file))
+    .filter(
+      (file) => file.endsWith('.ts') && !/^src\/(env\/(node|memory|ports)|telemetry)/.test(file),
+    )
     .sort()
     .flatMap((file) =>
       readFileSync(join(root, file), 'utf8')

@@ -1,0 +1,58 @@
+import { expect, test } from 'vitest';
+import { openClient } from '../../../src/client/client.ts';
+import { clientWorld } from '../../support/client-world.ts';
+import { hostOf, ServerCluster } from '../../support/server-cluster.ts';
+
+const faults = {
+  hangs: (cluster, id) => cluster.node(id).machine.pause(),
+  'is cut off from the other nodes': (cluster, id) => {
+    for (const other of [1, 2, 3]) if (other !== id) cluster.wires.cut(hostOf(id), hostOf(other));
+  },
+};
+
+test.each(Object.keys(faults).flatMap((fault) => [1, 2, 3].map((id) => [id, fault])))(
+  'producers, consumers and groups go on within seconds of virtual time when broker %i %s',
+  async (id, fault) => {
+    const cluster = await ServerCluster.started(7);
+    const parts = { env: cluster.clients.env, transport: cluster.transport };
+    const open = () => cluster.run(openClient({ brokers: [`${hostOf(id)}:9095`] }, parts));
+    const client = await open();
+    await cluster.run(client.admin().createTopic({ name: 't', partitionCount: 3 }));
+    const producer = client.producer();
+    const send = () =>
+      producer.sendBatch([0, 1, 2].map((partition) => ({ topic: 't', partition, value: 'x' })));
+    const read = [];
+    for (const options of [{}, { group: 'g' }]) {
+      const consumer = (await open()).consumer({ topics: ['t'], from: 'earliest', ...options });
+      void Array.fromAsync(consumer, ({ offset }) => read.push(offset));
+    }
+    await cluster.run(send());
+    await cluster.scheduler.run(() => read.length === 6);
+    faults[fault](cluster, id);
+    let stored = [];
+    void send().then((places) => (stored = places.map(({ offset }) => offset)));
+    await cluster.pass(3000);
+    expect(stored).toEqual([1, 1, 1]);
+    await cluster.pass(2000);
+    expect(read.slice(6)).toEqual([1, 1, 1, 1, 1, 1]);
+  },
+);
+
+test('nothing is sent twice to a fenced broker that nobody replaces', async () => {
+  const { cluster, client, wire, run, pass } = await clientWorld({ nodes: 2 });
+  await cluster.addTopic('t', 2);
+  const producer = client.producer({ idempotent: false });
+  await run(producer.send({ topic: 't', partition: 1, value: 'a' }));
+  cluster.servers.node(2).machine.pause();
+  void producer.send({ topic: 't', partition: 1, value: 'b' });
+  await pass(5000);
+  expect([wire.openStreams, wire.produced.length]).toEqual([1, 2]);
+});
+
+test('a producer that gets its answers asks nobody', async () => {
+  const { cluster, client, wire, run, pass } = await clientWorld({ nodes: 2 });
+  await cluster.addTopic('t');
+  await run(client.producer().send({ topic: 't', value: 'a' }));
+  await pass(5000);
+  expect(wire.calls).not.toContain('DescribeCluster');
+});

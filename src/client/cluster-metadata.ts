@@ -59,6 +59,7 @@ export class ClusterMetadata {
   #doubted = new Set<number>();
   /** Of brokers, by the next call. */
   #passedOver = 0;
+  #call: { readonly doubted: ReadonlySet<number>; readonly over: AbortController } | undefined;
   #refreshing: Promise<void> | undefined;
   #closed = false;
 
@@ -90,7 +91,11 @@ export class ClusterMetadata {
    */
   refresh(name: string, doubted?: number): Promise<void> {
     this.#wanted.add(name);
-    if (doubted !== undefined) this.#doubted.add(doubted);
+    if (doubted !== undefined) {
+      this.#doubted.add(doubted);
+      // The call that is under way may wait for just that broker.
+      if (this.#call?.doubted.has(doubted) === false) this.#call.over.abort();
+    }
     this.#refreshing ??= this.#run();
     return this.#refreshing;
   }
@@ -172,19 +177,27 @@ export class ClusterMetadata {
     this.#doubted = new Set();
     const passedOver = this.#passedOver;
     this.#passedOver = 0;
+    this.#call = { doubted, over: new AbortController() };
+    const { signal } = this.#call.over;
     try {
-      const answer = await this.#channels.callAny(
+      const asking = this.#channels.callAny(
         adminMethods.describeTopics,
         { names },
         {
           timeoutMs: this.#settings.requestTimeoutMs,
           attemptTimeoutMs: ATTEMPT_TIMEOUT_MS,
-          ...{ doubted, passedOver },
+          ...{ doubted, passedOver, signal },
         },
       );
+      const answer = await orAbort(asking, signal);
       this.#channels.learn(answer.brokers);
       for (const topic of answer.topics) this.#take(topic, askedMs);
     } catch (error) {
+      if (signal.aborted) {
+        for (const name of names) this.#wanted.add(name);
+        for (const nodeId of doubted) this.#doubted.add(nodeId);
+        return;
+      }
       for (const name of names) this.#errors.set(name, asVarveError(error, name));
     }
     for (const listener of this.#listeners) listener();

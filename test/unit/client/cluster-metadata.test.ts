@@ -171,3 +171,16 @@ test('topics in use are kept fresh until that is stopped', async () => {
   await pass(400_000);
   expect(asked(wire)).toBe(3);
 });
+
+test('a doubt in a broker ends the call that waits for it, and another one is asked', async () => {
+  const { cluster, metadata, run, pass } = await setUp();
+  for (const name of ['a', 'b']) await cluster.addTopic(name);
+  await run(metadata.refresh('a'));
+  cluster.servers.wires.cut('clients', hostOf(1));
+  void metadata.refresh('b');
+  await pass(100);
+  expect(metadata.topic('b')).toBeUndefined();
+  void metadata.refresh('a', 1);
+  await pass(100);
+  expect(metadata.topic('b')).toBeDefined();
+});

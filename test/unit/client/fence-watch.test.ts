@@ -4,7 +4,10 @@ import { clientWorld } from '../../support/client-world.ts';
 import { hostOf, ServerCluster } from '../../support/server-cluster.ts';
 
 const faults = {
-  hangs: (cluster, id) => cluster.node(id).machine.pause(),
+  hangs: (cluster, id) => {
+    cluster.node(id).machine.pause();
+    cluster.wires.cut('clients', hostOf(id));
+  },
   'is cut off from the other nodes': (cluster, id) => {
     for (const other of [1, 2, 3]) if (other !== id) cluster.wires.cut(hostOf(id), hostOf(other));
   },

@@ -43,6 +43,10 @@ export class FenceWatch {
     this.#timer.unref();
   }
 
+  close(): void {
+    this.#timer?.cancel();
+  }
+
   async #ask(silent: readonly number[]): Promise<void> {
     // In turn, since the broker that is asked may hang, too. None can tell of its own fence.
     const witnesses = this.#channels.nodeIds.filter((id) => silent.some((other) => other !== id));

@@ -114,6 +114,7 @@ export class Fetcher {
   close(): void {
     this.#closed = true;
     this.#unlisten();
+    this.#watch.close();
     this.#timer?.cancel();
     for (const connection of this.#connections.values()) connection.close();
     this.#connections.clear();

@@ -99,6 +99,7 @@ export class Sender {
   async close(error: VarveError): Promise<void> {
     this.#closed = true;
     this.#unlisten();
+    this.#watch.close();
     this.#timer?.cancel();
     for (const queue of this.#parts.accumulator.active) queue.failAll(error);
     await Promise.all(
@@ -155,7 +156,7 @@ export class Sender {
   }
 
   #silentLeaders(): number[] | undefined {
-    if (this.#closed || this.#parts.accumulator.active.size === 0) return undefined;
+    if (this.#parts.accumulator.active.size === 0) return undefined;
     const nowMs = this.#env.clock.monotonicMs();
     return [...this.#connections]
       .filter(([, { waitingSinceMs = nowMs }]) => nowMs - waitingSinceMs >= SILENT_MS)

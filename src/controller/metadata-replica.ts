@@ -57,7 +57,7 @@ export class MetadataReplica implements MetadataMachine {
   #onMembers: (members: Configuration) => void = () => {};
   #voters: readonly NodeId[] = [];
   /** Called when this node becomes the active controller, and when it is no longer. */
-  #onActive: (isActive: boolean) => void = () => {};
+  readonly #activeListeners: ((isActive: boolean) => void)[] = [];
 
   /** @param identity written by a leader that finds no cluster in the log */
   constructor(log: ShardLog, identity: ClusterIdentity) {
@@ -122,9 +122,9 @@ export class MetadataReplica implements MetadataMachine {
     this.#onMembers = listener;
   }
 
-  /** Sets the one listener for the start and end of this node's time as the active controller. */
+  /** Adds a listener for the start and end of this node's time as the active controller. */
   whenActive(listener: (isActive: boolean) => void): void {
-    this.#onActive = listener;
+    this.#activeListeners.push(listener);
   }
 
   /** @throws NewerFormatError if a newer version of the program wrote the entries */
@@ -179,7 +179,7 @@ export class MetadataReplica implements MetadataMachine {
     if (runtime === null) return;
     this.#runtime = null;
     runtime.retire(cause);
-    this.#onActive(false);
+    for (const listener of this.#activeListeners) listener(false);
   }
 
   #elected(): void {
@@ -206,7 +206,7 @@ export class MetadataReplica implements MetadataMachine {
       // If this fails, the next leader does it.
       named.catch(() => {});
     }
-    this.#onActive(true);
+    for (const listener of this.#activeListeners) listener(true);
   }
 
   get #firstRecords(): MetadataRecord[] {

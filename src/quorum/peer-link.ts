@@ -42,6 +42,8 @@ export class PeerLink {
   #timer: Timer | null = null;
   /** Attempts since the last success. */
   #attempts = 0;
+  /** Streams in a row on which the peer has answered only the hello. */
+  #unproved = 0;
   /** The troubles logged since the peer was last reached, so that each is logged once. */
   readonly #troubles = new Set<string>();
   #reachedAt: string | undefined;
@@ -149,6 +151,7 @@ export class PeerLink {
         accepted: () => this.#accepted(address),
         proved: () => {
           this.#attempts = 0;
+          this.#unproved = 0;
         },
         refused: (response) => this.#refused(address, response),
         drained: () => this.#drain(),
@@ -181,6 +184,8 @@ export class PeerLink {
 
   #accepted(address: string): void {
     this.#isAccepted = true;
+    // The failures of its absence no longer count. If it dies now, only the next attempt shows that.
+    this.#attempts = this.#unproved++;
     this.#reachedAt = address;
     this.#troubles.clear();
     this.#parts.logger.info({ peer: this.peer.id, address }, 'connected to a peer');

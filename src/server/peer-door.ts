@@ -192,7 +192,10 @@ export class PeerDoor {
     this.#controller = controller;
     replica.onLeader(() => {
       this.#hasKnownLeader ||= replica.leaderId !== null;
-      if (replica.leaderId === identity.nodeId) this.#peers.retry();
+    });
+    // Not at the election already: only an active controller can fence the nodes that it finds gone.
+    replica.whenActive((isActive) => {
+      if (isActive) this.#peers.retry();
     });
     this.#image = () => replica.image;
     this.#peers.start(identity.clusterId, quorum);

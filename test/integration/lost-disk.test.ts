@@ -1,6 +1,7 @@
 import { rmSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { ClusterProcesses, until } from '../support/cluster-processes.ts';
+import { connect } from '../../src/client/main.ts';
+import { ClusterProcesses, LONG_SESSIONS, until } from '../support/cluster-processes.ts';
 
 const RECORDS = 500;
 
@@ -65,4 +66,15 @@ test('a node whose data directory is lost begins again with an empty one', async
   });
   expect(await readAll(client, 't')).toEqual(values);
   await client.close();
+});
+
+test('a node that fell silent can be replaced before its session is over', async () => {
+  await using cluster = await ClusterProcesses.prepared([1, 2, 3], ...LONG_SESSIONS);
+  await cluster.start(1, 2, 3);
+  await cluster.ask(1, 'quorum', 'transfer', '1');
+  await using client = await connect({ brokers: [cluster.node(1).address] });
+  cluster.signal(3, 'SIGSTOP');
+  await client.admin().replaceBroker(3);
+  const { members } = await client.admin().describeQuorum();
+  expect(members.map(({ nodeId }) => nodeId).toSorted()).toEqual([1, 2]);
 });

@@ -282,3 +282,23 @@ test('a closed link is silent', async () => {
   expect(world.told).toEqual(['reachable']);
   expect(world.scripted.stream.isClosed).toBe(true);
 });
+
+test('a peer that ends right after a long absence is tried again without a long pause', async () => {
+  const world = await openWorld({ isListening: false });
+  await world.pass(60_000);
+  await world.listen();
+  const acceptAndEnd = async () => {
+    const before = world.scripted.streams.length;
+    await world.scheduler.run(() => world.scripted.streams.length > before);
+    await world.pass(10);
+    world.scripted.stream.answer();
+    await world.pass(10);
+    world.scripted.stream.stream.end();
+    return world.scheduler.nowMs;
+  };
+  const times = [];
+  while (times.length < 9) times.push(await acceptAndEnd());
+  expect(times[1] - times[0]).toBeLessThan(200);
+  // The pauses still grow for a peer that does this every time.
+  expect(times[8] - times[7]).toBeGreaterThan(1_000);
+});

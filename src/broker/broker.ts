@@ -48,6 +48,7 @@ import { describeBrokerConfigs } from './broker-configs.ts';
 import { BrokerLifecycle } from './broker-lifecycle.ts';
 import { BrokerMeters } from './broker-meters.ts';
 import type { ConfigEntry } from './config-entry.ts';
+import { Departures } from './departures.ts';
 import { describeLogDirs, type LogDirDescription } from './describe-logs.ts';
 import { describeProducers, type ProducersAnswer } from './describe-producers.ts';
 import { describeReplicas, type ReplicasAnswer } from './describe-replicas.ts';
@@ -129,6 +130,7 @@ export class Broker {
   readonly memory: MemoryBudget;
   readonly #producerIds: ProducerIds;
   readonly groups: GroupCoordinator;
+  readonly departures: Departures;
   readonly #lookup: PartitionLookup = (claim) => this.#replicas.find(claim);
   #unfollow: (() => void) | undefined;
   /** Of this incarnation, once it follows. */
@@ -149,6 +151,7 @@ export class Broker {
     this.nodeId = nodeId;
     this.#topicDefaults = topicDefaults;
     this.#parts = parts;
+    this.departures = new Departures(parts.clock);
     const { replicaLagMaxMs: lagMaxMs, copyBytesPerSecond } = config;
     const servesNearby = config.replicaSelector !== 'leader';
     this.#replicas = new ReplicaManager(
@@ -233,8 +236,9 @@ export class Broker {
     if (this.#hasLeftService || brokerEpoch === undefined) return;
     this.#brokerEpoch = brokerEpoch;
     if (this.#isReplaced(metadata.image)) return;
-    this.#unfollow = metadata.onImage((_, image) => {
+    this.#unfollow = metadata.onImage((before, image) => {
       if (this.#isReplaced(image)) return;
+      this.departures.follow(before, image);
       this.#replicas.follow(image);
       this.groups.follow();
     });

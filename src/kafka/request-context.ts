@@ -15,8 +15,8 @@ export interface KafkaEndpoint {
 export interface ListenerFacts {
   readonly broker: Broker;
   readonly config: KafkaConfig;
-  /** The brokers that clients of this listener can reach, sorted by node id. */
-  endpoints(): readonly KafkaEndpoint[];
+  /** The brokers that clients of this listener can reach, and those of `departed`, sorted by node id. */
+  endpoints(departed?: readonly number[]): readonly KafkaEndpoint[];
 }
 
 /** What a handler gets besides the fields of its request. */

@@ -119,7 +119,7 @@ export const listedBrokers = (image: MetadataImage): BrokerImage[] =>
 export const fencedBrokers = (image: MetadataImage): BrokerImage[] =>
   sortedBrokers(image).filter(({ state }) => state === 'fenced');
 
-const sortedBrokers = (image: MetadataImage): BrokerImage[] =>
+export const sortedBrokers = (image: MetadataImage): BrokerImage[] =>
   [...image.brokers.values()].sort((a, b) => a.nodeId - b.nodeId);
 
 export function topicByName(image: MetadataImage, name: string): TopicImage | undefined {

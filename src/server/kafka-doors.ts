@@ -86,7 +86,7 @@ export class KafkaDoors {
     const opening = KafkaListener.listen(
       plan.address,
       this.#door,
-      { broker, config, endpoints: () => endpointsOf(broker.image, name) },
+      { broker, config, endpoints: (departed) => endpointsOf(broker.image, name, departed) },
       { onRefused, begun, ...(isTls && tls !== undefined ? { tls } : {}) },
     );
     const listener = await listening('kafka.listeners', plan.address, opening);

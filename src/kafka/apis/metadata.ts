@@ -75,9 +75,12 @@ export const metadata: Api = api(
   async (given, context) => {
     const { broker } = context;
     const topics = await topicsOf(given, context);
+    // @platformatic/kafka waits for ever for a coordinator that vanishes from this list before a
+    // heartbeat to it has failed. Admin clients ask for all topics or none, and then call every broker.
+    const departed = given.topics?.length ? broker.departures.recent : [];
     return {
       throttleTimeMs: 0,
-      brokers: context.endpoints().map(brokerOf),
+      brokers: context.endpoints(departed).map(brokerOf),
       clusterId: broker.clusterId,
       controllerId: controllerOf(context),
       topics,

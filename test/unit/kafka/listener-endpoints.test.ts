@@ -23,6 +23,7 @@ test('clients are sent to listeners of the name of theirs, and to brokers in ser
   });
   cluster.fence(1);
   expect(hosts('IN')).toEqual(['in-2', 'in-3']);
+  expect(endpointsOf(cluster.image, 'IN', [1, 9]).map(({ nodeId }) => nodeId)).toEqual([1, 2, 3]);
   cluster.heartbeat(1);
   expect(hosts('IN')).toEqual(['in-1', 'in-2', 'in-3']);
 });

@@ -96,6 +96,7 @@ export class BrokerChannels {
   ): Promise<Response> {
     const { signal } = options;
     const deadlineMs = this.#env.clock.monotonicMs() + options.timeoutMs;
+    let refusal: RpcError | undefined;
     for (let attempt = 0; ; attempt++) {
       if (this.#closed) throw closedError('client');
       const leftMs = deadlineMs - this.#env.clock.monotonicMs();
@@ -112,8 +113,12 @@ export class BrokerChannels {
         const waitMs =
           this.#failures % this.#candidates.length === 0 ? retryMs(attempt, this.#env.random) : 0;
         const isLate = this.#env.clock.monotonicMs() + waitMs >= deadlineMs;
-        if (!isRetriable(error) || isLate)
-          throw errorOfCall(error, `${nameOf(method)} at ${address}`);
+        const subject = `${nameOf(method)} at ${address}`;
+        if (!isRetriable(error)) throw errorOfCall(error, subject);
+        if (error.status.errorCode !== undefined) refusal = error;
+        // The last attempt may have had too little time to learn the reason.
+        const reason = refusal && refusal !== error ? `, repeated after "${refusal.message}"` : '';
+        if (isLate) throw errorOfCall(error, subject + reason);
         await delay(waitMs, this.#env.timers, signal);
       }
     }
@@ -204,7 +209,9 @@ export class BrokerChannels {
     const avoided = new Set([...doubted].map((nodeId) => this.#addresses.get(nodeId)));
     const others = this.#candidates.filter((address) => !avoided.has(address));
     const all = others.length > 0 ? others : this.#candidates;
-    const first = Math.max(0, all.indexOf(this.#answered));
+    // A given address may be another name of a doubted node.
+    const isAlias = doubted.size > 0 && !this.#known.includes(this.#answered);
+    const first = isAlias ? 0 : Math.max(0, all.indexOf(this.#answered));
     const address = all[(first + passedOver + this.#failures) % all.length]!;
     return { channel: this.#channelAt(address), address };
   }
@@ -240,7 +247,7 @@ const callOnce = <Request, Response>(
 ): Promise<Response> =>
   call(channel, method, request, { timeoutMs, ...(signal === undefined ? {} : { signal }) });
 
-const isRetriable = (error: unknown): boolean =>
+const isRetriable = (error: unknown): error is RpcError =>
   error instanceof RpcError && rowOfRpcStatus(error.status).retriable;
 
 const nameOf = (method: { readonly path: string }): string =>

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { BrokerChannels } from '../../../src/client/broker-channels.ts';
 import { ApiError, Errors } from '../../../src/model/errors.ts';
 import { adminMethods } from '../../../src/rpc/admin-service.ts';
+import { rpcStatusOf } from '../../../src/rpc/error-message.ts';
 import {
   type Channel,
   type ConnectOptions,
@@ -136,4 +137,26 @@ test('after the close calls are refused, and no brokers at all is an error', asy
   await run(channels.close());
   await expect(ask()).rejects.toMatchObject({ code: 'CLOSED' });
   await expect(setUp([])).rejects.toThrow('option `brokers` is empty');
+});
+
+test('a doubted node is not asked under the name that the program has given', async () => {
+  const { ask, channels, run } = await setUp(['127.0.0.1:9095']);
+  await ask();
+  channels.learn([
+    { nodeId: 1, host: 'advertised', port: 9095, rack: '' },
+    { nodeId: 2, host: '127.0.0.2', port: 9095, rack: '' },
+  ]);
+  const options = { timeoutMs: 1000, doubted: new Set([1]) };
+  expect((await run(channels.callAny(adminMethods.getCapabilities, {}, options))).nodeId).toBe(2);
+});
+
+test('a call that runs out of time names the last refusal of a broker', async () => {
+  const { env, run } = await brokerWorld();
+  const statuses = [rpcStatusOf(new ApiError(Errors.NOT_CONTROLLER, 'no majority'))];
+  const late = { code: RpcCode.DEADLINE_EXCEEDED, message: 'no answer' };
+  const channels = new BrokerChannels({ bootstrap: ['a:9095'] }, env, {
+    connect: () => ({ unary: () => Promise.reject(new RpcError(statuses.pop() ?? late)) }),
+  });
+  const asked = channels.callAny(adminMethods.getCapabilities, {}, { timeoutMs: 1000 });
+  await expect(run(asked)).rejects.toThrow('repeated after "no majority": no answer');
 });

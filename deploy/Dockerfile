@@ -10,8 +10,7 @@ COPY .ci .ci
 COPY proto proto
 COPY src src
 RUN node .ci/build.mjs
-# Without --legacy-peer-deps, TypeScript would stay as an optional peer of a library.
-RUN npm prune --omit=dev --legacy-peer-deps --no-save --ignore-scripts --no-audit --no-fund
+RUN npm prune --omit=dev --no-save --ignore-scripts --no-audit --no-fund
 
 FROM node:26-slim
 COPY --from=build /src/node_modules /opt/varve/node_modules

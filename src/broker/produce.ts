@@ -121,9 +121,11 @@ export class Produce {
       result.logStartOffset = partition.log.logStartOffset;
       return result;
     }
-    const { producedRecords, producedBytes } = this.#meters.of(partition.topicPartition);
-    producedRecords.add(outcome.lastOffset - outcome.baseOffset + 1);
-    producedBytes.add(item.records.length);
+    if (!outcome.duplicate) {
+      const { producedRecords, producedBytes } = this.#meters.of(partition.topicPartition);
+      producedRecords.add(outcome.lastOffset - outcome.baseOffset + 1);
+      producedBytes.add(item.records.length);
+    }
     const result = failedProduce(Errors.NONE, '');
     partition.whenSafe(acks, {
       offset: offsetAfter(outcome.lastOffset, 1),

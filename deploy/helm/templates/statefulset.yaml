@@ -94,6 +94,7 @@ spec:
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
             {{- range $key, $value := $settings }}
             - name: VARVE_{{ $key | upper | replace "." "_" }}
+              {{- if kindIs "slice" $value }}{{ $value = join "," $value }}{{ end }}
               {{- /* Without toJson, a large number would get an exponent. */}}
               value: {{ kindIs "string" $value | ternary $value (toJson $value) | quote }}
             {{- end }}

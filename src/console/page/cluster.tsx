@@ -149,7 +149,7 @@ export function BrokerPage({ name }: { name: string }): VNode {
   const menu = menuColumn<ConfigEntry>(
     (row) => row.name,
     ({ name, value, source }) => [
-      editBrokerSetting(nodeId, name, value),
+      editBrokerSetting(nodeId, { name, value, source }),
       source === 'node' && direct('Remove override', 'setBrokerSetting', { nodeId, name }),
       source === 'cluster' && direct('Remove override', 'setBrokerSetting', { name }),
     ],

@@ -1,4 +1,5 @@
 import type { VNode } from 'preact';
+import type { ConfigEntry } from '../../client/admin.ts';
 import type { ChangeName, GroupView, PartitionState, TopicView } from '../api.ts';
 import { go, type Params } from './route.ts';
 
@@ -194,7 +195,10 @@ export const editSetting = (topic: string, name: string, initial: string): Actio
   input: ({ value }) => ({ topic, name, value }),
 });
 
-export const editBrokerSetting = (nodeId: number, name: string, initial: string): Action => ({
+export const editBrokerSetting = (
+  nodeId: number,
+  { name, value: initial, source }: Pick<ConfigEntry, 'name' | 'value' | 'source'>,
+): Action => ({
   label: 'Change setting',
   change: 'setBrokerSetting',
   form: () => (
@@ -204,7 +208,8 @@ export const editBrokerSetting = (nodeId: number, name: string, initial: string)
         label="Applies to"
         name="node"
         options={[
-          ['', 'All brokers'],
+          // A change for all brokers would not reach one that has its own value.
+          ...(source === 'node' ? [] : [['', 'All brokers'] as const]),
           [`${nodeId}`, `Broker ${nodeId}`],
         ]}
       />
@@ -224,7 +229,7 @@ export function partitionActions(state: PartitionState): (Action | false)[] {
         <Field
           label="Brokers, the preferred leader first"
           name="ids"
-          initial={replicaIds.join(', ')}
+          initial={replicaIds.filter((id) => !removingIds.includes(id)).join(', ')}
         />
       ),
       input: ({ ids = '' }) => ({

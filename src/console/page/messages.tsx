@@ -184,6 +184,11 @@ function Results({
     }
   }
 
+  function restart(): void {
+    setLoaded({});
+    setWanted({});
+  }
+
   async function readOn(from: Offsets | undefined, signal: AbortSignal): Promise<void> {
     let [cursor, found] = [from, 0];
     for (let pages = 0; pages < SEARCH_PAGES && found < SEARCH_MATCHES; pages++) {
@@ -204,8 +209,13 @@ function Results({
   useLayoutEffect(() => {
     let since = loaded.data?.ends;
     if (!isLive || since === undefined) return undefined;
+    // A full list may have dropped its newest rows.
+    if (loaded.data!.messages.length >= ROWS_MAX) return restart();
     return repeat(LIVE_MS, async (signal) => {
-      since = (await read({ since }, signal))?.ends ?? since;
+      const ends = (await read({ since }, signal))?.ends ?? since!;
+      // A partition that was missing brings old messages, which do not belong on top.
+      if (Object.keys(ends).length > Object.keys(since!).length) restart();
+      since = ends;
     });
   }, [isLive, loaded.data === undefined]);
 

@@ -102,10 +102,11 @@ export const kubernetesSuite: Suite<ApiServer> = {
         ...{ tls: { enabled: false }, storage: { className: 'fast' }, priorityClassName: 'high' },
         ...{ nodeSelector: { disk: 'ssd' }, tolerations: [{ operator: 'Exists' }] },
         ...{ podAnnotations: { a: 'b' }, image: { tag: 'next', pullSecrets: [{ name: 'pull' }] } },
-        settings: { 'log.segment.bytes': 2 ** 30 },
+        settings: { 'log.segment.bytes': 2 ** 30, 'log.cleanup.policy': ['compact', 'delete'] },
       });
       await api.validate(manifests);
       match(manifests, /VARVE_LOG_SEGMENT_BYTES\s+value: "1073741824"/);
+      match(manifests, /VARVE_LOG_CLEANUP_POLICY\s+value: "compact,delete"/);
     },
     'the chart refuses values that cannot work': async () => {
       await rejects(renderChart({ replicas: 2 }), /voters is 3/);

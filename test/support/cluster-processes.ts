@@ -54,6 +54,14 @@ export class ClusterProcesses implements AsyncDisposable {
     return cluster;
   }
 
+  /** Starts a node again and returns its partitions to it. The controller would do that in the middle of a later test. */
+  async bringBack(id: number, client: Client): Promise<void> {
+    await this.start(id);
+    const probe = `http://${this.node(id).httpAddress}/readyz/replicas`;
+    await until(`node ${id} is in sync`, async () => (await fetch(probe)).ok);
+    await client.admin().electLeaders();
+  }
+
   /** A further node, with the voters of the others; `start` starts it. */
   async add(id: number, ...options: readonly string[]): Promise<BrokerProcess> {
     const peer = this.peerAddresses.get(id) ?? `127.0.0.1:${await freePort()}`;

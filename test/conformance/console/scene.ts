@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import type { Browser, BrowserContextOptions, Page } from 'playwright-core';
 import { type Client, connect } from '../../../src/client/main.ts';
-import { ClusterProcesses, until } from '../../support/cluster-processes.ts';
+import { ClusterProcesses, LONG_SESSIONS, until } from '../../support/cluster-processes.ts';
 import { launchBrowser } from './browser.ts';
 
 const pem = (name: string): string =>
@@ -60,7 +60,9 @@ export async function startScene(program?: string): Promise<Scene> {
   await using stack = new AsyncDisposableStack();
   const browser = stack.use(await launchBrowser());
   const options = Object.entries(SETTINGS).flatMap(([key, value]) => ['--set', `${key}=${value}`]);
-  const cluster = stack.use(await ClusterProcesses.prepared([1, 2, 3], ...options));
+  const cluster = stack.use(
+    await ClusterProcesses.prepared([1, 2, 3], ...options, ...LONG_SESSIONS),
+  );
   for (const [id, node] of cluster.nodes) {
     node.program = program;
     node.variables = { VARVE_BROKER_RACK: `zone-${id}`, VARVE_CONSOLE_READ_ONLY: `${id === 3}` };
@@ -74,12 +76,7 @@ export async function startScene(program?: string): Promise<Scene> {
   );
   const admin = client.admin();
   await admin.createTopic({ name: 'orders', partitionCount: 6, configs: { 'retention.ms': -1 } });
-  for (const group of GROUPS) {
-    await until('all leaders know the topic', async () => {
-      const outcomes = await admin.resetGroupOffsets(group, [{ topic: 'orders', to: 'earliest' }]);
-      return outcomes.every(({ error }) => error === undefined);
-    });
-  }
+  for (const group of GROUPS) await createGroup(client, group, 'orders');
   const owned = stack.move();
   return { cluster, client, browser, [Symbol.asyncDispose]: () => owned.disposeAsync() };
 }
@@ -133,3 +130,10 @@ export async function visit(
   });
   assert.ok(faults.length === 0, faults.join('\n'));
 }
+
+/** Gives a group offsets at the start of a topic. */
+export const createGroup = (client: Client, group: string, topic: string): Promise<void> =>
+  until('all leaders know the topic', async () => {
+    const outcomes = await client.admin().resetGroupOffsets(group, [{ topic, to: 'earliest' }]);
+    return outcomes.every(({ error }) => error === undefined);
+  });

@@ -6,7 +6,16 @@ import type { AddressInfo } from 'node:net';
 import type { Locator, Page } from 'playwright-core';
 import { until } from '../../support/cluster-processes.ts';
 import type { Suite } from '../check.ts';
-import { GROUPS, PAGES, PHONE, type Scene, sendOrders, startScene, visit } from './scene.ts';
+import {
+  createGroup,
+  GROUPS,
+  PAGES,
+  PHONE,
+  type Scene,
+  sendOrders,
+  startScene,
+  visit,
+} from './scene.ts';
 
 const ORDERS = 3_000;
 /** One order a second. */
@@ -222,7 +231,7 @@ export const consoleSuite: Suite<Scene> = {
           headers: { [markup]: markup },
         });
         await producer.send({ topic: 'odd', value: Uint8Array.of(0, 255, 65) });
-        await client.admin().resetGroupOffsets(markup, [{ topic: 'odd', to: 'earliest' }]);
+        await createGroup(client, markup, 'odd');
         await page.getByRole('link', { name: markup }).click();
         await page.getByRole('link', { name: '0', exact: true }).click();
         await row(page, markup).click();

@@ -1,7 +1,12 @@
 import { match, rejects, strictEqual } from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { type Client, connect } from '../../../../src/client/main.ts';
-import { ClusterProcesses, until, within } from '../../../support/cluster-processes.ts';
+import {
+  ClusterProcesses,
+  LONG_SESSIONS,
+  until,
+  within,
+} from '../../../support/cluster-processes.ts';
 import { metric } from '../../../support/processes.ts';
 import { releasedProgram } from '../../../support/released-program.ts';
 import type { Suite } from '../../check.ts';
@@ -29,7 +34,8 @@ async function prepare(): Promise<Prepared> {
   const cluster = await ClusterProcesses.prepared(IDS);
   const selector = ['--set', `replica.selector.class=${SELECTOR}`];
   const heartbeats = ['--set', 'group.consumer.heartbeat.interval.ms=500'];
-  for (const id of IDS) await cluster.add(id, '--rack', rackOf(id), ...selector, ...heartbeats);
+  for (const id of IDS)
+    await cluster.add(id, '--rack', rackOf(id), ...selector, ...heartbeats, ...LONG_SESSIONS);
   await cluster.start(...IDS);
   const client = await connect({ brokers: [cluster.node(1).address] });
   return {
@@ -74,9 +80,9 @@ async function readNearby(
   strictEqual(await fetched(leaderId), before[leaderId - 1], 'the leader has served nothing');
   await cluster.node(near).kill();
   for (const value of values.slice(5)) await producer.send({ topic, value });
-  if (comesBack) await cluster.start(near);
+  if (comesBack) await cluster.bringBack(near, client);
   strictEqual(await within(consumed, 'the consumer'), `${values.join('\n')}\n`);
-  if (!comesBack) await cluster.start(near);
+  if (!comesBack) await cluster.bringBack(near, client);
 }
 
 /** Kafka's own tools and consumers at three nodes. */

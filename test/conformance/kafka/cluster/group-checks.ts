@@ -52,9 +52,20 @@ async function offsetsOf({ client }: Prepared, groupId: string): Promise<number[
   return partitions.map(({ offset }) => offset);
 }
 
-/** Waits, because some clients only commit by a timer. */
-const hasCommitted = (prepared: Prepared, { groupId, end }: GroupScene): Promise<void> =>
+/**
+ * Lets members commit until the coordinator has their offsets. Some clients only commit by a timer.
+ * KafkaJS drops a commit without an error while it restarts its consumer.
+ */
+const hasCommitted = (
+  prepared: Prepared,
+  { groupId, end }: GroupScene,
+  ...members: GroupProgram[]
+): Promise<void> =>
   until(`offset ${end} is committed`, async () => {
+    // A commit may fail in the rebalance that follows a failover.
+    await Promise.all(
+      members.map((member) => member.ask('commit').catch(({ message }) => console.warn(message))),
+    );
     // The group may not exist yet.
     const offsets = await offsetsOf(prepared, groupId).catch(() => []);
     return PARTITIONS.every((partition) => offsets[partition] === end);
@@ -79,7 +90,7 @@ async function afterFailover(
     deepStrictEqual(await offsetsOf(prepared, groupId), offsets);
     await body();
   } finally {
-    await cluster.start(killed);
+    await cluster.bringBack(killed, prepared.client);
   }
 }
 
@@ -87,10 +98,7 @@ const goesOn =
   (kind: Client) =>
   async (prepared: Prepared): Promise<void> => {
     using scene = await sceneOf(prepared, kind, `${kind.id}-goes-on`);
-    const commit = async (...members: GroupProgram[]): Promise<void> => {
-      await Promise.all(members.map((member) => member.ask('commit')));
-      await hasCommitted(prepared, scene);
-    };
+    const commit = (...members: GroupProgram[]) => hasCommitted(prepared, scene, ...members);
     const first = await scene.join();
     await scene.shared(first);
     await scene.hasRead();

@@ -89,7 +89,12 @@ export class GroupProgram implements Disposable {
   /** Without a word to the group. */
   kill(): void {
     if (this.#end !== null || this.#child.pid === undefined) return;
-    process.kill(-this.#child.pid, 'SIGKILL');
+    try {
+      process.kill(-this.#child.pid, 'SIGKILL');
+    } catch (error) {
+      // The program has ended, and its pipes are not closed yet.
+      if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
+    }
   }
 
   [Symbol.dispose](): void {

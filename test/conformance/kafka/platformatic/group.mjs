@@ -15,6 +15,7 @@ const options = {
 const admin = new Admin(options);
 let consumer;
 let told = '';
+const owned = () => consumer.assignments?.find((each) => each.topic === topic)?.partitions ?? [];
 
 await serve({
   async join({ instanceId, isCooperative, isModern }) {
@@ -31,11 +32,15 @@ await serve({
       ...{ topics: [topic], autocommit: false, mode: MessagesStreamModes.COMMITTED },
       fallbackMode: MessagesStreamFallbackModes.EARLIEST,
     });
-    stream.on('data', ({ partition, offset, value }) => read(partition, offset, value));
+    stream.on('data', ({ partition, offset, value }) => {
+      // The client delivers a fetch from before a rebalance, and then goes back to the committed offsets.
+      const isNew = offset >= (positions.get(partition) ?? 0);
+      if (isNew && owned().includes(partition)) read(partition, offset, value);
+    });
     stream.on('error', (error) => console.error(error));
     // Not all changes come with an event that tells them.
     setInterval(() => {
-      const { partitions = [] } = consumer.assignments?.find((each) => each.topic === topic) ?? {};
+      const partitions = owned();
       if (String(partitions) !== told) assigned(partitions);
       told = String(partitions);
     }, 20);

@@ -1,16 +1,16 @@
-/** So much of the memory for records is kept for batches to come, at most. */
-const KEPT_SHARE = 1 / 8;
-/** A kept piece of memory does not go to a batch that needs so many times less. */
-const MAX_WASTE = 8;
+/** At most this share of the memory for records is kept for later batches. */
+const KEPT_SHARE = 1 / 2;
+/** A batch gets a kept buffer that is at most so many doublings larger than it needs. */
+const MAX_WASTE_DOUBLINGS = 2;
 
 /**
- * The memory of batches, to be used again: fresh memory has to be zeroed, and V8 collects the whole heap
- * whenever so many megabytes of it were taken.
+ * Reuses the memory of batches. Fresh memory has to be zeroed, and V8 collects the whole heap after
+ * every few tens of megabytes of it.
  */
 export class BatchMemory {
   readonly #mostKeptBytes: number;
-  /** The one that was given back last is at the end: its bytes are still in the processor's cache. */
-  readonly #free: Uint8Array<ArrayBuffer>[] = [];
+  /** At index n the buffers of 2^n bytes or more. The last one may still be in the processor's cache. */
+  readonly #free: Uint8Array<ArrayBuffer>[][] = Array.from({ length: 32 }, () => []);
   #keptBytes = 0;
 
   /** @param bufferBytes of all records of the producer */
@@ -20,23 +20,25 @@ export class BatchMemory {
 
   /** At least `capacity` bytes, whatever they hold. */
   take(capacity: number): Uint8Array<ArrayBuffer> {
-    const last = this.#free.at(-1);
-    if (last !== undefined && last.length <= capacity * MAX_WASTE) {
-      this.#free.pop();
-      this.#keptBytes -= last.length;
-      if (last.length >= capacity) return last;
-      // Too small, and so it makes way: what is needed now is what will be kept.
+    const power = 32 - Math.clz32(capacity - 1);
+    for (let at = power; at <= power + MAX_WASTE_DOUBLINGS; at++) {
+      const kept = this.#free[at]?.pop();
+      if (kept === undefined) continue;
+      this.#keptBytes -= kept.length;
+      return kept;
     }
-    return new Uint8Array(powerOfTwo(capacity));
+    return new Uint8Array(2 ** power);
   }
 
   /** Nobody reads or writes these bytes any more. */
   give(bytes: Uint8Array<ArrayBuffer>): void {
-    if (this.#keptBytes + bytes.length > this.#mostKeptBytes) return;
+    const own = this.#free[31 - Math.clz32(bytes.length)]!;
+    own.push(bytes);
     this.#keptBytes += bytes.length;
-    this.#free.push(bytes);
+    while (this.#keptBytes > this.#mostKeptBytes) {
+      // Other sizes go first, so that the kept memory follows the load.
+      const other = this.#free.findLast((kept) => kept !== own && kept.length > 0);
+      this.#keptBytes -= (other ?? own).pop()!.length;
+    }
   }
 }
-
-/** The next one from `bytes` on, so that a batch which becomes a little larger than the last fits too. */
-const powerOfTwo = (bytes: number): number => 2 ** Math.ceil(Math.log2(bytes));

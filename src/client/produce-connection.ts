@@ -116,7 +116,9 @@ export class ProduceConnection implements TypedStreamEvents<ProduceResponse> {
     for (const { records } of partitions) this.#credit.spend(records.length);
     this.#inFlight.set(correlationId, { entries, sentMs: this.#clock.monotonicMs() });
     const { acks, requestTimeoutMs: timeoutMs } = this.#settings;
-    this.#mayWrite = this.#stream.send({ correlationId, acks, timeoutMs, partitions });
+    this.#mayWrite = this.#stream.sendShared({ correlationId, acks, timeoutMs, partitions }, () => {
+      for (const { batch } of entries) batch.returnBytes();
+    });
     this.#keepWatch();
   }
 

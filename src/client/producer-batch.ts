@@ -80,6 +80,8 @@ export class ProducerBatch {
   /** The values in the header, once there is one. */
   #identity: ProducerIdentity | undefined;
   #hasHeader = false;
+  /** Attempts whose bytes may still wait for a socket. */
+  #loans = 0;
   /** Of its first record; -1 before it has one. */
   baseSequence = -1;
   /** Which batch of its partition it was to be given a sequence. */
@@ -166,14 +168,17 @@ export class ProducerBatch {
   }
 
   /**
-   * The whole batch; `undefined` for a producer that is not idempotent. The bytes stay ours: copy them
-   * before the batch is settled, its memory is used again then.
+   * Lends the whole batch. The bytes do not change before `returnBytes`, even if the batch is given up.
+   *
+   * @param identity undefined for a producer that is not idempotent
    */
   bytesFor(identity: ProducerIdentity | undefined): Uint8Array {
     assert(!this.#isSettled, 'a batch that is settled has no bytes');
     this.seal();
+    this.#loans++;
+    if (identity === this.#identity && this.#hasHeader) return this.#sealed!;
+    if (this.#loans > 1) this.#sealed = this.#sealed!.slice();
     const bytes = this.#sealed!;
-    if (identity === this.#identity && this.#hasHeader) return bytes;
     const producer: BatchProducer | undefined =
       identity === undefined ? undefined : { ...identity, baseSequence: this.baseSequence };
     sealBatch(bytes, {
@@ -189,6 +194,11 @@ export class ProducerBatch {
     this.#identity = identity;
     this.#hasHeader = true;
     return bytes;
+  }
+
+  /** The socket has taken the result of one `bytesFor`. */
+  returnBytes(): void {
+    this.#loans--;
   }
 
   /** @param logAppendTimeMs -1 if the records keep their own times */
@@ -221,7 +231,8 @@ export class ProducerBatch {
    */
   split(): [first: ProducerBatch, second: ProducerBatch] {
     assert(this.recordCount > 1, 'a batch of one record cannot be split');
-    const plain = this.#writer.toBytes();
+    // A copy, as an earlier attempt may not have left yet.
+    const plain = this.#writer.toBytes().slice();
     sealBatch(plain, {
       baseOffset: 0,
       compression: Codec.none,
@@ -251,7 +262,7 @@ export class ProducerBatch {
   }
 
   #end(): void {
-    this.#context.memory.give(this.#writer.memory);
+    if (this.#loans === 0) this.#context.memory.give(this.#writer.memory);
     this.#context.onSettled(this);
   }
 

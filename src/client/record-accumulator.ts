@@ -189,7 +189,9 @@ export class RecordAccumulator {
     const serial = ++this.#serial;
     const place = { topic: topic.name, partition, createdMs, serial };
     // A little more, as batches that are not filled differ in size.
-    const capacity = queue.lastBatchBytes + (queue.lastBatchBytes >>> 2);
+    const { lastBatchBytes } = queue;
+    const most = Math.max(lastBatchBytes, topic.mostBatchBytes);
+    const capacity = Math.min(most, lastBatchBytes + (lastBatchBytes >>> 2));
     const batch = new ProducerBatch(place, capacity, this.#context);
     this.#unsettled.add(batch);
     topic.unsettled[partition] = (topic.unsettled[partition] ?? 0) + 1;

@@ -1,3 +1,4 @@
+import type { Http2Stream } from 'node:http2';
 import { checkServerIdentity } from 'node:tls';
 import {
   ChannelCredentials,
@@ -9,9 +10,11 @@ import {
   Metadata,
   type StatusObject,
 } from '@grpc/grpc-js';
+import { totalLength } from '../codec/pieces.ts';
 import type { Clock, Timer, Timers } from '../env/ports.ts';
 import { type Address, formatAddress, parseAddress } from './address.ts';
 import { isOutcome, rpcStatusOf } from './error-message.ts';
+import { http2StreamOf, writeMessage } from './grpc-internals.ts';
 import { fromGrpcStatus } from './grpc-status.ts';
 import { joined, toBuffer, toBytes } from './plain-bytes.ts';
 import { SendGauge } from './send-gauge.ts';
@@ -164,6 +167,8 @@ class GrpcClientStream implements MessageStream {
   readonly #owner: StreamOwner;
   readonly #gauge = new SendGauge();
   readonly #done = Promise.withResolvers<void>();
+  /** Takes messages without the copy that grpc-js makes. Known from the first answer on. */
+  #wire: Http2Stream | undefined;
   /** Why this side gave up, if it did. */
   #failure: RpcStatus | undefined;
   #status: RpcStatus | undefined;
@@ -183,6 +188,7 @@ class GrpcClientStream implements MessageStream {
     });
     this.#owner.attach(events);
     duplex.on('data', (message: Uint8Array) => {
+      this.#wire ??= http2StreamOf(duplex);
       if (this.#failure === undefined) this.#owner.message(message);
     });
     duplex.on('end', () => {
@@ -207,17 +213,24 @@ class GrpcClientStream implements MessageStream {
   }
 
   send(message: Uint8Array): boolean {
-    if (!this.#isSending) return false;
-    this.#duplex.write(message, () => {
-      if (this.#gauge.sent(message.length) && this.#isSending) this.#owner.drain();
-    });
-    return this.#gauge.queued(message.length);
+    return this.sendPieces([message], () => {});
   }
 
   sendPieces(pieces: readonly Uint8Array[], sent: () => void): boolean {
     if (!this.#isSending) return false;
-    queueMicrotask(sent);
-    return this.send(joined(pieces));
+    const bytes = totalLength(pieces);
+    const left = (): void => {
+      sent();
+      if (this.#gauge.sent(bytes) && this.#isSending) this.#owner.drain();
+    };
+    // A message must not pass those that grpc-js still holds.
+    if (this.#wire?.writable && this.#duplex.writableLength === 0) {
+      // grpc-js, too, keeps other work on the stream out of the callback of a write.
+      writeMessage(this.#wire, pieces, () => queueMicrotask(left));
+    } else {
+      this.#duplex.write(joined(pieces), left);
+    }
+    return this.#gauge.queued(bytes);
   }
 
   pause(): void {

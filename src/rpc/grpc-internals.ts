@@ -1,11 +1,17 @@
-import type { Http2SecureServer, Http2Server, ServerHttp2Stream, ServerOptions } from 'node:http2';
-import type { Server, ServerInterceptingCallInterface } from '@grpc/grpc-js';
+import type {
+  Http2SecureServer,
+  Http2Server,
+  Http2Stream,
+  ServerHttp2Stream,
+  ServerOptions,
+} from 'node:http2';
+import type { ClientDuplexStream, Server, ServerInterceptingCallInterface } from '@grpc/grpc-js';
 import { totalLength } from '../codec/pieces.ts';
 import { joined, toBuffer } from './plain-bytes.ts';
 
 /**
  * Features that Varve needs and grpc-js 1.14 does not offer, reached through its private fields.
- * Each function checks the fields first, and returns false where grpc-js has changed; tests then
+ * Each function checks the fields first, and returns false or nothing where grpc-js has changed; tests then
  * fail.
  */
 
@@ -112,6 +118,32 @@ export function sendMessage(
   }
   if (checkCancelled.call(call)) return true;
   maybeSendMetadata.call(call);
+  writeMessage(stream, pieces, sent);
+  return true;
+}
+
+/** The layers of a client's call, from the outside in. */
+interface ClientCallFields {
+  readonly call?: ClientCallFields;
+  readonly child?: ClientCallFields | null;
+  readonly underlyingCalls?: readonly ClientCallFields[];
+  readonly http2Stream?: Http2Stream;
+}
+
+/** The HTTP/2 stream of a client's call. It is final once the server has sent a message. */
+export function http2StreamOf(
+  duplex: ClientDuplexStream<Uint8Array, Uint8Array>,
+): Http2Stream | undefined {
+  const retrying = (duplex as ClientCallFields).call?.call?.child;
+  return retrying?.underlyingCalls?.at(-1)?.call?.child?.http2Stream;
+}
+
+/** Like `sendMessage`, on an HTTP/2 stream whose headers have left. */
+export function writeMessage(
+  stream: Http2Stream,
+  pieces: readonly Uint8Array[],
+  sent: () => void,
+): void {
   const frame = frameOf(pieces);
   const framed = [frame, ...pieces.map(toBuffer)];
   const buffers = frame.readUInt32BE(1) < SMALL_MESSAGE_BYTES ? [Buffer.concat(framed)] : framed;
@@ -123,7 +155,6 @@ export function sendMessage(
     if (!error) sent();
   });
   stream.uncork();
-  return true;
 }
 
 /** gRPC's frame before a message: that it is not compressed, and its length. */

@@ -36,6 +36,7 @@ import {
   ProtobufReader,
   ProtobufWriter,
   requestHeapBytes,
+  SHARED_FROM_BYTES,
   textFieldSize,
 } from './protobuf.ts';
 
@@ -59,28 +60,11 @@ const NO_RECORDS: readonly PlainRecord[] = [];
 
 export const produceRequestCodec: MessageCodec<ProduceRequest> = {
   encode(message) {
-    const sizes: number[] = [];
-    let size =
-      integerFieldSize(message.correlationId) +
-      integerFieldSize(message.acks) +
-      integerFieldSize(message.timeoutMs);
-    for (const partition of message.partitions) {
-      size += entrySize(sizes, producePartitionSize(partition));
-    }
-    const writer = new ProtobufWriter(size);
-    writer.integerField(1, message.correlationId);
-    writer.integerField(2, message.acks);
-    writer.integerField(3, message.timeoutMs);
-    for (let i = 0; i < sizes.length; i++) {
-      const partition = message.partitions[i]!;
-      writer.startBytes(4, sizes[i]!);
-      writer.textField(1, partition.topic);
-      writer.integerField(2, partition.partition);
-      writer.bytesField(3, partition.topicId);
-      writer.bytesField(4, partition.records);
-      writePlainRecords(writer, 5, partition.plainRecords);
-    }
-    return writer.finish();
+    return writeProduceRequest(message, Number.POSITIVE_INFINITY).finish();
+  },
+
+  encodePieces(message) {
+    return writeProduceRequest(message, SHARED_FROM_BYTES).finishPieces();
   },
 
   decode(bytes) {
@@ -100,6 +84,37 @@ export const produceRequestCodec: MessageCodec<ProduceRequest> = {
     return { correlationId, acks: acks as Acks, timeoutMs, partitions };
   },
 };
+
+function writeProduceRequest(message: ProduceRequest, sharedFromBytes: number): ProtobufWriter {
+  const sizes: number[] = [];
+  let size =
+    integerFieldSize(message.correlationId) +
+    integerFieldSize(message.acks) +
+    integerFieldSize(message.timeoutMs);
+  for (const partition of message.partitions) {
+    size += entrySize(sizes, producePartitionSize(partition));
+    if (partition.records.length >= sharedFromBytes) size -= partition.records.length;
+  }
+  const writer = new ProtobufWriter(size);
+  writer.integerField(1, message.correlationId);
+  writer.integerField(2, message.acks);
+  writer.integerField(3, message.timeoutMs);
+  for (let i = 0; i < sizes.length; i++) {
+    const partition = message.partitions[i]!;
+    writer.startBytes(4, sizes[i]!);
+    writer.textField(1, partition.topic);
+    writer.integerField(2, partition.partition);
+    writer.bytesField(3, partition.topicId);
+    if (partition.records.length < sharedFromBytes) {
+      writer.bytesField(4, partition.records);
+    } else {
+      writer.startBytes(4, partition.records.length);
+      writer.share(partition.records);
+    }
+    writePlainRecords(writer, 5, partition.plainRecords);
+  }
+  return writer;
+}
 
 const producePartitionSize = (partition: ProducePartition): number =>
   textFieldSize(partition.topic) +

@@ -293,7 +293,7 @@ function utf8Size(text: string): number {
 
 const isLowSurrogate = (unit: number): boolean => unit >= 0xdc00 && unit < 0xe000;
 
-const SHARED_FROM_BYTES = 8 * 1024;
+export const SHARED_FROM_BYTES: number = 8 * 1024;
 
 /**
  * True if a piece of a message is better sent as it is than copied (`ProtobufWriter.share`). A

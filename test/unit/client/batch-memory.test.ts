@@ -19,22 +19,21 @@ test('what is taken has room, also for a batch a little larger than was asked fo
   }
 });
 
-test('what is too small makes way, and a small batch does not get a large memory', () => {
+test('a small batch does not get a much larger buffer', () => {
   const memory = new BatchMemory(1 << 20);
   const [small, large] = [memory.take(1024), memory.take(65_536)];
   memory.give(small);
-  expect(memory.take(2048)).not.toBe(small);
-  expect(memory.take(1024)).not.toBe(small);
   memory.give(large);
-  expect(memory.take(1024)).not.toBe(large);
-  expect(memory.take(8192)).toBe(large);
+  expect(memory.take(2048)).toHaveLength(2048);
+  expect(memory.take(1024)).toBe(small);
+  expect(memory.take(16_384)).toBe(large);
 });
 
-test('an eighth of the buffer is kept, and no more', () => {
-  const memory = new BatchMemory(8 * 4096);
-  const [one, two] = [memory.take(4096), memory.take(4096)];
-  memory.give(one);
-  memory.give(two);
+test('at most half of the buffer is kept, and other sizes make way', () => {
+  const memory = new BatchMemory(2 * 4096);
+  const [small, one, two] = [memory.take(64), memory.take(4096), memory.take(4096)];
+  for (const bytes of [small, one, two]) memory.give(bytes);
+  expect(memory.take(64)).not.toBe(small);
   expect(memory.take(4096)).toBe(one);
   expect(memory.take(4096)).not.toBe(two);
 });

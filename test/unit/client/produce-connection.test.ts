@@ -26,7 +26,7 @@ function setUp() {
     stream: (_path: string, given: StreamEvents) => {
       events = given;
       return {
-        send: (bytes: Uint8Array) => {
+        sendPieces: ([bytes]) => {
           sent.push(produceRequestCodec.decode(bytes));
           return state.keepsUp;
         },

@@ -149,3 +149,18 @@ test('the memory of a batch serves the next one when it is settled, and not befo
   expect(plain(recordsOf(second.bytesFor(undefined)))).toEqual(plain([record(3)]));
   expect(plain(recordsOf(third.bytesFor(undefined)))).toEqual(plain([4, 5, 6].map(record)));
 });
+
+test.each([
+  ['gets a new epoch', (batch) => batch.bytesFor({ id: producerId(7), epoch: 3 })],
+  ['is split', (batch) => batch.split()],
+  ['is settled', (batch) => batch.succeed(0, -1)],
+])('bytes that wait for a socket stay as they are when the batch %s', (_, change) => {
+  const memory = new BatchMemory(1 << 20);
+  const { batch } = newBatch(Compression.none, memory);
+  for (const n of [1, 2]) batch.append(record(n));
+  const lent = batch.bytesFor({ id: producerId(7), epoch: 2 });
+  const before = lent.slice();
+  change(batch);
+  memory.take(lent.length).fill(0);
+  expect(lent).toEqual(before);
+});

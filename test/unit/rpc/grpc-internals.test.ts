@@ -1,8 +1,9 @@
 import * as http2 from 'node:http2';
 import type { ServerInterceptingCallInterface } from '@grpc/grpc-js';
-import { Server } from '@grpc/grpc-js';
+import { Client, credentials, Server } from '@grpc/grpc-js';
 import { afterEach, expect, test } from 'vitest';
 import {
+  http2StreamOf,
   replaceDecoder,
   resetCall,
   sendMessage,
@@ -27,7 +28,23 @@ test('what is not there is not touched', () => {
   expect(setUpSessions({} as Server, 1000, () => {})).toBe(false);
   const call = {} as ServerInterceptingCallInterface;
   expect(replaceDecoder(call, { write: () => [] })).toBe(false);
+  expect(http2StreamOf(call)).toBeUndefined();
   expect(resetCall(call)).toBe(false);
   expect(sendMessage(call, [], () => {})).toBe(false);
   expect(call).toEqual({});
+});
+
+test("a client's call still leads to its HTTP/2 stream", async () => {
+  const { streams, listener } = await openGrpc();
+  const client = new Client(listener.address, credentials.createInsecure(), {
+    'grpc.enable_retries': 0,
+    'grpc.enable_http_proxy': 0,
+  });
+  const duplex = client
+    .makeBidiStreamRequest(STREAM, Buffer.from, Buffer.from)
+    .on('error', () => {});
+  await until(() => streams.length > 0);
+  expect(http2StreamOf(duplex)?.sentHeaders[':path']).toBe(STREAM);
+  duplex.cancel();
+  client.close();
 });

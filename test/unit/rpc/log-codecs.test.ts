@@ -118,3 +118,14 @@ test('large records are handed on as they are, unless they would keep much large
   const [read] = fetchResponseCodec.decode(Buffer.concat(pieces)).partitions;
   expect(Buffer.concat(read!.records).equals(Buffer.concat(records))).toBe(true);
 });
+
+test('a produce request shares its large batches', () => {
+  const large = new Uint8Array(20_000).fill(1);
+  const partitions = [large, Uint8Array.of(5), large].map((records, partition) => ({
+    ...{ topic: 't', partition, topicId: new Uint8Array(16), records },
+  }));
+  const message = { correlationId: 1, acks: 1, timeoutMs: 5, partitions };
+  const pieces = produceRequestCodec.encodePieces(message);
+  expect(pieces.filter((piece) => piece === large)).toHaveLength(2);
+  expect(Buffer.concat(pieces).equals(produceRequestCodec.encode(message))).toBe(true);
+});

@@ -97,6 +97,29 @@ export function streamContract(makeTransport: MakeTransport): void {
       expect(server.stream.sendPieces([bytes(1)], () => expect.unreachable())).toBe(false);
     });
 
+    test('keeps the order of pieces that a client sends around the first answer', async () => {
+      const { client, stream, server } = await openStream(await open());
+      const large = new Uint8Array(300_000);
+      let count = 0;
+      const send = (): void => {
+        const number = bytes(count++);
+        stream.sendPieces([number, large], () => number.fill(255));
+      };
+      server.stream.pause();
+      while (count < 20) send();
+      server.stream.send(bytes(1));
+      await until(() => client.messages.length === 1);
+      send();
+      server.stream.resume();
+      await until(() => server.messages.length === count);
+      while (count < 40) send();
+      stream.end();
+      await until(() => server.told.includes('end'));
+      expect(server.messages.map((message) => [message[0], message.length])).toEqual(
+        Array.from({ length: count }, (_, at) => [at, large.length + 1]),
+      );
+    });
+
     test('can be used by the server before its handler returns', async () => {
       const world = await open((side) => side.stream.send(bytes(7)));
       const { client } = await openStream(world);

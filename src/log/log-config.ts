@@ -41,7 +41,7 @@ export const logSettings: SettingGroup<LogConfig> = {
   tailCacheBytes: setting.bytes({
     key: 'log.tail.cache.bytes',
     default: 64 * MIB,
-    doc: 'Newest batches of all partitions together that are kept in memory for readers.',
+    doc: 'Newest batches of all partitions together that are kept in memory for readers. One partition keeps at most 1,024 appends.',
   }),
   unwrittenMaxBytes: setting.bytes({
     key: 'log.unwritten.max.bytes',

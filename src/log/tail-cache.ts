@@ -3,6 +3,12 @@ import type { Offset } from '../model/ids.ts';
 import { sliceBatches } from './batch-slice.ts';
 import { firstBeyond } from './entry-table.ts';
 
+/**
+ * The most appends that a log keeps once they are written. The objects around a small batch take
+ * several times its bytes, and one read of the file brings thousands of such batches.
+ */
+const LOG_CHUNKS_MAX = 1024;
+
 /** The batches of one append. */
 interface Chunk {
   readonly tail: LogTail;
@@ -32,6 +38,8 @@ export class TailCache {
   /** In the order of the appends. Chunks before `#head` are dropped. */
   #order: Chunk[] = [];
   #head = 0;
+  /** The chunks that are not dropped. */
+  #count = 0;
 
   constructor(limitBytes: number) {
     this.#limitBytes = limitBytes;
@@ -43,12 +51,14 @@ export class TailCache {
 
   add(chunk: Chunk): void {
     this.#order.push(chunk);
+    this.#count++;
     this.#bytes += chunk.costBytes;
   }
 
   drop(chunk: Chunk): void {
     assert(!chunk.isDropped, 'a chunk is dropped once');
     chunk.isDropped = true;
+    this.#count--;
     this.#bytes -= chunk.costBytes;
     // A dropped chunk may stay in the queue for a while, so it releases its bytes now.
     chunk.bytes = noBytes;
@@ -68,8 +78,8 @@ export class TailCache {
       }
       this.#head++;
     }
-    if (this.#head > 1024 && this.#head * 2 > this.#order.length) {
-      this.#order = this.#order.slice(this.#head);
+    if (this.#order.length > 1024 + 2 * this.#count) {
+      this.#order = this.#order.filter(({ isDropped }) => !isDropped);
       this.#head = 0;
     }
   }
@@ -120,6 +130,12 @@ export class LogTail {
   written(offset: Offset): void {
     this.#writtenOffset = offset;
     this.#isHeldUp = false;
+    while (
+      this.#chunks.length - this.#head > LOG_CHUNKS_MAX &&
+      this.#chunks[this.#head]!.endOffset <= offset
+    ) {
+      this.dropOldest(this.#chunks[this.#head]!);
+    }
     this.#cache.trim();
   }
 
@@ -192,7 +208,7 @@ export class LogTail {
     this.onHeldUp();
   }
 
-  /** Called by the cache to drop the oldest chunk of this log. */
+  /** Drops the oldest chunk of this log. */
   dropOldest(chunk: Chunk): void {
     assert(this.#chunks[this.#head] === chunk, 'the oldest chunk of a log goes first');
     this.#head++;

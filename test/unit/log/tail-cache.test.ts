@@ -89,3 +89,15 @@ describe('the tail of a log', () => {
     expect(cache.bytes).toBe(0);
   });
 });
+
+it('a log keeps only its newest 1,024 appends once they are written', () => {
+  const { tail: idle, cache } = tailOf(1_000_000, [1]);
+  idle.written(offset(2));
+  const busy = new LogTail(cache, offset(0));
+  for (let at = 0; at < 5000; at++) busy.append(new Uint8Array(100), offset(at), offset(at + 1));
+  busy.written(offset(1));
+  expect([0, 1].map((at) => busy.holds(offset(at)))).toEqual([false, true]);
+  busy.written(offset(5000));
+  expect(cache.bytes).toBe(size + 1024 * 100);
+  expect(idle.holds(offset(0))).toBe(true);
+});

@@ -1,5 +1,5 @@
-import { copyFileSync, mkdirSync, readdirSync, rmSync, statSync } from 'node:fs';
-import { open } from 'node:fs/promises';
+import { mkdirSync, readdirSync, rmSync, statSync } from 'node:fs';
+import { copyFile, open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createHistogram, type RecordableHistogram } from 'node:perf_hooks';
 import { type Client, connect } from '../../src/client/main.ts';
@@ -16,6 +16,8 @@ const RECORD_BYTES = 16 * 1024;
 /** Of a steady producer: a record of 1 KiB each. */
 const EVERY_MS = 5;
 const USUAL_MS = 15_000;
+/** A virtual disk stalls now and then for so long after gigabytes were written. */
+const SETTLE_MS = 15_000;
 /** The node that loses its disk. */
 const VICTIM = 3;
 
@@ -25,8 +27,9 @@ export interface RefillResult {
   readonly refillSeconds: number;
   /** Of a copy of the same files with an fsync each, before and after. */
   readonly copySeconds: readonly [number, number];
-  /** Acknowledgements of a steady producer, while all is well and during the refill. */
+  /** Acknowledgements of a steady producer: before the nodes are filled, during the first copy, and during the refill. */
   readonly usual: LatencySummary;
+  readonly besideCopy: LatencySummary;
   readonly meanwhile: LatencySummary;
 }
 
@@ -40,12 +43,16 @@ export async function refill(
   for (const name of [OLD, STEADY]) {
     await client.admin().createTopic({ name, partitionCount: PARTITIONS });
   }
-  await fill(client, Math.ceil((gib * 1024 ** 3) / RECORD_BYTES));
   const steady = new SteadyProducer(client);
   // The first seconds are slower.
-  await steady.during(sleep(USUAL_MS / 3));
+  await steady.during(sleep(SETTLE_MS));
   const usual = await steady.during(sleep(USUAL_MS));
-  const { bytes, seconds: before } = await copy(join(folder, 'node-1'), join(folder, 'copy'));
+  await fill(client, Math.ceil((gib * 1024 ** 3) / RECORD_BYTES));
+  await sleep(SETTLE_MS);
+  const copying = copy(join(folder, 'node-1'), join(folder, 'copy'));
+  const besideCopy = await steady.during(copying);
+  const { bytes, seconds: before } = await copying;
+  await sleep(SETTLE_MS);
 
   await nodes.end(VICTIM, 'SIGTERM');
   rmSync(join(folder, `node-${VICTIM}`), { recursive: true });
@@ -57,7 +64,7 @@ export async function refill(
 
   const { seconds: after } = await copy(join(folder, 'node-1'), join(folder, 'copy'));
   await client.close();
-  return { bytes, refillSeconds, copySeconds: [before, after], usual, meanwhile };
+  return { bytes, refillSeconds, copySeconds: [before, after], usual, besideCopy, meanwhile };
 }
 
 async function fill(client: Client, records: number): Promise<void> {
@@ -75,7 +82,7 @@ async function copy(from: string, to: string): Promise<{ bytes: number; seconds:
   mkdirSync(to);
   const fromMs = performance.now();
   for (const [i, name] of files.entries()) {
-    copyFileSync(join(from, name), join(to, `${i}`));
+    await copyFile(join(from, name), join(to, `${i}`));
     const file = await open(join(to, `${i}`), 'r+');
     await file.datasync();
     await file.close();
@@ -105,7 +112,7 @@ class SteadyProducer {
     this.#send = (partition) => producer.send({ topic: STEADY, partition, value });
   }
 
-  async during(work: Promise<void>): Promise<LatencySummary> {
+  async during(work: Promise<unknown>): Promise<LatencySummary> {
     const histogram: RecordableHistogram = createHistogram();
     const sent: Promise<void>[] = [];
     const startMs = performance.now();

@@ -4,6 +4,7 @@ import { type ErrorRow, Errors } from '../model/errors.ts';
 import type { BrokerEpoch, NodeId, Offset } from '../model/ids.ts';
 import { Credit } from '../rpc/credit.ts';
 import type { CopyThrottle } from './copy-throttle.ts';
+import { CopyWindow } from './copy-window.ts';
 import { anewFrom, divergence } from './divergence.ts';
 import type { Partition, Subscription } from './partition.ts';
 import type {
@@ -17,6 +18,10 @@ import type {
 const MESSAGE_BYTES = 1024 * 1024;
 /** Most that is read of a partition at a time, unless one batch is larger. */
 const READ_BYTES = 1024 * 1024;
+/** Old records that may be on their way. New records of other partitions queue behind them. */
+const COPY_WINDOW_BYTES = 512 * 1024;
+/** A copy may pass that limit to stay so many times as fast as its partition grows. */
+const LEAST_COPY_SPEED = 2;
 /** Partitions whose old records are read from the disk at a time. */
 const DISK_READS_MAX = 4;
 /** A high watermark that no records follow is told after so long: only readers of the follower wait for it. */
@@ -47,6 +52,8 @@ interface Session extends Subscription {
   readonly id: number;
   readonly partition: Partition;
   nextOffset: Offset;
+  /** The ends of both logs when the session began. */
+  readonly began: { readonly follower: Offset; readonly leader: Offset };
   /** The follower does not know the newest marks. */
   isBehindMarks: boolean;
   isReading: boolean;
@@ -70,10 +77,15 @@ export class FollowerFeed {
   readonly #ready = new Set<Session>();
   /** Partitions whose follower needs only the newest marks. */
   readonly #marked = new Set<Session>();
+  /** Partitions with old records to send, which get their turn after the ready ones. */
+  readonly #copying = new Set<Session>();
+  readonly #copyWindow = new CopyWindow();
   readonly #credit = new Credit();
   #gathered: ReplicaPush[] = [];
   #gatheredBytes = 0;
   #releases: (() => void)[] = [];
+  /** The session of `#copying` that had the last turn. */
+  #copier: Session | undefined;
   #diskReads = 0;
   #isPumpDue = false;
   #areMarksDue = false;
@@ -143,6 +155,7 @@ export class FollowerFeed {
   #sessionOf({ session: id, nextOffset }: ReplicaPosition, partition: Partition): Session {
     const session: Session = {
       ...{ id, partition, nextOffset },
+      began: { follower: nextOffset, leader: partition.log.logEndOffset },
       ...{ isBehindMarks: true, isReading: false, isQueued: false, isOver: false },
       appended: () => {
         if (!session.isReading) this.#ready.add(session);
@@ -162,9 +175,10 @@ export class FollowerFeed {
   }
 
   #report(
-    { partition }: Session,
+    { id, partition }: Session,
     { flushedOffset, logStartOffset }: Pick<ReplicaProgress, 'flushedOffset' | 'logStartOffset'>,
   ): void {
+    this.#releaseCopies(id, flushedOffset);
     const report = { brokerEpoch: this.#brokerEpoch, flushedOffset, logStartOffset };
     partition.followerIsAt(this.#follower, report);
     this.#parts.reported(partition);
@@ -183,6 +197,13 @@ export class FollowerFeed {
     if (this.#newest.get(session.partition) === session) this.#newest.delete(session.partition);
     this.#ready.delete(session);
     this.#marked.delete(session);
+    this.#copying.delete(session);
+    this.#releaseCopies(session.id, Number.POSITIVE_INFINITY);
+  }
+
+  #releaseCopies(session: number, below: number): void {
+    this.#copyWindow.release(session, below);
+    if (this.#copying.size > 0) this.#pumpSoon();
   }
 
   /** Batches that become ready in one turn of the event loop share a message. */
@@ -214,10 +235,22 @@ export class FollowerFeed {
       if (!this.#canSend) break;
       this.#ready.delete(session);
       if (this.#isHeldBack(session)) continue;
-      void this.#read(session, READ_BYTES);
+      if (mayYield(session)) this.#copying.add(session);
+      else void this.#read(session, READ_BYTES);
       if (this.#gatheredBytes >= MESSAGE_BYTES) this.#flush();
     }
+    this.#copyOldRecords();
     this.#flush();
+  }
+
+  #copyOldRecords(): void {
+    for (const session of this.#copying) {
+      const room = COPY_WINDOW_BYTES - this.#copyWindow.bytes;
+      if (room <= 0 || !this.#canSend || this.#copier?.isReading) return;
+      this.#copier = session;
+      void this.#read(session, room);
+      this.#pumpSoon();
+    }
   }
 
   get #canSend(): boolean {
@@ -249,6 +282,7 @@ export class FollowerFeed {
 
   /** Returns the bytes that are sent. */
   #read(session: Session, maxBytes: number): number | Promise<number> {
+    this.#copying.delete(session);
     const outcome = session.partition.readForFollower(session.nextOffset, maxBytes);
     if (!(outcome instanceof Promise)) return this.#deliver(session, outcome);
     session.isReading = true;
@@ -293,6 +327,7 @@ export class FollowerFeed {
       return 0;
     }
     const hasClaimedTimes = session.nextOffset < session.partition.log.uncheckedBefore;
+    if (mayYield(session)) this.#copyWindow.sent(session.id, nextOffset, bytes);
     session.nextOffset = nextOffset;
     this.#credit.spend(bytes);
     this.#gather({ ...pushOf(session, batches), hasClaimedTimes }, bytes);
@@ -318,6 +353,13 @@ export class FollowerFeed {
     });
     if (!keepsUp) this.#isSinkFull = true;
   }
+}
+
+/** Whether nobody waits for the next records of a session, and it catches up fast enough. */
+function mayYield({ partition, nextOffset, began }: Session): boolean {
+  if (!partition.canWaitFor(nextOffset)) return false;
+  const appended = partition.log.logEndOffset - began.leader;
+  return nextOffset - began.follower >= LEAST_COPY_SPEED * appended;
 }
 
 const NOTHING = {

@@ -3,12 +3,13 @@ import { Errors } from '../../../src/model/errors.ts';
 import { brokerEpoch, leaderEpoch, nodeId, offset } from '../../../src/model/ids.ts';
 import { FollowerFeed } from '../../../src/replication/follower-feed.ts';
 import type { ReplicaPush } from '../../../src/replication/replicate-messages.ts';
+import { makeBatch } from '../log/log-world.ts';
 import { ReplicaWorld } from './replica-world.ts';
 
 /** A leader in epoch 1, and the feed of its follower 2, which the test plays. */
-async function fed(minInSync = 2) {
+async function fed(minInSync = 2, isr = [1, 2]) {
   const world = await ReplicaWorld.open([1, 2]);
-  world.elect(1, 1, { told: [1], minInSync });
+  world.elect(1, 1, { told: [1], minInSync, isr });
   const { partition, logs } = world.replica(1);
   const messages: (readonly ReplicaPush[])[] = [];
   const state = { hasRoom: true };
@@ -148,4 +149,44 @@ test('after the close nothing is sent, and nothing is waited for', async () => {
   world.append(1);
   await world.pass(100);
   expect(messages).toEqual([]);
+});
+
+/** A follower out of sync that has begun to copy 20 batches, of which two fill the window. */
+async function copying() {
+  const scene = await fed(1, [1]);
+  const { world, partition, feed, begin, bytes } = scene;
+  partition.log.updateConfig({ ...partition.log.config, segmentBytes: 2 ** 30 });
+  const batch = () => makeBatch({ valueBytes: 300_000 });
+  for (let count = 0; count < 20; count++)
+    expect(partition.append(batch(), 'client').ok).toBe(true);
+  await world.until(() => partition.highWatermark === 20);
+  feed.grant(16 * 1024 * 1024);
+  begin(1);
+  const sent = async () => {
+    await world.pass(1000);
+    return Math.round(bytes() / batch().length);
+  };
+  expect(await sent()).toBe(2);
+  return { ...scene, sent };
+}
+
+test('old records are sent as fast as the follower flushes them', async () => {
+  const { progress, sent } = await copying();
+  progress(1, 1);
+  expect(await sent()).toBe(3);
+  progress(1, 3);
+  expect(await sent()).toBe(5);
+});
+
+test('the old records of a session that has ended no longer fill the window', async () => {
+  const { begin, sent } = await copying();
+  begin(2);
+  expect(await sent()).toBe(4);
+});
+
+test('a copy stays twice as fast as its partition grows', async () => {
+  const { world, sent } = await copying();
+  world.append(1, 5);
+  expect(await sent()).toBeGreaterThanOrEqual(10);
+  expect(await sent()).toBeLessThan(20);
 });

@@ -33,7 +33,7 @@ export class Candidate implements Role {
     this.#isTransfer = isTransfer;
     this.#context = context;
     this.#transitions = transitions;
-    this.#timeoutTicks = context.drawElectionTicks();
+    this.#timeoutTicks = context.drawRoundTicks();
   }
 
   /**

@@ -21,6 +21,8 @@ export class NodeContext {
   /** The last entry handed to the state machine, which is committed and durable. */
   #handedIndex: number;
   #effects: RaftEffect[] = [];
+  /** How many of the next rounds of votes or pre-votes get a short timeout. */
+  hurriedRounds = 0;
 
   constructor(self: Member, config: RaftConfig, stored: StoredState, random: () => number) {
     this.self = self;
@@ -63,6 +65,13 @@ export class NodeContext {
    */
   drawShortTicks(): number {
     return 1 + Math.floor((this.#random() * this.config.electionTicks) / 3);
+  }
+
+  /** The timeout of one round of votes or pre-votes. */
+  drawRoundTicks(): number {
+    if (this.hurriedRounds === 0) return this.drawElectionTicks();
+    this.hurriedRounds--;
+    return this.config.heartbeatTicks + this.drawShortTicks();
   }
 
   /** True if this node is the only member. Learners count, as a leader sends them its entries. */

@@ -223,6 +223,9 @@ export class RaftNode {
   gone(peer: Member): readonly RaftEffect[] {
     const { leader } = this.#role;
     if (this.#role instanceof Follower && leader !== null && sameMember(leader, peer)) {
+      // All followers find out at once, so a split vote is likely. Only the first pre-vote and vote are
+      // hurried: a slow disk needs the full timeout.
+      this.#context.hurriedRounds = 2;
       this.#become(new Follower(null, this.#context, this.#transitions, true));
     }
     return this.#context.takeEffects();
@@ -306,6 +309,7 @@ export class RaftNode {
       this.#context.ignore(from, 'impossible');
       return;
     }
+    this.#context.hurriedRounds = 0;
     if (message.epoch > epoch || leader === null) this.#becomeFollower(message.epoch, from);
     this.#role.step(from, message);
   }

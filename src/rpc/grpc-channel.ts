@@ -298,7 +298,8 @@ function clientOptions(maxMessageBytes: number): ClientOptions {
     'grpc.keepalive_timeout_ms': 10_000,
     'grpc.keepalive_permit_without_calls': 1,
     'grpc.initial_reconnect_backoff_ms': 100,
-    'grpc.max_reconnect_backoff_ms': 5_000,
+    // Calls fail at once during this pause, so it adds to the pauses of their callers.
+    'grpc.max_reconnect_backoff_ms': 500,
     'grpc.dns_min_time_between_resolutions_ms': 5_000,
     // Gives each channel a connection of its own. Equal channels would share one, and its windows.
     'grpc.use_local_subchannel_pool': 1,

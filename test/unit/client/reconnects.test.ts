@@ -8,13 +8,13 @@ test('a node that was not lost is tried at once', () => {
   expect(setUp().atMs(1)).toBeLessThan(0);
 });
 
-test('the pauses before a node is tried again grow, to a second at most', () => {
+test('the pauses before a node is tried again grow, to half a second at most', () => {
   const reconnects = setUp();
   const pauses = [...Array(12)].map(() => reconnects.postpone(1, 500) - 500);
   expect(pauses[0]).toBeLessThanOrEqual(50);
   expect(pauses[4]).toBeGreaterThan(pauses[0]!);
-  for (const pause of pauses.slice(5)) expect(pause).toBeGreaterThanOrEqual(500);
-  expect(Math.max(...pauses)).toBeLessThanOrEqual(1000);
+  for (const pause of pauses.slice(6)) expect(pause).toBeGreaterThanOrEqual(250);
+  expect(Math.max(...pauses)).toBeLessThanOrEqual(500);
 });
 
 test('the time that was told is the one that is kept, for each node by itself', () => {

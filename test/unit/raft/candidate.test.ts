@@ -114,3 +114,20 @@ test('answers of another round, of learners and of strangers do not count', () =
   one.run(one.node.step(memberOf(2, 'other'), memberOf(1), answer(1, true, true)));
   expect(one.node.status).toMatchObject({ role: 'follower', epoch: 1 });
 });
+
+test('a split vote after the death of the leader is repeated soon, but only once', () => {
+  const one = new DrivenRaftNode({ epoch: 2 });
+  one.receive(3, { kind: 'heartbeat', epoch: e(2), commitIndex: 0, round: 1 });
+  one.node.gone(memberOf(3));
+  one.tick();
+  const ticksOfVote = (epoch: number): number => {
+    one.receive(2, answer(epoch, true, true));
+    one.receive(2, answer(epoch, false, false));
+    expect(one.node.status).toMatchObject({ role: 'candidate', epoch });
+    let ticks = 0;
+    for (; one.node.status.role === 'candidate'; ticks++) one.tick();
+    return ticks;
+  };
+  expect(ticksOfVote(3)).toBeLessThan(5);
+  expect(ticksOfVote(4)).toBe(10);
+});

@@ -20,8 +20,8 @@ import type { Log } from '../log/log.ts';
 import type { LogDirectory } from '../log/log-directory.ts';
 import { type TopicLogConfig, topicLogConfig } from '../log/topic-config.ts';
 import {
-  canCompact,
   GROUPS_TOPIC,
+  hasDynamicSettings,
   type MetadataImage,
   type TopicImage,
 } from '../metadata/image.ts';
@@ -399,7 +399,7 @@ export class Broker {
   ): Promise<ChangedTopic[]> {
     const { image } = this;
     // An older controller does not know the call. Nothing can change before the upgrade, so any node can answer.
-    if (!canCompact(image))
+    if (!hasDynamicSettings(image))
       return alterBrokerConfigs(new ChangePlan(image, image.position), changes);
     return await this.#parts.controller.alterBrokerConfigs(changes, validateOnly, signal);
   }

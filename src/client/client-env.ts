@@ -9,7 +9,7 @@ export interface ClientEnv extends Pick<Env, 'clock' | 'timers' | 'random'> {
   readonly tracing?: Tracing | undefined;
 }
 
-type AnyRecord = ConsumerRecord<unknown, unknown>;
+export type AnyRecord = ConsumerRecord<unknown, unknown>;
 
 /** Makes spans for the records that a client sends and reads. */
 export interface Tracing {

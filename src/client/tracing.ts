@@ -1,12 +1,10 @@
 import type * as OpenTelemetry from '@opentelemetry/api';
 import type { RecordHeader } from '../records/record.ts';
-import type { Tracing } from './client-env.ts';
+import type { AnyRecord, Tracing } from './client-env.ts';
 import type { ConsumedBatch } from './consumer-pullers.ts';
 import type { Puller } from './pull-iterator.ts';
-import type { ConsumerRecord } from './record-decoder.ts';
 
 type Api = typeof OpenTelemetry;
-type AnyRecord = ConsumerRecord<unknown, unknown>;
 type AnyBatch = ConsumedBatch<unknown, unknown>;
 
 /** Where every copy of the API 1.x keeps the tracer provider that a program has registered. */

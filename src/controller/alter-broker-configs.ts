@@ -1,5 +1,5 @@
 import { hintFor } from '../config/parse-settings.ts';
-import { canCompact } from '../metadata/image.ts';
+import { hasDynamicSettings } from '../metadata/image.ts';
 import type { MetadataRecord } from '../metadata/metadata-records.ts';
 import type { NodeId } from '../model/ids.ts';
 import { copyRateSetting, dynamicSettings } from '../replication/dynamic-settings.ts';
@@ -53,7 +53,7 @@ function alter(plan: ChangePlan, change: ConfigChanges): Refusal | null {
   const records: MetadataRecord[] = [];
   for (const [key, value] of wanted) {
     if ((configs.get(key) ?? null) === value) continue;
-    if (!canCompact(plan.image)) return NOT_UPGRADED;
+    if (!hasDynamicSettings(plan.image)) return NOT_UPGRADED;
     if (nodeId !== null && key !== copyRateSetting.key) {
       const detail = `${key} must be the same for all replicas: set it for all brokers (without --node, or with --entity-default)`;
       return refuse('INVALID_CONFIG', detail);

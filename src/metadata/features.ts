@@ -20,8 +20,11 @@ export const supportedFeatures: readonly FeatureRange[] = [
 /** From this level on, partitions can have several replicas. */
 export const REPLICATION_LEVEL = 3;
 
-/** From this level on, topics can be compacted, and there are consumer groups and dynamic settings. */
+/** From this level on, topics can be compacted, and there are consumer groups. */
 export const COMPACTION_LEVEL = 4;
+
+/** From this level on, settings can change while brokers run. */
+export const DYNAMIC_SETTINGS_LEVEL = 4;
 
 /** The range of a feature; undefined if the list does not have it. */
 export const rangeOf = (

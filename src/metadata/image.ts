@@ -7,7 +7,12 @@ import {
   producerId,
   type TopicId,
 } from '../model/ids.ts';
-import { COMPACTION_LEVEL, METADATA_VERSION, REPLICATION_LEVEL } from './features.ts';
+import {
+  COMPACTION_LEVEL,
+  DYNAMIC_SETTINGS_LEVEL,
+  METADATA_VERSION,
+  REPLICATION_LEVEL,
+} from './features.ts';
 import { levelOf } from './metadata-record-codec.ts';
 import type {
   BrokerChangeRecord,
@@ -107,6 +112,9 @@ export const canReplicate = ({ features }: MetadataImage): boolean =>
 /** Whether topics can be compacted, and brokers keep consumer groups. */
 export const canCompact = ({ features }: MetadataImage): boolean =>
   (features.get(METADATA_VERSION) ?? 0) >= COMPACTION_LEVEL;
+
+export const hasDynamicSettings = ({ features }: MetadataImage): boolean =>
+  (features.get(METADATA_VERSION) ?? 0) >= DYNAMIC_SETTINGS_LEVEL;
 
 /** Whether a broker can lead partitions and get new ones. */
 export const isActive = (broker: BrokerImage | undefined): boolean => broker?.state === 'unfenced';

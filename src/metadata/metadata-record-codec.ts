@@ -12,7 +12,7 @@ import {
   writeState,
 } from './broker-record-codec.ts';
 import {
-  COMPACTION_LEVEL,
+  DYNAMIC_SETTINGS_LEVEL,
   includesLevel,
   REPLICATION_LEVEL,
   rangeOf,
@@ -95,7 +95,7 @@ function versionOf(record: MetadataRecord): number {
  */
 export const levelOf = (record: MetadataRecord): number => {
   const { type } = record;
-  if (type === 'broker-config') return COMPACTION_LEVEL;
+  if (type === 'broker-config') return DYNAMIC_SETTINGS_LEVEL;
   const isNew =
     type === 'topic-default' ||
     (type === 'partition' && record.replicas.length > 1) ||

@@ -31,6 +31,8 @@ export interface SenderSettings extends ProduceConnectionSettings {
 
 /** Batches in one message: brokers take no more than 10,000. */
 const MAX_ENTRIES = 1000;
+/** A look at thousands of queues takes milliseconds. After it, new batches wait 1 ms for every so many. */
+const QUEUES_PER_REST_MS = 100;
 /** A leader that owes an answer for so long may hang. The sender then asks the other brokers, so often. */
 const SILENT_MS = 1000;
 const WATCH_MS = 100;
@@ -61,6 +63,8 @@ export class Sender {
   #timer: Timer | undefined;
   /** When `#timer` fires. */
   #timerAtMs = Number.POSITIVE_INFINITY;
+  /** Until then only answers, full batches and flushes cause a look at the queues. */
+  #restsUntilMs = Number.NEGATIVE_INFINITY;
   #closed = false;
 
   constructor(settings: SenderSettings, env: ClientEnv, parts: SenderParts) {
@@ -116,8 +120,11 @@ export class Sender {
   #begun({ topic, partition, createdMs }: ProducerBatchPlace): void {
     const { accumulator } = this.#parts;
     const connection = this.#connections.get(this.#leaderOf({ topic, partition }));
-    if (connection?.isBusy !== true || accumulator.isFlushing) this.wake();
-    else this.#wakeAt(accumulator.topic(topic)!.queues[partition]!.expiresAtMs, createdMs);
+    const dueMs = connection?.isBusy
+      ? accumulator.topic(topic)!.queues[partition]!.expiresAtMs
+      : this.#restsUntilMs;
+    if (dueMs <= createdMs || accumulator.isFlushing) this.wake();
+    else this.#wakeAt(dueMs, createdMs);
   }
 
   #pump(): void {
@@ -151,7 +158,8 @@ export class Sender {
       if (connection !== undefined) this.#fill(connection, queues, nowMs);
       else wakeMs = Math.min(wakeMs, this.#reconnects.atMs(leaderId));
     }
-    this.#wakeAt(wakeMs, nowMs);
+    this.#restsUntilMs = nowMs + Math.floor(active.size / QUEUES_PER_REST_MS);
+    this.#wakeAt(Math.max(wakeMs, this.#restsUntilMs), nowMs);
     this.#watch.begin();
   }
 
@@ -233,13 +241,13 @@ export class Sender {
         const batch = queue.next(nowMs, urgency);
         if (batch === undefined) continue;
         const total = bytes + batch.sizeInBytes;
-        const isFull = total > this.#settings.messageBytes || entries.length === MAX_ENTRIES;
-        if (entries.length > 0 && isFull) continue;
+        if (entries.length > 0 && total > this.#settings.messageBytes) continue;
         if (!connection.hasRoomFor(entries.length + 1, total)) continue;
         accumulator.take(queue, batch);
         const topicId = metadata.topic(queue.topic)!.topicIdBytes;
         entries.push({ queue, batch, topicId });
         bytes += batch.sizeInBytes;
+        if (entries.length === MAX_ENTRIES) break;
       }
       if (entries.length === 0) return;
       connection.send(entries);

@@ -170,6 +170,11 @@ export const aims: readonly Aim[] = [
   },
 ];
 
+/** All figures that the aims need. */
+export const figuresOfAims: readonly Figure[] = aims
+  .flatMap(({ of, bounds }) => [of, ...bounds.map((bound) => bound.of)])
+  .filter((needed) => needed !== undefined);
+
 export interface Finding {
   readonly work: string;
   readonly aim: string;

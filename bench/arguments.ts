@@ -1,5 +1,5 @@
 import { parseArgs } from 'node:util';
-import { aims } from './aims.ts';
+import { figuresOfAims } from './aims.ts';
 import { compared } from './compare.ts';
 import type { Scenario } from './scenario.ts';
 import { groups, scenarios } from './scenarios.ts';
@@ -52,7 +52,8 @@ export function parseArguments(argv: readonly string[], today: string): Argument
   const needed = wantsAims && !full && chosen.length === 0 ? scenariosOfAims() : chosen;
   const peers = values.peers ?? (full || wantsAims ? [PEERS.join()] : []);
   const { compare } = values;
-  const named = chosenScenarios(needed);
+  const whole = chosenScenarios(needed);
+  const named = wantsAims && !full ? whole.map(narrowedToAims) : whole;
   const ofVarve = named.filter(({ systems }) => systems.includes('varve'));
   return {
     scenarios: compare === undefined ? named : ofVarve.map(compared),
@@ -90,10 +91,14 @@ function readOptions(argv: readonly string[]) {
   }
 }
 
-function scenariosOfAims(): string[] {
-  return [...new Set(aims.flatMap(({ of, bounds }) => [of, ...bounds.map(({ of }) => of)]))]
-    .filter((figure) => figure !== undefined)
-    .map(({ scenario }) => scenario);
+const scenariosOfAims = (): string[] => figuresOfAims.map(({ scenario }) => scenario);
+
+/** Keeps only the systems and modes that an aim needs. A scenario without an aim stays whole. */
+function narrowedToAims(scenario: Scenario): Scenario {
+  const needed = figuresOfAims.filter((figure) => figure.scenario === scenario.name);
+  if (needed.length === 0) return scenario;
+  const modeOf = Object.fromEntries(needed.map(({ system, mode }) => [system, mode]));
+  return { ...scenario, modeOf, systems: scenario.systems.filter((system) => system in modeOf) };
 }
 
 /** In the order of the table, whatever the order they were named in; all if none is. */

@@ -51,10 +51,10 @@ const PRODUCED: readonly ProduceScenario[] = [
   produce('1k', '1 KiB', { group: 'produce', recordBytes: KIB, outstandingRecords: 8_192 }),
   produce('16k', '16 KiB', { group: 'produce', recordBytes: 16 * KIB, outstandingRecords: 1_024 }),
   produce('1m', '1 MiB', { group: 'produce', recordBytes: MIB, outstandingRecords: 24 }),
-  ...[10, 100, 1_000].map((partitions) =>
+  ...[10, 100, 1_000, 10_000].map((partitions) =>
     produce(`p${partitions}`, `100 B to ${partitions.toLocaleString('en-US')} partitions`, {
       group: 'partitions',
-      systems: PARTITIONED,
+      systems: partitions > 1_000 ? ['varve'] : PARTITIONED,
       recordBytes: 100,
       outstandingRecords: 131_072,
       partitions,
@@ -148,6 +148,13 @@ const THROUGH_DOOR: readonly Scenario[] = [
   ).map((scenario) => throughDoor(scenario, READERS)),
 ];
 
+const onThreeNodes = (scenario: ProduceScenario | LatencyScenario): Scenario => ({
+  ...scenario,
+  name: `replicated-${scenario.name}`,
+  title: `${scenario.title}, 3 replicas`,
+  nodes: 3,
+});
+
 const LATENCIES: readonly LatencyScenario[] = [100, 1_000, 10_000].map((ratePerSecond) => ({
   name: `latency-${ratePerSecond}ps`,
   group: 'latency',
@@ -173,17 +180,18 @@ const REPLICATED: readonly Scenario[] = [
   ...PRODUCED.filter(({ name }) => name === 'produce-100b' || name === 'produce-1k'),
   ...LATENCIES.filter(({ ratePerSecond }) => ratePerSecond === 1_000),
 ].map((scenario) => ({
-  ...scenario,
-  name: `replicated-${scenario.name}`,
+  ...onThreeNodes(scenario),
   group: 'replicated',
-  title: `${scenario.title}, 3 replicas`,
-  nodes: 3,
   systems:
     scenario.kind === 'produce'
       ? ['varve', 'nats', 'kafka', 'kafka-defaults']
       : ['varve', 'nats', 'kafka'],
   modeOf: { varve: 'fsync', nats: 'fsync', kafka: 'no-fsync', 'kafka-defaults': 'no-fsync' },
 }));
+
+const REPLICATED_PARTITIONS: readonly Scenario[] = PRODUCED.filter(
+  ({ group }) => group === 'partitions',
+).map((scenario) => ({ ...onThreeNodes(scenario), systems: ['varve'], modes: ['fsync'] }));
 
 const CATCH_UP: CatchUpScenario = {
   name: 'catch-up',
@@ -253,6 +261,7 @@ export const scenarios: readonly Scenario[] = [
   ...THROUGH_DOOR,
   ...LATENCIES,
   ...REPLICATED,
+  ...REPLICATED_PARTITIONS,
   CATCH_UP,
   ...GROUP_SCENARIOS,
   {

@@ -8,7 +8,21 @@ const RECORDS_PER_CALL = 512;
 
 /** Produces with the client's own settings, with a result for each record, for a time. */
 export async function produce(job: LoadJob): Promise<SteadyRun> {
+  await touchPartitions(job);
   return await withLoads(job, (load) => load.runFor(job.warmupSeconds, job.seconds));
+}
+
+/** The first record of a partition creates its files. For thousands that takes longer than the warm-up. */
+async function touchPartitions(job: LoadJob): Promise<void> {
+  await using client = await connect({ brokers: [job.server] });
+  await ensureTopic(client, job);
+  const value = new Uint8Array(job.recordBytes);
+  const records = Array.from({ length: job.partitions }, (_, partition) => ({
+    topic: TOPIC,
+    partition,
+    value,
+  }));
+  await client.producer().sendBatch(records);
 }
 
 /** The same, until a number of records is stored: it prepares a measurement and is none itself. */

@@ -48,6 +48,10 @@ describe('the arguments of the bench', () => {
       measures: true,
     });
     const names = given.scenarios.map(({ name }) => name);
+    expect(given.scenarios[0]).toMatchObject({
+      systems: ['varve', 'kafka'],
+      modeOf: { varve: 'fsync', kafka: 'no-fsync' },
+    });
     expect(names).toContain('produce-p10');
     expect(names).toContain('door-fetch-100b');
     expect(names).not.toContain('produce-1m');

@@ -5,7 +5,7 @@ import type { NodeId } from '../model/ids.ts';
 /** Kafka's default `broker.session.timeout.ms`: so long it takes to notice a dead broker. */
 const RECENT_MS = 9_000;
 
-/** Remembers when brokers left service. */
+/** Remembers when brokers left service without handing over their partitions. */
 export class Departures {
   readonly #clock: Clock;
   readonly #leftAtMs = new Map<NodeId, number>();
@@ -16,8 +16,8 @@ export class Departures {
 
   follow(before: MetadataImage, after: MetadataImage): void {
     for (const { nodeId } of fencedBrokers(after)) {
-      const wasInService = (before.brokers.get(nodeId)?.state ?? 'fenced') !== 'fenced';
-      if (wasInService) this.#leftAtMs.set(nodeId, this.#clock.monotonicMs());
+      const isSudden = before.brokers.get(nodeId)?.state === 'unfenced';
+      if (isSudden) this.#leftAtMs.set(nodeId, this.#clock.monotonicMs());
     }
   }
 

@@ -111,7 +111,7 @@ export class ProduceConnection implements TypedStreamEvents<ProduceResponse> {
       topic: queue.topic,
       partition: queue.partition,
       topicId,
-      records: batch.bytesFor(queue.identity),
+      records: batch.lendBytes(queue.identity),
     }));
     for (const { records } of partitions) this.#credit.spend(records.length);
     this.#inFlight.set(correlationId, { entries, sentMs: this.#clock.monotonicMs() });

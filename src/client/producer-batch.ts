@@ -172,7 +172,7 @@ export class ProducerBatch {
    *
    * @param identity undefined for a producer that is not idempotent
    */
-  bytesFor(identity: ProducerIdentity | undefined): Uint8Array {
+  lendBytes(identity: ProducerIdentity | undefined): Uint8Array {
     assert(!this.#isSettled, 'a batch that is settled has no bytes');
     this.seal();
     this.#loans++;
@@ -196,7 +196,7 @@ export class ProducerBatch {
     return bytes;
   }
 
-  /** The socket has taken the result of one `bytesFor`. */
+  /** The socket has taken the result of one `lendBytes`. */
   returnBytes(): void {
     this.#loans--;
   }

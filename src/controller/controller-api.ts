@@ -371,9 +371,8 @@ export const operations: { readonly [Name in OperationName]: OperationOf<Control
     isRepeatable: always,
     run: async ({ controller, quorum }, id) => {
       const { directoryId = '' } = controller.image.brokers.get(id) ?? {};
-      const role = await quorum.roleOfStopped(id, directoryId);
-      // The quorum no longer hears the node, but its session as a broker may last longer.
-      if (role !== null) await controller.fenceBrokers([id]);
+      const isFenced = (): boolean => controller.image.brokers.get(id)?.state === 'fenced';
+      const role = await quorum.roleOfStopped(id, directoryId, isFenced);
       await controller.write((image, position) =>
         replaceBroker(image, position, id, role ?? 'observer'),
       );

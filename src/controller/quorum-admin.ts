@@ -29,6 +29,8 @@ const TRIES = 100;
  * alive, and all live ones answer within a few heartbeats.
  */
 const MAJORITY_TRIES = 10;
+/** The same for the fence of a silent broker; about 8 s. */
+const FENCE_TRIES = 20;
 const LOOKS = 4;
 
 /**
@@ -104,17 +106,23 @@ export class QuorumAdmin implements QuorumApi {
 
   /**
    * The role of a stopped node; `null` if it is no member. The process may have ended just now and
-   * still count as alive, so this waits a little.
+   * still count as alive or be in service as a broker, so this waits a little.
    *
    * @throws ApiError INVALID_REQUEST if the node still runs with that data directory
    */
-  async roleOfStopped(id: NodeId, directoryId: string): Promise<'voter' | 'observer' | null> {
+  async roleOfStopped(
+    id: NodeId,
+    directoryId: string,
+    isFenced: () => boolean,
+  ): Promise<'voter' | 'observer' | null> {
+    let heard = 0;
     for (let tries = 1; ; tries++) {
       const { members } = await this.describeQuorum();
       const member = members.find((each) => each.nodeId === id && each.directoryId === directoryId);
       if (member === undefined) return null;
-      if (!member.isHeardOf) return member.role === 'voter' ? 'voter' : 'observer';
-      if (tries === MAJORITY_TRIES) {
+      const isStopped = !member.isHeardOf && (isFenced() || tries >= FENCE_TRIES);
+      if (isStopped) return member.role === 'voter' ? 'voter' : 'observer';
+      if (member.isHeardOf && ++heard === MAJORITY_TRIES) {
         const detail = `node ${id} runs with data directory ${directoryId}; stop it first`;
         throw new ApiError(Errors.INVALID_REQUEST, detail);
       }

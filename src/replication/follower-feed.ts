@@ -18,8 +18,10 @@ import type {
 const MESSAGE_BYTES = 1024 * 1024;
 /** Most that is read of a partition at a time, unless one batch is larger. */
 const READ_BYTES = 1024 * 1024;
-/** Old records that may be on their way. New records of other partitions queue behind them. */
-const COPY_WINDOW_BYTES = 512 * 1024;
+/** No old records are sent while so many are on their way: new records queue behind them. */
+const COPY_WINDOW_BYTES = 256 * 1024;
+/** Old records are read in the smallest pieces for which the log reuses buffers and reads ahead. */
+const COPY_READ_BYTES = 576 * 1024;
 /** A copy may pass that limit to stay so many times as fast as its partition grows. */
 const LEAST_COPY_SPEED = 2;
 /** Partitions whose old records are read from the disk at a time. */
@@ -52,8 +54,8 @@ interface Session extends Subscription {
   readonly id: number;
   readonly partition: Partition;
   nextOffset: Offset;
-  /** The ends of both logs when the session began. */
-  readonly began: { readonly follower: Offset; readonly leader: Offset };
+  /** The ends of both logs at its last turn in the copy window, or at its start. */
+  lastTurn: { readonly follower: Offset; readonly leader: Offset };
   /** The follower does not know the newest marks. */
   isBehindMarks: boolean;
   isReading: boolean;
@@ -155,7 +157,7 @@ export class FollowerFeed {
   #sessionOf({ session: id, nextOffset }: ReplicaPosition, partition: Partition): Session {
     const session: Session = {
       ...{ id, partition, nextOffset },
-      began: { follower: nextOffset, leader: partition.log.logEndOffset },
+      lastTurn: { follower: nextOffset, leader: partition.log.logEndOffset },
       ...{ isBehindMarks: true, isReading: false, isQueued: false, isOver: false },
       appended: () => {
         if (!session.isReading) this.#ready.add(session);
@@ -245,10 +247,14 @@ export class FollowerFeed {
 
   #copyOldRecords(): void {
     for (const session of this.#copying) {
-      const room = COPY_WINDOW_BYTES - this.#copyWindow.bytes;
-      if (room <= 0 || !this.#canSend || this.#copier?.isReading) return;
+      const isFull = this.#copyWindow.bytes >= COPY_WINDOW_BYTES;
+      if (isFull || !this.#canSend || this.#copier?.isReading) return;
       this.#copier = session;
-      void this.#read(session, room);
+      session.lastTurn = {
+        follower: session.nextOffset,
+        leader: session.partition.log.logEndOffset,
+      };
+      void this.#read(session, COPY_READ_BYTES);
       this.#pumpSoon();
     }
   }
@@ -356,10 +362,10 @@ export class FollowerFeed {
 }
 
 /** Whether nobody waits for the next records of a session, and it catches up fast enough. */
-function mayYield({ partition, nextOffset, began }: Session): boolean {
+function mayYield({ partition, nextOffset, lastTurn }: Session): boolean {
   if (!partition.canWaitFor(nextOffset)) return false;
-  const appended = partition.log.logEndOffset - began.leader;
-  return nextOffset - began.follower >= LEAST_COPY_SPEED * appended;
+  const appended = partition.log.logEndOffset - lastTurn.leader;
+  return nextOffset - lastTurn.follower >= LEAST_COPY_SPEED * appended;
 }
 
 const NOTHING = {

@@ -213,24 +213,29 @@ class GrpcClientStream implements MessageStream {
   }
 
   send(message: Uint8Array): boolean {
-    return this.sendPieces([message], () => {});
+    if (!this.#isSending) return false;
+    this.#duplex.write(message, () => this.#left(message.length));
+    return this.#gauge.queued(message.length);
   }
 
   sendPieces(pieces: readonly Uint8Array[], sent: () => void): boolean {
     if (!this.#isSending) return false;
-    const bytes = totalLength(pieces);
-    const left = (): void => {
-      sent();
-      if (this.#gauge.sent(bytes) && this.#isSending) this.#owner.drain();
-    };
-    // A message must not pass those that grpc-js still holds.
-    if (this.#wire?.writable && this.#duplex.writableLength === 0) {
-      // grpc-js, too, keeps other work on the stream out of the callback of a write.
-      writeMessage(this.#wire, pieces, () => queueMicrotask(left));
-    } else {
-      this.#duplex.write(joined(pieces), left);
+    // A message must not pass those that grpc-js still holds. Without a retry buffer, they all count here.
+    if (!this.#wire?.writable || this.#duplex.writableLength > 0) {
+      queueMicrotask(sent);
+      return this.send(joined(pieces));
     }
+    const bytes = totalLength(pieces);
+    writeMessage(this.#wire, pieces, () => {
+      sent();
+      // grpc-js, too, keeps other work on the stream out of the callback of a write.
+      queueMicrotask(() => this.#left(bytes));
+    });
     return this.#gauge.queued(bytes);
+  }
+
+  #left(bytes: number): void {
+    if (this.#gauge.sent(bytes) && this.#isSending) this.#owner.drain();
   }
 
   pause(): void {

@@ -1,7 +1,7 @@
 import { rmSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { connect } from '../../src/client/main.ts';
-import { ClusterProcesses, LONG_SESSIONS, until } from '../support/cluster-processes.ts';
+import { ClusterProcesses, until } from '../support/cluster-processes.ts';
 
 const RECORDS = 500;
 
@@ -68,8 +68,12 @@ test('a node whose data directory is lost begins again with an empty one', async
   await client.close();
 });
 
-test('a node that fell silent can be replaced before its session is over', async () => {
-  await using cluster = await ClusterProcesses.prepared([1, 2, 3], ...LONG_SESSIONS);
+test('the replacement of a node that has just fallen silent waits for its fence', async () => {
+  await using cluster = await ClusterProcesses.prepared(
+    [1, 2, 3],
+    '--set',
+    'broker.session.timeout.ms=3000',
+  );
   await cluster.start(1, 2, 3);
   await cluster.ask(1, 'quorum', 'transfer', '1');
   await using client = await connect({ brokers: [cluster.node(1).address] });

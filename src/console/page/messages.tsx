@@ -175,18 +175,13 @@ function Results({
     try {
       const page = await call('messages', { ...query, ...more }, signal);
       setLoaded(({ data }) => ({
-        data: more.since ? withArrivals(data!, page) : continued(data, page),
+        data: more.since ? withArrivals(data!, page) : continued(more.cursor && data, page),
       }));
       return page;
     } catch (error) {
       if (!signal.aborted) setLoaded(({ data }) => ({ data, error: (error as Error).message }));
       return undefined;
     }
-  }
-
-  function restart(): void {
-    setLoaded({});
-    setWanted({});
   }
 
   async function readOn(from: Offsets | undefined, signal: AbortSignal): Promise<void> {
@@ -209,13 +204,13 @@ function Results({
   useLayoutEffect(() => {
     let since = loaded.data?.ends;
     if (!isLive || since === undefined) return undefined;
-    // A full list may have dropped its newest rows.
-    if (loaded.data!.messages.length >= ROWS_MAX) return restart();
+    // A read without `since` replaces the list. A full one may have dropped its newest rows.
+    if (loaded.data!.messages.length >= ROWS_MAX) since = undefined;
     return repeat(LIVE_MS, async (signal) => {
-      const ends = (await read({ since }, signal))?.ends ?? since!;
+      const ends = (await read({ since }, signal))?.ends;
+      if (ends === undefined) return;
       // A partition that was missing brings old messages, which do not belong on top.
-      if (Object.keys(ends).length > Object.keys(since!).length) restart();
-      since = ends;
+      since = since && Object.keys(ends).length > Object.keys(since).length ? undefined : ends;
     });
   }, [isLive, loaded.data === undefined]);
 

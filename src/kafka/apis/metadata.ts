@@ -76,7 +76,7 @@ export const metadata: Api = api(
     const { broker } = context;
     const topics = await topicsOf(given, context);
     // @platformatic/kafka waits for ever for a coordinator that vanishes from this list before a
-    // heartbeat to it has failed. Admin clients ask for all topics or none, and then call every broker.
+    // heartbeat to it has failed. Requests that name no topic get only live brokers, as admin tools call them all.
     const departed = given.topics?.length ? broker.departures.recent : [];
     return {
       throttleTimeMs: 0,

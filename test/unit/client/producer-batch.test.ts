@@ -55,7 +55,7 @@ test.each([Compression.none, Compression.gzip])(
     const { batch } = newBatch(compression);
     const records = [0, 1, 2, 3, 4].map(record);
     for (const one of records) batch.append(one);
-    const bytes = batch.bytesFor({ id: producerId(7), epoch: 2 });
+    const bytes = batch.lendBytes({ id: producerId(7), epoch: 2 });
     const view = new BatchView(bytes, 0);
     expect(view.isCrcValid()).toBe(true);
     expect([view.producerId, view.producerEpoch, view.recordCount, view.maxTimestamp]).toEqual([
@@ -69,9 +69,9 @@ test('another identity changes the header and nothing else', () => {
   const { batch } = newBatch();
   batch.append(record(1));
   batch.baseSequence = 5;
-  const first = batch.bytesFor({ id: producerId(7), epoch: 0 }).slice();
+  const first = batch.lendBytes({ id: producerId(7), epoch: 0 }).slice();
   batch.baseSequence = 0;
-  const second = batch.bytesFor({ id: producerId(7), epoch: 1 });
+  const second = batch.lendBytes({ id: producerId(7), epoch: 1 });
   const view = new BatchView(second, 0);
   expect([view.isCrcValid(), view.producerEpoch, view.baseSequence]).toEqual([true, 1, 0]);
   expect(second.subarray(61)).toEqual(first.subarray(61));
@@ -117,7 +117,7 @@ test('the halves of a batch hold its records and sequences, and settle its promi
   expect(halves).toEqual([first, second]);
   expect(settled).toEqual([]);
   expect([first.baseSequence, second.baseSequence]).toEqual([2 ** 31 - 1, 1]);
-  const both = [first, second].flatMap((half) => recordsOf(half.bytesFor(undefined)));
+  const both = [first, second].flatMap((half) => recordsOf(half.lendBytes(undefined)));
   expect(plain(both)).toEqual(plain(records));
   second.fail(new VarveError('INVALID_RECORD', 'x'));
   first.succeed(10, -1);
@@ -137,28 +137,32 @@ test('the memory of a batch serves the next one when it is settled, and not befo
   const memory = new BatchMemory(1 << 20);
   const first = newBatch(Compression.none, memory).batch;
   const [told, other] = [send(first, record(1)), send(first, record(2))];
-  const { buffer } = first.bytesFor(undefined);
+  const { buffer } = first.lendBytes(undefined);
+  first.returnBytes();
   const second = newBatch(Compression.none, memory).batch;
   second.append(record(3));
-  expect(second.bytesFor(undefined).buffer).not.toBe(buffer);
+  expect(second.lendBytes(undefined).buffer).not.toBe(buffer);
   first.succeed(40, -1);
-  expect(() => first.bytesFor(undefined)).toThrow('settled');
+  expect(() => first.lendBytes(undefined)).toThrow('settled');
+  const spare = memory.take(buffer.byteLength);
+  expect(spare.buffer).toBe(buffer);
+  memory.give(spare);
   const third = newBatch(Compression.gzip, memory).batch;
   for (const one of [4, 5, 6].map(record)) third.append(one);
   expect([(await told).offset, (await other).offset]).toEqual([40, 41]);
-  expect(plain(recordsOf(second.bytesFor(undefined)))).toEqual(plain([record(3)]));
-  expect(plain(recordsOf(third.bytesFor(undefined)))).toEqual(plain([4, 5, 6].map(record)));
+  expect(plain(recordsOf(second.lendBytes(undefined)))).toEqual(plain([record(3)]));
+  expect(plain(recordsOf(third.lendBytes(undefined)))).toEqual(plain([4, 5, 6].map(record)));
 });
 
 test.each([
-  ['gets a new epoch', (batch) => batch.bytesFor({ id: producerId(7), epoch: 3 })],
+  ['gets a new epoch', (batch) => batch.lendBytes({ id: producerId(7), epoch: 3 })],
   ['is split', (batch) => batch.split()],
   ['is settled', (batch) => batch.succeed(0, -1)],
 ])('bytes that wait for a socket stay as they are when the batch %s', (_, change) => {
   const memory = new BatchMemory(1 << 20);
   const { batch } = newBatch(Compression.none, memory);
   for (const n of [1, 2]) batch.append(record(n));
-  const lent = batch.bytesFor({ id: producerId(7), epoch: 2 });
+  const lent = batch.lendBytes({ id: producerId(7), epoch: 2 });
   const before = lent.slice();
   change(batch);
   memory.take(lent.length).fill(0);

@@ -151,7 +151,7 @@ test('after the close nothing is sent, and nothing is waited for', async () => {
   expect(messages).toEqual([]);
 });
 
-/** A follower out of sync that has begun to copy 20 batches, of which two fill the window. */
+/** A follower out of sync that has begun to copy 20 batches, each of which fills the window. */
 async function copying() {
   const scene = await fed(1, [1]);
   const { world, partition, feed, begin, bytes } = scene;
@@ -166,22 +166,22 @@ async function copying() {
     await world.pass(1000);
     return Math.round(bytes() / batch().length);
   };
-  expect(await sent()).toBe(2);
+  expect(await sent()).toBe(1);
   return { ...scene, sent };
 }
 
 test('old records are sent as fast as the follower flushes them', async () => {
   const { progress, sent } = await copying();
   progress(1, 1);
+  expect(await sent()).toBe(2);
+  progress(1, 2);
   expect(await sent()).toBe(3);
-  progress(1, 3);
-  expect(await sent()).toBe(5);
 });
 
 test('the old records of a session that has ended no longer fill the window', async () => {
   const { begin, sent } = await copying();
   begin(2);
-  expect(await sent()).toBe(4);
+  expect(await sent()).toBe(2);
 });
 
 test('a copy stays twice as fast as its partition grows', async () => {
@@ -189,4 +189,20 @@ test('a copy stays twice as fast as its partition grows', async () => {
   world.append(1, 5);
   expect(await sent()).toBeGreaterThanOrEqual(10);
   expect(await sent()).toBeLessThan(20);
+});
+
+test('a copy cannot save up a lead', async () => {
+  const { world, progress, sent } = await copying();
+  for (let flushed = 1; flushed < 10; flushed++) {
+    progress(1, flushed);
+    await sent();
+  }
+  world.append(1, 2);
+  expect(await sent()).toBeGreaterThan(10);
+});
+
+test('a copy leaves the window when producers wait for its replica', async () => {
+  const { world, sent } = await copying();
+  world.elect(1, 1, { told: [1], minInSync: 2, isr: [1] });
+  expect(await sent()).toBe(20);
 });

@@ -191,7 +191,11 @@ const REPLICATED: readonly Scenario[] = [
 
 const REPLICATED_PARTITIONS: readonly Scenario[] = PRODUCED.filter(
   ({ group }) => group === 'partitions',
-).map((scenario) => ({ ...onThreeNodes(scenario), systems: ['varve'], modes: ['fsync'] }));
+).map((scenario) => ({
+  ...onThreeNodes(scenario),
+  systems: ['varve'],
+  modeOf: { varve: 'fsync' },
+}));
 
 const CATCH_UP: CatchUpScenario = {
   name: 'catch-up',

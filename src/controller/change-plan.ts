@@ -1,5 +1,5 @@
 import type { Random } from '../env/ports.ts';
-import { isActive, type MetadataImage, replay } from '../metadata/image.ts';
+import { isActive, type MetadataImage, replayAll } from '../metadata/image.ts';
 import type { MetadataRecord, PartitionRecord } from '../metadata/metadata-records.ts';
 import { firstLeaderEpoch } from '../metadata/recovery-gaps.ts';
 import { assert } from '../model/assert.ts';
@@ -65,10 +65,8 @@ export class ChangePlan {
 
   /** Adds changes that must accompany those so far, without a limit. */
   addConsequences(records: readonly MetadataRecord[]): void {
-    for (const record of records) {
-      this.#image = replay(this.#image, record, this.#position);
-      this.#records.push(record);
-    }
+    this.#image = replayAll(this.#image, records, this.#position);
+    for (const record of records) this.#records.push(record);
   }
 }
 

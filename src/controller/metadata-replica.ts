@@ -6,7 +6,13 @@ import {
 import type { ShardLog } from '../coordinator/shard-log.ts';
 import { orAbort } from '../env/abortable.ts';
 import { formingRecords } from '../metadata/forming-records.ts';
-import { emptyImage, imageRecords, type MetadataImage, replay } from '../metadata/image.ts';
+import {
+  emptyImage,
+  imageRecords,
+  type MetadataImage,
+  replay,
+  replayAll,
+} from '../metadata/image.ts';
 import { decodeMetadataRecord, encodeMetadataRecord } from '../metadata/metadata-record-codec.ts';
 import type { MetadataRecord } from '../metadata/metadata-records.ts';
 import { ApiError, Errors } from '../model/errors.ts';
@@ -31,7 +37,11 @@ export interface ClusterIdentity {
   readonly directoryId: string;
 }
 
-const shard: Shard<MetadataImage, MetadataRecord> = { replay, encode: encodeMetadataRecord };
+const shard: Shard<MetadataImage, MetadataRecord> = {
+  replay,
+  replayAll,
+  encode: encodeMetadataRecord,
+};
 
 /**
  * This node's copy of the cluster's metadata: everything committed that has reached it. On the
@@ -245,9 +255,11 @@ export function replayed(
   records: Iterable<Uint8Array>,
   position: number,
 ): MetadataImage {
-  let next = image;
-  for (const record of records) next = replay(next, decodeMetadataRecord(record), position);
-  return next;
+  return replayAll(
+    image,
+    Array.from(records, (record) => decodeMetadataRecord(record)),
+    position,
+  );
 }
 
 /**

@@ -6,6 +6,8 @@ import type { ShardLog } from './shard-log.ts';
 export interface Shard<State, Rec, Encoded = Uint8Array> {
   /** The state after a record; `position` is that of the entry the record is in. */
   replay(state: State, record: Rec, position: number): State;
+  /** The same as `replay` for each record, where that can be done faster. */
+  replayAll?(state: State, records: readonly Rec[], position: number): State;
   encode(record: Rec): Encoded;
 }
 
@@ -195,6 +197,7 @@ export class CoordinatorRuntime<State, Rec, Encoded = Uint8Array> {
   }
 
   #replay(state: State, records: readonly Rec[], position: number): State {
+    if (this.#shard.replayAll) return this.#shard.replayAll(state, records, position);
     let next = state;
     for (const record of records) next = this.#shard.replay(next, record, position);
     return next;

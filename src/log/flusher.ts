@@ -24,6 +24,9 @@ export interface FlusherSettings {
   readonly maxQueuedBytes: number;
 }
 
+/** So many waiting logs are offered to the journal again in an average turn. Thousands may wait for seconds. */
+const LOOKS_PER_TURN = 64;
+
 /**
  * Decides when the logs of a data directory reach the disk. Each log runs one cycle at a time, and
  * what is appended meanwhile shares the next one (group commit). Several logs write at the same
@@ -37,6 +40,9 @@ export class Flusher {
   readonly #stalls: StallWatch;
   /** Logs that wait for a cycle, first come first served. */
   readonly #waiting = new Set<Flushable>();
+  /** Those of them that were not offered to the journal yet. */
+  readonly #arrived = new Set<Flushable>();
+  #turnsSinceLook = 0;
   readonly #running = new Set<Flushable>();
   /** Logs in a cycle that have asked for another one. */
   readonly #again = new Set<Flushable>();
@@ -88,6 +94,7 @@ export class Flusher {
       return;
     }
     this.#waiting.add(log);
+    this.#arrived.add(log);
     this.#startLater();
   }
 
@@ -104,7 +111,12 @@ export class Flusher {
   }
 
   #startJournal(): void {
-    for (const log of this.#waiting) if (log.isForJournal) this.#run(log, 'journal');
+    const looksAtAll = ++this.#turnsSinceLook * LOOKS_PER_TURN >= this.#waiting.size;
+    if (looksAtAll) this.#turnsSinceLook = 0;
+    for (const log of looksAtAll ? this.#waiting : this.#arrived) {
+      if (log.isForJournal) this.#run(log, 'journal');
+    }
+    this.#arrived.clear();
   }
 
   #startFiles(): void {
@@ -116,6 +128,7 @@ export class Flusher {
 
   #run(log: Flushable, to: 'files' | 'journal'): void {
     this.#waiting.delete(log);
+    this.#arrived.delete(log);
     this.#running.add(log);
     const done = to === 'files' ? this.#watchFiles(log) : () => this.#done(log);
     log.flushCycle(to).then(done, (error: unknown) => {
@@ -140,7 +153,7 @@ export class Flusher {
 
   #done(log: Flushable): void {
     this.#running.delete(log);
-    if (this.#again.delete(log)) this.#waiting.add(log);
+    if (this.#again.delete(log)) this.schedule(log);
     if (this.#waiting.size > 0) this.#startLater();
   }
 }

@@ -166,10 +166,36 @@ export function replay(
   record: MetadataRecord,
   position: number,
 ): MetadataImage {
-  assert(position >= image.position - 1, 'records are replayed in order of their positions');
-  const level = image.features.get(METADATA_VERSION) ?? levelOf(record);
-  assert(levelOf(record) <= level, 'a record can be read by every node that may be in the cluster');
-  return { ...image, ...changes(image, record, position), position: position + 1 };
+  return replayAll(image, [record], position);
+}
+
+/** The same for the records of one entry. It copies the partitions of a topic once, not for each record. */
+export function replayAll(
+  before: MetadataImage,
+  records: readonly MetadataRecord[],
+  position: number,
+): MetadataImage {
+  const copies: PartitionCopies = new Set();
+  let image = before;
+  for (const record of records) {
+    assert(position >= image.position - 1, 'records are replayed in order of their positions');
+    const level = image.features.get(METADATA_VERSION) ?? levelOf(record);
+    assert(
+      levelOf(record) <= level,
+      'a record can be read by every node that may be in the cluster',
+    );
+    image = { ...image, ...changes(image, record, position, copies), position: position + 1 };
+  }
+  return image;
+}
+
+/** The lists that one call of `replayAll` has made. No caller has seen them, so they may still change. */
+type PartitionCopies = Set<readonly PartitionImage[]>;
+
+function ownPartitions({ partitions }: TopicImage, copies: PartitionCopies): PartitionImage[] {
+  const own = copies.has(partitions) ? (partitions as PartitionImage[]) : [...partitions];
+  copies.add(own);
+  return own;
 }
 
 /** The records of a snapshot. Replayed at `position - 1`, they build this image again. */
@@ -198,6 +224,7 @@ function changes(
   image: MetadataImage,
   record: MetadataRecord,
   position: number,
+  copies: PartitionCopies,
 ): Partial<MetadataImage> {
   switch (record.type) {
     case 'cluster':
@@ -213,9 +240,9 @@ function changes(
     case 'topic':
       return withTopic(image, record);
     case 'partition':
-      return withPartition(image, record);
+      return withPartition(image, record, copies);
     case 'partition-change':
-      return withPartitionChange(image, record);
+      return withPartitionChange(image, record, copies);
     case 'topic-config':
       return withTopicConfig(image, record);
     case 'topic-default':
@@ -306,19 +333,24 @@ function withTopic(image: MetadataImage, record: TopicRecord): Partial<MetadataI
   };
 }
 
-function withPartition(image: MetadataImage, record: PartitionRecord): Partial<MetadataImage> {
+function withPartition(
+  image: MetadataImage,
+  record: PartitionRecord,
+  copies: PartitionCopies,
+): Partial<MetadataImage> {
   const topic = knownTopic(image, record.topicId);
   assert(record.index === topic.partitions.length, 'partitions are added in order of their index');
   assert(record.replicas.length > 0, 'a partition has a replica');
   const { type: _, topicId: __, index: ___, ...described } = record;
-  const partition = checked(described);
-  const partitions = topic.partitions.toSpliced(record.index, 0, partition);
+  const partitions = ownPartitions(topic, copies);
+  partitions.push(checked(described));
   return changedTopic(image, { ...topic, partitions });
 }
 
 function withPartitionChange(
   image: MetadataImage,
   record: PartitionChangeRecord,
+  copies: PartitionCopies,
 ): Partial<MetadataImage> {
   const topic = knownTopic(image, record.topicId);
   const before = topic.partitions[record.index];
@@ -331,14 +363,12 @@ function withPartitionChange(
   );
   const { isr, eligible, leader, leaderEpoch, partitionEpoch } = record;
   const { replicas, adding, removing } = record.assignment ?? before;
-  const partition = checked({
+  const partitions = ownPartitions(topic, copies);
+  partitions[record.index] = checked({
     ...{ replicas, isr, eligible, adding, removing },
     ...{ leader, leaderEpoch, partitionEpoch },
   });
-  return changedTopic(image, {
-    ...topic,
-    partitions: topic.partitions.with(record.index, partition),
-  });
+  return changedTopic(image, { ...topic, partitions });
 }
 
 function withTopicConfig(image: MetadataImage, record: TopicConfigRecord): Partial<MetadataImage> {

@@ -100,3 +100,18 @@ describe('the flusher', () => {
     expect(flusher.queuedBytes).toBe(0);
   });
 });
+
+it('a long queue costs linear time, and a log for the journal passes it', async () => {
+  const { scheduler, flusher, log, seen } = world(1);
+  let looks = 0;
+  const get = () => looks++ < 0;
+  for (let n = 0; n < 1000; n++) {
+    flusher.schedule(Object.defineProperty(log(`${n}`), 'isForJournal', { get }));
+  }
+  await scheduler.run(15);
+  flusher.schedule(log('small', 1, true));
+  await scheduler.run(19);
+  expect(seen.journaled).toEqual(['small']);
+  await scheduler.run(() => seen.cycles.length === 1001);
+  expect(looks).toBeLessThan(100 * 1000);
+});

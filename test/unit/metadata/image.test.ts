@@ -7,6 +7,7 @@ import {
   listedBrokers,
   type MetadataImage,
   replay,
+  replayAll,
   topicByName,
 } from '../../../src/metadata/image.ts';
 import type { MetadataRecord, PartitionRecord } from '../../../src/metadata/metadata-records.ts';
@@ -222,4 +223,17 @@ test('nothing is written that a node of an older version could not read', () => 
   const record = { type: 'topic-default', key: 'min.insync.replicas', value: '2' } as const;
   expect(() => replay(at(2), record, 1)).toThrow('every node that may be in the cluster');
   expect(replay(at(3), record, 1).topicDefaults.size).toBe(1);
+});
+
+test('records that are replayed together give the same image, and leave older ones alone', () => {
+  const before = replayAll(emptyImage, [cluster, topicA, partition()], 0);
+  const change = (index) => ({
+    ...partition(A, index),
+    type: 'partition-change',
+    partitionEpoch: 1,
+  });
+  const records = [change(0), partition(A, 1), change(1)];
+  const oneByOne = records.reduce((image, record) => replay(image, record, 1), before);
+  expect([...imageRecords(replayAll(before, records, 1))]).toEqual([...imageRecords(oneByOne)]);
+  expect(before.topics.get(A).partitions).toMatchObject([{ partitionEpoch: 0 }]);
 });

@@ -333,7 +333,8 @@ export class FollowerFeed {
       return 0;
     }
     const hasClaimedTimes = session.nextOffset < session.partition.log.uncheckedBefore;
-    if (mayYield(session)) this.#copyWindow.sent(session.id, nextOffset, bytes);
+    const isItsTurn = session === this.#copier && session.nextOffset === session.lastTurn.follower;
+    if (isItsTurn) this.#copyWindow.sent(session.id, nextOffset, bytes);
     session.nextOffset = nextOffset;
     this.#credit.spend(bytes);
     this.#gather({ ...pushOf(session, batches), hasClaimedTimes }, bytes);

@@ -152,14 +152,14 @@ test('after the close nothing is sent, and nothing is waited for', async () => {
 });
 
 /** A follower out of sync that has begun to copy 20 batches, each of which fills the window. */
-async function copying() {
+async function copying(records = 1) {
   const scene = await fed(1, [1]);
   const { world, partition, feed, begin, bytes } = scene;
   partition.log.updateConfig({ ...partition.log.config, segmentBytes: 2 ** 30 });
-  const batch = () => makeBatch({ valueBytes: 300_000 });
+  const batch = () => makeBatch({ count: records, valueBytes: 300_000 / records });
   for (let count = 0; count < 20; count++)
     expect(partition.append(batch(), 'client').ok).toBe(true);
-  await world.until(() => partition.highWatermark === 20);
+  await world.until(() => partition.highWatermark === 20 * records);
   feed.grant(16 * 1024 * 1024);
   begin(1);
   const sent = async () => {
@@ -205,4 +205,16 @@ test('a copy leaves the window when producers wait for its replica', async () =>
   const { world, sent } = await copying();
   world.elect(1, 1, { told: [1], minInSync: 2, isr: [1] });
   expect(await sent()).toBe(20);
+});
+
+test('old records fill the window even if the partition grows while they are read', async () => {
+  const { world, partition, progress, sent } = await copying(10);
+  const read = partition.readForFollower.bind(partition);
+  partition.readForFollower = async (...range) => {
+    const outcome = await read(...range);
+    world.append(1);
+    return outcome;
+  };
+  progress(1, 10);
+  expect(await sent()).toBe(2);
 });

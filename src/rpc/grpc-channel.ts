@@ -14,7 +14,7 @@ import { totalLength } from '../codec/pieces.ts';
 import type { Clock, Timer, Timers } from '../env/ports.ts';
 import { type Address, formatAddress, parseAddress } from './address.ts';
 import { isOutcome, rpcStatusOf } from './error-message.ts';
-import { http2StreamOf, writeMessage } from './grpc-internals.ts';
+import { http2StreamOf, useAssembler, writeMessage } from './grpc-internals.ts';
 import { fromGrpcStatus } from './grpc-status.ts';
 import { joined, toBuffer, toBytes } from './plain-bytes.ts';
 import { SendGauge } from './send-gauge.ts';
@@ -187,6 +187,7 @@ class GrpcClientStream implements MessageStream {
       this.fail(rpcStatusOf(error));
     });
     this.#owner.attach(events);
+    duplex.on('metadata', () => useAssembler(duplex));
     duplex.on('data', (message: Uint8Array) => {
       this.#wire ??= http2StreamOf(duplex);
       if (this.#failure === undefined) this.#owner.message(message);

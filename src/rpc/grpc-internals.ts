@@ -7,6 +7,7 @@ import type {
 } from 'node:http2';
 import type { ClientDuplexStream, Server, ServerInterceptingCallInterface } from '@grpc/grpc-js';
 import { totalLength } from '../codec/pieces.ts';
+import { FRAME_BYTES, MessageAssembler } from './message-assembler.ts';
 import { joined, toBuffer } from './plain-bytes.ts';
 
 /**
@@ -128,14 +129,38 @@ interface ClientCallFields {
   readonly child?: ClientCallFields | null;
   readonly underlyingCalls?: readonly ClientCallFields[];
   readonly http2Stream?: Http2Stream;
+  decoder?: {
+    write(data: Buffer): Buffer[];
+    readonly readState?: number;
+    readonly maxReadMessageLength?: number;
+  };
+}
+
+/** The `readState` of grpc-js's decoder when it holds no part of a message. */
+const BETWEEN_MESSAGES = 0;
+
+function innermostCall(
+  duplex: ClientDuplexStream<Uint8Array, Uint8Array>,
+): ClientCallFields | undefined {
+  const retrying = (duplex as ClientCallFields).call?.call?.child;
+  return retrying?.underlyingCalls?.at(-1)?.call?.child ?? undefined;
+}
+
+/** Lets a `MessageAssembler` take over a client's call. Call it when the server's headers arrive. */
+export function useAssembler(duplex: ClientDuplexStream<Uint8Array, Uint8Array>): boolean {
+  const call = innermostCall(duplex);
+  if (call?.decoder === undefined) return false;
+  const { readState, maxReadMessageLength = -1 } = call.decoder;
+  if (readState !== BETWEEN_MESSAGES || maxReadMessageLength < 0) return false;
+  call.decoder = new MessageAssembler(maxReadMessageLength);
+  return true;
 }
 
 /** The HTTP/2 stream of a client's call. It is final once the server has sent a message. */
 export function http2StreamOf(
   duplex: ClientDuplexStream<Uint8Array, Uint8Array>,
 ): Http2Stream | undefined {
-  const retrying = (duplex as ClientCallFields).call?.call?.child;
-  return retrying?.underlyingCalls?.at(-1)?.call?.child?.http2Stream;
+  return innermostCall(duplex)?.http2Stream;
 }
 
 /** Like `sendMessage`, on an HTTP/2 stream whose headers have left. */
@@ -159,7 +184,7 @@ export function writeMessage(
 
 /** gRPC's frame before a message: that it is not compressed, and its length. */
 function frameOf(pieces: readonly Uint8Array[]): Buffer {
-  const frame = Buffer.alloc(5);
+  const frame = Buffer.alloc(FRAME_BYTES);
   frame.writeUInt32BE(totalLength(pieces), 1);
   return frame;
 }

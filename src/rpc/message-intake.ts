@@ -1,11 +1,8 @@
 import { type ErrorRow, Errors } from '../model/errors.ts';
+import { FRAME_BYTES } from './message-assembler.ts';
 import { unaryHeapBytes } from './proto-codec.ts';
 import type { MemoryAccount } from './transport.ts';
 
-/**
- * gRPC's frame before a message: one byte that tells whether it is compressed, four for its length.
- */
-const FRAME_BYTES = 5;
 /** The memory that an open call takes, as measured: HTTP/2's stream, grpc-js's call, and ours. */
 const CALL_BYTES = 16 * 1024;
 /** The cost of a waiting message beside its bytes, so that empty messages count, too. */

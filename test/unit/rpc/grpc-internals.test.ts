@@ -8,6 +8,7 @@ import {
   resetCall,
   sendMessage,
   setUpSessions,
+  useAssembler,
 } from '../../../src/rpc/grpc-internals.ts';
 import { closeOpened, openGrpc } from './grpc-world.ts';
 import { STREAM, until } from './transport-world.ts';
@@ -29,12 +30,13 @@ test('what is not there is not touched', () => {
   const call = {} as ServerInterceptingCallInterface;
   expect(replaceDecoder(call, { write: () => [] })).toBe(false);
   expect(http2StreamOf(call)).toBeUndefined();
+  expect(useAssembler(call)).toBe(false);
   expect(resetCall(call)).toBe(false);
   expect(sendMessage(call, [], () => {})).toBe(false);
   expect(call).toEqual({});
 });
 
-test("a client's call still leads to its HTTP/2 stream", async () => {
+test("a client's call still leads to its HTTP/2 stream and its decoder", async () => {
   const { streams, listener } = await openGrpc();
   const client = new Client(listener.address, credentials.createInsecure(), {
     'grpc.enable_retries': 0,
@@ -45,6 +47,11 @@ test("a client's call still leads to its HTTP/2 stream", async () => {
     .on('error', () => {});
   await until(() => streams.length > 0);
   expect(http2StreamOf(duplex)?.sentHeaders[':path']).toBe(STREAM);
+  // Nothing takes over in the middle of a message.
+  http2StreamOf(duplex).emit('data', Buffer.from([0, 0, 0, 0, 1]));
+  expect(useAssembler(duplex)).toBe(false);
+  http2StreamOf(duplex).emit('data', Buffer.from([7]));
+  expect(useAssembler(duplex)).toBe(true);
   duplex.cancel();
   client.close();
 });

@@ -261,6 +261,11 @@ export class Log implements Flushable, Markable, HandleHolder, JournalUser {
     return this.#reader.read({ from, maxBytes, endOffset }, this.#config.indexIntervalBytes);
   }
 
+  /** Frees the memory of the batches that the files have. Readers get them from there. */
+  dropCache(): void {
+    this.#state.tail.dropWritten(0);
+  }
+
   /**
    * Finds the first record before `end` whose timestamp is `time` (ms) or later, or the first one
    * with the `largest` timestamp, as Kafka's ListOffsets does. Throws `StorageError` if the log

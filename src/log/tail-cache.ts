@@ -130,13 +130,17 @@ export class LogTail {
   written(offset: Offset): void {
     this.#writtenOffset = offset;
     this.#isHeldUp = false;
-    while (
-      this.#chunks.length - this.#head > LOG_CHUNKS_MAX &&
-      this.#chunks[this.#head]!.endOffset <= offset
-    ) {
-      this.dropOldest(this.#chunks[this.#head]!);
-    }
+    this.dropWritten(LOG_CHUNKS_MAX);
     this.#cache.trim();
+  }
+
+  /** Drops the oldest appends that the file has, until at most `keep` are left. */
+  dropWritten(keep: number): void {
+    while (this.#chunks.length - this.#head > keep) {
+      const oldest = this.#chunks[this.#head]!;
+      if (oldest.endOffset > this.#writtenOffset) return;
+      this.dropOldest(oldest);
+    }
   }
 
   /**

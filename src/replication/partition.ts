@@ -72,6 +72,8 @@ export class Partition {
   #followedEpoch: LeaderEpoch | null = null;
   /** The leader tells the high watermark as it moves. */
   #hearsLeader = false;
+  /** A reader has come since this follower last began to serve. */
+  #isReadAsFollower = false;
   /** Changes of where the log ends that are under way; what is granted meanwhile waits for them. */
   #cuts = 0;
   #lastCut: Promise<void> = Promise.resolve();
@@ -95,6 +97,8 @@ export class Partition {
     this.#self = self;
     this.#highWatermarkIs(log.highWatermark);
     log.onFlushed = () => {
+      // Cached batches would only push out those that are read, and cause full collections of the heap.
+      if (this.#leader === null && !this.#isReadAsFollower) log.dropCache();
       this.#advance();
       this.onProgress();
     };
@@ -237,6 +241,7 @@ export class Partition {
    * A `from` outside the log is OFFSET_OUT_OF_RANGE. Rejects only for what nobody expected.
    */
   read(from: Offset, maxBytes: number): LogReadOutcome | Promise<LogReadOutcome> {
+    this.#isReadAsFollower = this.#leader === null;
     return this.#read(from, maxBytes, this.highWatermark);
   }
 
@@ -353,6 +358,7 @@ export class Partition {
   }
 
   #endReaders(): void {
+    this.#isReadAsFollower = false;
     if (this.#leader === null) this.#watermarkWaiters.failAll(this.#notLedRow);
   }
 

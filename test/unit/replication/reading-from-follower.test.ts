@@ -19,12 +19,13 @@ async function followed(ids = [1, 2]) {
       settle: (row) => told.push(row?.name ?? 'readable'),
     });
   const read = (from) => partition.read(offset(from), 100_000);
-  return { world, partition, told, wait, read };
+  const fromFile = (from) => world.scheduler.complete(read(from));
+  return { world, partition, told, wait, read, fromFile };
 }
 
 test('a follower serves what is safe, and wakes who waits when more is', async () => {
-  const { world, told, wait, read } = await followed();
-  expect(read(1)).toMatchObject({ ok: true, nextOffset: 3 });
+  const { world, told, wait, read, fromFile } = await followed();
+  expect(await fromFile(1)).toMatchObject({ ok: true, nextOffset: 3 });
   expect(read(3)).toMatchObject({ ok: true, bytes: 0 });
   wait(3);
   wait(4);
@@ -50,14 +51,14 @@ test('what is not safe yet is not served, and beyond the end only the leader kno
 });
 
 test('readers are sent away when the leader is not heard, and when the replica is not in sync', async () => {
-  const { world, partition, told, wait, read } = await followed();
+  const { world, partition, told, wait, read, fromFile } = await followed();
   const refused = { ok: false, row: Errors.NOT_LEADER_OR_FOLLOWER };
   wait(4);
   partition.serveReaders(null);
   expect(told).toEqual(['NOT_LEADER_OR_FOLLOWER']);
   expect(read(0)).toMatchObject(refused);
   partition.serveReaders(leaderEpoch(1));
-  expect(read(0)).toMatchObject({ ok: true });
+  expect(await fromFile(0)).toMatchObject({ ok: true });
   wait(4);
   world.cut(1, 2);
   await world.until(() => told.length === 2);
@@ -90,4 +91,19 @@ test('a leader keeps readers that nobody else can serve', async () => {
   const nearby = { rack: world.metadata.broker(2).rack, offset: 0 };
   expect(world.manager.find(world.claim('t', { nearby }))).toMatchObject({ nearbyId: undefined });
   expect(world.manager.partition('t', 0).inSync.canServe(nodeId(2), offset(0))).toBe(false);
+});
+
+test('a follower keeps written records in memory only while it has readers', async () => {
+  const { world, partition, read } = await followed();
+  const keepsNext = async () => {
+    const from = partition.highWatermark;
+    world.append(1);
+    await world.replicated(1);
+    return !(partition.log.read(from, 1000, partition.highWatermark) instanceof Promise);
+  };
+  expect(await keepsNext()).toBe(false);
+  await read(partition.highWatermark);
+  expect(await keepsNext()).toBe(true);
+  partition.serveReaders(null);
+  expect(await keepsNext()).toBe(false);
 });

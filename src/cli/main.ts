@@ -1,7 +1,6 @@
 #!/usr/bin/env node
 import * as modules from 'node:module';
 import { join } from 'node:path';
-import { setFlagsFromString } from 'node:v8';
 
 // An older Node could not even read what is imported below, and would show where.
 const [major = 0, minor = 0] = process.versions.node.split('.').map(Number);
@@ -17,15 +16,6 @@ process.env['UV_THREADPOOL_SIZE'] ??= '16';
 process.env['GRPC_VERBOSITY'] ??= 'NONE';
 // LevelDB makes its files with the rights that the process leaves them: none for other users.
 process.umask(0o077);
-// V8 counts the bytes of buffers as growth of the heap, and the heap is small here: it would collect
-// all of it every few megabytes that pass through, which takes a broker a third of its CPU.
-setFlagsFromString('--heap-growing-percent=300');
-// It also counts them on their own, and collects after some tens of megabytes that were taken, used or not. These
-// let that limit grow with what is kept; an older Node does not know both.
-if (major >= 26) {
-  setFlagsFromString('--external-memory-accounted-in-global-limit');
-  setFlagsFromString('--external-memory-max-growing-factor=2');
-}
 
 // Saves a sixth of a start. Node would keep it in /tmp, where somebody else could lay what we then
 // run; without a home there is none.

@@ -1,6 +1,7 @@
 import { isatty } from 'node:tty';
 import { nodeEnv } from '../env/node-env.ts';
 import type { CommandContext } from './command-context.ts';
+import { tuneHeap } from './heap-tuning.ts';
 import { watchHangups, watchInterrupts, watchParent } from './interrupts.ts';
 import { Output } from './output.ts';
 import { runCommandLine } from './run.ts';
@@ -8,6 +9,7 @@ import { runCommandLine } from './run.ts';
 /** Runs the command line of this process; its exit code is set when the promise resolves. */
 export async function runProcess(): Promise<void> {
   const env = nodeEnv();
+  tuneHeap(env.timers);
   const context: CommandContext = {
     // Opened when a command reads it: a stream that is open keeps the process.
     get input() {

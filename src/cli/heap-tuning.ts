@@ -1,0 +1,42 @@
+import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
+import type { Timers } from '../env/ports.ts';
+
+/** V8 frees young buffers after 64 MB of them. With less room than that, it collects the whole heap first. */
+const LEAST_ROOM_BYTES = 85e6;
+const LEAST_GROWTH_PERCENT = 300;
+const EVERY_MS = 1000;
+
+/** By how much a heap with so many old bytes may grow before the next full collection. */
+const growthPercent = (oldBytes: number): number =>
+  Math.max(LEAST_GROWTH_PERCENT, 100 * Math.round(LEAST_ROOM_BYTES / oldBytes));
+
+/**
+ * V8 counts the bytes of buffers as growth of its heap, and gigabytes of them pass through a small heap
+ * here. By default it would collect all of it ten times a second.
+ *
+ * The flags change only after the start: from then on V8 refuses the compiled code that Node carries
+ * for its own modules.
+ */
+export function tuneHeap(timers: Timers): void {
+  let current: number | undefined;
+  const adjust = (): void => {
+    if (current === undefined) countBuffersWithHeap();
+    const percent = growthPercent(oldGenerationBytes());
+    if (percent !== current) setFlagsFromString(`--heap-growing-percent=${percent}`);
+    current = percent;
+    timers.after(EVERY_MS, adjust).unref();
+  };
+  timers.after(EVERY_MS, adjust).unref();
+}
+
+const oldGenerationBytes = (): number =>
+  getHeapSpaceStatistics()
+    .filter((space) => !space.space_name.startsWith('new_'))
+    .reduce((sum, space) => sum + space.space_used_size, 0);
+
+/** Otherwise buffers have a fixed limit of their own. An older Node does not know both flags. */
+function countBuffersWithHeap(): void {
+  if (Number.parseInt(process.versions.node, 10) < 26) return;
+  setFlagsFromString('--external-memory-accounted-in-global-limit');
+  setFlagsFromString('--external-memory-max-growing-factor=2');
+}

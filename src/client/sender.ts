@@ -299,7 +299,8 @@ export class Sender {
     const nowMs = this.#env.clock.monotonicMs();
     const row = rowOfRpcStatus(status);
     this.#connections.delete(nodeId);
-    const atMs = this.#reconnects.postpone(nodeId, nowMs);
+    // The pause is the node's. A partition that has another leader by then goes on at once.
+    this.#reconnects.postpone(nodeId, nowMs);
     if (this.#closed) return;
     this.#parts.logger.info({ nodeId, code: row.name, reason: status.message }, 'stream lost');
     const error = errorOfStatus(status, this.#parts.channels.streamName(nodeId));
@@ -308,7 +309,7 @@ export class Sender {
     for (const { queue, batch } of unanswered) {
       void this.#parts.metadata.refresh(queue.topic, nodeId);
       const reaction = isPassing ? 'refresh' : 'fail';
-      queue.refused(batch, { error, reaction, mayBeStored: true, retryAtMs: atMs });
+      queue.refused(batch, { error, reaction, mayBeStored: true, retryAtMs: nowMs });
     }
     // Refused although nothing was under way: it is the stream that is refused, for good.
     if (!isPassing && unanswered.length === 0) this.#failAllTo(nodeId, error);

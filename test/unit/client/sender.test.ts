@@ -363,3 +363,18 @@ test('a new batch for a busy leader does not cancel an overdue retry for another
   await world.pass(2_000);
   expect(await world.cluster.values('orders', 1)).toHaveLength(2);
 });
+
+test('the pause after a lost stream does not hold up batches that have another leader', async () => {
+  const world = await clientWorld({ nodes: 2 });
+  await world.cluster.addTopic('orders', 2);
+  const producer = world.client.producer();
+  script(world, ['ignore']);
+  const sent = producer.send({ topic: 'orders', partition: 1, value: 'x' });
+  await world.pass(100);
+  await world.cluster.move('orders', 1, 1);
+  await world.cluster.killNode(2);
+  const lostMs = world.elapsedMs();
+  await world.run(sent);
+  // In virtual time. The first pause takes about 50 ms.
+  expect(world.elapsedMs() - lostMs).toBeLessThan(25);
+});

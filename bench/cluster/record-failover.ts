@@ -1,3 +1,4 @@
+import { brokerSettings } from '../../src/broker/broker-config.ts';
 import { type Client, connect, type Producer } from '../../src/client/main.ts';
 import type { ClusterNodes } from './nodes.ts';
 import type { Wires } from './wires.ts';
@@ -8,6 +9,7 @@ const PARTITIONS = 6;
 const EVERY_MS = 10;
 /** So long the load runs undisturbed before a fault, and after all partitions have got over it. */
 const CALM_MS = 500;
+const HEARTBEAT_MS = brokerSettings.heartbeatIntervalMs.default;
 
 export interface RecordFailoverResult {
   /** Milliseconds of each fault in which the partition that was hit worst acknowledged nothing. */
@@ -38,7 +40,8 @@ export async function recordFailover(
     await untilInSync(client, nodes.ids.length);
     // Every node has to lead something when it is hit.
     await client.admin().electLeaders();
-    await delay(CALM_MS);
+    // After a fixed pause, the fault would always come at the same time between two heartbeats.
+    await delay(CALM_MS + Math.random() * HEARTBEAT_MS);
     await load.drained();
     const kind = kinds[round % kinds.length]!;
     const victim = nodes.ids[Math.floor(round / kinds.length) % nodes.ids.length]!;

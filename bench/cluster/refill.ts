@@ -1,4 +1,4 @@
-import { mkdirSync, readdirSync, rmSync, statSync } from 'node:fs';
+import { mkdirSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
 import { copyFile, open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createHistogram, type RecordableHistogram } from 'node:perf_hooks';
@@ -16,7 +16,7 @@ const RECORD_BYTES = 16 * 1024;
 /** Of a steady producer: a record of 1 KiB each. */
 const EVERY_MS = 5;
 const USUAL_MS = 15_000;
-/** A virtual disk stalls now and then for so long after gigabytes were written. */
+/** A virtual disk may stall now and then for so long after gigabytes of memory were freed. */
 const SETTLE_MS = 15_000;
 /** The node that loses its disk. */
 const VICTIM = 3;
@@ -55,9 +55,11 @@ export async function refill(
   await sleep(SETTLE_MS);
 
   await nodes.end(VICTIM, 'SIGTERM');
-  rmSync(join(folder, `node-${VICTIM}`), { recursive: true });
+  // Deleting the files would stall the disk of the other nodes.
+  renameSync(join(folder, `node-${VICTIM}`), join(folder, 'lost'));
   await client.admin().replaceBroker(VICTIM);
-  await nodes.start(VICTIM);
+  // The producer has to find the new leaders, which is no part of the refill.
+  await steady.during(nodes.start(VICTIM));
   const fromMs = performance.now();
   const meanwhile = await steady.during(untilInSync(client, nodes.ids.length));
   const refillSeconds = (performance.now() - fromMs) / 1_000;

@@ -384,7 +384,7 @@ export class Fetcher {
     this.#parts.logger.info({ nodeId, code: row.name, reason: status.message }, 'stream lost');
     if (connection.hasSpoken) this.#reconnects.reached(nodeId);
     this.#connections.delete(nodeId);
-    const atMs = this.#reconnects.postpone(nodeId, nowMs);
+    this.#reconnects.postpone(nodeId, nowMs);
     const isPassing = row.retriable || row === Errors.UNKNOWN_SERVER_ERROR || row === Errors.NONE;
     for (const reader of this.#readers.all) {
       if (reader.link?.connection !== connection) continue;
@@ -393,7 +393,6 @@ export class Fetcher {
         reader.leaveReplica();
         continue;
       }
-      reader.retryAtMs = atMs;
       if (isPassing) void this.#parts.metadata.refresh(reader.topic);
       else this.fail(reader, errorOfStatus(status, this.#parts.channels.streamName(nodeId)));
     }

@@ -31,7 +31,7 @@ export interface SenderSettings extends ProduceConnectionSettings {
 
 /** Batches in one message: brokers take no more than 10,000. */
 const MAX_ENTRIES = 1000;
-/** A look at thousands of queues takes milliseconds. After it, new batches wait 1 ms for every so many. */
+/** A look at thousands of queues takes milliseconds. After it, new batches and retries wait 1 ms for every so many. */
 const QUEUES_PER_REST_MS = 100;
 /** A leader that owes an answer for so long may hang. The sender then asks the other brokers, so often. */
 const SILENT_MS = 1000;
@@ -63,7 +63,7 @@ export class Sender {
   #timer: Timer | undefined;
   /** When `#timer` fires. */
   #timerAtMs = Number.POSITIVE_INFINITY;
-  /** Until then only answers, full batches and flushes cause a look at the queues. */
+  /** Until then neither a new batch nor a new timer causes a look at the queues. */
   #restsUntilMs = Number.NEGATIVE_INFINITY;
   #closed = false;
 

@@ -261,9 +261,9 @@ export class Log implements Flushable, Markable, HandleHolder, JournalUser {
     return this.#reader.read({ from, maxBytes, endOffset }, this.#config.indexIntervalBytes);
   }
 
-  /** Frees the memory of the batches that the files have. Readers get them from there. */
-  dropCache(): void {
-    this.#state.tail.dropWritten(0);
+  /** Whether batches stay in memory for readers once the files have them. At first they do. */
+  keepWritten(keep: boolean): void {
+    this.#state.tail.keepsWritten = keep;
   }
 
   /**

@@ -98,6 +98,8 @@ export class LogTail {
   #head = 0;
   /** Exclusive. The file has everything below. */
   #writtenOffset: Offset;
+  /** False drops each batch as soon as the file has it. */
+  keepsWritten = true;
   /** Called when the cache can drop nothing more until this log is written. */
   onHeldUp: () => void = () => {};
   /** Whether `onHeldUp` was called since the last write. */
@@ -130,17 +132,14 @@ export class LogTail {
   written(offset: Offset): void {
     this.#writtenOffset = offset;
     this.#isHeldUp = false;
-    this.dropWritten(LOG_CHUNKS_MAX);
-    this.#cache.trim();
-  }
-
-  /** Drops the oldest appends that the file has, until at most `keep` are left. */
-  dropWritten(keep: number): void {
-    while (this.#chunks.length - this.#head > keep) {
-      const oldest = this.#chunks[this.#head]!;
-      if (oldest.endOffset > this.#writtenOffset) return;
-      this.dropOldest(oldest);
+    const keep = this.keepsWritten ? LOG_CHUNKS_MAX : 0;
+    while (
+      this.#chunks.length - this.#head > keep &&
+      this.#chunks[this.#head]!.endOffset <= offset
+    ) {
+      this.dropOldest(this.#chunks[this.#head]!);
     }
+    this.#cache.trim();
   }
 
   /**
@@ -217,7 +216,8 @@ export class LogTail {
     assert(this.#chunks[this.#head] === chunk, 'the oldest chunk of a log goes first');
     this.#head++;
     this.#cache.drop(chunk);
-    if (this.#head > 1024 && this.#head * 2 > this.#chunks.length) {
+    // Soon, as each of thousands of logs holds its dropped chunks outside the budget.
+    if (this.#head > 16 && this.#head * 2 > this.#chunks.length) {
       this.#chunks = this.#chunks.slice(this.#head);
       this.#head = 0;
     }

@@ -73,7 +73,7 @@ export class Partition {
   /** The leader tells the high watermark as it moves. */
   #hearsLeader = false;
   /** A reader has come since this follower last began to serve. */
-  #isReadAsFollower = false;
+  #wasReadAsFollower = false;
   /** Changes of where the log ends that are under way; what is granted meanwhile waits for them. */
   #cuts = 0;
   #lastCut: Promise<void> = Promise.resolve();
@@ -97,8 +97,6 @@ export class Partition {
     this.#self = self;
     this.#highWatermarkIs(log.highWatermark);
     log.onFlushed = () => {
-      // Cached batches would only push out those that are read, and cause full collections of the heap.
-      if (this.#leader === null && !this.#isReadAsFollower) log.dropCache();
       this.#advance();
       this.onProgress();
     };
@@ -241,7 +239,7 @@ export class Partition {
    * A `from` outside the log is OFFSET_OUT_OF_RANGE. Rejects only for what nobody expected.
    */
   read(from: Offset, maxBytes: number): LogReadOutcome | Promise<LogReadOutcome> {
-    this.#isReadAsFollower = this.#leader === null;
+    this.#wasReadAsFollower = this.#leader === null;
     return this.#read(from, maxBytes, this.highWatermark);
   }
 
@@ -312,6 +310,8 @@ export class Partition {
    */
   follow(records: Uint8Array, hasClaimedTimes: boolean): AppendOutcome {
     if (this.#leader !== null || this.isCutting) return this.#refused();
+    // Batches that nobody reads would push others out of the cache, and cause full collections of the heap.
+    this.log.keepWritten(this.#wasReadAsFollower);
     return this.log.append(records, NO_LEADER_EPOCH, hasClaimedTimes ? 'leader-of-old' : 'leader');
   }
 
@@ -358,7 +358,7 @@ export class Partition {
   }
 
   #endReaders(): void {
-    this.#isReadAsFollower = false;
+    this.#wasReadAsFollower = false;
     if (this.#leader === null) this.#watermarkWaiters.failAll(this.#notLedRow);
   }
 
@@ -389,6 +389,7 @@ export class Partition {
     // Also an epoch in which nothing is written has its place: a follower with records of another leader
     // finds out by it where the logs part.
     this.log.beginLeaderEpoch(leaderEpoch);
+    this.log.keepWritten(true);
     this.#leader = {
       leaderEpoch,
       epochStartOffset: this.log.logEndOffset,

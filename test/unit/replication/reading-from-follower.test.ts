@@ -93,12 +93,12 @@ test('a leader keeps readers that nobody else can serve', async () => {
   expect(world.manager.partition('t', 0).inSync.canServe(nodeId(2), offset(0))).toBe(false);
 });
 
-test('a follower keeps written records in memory only while it has readers', async () => {
+test('a follower keeps written records in memory only once it is read, or leads', async () => {
   const { world, partition, read } = await followed();
-  const keepsNext = async () => {
+  const keepsNext = async (leader = 1) => {
     const from = partition.highWatermark;
-    world.append(1);
-    await world.replicated(1);
+    world.append(leader);
+    await world.replicated(leader);
     return !(partition.log.read(from, 1000, partition.highWatermark) instanceof Promise);
   };
   expect(await keepsNext()).toBe(false);
@@ -106,4 +106,6 @@ test('a follower keeps written records in memory only while it has readers', asy
   expect(await keepsNext()).toBe(true);
   partition.serveReaders(null);
   expect(await keepsNext()).toBe(false);
+  world.elect(2, 2);
+  expect(await keepsNext(2)).toBe(true);
 });

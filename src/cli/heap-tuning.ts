@@ -2,20 +2,20 @@ import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
 import type { Timers } from '../env/ports.ts';
 
 /** V8 frees young buffers after 64 MB of them. With less room than that, it collects the whole heap first. */
-const LEAST_ROOM_BYTES = 85e6;
+const WANTED_ROOM_BYTES = 85e6;
 const LEAST_GROWTH_PERCENT = 300;
 const EVERY_MS = 1000;
 
 /** By how much a heap with so many old bytes may grow before the next full collection. */
 const growthPercent = (oldBytes: number): number =>
-  Math.max(LEAST_GROWTH_PERCENT, 100 * Math.round(LEAST_ROOM_BYTES / oldBytes));
+  Math.max(LEAST_GROWTH_PERCENT, 100 * Math.round(WANTED_ROOM_BYTES / oldBytes));
 
 /**
  * V8 counts the bytes of buffers as growth of its heap, and gigabytes of them pass through a small heap
  * here. By default it would collect all of it ten times a second.
  *
- * The flags change only after the start: from then on V8 refuses the compiled code that Node carries
- * for its own modules.
+ * The flags first change after a second, when most starts are over. From then on V8 refuses the
+ * compiled code that Node carries for its own modules.
  */
 export function tuneHeap(timers: Timers): void {
   let current: number | undefined;

@@ -36,7 +36,7 @@ export function replaceBroker(
   }
   if (broker.lostAs !== undefined) return { records: [], response: undefined };
   if (broker.state !== 'fenced') {
-    const detail = `broker ${nodeId} is in service, so its data directory is not lost; stop it first`;
+    const detail = `broker ${nodeId} is in service, so its data directory is not lost; stop it first, and wait until its session has ended`;
     throw new ApiError(Errors.INVALID_REQUEST, detail);
   }
   if (!canReplicate(image)) {

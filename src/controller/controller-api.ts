@@ -30,6 +30,7 @@ import { type CreatedTopic, createTopics, type NewTopic } from './create-topics.
 import { type ElectedLeader, type ElectionRequest, electLeaders } from './elect-leaders.ts';
 import { type UpgradedCluster, upgradeCluster } from './feature-levels.ts';
 import { type BrokerHeartbeat, type HeartbeatAnswer, heartbeat } from './heartbeat.ts';
+import { giveUpNode, registerNode } from './node-replacement.ts';
 import type { QuorumAdmin } from './quorum-admin.ts';
 import type { QuorumApi } from './quorum-api.ts';
 import {
@@ -37,8 +38,7 @@ import {
   type ReassignmentRequest,
   reassignPartitions,
 } from './reassign-partitions.ts';
-import { type BrokerRegistration, registerBroker } from './register-broker.ts';
-import { replaceBroker } from './replace-broker.ts';
+import type { BrokerRegistration } from './register-broker.ts';
 import { unregisterBroker } from './unregister-broker.ts';
 
 /**
@@ -240,15 +240,7 @@ export const operations: { readonly [Name in OperationName]: OperationOf<Control
     },
     isRepeatable: always,
     isPatient: true,
-    run: async ({ controller, quorum }, registration) => {
-      const { nodeId } = registration;
-      // First, because the registration deletes `lostAs`.
-      const { lostAs } = controller.image.brokers.get(nodeId) ?? {};
-      if (lostAs === 'voter') await quorum.addVoter(nodeId);
-      return await controller.writeFor(nodeId, (image, position, hasSession) =>
-        registerBroker(image, position, registration, hasSession),
-      );
-    },
+    run: ({ controller, quorum }, registration) => registerNode(controller, quorum, registration),
   },
   heartbeat: {
     request: {
@@ -369,17 +361,7 @@ export const operations: { readonly [Name in OperationName]: OperationOf<Control
     request: node,
     response: nothing,
     isRepeatable: always,
-    run: async ({ controller, quorum }, id) => {
-      const { directoryId = '' } = controller.image.brokers.get(id) ?? {};
-      const isFenced = (): boolean => controller.image.brokers.get(id)?.state === 'fenced';
-      const role = await quorum.roleOfStopped(id, directoryId, isFenced);
-      await controller.write((image, position) =>
-        replaceBroker(image, position, id, role ?? 'observer'),
-      );
-      // The voter with the lost disk may have voted or acknowledged entries. An empty disk with its
-      // vote would break those promises.
-      if (role !== null) await quorum.removeVoter(id, false);
-    },
+    run: ({ controller, quorum }, id) => giveUpNode(controller, quorum, id),
   },
   beginPartitionAnew: {
     request: {

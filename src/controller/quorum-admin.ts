@@ -3,7 +3,7 @@ import type { Timers } from '../env/ports.ts';
 import { ApiError, type ErrorRow, Errors } from '../model/errors.ts';
 import type { NodeId } from '../model/ids.ts';
 import type { MetadataQuorum } from '../quorum/metadata-quorum.ts';
-import { isVoter, type Member, memberOf } from '../raft/configuration.ts';
+import { isMember, isVoter, type Member, memberOf } from '../raft/configuration.ts';
 import type { RefusalReason } from '../raft/effects.ts';
 import { majorityOf } from '../raft/majority.ts';
 import type { RaftStatus } from '../raft/raft-node.ts';
@@ -81,51 +81,48 @@ export class QuorumAdmin implements QuorumApi {
     };
   }
 
-  async addVoter(id: NodeId): Promise<void> {
-    await this.#untilDone(id, ({ configuration }) => {
-      const member = memberOf(configuration, id);
-      if (member === undefined) return 'unknown-member';
-      if (isVoter(configuration, member)) return null;
-      return this.#quorum.changeMembership({ kind: 'promote', member });
+  addVoter(id: NodeId): Promise<void> {
+    return this.#untilDone(id, (status) => {
+      const member = memberOf(status.configuration, id);
+      return member === undefined ? 'unknown-member' : this.#promote(member, status);
     });
   }
 
-  async removeVoter(id: NodeId, force: boolean): Promise<void> {
-    await this.#untilDone(id, async (status) => {
-      const { configuration } = status;
-      const member = memberOf(configuration, id);
+  /** Like `addVoter`, but never for another data directory with the same id. */
+  promote(member: Member): Promise<void> {
+    return this.#untilDone(member.id, (status) => this.#promote(member, status));
+  }
+
+  removeVoter(id: NodeId, force: boolean): Promise<void> {
+    return this.#untilDone(id, (status) => {
+      const member = memberOf(status.configuration, id);
       if (member === undefined) throw hindered('unknown-member', id);
-      if (isVoter(configuration, member)) {
-        if (configuration.voters.length === 1) return 'last-voter';
-        if (!force && !this.#leavesMajority(id, status)) return 'no-majority';
-      }
-      if (id === this.#selfId) return await this.#handOver(status);
-      return await this.#quorum.changeMembership({ kind: 'remove', member });
+      return this.#remove(member, force, status);
     });
+  }
+
+  /** Like `removeVoter`, but does nothing if this data directory is no member. */
+  removeMember(member: Member): Promise<void> {
+    return this.#untilDone(member.id, (status) =>
+      isMember(status.configuration, member) ? this.#remove(member, false, status) : null,
+    );
   }
 
   /**
-   * The role of a stopped node; `null` if it is no member. The process may have ended just now and
-   * still count as alive or be in service as a broker, so this waits a little.
-   *
-   * @throws ApiError INVALID_REQUEST if the node still runs with that data directory
+   * Finds out whether a member has stopped. The process may have ended just now and still count as
+   * alive or be in service as a broker, so this waits a little.
    */
-  async roleOfStopped(
-    id: NodeId,
-    directoryId: string,
+  async awaitStop(
+    { id, directoryId }: Member,
     isFenced: () => boolean,
-  ): Promise<'voter' | 'observer' | null> {
+  ): Promise<'stopped' | 'running' | 'no-member'> {
     let heard = 0;
     for (let tries = 1; ; tries++) {
       const { members } = await this.describeQuorum();
       const member = members.find((each) => each.nodeId === id && each.directoryId === directoryId);
-      if (member === undefined) return null;
-      const isStopped = !member.isHeardOf && (isFenced() || tries >= FENCE_TRIES);
-      if (isStopped) return member.role === 'voter' ? 'voter' : 'observer';
-      if (member.isHeardOf && ++heard === MAJORITY_TRIES) {
-        const detail = `node ${id} runs with data directory ${directoryId}; stop it first`;
-        throw new ApiError(Errors.INVALID_REQUEST, detail);
-      }
+      if (member === undefined) return 'no-member';
+      if (!member.isHeardOf && (isFenced() || tries >= FENCE_TRIES)) return 'stopped';
+      if (member.isHeardOf && ++heard === MAJORITY_TRIES) return 'running';
       await this.#pause();
     }
   }
@@ -140,6 +137,22 @@ export class QuorumAdmin implements QuorumApi {
       }
       return this.#quorum.transferLeadership(voter);
     });
+  }
+
+  async #promote(member: Member, { configuration }: RaftStatus): Promise<Hindrance | null> {
+    if (!isMember(configuration, member)) return 'unknown-member';
+    if (isVoter(configuration, member)) return null;
+    return await this.#quorum.changeMembership({ kind: 'promote', member });
+  }
+
+  async #remove(member: Member, force: boolean, status: RaftStatus): Promise<Hindrance | null> {
+    const { configuration } = status;
+    if (isVoter(configuration, member)) {
+      if (configuration.voters.length === 1) return 'last-voter';
+      if (!force && !this.#leavesMajority(member.id, status)) return 'no-majority';
+    }
+    if (member.id === this.#selfId) return await this.#handOver(status);
+    return await this.#quorum.changeMembership({ kind: 'remove', member });
   }
 
   /**

@@ -178,13 +178,14 @@ async function explain<Plan extends PlannedParts, Result extends SeedOutcome>(
     console.log(`void: seed ${seed}: ${suite.voidReason(failed)}`);
     return;
   }
-  const whole = suite.drawPlan(seed);
-  const plan = options.isMinimised ? await smaller(suite, whole, first.checker) : whole;
-  if (!options.isTraced) await showEnd(suite, plan);
+  // First, because making the plan smaller can take many minutes.
+  console.log(`red; again with: npm run sim -- --suite ${suite.name} --seed ${seed}`);
   for (const { checker, problem } of violations.slice(0, SHOWN_VIOLATIONS)) {
     console.log(`  ${checker}: ${problem}`);
   }
-  console.log(`red; again with: npm run sim -- --suite ${suite.name} --seed ${seed}`);
+  const whole = suite.drawPlan(seed);
+  const plan = options.isMinimised ? await smaller(suite, whole, first.checker) : whole;
+  if (!options.isTraced) await showEnd(suite, plan);
 }
 
 async function smaller<Plan extends PlannedParts, Result extends SeedOutcome>(

@@ -137,19 +137,22 @@ export class ClusterFaults {
       clock.jumpWall(random.between(-3_600_000, 3_600_000));
       return true;
     },
-    'lost disk': ({ id, random }) => {
-      if (!this.#world.isAlive(id)) return false;
-      this.#world.crash(id, 'power');
-      void this.#replace(id, random.between(2, 6));
-      return true;
-    },
+    'lost disk': ({ id, random }) => this.#loseDisk(id, random),
   };
+
+  #loseDisk(id: number, random: SimulatedRandom): boolean {
+    if (!this.#world.isAlive(id)) return false;
+    this.#world.crash(id, 'power');
+    void this.#replace(id, random);
+    return true;
+  }
 
   /**
    * An operator says that the disk of a node is lost, and starts it with an empty one. While that is refused, because
    * others lack records or nobody answers, it is not lost, and serves again in the end.
    */
-  async #replace(id: number, tries: number): Promise<void> {
+  async #replace(id: number, random: SimulatedRandom): Promise<void> {
+    const tries = random.between(2, 6);
     const { cluster } = this.#world;
     for (let left = tries; left > 0 && !this.#isOver && !this.#world.isAlive(id); left--) {
       const other = this.#world.ids.find((each) => cluster.nodes.get(each)?.server !== undefined);
@@ -157,6 +160,8 @@ export class ClusterFaults {
       if (this.#isOver || this.#world.isAlive(id)) return;
       if (isDone) {
         this.#world.replaceDisk(id);
+        // Chance alone hardly ever hits the few steps in which the new disk takes over.
+        if (random.chance(0.3)) this.#after(random.below(400), () => this.#loseDisk(id, random));
         break;
       }
       await new Promise<void>((resolve) => void cluster.scheduler.after(500, resolve));

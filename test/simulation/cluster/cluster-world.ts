@@ -4,7 +4,7 @@ import { SimulatedRandom } from '../env/simulated-random.ts';
 import { History } from '../history.ts';
 import type { ClusterShape } from './cluster-plan.ts';
 
-const VOTERS = [1, 2, 3];
+export const VOTERS = [1, 2, 3];
 /** Clients rest so many times longer than with a single broker, to which all of a seed happens in less time. */
 const EASE = 60;
 

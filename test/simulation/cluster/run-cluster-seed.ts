@@ -7,7 +7,7 @@ import { Workload } from '../workload.ts';
 import { ClusterFaults } from './cluster-faults.ts';
 import type { ClusterPlan } from './cluster-plan.ts';
 import { drawClusterTopics } from './cluster-topics.ts';
-import { ClusterWorld, type Print, textOf } from './cluster-world.ts';
+import { ClusterWorld, type Print, textOf, VOTERS } from './cluster-world.ts';
 import { compareReplicas } from './compare-replicas.ts';
 
 export interface ClusterResult {
@@ -143,8 +143,16 @@ async function play(plan: ClusterPlan, world: ClusterWorld, faults: ClusterFault
   );
   await reading;
   await untilInSync(world);
+  await checkVoters(world);
   for (const id of world.ids) await cluster.stop(id);
   world.history.findings.push(...(await compareReplicas(cluster, world.ids)));
+}
+
+/** A replaced voter has its vote back. */
+async function checkVoters({ cluster }: ClusterWorld): Promise<void> {
+  const { members } = await cluster.call(1, adminMethods.describeQuorum, {});
+  const voters = members.filter(({ voter }) => voter).map(({ nodeId }) => nodeId);
+  if (`${voters.toSorted()}` !== `${VOTERS}`) throw new Error(`the voters are ${voters}`);
 }
 
 const isServing = ({ cluster, ids }: ClusterWorld): boolean =>

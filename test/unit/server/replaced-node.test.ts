@@ -1,0 +1,56 @@
+import { expect, test } from 'vitest';
+import { adminMethods } from '../../../src/rpc/admin-service.ts';
+import { ServerCluster } from '../../support/server-cluster.ts';
+
+const replace = (cluster, nodeId) => cluster.call(1, adminMethods.replaceBroker, { nodeId });
+
+async function voters(cluster) {
+  const { members } = await cluster.call(1, adminMethods.describeQuorum, {});
+  return members.flatMap(({ voter, nodeId }) => (voter ? [nodeId] : [])).toSorted();
+}
+
+async function startEmpty(cluster, id) {
+  let failure;
+  cluster.start(id).catch((error) => {
+    failure = error;
+  });
+  await cluster.pass(4_000);
+  expect(failure).toBeUndefined();
+  expect(cluster.node(id).server, `node ${id} serves`).toBeDefined();
+}
+
+/** Starts an empty node and wipes it `ms` later. True if it had begun to serve. */
+async function loseInStart(cluster, id, ms) {
+  cluster.start(id).catch(() => {});
+  await cluster.pass(ms);
+  const hasServed = cluster.node(id).server !== undefined;
+  cluster.wipe(id);
+  return hasServed;
+}
+
+test('a replacement that is lost at any moment of its start can be replaced in turn', {
+  tags: ['slow'],
+}, async () => {
+  for (let ms = 0, hasServed = false; !hasServed; ms += 3) {
+    const cluster = await ServerCluster.started(1);
+    await cluster.createTopic(1, 't');
+    await cluster.pass(500);
+    cluster.wipe(3);
+    await replace(cluster, 3);
+    hasServed = await loseInStart(cluster, 3, ms);
+    await replace(cluster, 3);
+    await startEmpty(cluster, 3);
+    expect(await voters(cluster), `lost after ${ms} ms`).toEqual([1, 2, 3]);
+  }
+});
+
+test('for a node that is lost before it first registers, the refusal names what helps', async () => {
+  const cluster = await ServerCluster.started(1);
+  cluster.start(4).catch(() => {});
+  const hasJoined = ({ message }) => message === 'this node has joined a cluster';
+  while (!cluster.node(4).log.some(hasJoined)) await cluster.pass(1);
+  cluster.wipe(4);
+  await expect(replace(cluster, 4)).rejects.toThrow('run "varve quorum remove-voter 4"');
+  await cluster.call(1, adminMethods.removeVoter, { nodeId: 4, force: false });
+  await startEmpty(cluster, 4);
+});

@@ -75,7 +75,8 @@ export class BatchScanner {
     try {
       const batch = new BatchView(this.#chunk, at);
       // These getters throw if the numbers are unsound. Callers can then use them without a check.
-      if (!(batch.nextOffset > batch.baseOffset && batch.maxTimestamp >= -1)) {
+      const { baseOffset, nextOffset, maxTimestamp, leaderEpoch } = batch;
+      if (!(nextOffset > baseOffset && maxTimestamp >= -1 && leaderEpoch >= -1)) {
         throw new CorruptError('the header of a batch is not sound');
       }
       if (!batch.isCrcValid()) throw new CorruptError('a batch fails its checksum');

@@ -172,9 +172,12 @@ export class ReplicaManager implements LookupState {
   }
 
   /**
-   * The damaged replicas here that are not to lead. Those that can still serve most records only while another one is
-   * in sync and in service; one that can serve nothing also if nobody has the records, so that everybody sees it. And
-   * those that a leader has heard of and may take in.
+   * The damaged replicas here that the controller is to give up:
+   *
+   * - A readable one, while another broker in service has every safe record. An eligible replica
+   *   counts too: it cannot copy past the damage, so it may never get into the in-sync set.
+   * - An unreadable one, even if nobody has the records, so that everybody sees it.
+   * - One that a leader has heard of and may take into the in-sync set.
    */
   damaged(): DamagedReplica[] {
     const { topics, brokers } = this.#image;
@@ -187,7 +190,7 @@ export class ReplicaManager implements LookupState {
       const safe = [...isr, ...eligible];
       if (!safe.includes(this.nodeId)) return followedEpoch === leaderEpoch;
       return log.corruption === null
-        ? isr.some((node) => isOther(node) && isActive(brokers.get(node)))
+        ? safe.some((node) => isOther(node) && isActive(brokers.get(node)))
         : safe.some(isOther) || leader === this.nodeId;
     });
     return damaged.map(({ topicId, topicPartition: { partition }, log }) => ({

@@ -9,12 +9,13 @@ export interface LogLine {
 }
 
 /** A logger that keeps what the real one was given in `lines`; its children do, too. */
-export function recordingLogger(lines: LogLine[]): Logger {
+export function recordingLogger(lines: LogLine[], told?: (line: LogLine) => void): Logger {
   const line =
     (level: 'debug' | 'info' | 'warn' | 'error') =>
     (fields: LogFields, message: string): void => {
       realLogger[level](fields, message);
       lines.push({ level, fields, message });
+      told?.(lines.at(-1)!);
     };
   const logger: Logger = {
     debug: line('debug'),

@@ -41,6 +41,7 @@ export class ServerCluster {
   readonly errors: unknown[] = [];
   /** Told when a node cannot go on. */
   onFatal: (node: ClusterNode, error: unknown) => void = () => {};
+  onLogged: (id: number, line: LogLine) => void = () => {};
   /** Asked at each start of a node. */
   metricsOf: (id: number) => Metrics = () => noMetrics;
   readonly #seed: number;
@@ -99,6 +100,7 @@ export class ServerCluster {
     }
     const { env, incarnation } = node.machine;
     const transport = this.wires.endOf(hostOf(id), incarnation, env.timers);
+    const logger = recordingLogger(node.log, (line) => this.onLogged(id, line));
     const server = await Server.start(
       {
         dataDir: DATA_DIR,
@@ -106,7 +108,7 @@ export class ServerCluster {
         ...(signal === undefined ? {} : { signal }),
       },
       {
-        ...{ env, transport, logger: recordingLogger(node.log), metrics: this.metricsOf(id) },
+        ...{ env, transport, logger, metrics: this.metricsOf(id) },
         onFatal: (error) => {
           node.fatal.push(error);
           this.onFatal(node, error);

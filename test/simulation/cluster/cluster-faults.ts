@@ -138,6 +138,7 @@ export class ClusterFaults {
       return true;
     },
     'lost disk': ({ id, random }) => this.#loseDisk(id, random),
+    'flipped bit': ({ random }) => this.#world.rot(random),
   };
 
   #loseDisk(id: number, random: SimulatedRandom): boolean {

@@ -15,6 +15,8 @@ export interface ClusterShape {
   readonly settings: Readonly<Record<string, string>>;
   /** One node takes so much longer to sync a log than the others: it has more to lose. */
   readonly slowDisk: { readonly id: number; readonly delayMs: number };
+  /** The one node on whose disk bits flip; null for none. */
+  readonly rottingId: number | null;
   /** How long the faults last. */
   readonly stormMs: number;
 }
@@ -38,9 +40,12 @@ export const FAULT_KINDS = [
   'disk error',
   'wall clock jump',
   'lost disk',
+  'flipped bit',
 ] as const;
 
 export type FaultKind = (typeof FAULT_KINDS)[number];
+
+const DESTRUCTIVE: readonly FaultKind[] = ['lost disk', 'flipped bit'];
 
 export interface PlannedFault {
   readonly atMs: number;
@@ -52,18 +57,24 @@ export interface PlannedFault {
 /** No fault comes before: the topics are made by then. */
 const CALM_MS = 1_000;
 
+/** The longest time between two passes of the scrubber. */
+export const SCRUB_MS = 6_000;
+
 export function drawPlan(seed: number): ClusterPlan {
   const random = new SimulatedRandom(seed);
   const shape = drawShape(random.fork('shape'));
   const faults = [
     ...drawFaults(random.fork('faults'), shape),
-    ...drawLostDisks(random.fork('lost disks'), shape),
+    ...drawDestructive(random.fork('lost disks'), shape),
   ];
   return { seed, shape, faults: faults.sort((a, b) => a.atMs - b.atMs) };
 }
 
 function drawShape(random: SimulatedRandom): ClusterShape {
+  const rot = random.fork('rot');
+  const rottingId = rot.chance(0.35) ? rot.between(1, 3) : null;
   return {
+    rottingId,
     nodes: random.pick([3, 3, 3, 4]),
     settings: {
       'broker.heartbeat.interval.ms': '400',
@@ -79,6 +90,8 @@ function drawShape(random: SimulatedRandom): ClusterShape {
       'log.journal.partitions.min': random.pick(['1', '2', '16']),
       'log.journal.bytes': random.pick(['20000', '67108864']),
       'metadata.snapshot.interval.entries': random.pick(['6', '30', '10000']),
+      'log.scrub.bytes.per.second': rottingId === null ? '0' : '4194304',
+      'log.scrub.interval.ms': `${rot.pick([1_000, SCRUB_MS])}`,
       'offsets.topic.num.partitions': '2',
       'replica.selector.class': random.pick(['leader', 'RackAwareReplicaSelector']),
       // More than the load: below it a follower that was away would never catch up.
@@ -91,7 +104,7 @@ function drawShape(random: SimulatedRandom): ClusterShape {
 
 function drawFaults(random: SimulatedRandom, { stormMs }: ClusterShape): PlannedFault[] {
   // Each kind is missing in some seeds, and frequent in others.
-  const wheel = FAULT_KINDS.filter((kind) => kind !== 'lost disk').flatMap((kind) => {
+  const wheel = FAULT_KINDS.filter((kind) => !DESTRUCTIVE.includes(kind)).flatMap((kind) => {
     const weight = random.chance(0.6) ? random.between(1, 4) : 0;
     return Array.from({ length: weight }, () => kind);
   });
@@ -103,11 +116,15 @@ function drawFaults(random: SimulatedRandom, { stormMs }: ClusterShape): Planned
   })).sort((a, b) => a.atMs - b.atMs);
 }
 
-/** They are rare: an operator has to do something each time. */
-function drawLostDisks(random: SimulatedRandom, { stormMs }: ClusterShape): PlannedFault[] {
-  return Array.from({ length: random.pick([0, 0, 1, 2]) }, () => ({
-    atMs: random.between(CALM_MS, stormMs),
-    kind: 'lost disk',
+/**
+ * A seed has lost disks or flipped bits, never both: together they can destroy the only two copies
+ * of a record. Lost disks are rare, as an operator has to do something each time.
+ */
+function drawDestructive(random: SimulatedRandom, shape: ClusterShape): PlannedFault[] {
+  const rots = shape.rottingId !== null;
+  return Array.from({ length: rots ? random.between(1, 6) : random.pick([0, 1, 2]) }, () => ({
+    atMs: random.between(CALM_MS, shape.stormMs),
+    kind: rots ? 'flipped bit' : 'lost disk',
     draw: random.uint32(),
   }));
 }

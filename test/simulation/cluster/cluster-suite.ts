@@ -17,5 +17,5 @@ export const clusterSuite: SeedSuite<ClusterPlan, ClusterResult> = {
     );
     return { ...plan, faults };
   },
-  isTelling: () => true,
+  isTelling: (line) => !line.includes(' LOG of node '),
 };

@@ -3,6 +3,7 @@ import type { Scene } from '../actors/scene.ts';
 import { SimulatedRandom } from '../env/simulated-random.ts';
 import { History } from '../history.ts';
 import type { ClusterShape } from './cluster-plan.ts';
+import { flipBit } from './flip-bit.ts';
 
 export const VOTERS = [1, 2, 3];
 /** Clients rest so many times longer than with a single broker, to which all of a seed happens in less time. */
@@ -48,6 +49,10 @@ export class ClusterWorld {
       changed: async () => {
         this.history.changes++;
       },
+    };
+    this.cluster.onLogged = (id, { level, message, fields }) => {
+      if (level !== 'debug')
+        this.note(() => `LOG of node ${id}: ${message} ${JSON.stringify(fields)}`);
     };
     this.cluster.onFatal = (node, error) => this.#giveUp(node, error);
   }
@@ -105,6 +110,14 @@ export class ClusterWorld {
     this.note(() => `node ${id} has an empty disk`);
     this.replacedDisks++;
     this.cluster.wipe(id);
+  }
+
+  /** Flips a bit on the rotting disk, whether its node runs or not. False if it has no records. */
+  rot(random: SimulatedRandom): boolean {
+    const { id, machine } = this.cluster.node(this.#shape.rottingId!);
+    const place = flipBit(machine.disk.state, random);
+    if (place !== undefined) this.note(() => `node ${id} has a flipped bit in ${place}`);
+    return place !== undefined;
   }
 
   /** Stops in order; the process may be killed before that is done. */

@@ -5,7 +5,7 @@ import { type Violation, violationsOf } from '../checkers/all.ts';
 import type { History } from '../history.ts';
 import { Workload } from '../workload.ts';
 import { ClusterFaults } from './cluster-faults.ts';
-import type { ClusterPlan } from './cluster-plan.ts';
+import { type ClusterPlan, SCRUB_MS } from './cluster-plan.ts';
 import { drawClusterTopics } from './cluster-topics.ts';
 import { ClusterWorld, type Print, textOf, VOTERS } from './cluster-world.ts';
 import { compareReplicas } from './compare-replicas.ts';
@@ -129,7 +129,8 @@ async function play(plan: ClusterPlan, world: ClusterWorld, faults: ClusterFault
     () => isFinished,
   );
   await running;
-  await cluster.pass(CALM_MS);
+  // Only the scrubber finds damage in records that nobody reads.
+  await cluster.pass(CALM_MS + (plan.shape.rottingId === null ? 0 : SCRUB_MS));
   let isRead = false;
   const reading = workload.readAll().finally(() => {
     isRead = true;

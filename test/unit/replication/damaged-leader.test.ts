@@ -1,0 +1,78 @@
+import { expect, test } from 'vitest';
+import { openClient } from '../../../src/client/client.ts';
+import { rotFile } from '../../simulation/env/bit-rot.ts';
+import { DATA_DIR, hostOf, ServerCluster } from '../../support/server-cluster.ts';
+
+const SEGMENT = `${DATA_DIR}/t-0/00000000000000000000.log`;
+const settings = { 'replica.lag.time.max.ms': '1000', 'log.tail.cache.bytes': '0' };
+
+/** A partition with the record "safe". */
+async function open(replicationFactor) {
+  const cluster = new ServerCluster(3, [1, 2, 3]);
+  await cluster.run(Promise.all([1, 2, 3].map((id) => cluster.start(id, settings))));
+  const brokers = [1, 2, 3].map((id) => `${hostOf(id)}:9095`);
+  const ports = { env: cluster.clients.env, transport: cluster.transport };
+  const client = await cluster.run(openClient({ brokers }, ports));
+  const admin = client.admin();
+  await cluster.run(admin.createTopic({ name: 't', partitionCount: 1, replicationFactor }));
+  const partition = async () => (await cluster.run(admin.describeTopic('t'))).partitions[0];
+  const send = (value, options = {}) =>
+    cluster.run(client.producer({ value: 'string', ...options }).send({ topic: 't', value }));
+  await send('safe');
+  const { leaderId, replicaIds } = await partition();
+  const { state } = cluster.node(leaderId).machine.disk;
+  const flip = (position = state.tree.find(SEGMENT, 'rot').content.size - 1) =>
+    rotFile(state, SEGMENT, { type: 'flip', position, bit: 7 });
+  const options = { topics: ['t'], from: 'earliest', until: 'end', value: 'string' };
+  const read = () => cluster.run(Array.fromAsync(client.consumer(options), ({ value }) => value));
+  return { cluster, admin, leaderId, replicaIds, partition, send, flip, read };
+}
+
+test('a leader that is alone in sync and cannot send its last records hands over to an eligible replica', async () => {
+  const { cluster, leaderId, replicaIds, partition, send, flip, read } = await open(2);
+  const follower = replicaIds.find((id) => id !== leaderId);
+  await cluster.stop(follower);
+  await send('never safe', { acks: 'leader', idempotent: false });
+  await cluster.stop(leaderId);
+  cluster.start(leaderId, settings);
+  await cluster.pass(8_000);
+  flip();
+  await cluster.run(cluster.start(follower, settings));
+  await cluster.pass(5_000);
+  expect((await partition()).isrIds).toHaveLength(2);
+  await send('later');
+  expect(await read()).toEqual(['safe', 'later']);
+});
+
+// The checksum does not cover these bytes.
+test.each(Array.from({ length: 17 }, (_, position) => position))(
+  'a node starts after a crash with a flipped bit in byte %i of a batch, and copies the replica again',
+  async (position) => {
+    const { cluster, admin, leaderId, partition, flip, read } = await open(3);
+    await cluster.pass(3_000);
+    cluster.crash(leaderId);
+    flip(position);
+    await cluster.run(cluster.start(leaderId, settings));
+    await cluster.pass(3_000);
+    await cluster.run(admin.electLeaders());
+    expect(await read()).toEqual(['safe']);
+    expect((await partition()).leaderId).toBe(leaderId);
+  },
+);
+
+test('new replicas of a damaged only copy get into sync once the damaged records are deleted', async () => {
+  const { cluster, admin, leaderId, partition, send, flip, read } = await open(1);
+  await cluster.pass(1_000);
+  flip();
+  await send('later');
+  const replicaIds = [...new Set([leaderId, 1, 2, 3])];
+  await cluster.run(
+    admin.reassignPartitions({ partitions: [{ topic: 't', partition: 0, replicaIds }] }),
+  );
+  await cluster.pass(5_000);
+  expect((await partition()).isrIds).toEqual([leaderId]);
+  await cluster.run(admin.deleteRecords([{ topic: 't', partition: 0, beforeOffset: 1 }]));
+  await cluster.pass(10_000);
+  expect((await partition()).isrIds).toHaveLength(3);
+  expect(await read()).toEqual(['later']);
+});

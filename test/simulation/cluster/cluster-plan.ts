@@ -92,6 +92,7 @@ function drawShape(random: SimulatedRandom): ClusterShape {
       'metadata.snapshot.interval.entries': random.pick(['6', '30', '10000']),
       'log.scrub.bytes.per.second': rottingId === null ? '0' : '4194304',
       'log.scrub.interval.ms': `${rot.pick([1_000, SCRUB_MS])}`,
+      'log.cleaner.backoff.ms': '400',
       'offsets.topic.num.partitions': '2',
       'replica.selector.class': random.pick(['leader', 'RackAwareReplicaSelector']),
       // More than the load: below it a follower that was away would never catch up.

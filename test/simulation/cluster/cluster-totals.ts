@@ -8,6 +8,7 @@ export const SEEDS_FOR_TOTALS = 100;
 const NEEDED: readonly string[] = [
   ...FAULT_KINDS.map((kind) => `fault ${kind}`),
   'disks replaced',
+  'compacted a log',
   'a replica is removed',
   'commits of the group',
   'partitions given to members',

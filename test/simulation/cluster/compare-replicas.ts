@@ -4,7 +4,9 @@ import { MARKS_FILE } from '../../../src/log/file-names.ts';
 import { readBatches } from '../../../src/log/inspect.ts';
 import { isInternalTopic } from '../../../src/metadata/image.ts';
 import { partitionName } from '../../../src/model/ids.ts';
+import { BatchView } from '../../../src/records/batch-view.ts';
 import { DATA_DIR, type ServerCluster } from '../../support/server-cluster.ts';
+import { TABLE, type Table, wrongKeys } from './compacted-table.ts';
 
 /** A replica on the disk of a node that has stopped in order. */
 interface Copy {
@@ -15,13 +17,15 @@ interface Copy {
 }
 
 /**
- * Says where replicas of a partition do not hold the same bytes, up to the same end.
+ * Says where replicas of a partition do not hold the same bytes, up to the same end. Each replica of the
+ * compacted topic compacts for itself, and must hold the state of `table`.
  *
  * @param ids in the order in which they have stopped
  */
 export async function compareReplicas(
   cluster: ServerCluster,
   ids: readonly number[],
+  table: Table,
 ): Promise<string[]> {
   const findings: string[] = [];
   const seen = new Map<string, Copy>();
@@ -32,6 +36,14 @@ export async function compareReplicas(
     for (const mark of logs.values()) {
       const name = partitionName(mark.topicPartition);
       const copy = { id, mark, batches: await batchesOf(files, name, findings) };
+      if (mark.topicPartition.topic === TABLE) {
+        const batches = copy.batches
+          .values()
+          .map((text) => new BatchView(Buffer.from(text, 'latin1'), 0));
+        const wrong = wrongKeys(table, batches);
+        if (wrong.length > 0) findings.push(`${name} on node ${id} is wrong in the keys ${wrong}`);
+        continue;
+      }
       const other = seen.get(name) ?? copy;
       seen.set(name, other);
       const where = difference(other, copy);

@@ -8,6 +8,7 @@ import { ClusterFaults } from './cluster-faults.ts';
 import { type ClusterPlan, SCRUB_MS } from './cluster-plan.ts';
 import { drawClusterTopics } from './cluster-topics.ts';
 import { ClusterWorld, type Print, textOf, VOTERS } from './cluster-world.ts';
+import { writeTable } from './compacted-table.ts';
 import { compareReplicas } from './compare-replicas.ts';
 
 export interface ClusterResult {
@@ -99,12 +100,10 @@ async function play(plan: ClusterPlan, world: ClusterWorld, faults: ClusterFault
   for (const id of world.ids) world.start(id);
   await within(world, HEALING_MS, 'not all nodes serve', () => isServing(world));
   let isFinished = false;
-  const running = workload.run().then(() => {
+  const running = Promise.all([writeTable(scene), workload.run()]).finally(() => {
     isFinished = true;
   });
-  running.catch(() => {
-    isFinished = true;
-  });
+  running.catch(() => {});
   faults.schedule(plan.faults);
   await cluster.pass(plan.shape.stormMs);
   const least = Math.min(LEAST.faults, plan.faults.length);
@@ -128,7 +127,7 @@ async function play(plan: ClusterPlan, world: ClusterWorld, faults: ClusterFault
     () => `not everybody was answered: ${workload.busy.join(', ')}`,
     () => isFinished,
   );
-  await running;
+  const [table] = await running;
   // Only the scrubber finds damage in records that nobody reads.
   await cluster.pass(CALM_MS + (plan.shape.rottingId === null ? 0 : SCRUB_MS));
   let isRead = false;
@@ -146,7 +145,7 @@ async function play(plan: ClusterPlan, world: ClusterWorld, faults: ClusterFault
   await untilInSync(world);
   await checkVoters(world);
   for (const id of world.ids) await cluster.stop(id);
-  world.history.findings.push(...(await compareReplicas(cluster, world.ids)));
+  world.history.findings.push(...(await compareReplicas(cluster, world.ids, table)));
 }
 
 /** A replaced voter has its vote back. */

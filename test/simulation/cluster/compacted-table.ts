@@ -1,0 +1,61 @@
+import { VarveError } from '../../../src/client/errors.ts';
+import type { BatchView } from '../../../src/records/batch-view.ts';
+import { RecordCursor } from '../../../src/records/record-cursor.ts';
+import { answered, connected, type Scene, sleep } from '../actors/scene.ts';
+
+/** A compacted topic with one partition. */
+export const TABLE = 'table';
+
+/** The newest value of each key that is not deleted. */
+export type Table = Map<string, string>;
+
+/** Tombstones go sooner than many a replica comes back. */
+const configs = {
+  ...{ 'cleanup.policy': 'compact', 'min.cleanable.dirty.ratio': '0' },
+  ...{ 'max.compaction.lag.ms': '300', 'delete.retention.ms': '500' },
+  // The clocks of brokers jump back by hours.
+  'message.timestamp.after.max.ms': '864000000',
+};
+
+/** Sets and deletes keys until the load is over. Returns what every replica must then hold. */
+export async function writeTable(scene: Scene): Promise<Table> {
+  const random = scene.random.fork(TABLE);
+  const client = await connected(scene);
+  const topic = { name: TABLE, partitionCount: 1, replicationFactor: 3, configs };
+  await answered(scene, (options) => client.admin().createTopic(topic, options)).catch((error) => {
+    if (!VarveError.is(error) || error.code !== 'TOPIC_ALREADY_EXISTS') throw error;
+  });
+  const producer = client.producer({ key: 'string', value: 'string' });
+  const table: Table = new Map();
+  for (let round = 0; !scene.isOver(); round++) {
+    const sends = Array.from({ length: random.between(1, 4) }, (_, n) => {
+      // The keys drift, so that no later record hides a wrong state.
+      const key = `${Math.floor(round / 3) + random.below(6)}`;
+      const value = random.chance(0.3) ? null : `${round}.${n}`;
+      apply(table, key, value);
+      return producer.send({ topic: TABLE, key, value });
+    });
+    await Promise.all(sends);
+    await sleep(scene, random.below(5));
+  }
+  await client.close();
+  return table;
+}
+
+/** The keys for which the batches of a replica give another value than the table. */
+export function wrongKeys(table: Table, batches: Iterable<BatchView>): string[] {
+  const found: Table = new Map();
+  for (const batch of batches) {
+    const cursor = new RecordCursor(batch, { maxDecompressedBytes: 1024 * 1024 });
+    while (cursor.advance()) apply(found, textOf(cursor.key)!, textOf(cursor.value));
+  }
+  const keys = new Set([...table.keys(), ...found.keys()]);
+  return [...keys].filter((key) => table.get(key) !== found.get(key));
+}
+
+function apply(table: Table, key: string, value: string | null): void {
+  if (value === null) table.delete(key);
+  else table.set(key, value);
+}
+
+const textOf = (bytes: Uint8Array | null): string | null => bytes && Buffer.from(bytes).toString();

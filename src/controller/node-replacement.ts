@@ -16,12 +16,14 @@ export async function giveUpNode(
   quorum: QuorumAdmin,
   id: NodeId,
 ): Promise<void> {
-  const member = (await quorum.describeQuorum()).members.find(({ nodeId }) => nodeId === id);
+  // A node that has just been elected may not have applied its log yet.
+  await controller.committedPosition();
+  const member = quorum.here.members.find(({ nodeId }) => nodeId === id);
   const broker = controller.image.brokers.get(id);
   if (broker === undefined && member !== undefined) throw neverRegistered(member);
   const { directoryId = '' } = member ?? {};
   const isFenced = (): boolean => controller.image.brokers.get(id)?.state === 'fenced';
-  const state = await quorum.awaitStop({ id, directoryId }, isFenced);
+  const state = await quorum.probe({ id, directoryId }, isFenced);
   if (state === 'running' && directoryId === broker?.directoryId) {
     const detail = `node ${id} runs with data directory ${directoryId}; stop it first`;
     throw new ApiError(Errors.INVALID_REQUEST, detail);
@@ -63,6 +65,6 @@ export async function registerNode(
 
 function neverRegistered({ nodeId: id, role }: QuorumMember): ApiError {
   const vote = role === 'voter' ? `, then run "varve quorum add-voter ${id}"` : '';
-  const detail = `node ${id} is a member of the metadata quorum, but no broker: run "varve quorum remove-voter ${id}" and start it with an empty folder${vote}`;
+  const detail = `node ${id} is a member of the metadata quorum, but no broker; if its data directory is lost, run "varve quorum remove-voter ${id}" and start it with an empty folder${vote}`;
   return new ApiError(Errors.BROKER_ID_NOT_REGISTERED, detail);
 }

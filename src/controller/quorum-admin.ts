@@ -112,7 +112,7 @@ export class QuorumAdmin implements QuorumApi {
    * Finds out whether a member has stopped. The process may have ended just now and still count as
    * alive or be in service as a broker, so this waits a little.
    */
-  async awaitStop(
+  async probe(
     { id, directoryId }: Member,
     isFenced: () => boolean,
   ): Promise<'stopped' | 'running' | 'no-member'> {

@@ -34,7 +34,8 @@ export function replaceBroker(
   if (broker === undefined) {
     throw new ApiError(Errors.BROKER_ID_NOT_REGISTERED, `there is no broker ${nodeId}`);
   }
-  if (broker.lostAs !== undefined) return { records: [], response: undefined };
+  if (broker.lostAs === role || broker.lostAs === 'voter')
+    return { records: [], response: undefined };
   if (broker.state !== 'fenced') {
     const detail = `broker ${nodeId} is in service, so its data directory is not lost; stop it first, and wait until its session has ended`;
     throw new ApiError(Errors.INVALID_REQUEST, detail);

@@ -54,3 +54,21 @@ test('for a node that is lost before it first registers, the refusal names what 
   await cluster.call(1, adminMethods.removeVoter, { nodeId: 4, force: false });
   await startEmpty(cluster, 4);
 });
+
+test.each([0, 200, 400])(
+  'a controller that has restarted %i ms ago replaces a node',
+  async (ms) => {
+    const cluster = await ServerCluster.started(1);
+    await cluster.createTopic(1, 't');
+    const controller = await cluster.controller(1);
+    const [other, lost] = [1, 2, 3].filter((id) => id !== controller);
+    cluster.wipe(lost);
+    await cluster.pass(3_000);
+    cluster.crash(controller);
+    cluster.start(controller);
+    await cluster.pass(ms);
+    await cluster.call(other, adminMethods.replaceBroker, { nodeId: lost });
+    await startEmpty(cluster, lost);
+    expect(await voters(cluster)).toEqual([1, 2, 3]);
+  },
+);

@@ -1,4 +1,11 @@
-import { type Offset, offset, type TopicId, type TopicPartition, topicId } from '../model/ids.ts';
+import {
+  type Offset,
+  offset,
+  type PartitionId,
+  type TopicId,
+  type TopicPartition,
+  topicId,
+} from '../model/ids.ts';
 
 /**
  * File names in a data directory and in the folder of a partition. In a partition folder they are
@@ -63,12 +70,23 @@ export function parseSwapName(name: string): SwapRange | undefined {
 /** The kind of a folder in a data directory. */
 export type FolderName =
   | { readonly kind: 'partition'; readonly topicPartition: TopicPartition }
-  | { readonly kind: 'deleted' | 'stray'; readonly name: string };
+  | { readonly kind: 'deleted' | 'stray'; readonly name: string }
+  | { readonly kind: 'damaged'; readonly id: PartitionId };
+
+/** Why a folder is renamed: its partition was deleted, is unknown, or is being copied again. */
+export type Retirement = 'delete' | 'stray' | 'damaged';
 
 /** Returns `undefined` if the name is not that of a partition folder. */
 export function parseFolder(name: string): FolderName | undefined {
   const ended = /\.[A-Za-z0-9_-]{22}-(delete|stray)$/.exec(name);
   if (ended !== null) return { kind: ended[1] === 'delete' ? 'deleted' : 'stray', name };
+  const damaged = /-(\d+)\.([A-Za-z0-9_-]{22})-damaged$/.exec(name);
+  if (damaged !== null) {
+    return {
+      kind: 'damaged',
+      id: { topicId: damaged[2] as TopicId, partition: Number(damaged[1]) },
+    };
+  }
   const match = /^([A-Za-z0-9._-]{1,249})-(0|[1-9]\d{0,8})$/.exec(name);
   if (match === null) return undefined;
   return {
@@ -81,10 +99,10 @@ export function parseFolder(name: string): FolderName | undefined {
 const MAX_NAME_BYTES = 255;
 
 /**
- * The new name of a folder whose partition was deleted (`delete`) or is unknown (`stray`). A long
- * topic name is cut, as in Kafka. The partition and the id keep the names distinct.
+ * The new name of a retired folder. A long topic name is cut, as in Kafka. The partition and the id
+ * keep the names distinct.
  */
-export function retiredFolder(folder: string, id: TopicId, as: 'delete' | 'stray'): string {
+export function retiredFolder(folder: string, id: TopicId, as: Retirement): string {
   const at = folder.lastIndexOf('-');
   const end = `${folder.slice(at)}.${id}-${as}`;
   return `${folder.slice(0, Math.min(at, MAX_NAME_BYTES - end.length))}${end}`;

@@ -3,6 +3,7 @@ import { assert } from '../model/assert.ts';
 import {
   type Offset,
   offset,
+  type PartitionId,
   partitionName,
   type TopicId,
   type TopicPartition,
@@ -284,20 +285,25 @@ export class LogDirectory {
   /**
    * Takes a log out of service at once and deletes it durably. Its files are removed later. Does
    * nothing if the partition has no log of that topic.
+   *
+   * @param isDamaged the files stay until `removeDamaged`, if the disk has room for a second copy
    */
-  async delete(topicPartition: TopicPartition, topicId: TopicId): Promise<void> {
+  async delete(topicPartition: TopicPartition, topicId: TopicId, isDamaged = false): Promise<void> {
     const name = partitionName(topicPartition);
     const log = this.#logs.get(name);
     if (log?.topicId !== topicId) return;
     this.#logs.delete(name);
     this.#changed.delete(log);
     const earlier = this.#leaving.get(name);
+    const aside = retiredFolder(name, topicId, 'damaged');
+    let isKept = false;
     const retired = this.#shared.health.guard(async () => {
       // First, so that the log refuses everything from now on.
       await log.discard();
       // An older log of the same name may still be on its way out of this folder.
       await earlier;
-      await this.#retired.retire(name, log.topicId, 'delete');
+      isKept = isDamaged && (await this.#canKeep(name, aside));
+      await this.#retired.retire(name, topicId, isKept ? 'damaged' : 'delete');
       // This also makes the new folder name durable. If a power cut keeps only one of the two, the
       // next start removes the rest, as the owner says that the topic is deleted.
       await this.#marksFile.save();
@@ -308,7 +314,13 @@ export class LogDirectory {
     } finally {
       if (this.#leaving.get(name) === retired) this.#leaving.delete(name);
     }
-    this.#retired.removeLater(retiredFolder(name, log.topicId, 'delete'));
+    if (isKept) this.#retired.keepDamaged(aside, { topicId, partition: topicPartition.partition });
+    else this.#retired.removeLater(retiredFolder(name, topicId, 'delete'));
+  }
+
+  /** Removes the kept files of damaged logs, except those that are still needed. */
+  removeDamaged(isNeeded: (id: PartitionId) => boolean): void {
+    this.#retired.removeDamaged(isNeeded);
   }
 
   /**
@@ -343,6 +355,14 @@ export class LogDirectory {
     }
   }
 
+  /** A folder that is kept already wins: the log that came after it was never complete. */
+  async #canKeep(name: string, aside: string): Promise<boolean> {
+    const { files } = this.#ports;
+    if ((await files.stat(`${this.path}/${aside}`)) !== undefined) return false;
+    const bytes = await this.#retired.sizeOf(name);
+    return (await this.space()).freeBytes > bytes + this.#settings.config.diskFreeMinBytes;
+  }
+
   async #open(): Promise<void> {
     const { path, config } = this.#settings;
     const { files, clock } = this.#ports;
@@ -364,6 +384,7 @@ export class LogDirectory {
       const folder = parseFolder(name);
       if (folder?.kind === 'partition') folders.push({ name, ...folder });
       if (folder?.kind === 'deleted') this.#retired.removeLater(name);
+      if (folder?.kind === 'damaged') this.#retired.keepDamaged(name, folder.id);
       if (folder?.kind === 'stray') {
         this.#reporter.warn({ folder: name }, 'a folder of an unknown topic was set aside before');
       }

@@ -1,6 +1,6 @@
 import { FileError, type FileSystem } from '../env/ports.ts';
-import type { TopicId } from '../model/ids.ts';
-import { retiredFolder } from './file-names.ts';
+import type { PartitionId, TopicId } from '../model/ids.ts';
+import { type Retirement, retiredFolder } from './file-names.ts';
 import type { LogReporter } from './log-reporter.ts';
 import { SerialLane } from './serial-lane.ts';
 
@@ -11,6 +11,8 @@ export class RetiredFolders {
   readonly #reporter: LogReporter;
   /** Removes one folder at a time. */
   readonly #removals = new SerialLane();
+  /** The folders of damaged logs that are kept for now, by name. */
+  readonly #damaged = new Map<string, PartitionId>();
 
   constructor(directory: string, files: FileSystem, reporter: LogReporter) {
     this.#directory = directory;
@@ -29,7 +31,7 @@ export class RetiredFolders {
   }
 
   /** Renames a folder if it exists. The caller makes the new name durable. */
-  async retire(name: string, topicId: TopicId, as: 'delete' | 'stray'): Promise<void> {
+  async retire(name: string, topicId: TopicId, as: Retirement): Promise<void> {
     const from = `${this.#directory}/${name}`;
     const retired = retiredFolder(name, topicId, as);
     const to = `${this.#directory}/${retired}`;
@@ -37,6 +39,28 @@ export class RetiredFolders {
     // An earlier replica of the same partition may still be there under this name.
     if (as === 'delete' && (await this.#files.stat(to)) !== undefined) await this.remove(retired);
     await this.#files.rename(from, to);
+  }
+
+  /** The bytes of all files in a folder. A log that failed its recovery does not know its size. */
+  async sizeOf(name: string): Promise<number> {
+    const folder = `${this.#directory}/${name}`;
+    let bytes = 0;
+    for (const file of await this.#files.list(folder).catch(ifMissing([]))) {
+      bytes += (await this.#files.stat(`${folder}/${file}`))?.size ?? 0;
+    }
+    return bytes;
+  }
+
+  keepDamaged(name: string, id: PartitionId): void {
+    this.#damaged.set(name, id);
+  }
+
+  removeDamaged(isNeeded: (id: PartitionId) => boolean): void {
+    for (const [name, id] of this.#damaged) {
+      if (isNeeded(id)) continue;
+      this.#damaged.delete(name);
+      this.removeLater(name);
+    }
   }
 
   removeLater(name: string): void {

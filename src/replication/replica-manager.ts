@@ -17,6 +17,7 @@ import {
   type DamagedReplica,
   type NodeId,
   type Offset,
+  type PartitionId,
   partitionName,
   type TopicId,
   type TopicPartition,
@@ -267,6 +268,7 @@ export class ReplicaManager implements LookupState {
       const hasStoodStill = nowMs - this.#lookedMs > 4 * LOOK_INTERVAL_MS;
       this.#lookedMs = nowMs;
       this.#network?.look();
+      this.#parts.logs.removeDamaged((id) => this.#isCatchingUp(id));
       for (const partition of this.partitions()) {
         partition.expire(nowMs);
         const { inSync, log } = partition;
@@ -276,6 +278,11 @@ export class ReplicaManager implements LookupState {
       }
       this.#lookLater();
     });
+  }
+
+  #isCatchingUp({ topicId, partition }: PartitionId): boolean {
+    const state = this.#image.topics.get(topicId)?.partitions[partition];
+    return state?.replicas.includes(this.nodeId) === true && !state.isr.includes(this.nodeId);
   }
 
   /** Topics may have been deleted since the logs were opened, and others have their names now. */
@@ -356,7 +363,8 @@ export class ReplicaManager implements LookupState {
   #removeReplica({ name, topicId }: TopicImage, index: number, reason: string): void {
     const { logs, background, logger } = this.#parts;
     const topicPartition = { topic: name, partition: index };
-    if (logs.log(topicPartition)?.topicId !== topicId) return;
+    const log = logs.log(topicPartition);
+    if (log?.topicId !== topicId) return;
     logger.warn({ partition: partitionName(topicPartition), reason }, 'a replica is removed');
     const partition = this.partition(name, index);
     if (partition !== undefined) {
@@ -364,7 +372,8 @@ export class ReplicaManager implements LookupState {
       partition.resign(Errors.NOT_LEADER_OR_FOLLOWER);
       this.#partitions.get(name)![index] = undefined;
     }
-    background('remove a replica', logs.delete(topicPartition, topicId));
+    // The leader may turn out to be damaged too, in records that are sound here.
+    background('remove a replica', logs.delete(topicPartition, topicId, log.isDamaged));
   }
 
   #replica(topic: TopicImage, index: number, config: TopicLogConfig): Partition {

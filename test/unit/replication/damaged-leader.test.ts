@@ -6,6 +6,11 @@ import { DATA_DIR, hostOf, ServerCluster } from '../../support/server-cluster.ts
 const SEGMENT = `${DATA_DIR}/t-0/00000000000000000000.log`;
 const settings = { 'replica.lag.time.max.ms': '1000', 'log.tail.cache.bytes': '0' };
 
+const keptFolders = (cluster, id) =>
+  [...cluster.node(id).machine.disk.tree.find(DATA_DIR, 'look').entries.keys()].filter((name) =>
+    name.endsWith('-damaged'),
+  );
+
 /** A partition with the record "safe". */
 async function open(replicationFactor) {
   const cluster = new ServerCluster(3, [1, 2, 3]);
@@ -57,6 +62,7 @@ test.each(Array.from({ length: 17 }, (_, position) => position))(
     await cluster.run(admin.electLeaders());
     expect(await read()).toEqual(['safe']);
     expect((await partition()).leaderId).toBe(leaderId);
+    expect(keptFolders(cluster, leaderId)).toEqual([]);
   },
 );
 
@@ -75,4 +81,27 @@ test('new replicas of a damaged only copy get into sync once the damaged records
   await cluster.pass(10_000);
   expect((await partition()).isrIds).toHaveLength(3);
   expect(await read()).toEqual(['later']);
+});
+
+test('a damaged replica keeps its files, through a power cut, while its leader is damaged too', async () => {
+  const { cluster, admin, leaderId, replicaIds, send, flip, read } = await open(2);
+  await send('later');
+  await cluster.pass(3_000);
+  const follower = cluster.node(replicaIds.find((id) => id !== leaderId));
+  rotFile(follower.machine.disk.state, SEGMENT, { type: 'flip', position: 68, bit: 0 });
+  flip();
+  for (let restarts = 0; restarts < 2; restarts++) {
+    cluster.crash(leaderId, 'power');
+    await cluster.run(cluster.start(leaderId, settings));
+    await cluster.pass(5_000);
+  }
+  await expect(read()).rejects.toMatchObject({ code: 'CORRUPT_MESSAGE' });
+  const [kept] = keptFolders(cluster, leaderId);
+  const { tree } = cluster.node(leaderId).machine.disk;
+  const { content } = tree.find(SEGMENT.replace('t-0', kept), 'look');
+  expect(Buffer.from(content.read(0, content.size)).includes('safe')).toBe(true);
+
+  await cluster.run(admin.deleteTopics(['t']));
+  await cluster.pass(2_000);
+  expect(keptFolders(cluster, leaderId)).toEqual([]);
 });

@@ -1,6 +1,9 @@
 import type { Admin, CallOptions, VarveError } from '../client/main.ts';
 import type { TopicPartition } from '../model/ids.ts';
 
+/** Long enough for an election. */
+export const LEADERS_TIMEOUT_MS = 5_000;
+
 /** Where the records of a partition begin and end. */
 export interface PartitionOffsets {
   readonly topic: string;

@@ -121,12 +121,17 @@ export class Client {
   ): Replay<OutputOf<K>, OutputOf<V>> {
     const { from = 'earliest', ...others } = options;
     const checkpoint = typeof from === 'object' && 'offsets' in from ? from : undefined;
-    return new Replay(topic, checkpoint, this.admin(), (onWaiting) =>
-      this.#track((onClosed) => {
-        const start = typeof from === 'object' && 'offsets' in from ? 'earliest' : from;
-        const parts = { ...this.#consumerParts(onClosed), onWaiting };
-        return new Consumer({ ...others, topics: [topic], from: start }, this.#env, parts);
-      }),
+    return new Replay(
+      topic,
+      checkpoint,
+      this.admin(),
+      (onWaiting) =>
+        this.#track((onClosed) => {
+          const start = typeof from === 'object' && 'offsets' in from ? 'earliest' : from;
+          const parts = { ...this.#consumerParts(onClosed), onWaiting };
+          return new Consumer({ ...others, topics: [topic], from: start }, this.#env, parts);
+        }),
+      options.signal,
     );
   }
 

@@ -66,14 +66,18 @@ export class LeaderCalls {
   }
 
   /** The same, but an item whose leader does not serve it in time has the last error in place of an answer. */
-  callSome<Item extends TopicPartition, Request, Answer extends object>(
+  async callSome<Item extends TopicPartition, Request, Answer extends object>(
     method: PartitionsMethod<Request, Answer>,
     items: readonly Item[],
     requestOf: (items: readonly Item[]) => Request,
     isFinal: (answer: Answer, waited: Waited) => boolean,
     options: LeaderCallOptions,
   ): Promise<(Answer | VarveError)[]> {
-    return this.#call(method, items, requestOf, isFinal, options, true);
+    const answers = await this.#call(method, items, requestOf, isFinal, options, true);
+    // Any broker could have answered for such an item, so the whole cluster is out of reach.
+    const unled = items.findIndex((item) => this.#leaderOf(item) === undefined);
+    if (unled >= 0 && answers.every((answer) => VarveError.is(answer))) throw answers[unled];
+    return answers;
   }
 
   async #call<Item extends TopicPartition, Request, Answer extends object>(
@@ -100,11 +104,15 @@ export class LeaderCalls {
       const again: number[] = [];
       for (const [i, at] of left.entries()) {
         const answer = found[i]!;
-        answers[at] = answer;
         if (VarveError.is(answer)) {
           if (waited.isLate || !answer.retriable) throw answer;
+          // The last round may have had too little time to learn the reason.
+          answers[at] = (isOver && answers[at]) || answer;
           again.push(at);
-        } else if (!isFinal(answer, waited)) again.push(at);
+        } else {
+          answers[at] = answer;
+          if (!isFinal(answer, waited)) again.push(at);
+        }
       }
       if (again.length === 0 || isOver) return answers;
       for (const at of again) void this.#metadata.refresh(items[at]!.topic);
@@ -142,9 +150,9 @@ export class LeaderCalls {
     request: Request,
     options: LeaderCallOptions,
   ): Promise<Response | VarveError> {
-    if (leaderId === undefined) return await this.#channels.callAny(method, request, options);
     const timeoutMs = Math.min(options.timeoutMs, ATTEMPT_TIMEOUT_MS);
     try {
+      if (leaderId === undefined) return await this.#channels.callAny(method, request, options);
       return await this.#channels.callNode(leaderId, method, request, { ...options, timeoutMs });
     } catch (error) {
       options.signal?.throwIfAborted();

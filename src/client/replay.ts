@@ -1,4 +1,5 @@
 import type { Admin } from './admin.ts';
+import type { CallOptions } from './admin-calls.ts';
 import type { Consumer } from './consumer.ts';
 import type { ConsumerOptions, StartPosition } from './consumer-options.ts';
 import { argumentError, closedError, VarveError } from './errors.ts';
@@ -44,6 +45,7 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
   readonly #topic: string;
   readonly #from: Checkpoint | undefined;
   readonly #admin: Admin;
+  readonly #callOptions: CallOptions;
   readonly #consumer: Reading<K, V>;
   readonly #caughtUp = Promise.withResolvers<Checkpoint>();
   #start: Promise<void> | undefined;
@@ -59,7 +61,9 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
     from: Checkpoint | undefined,
     admin: Admin,
     consume: (onWaiting: () => void) => Reading<K, V>,
+    signal?: AbortSignal,
   ) {
+    this.#callOptions = signal === undefined ? {} : { signal };
     this.#topic = topicName(topic);
     this.#from = from;
     this.#admin = admin;
@@ -121,7 +125,7 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
 
   async #begin(): Promise<void> {
     const topic = this.#topic;
-    const [described] = await this.#admin.describeTopics([topic]);
+    const [described] = await this.#admin.describeTopics([topic], this.#callOptions);
     if (described!.error !== undefined) throw described!.error;
     const { topicId, partitions } = described!;
     this.#topicId = topicId;
@@ -134,7 +138,7 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
       throw new VarveError('INCONSISTENT_TOPIC_ID', text);
     }
     const asked = partitions.map(({ partition }) => ({ topic, partition, at: 'latest' as const }));
-    const ends = await this.#admin.listOffsets(asked);
+    const ends = await this.#admin.listOffsets(asked, this.#callOptions);
     const failed = ends.find(({ error }) => error !== undefined);
     if (failed?.error !== undefined) throw failed.error;
     const known = from?.offsets.slice(0, ends.length) ?? [];

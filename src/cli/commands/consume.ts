@@ -1,12 +1,14 @@
-import type { Client, Consumer } from '../../client/main.ts';
+import type { Client } from '../../client/main.ts';
 import type { Timer } from '../../env/ports.ts';
 import { ChunkedOutput } from '../chunked-output.ts';
 import type { CommandContext } from '../command-context.ts';
 import { type ConnectionOptions, withClient } from '../connection.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
+import { tellOffline } from '../offline-notice.ts';
+import { successes, throwIfAnyFailed } from '../outcomes.ts';
 import { addLine, type LineFormat } from '../record-lines.ts';
 import { clientPosition, type StartPosition } from '../start-position.ts';
-import { offsetsOf } from '../topic-offsets.ts';
+import { LEADERS_TIMEOUT_MS, offsetsOf, type PartitionOffsets } from '../topic-offsets.ts';
 
 export interface ConsumeOptions extends ConnectionOptions, LineFormat {
   /** Reads as a member of this group, which knows how far it is. */
@@ -29,11 +31,11 @@ export async function consume(
 ): Promise<void> {
   const membership = membershipOf(options);
   if (options.maxRecords === 0) return;
-  await withClient(context, options, (client) =>
-    membership === undefined
-      ? copyRecords(topic, options, context, client)
-      : copyShare(topic, membership, options, context, client),
-  );
+  await withClient(context, options, async (client) => {
+    await tellOffline(client, context, topic, options.partition);
+    if (membership === undefined) await copyRecords(topic, options, context, client);
+    else await copyShare(topic, membership, options, context, client);
+  });
 }
 
 interface Membership {
@@ -92,8 +94,12 @@ async function copyRecords(
 ): Promise<void> {
   const { partition, untilEnd, rack, maxRecords = Number.POSITIVE_INFINITY } = options;
   const { from = untilEnd ? 'earliest' : 'latest' } = options;
+  const starts = await lastStarts(topic, options, client, context);
+  const known = successes(starts);
+  const wanted = [partition === undefined ? topic : { topic, partition }];
   const consumer = client.consumer({
-    topics: [partition === undefined ? topic : { topic, partition }],
+    // Without its start, a partition would be read whole if it came back before the end.
+    topics: untilEnd && known.length < starts.length ? known : wanted,
     from: clientPosition(from, context.env.clock.wallMs()),
     ...(untilEnd ? { until: 'end' as const } : {}),
     ...(rack === undefined ? {} : { rack }),
@@ -104,9 +110,7 @@ async function copyRecords(
   const waiting = new WaitingNotice(topic, context);
   let left = maxRecords;
   try {
-    if (options.last !== undefined) {
-      await seekBack(topic, options.last, options, client, consumer, context.signal);
-    }
+    await Promise.all(known.map((start) => consumer.seek(start)));
     if (!untilEnd) waiting.begin();
     for await (const batch of consumer.batches()) {
       for (const record of batch.records) {
@@ -120,34 +124,31 @@ async function copyRecords(
       if (left === 0) break;
       if (!untilEnd) waiting.begin();
     }
+    if (untilEnd) throwIfAnyFailed(starts, context.errors);
   } finally {
     waiting.end();
     await consumer.close();
   }
 }
 
-async function seekBack(
+/** Where `--last` begins in each partition. Throws if no leader answers. */
+async function lastStarts(
   topic: string,
-  count: number,
-  { partition: only }: ConsumeOptions,
+  { partition: only, last }: ConsumeOptions,
   client: Client,
-  consumer: Consumer<'bytes', 'bytes'>,
-  signal: AbortSignal,
-): Promise<void> {
+  { signal, errors }: CommandContext,
+): Promise<(PartitionOffsets & { readonly offset: number })[]> {
+  if (last === undefined) return [];
   const admin = client.admin();
   const { partitions } = await admin.describeTopic(topic, { signal });
   const asked = partitions.filter(({ partition }) => only === undefined || partition === only);
   const found = await offsetsOf(
     admin,
     asked.map(({ partition }) => ({ topic, partition })),
-    { signal },
+    { signal, timeoutMs: LEADERS_TIMEOUT_MS },
   );
-  await Promise.all(
-    found.map(({ partition, earliest, latest, error }) => {
-      if (error !== undefined) throw error;
-      return consumer.seek({ topic, partition, offset: Math.max(earliest, latest - count) });
-    }),
-  );
+  if (successes(found).length === 0) throwIfAnyFailed(found, errors);
+  return found.map((one) => ({ ...one, offset: Math.max(one.earliest, one.latest - last) }));
 }
 
 const QUIET_MS = 1_000;
@@ -193,7 +194,7 @@ async function checkStart(
   const asked = partitions.filter(({ partition }) => only === undefined || partition === only);
   const ends = await admin.listOffsets(
     asked.map(({ partition }) => ({ topic, partition, at: 'latest' })),
-    { signal },
+    { signal, timeoutMs: LEADERS_TIMEOUT_MS },
   );
   const last = Math.max(
     ...ends.map(({ offset, error }) => (error === undefined ? offset : Infinity)),

@@ -2,14 +2,11 @@ import { formatColumns } from '../columns.ts';
 import type { CommandContext } from '../command-context.ts';
 import { type ConnectionOptions, withClient } from '../connection.ts';
 import { throwIfAnyFailed } from '../outcomes.ts';
-import { offsetsOf } from '../topic-offsets.ts';
+import { LEADERS_TIMEOUT_MS, offsetsOf } from '../topic-offsets.ts';
 
 export interface OffsetsOptions extends ConnectionOptions {
   readonly json?: boolean;
 }
-
-/** Long enough for an election. */
-const LEADERS_TIMEOUT_MS = 5_000;
 
 /** `varve offsets`: the first offset of each partition, and the one that its next record will have. */
 export async function showOffsets(

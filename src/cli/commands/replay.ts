@@ -4,6 +4,7 @@ import { ChunkedOutput } from '../chunked-output.ts';
 import type { CommandContext } from '../command-context.ts';
 import { type ConnectionOptions, withClient } from '../connection.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
+import { tellOffline } from '../offline-notice.ts';
 import { addLine, type LineFormat } from '../record-lines.ts';
 import { clientPosition, type StartPosition } from '../start-position.ts';
 
@@ -46,6 +47,7 @@ export async function replay(
     if (clock.monotonicMs() - savedMs >= SAVE_INTERVAL_MS) await save();
   };
   await withClient(context, options, async (client) => {
+    await tellOffline(client, context, topic);
     const records = client.replay(topic, {
       from: saved?.checkpoint ?? from,
       signal: context.signal,

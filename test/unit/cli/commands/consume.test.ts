@@ -157,6 +157,7 @@ test.each([
     });
   const silent = {
     admin: () => ({
+      describeTopics: async () => [],
       describeTopic: async () => ({ partitions: [{ partition: 0 }] }),
       listOffsets: (_: unknown, { signal }: { signal?: AbortSignal } = {}) => waiting(signal),
     }),

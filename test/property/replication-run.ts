@@ -1,4 +1,4 @@
-import { changeIsr } from '../../src/controller/change-isr.ts';
+import { changeIsr, type IsrChange } from '../../src/controller/change-isr.ts';
 import { ChangePlan } from '../../src/controller/change-plan.ts';
 import { electPreferred } from '../../src/controller/elect-leaders.ts';
 import { reassignPartitions } from '../../src/controller/reassign-partitions.ts';
@@ -53,6 +53,7 @@ export class ReplicationRun {
   readonly problems: string[] = [];
   acknowledged = 0;
   readonly #random: SimulatedRandom;
+  readonly #lostDisks: SimulatedRandom;
   readonly #scheduler: Scheduler;
   readonly #wires: Wires;
   readonly #metadata = ClusterMetadata.formed();
@@ -70,6 +71,9 @@ export class ReplicationRun {
   /** Who led the topic, by leader epoch. */
   readonly #leaders = new Map<number, number>();
   #incarnations = 0;
+  /** The run waits for the start of this node, so no fault may end it. */
+  #startingId = 0;
+  #isHealed = false;
   #records = 0;
   readonly #isCompacted: boolean;
   /** How often tombstones were dropped. */
@@ -80,6 +84,7 @@ export class ReplicationRun {
     this.#isCompacted = isCompacted;
     const random = new SimulatedRandom(seed);
     this.#random = random.fork('run');
+    this.#lostDisks = random.fork('lost disks');
     this.#faults = this.#drawFaults(random.fork('faults'));
     this.#slowDisk = { id: random.pick(IDS), delayMs: random.pick([0, 20, 100]) };
     this.#scheduler = new Scheduler(random);
@@ -336,11 +341,13 @@ export class ReplicationRun {
   async #start(node: Node): Promise<void> {
     const { id, logs } = node;
     const { machine } = logs;
+    this.#startingId = id;
     if (!machine.incarnation.isAlive) logs.env = machine.restart();
     const { delayMs } = this.#slowDisk;
     if (id === this.#slowDisk.id && delayMs > 0)
       machine.disk.plan({ operation: 'sync', path: /\.log$/, delayMs, times: Infinity });
     await logs.start();
+    await this.#perhapsLoseLogs(node);
     const { env } = logs;
     const transport = this.#wires.endOf(`${id}`, machine.incarnation, env.timers);
     const copyBytesPerSecond = this.#random.pick([0, 0, 500, 5_000]);
@@ -360,6 +367,7 @@ export class ReplicationRun {
           changeIsr: async (changes) => {
             const { brokerEpoch } = this.#metadata.broker(id);
             const request = { nodeId: nodeId(id), brokerEpoch, changes };
+            if (this.#lostDisks.chance(0.1)) await this.#overtake(id, changes[0]!);
             const isOnItsWay = this.#random.chance(0.1);
             const rows = this.#late(isOnItsWay ? 3_000 : 20).then(() => {
               const decided = this.#metadata.decide((image) => changeIsr(image, request));
@@ -380,7 +388,29 @@ export class ReplicationRun {
     await this.#scheduler.complete(transport.listen(`${id}:1`, table, roomyListener));
     this.#metadata.register(id, `i${++this.#incarnations}`);
     manager.start(this.#metadata.broker(id).brokerEpoch, this.#metadata.image);
+    this.#startingId = 0;
     this.#publish();
+  }
+
+  /** A proposal takes so long that the replicas which are to join may restart before it arrives. */
+  async #overtake(leader: number, { followers }: IsrChange): Promise<void> {
+    if (this.#isHealed) return;
+    for (const { nodeId: id } of followers) {
+      if (this.#state.isr.includes(id) || id === this.#startingId) continue;
+      this.#crash(this.#nodes.get(id)!, 'power');
+      this.#wires.cutOneWay(`${id}`, `${leader}`);
+    }
+    await this.#late(2_000);
+  }
+
+  /** A node on which no partition depends may come back with an empty disk. */
+  async #perhapsLoseLogs({ id, logs }: Node): Promise<void> {
+    if (this.#metadata.image.topics.size === 0 || !this.#lostDisks.chance(0.3)) return;
+    const { isr, eligible } = this.#state;
+    if (this.#metadata.broker(id).state !== 'fenced' || [...isr, ...eligible].includes(id)) return;
+    for (const { topicPartition, topicId } of [...logs.directory.logs()]) {
+      await logs.run(logs.directory.delete(topicPartition, topicId));
+    }
   }
 
   /** An answer, or a question, takes a while. */
@@ -410,6 +440,7 @@ export class ReplicationRun {
   }
 
   async #heal(): Promise<void> {
+    this.#isHealed = true;
     this.#wires.mend();
     for (const node of this.#nodes.values()) node.deafUntilMs = 0;
     await this.#bringBack(Number.POSITIVE_INFINITY);

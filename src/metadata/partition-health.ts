@@ -92,6 +92,15 @@ export function countLagging(image: MetadataImage, node: NodeId): number {
   return count;
 }
 
+/** How many partitions of the cluster are moving to other brokers. */
+export function countMoving(image: MetadataImage): number {
+  let count = 0;
+  for (const { partitions } of image.topics.values()) {
+    for (const { adding, removing } of partitions) if (adding.length + removing.length > 0) count++;
+  }
+  return count;
+}
+
 /** How many partitions of the cluster have each problem. */
 export function countAilments(image: MetadataImage): Readonly<Record<Ailment, number>> {
   const counts = { offline: 0, 'below-minimum': 0, 'under-replicated': 0 };

@@ -1,7 +1,12 @@
 import type { Broker } from '../broker/broker.ts';
 import type { MetadataReplica } from '../controller/metadata-replica.ts';
 import { fencedBrokers } from '../metadata/image.ts';
-import { ailments, countAilments, countLagging } from '../metadata/partition-health.ts';
+import {
+  ailments,
+  countAilments,
+  countLagging,
+  countMoving,
+} from '../metadata/partition-health.ts';
 import type { RaftStorage } from '../quorum/raft-storage.ts';
 import { type Metrics, readGauge, readGauges } from '../telemetry/metrics.ts';
 import { SERVER_VERSION } from './version.ts';
@@ -44,6 +49,11 @@ export function registerBrokerMetrics(metrics: Metrics, broker: Broker): void {
   gauge('varve_broker_leader_partitions', 'Partitions that it leads.', () => broker.leaderCount);
   gauge('varve_broker_lagging_replicas', 'Replicas here that are not in sync.', () =>
     countLagging(broker.image, broker.nodeId),
+  );
+  gauge(
+    'varve_broker_moving_partitions',
+    'Partitions of the cluster that a reassignment or drain is moving.',
+    () => countMoving(broker.image),
   );
   const fenced = (): number => fencedBrokers(broker.image).length;
   gauge('varve_broker_fenced_brokers', 'Brokers of the cluster that are out of service.', fenced);

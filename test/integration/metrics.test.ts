@@ -43,6 +43,16 @@ test('metrics and probes follow the records and replicas of a cluster', async ()
   expect(await total('varve_server_connections{kind="peer"}')).toBeGreaterThan(0);
   await until('one node leads', async () => (await total('varve_quorum_is_leader')) === 1);
 
+  expect(await metric(leader, 'varve_broker_moving_partitions')).toBe(0);
+  const lagging = replicaIds.find((id) => id !== leaderId);
+  await admin.reassignPartitions({
+    partitions: [{ topic: 't', partition: 0, replicaIds: [lagging] }],
+  });
+  await until(
+    'it moves',
+    async () => (await metric(leader, 'varve_broker_moving_partitions')) === 1,
+  );
+
   await admin.deleteTopic('t');
   await until('its series end', async () => !(await metricsOf(leader)).includes('topic="t"'));
   await until('nothing lags', async () => (await probe('/readyz/replicas')) === 200);

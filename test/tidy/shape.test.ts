@@ -10,6 +10,7 @@ const tests = filesUnder('test', ['.ts']);
 const untested: ReadonlyMap<string, string> = new Map([
   ['src/env/ports.ts', 'interfaces; the contract is tested through every twin'],
   ['src/rpc/transport.ts', 'interfaces; the contract is tested through every twin'],
+  ['src/server/server-metrics.ts', 'a list of gauges; integration/metrics.test.ts reads them'],
 ]);
 
 const file = (path: string, text: string) => ({ path, text });

@@ -5,6 +5,7 @@ import {
   type TopicImage,
 } from '../metadata/image.ts';
 import type { PartitionChangeRecord, ReplicaAssignment } from '../metadata/metadata-records.ts';
+import { isMoving } from '../metadata/partition-health.ts';
 import { minInSyncOf } from '../metadata/topic-safety.ts';
 import { type DamagedReplica, leaderEpoch, type NodeId } from '../model/ids.ts';
 
@@ -79,7 +80,7 @@ function arrived(
   wanted: WantedLeadership,
 ): WantedLeadership {
   const { replicas, adding, removing } = wanted.assignment ?? before;
-  if (adding.length + removing.length === 0 || wanted.leader === null) return wanted;
+  if (!isMoving({ adding, removing }) || wanted.leader === null) return wanted;
   const target = replicas.filter((node) => !removing.includes(node));
   const isr = target.filter((node) => wanted.isr.includes(node));
   const next = isr.find((node) => isActive(image.brokers.get(node)));

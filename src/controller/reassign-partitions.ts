@@ -7,6 +7,7 @@ import {
   topicByName,
 } from '../metadata/image.ts';
 import type { ReplicaAssignment } from '../metadata/metadata-records.ts';
+import { isMoving } from '../metadata/partition-health.ts';
 import { minInSyncOf } from '../metadata/topic-safety.ts';
 import { type NodeId, partitionName, type TopicPartition } from '../model/ids.ts';
 import type { ChangePlan } from './change-plan.ts';
@@ -170,7 +171,7 @@ function checkedMove(
 
 function takeBack(plan: ChangePlan, topic: TopicImage, index: number): Refusal | null {
   const partition = topic.partitions[index]!;
-  if (partition.adding.length + partition.removing.length === 0) {
+  if (!isMoving(partition)) {
     const name = partitionName({ topic: topic.name, partition: index });
     return refuse('NO_REASSIGNMENT_IN_PROGRESS', `${name} is not being moved`);
   }

@@ -9,10 +9,8 @@ import {
   type NodeId,
   partitionName,
 } from '../model/ids.ts';
+import { nameList } from '../model/name-list.ts';
 import { giveUpReplicas } from './partition-changes.ts';
-
-/** How many partitions an error names. The others are only counted. */
-const NAMED_MAX = 10;
 
 /**
  * Gives up the data directory of a broker that an operator has declared lost. Its replicas no
@@ -77,7 +75,6 @@ function replicasOf(image: MetadataImage, nodeId: NodeId): DamagedReplica[] {
     }
   }
   if (only.length === 0) return replicas;
-  const more = only.length > NAMED_MAX ? ` and ${only.length - NAMED_MAX} more` : '';
-  const detail = `only broker ${nodeId} has all records of ${only.slice(0, NAMED_MAX).join(', ')}${more}: start it with its data directory, or give them up first with "varve partition begin-anew"`;
+  const detail = `only broker ${nodeId} has all records of ${nameList(only)}: start it with its data directory, or give them up first with "varve partition begin-anew"`;
   throw new ApiError(Errors.INVALID_REQUEST, detail);
 }

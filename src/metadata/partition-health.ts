@@ -1,5 +1,6 @@
 import type { NodeId } from '../model/ids.ts';
 import type { MetadataImage, PartitionImage } from './image.ts';
+import type { ReplicaAssignment } from './metadata-records.ts';
 import { minInSyncOf } from './topic-safety.ts';
 
 /** The states of a partition's replicas, as clients see them. */
@@ -92,11 +93,16 @@ export function countLagging(image: MetadataImage, node: NodeId): number {
   return count;
 }
 
+export const isMoving = ({
+  adding,
+  removing,
+}: Pick<ReplicaAssignment, 'adding' | 'removing'>): boolean => adding.length + removing.length > 0;
+
 /** How many partitions of the cluster are moving to other brokers. */
 export function countMoving(image: MetadataImage): number {
   let count = 0;
   for (const { partitions } of image.topics.values()) {
-    for (const { adding, removing } of partitions) if (adding.length + removing.length > 0) count++;
+    for (const partition of partitions) if (isMoving(partition)) count++;
   }
   return count;
 }

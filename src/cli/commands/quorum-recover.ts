@@ -1,4 +1,5 @@
 import { resolve } from 'node:path';
+import { nameList } from '../../model/name-list.ts';
 import { Survivor, type SurvivorReport } from '../../server/quorum-recovery.ts';
 import type { CommandContext } from '../command-context.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
@@ -7,9 +8,6 @@ export interface QuorumRecoverOptions {
   readonly yes?: boolean;
   readonly json?: boolean;
 }
-
-/** How many partitions a line names. `--json` names all. */
-const NAMED_MAX = 10;
 
 /** `varve quorum recover`: without `--yes` it only says what may be missing, and fails. */
 export async function recoverQuorum(
@@ -58,6 +56,5 @@ Last, give the voters their votes again: "varve quorum add-voter ID".
 `;
 
 function list(names: readonly string[]): string {
-  const more = names.length > NAMED_MAX ? ` and ${names.length - NAMED_MAX} more` : '';
-  return names.slice(0, NAMED_MAX).join(', ') + more || 'none';
+  return nameList(names) || 'none';
 }

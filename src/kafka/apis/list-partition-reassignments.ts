@@ -1,4 +1,5 @@
 import { topicByName } from '../../metadata/image.ts';
+import { isMoving } from '../../metadata/partition-health.ts';
 import { type Api, api } from '../api.ts';
 import { array, arrayOf, int16, int32, string } from '../fields.ts';
 import { errorFields } from '../kafka-errors.ts';
@@ -44,7 +45,7 @@ export const listPartitionReassignments: Api = api(
       const known = topicByName(image, name)?.partitions ?? [];
       const partitions = partitionIndexes.flatMap((partitionIndex) => {
         const { replicas = [], adding = [], removing = [] } = known[partitionIndex] ?? {};
-        if (adding.length + removing.length === 0) return [];
+        if (!isMoving({ adding, removing })) return [];
         const move = { addingReplicas: adding, removingReplicas: removing };
         return [{ partitionIndex, replicas, ...move }];
       });

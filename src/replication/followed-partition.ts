@@ -76,7 +76,7 @@ export class FollowedPartition {
       const outcome = this.#append(bytes, hasClaimedTimes);
       if (!outcome.ok) {
         const isElsewhere = outcome.row === Errors.OFFSET_OUT_OF_RANGE;
-        if (isElsewhere && this.#beginsWithin(bytes)) return 'begin with it';
+        if (isElsewhere && this.#beginsWithin(bytes, logStartOffset)) return 'begin with it';
         this.#refused(outcome);
         return 'try later';
       }
@@ -106,8 +106,8 @@ export class FollowedPartition {
   }
 
   /**
-   * The leader's log starts within a batch, and this one is empty: takes the batch in whole. Its first records are
-   * deleted here, too, as soon as it is flushed.
+   * The leader's log starts within a batch, and this one has no records from there on: takes the batch in whole.
+   * Its first records are deleted here, too, as soon as it is flushed.
    */
   async beginWith({ records, hasClaimedTimes }: ReplicaPush): Promise<void> {
     const { partition } = this;
@@ -164,9 +164,11 @@ export class FollowedPartition {
     return bytes;
   }
 
-  #beginsWithin(batches: Uint8Array): boolean {
+  #beginsWithin(batches: Uint8Array, leaderLogStart: Offset): boolean {
     const { logStartOffset, logEndOffset } = this.partition.log;
-    if (logStartOffset !== logEndOffset || this.partition.isCutting) return false;
+    // The leader has no epochs below its start, so it cannot tell where the logs part down there.
+    const hasRecords = logEndOffset > Math.max(logStartOffset, leaderLogStart);
+    if (hasRecords || this.partition.isCutting) return false;
     const first = new BatchView(batches, 0);
     return first.baseOffset < logEndOffset && first.nextOffset > logEndOffset;
   }

@@ -88,6 +88,19 @@ test('a log that starts within a batch at the leader gets that batch, and starts
   expect(log.logStartOffset).toBe(7);
 });
 
+// Found by seed 921 of the property test of replication.
+test('records that differ below the start of the leader give way to the batch in which it starts', async () => {
+  const { world, followed, batches, push, log } = await following(10, 1);
+  log.append(makeBatch({ count: 7 }), leaderEpoch(0), 'client');
+  await world.pass(100);
+  expect(followed.take(push(batches, { logStartOffset: offset(6) }))).toBe('try later');
+  const first = push(batches, { logStartOffset: offset(7) });
+  expect(followed.take(first)).toBe('begin with it');
+  await world.scheduler.complete(followed.beginWith(first));
+  await world.pass(100);
+  expect(await world.bytesOf(2)).toEqual(await world.bytesOf(1));
+});
+
 test('the start of the log follows the leader, also if that moves it again meanwhile', async () => {
   const { world, followed, batches, push, log } = await following(1, 1, 1, 1);
   followed.take(push(batches));

@@ -20,11 +20,12 @@ export function flipBit(disk: DiskState, random: SimulatedRandom): string | unde
 }
 
 /** Leaves out the bytes above the durable marks: after a crash, damage there passes for a torn write. */
-function* markedSegments({ tree }: DiskState): Iterable<{ path: string; bytes: number }> {
-  const data = tree.find(DATA_DIR, 'rot');
+function* markedSegments(disk: DiskState): Iterable<{ path: string; bytes: number }> {
+  const data = disk.tree.find(DATA_DIR, 'rot');
   if (data?.kind !== 'directory') return;
   const marks = data.entries.get(MARKS_FILE);
-  if (marks?.kind !== 'file') return;
+  // A power cut would bring back older marks while the rename of these is not durable.
+  if (marks?.kind !== 'file' || marks !== disk.names.durableEntries(data).get(MARKS_FILE)) return;
   for (const [name, mark] of decodeMarks(marks.content.read(0, marks.content.size)).logs) {
     const folder = data.entries.get(name);
     if (folder?.kind !== 'directory' || SPARED.includes(mark.topicPartition.topic)) continue;

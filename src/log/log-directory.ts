@@ -164,6 +164,11 @@ export class LogDirectory {
     this.#shared = {
       config,
       space,
+      makeRoom: (topicId, partition) =>
+        this.#retired.removeDamaged(
+          'the new copy needs the space',
+          (id) => id.topicId === topicId && id.partition === partition,
+        ),
       clock,
       files,
       health,
@@ -286,7 +291,7 @@ export class LogDirectory {
    * Takes a log out of service at once and deletes it durably. Its files are removed later. Does
    * nothing if the partition has no log of that topic.
    *
-   * @param isDamaged the files stay until `removeDamaged`, if the disk has room for a second copy
+   * @param isDamaged the files stay until `removeDamaged`, or until the next log of the partition needs their space
    */
   async delete(topicPartition: TopicPartition, topicId: TopicId, isDamaged = false): Promise<void> {
     const name = partitionName(topicPartition);
@@ -295,15 +300,14 @@ export class LogDirectory {
     this.#logs.delete(name);
     this.#changed.delete(log);
     const earlier = this.#leaving.get(name);
-    const aside = retiredFolder(name, topicId, 'damaged');
     let isKept = false;
     const retired = this.#shared.health.guard(async () => {
       // First, so that the log refuses everything from now on.
       await log.discard();
       // An older log of the same name may still be on its way out of this folder.
       await earlier;
-      isKept = isDamaged && (await this.#canKeep(name, aside));
-      await this.#retired.retire(name, topicId, isKept ? 'damaged' : 'delete');
+      isKept = isDamaged && (await this.#retired.retire(name, topicId, 'damaged'));
+      if (!isKept) await this.#retired.retire(name, topicId, 'delete');
       // This also makes the new folder name durable. If a power cut keeps only one of the two, the
       // next start removes the rest, as the owner says that the topic is deleted.
       await this.#marksFile.save();
@@ -314,13 +318,14 @@ export class LogDirectory {
     } finally {
       if (this.#leaving.get(name) === retired) this.#leaving.delete(name);
     }
-    if (isKept) this.#retired.keepDamaged(aside, { topicId, partition: topicPartition.partition });
+    const id = { topicId, partition: topicPartition.partition };
+    if (isKept) this.#retired.keepDamaged(retiredFolder(name, topicId, 'damaged'), id);
     else this.#retired.removeLater(retiredFolder(name, topicId, 'delete'));
   }
 
   /** Removes the kept files of damaged logs, except those that are still needed. */
   removeDamaged(isNeeded: (id: PartitionId) => boolean): void {
-    this.#retired.removeDamaged(isNeeded);
+    this.#retired.removeDamaged('the replica is in sync or gone', (id) => !isNeeded(id));
   }
 
   /**
@@ -353,14 +358,6 @@ export class LogDirectory {
       // A disk failure was already reported.
       if (this.failure === null) throw error;
     }
-  }
-
-  /** A folder that is kept already wins: the log that came after it was never complete. */
-  async #canKeep(name: string, aside: string): Promise<boolean> {
-    const { files } = this.#ports;
-    if ((await files.stat(`${this.path}/${aside}`)) !== undefined) return false;
-    const bytes = await this.#retired.sizeOf(name);
-    return (await this.space()).freeBytes > bytes + this.#settings.config.diskFreeMinBytes;
   }
 
   async #open(): Promise<void> {

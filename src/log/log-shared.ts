@@ -1,4 +1,5 @@
 import type { Clock, FileSystem } from '../env/ports.ts';
+import type { TopicId } from '../model/ids.ts';
 import type { CommitJournal } from './commit-journal.ts';
 import type { DiskHealth } from './disk-health.ts';
 import type { DiskSpace } from './disk-space.ts';
@@ -25,6 +26,8 @@ export interface LogShared {
   readonly files: FileSystem;
   readonly health: DiskHealth;
   readonly space: DiskSpace;
+  /** Removes the damaged files that are kept of a partition, as its log has no space. */
+  makeRoom(topicId: TopicId, partition: number): void;
   readonly flusher: Flusher;
   readonly journal: CommitJournal;
   readonly readers: SegmentReaders;

@@ -240,7 +240,10 @@ export class Log implements Flushable, Markable, HandleHolder, JournalUser {
       return { ok: false, row: Errors.BROKER_OVERLOADED, detail };
     }
     const shortage = this.#shared.space.take(records.length);
-    if (shortage !== null) return { ok: false, row: Errors.DISK_FULL, detail: shortage };
+    if (shortage !== null) {
+      this.#shared.makeRoom(this.topicId, this.topicPartition.partition);
+      return { ok: false, row: Errors.DISK_FULL, detail: shortage };
+    }
     const outcome = this.#appender.append(records, epoch, origin, this.#config);
     if (outcome.ok && !outcome.duplicate) this.#shared.flusher.schedule(this);
     return outcome;

@@ -30,48 +30,42 @@ export class RetiredFolders {
     return this.#removals.run(() => Promise.resolve());
   }
 
-  /** Renames a folder if it exists. The caller makes the new name durable. */
-  async retire(name: string, topicId: TopicId, as: Retirement): Promise<void> {
+  /** Renames a folder, and returns whether it did. The caller makes the new name durable. */
+  async retire(name: string, topicId: TopicId, as: Retirement): Promise<boolean> {
     const from = `${this.#directory}/${name}`;
     const retired = retiredFolder(name, topicId, as);
     const to = `${this.#directory}/${retired}`;
-    if ((await this.#files.stat(from)) === undefined) return;
+    if ((await this.#files.stat(from)) === undefined) return false;
     // An earlier replica of the same partition may still be there under this name.
-    if (as === 'delete' && (await this.#files.stat(to)) !== undefined) await this.remove(retired);
-    await this.#files.rename(from, to);
-  }
-
-  /** The bytes of all files in a folder. A log that failed its recovery does not know its size. */
-  async sizeOf(name: string): Promise<number> {
-    const folder = `${this.#directory}/${name}`;
-    let bytes = 0;
-    for (const file of await this.#files.list(folder).catch(ifMissing([]))) {
-      bytes += (await this.#files.stat(`${folder}/${file}`))?.size ?? 0;
+    if (as !== 'stray' && (await this.#files.stat(to)) !== undefined) {
+      // A damaged one stays, as the log that came after it was never in sync.
+      if (as === 'damaged') return false;
+      await this.remove(retired);
     }
-    return bytes;
+    await this.#files.rename(from, to);
+    return true;
   }
 
   keepDamaged(name: string, id: PartitionId): void {
     this.#damaged.set(name, id);
+    this.#reporter.warn({ folder: name }, 'the files of a damaged replica are kept for now');
   }
 
-  removeDamaged(isNeeded: (id: PartitionId) => boolean): void {
+  removeDamaged(reason: string, isChosen: (id: PartitionId) => boolean): void {
     for (const [name, id] of this.#damaged) {
-      if (isNeeded(id)) continue;
+      if (!isChosen(id)) continue;
       this.#damaged.delete(name);
-      this.removeLater(name);
+      this.#reporter.warn({ folder: name, reason }, 'the files of a damaged replica are removed');
+      this.#later(name, async () => {
+        // Otherwise a crash would leave a part of the files, and the next start would keep that.
+        await this.retire(name, id.topicId, 'delete');
+        await this.remove(retiredFolder(name, id.topicId, 'delete'));
+      });
     }
   }
 
   removeLater(name: string): void {
-    void this.#removals.run(async () => {
-      try {
-        await this.remove(name);
-      } catch (error) {
-        if (!(error instanceof FileError)) throw error;
-        this.#reporter.warn({ folder: name, err: error }, 'cannot remove a deleted partition yet');
-      }
-    });
+    this.#later(name, () => this.remove(name));
   }
 
   async remove(name: string): Promise<void> {
@@ -80,6 +74,17 @@ export class RetiredFolders {
       await this.#files.removeFile(`${folder}/${file}`).catch(ifMissing(undefined));
     }
     await this.#files.removeDirectory(folder).catch(ifMissing(undefined));
+  }
+
+  #later(folder: string, remove: () => Promise<void>): void {
+    void this.#removals.run(async () => {
+      try {
+        await remove();
+      } catch (error) {
+        if (!(error instanceof FileError)) throw error;
+        this.#reporter.warn({ folder, err: error }, 'cannot remove a deleted partition yet');
+      }
+    });
   }
 }
 

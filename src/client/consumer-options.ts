@@ -15,13 +15,14 @@ export type TopicChoice = string | { readonly topic: string; readonly partition?
 
 /**
  * Where to begin: at the first record there is, after the last one, at an offset, or at the first
- * record of a time or later (after the last one if there is none).
+ * record of a time or later (after the last one if there is none), or so many offsets before the end.
  */
 export type StartPosition =
   | 'earliest'
   | 'latest'
   | { readonly offset: number }
-  | { readonly timestampMs: number };
+  | { readonly timestampMs: number }
+  | { readonly last: number };
 
 export interface ConsumerOptions<
   K extends Serialization = 'bytes',
@@ -150,8 +151,9 @@ export function startPosition(from: StartPosition, name = 'from'): StartPosition
         timestampMs: wholeNumber('a timestampMs to read from', from.timestampMs, { min: 0 }),
       };
     }
+    if ('last' in from) return { last: wholeNumber('`last`', from.last, { min: 0 }) };
   }
   throw argumentError(
-    `a position is 'earliest', 'latest', {offset} or {timestampMs}, not ${JSON.stringify(from)}`,
+    `a position is 'earliest', 'latest', {offset}, {timestampMs} or {last}, not ${JSON.stringify(from)}`,
   );
 }

@@ -7,7 +7,6 @@ import {
   type ConsumerOptions,
   type ConsumerSettings,
   consumerSettings,
-  type StartPosition,
   startPosition,
 } from './consumer-options.ts';
 import {
@@ -18,6 +17,7 @@ import {
 } from './consumer-pullers.ts';
 import { argumentError, closedError, VarveError } from './errors.ts';
 import { Fetcher, type FetcherParts } from './fetcher.ts';
+import type { LookupPosition } from './offset-lookup.ts';
 import { partitionIndex, topicName } from './options.ts';
 import { PartitionReader, ReaderTable, type ReadRange } from './partition-reader.ts';
 import { PullIterator } from './pull-iterator.ts';
@@ -68,7 +68,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
   #fetcher: Fetcher | undefined;
   /** Partitions that had no leader at the start, and where they are to begin. */
   #late: readonly PartitionReader[] = [];
-  #lateFrom: StartPosition = 'earliest';
+  #lateFrom: LookupPosition = 'earliest';
   #isIterating = false;
   #closed = false;
 
@@ -245,13 +245,13 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
     const readers = partitions.map((one, at) => this.#add(one, ids.get(one.topic)!, ranges[at]));
     this.#late = readers.filter(({ isPlaced }) => !isPlaced);
     // Records that are written meanwhile are not to be missed.
-    this.#lateFrom = from === 'latest' ? { timestampMs: startMs } : from;
+    this.#lateFrom = pinned(from, startMs);
   }
 
   /** Where partitions are to be read; undefined for those whose leaders have not answered in time. */
   async #findRanges(
     partitions: readonly TopicPartition[],
-    from: StartPosition,
+    from: LookupPosition,
     timeoutMs: number,
   ): Promise<(ReadRange | undefined)[]> {
     const { untilEnd, readCommitted } = this.#settings;
@@ -335,6 +335,12 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
     if (reader !== undefined) return reader;
     throw argumentError(`${nameOf(place)} is not among the partitions of this consumer`);
   }
+}
+
+/** A position that counts from the end, with the end as it was at that time. */
+function pinned(from: LookupPosition, timestampMs: number): LookupPosition {
+  if (from === 'latest') return { timestampMs };
+  return typeof from === 'object' && 'last' in from ? { ...from, timestampMs } : from;
 }
 
 function chosenPartitions(

@@ -75,7 +75,7 @@ export class VarveError extends Error {
 /** @param subject what failed, such as `orders-3`; stands before the text of the broker */
 export function errorOfMessage(message: ErrorMessage, subject: string): VarveError {
   const { row, message: text } = fromErrorMessage(message);
-  return errorOfRow(row, `${subject}: ${text}`);
+  return errorOfRow(row, text.startsWith(`${subject} `) ? text : `${subject}: ${text}`);
 }
 
 export function errorOfRow(row: ErrorRow, message: string, options?: ErrorOptions): VarveError {

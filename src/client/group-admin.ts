@@ -292,7 +292,7 @@ export class GroupAdmin {
         places.map(({ topic, partition, to }) => ({ topic, partition, at: spec(to) })),
         options,
       );
-    const starts = await ask((to) => (hasOffset(to) ? 'earliest' : to));
+    const starts = await ask((to) => (countsOffsets(to) ? 'earliest' : to));
     const ends = await ask(() => 'latest');
     return places.map(({ topic, partition, to }, at) => {
       const [start, end] = [starts[at]!, ends[at]!];
@@ -300,7 +300,7 @@ export class GroupAdmin {
       if (error !== undefined) return { topic, partition, offset: -1, error };
       // No record is as late as the time asked for: the group goes on with the next one that comes.
       const found = start.offset < 0 ? end.offset : start.offset;
-      const offset = hasOffset(to) ? to.offset : found;
+      const offset = countsOffsets(to) ? countedOffset(to, found, end.offset) : found;
       if (offset >= found && offset <= end.offset) return { topic, partition, offset, error };
       const detail = `${topic}-${partition} has offsets from ${start.offset} to ${end.offset}, not ${offset}`;
       const refused = new VarveError('OFFSET_OUT_OF_RANGE', detail);
@@ -394,8 +394,13 @@ function lagOf(offset: number, endOffset: number): number {
   return offset < 0 || endOffset < 0 ? -1 : Math.max(0, endOffset - offset);
 }
 
-const hasOffset = (to: StartPosition): to is { readonly offset: number } =>
-  typeof to === 'object' && 'offset' in to;
+type Counted = { readonly offset: number } | { readonly last: number };
+
+const countsOffsets = (to: StartPosition): to is Counted =>
+  typeof to === 'object' && !('timestampMs' in to);
+
+const countedOffset = (to: Counted, start: number, end: number): number =>
+  'offset' in to ? to.offset : Math.max(start, end - to.last);
 
 type Item = TopicPartition & { readonly error?: ErrorMessage | undefined };
 

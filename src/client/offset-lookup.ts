@@ -12,6 +12,11 @@ export interface OffsetLookupOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
+/** With `last`, a `timestampMs` counts back from that time instead of from the end. */
+export type LookupPosition =
+  | StartPosition
+  | { readonly last: number; readonly timestampMs: number };
+
 /**
  * Asks the leaders of partitions for offsets, and again for those that have none at the moment or are,
  * for a few seconds, not known.
@@ -37,7 +42,7 @@ export class OffsetLookup {
   /** The same, but undefined for partitions whose leaders have not answered in time. */
   findSome(
     partitions: readonly TopicPartition[],
-    from: StartPosition,
+    from: LookupPosition,
     options: OffsetLookupOptions,
   ): Promise<(number | undefined)[]> {
     return this.#find(partitions, from, options, true);
@@ -45,11 +50,21 @@ export class OffsetLookup {
 
   async #find(
     partitions: readonly TopicPartition[],
-    from: StartPosition,
+    from: LookupPosition,
     options: OffsetLookupOptions,
     someAreEnough: boolean,
   ): Promise<(number | undefined)[]> {
     if (typeof from === 'object' && 'offset' in from) return partitions.map(() => from.offset);
+    if (typeof from === 'object' && 'last' in from) {
+      const end = 'timestampMs' in from ? { timestampMs: from.timestampMs } : 'latest';
+      const ends = await this.#find(partitions, end, options, someAreEnough);
+      const answered = partitions.filter((_, at) => ends[at] !== undefined);
+      const firsts = (await this.#find(answered, 'earliest', options, someAreEnough)).values();
+      return ends.map((offset) => {
+        const first = offset === undefined ? undefined : firsts.next().value;
+        return first === undefined ? undefined : Math.max(first, offset! - from.last);
+      });
+    }
     const spec =
       typeof from === 'object' ? { timestampMs: from.timestampMs } : { [from]: true as const };
     const offsets = await this.#ask(partitions, spec, options, someAreEnough);

@@ -19,12 +19,10 @@ test('readers serve the partitions that have a leader, and name the other', asyn
   const replay = client.replay('t', { signal: AbortSignal.timeout(500) });
   await expect(Array.fromAsync(replay)).rejects.toMatchObject({ name: 'TimeoutError' });
 
-  const [all, last] = await Promise.all([
-    cluster.try(1, 'consume', 't', '--from', 'earliest', '--max-records', '4'),
-    cluster.try(1, 'consume', 't', '--last', '1', '--until-end'),
-  ]);
+  const last = cluster.try(1, 'consume', 't', '--last', '1', '--max-records', '3');
+  const all = await cluster.try(1, 'consume', 't', '--from', 'earliest', '--max-records', '4');
   expect(all).toMatchObject({ code: 0, stderr: `waiting for a leader of t-${offline}\n` });
   expect(all.stdout.match(/old|new/g)).toHaveLength(4);
-  expect(last.stdout.match(/old|new/g)).toEqual(['new', 'new']);
-  expect(last.code).not.toBe(0);
+  await cluster.start(3);
+  expect((await last).stdout.match(/old|new/g)).toEqual(['new', 'new', 'new']);
 });

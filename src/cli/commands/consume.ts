@@ -5,10 +5,9 @@ import type { CommandContext } from '../command-context.ts';
 import { type ConnectionOptions, withClient } from '../connection.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { tellOffline } from '../offline-notice.ts';
-import { successes, throwIfAnyFailed } from '../outcomes.ts';
 import { addLine, type LineFormat } from '../record-lines.ts';
 import { clientPosition, type StartPosition } from '../start-position.ts';
-import { LEADERS_TIMEOUT_MS, offsetsOf, type PartitionOffsets } from '../topic-offsets.ts';
+import { LEADERS_TIMEOUT_MS } from '../topic-offsets.ts';
 
 export interface ConsumeOptions extends ConnectionOptions, LineFormat {
   /** Reads as a member of this group, which knows how far it is. */
@@ -92,15 +91,11 @@ async function copyRecords(
   context: CommandContext,
   client: Client,
 ): Promise<void> {
-  const { partition, untilEnd, rack, maxRecords = Number.POSITIVE_INFINITY } = options;
+  const { partition, last, untilEnd, rack, maxRecords = Number.POSITIVE_INFINITY } = options;
   const { from = untilEnd ? 'earliest' : 'latest' } = options;
-  const starts = await lastStarts(topic, options, client, context);
-  const known = successes(starts);
-  const wanted = [partition === undefined ? topic : { topic, partition }];
   const consumer = client.consumer({
-    // Without its start, a partition would be read whole if it came back before the end.
-    topics: untilEnd && known.length < starts.length ? known : wanted,
-    from: clientPosition(from, context.env.clock.wallMs()),
+    topics: [partition === undefined ? topic : { topic, partition }],
+    from: last === undefined ? clientPosition(from, context.env.clock.wallMs()) : { last },
     ...(untilEnd ? { until: 'end' as const } : {}),
     ...(rack === undefined ? {} : { rack }),
     signal: context.signal,
@@ -110,7 +105,6 @@ async function copyRecords(
   const waiting = new WaitingNotice(topic, context);
   let left = maxRecords;
   try {
-    await Promise.all(known.map((start) => consumer.seek(start)));
     if (!untilEnd) waiting.begin();
     for await (const batch of consumer.batches()) {
       for (const record of batch.records) {
@@ -124,31 +118,10 @@ async function copyRecords(
       if (left === 0) break;
       if (!untilEnd) waiting.begin();
     }
-    if (untilEnd) throwIfAnyFailed(starts, context.errors);
   } finally {
     waiting.end();
     await consumer.close();
   }
-}
-
-/** Where `--last` begins in each partition. Throws if no leader answers. */
-async function lastStarts(
-  topic: string,
-  { partition: only, last }: ConsumeOptions,
-  client: Client,
-  { signal, errors }: CommandContext,
-): Promise<(PartitionOffsets & { readonly offset: number })[]> {
-  if (last === undefined) return [];
-  const admin = client.admin();
-  const { partitions } = await admin.describeTopic(topic, { signal });
-  const asked = partitions.filter(({ partition }) => only === undefined || partition === only);
-  const found = await offsetsOf(
-    admin,
-    asked.map(({ partition }) => ({ topic, partition })),
-    { signal, timeoutMs: LEADERS_TIMEOUT_MS },
-  );
-  if (successes(found).length === 0) throwIfAnyFailed(found, errors);
-  return found.map((one) => ({ ...one, offset: Math.max(one.earliest, one.latest - last) }));
 }
 
 const QUIET_MS = 1_000;

@@ -96,6 +96,8 @@ test.each([
   ['a time', { timestampMs: 25_000 }, '25'],
   ['a time between records', { timestampMs: 25_001 }, '26'],
   ['the earliest', 'earliest', '0'],
+  ['the last three', { last: 3 }, '37'],
+  ['the first, if there are fewer than asked for', { last: 99 }, '0'],
 ] as const)('reading begins at %s', async (_name, from, first) => {
   const world = await clientWorld();
   await filled(world, 40);
@@ -304,6 +306,24 @@ test('partitions with a leader are read while another one has none, and that one
   await world.cluster.startNode(2);
   for (let i = 0; i < 10; i++) expect(await read()).toBe(`1: ${i}`);
   await world.run(consumer.close());
+});
+
+test('a partition that gets its leader late begins at what were its last records at the start', async () => {
+  const world = await clientWorld({ nodes: 2 });
+  const producer = await filled(world, 10, 2);
+  await world.cluster.move('orders', 1, 2);
+  await world.cluster.killNode(2);
+  const consumer = world.client.consumer({
+    topics: ['orders'],
+    from: { last: 1 },
+    value: 'string',
+  });
+  expect(values(await world.run(take(consumer, 1)))).toEqual(['9']);
+  await world.cluster.startNode(2);
+  for (const value of ['a', 'b']) {
+    await world.run(producer.send({ topic: 'orders', partition: 1, value }));
+  }
+  expect(values(await world.run(take(consumer, 3)))).toEqual(['9', 'a', 'b']);
 });
 
 test('a loop to the end reads the partitions that it can, and then names one that it cannot', async () => {

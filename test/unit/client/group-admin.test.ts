@@ -44,6 +44,8 @@ async function setUp() {
 test('a group goes on where it is told to, and tells how far it is behind', async () => {
   const { topic, group, reset } = await setUp();
   expect(await reset({ topic, to: 'latest' })).toEqual(['0: -1 -> 3', '1: -1 -> 3']);
+  expect(await reset({ topic, to: { last: 9 } })).toEqual(['0: 3 -> 0', '1: 3 -> 0']);
+  expect(await reset({ topic, to: { last: 0 } })).toEqual(['0: 0 -> 3', '1: 0 -> 3']);
   expect(await reset({ topic, to: { timestampMs: 1500 } })).toEqual(['0: 3 -> 1', '1: 3 -> 1']);
   expect(await reset({ topic, partition: 1, to: { timestampMs: 9000 } })).toEqual(['1: 1 -> 3']);
   expect(await reset({ topic, partition: 0, to: { offset: 2 }, metadata: 'm' })).toEqual([

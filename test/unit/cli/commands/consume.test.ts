@@ -144,10 +144,7 @@ test('a terminal is told when the command waits for records', async () => {
   await finished;
 });
 
-test.each([
-  ['--last', '1'],
-  ['--until-end', '--from', '1'],
-])('a signal ends the command while it asks where to begin: %s', async (...args) => {
+test('a signal ends the command while it checks where to begin', async () => {
   const controller = new AbortController();
   const asked = Promise.withResolvers<void>();
   const waiting = (signal?: AbortSignal) =>
@@ -164,7 +161,7 @@ test.each([
     consumer: () => ({ close: async () => {} }),
     close: async () => {},
   };
-  const finished = varve(['consume', 't', ...args], {
+  const finished = varve(['consume', 't', '--until-end', '--from', '1'], {
     connect: async () => silent as never,
     signal: controller.signal,
   });

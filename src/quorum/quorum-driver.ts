@@ -145,6 +145,8 @@ export class QuorumDriver {
       this.#parts.machine.restore(snapshot, records);
     }
     this.#run((node) => node.start());
+    // If all nodes start at once, an election timeout would only prolong the outage.
+    this.#run((node) => node.hurry());
     this.#armTimer();
   }
 

@@ -26,19 +26,19 @@ export class Follower implements Role {
   #incoming: Incoming | null = null;
 
   /**
-   * @param isLeaderGone the leader's process has ended, so this node campaigns soon, after a short
-   * random wait because the other followers find out, too
+   * @param isHurried this node campaigns soon, after a short random wait because the other
+   * followers may hurry, too
    */
   constructor(
     leader: Member | null,
     context: NodeContext,
     transitions: Transitions,
-    isLeaderGone = false,
+    isHurried = false,
   ) {
     this.#leader = leader;
     this.#context = context;
     this.#transitions = transitions;
-    this.#timeoutTicks = isLeaderGone ? context.drawShortTicks() : context.drawElectionTicks();
+    this.#timeoutTicks = isHurried ? context.drawShortTicks() : context.drawElectionTicks();
   }
 
   get leader(): Member | null {

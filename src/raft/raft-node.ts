@@ -222,8 +222,16 @@ export class RaftNode {
    */
   gone(peer: Member): readonly RaftEffect[] {
     const { leader } = this.#role;
-    if (this.#role instanceof Follower && leader !== null && sameMember(leader, peer)) {
-      // All followers find out at once, so a split vote is likely. Only the first pre-vote and vote are
+    return leader !== null && sameMember(leader, peer) ? this.hurry() : this.#context.takeEffects();
+  }
+
+  /**
+   * There may be no leader, so a follower campaigns soon. If there is one, the others refuse the
+   * pre-vote, and nothing changes.
+   */
+  hurry(): readonly RaftEffect[] {
+    if (this.#role instanceof Follower) {
+      // The others may hurry too, so a split vote is likely. Only the first pre-vote and vote are
       // hurried: a slow disk needs the full timeout.
       this.#context.hurriedRounds = 2;
       this.#become(new Follower(null, this.#context, this.#transitions, true));

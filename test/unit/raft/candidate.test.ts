@@ -131,3 +131,12 @@ test('a split vote after the death of the leader is repeated soon, but only once
   expect(ticksOfVote(3)).toBeLessThan(5);
   expect(ticksOfVote(4)).toBe(10);
 });
+
+test('a node in a hurry asks for pre-votes soon, and follows a leader that it hears of', () => {
+  const one = new DrivenRaftNode({ epoch: 2 });
+  one.node.hurry();
+  one.tick();
+  expect(one.node.status).toMatchObject({ role: 'pre-candidate', epoch: 2 });
+  one.receive(3, { kind: 'heartbeat', epoch: e(2), commitIndex: 0, round: 1 });
+  expect(one.node.status).toMatchObject({ role: 'follower', epoch: 2, leader: memberOf(3) });
+});

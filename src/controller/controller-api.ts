@@ -131,6 +131,8 @@ export interface Operation<Args extends readonly unknown[], Result> {
   isRepeatable(...args: Args): boolean;
   /** Only the signal ends the search for a controller, if there is one. */
   readonly isPatient?: boolean;
+  /** The caller may next ask this node what has changed, so the answer waits until it is here. */
+  readonly isReadBack?: boolean;
   run(node: ControllerNode, ...args: Args): Promise<Result>;
   /** The answer that any node gives on its own if it finds no controller within this time. */
   readonly withoutController?: {
@@ -166,6 +168,7 @@ const configChanges = {
     codecs.fromChangedTopic,
   ),
   isRepeatable: ifOnlyChecked,
+  isReadBack: true,
 };
 
 /**
@@ -182,6 +185,7 @@ export const operations: { readonly [Name in OperationName]: OperationOf<Control
       codecs.fromCreatedTopic,
     ),
     isRepeatable: ifOnlyChecked,
+    isReadBack: true,
     run: ({ controller }, newTopics, validateOnly = false) =>
       controller.plan(validateOnly, (plan, context) => {
         const created = createTopics(plan, newTopics, context);
@@ -201,6 +205,7 @@ export const operations: { readonly [Name in OperationName]: OperationOf<Control
       codecs.fromDeletedTopic,
     ),
     isRepeatable: never,
+    isReadBack: true,
     run: ({ controller }, choices) => controller.plan(false, (plan) => deleteTopics(plan, choices)),
   },
   createPartitions: {
@@ -213,6 +218,7 @@ export const operations: { readonly [Name in OperationName]: OperationOf<Control
       codecs.fromChangedTopic,
     ),
     isRepeatable: ifOnlyChecked,
+    isReadBack: true,
     run: ({ controller }, more, validateOnly = false) =>
       controller.plan(validateOnly, (plan, context) => createPartitions(plan, more, context)),
   },
@@ -315,6 +321,7 @@ export const operations: { readonly [Name in OperationName]: OperationOf<Control
     },
     // Repeating a move changes nothing.
     isRepeatable: always,
+    isReadBack: true,
     run: ({ controller }, request, validateOnly = false) =>
       controller.plan(validateOnly, (plan) => reassignPartitions(plan, request)),
   },
@@ -336,12 +343,14 @@ export const operations: { readonly [Name in OperationName]: OperationOf<Control
         })),
     },
     isRepeatable: ({ isUnclean }) => !isUnclean,
+    isReadBack: true,
     run: ({ controller }, request) => controller.plan(false, (plan) => electLeaders(plan, request)),
   },
   unregisterBroker: {
     request: node,
     response: nothing,
     isRepeatable: never,
+    isReadBack: true,
     run: ({ controller }, nodeId) => controller.write((image) => unregisterBroker(image, nodeId)),
   },
   upgradeCluster: {
@@ -351,6 +360,7 @@ export const operations: { readonly [Name in OperationName]: OperationOf<Control
     },
     response: { to: (upgraded) => upgraded, from: (upgraded: UpgradedCluster) => upgraded },
     isRepeatable: always,
+    isReadBack: true,
     run: async ({ controller }, validateOnly = false) => {
       const upgraded = await controller.plan(validateOnly, upgradeCluster);
       if (!validateOnly) await controller.keepTopicDefaults();
@@ -361,6 +371,7 @@ export const operations: { readonly [Name in OperationName]: OperationOf<Control
     request: node,
     response: nothing,
     isRepeatable: always,
+    isReadBack: true,
     run: ({ controller, quorum }, id) => giveUpNode(controller, quorum, id),
   },
   beginPartitionAnew: {
@@ -379,6 +390,7 @@ export const operations: { readonly [Name in OperationName]: OperationOf<Control
       }),
     },
     isRepeatable: ifOnlyChecked,
+    isReadBack: true,
     run: ({ controller }, partition, validateOnly = false) =>
       controller.plan(validateOnly, (plan) => beginAnew(plan, partition)),
   },

@@ -5,6 +5,9 @@ import { type ControllerApi, type ControllerNode, mapOperations } from './contro
 import { controllerMethods } from './controller-service.ts';
 import { Forwarding, type ForwardingParts } from './forwarding.ts';
 
+/** The longest time that an answer waits until its change has reached this node. */
+const READ_BACK_MS = 2_000;
+
 /** Runs all operations on this node. They are refused while it is not the active controller. */
 export const localController = (node: ControllerNode): ControllerApi =>
   mapOperations(
@@ -23,24 +26,44 @@ export function forwardingController(
   parts: ForwardingParts,
 ): ControllerApi {
   const forwarding = new Forwarding(nodeId, parts);
-  return mapOperations((name, operation) => async (...args: readonly unknown[]) => {
-    const method: Method<readonly unknown[], unknown> = controllerMethods[name];
-    const { withoutController, isPatient = false } = operation;
-    const signal = args.find((each) => each instanceof AbortSignal);
-    const isEndless = isPatient && signal !== undefined;
+  const catchUp = async (): Promise<void> => {
+    const { replica } = node.controller;
+    if (replica.runtime !== null) return;
+    const late = new AbortController();
+    const timer = parts.timers.after(READ_BACK_MS, () => late.abort());
     try {
-      return await forwarding.ask({
-        ...{ method, request: args, signal },
-        here: () => operation.run(node, ...args),
-        isRepeatable: operation.isRepeatable(...args),
-        ...(isEndless && { timeoutMs: Number.POSITIVE_INFINITY }),
-        ...(withoutController && { timeoutMs: withoutController.afterMs }),
-      });
+      await replica.reached(await api.currentPosition(late.signal), late.signal);
     } catch (error) {
-      if (withoutController === undefined || !isWithoutAnswer(error)) throw error;
-      return withoutController.answer(node);
+      // The change is made all the same, and the caller has to learn that.
+      if (!late.signal.aborted && !(error instanceof ApiError)) throw error;
+    } finally {
+      timer.cancel();
     }
-  });
+  };
+  const api: ControllerApi = mapOperations(
+    (name, operation) =>
+      async (...args: readonly unknown[]) => {
+        const method: Method<readonly unknown[], unknown> = controllerMethods[name];
+        const { withoutController, isPatient = false, isReadBack = false } = operation;
+        const signal = args.find((each) => each instanceof AbortSignal);
+        const isEndless = isPatient && signal !== undefined;
+        try {
+          const answer = await forwarding.ask({
+            ...{ method, request: args, signal },
+            here: () => operation.run(node, ...args),
+            isRepeatable: operation.isRepeatable(...args),
+            ...(isEndless && { timeoutMs: Number.POSITIVE_INFINITY }),
+            ...(withoutController && { timeoutMs: withoutController.afterMs }),
+          });
+          if (isReadBack) await catchUp();
+          return answer;
+        } catch (error) {
+          if (withoutController === undefined || !isWithoutAnswer(error)) throw error;
+          return withoutController.answer(node);
+        }
+      },
+  );
+  return api;
 }
 
 const isWithoutAnswer = (error: unknown): boolean =>

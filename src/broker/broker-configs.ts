@@ -1,23 +1,26 @@
 import type { SettingValue } from '../config/setting-values.ts';
+import { alterableSettings } from '../controller/alter-broker-configs.ts';
+import { cordonSetting } from '../controller/cordon.ts';
 import type { MetadataImage } from '../metadata/image.ts';
 import type { NodeId } from '../model/ids.ts';
-import { dynamicSettings } from '../replication/dynamic-settings.ts';
 import { type ConfigEntry, type ConfigSynonym, configTypeOf, shownValue } from './config-entry.ts';
 
-/** All settings of a broker, in the order that they are given in. */
+/** All settings of a broker, sorted by key. */
 export const describeBrokerConfigs = (
   settings: readonly SettingValue[],
   { brokerConfigs }: MetadataImage,
   nodeId: NodeId,
 ): ConfigEntry<string | null>[] =>
-  settings.map((setting) => {
-    const { key } = setting.declared;
-    return describe(
-      setting,
-      brokerConfigs.get(null)?.get(key),
-      brokerConfigs.get(nodeId)?.get(key),
-    );
-  });
+  [...settings, { declared: cordonSetting, value: '' }]
+    .sort((a, b) => (a.declared.key < b.declared.key ? -1 : 1))
+    .map((setting) => {
+      const { key } = setting.declared;
+      return describe(
+        setting,
+        brokerConfigs.get(null)?.get(key),
+        brokerConfigs.get(nodeId)?.get(key),
+      );
+    });
 
 function describe(
   { declared, value: atStart }: SettingValue,
@@ -38,7 +41,7 @@ function describe(
     type: configTypeOf(declared),
     source: synonyms[0]!.source,
     synonyms,
-    isReadOnly: !Object.values(dynamicSettings).includes(declared),
+    isReadOnly: !Object.values(alterableSettings).includes(declared),
     isSensitive: isSecret,
     documentation,
   };

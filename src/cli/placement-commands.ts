@@ -13,7 +13,8 @@ import { nodeList, wholeNumber } from './option-values.ts';
 
 const BROKER_HELP = `
 To take a broker out for good: drain it, stop its node, remove it, and take the node out of the quorum if it is a
-voter (varve quorum remove-voter).`;
+voter (varve quorum remove-voter). A drained broker gets no new replicas until
+"varve config unset cordoned.log.dirs --node NODE-ID".`;
 
 const REPLACE_HELP = `
 For a node that is stopped and whose data directory is gone for good. Start it afterwards as before, with

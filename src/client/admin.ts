@@ -104,7 +104,7 @@ export interface ReassignmentRequest {
   readonly partitions?: readonly (TopicPartition & { readonly replicaIds: readonly number[] })[];
   /** How many replicas each partition of a topic is to have. */
   readonly topics?: readonly { readonly topic: string; readonly replicationFactor: number }[];
-  /** Brokers that are to hold no partition afterwards. */
+  /** Brokers that are to hold no partition afterwards. They get no new ones while `cordoned.log.dirs` is set. */
   readonly drainedIds?: readonly number[];
 }
 

@@ -62,7 +62,11 @@ export const clusterChanges: Readonly<Record<ClusterChange, Change>> = {
   ),
 
   drainBroker: change({ nodeId }, ({ nodeId }, { admin }) =>
-    planMoves(admin, { drainedIds: [nodeId] }, `Moves all replicas of broker ${nodeId} to others.`),
+    planMoves(
+      admin,
+      { drainedIds: [nodeId] },
+      `Moves all replicas of broker ${nodeId} to others. It gets no new ones.`,
+    ),
   ),
 
   removeBroker: change({ nodeId }, ({ nodeId }, { admin }) => ({

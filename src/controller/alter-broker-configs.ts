@@ -1,4 +1,4 @@
-import { hintFor } from '../config/parse-settings.ts';
+import { type AnySettingGroup, hintFor } from '../config/parse-settings.ts';
 import { hasDynamicSettings } from '../metadata/image.ts';
 import type { MetadataRecord } from '../metadata/metadata-records.ts';
 import type { NodeId } from '../model/ids.ts';
@@ -6,16 +6,20 @@ import { copyRateSetting, dynamicSettings } from '../replication/dynamic-setting
 import type { ChangePlan } from './change-plan.ts';
 import type { ChangedTopic } from './change-topics.ts';
 import { type ConfigChanges, wantedConfigs } from './config-changes.ts';
+import { cordonSetting } from './cordon.ts';
 import { type Refusal, refuse } from './refusal.ts';
 import { shownKey, TopicConfigRules } from './topic-configs.ts';
 import { followMinimum } from './topic-defaults.ts';
 
-const keys = Object.values(dynamicSettings).map(({ key }) => key);
+/** All settings of brokers that the metadata can hold. */
+export const alterableSettings: AnySettingGroup = { ...dynamicSettings, cordonSetting };
+
+const keys = Object.values(alterableSettings).map(({ key }) => key);
 
 class BrokerConfigRules extends TopicConfigRules {
   override checkKey(key: string): Refusal | null {
     if (keys.includes(key)) return null;
-    const detail = `${shownKey(key)} cannot change while a broker runs: only defaults for topics and ${copyRateSetting.key} can, other settings need a restart`;
+    const detail = `${shownKey(key)} cannot change while a broker runs: only defaults for topics, ${copyRateSetting.key} and ${cordonSetting.key} can, other settings need a restart`;
     return refuse('INVALID_REQUEST', `${detail}${hintFor(key, keys)}`);
   }
 
@@ -25,7 +29,7 @@ class BrokerConfigRules extends TopicConfigRules {
   }
 }
 
-const rules = new BrokerConfigRules(dynamicSettings);
+const rules = new BrokerConfigRules(alterableSettings);
 
 /** Changes dynamic settings. As in Kafka, a name is the id of a broker, or empty for all brokers. */
 export function alterBrokerConfigs(
@@ -54,7 +58,13 @@ function alter(plan: ChangePlan, change: ConfigChanges): Refusal | null {
   for (const [key, value] of wanted) {
     if ((configs.get(key) ?? null) === value) continue;
     if (!hasDynamicSettings(plan.image)) return NOT_UPGRADED;
-    if (nodeId !== null && key !== copyRateSetting.key) {
+    if (nodeId === null && key === cordonSetting.key) {
+      return refuse(
+        'INVALID_CONFIG',
+        `${key} is a setting of one broker: name it with --node or --entity-name`,
+      );
+    }
+    if (nodeId !== null && key !== copyRateSetting.key && key !== cordonSetting.key) {
       const detail = `${key} must be the same for all replicas: set it for all brokers (without --node, or with --entity-default)`;
       return refuse('INVALID_CONFIG', detail);
     }

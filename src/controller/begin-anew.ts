@@ -2,6 +2,7 @@ import { isActive, topicByName } from '../metadata/image.ts';
 import { ApiError, type ErrorName, Errors } from '../model/errors.ts';
 import { type NodeId, partitionName, type TopicPartition } from '../model/ids.ts';
 import type { ChangePlan } from './change-plan.ts';
+import { cordonHint } from './cordon.ts';
 import { changePartition } from './partition-changes.ts';
 import { checkCanMove, findPlace, loadsOf } from './reassign-partitions.ts';
 
@@ -54,7 +55,7 @@ export function beginAnew(plan: ChangePlan, name: TopicPartition): BegunAnew {
   if (first === undefined) {
     throw refused(
       'ELIGIBLE_LEADERS_NOT_AVAILABLE',
-      'no other broker is in service to hold a replica',
+      `no other broker is in service to hold a replica${cordonHint(image)}`,
     );
   }
   const assignment = { replicas: chosen, adding: [], removing: [] };

@@ -11,6 +11,7 @@ import { isMoving } from '../metadata/partition-health.ts';
 import { minInSyncOf } from '../metadata/topic-safety.ts';
 import { type NodeId, partitionName, type TopicPartition } from '../model/ids.ts';
 import type { ChangePlan } from './change-plan.ts';
+import { cordon, cordonHint, isCordoned } from './cordon.ts';
 import { checkReplicas } from './manual-assignment.ts';
 import { changePartition } from './partition-changes.ts';
 import { nextReplica, type PlacementBroker } from './placement.ts';
@@ -94,7 +95,7 @@ function changeReplicationFactor(
   if (refusal !== null) return refusal;
   const loads = loadsOf(plan.image);
   if (factor > loads.size) {
-    const detail = `topic "${name}" cannot have ${factor} replicas: there ${loads.size === 1 ? 'is 1 broker' : `are ${loads.size} brokers`} in service`;
+    const detail = `topic "${name}" cannot have ${factor} replicas: there ${loads.size === 1 ? 'is 1 broker' : `are ${loads.size} brokers`} in service${cordonHint(plan.image)}`;
     return refuse('INVALID_REPLICATION_FACTOR', detail);
   }
   return topic.partitions.map((partition, index) => {
@@ -109,7 +110,7 @@ function changeReplicationFactor(
   });
 }
 
-/** Moves all replicas of a broker to other brokers, so that it can be removed. */
+/** Moves all replicas of a broker to other brokers, so that it can be removed. It gets no new ones. */
 function drainBroker(plan: ChangePlan, nodeId: NodeId): ReassignedPartition[] | Refusal {
   const { image } = plan;
   if (!image.brokers.has(nodeId)) {
@@ -127,7 +128,7 @@ function drainBroker(plan: ChangePlan, nodeId: NodeId): ReassignedPartition[] | 
       const next = findPlace(image, rest, loads);
       const refusal =
         next === undefined
-          ? noPlace(topic.name, index, nodeId, target.length)
+          ? noPlace(image, { topic: topic.name, partition: index }, nodeId, target.length)
           : move(
               plan,
               topic,
@@ -137,13 +138,19 @@ function drainBroker(plan: ChangePlan, nodeId: NodeId): ReassignedPartition[] | 
       moved.push(result(plan.image, topic.name, index, refusal));
     }
   }
+  if (moved.every(({ error }) => error === undefined)) plan.addConsequences(cordon(image, nodeId));
   return moved;
 }
 
-const noPlace = (topic: string, partition: number, nodeId: NodeId, factor: number): Refusal =>
+const noPlace = (
+  image: MetadataImage,
+  partition: TopicPartition,
+  nodeId: NodeId,
+  factor: number,
+): Refusal =>
   refuse(
     'INVALID_REPLICATION_FACTOR',
-    `${partitionName({ topic, partition })} cannot leave broker ${nodeId}: every other broker in service has a replica already; add a broker, or lower the replication factor of the topic from ${factor}`,
+    `${partitionName(partition)} cannot leave broker ${nodeId}: every other broker in service has a replica already; add a broker, or lower the replication factor of the topic from ${factor}${cordonHint(image, nodeId)}`,
   );
 
 function result(
@@ -225,16 +232,19 @@ export function checkCanMove(image: MetadataImage, partition: TopicPartition): R
   return refuse('INVALID_UPDATE_VERSION', detail);
 }
 
-/** The number of replicas on each broker in service. */
-export function loadsOf({ brokers, topics }: MetadataImage): Map<PlacementBroker, number> {
+/** The number of replicas on each broker that takes new ones. */
+export function loadsOf(image: MetadataImage): Map<PlacementBroker, number> {
+  const { brokers, topics } = image;
   const counts = new Map<NodeId, number>();
   for (const { partitions } of topics.values()) {
     for (const { replicas } of partitions) {
       for (const node of replicas) counts.set(node, (counts.get(node) ?? 0) + 1);
     }
   }
-  const active = [...brokers.values()].filter(isActive).toSorted((a, b) => a.nodeId - b.nodeId);
-  return new Map(active.map((broker) => [broker, counts.get(broker.nodeId) ?? 0]));
+  const open = [...brokers.values()]
+    .filter((broker) => isActive(broker) && !isCordoned(image, broker.nodeId))
+    .toSorted((a, b) => a.nodeId - b.nodeId);
+  return new Map(open.map((broker) => [broker, counts.get(broker.nodeId) ?? 0]));
 }
 
 /**

@@ -1,6 +1,7 @@
 import { canReplicate, isActive, type MetadataImage } from '../metadata/image.ts';
 import type { NodeId } from '../model/ids.ts';
 import type { ControllerConfig } from './controller-config.ts';
+import { isCordoned } from './cordon.ts';
 import { type PlacementBroker, type PlacementRequest, placeReplicas } from './placement.ts';
 import { type Refusal, refuse } from './refusal.ts';
 
@@ -16,8 +17,9 @@ export function knownPlaces(image: MetadataImage, voters: readonly NodeId[]): Pl
 }
 
 /**
- * Chooses the replicas of new partitions among the brokers in service. If there are too few, each
- * partition gets all of them, and further nodes that will copy the records when they start.
+ * Chooses the replicas of new partitions among the brokers in service, without cordoned ones if the
+ * others are enough. If there are too few, each partition gets all of them, and further nodes that
+ * will copy the records when they start.
  *
  * @param startOf the index of the broker that leads the first partition, in order of node ids
  */
@@ -37,6 +39,8 @@ export function placePartitions(
     const start = Math.max(0, startOf(brokers));
     return placeReplicas({ brokers, partitionCount, replicationFactor: factor, start });
   };
+  const open = active.filter(({ nodeId }) => !isCordoned(image, nodeId));
+  if (open.length >= replicationFactor) return place(open, replicationFactor);
   if (active.length >= replicationFactor) return place(active, replicationFactor);
   const absent = knownPlaces(image, voters)
     .filter((place) => !active.some(({ nodeId }) => nodeId === place.nodeId))

@@ -1,0 +1,33 @@
+import { type Setting, setting } from '../config/setting.ts';
+import { hasDynamicSettings, isActive, type MetadataImage } from '../metadata/image.ts';
+import type { MetadataRecord } from '../metadata/metadata-records.ts';
+import type { NodeId } from '../model/ids.ts';
+
+/** A node has one data directory, so of Kafka's values (KIP-1066) only that for all is left. */
+const ALL = '*';
+
+/** Only the metadata hold it: the controller does not know what a node was started with. */
+export const cordonSetting: Setting<readonly string[]> = setting.list({
+  key: 'cordoned.log.dirs',
+  default: [],
+  values: [ALL],
+  doc: 'With *, the controller places no new replicas on this broker. A drain sets it.',
+});
+
+export const isCordoned = ({ brokerConfigs }: MetadataImage, nodeId: NodeId): boolean =>
+  brokerConfigs.get(nodeId)?.get(cordonSetting.key) === ALL;
+
+/** The records that cordon a broker; none if older nodes could not read them. */
+export const cordon = (image: MetadataImage, nodeId: NodeId): MetadataRecord[] =>
+  hasDynamicSettings(image) && !isCordoned(image, nodeId)
+    ? [{ type: 'broker-config', nodeId, key: cordonSetting.key, value: ALL }]
+    : [];
+
+/** The end of a refusal for lack of brokers. It names one that would do without its cordon. */
+export function cordonHint(image: MetadataImage, except?: NodeId): string {
+  const found = [...image.brokers.values()].find(
+    (broker) => broker.nodeId !== except && isActive(broker) && isCordoned(image, broker.nodeId),
+  );
+  if (found === undefined) return '';
+  return `; broker ${found.nodeId} is drained, and counts again after "varve config unset ${cordonSetting.key} --node ${found.nodeId}"`;
+}

@@ -46,6 +46,8 @@ export class DiskSpace {
   #allowedBytes = Number.POSITIVE_INFINITY;
   /** Appended since the last look began. */
   #takenBytes = 0;
+  /** The largest append since the last look for which the disk was too full. */
+  #refusedBytes = 0;
   #lookedMs = Number.NEGATIVE_INFINITY;
   #isLooking = false;
   #isShort = false;
@@ -77,6 +79,16 @@ export class DiskSpace {
     return `the disk of the broker has ${this.#freeBytes} bytes free, and ${this.#reserveBytes} are kept free (log.disk.free.min.bytes); nothing was stored`;
   }
 
+  /**
+   * Reports an append that `take` has refused. Returns true if the disk is too full for it, and false
+   * if others have only used up what the last look allowed.
+   */
+  refused(bytes: number): boolean {
+    if (bytes <= this.#allowedBytes) return false;
+    this.#refusedBytes = Math.max(this.#refusedBytes, bytes);
+    return true;
+  }
+
   /** Updates the free space. Never rejects. */
   async look(): Promise<void> {
     if (this.#isLooking) return;
@@ -102,7 +114,10 @@ export class DiskSpace {
     const { reserveBytes, directory: path } = this.#settings;
     const reserve = reserveBytes < 0 ? Math.min(GIB, totalBytes * RESERVED_SHARE) : reserveBytes;
     const room = freeBytes - owedBytes - reserve;
-    const isShort = room <= (this.#isShort ? reserve * RESUME_SHARE : 0);
+    const isShort =
+      room <= (this.#isShort ? reserve * RESUME_SHARE : 0) ||
+      room * SHARE_PER_LOOK < this.#refusedBytes;
+    this.#refusedBytes = 0;
     this.#freeBytes = freeBytes;
     this.#totalBytes = totalBytes;
     this.#reserveBytes = Math.floor(reserve);

@@ -241,7 +241,8 @@ export class Log implements Flushable, Markable, HandleHolder, JournalUser {
     }
     const shortage = this.#shared.space.take(records.length);
     if (shortage !== null) {
-      this.#shared.makeRoom(this.topicId, this.topicPartition.partition);
+      const isFull = this.#shared.space.refused(records.length);
+      if (isFull) this.#shared.makeRoom(this.topicId, this.topicPartition.partition);
       return { ok: false, row: Errors.DISK_FULL, detail: shortage };
     }
     const outcome = this.#appender.append(records, epoch, origin, this.#config);

@@ -57,7 +57,7 @@ export class RetiredFolders {
       this.#damaged.delete(name);
       this.#reporter.warn({ folder: name, reason }, 'the files of a damaged replica are removed');
       this.#later(name, async () => {
-        // Otherwise a crash would leave a part of the files, and the next start would keep that.
+        // Otherwise a killed process would leave a part of the files, and the next start would keep that.
         await this.retire(name, id.topicId, 'delete');
         await this.remove(retiredFolder(name, id.topicId, 'delete'));
       });

@@ -50,6 +50,18 @@ test('what waits to be written is not free, and others have their share', async 
   expect([space.take(100), space.take(1)]).toEqual([null, expect.any(String)]);
 });
 
+test('a disk is full when an append cannot fit, not when others have used up a look', async () => {
+  disk = { ...disk, free: 1_400, total: 10_000 };
+  const space = spaceOf(1_000);
+  await space.look();
+  expect(space.refused(100)).toBe(false);
+  await space.look();
+  expect(space.isShort).toBe(false);
+  expect(space.refused(101)).toBe(true);
+  await space.look();
+  expect(space.isShort).toBe(true);
+});
+
 test('what is taken while it looks counts', async () => {
   disk = { ...disk, free: 1_400, total: 10_000 };
   const space = spaceOf(1_000);

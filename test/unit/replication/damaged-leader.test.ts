@@ -83,14 +83,17 @@ test('new replicas of a damaged only copy get into sync once the damaged records
   expect(await read()).toEqual(['later']);
 });
 
-test('a damaged replica gives up its files when the disk has no space for both copies', async () => {
+test.each([
+  [6_000_000, 'the new copy needs the space'],
+  [20_000_000, 'the replica is in sync or gone'],
+])('with room for %i bytes, a damaged replica of 8 MB goes when %s', async (room, reason) => {
   const { cluster, leaderId, partition, send, flip } = await open(3);
   for (let count = 0; count < 80; count++) await send('x'.repeat(100_000));
   await cluster.pass(3_000);
   cluster.crash(leaderId);
   flip();
   const reserve = 1_000_000;
-  cluster.node(leaderId).machine.disk.faults.spaceLeft = reserve + 6_000_000;
+  cluster.node(leaderId).machine.disk.faults.spaceLeft = reserve + room;
   await cluster.run(
     cluster.start(leaderId, { ...settings, 'log.disk.free.min.bytes': `${reserve}` }),
   );
@@ -98,7 +101,7 @@ test('a damaged replica gives up its files when the disk has no space for both c
   expect((await partition()).isrIds).toHaveLength(3);
   expect(keptFolders(cluster, leaderId)).toEqual([]);
   const removals = cluster.node(leaderId).log.filter(({ message }) => /are removed/.test(message));
-  expect(removals).toMatchObject([{ fields: { reason: 'the new copy needs the space' } }]);
+  expect(removals).toMatchObject([{ fields: { reason } }]);
 });
 
 test('a damaged replica keeps its files, through a power cut, while its leader is damaged too', async () => {

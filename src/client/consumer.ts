@@ -262,7 +262,17 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
       ? await offsets.findSome(partitions, 'latest', options)
       : partitions.map(() => Number.POSITIVE_INFINITY);
     const answered = partitions.filter((_, at) => ends[at] !== undefined);
-    const starts = (await offsets.findSome(answered, from, options)).values();
+    // A second question would find a later end, and fewer records would lie before this one.
+    const found =
+      untilEnd && typeof from === 'object' && 'last' in from
+        ? offsets.countBack(
+            answered,
+            ends.filter((end) => end !== undefined),
+            from.last,
+            options,
+          )
+        : offsets.findSome(answered, from, options);
+    const starts = (await found).values();
     return ends.map((endOffset) => {
       const position = endOffset === undefined ? undefined : starts.next().value;
       return position === undefined ? undefined : { position, endOffset: endOffset! };

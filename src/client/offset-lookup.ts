@@ -48,6 +48,22 @@ export class OffsetLookup {
     return this.#find(partitions, from, options, true);
   }
 
+  /** The offsets `count` before `ends`, or the first ones; undefined where either is not known. */
+  async countBack(
+    partitions: readonly TopicPartition[],
+    ends: readonly (number | undefined)[],
+    count: number,
+    options: OffsetLookupOptions,
+    someAreEnough = true,
+  ): Promise<(number | undefined)[]> {
+    const answered = partitions.filter((_, at) => ends[at] !== undefined);
+    const firsts = (await this.#find(answered, 'earliest', options, someAreEnough)).values();
+    return ends.map((end) => {
+      const first = end === undefined ? undefined : firsts.next().value;
+      return first === undefined ? undefined : Math.max(first, end! - count);
+    });
+  }
+
   async #find(
     partitions: readonly TopicPartition[],
     from: LookupPosition,
@@ -58,12 +74,7 @@ export class OffsetLookup {
     if (typeof from === 'object' && 'last' in from) {
       const end = 'timestampMs' in from ? { timestampMs: from.timestampMs } : 'latest';
       const ends = await this.#find(partitions, end, options, someAreEnough);
-      const answered = partitions.filter((_, at) => ends[at] !== undefined);
-      const firsts = (await this.#find(answered, 'earliest', options, someAreEnough)).values();
-      return ends.map((offset) => {
-        const first = offset === undefined ? undefined : firsts.next().value;
-        return first === undefined ? undefined : Math.max(first, offset! - from.last);
-      });
+      return this.countBack(partitions, ends, from.last, options, someAreEnough);
     }
     const spec =
       typeof from === 'object' ? { timestampMs: from.timestampMs } : { [from]: true as const };

@@ -23,7 +23,7 @@ type Shared<K extends Serialization, V extends Serialization> = Omit<
 
 export interface ReplayOptions<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>
   extends Shared<K, V> {
-  /** Where to begin: `earliest` by default, an offset, a time, or where a checkpoint was made. */
+  /** Where to begin: `earliest` by default, an offset, a time, the last records, or where a checkpoint was made. */
   readonly from?: Exclude<StartPosition, 'latest'> | Checkpoint;
 }
 

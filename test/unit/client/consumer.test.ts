@@ -84,6 +84,18 @@ test('records written after the start are not before the end', async () => {
   expect(count).toBe(10);
 });
 
+test('the last records up to the end are as many as asked for, while more are written', async () => {
+  const world = await clientWorld();
+  const producer = await filled(world, 10);
+  const options = { topics: ['orders'], from: { last: 5 }, until: 'end' } as const;
+  for (let round = 0; round < 40; round++) {
+    const sent = producer.send({ topic: 'orders', value: 'more' });
+    await world.pass(round / 4);
+    expect(await world.run(all(world.client.consumer(options)))).toHaveLength(5);
+    await world.run(sent);
+  }
+});
+
 test('the end of an empty topic is there at once', async () => {
   const world = await clientWorld();
   await world.cluster.addTopic('orders', 2);

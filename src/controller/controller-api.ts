@@ -442,6 +442,7 @@ export const operations: { readonly [Name in OperationName]: OperationOf<Control
     response: nothing,
     // If the answer was lost, the node leads already, and the repetition succeeds.
     isRepeatable: always,
+    isReadBack: true,
     run: ({ quorum }, to) => quorum.transferLeadership(to),
   },
 };

@@ -24,6 +24,14 @@ test('a client reads its own changes from a node that is slower than the majorit
   expect(await cluster.run(admin.listTopics())).toEqual([]);
 });
 
+test('a client sees the controller that it has chosen', async () => {
+  const { cluster, admin } = await adminBehind({ delayMs: 1 });
+  for (const id of [1, 2, 3, 1]) {
+    await cluster.run(admin.transferLeadership(id));
+    expect((await cluster.run(admin.describeCluster())).controllerId).toBe(id);
+  }
+});
+
 test('a node whose disk hangs still tells that the change was made', async () => {
   const { cluster, admin } = await adminBehind({ isStuck: true });
   const created = await cluster.run(admin.createTopic({ name: 't', partitionCount: 2 }));

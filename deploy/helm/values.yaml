@@ -6,7 +6,7 @@ image:
   # Such as [{name: registry}].
   pullSecrets: []
 
-# Nodes. Drain the last one before you lower this.
+# Nodes. Drain the last one before you lower this, and remove it afterwards.
 replicas: 3
 # So many of the first nodes form the cluster. Later, use `varve quorum add-voter`.
 voters: 3

@@ -55,7 +55,7 @@ export function beginAnew(plan: ChangePlan, name: TopicPartition): BegunAnew {
   if (first === undefined) {
     throw refused(
       'ELIGIBLE_LEADERS_NOT_AVAILABLE',
-      `no other broker is in service to hold a replica${cordonHint(image)}`,
+      `no other broker is in service to hold a replica${cordonHint(image, replicas)}`,
     );
   }
   const assignment = { replicas: chosen, adding: [], removing: [] };

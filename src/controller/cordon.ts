@@ -11,7 +11,7 @@ export const cordonSetting: Setting<readonly string[]> = setting.list({
   key: 'cordoned.log.dirs',
   default: [],
   values: [ALL],
-  doc: 'With *, the controller places no new replicas on this broker. A drain sets it.',
+  doc: 'With *, the controller places no new replicas on this broker, unless a new topic needs it. A drain sets it.',
 });
 
 export const isCordoned = ({ brokerConfigs }: MetadataImage, nodeId: NodeId): boolean =>
@@ -24,9 +24,10 @@ export const cordon = (image: MetadataImage, nodeId: NodeId): MetadataRecord[] =
     : [];
 
 /** The end of a refusal for lack of brokers. It names one that would do without its cordon. */
-export function cordonHint(image: MetadataImage, except?: NodeId): string {
+export function cordonHint(image: MetadataImage, holders: readonly NodeId[]): string {
   const found = [...image.brokers.values()].find(
-    (broker) => broker.nodeId !== except && isActive(broker) && isCordoned(image, broker.nodeId),
+    (broker) =>
+      !holders.includes(broker.nodeId) && isActive(broker) && isCordoned(image, broker.nodeId),
   );
   if (found === undefined) return '';
   return `; broker ${found.nodeId} is drained, and counts again after "varve config unset ${cordonSetting.key} --node ${found.nodeId}"`;

@@ -94,8 +94,9 @@ function changeReplicationFactor(
   const refusal = checkReplicationFactor(name, factor, plan.image);
   if (refusal !== null) return refusal;
   const loads = loadsOf(plan.image);
-  if (factor > loads.size) {
-    const detail = `topic "${name}" cannot have ${factor} replicas: there ${loads.size === 1 ? 'is 1 broker' : `are ${loads.size} brokers`} in service${cordonHint(plan.image)}`;
+  const inService = [...plan.image.brokers.values()].filter(isActive).length;
+  if (factor > inService) {
+    const detail = `topic "${name}" cannot have ${factor} replicas: there ${inService === 1 ? 'is 1 broker' : `are ${inService} brokers`} in service`;
     return refuse('INVALID_REPLICATION_FACTOR', detail);
   }
   return topic.partitions.map((partition, index) => {
@@ -105,7 +106,14 @@ function changeReplicationFactor(
     const others = now.filter((node) => !isr.includes(node));
     const kept = new Set([...inSync, ...others].slice(0, factor));
     const replicas = now.filter((node) => kept.has(node));
-    while (replicas.length < factor) replicas.push(findPlace(plan.image, replicas, loads)!);
+    while (replicas.length < factor) {
+      const next = findPlace(plan.image, replicas, loads);
+      if (next === undefined) {
+        const detail = `${partitionName({ topic: name, partition: index })} cannot have ${factor} replicas${cordonHint(plan.image, replicas)}`;
+        return result(plan.image, name, index, refuse('INVALID_REPLICATION_FACTOR', detail));
+      }
+      replicas.push(next);
+    }
     return result(plan.image, name, index, move(plan, topic, index, replicas));
   });
 }
@@ -128,7 +136,7 @@ function drainBroker(plan: ChangePlan, nodeId: NodeId): ReassignedPartition[] | 
       const next = findPlace(image, rest, loads);
       const refusal =
         next === undefined
-          ? noPlace(image, { topic: topic.name, partition: index }, nodeId, target.length)
+          ? noPlace(image, { topic: topic.name, partition: index }, nodeId, target)
           : move(
               plan,
               topic,
@@ -146,11 +154,11 @@ const noPlace = (
   image: MetadataImage,
   partition: TopicPartition,
   nodeId: NodeId,
-  factor: number,
+  replicas: readonly NodeId[],
 ): Refusal =>
   refuse(
     'INVALID_REPLICATION_FACTOR',
-    `${partitionName(partition)} cannot leave broker ${nodeId}: every other broker in service has a replica already; add a broker, or lower the replication factor of the topic from ${factor}${cordonHint(image, nodeId)}`,
+    `${partitionName(partition)} cannot leave broker ${nodeId}: every other broker in service has a replica already; add a broker, or lower the replication factor of the topic from ${replicas.length}${cordonHint(image, replicas)}`,
   );
 
 function result(

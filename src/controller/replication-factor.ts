@@ -17,9 +17,9 @@ export function knownPlaces(image: MetadataImage, voters: readonly NodeId[]): Pl
 }
 
 /**
- * Chooses the replicas of new partitions among the brokers in service, without cordoned ones if the
- * others are enough. If there are too few, each partition gets all of them, and further nodes that
- * will copy the records when they start.
+ * Chooses the replicas of new partitions among the brokers in service that are not cordoned. If there
+ * are too few, each partition gets all of them, then cordoned ones, and then nodes that will copy the
+ * records when they start.
  *
  * @param startOf the index of the broker that leads the first partition, in order of node ids
  */
@@ -40,13 +40,18 @@ export function placePartitions(
     return placeReplicas({ brokers, partitionCount, replicationFactor: factor, start });
   };
   const open = active.filter(({ nodeId }) => !isCordoned(image, nodeId));
-  if (open.length >= replicationFactor) return place(open, replicationFactor);
-  if (active.length >= replicationFactor) return place(active, replicationFactor);
+  const cordoned = active.filter((broker) => !open.includes(broker));
   const absent = knownPlaces(image, voters)
     .filter((place) => !active.some(({ nodeId }) => nodeId === place.nodeId))
     .toSorted((a, b) => a.nodeId - b.nodeId);
-  const others = place(absent, replicationFactor - active.length);
-  return place(active, active.length).map((replicas, at) => [...replicas, ...others[at]!]);
+  let placed: NodeId[][] = Array.from({ length: partitionCount }, () => []);
+  for (const brokers of [open, cordoned, absent]) {
+    const factor = Math.min(brokers.length, replicationFactor - placed[0]!.length);
+    if (factor === 0) continue;
+    const more = place(brokers, factor);
+    placed = placed.map((replicas, at) => [...replicas, ...more[at]!]);
+  }
+  return placed;
 }
 
 /**

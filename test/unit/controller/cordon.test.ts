@@ -46,6 +46,24 @@ test('a new topic avoids a drained broker, also after its restart, unless it nee
   expect(await create('four', 4)).toEqual([1, 2, 3, 4]);
 });
 
+test('cordoned brokers fill only the places that are missing, and keep what they have', async () => {
+  const { cluster, admin, create } = await drained();
+  await create('four', 4);
+  await cluster.run(admin.alterBrokerConfigs({ nodeId: 2, set: { [CORDON]: '*' } }));
+  await create('three', 3);
+  const { partitions } = await cluster.run(admin.describeTopic('three'));
+  for (const { replicaIds } of partitions)
+    expect(replicaIds.slice(0, 2).toSorted()).toEqual([3, 4]);
+  const errors = async (topic, replicationFactor) => {
+    const moves = await cluster.run(
+      admin.reassignPartitions({ topics: [{ topic, replicationFactor }] }),
+    );
+    return moves.map(({ error }) => error?.code);
+  };
+  expect(await errors('four', 3)).toEqual(Array(4).fill(undefined));
+  expect(await errors('three', 4)).toEqual(Array(4).fill('INVALID_REPLICATION_FACTOR'));
+});
+
 test('an operator sees the cordon, lifts it, and sets it for one broker only', async () => {
   const { cluster, admin, create, drain } = await drained();
   const { entries } = await cluster.run(admin.describeBrokerConfigs());

@@ -193,6 +193,11 @@ export class MetadataQuorum implements ShardLog {
     this.#driver?.gone(peer);
   }
 
+  /** See `RaftNode.hurry`. */
+  hurry(): void {
+    this.#started.hurry();
+  }
+
   /** See `QuorumDriver.changeMembership`. */
   async changeMembership(change: MembershipChange): Promise<RefusalReason | null> {
     return await this.#running().changeMembership(change);

@@ -86,6 +86,7 @@ export class Peers implements PeerNetwork {
   readonly #differing = new Map<NodeId, string>();
   #clusterId: string | undefined;
   #receiver: PeerReceiver | undefined;
+  #greeting: { readonly waiting: Set<string>; onAccepted(): void } | undefined;
   #isClosed = false;
 
   constructor(options: PeersOptions, parts: PeersParts) {
@@ -123,13 +124,14 @@ export class Peers implements PeerNetwork {
 
   send(to: Member, message: RaftMessage): void {
     if (this.#isClosed || this.#receiver === undefined) return;
-    const key = memberKey(to);
-    let link = this.#links.get(key);
-    if (link === undefined) {
-      link = this.#linkTo(to, this.#receiver);
-      this.#links.set(key, link);
-    }
-    link.send(message);
+    this.#linkOf(to, this.#receiver).send(message);
+  }
+
+  /** Connects to members at once, and calls `onAccepted` when all have accepted this node. */
+  greet(members: readonly Member[], onAccepted: () => void): void {
+    if (this.#isClosed || this.#receiver === undefined) return;
+    this.#greeting = { waiting: new Set(members.map(memberKey)), onAccepted };
+    for (const member of members) this.#linkOf(member, this.#receiver);
   }
 
   /** Where a node listens: the address at which it is connected, or else the first one to try. */
@@ -180,6 +182,16 @@ export class Peers implements PeerNetwork {
     this.#links.get(memberKey(member))?.heardOf();
   }
 
+  #linkOf(peer: Member, receiver: PeerReceiver): PeerLink {
+    const key = memberKey(peer);
+    let link = this.#links.get(key);
+    if (link === undefined) {
+      link = this.#linkTo(peer, receiver);
+      this.#links.set(key, link);
+    }
+    return link;
+  }
+
   #linkTo(peer: Member, receiver: PeerReceiver): PeerLink {
     const { self, address, tls, heartbeatIntervalMs, processId, settings } = this.#options;
     const { timers, random, logger, transport } = this.#parts;
@@ -202,7 +214,12 @@ export class Peers implements PeerNetwork {
       connect: (to) => transport.connect(to, connectOptions),
       hello,
       superseded: (detail) => this.#parts.superseded(detail),
-      reachable: () => receiver.reachable(peer),
+      reachable: () => {
+        receiver.reachable(peer);
+        const greeting = this.#greeting;
+        if (greeting?.waiting.delete(memberKey(peer)) && greeting.waiting.size === 0)
+          greeting.onAccepted();
+      },
       unreachable: () => receiver.unreachable(peer),
       gone: (at) => {
         receiver.gone(peer);

@@ -145,9 +145,12 @@ export class QuorumDriver {
       this.#parts.machine.restore(snapshot, records);
     }
     this.#run((node) => node.start());
-    // If all nodes start at once, an election timeout would only prolong the outage.
-    this.#run((node) => node.hurry());
     this.#armTimer();
+  }
+
+  /** See `RaftNode.hurry`. */
+  hurry(): void {
+    this.#run((node) => node.hurry());
   }
 
   /** From now on the driver makes snapshots from `source`. */

@@ -226,8 +226,8 @@ export class RaftNode {
   }
 
   /**
-   * There may be no leader, so a follower campaigns soon. If there is one, the others refuse the
-   * pre-vote, and nothing changes.
+   * There is probably no leader, so a follower campaigns soon. If there is one, the others refuse the
+   * pre-vote.
    */
   hurry(): readonly RaftEffect[] {
     if (this.#role instanceof Follower) {

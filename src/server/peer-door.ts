@@ -203,6 +203,7 @@ export class PeerDoor {
       this.#peers.keepOnly([...voters, ...learners]),
     );
     quorum.start(this.#self, this.#peers, replica);
+    this.#electSoon(quorum);
     this.#forming.serve({
       formed: () => this.#formed(),
       onJoin: (member) => letIn(quorum, member),
@@ -219,6 +220,19 @@ export class PeerDoor {
     this.giveUp();
     await this.#peers.close();
     await Promise.all([this.#listener?.close(CLOSE_GRACE_MS), this.channels.close()]);
+  }
+
+  /**
+   * After a restart of all nodes, an election timeout would only prolong the outage. But a voter that
+   * has not answered may have been recovered, and needs that time to say so.
+   */
+  #electSoon(quorum: MetadataQuorum): void {
+    const { configuration, epoch } = quorum.status;
+    if (!isVoter(configuration, this.#self)) return;
+    const others = configuration.voters.filter(({ id }) => id !== this.#self.id);
+    this.#peers.greet(others, () => {
+      if (!this.#hasKnownLeader && quorum.status.epoch === epoch) quorum.hurry();
+    });
   }
 
   /**

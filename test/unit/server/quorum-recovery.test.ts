@@ -176,3 +176,18 @@ test('after a power cut at any step, the recovery is complete or can be repeated
   }
   expect(refusals).toBeGreaterThan(0);
 });
+
+test('old voters wait for a recovered node that answers slowly', async () => {
+  for (let seed = 1; seed <= 3; seed++) {
+    const cluster = await disaster(seed);
+    await recover(cluster, 1);
+    cluster.onFatal = ({ id }) => queueMicrotask(() => cluster.crash(id));
+    await cluster.run(cluster.start(1));
+    cluster.node(1).machine.pause();
+    for (const id of [2, 3]) cluster.start(id).catch(() => {});
+    await cluster.pass(450);
+    cluster.node(1).machine.resume();
+    await cluster.pass(5_000);
+    expect([2, 3].filter((id) => cluster.node(id).server !== undefined)).toEqual([]);
+  }
+});

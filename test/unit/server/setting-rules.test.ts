@@ -45,7 +45,13 @@ test('nodes with other settings than the others say so on both sides, once', asy
   expect(warnings(leader).map(({ fields }) => fields)).toEqual([
     { peer: other, reason: 'num.partitions is 1 here and 6 there' },
   ]);
-  expect(warnings(other).map(({ fields }) => fields)).toEqual([
-    { peer: leader, reason: 'num.partitions is 6 here and 1 there' },
-  ]);
+  expect(
+    warnings(other)
+      .map(({ fields }) => fields)
+      .toSorted((a, b) => a.peer - b.peer),
+  ).toEqual(
+    [1, 2, 3]
+      .filter((id) => id !== other)
+      .map((peer) => ({ peer, reason: 'num.partitions is 6 here and 1 there' })),
+  );
 });

@@ -4,6 +4,8 @@ import { firstSeed } from '../support/property-seed.ts';
 
 const SEEDS = 40;
 const ROUNDS = 30;
+/** In simulated time. Far less than keepalive takes to give up a dead connection. */
+const HEALING_MS = 15_000;
 const VOTERS = [1, 2, 3];
 const ALL = [1, 2, 3, 4];
 
@@ -97,10 +99,12 @@ test('whatever crashes while it is formed, there is one cluster, and all are of 
       for (let round = 0; round < ROUNDS; round++) await storm.round();
       await storm.heal();
       const { wiped } = storm;
+      const healedMs = world.scheduler.nowMs;
       await world.replicated(
         'after all',
         ALL.filter((id) => id !== wiped),
       );
+      expect(world.scheduler.nowMs - healedMs, 'time to heal').toBeLessThan(HEALING_MS);
       const clusters = new Set(world.begun.values());
       if (clusters.size !== 1) throw new Error(`clusters: ${[...clusters].join()}`);
       // Who lost its disk as a voter has not begun again.

@@ -134,9 +134,10 @@ describe('record batches', () => {
           expect(builder.estimatedBytes).toBe(size);
         }
         const view = new BatchView(builder.build(), 0);
+        // Before the check, which corrects this field.
+        expect(view.maxTimestamp).toBe(Math.max(...records.map((record) => record.timestampMs)));
         expect(checkClientBatch(view, LIMITS)).toBeNull();
         expect(walk(view)).toEqual(records);
-        expect(view.maxTimestamp).toBe(Math.max(...records.map((record) => record.timestampMs)));
       }),
       { numRuns: 200 },
     );

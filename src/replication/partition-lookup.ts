@@ -69,14 +69,14 @@ export interface LookupState {
 export function findPartition(state: LookupState, claim: PartitionClaim): FoundPartition {
   const partition = state.partition(claim.topic, claim.partition);
   const { nearby } = claim;
+  const name = `${claim.topic}-${claim.partition}`;
+  if (partition?.refusal === Errors.KAFKA_STORAGE_ERROR) {
+    return {
+      refusal: refusal(partition.refusal, `${name} is damaged; the log of the broker says where`),
+    };
+  }
   const isServed = partition?.isLed || (nearby !== undefined && partition?.readableEpoch != null);
   if (partition === undefined || !isServed) return { refusal: notLed(state, claim) };
-  const name = `${claim.topic}-${claim.partition}`;
-  if (partition.log.corruption !== null) {
-    // Also its marks say nothing: a log that is damaged may end anywhere.
-    const detail = `${name} is damaged; the log of the broker says where`;
-    return { refusal: refusal(Errors.KAFKA_STORAGE_ERROR, detail) };
-  }
   if (claim.topicId.length > 0 && Buffer.compare(claim.topicId, partition.topicIdBytes) !== 0) {
     const detail = `topic ${claim.topic} was deleted and made anew; ask for its id again`;
     return { refusal: refusal(Errors.INCONSISTENT_TOPIC_ID, detail) };

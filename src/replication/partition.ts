@@ -166,6 +166,11 @@ export class Partition {
 
   /** Starts to lead in an epoch, or takes in a change of the replicas within it. */
   lead(leadership: Leadership): void {
+    if (this.log.corruption !== null) {
+      // The log looks empty. Followers would cut theirs to match, and groups would lose their offsets.
+      this.resign(Errors.KAFKA_STORAGE_ERROR);
+      return;
+    }
     if (this.isCutting) {
       // Until the cut is done, nobody knows where the log ends.
       this.resign(Errors.LEADER_NOT_AVAILABLE);

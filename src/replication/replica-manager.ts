@@ -207,8 +207,7 @@ export class ReplicaManager implements LookupState {
     const isServed = (topic: string, index: number, { leader, replicas }: PartitionImage) => {
       if (!replicas.includes(nodeId)) return true;
       if (leader !== nodeId) return leader !== null;
-      const partition = this.partition(topic, index);
-      return partition?.isLed === true && partition.log.corruption === null;
+      return this.partition(topic, index)?.isLed === true;
     };
     return [...this.#image.topics.values()].flatMap(({ name: topic, partitions }) =>
       partitions.flatMap((state, partition) =>

@@ -1,8 +1,14 @@
-import { isActive, type MetadataImage, topicByName } from '../metadata/image.ts';
+import {
+  isActive,
+  type MetadataImage,
+  type PartitionImage,
+  topicByName,
+} from '../metadata/image.ts';
 import type { PartitionChangeRecord } from '../metadata/metadata-records.ts';
+import { allowsUncleanElection } from '../metadata/topic-safety.ts';
 import { type NodeId, partitionName } from '../model/ids.ts';
 import type { ChangePlan } from './change-plan.ts';
-import { changeEach, changePartition } from './partition-changes.ts';
+import { changeEach, changePartition, type WantedLeadership } from './partition-changes.ts';
 import { type Refusal, refuse } from './refusal.ts';
 
 /** The partitions for which a leader is to be elected. */
@@ -42,6 +48,26 @@ export function electPreferred(image: MetadataImage, most: number): PartitionCha
   });
 }
 
+/** Gives at most `most` partitions a leader that may lack records, where their topics allow it. */
+export function electUnclean(image: MetadataImage, most: number): PartitionChangeRecord[] {
+  return changeEach(image, (topic, partition) =>
+    partition.leader === null && allowsUncleanElection(image, topic)
+      ? uncleanLeadership(image, partition)
+      : undefined,
+  ).slice(0, most);
+}
+
+function uncleanLeadership(
+  { brokers }: MetadataImage,
+  { replicas, isr, adding }: PartitionImage,
+): WantedLeadership | undefined {
+  // The partition has no leader, so a replica that is in sync and in service must be unreadable.
+  const able = replicas.filter((node) => isActive(brokers.get(node)) && !isr.includes(node));
+  // New replicas may have no records yet, so they come last.
+  const leader = able.find((node) => !adding.includes(node)) ?? able[0];
+  return leader === undefined ? undefined : { isr: [leader], leader, lost: new Set(replicas) };
+}
+
 /** Elects preferred leaders, or if `isUnclean` a leader for partitions without one. */
 export function electLeaders(
   plan: ChangePlan,
@@ -71,7 +97,7 @@ function elect(plan: ChangePlan, name: string, index: number, isUnclean: boolean
     const detail = `there is no partition ${index} of topic "${name}"`;
     return refuse('UNKNOWN_TOPIC_OR_PARTITION', detail);
   }
-  const { replicas, isr, leader, adding } = partition;
+  const { replicas, isr, leader } = partition;
   const shown = partitionName({ topic: name, partition: index });
   const isInService = (node: NodeId): boolean => isActive(image.brokers.get(node));
   const preferred = replicas[0]!;
@@ -79,16 +105,12 @@ function elect(plan: ChangePlan, name: string, index: number, isUnclean: boolean
     return refuse('ELECTION_NOT_NEEDED', `${shown} is led by broker ${leader}`);
   }
   if (isUnclean) {
-    // New replicas may have no records yet, so they come last.
-    const next =
-      replicas.filter((node) => !adding.includes(node)).find(isInService) ??
-      adding.find(isInService);
-    if (next === undefined) {
-      const detail = `${shown} has replicas on the brokers ${replicas.join(', ')}, and none of them is in service`;
+    const wanted = uncleanLeadership(image, partition);
+    if (wanted === undefined) {
+      const detail = `${shown} has replicas on the brokers ${replicas.join(', ')}, and none of them is in service${replicas.some(isInService) ? ' with a readable log' : ''}`;
       return refuse('ELIGIBLE_LEADERS_NOT_AVAILABLE', detail);
     }
-    const lost = new Set(replicas);
-    return plan.add([changePartition(image, topic, index, { isr: [next], leader: next, lost })!]);
+    return plan.add([changePartition(image, topic, index, wanted)!]);
   }
   if (!isr.includes(preferred) || !isInService(preferred)) {
     const detail = `${shown} cannot be led by broker ${preferred}, which is not in sync`;

@@ -25,6 +25,7 @@ export interface TopicLogConfig {
   readonly messageTimestampBeforeMaxMs: number;
   readonly messageTimestampAfterMaxMs: number;
   readonly minInsyncReplicas: number;
+  readonly uncleanLeaderElection: boolean;
   /** -1: no limit. */
   readonly retentionMs: number;
   /** -1: no limit. */
@@ -109,6 +110,11 @@ function declare(keyOf: KeyOf, unitKeys: UnitKeys = {}): SettingGroup<TopicLogCo
       default: 2,
       min: 1,
       doc: 'How many replicas must be in sync for `acks=all`; the replication factor if that is less.',
+    }),
+    uncleanLeaderElection: setting.boolean({
+      key: keyOf('unclean.leader.election.enable'),
+      default: false,
+      doc: 'Whether a replica that is behind may lead when no other can. Acknowledged records that it lacks are lost. The controller looks every `leader.imbalance.check.interval.ms`.',
     }),
     retentionMs: setting.ms({
       key: keyOf('retention.ms'),
@@ -199,6 +205,7 @@ const brokerKeys: ReadonlyMap<string, string> = new Map([
   ['compression.type', 'compression.type'],
   ['max.message.bytes', 'message.max.bytes'],
   ['min.insync.replicas', 'min.insync.replicas'],
+  ['unclean.leader.election.enable', 'unclean.leader.election.enable'],
   ['segment.ms', 'log.roll.ms'],
   ['segment.index.bytes', 'log.index.size.max.bytes'],
   ['min.cleanable.dirty.ratio', 'log.cleaner.min.cleanable.ratio'],
@@ -232,7 +239,7 @@ export const topicLogDefaultSettings: SettingGroup<TopicLogConfig> = {
 /** The defaults that all nodes must share, by topic key. They decide when a record is safe. */
 export const clusterDefaults = (defaults: TopicLogConfig): ReadonlyMap<string, string> =>
   new Map(
-    (['minInsyncReplicas', 'durability'] as const).map((name) => [
+    (['minInsyncReplicas', 'durability', 'uncleanLeaderElection'] as const).map((name) => [
       topicLogSettings[name].key,
       `${defaults[name]}`,
     ]),

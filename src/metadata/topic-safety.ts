@@ -5,19 +5,29 @@ export const MIN_IN_SYNC = 'min.insync.replicas';
 /** The default until the cluster has one of its own. */
 const DEFAULT_MINIMUM = 2;
 
-/**
- * How many replicas of a partition must be in sync; never more than it has. Only the metadata count
- * here, because all nodes must get the same result.
- */
+type Defaults = Pick<MetadataImage, 'brokerConfigs' | 'topicDefaults'>;
+
+/** Only the metadata count here, because all nodes must get the same result. */
+const settingOf = (
+  image: Defaults,
+  topic: Pick<TopicImage, 'configs'>,
+  key: string,
+): string | undefined =>
+  topic.configs.get(key) ?? image.brokerConfigs.get(null)?.get(key) ?? image.topicDefaults.get(key);
+
+/** Whether the controller may by itself elect a replica that lacks records. */
+export const allowsUncleanElection = (
+  image: Defaults,
+  topic: Pick<TopicImage, 'configs'>,
+): boolean => settingOf(image, topic, 'unclean.leader.election.enable') === 'true';
+
+/** How many replicas of a partition must be in sync; never more than it has. */
 export function minInSyncOf(
-  { brokerConfigs, topicDefaults }: Pick<MetadataImage, 'brokerConfigs' | 'topicDefaults'>,
-  { configs }: Pick<TopicImage, 'configs'>,
+  image: Defaults,
+  topic: Pick<TopicImage, 'configs'>,
   { replicas, adding }: Pick<PartitionImage, 'replicas' | 'adding'>,
 ): number {
-  const text =
-    configs.get(MIN_IN_SYNC) ??
-    brokerConfigs.get(null)?.get(MIN_IN_SYNC) ??
-    topicDefaults.get(MIN_IN_SYNC);
+  const text = settingOf(image, topic, MIN_IN_SYNC);
   const minimum = text === undefined ? DEFAULT_MINIMUM : Number(text);
   // New replicas do not count before they have all records. So a topic with one replica still
   // accepts records while it gets more.

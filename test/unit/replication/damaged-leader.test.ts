@@ -49,6 +49,24 @@ test('a leader that is alone in sync and cannot send its last records hands over
   expect(await read()).toEqual(['safe', 'later']);
 });
 
+test('an unclean election passes over an unreadable replica for one that is behind', async () => {
+  const { cluster, admin, leaderId, replicaIds, partition, send, flip, read } = await open(2);
+  await cluster.run(admin.alterConfigs([{ name: 't', set: { 'min.insync.replicas': 1 } }]));
+  const follower = replicaIds.find((id) => id !== leaderId);
+  await cluster.stop(follower);
+  await send('lost');
+  await cluster.pass(3_000);
+  cluster.crash(leaderId);
+  flip();
+  await cluster.run(Promise.all([leaderId, follower].map((id) => cluster.start(id, settings))));
+  await cluster.pass(15_000);
+  expect((await partition()).leaderId).toBe(-1);
+  await cluster.run(admin.electLeaders([], { unclean: true }));
+  await cluster.pass(5_000);
+  expect((await partition()).isrIds).toHaveLength(2);
+  expect(await read()).toEqual(['safe']);
+});
+
 // The checksum does not cover these bytes.
 test.each(Array.from({ length: 17 }, (_, position) => position))(
   'a node starts after a crash with a flipped bit in byte %i of a batch, and copies the replica again',
@@ -125,4 +143,20 @@ test('a damaged replica keeps its files, through a power cut, while its leader i
   await cluster.run(admin.deleteTopics(['t']));
   await cluster.pass(2_000);
   expect(keptFolders(cluster, leaderId)).toEqual([]);
+});
+
+test('an unreadable log of committed offsets does not pass for an empty one', async () => {
+  const cluster = new ServerCluster(3, [1]);
+  const single = { 'offsets.topic.num.partitions': '1', 'controller.quorum.voters': '' };
+  await cluster.run(cluster.start(1, single));
+  const ports = { env: cluster.clients.env, transport: cluster.transport };
+  const admin = (await cluster.run(openClient({ brokers: [`${hostOf(1)}:9095`] }, ports))).admin();
+  await cluster.run(admin.createTopic({ name: 't' }));
+  await cluster.run(admin.resetGroupOffsets('g', [{ topic: 't', to: 'latest' }]));
+  await cluster.pass(3_000);
+  cluster.crash(1);
+  const segment = SEGMENT.replace('t-0', '__consumer_offsets-0');
+  rotFile(cluster.node(1).machine.disk.state, segment, { type: 'flip', position: 70, bit: 0 });
+  await cluster.run(cluster.start(1, single));
+  await expect(cluster.run(admin.describeGroup('g'))).rejects.toMatchObject({ retriable: true });
 });

@@ -133,11 +133,8 @@ async function runTopics(nodes: ClusterNodes, topics: number, partitions: number
 }
 
 async function runRefill(nodes: ClusterNodes, folder: string, gib: number): Promise<number> {
-  const { bytes, refillSeconds, copySeconds, usual, besideCopy, meanwhile } = await refill(
-    nodes,
-    folder,
-    gib,
-  );
+  const { bytes, refillSeconds, copySeconds, usual, afterRestart, besideCopy, meanwhile } =
+    await refill(nodes, folder, gib);
   const speed = (seconds: number) => `${(bytes / seconds / 1e6).toFixed(0)} MB/s`;
   const latency = ({ p50, p99 }: typeof usual) => `${p50!.toFixed(1)} and ${p99!.toFixed(1)} ms`;
   const copies = copySeconds[0] + copySeconds[1];
@@ -145,7 +142,7 @@ async function runRefill(nodes: ClusterNodes, folder: string, gib: number): Prom
     [
       `${(bytes / 1e9).toFixed(2)} GB in ${refillSeconds.toFixed(1)} s, ${speed(refillSeconds)}; copied with fsync at ${copySeconds.map(speed).join(' and ')}`,
       `${(copies / 2 / refillSeconds).toFixed(2)} of the speed of a copy (aim: 0.5)`,
-      `a steady producer, p50 and p99: ${latency(usual)}, during the copy ${latency(besideCopy)}, during the refill ${latency(meanwhile)}`,
+      `a steady producer, p50 and p99: ${latency(usual)}, after a restart ${latency(afterRestart)}, during the copy ${latency(besideCopy)}, during the refill ${latency(meanwhile)}`,
       `p99 ${(meanwhile['p99']! / usual['p99']!).toFixed(1)} times the usual (aim: 2)`,
     ].join('\n'),
   );

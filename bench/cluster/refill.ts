@@ -18,6 +18,8 @@ const EVERY_MS = 5;
 const USUAL_MS = 15_000;
 /** A virtual disk may stall now and then for so long after gigabytes of memory were freed. */
 const SETTLE_MS = 15_000;
+/** About as long as a refill of the default size. */
+const RESTARTED_MS = 5_000;
 /** The node that loses its disk. */
 const VICTIM = 3;
 
@@ -29,6 +31,8 @@ export interface RefillResult {
   readonly copySeconds: readonly [number, number];
   /** Acknowledgements of a steady producer: before the nodes are filled, during the first copy, and during the refill. */
   readonly usual: LatencySummary;
+  /** Beside a node that has just started with its own disk: what a new process costs without a refill. */
+  readonly afterRestart: LatencySummary;
   readonly besideCopy: LatencySummary;
   readonly meanwhile: LatencySummary;
 }
@@ -47,6 +51,9 @@ export async function refill(
   // The first seconds are slower.
   await steady.during(sleep(SETTLE_MS));
   const usual = await steady.during(sleep(USUAL_MS));
+  await nodes.end(VICTIM, 'SIGTERM');
+  await steady.during(nodes.start(VICTIM));
+  const afterRestart = await steady.during(sleep(RESTARTED_MS));
   await fill(client, Math.ceil((gib * 1024 ** 3) / RECORD_BYTES));
   await sleep(SETTLE_MS);
   const copying = copy(join(folder, 'node-1'), join(folder, 'copy'));
@@ -66,7 +73,15 @@ export async function refill(
 
   const { seconds: after } = await copy(join(folder, 'node-1'), join(folder, 'copy'));
   await client.close();
-  return { bytes, refillSeconds, copySeconds: [before, after], usual, besideCopy, meanwhile };
+  return {
+    bytes,
+    refillSeconds,
+    copySeconds: [before, after],
+    usual,
+    afterRestart,
+    besideCopy,
+    meanwhile,
+  };
 }
 
 async function fill(client: Client, records: number): Promise<void> {

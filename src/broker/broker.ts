@@ -10,6 +10,7 @@ import type {
 import type { ConfigChanges } from '../controller/config-changes.ts';
 import type { ControllerApi } from '../controller/controller-api.ts';
 import type { CreatedTopic, NewTopic } from '../controller/create-topics.ts';
+import type { ElectedLeader, ElectionRequest } from '../controller/elect-leaders.ts';
 import type { FeatureUpdate, UpgradedCluster } from '../controller/feature-levels.ts';
 import type { MetadataReplica } from '../controller/metadata-replica.ts';
 import type { QuorumApi } from '../controller/quorum-api.ts';
@@ -29,12 +30,14 @@ import { type ErrorRow, Errors } from '../model/errors.ts';
 import {
   type BrokerEpoch,
   NO_BROKER_EPOCH,
+  NO_LEADER_EPOCH,
   type NodeId,
   type Offset,
   type ProducerId,
   partitionName,
   type TopicPartition,
 } from '../model/ids.ts';
+import { endOf, type LogEnd } from '../replication/divergence.ts';
 import type { IsrChange } from '../replication/isr-changes.ts';
 import type { PartitionLookup } from '../replication/partition-lookup.ts';
 import { ReplicaManager } from '../replication/replica-manager.ts';
@@ -52,7 +55,7 @@ import { Departures } from './departures.ts';
 import { describeLogDirs, type LogDirDescription } from './describe-logs.ts';
 import { describeProducers, type ProducersAnswer } from './describe-producers.ts';
 import { describeReplicas, type ReplicasAnswer } from './describe-replicas.ts';
-import { clusterEndOffsets } from './end-offsets.ts';
+import { askLogEnds, clusterEndOffsets } from './end-offsets.ts';
 import { FetchOnce, type FetchQuestion, type FetchTerms } from './fetch-once.ts';
 import { type FetchLimits, FetchSession, type FetchSink } from './fetch-session.ts';
 import type { GroupConfig } from './group-config.ts';
@@ -74,6 +77,7 @@ import { PartitionMeters } from './partition-meters.ts';
 import { Produce, type ProduceItem, type ProduceOptions, type ProduceResult } from './produce.ts';
 import { ProducerIds } from './producer-ids.ts';
 import { describeConfigs } from './topic-configs.ts';
+import { UncleanElections } from './unclean-elections.ts';
 import { checkFeatureUpdates } from './update-features.ts';
 
 /** The parts that a broker is made of. */
@@ -101,15 +105,14 @@ export interface BrokerParts {
 
 type PlacementApi = Pick<
   ControllerApi,
-  | 'reassignPartitions'
-  | 'electLeaders'
-  | 'unregisterBroker'
-  | 'replaceBroker'
-  | 'beginPartitionAnew'
+  'reassignPartitions' | 'unregisterBroker' | 'replaceBroker' | 'beginPartitionAnew'
 >;
 
 /** How long a deletion of records waits for the other replicas: longer than a slow one stays in sync. */
 const DELETE_TIMEOUT_MS = 30_000;
+
+/** Ranks below an empty log. */
+const NO_LOG: LogEnd = { nextOffset: -1 as Offset, lastEpoch: NO_LEADER_EPOCH };
 
 /**
  * A broker: it follows the metadata, leads what it is told to lead, and serves the use cases that
@@ -131,6 +134,7 @@ export class Broker {
   readonly #producerIds: ProducerIds;
   readonly groups: GroupCoordinator;
   readonly departures: Departures;
+  readonly #unclean: UncleanElections;
   readonly #lookup: PartitionLookup = (claim) => this.#replicas.find(claim);
   #unfollow: (() => void) | undefined;
   /** Of this incarnation, once it follows. */
@@ -165,6 +169,13 @@ export class Broker {
     this.#producerIds = new ProducerIds((count) => parts.controller.allocateProducerIds(count));
     this.memory = new MemoryBudget(config.requestMemoryBytes);
     this.#produce = new Produce(parts.clock, this.#lookup, this.memory, byPartition);
+    this.#unclean = new UncleanElections({
+      ...parts,
+      image: () => this.image,
+      isActive: () => this.controllerId === nodeId,
+      logEnds: async (id, partitions) =>
+        id === nodeId ? this.logEnds(partitions) : await askLogEnds(parts.connect(id), partitions),
+    });
     this.groups = new GroupCoordinator(parts.groupConfig, {
       ...parts,
       meters: new GroupMeters(parts.metrics),
@@ -243,6 +254,7 @@ export class Broker {
       this.groups.follow();
     });
     this.#replicas.start(brokerEpoch, metadata.image);
+    this.#unclean.start();
     this.groups.follow();
     if (registration.isFenced && !signal.aborted) await this.#live(brokerEpoch);
     logger.info({ brokerEpoch, leaders: this.leaderCount }, 'broker registered');
@@ -257,6 +269,20 @@ export class Broker {
   endOffset({ topic, partition }: TopicPartition): number {
     const replica = this.#replicas.partition(topic, partition);
     return replica?.isLed && replica.knowsSafeRecords ? replica.highWatermark : -1;
+  }
+
+  /** Where the logs of this broker end; nothing while it is out of service. */
+  logEnds(partitions: readonly TopicPartition[]): LogEnd[] {
+    if (this.#replicas.outOfService !== null) return [];
+    return partitions.map(({ topic, partition }) => {
+      const log = this.#replicas.partition(topic, partition)?.log;
+      return log?.corruption === null ? endOf(log) : NO_LOG;
+    });
+  }
+
+  electLeaders(request: ElectionRequest, signal?: AbortSignal): Promise<readonly ElectedLeader[]> {
+    if (request.isUnclean) return this.#unclean.elect(request, signal);
+    return this.#parts.controller.electLeaders(request, signal);
   }
 
   /** Appends batches; see `Produce.run`. */
@@ -468,6 +494,7 @@ export class Broker {
     this.#hasLeftService = true;
     this.#ending.abort();
     this.#lifecycle?.stop();
+    this.#unclean.stop();
     this.#unfollow?.();
     this.groups.stop();
     this.#replicas.stop(row);

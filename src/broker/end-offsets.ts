@@ -1,5 +1,6 @@
 import { type MetadataImage, topicByName } from '../metadata/image.ts';
 import { type NodeId, partitionName, type TopicPartition } from '../model/ids.ts';
+import type { LogEnd } from '../replication/divergence.ts';
 import { call, type Method } from '../rpc/method.ts';
 import { protoTypes, reflectedCodec, reflectedRequestCodec } from '../rpc/proto-codec.ts';
 import { type Channel, RpcError } from '../rpc/transport.ts';
@@ -14,6 +15,16 @@ export const listEndOffsets: Method<
   path: '/varve.internal.v1.OffsetService/ListEndOffsets',
   request: reflectedRequestCodec(() => messageType('ListEndOffsetsRequest')),
   response: reflectedCodec(() => messageType('ListEndOffsetsResponse')),
+};
+
+/** The call by which a broker asks any replica where its logs end. */
+export const listLogEnds: Method<
+  { readonly partitions: readonly TopicPartition[] },
+  { readonly ends: readonly LogEnd[] }
+> = {
+  path: '/varve.internal.v1.OffsetService/ListLogEnds',
+  request: reflectedRequestCodec(() => messageType('ListLogEndsRequest')),
+  response: reflectedCodec(() => messageType('ListLogEndsResponse')),
 };
 
 const TIMEOUT_MS = 5_000;
@@ -45,7 +56,7 @@ export async function clusterEndOffsets(
       const offsets =
         leader === broker.nodeId
           ? led.map((each) => broker.endOffset(each))
-          : await askLeader(connect(leader), led);
+          : await ask(connect(leader), listEndOffsets, led, (answer) => answer.offsets);
       for (const [at, partition] of led.entries()) {
         const offset = offsets[at] ?? -1;
         if (offset >= 0) ends.set(partitionName(partition), offset);
@@ -55,24 +66,33 @@ export async function clusterEndOffsets(
   return ends;
 }
 
-/** Returns the offsets that arrived before a failure, and closes the channel. */
-async function askLeader(
+/** Where the logs of another broker end; fewer after a failure. Closes the channel. */
+export const askLogEnds = (
   channel: Channel | undefined,
-  led: readonly TopicPartition[],
-): Promise<number[]> {
+  partitions: readonly TopicPartition[],
+): Promise<LogEnd[]> => ask(channel, listLogEnds, partitions, (answer) => answer.ends);
+
+/** Returns the items that arrived before a failure, and closes the channel. */
+async function ask<Answer, Item>(
+  channel: Channel | undefined,
+  method: Method<{ readonly partitions: readonly TopicPartition[] }, Answer>,
+  all: readonly TopicPartition[],
+  itemsOf: (answer: Answer) => readonly Item[],
+): Promise<Item[]> {
   if (channel === undefined) return [];
-  const offsets: number[] = [];
+  const items: Item[] = [];
   try {
-    for (let at = 0; at < led.length; at += PARTITIONS_A_CALL) {
-      const partitions = led.slice(at, at + PARTITIONS_A_CALL);
-      const answer = await call(channel, listEndOffsets, { partitions }, { timeoutMs: TIMEOUT_MS });
-      offsets.push(...answer.offsets);
+    for (let at = 0; at < all.length; at += PARTITIONS_A_CALL) {
+      const partitions = all.slice(at, at + PARTITIONS_A_CALL);
+      items.push(
+        ...itemsOf(await call(channel, method, { partitions }, { timeoutMs: TIMEOUT_MS })),
+      );
     }
   } catch (error) {
-    // The leader is down, or runs a version without this call.
+    // The broker is down, or runs a version without this call.
     if (!(error instanceof RpcError)) throw error;
   } finally {
     await channel.close();
   }
-  return offsets;
+  return items;
 }

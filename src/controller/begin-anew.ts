@@ -42,7 +42,7 @@ export function beginAnew(plan: ChangePlan, name: TopicPartition): BegunAnew {
   const lost = [...isr, ...eligible];
   const rest = replicas.find((node) => !lost.includes(node) && isActive(image.brokers.get(node)));
   if (rest !== undefined) {
-    const detail = `${shown} has a replica on broker ${rest}, which may lack only the newest records: save those that it has with "varve partition elect ${topicName} ${index} --unclean"`;
+    const detail = `${shown} has a replica on broker ${rest}, which may have some records: save them with "varve partition elect ${topicName} ${index} --unclean"`;
     throw refused('INVALID_REQUEST', detail);
   }
   const loads = loadsOf(image);
@@ -55,7 +55,7 @@ export function beginAnew(plan: ChangePlan, name: TopicPartition): BegunAnew {
   if (first === undefined) {
     throw refused(
       'ELIGIBLE_LEADERS_NOT_AVAILABLE',
-      `no other broker is in service to hold a replica${cordonHint(image, replicas)}`,
+      `no other broker is in service to hold a replica${cordonHint(image, replicas) || ': start one, or delete the topic and create it again'}`,
     );
   }
   const assignment = { replicas: chosen, adding: [], removing: [] };

@@ -327,8 +327,27 @@ export const operations: { readonly [Name in OperationName]: OperationOf<Control
   },
   electLeaders: {
     request: {
-      to: ([{ partitions, isUnclean }]) => ({ partitions, unclean: isUnclean }),
-      from: ({ partitions, unclean }: ElectLeadersRequest) => [{ partitions, isUnclean: unclean }],
+      to: ([{ partitions, isUnclean, rankings = [] }]) => ({
+        ...{ partitions, unclean: isUnclean },
+        rankings: rankings.map(({ topic, partition, replicas }) => ({
+          topic,
+          partition,
+          replicaIds: replicas,
+        })),
+      }),
+      from: ({
+        partitions,
+        unclean,
+        rankings,
+      }: ElectLeadersRequest & { readonly rankings: ReassignPartitionsRequest['partitions'] }) => [
+        {
+          ...{ partitions, isUnclean: unclean },
+          rankings: rankings.map(({ replicaIds, ...each }) => ({
+            ...each,
+            replicas: replicaIds.map(codecs.nodeIdOf),
+          })),
+        },
+      ],
     },
     response: {
       to: (partitions) => ({

@@ -9,7 +9,7 @@ import type { NodeId } from '../model/ids.ts';
 import { type AdoptedLogs, adoptLogs } from './adopt-logs.ts';
 import { ChangePlan, type DecisionContext } from './change-plan.ts';
 import type { ControllerConfig } from './controller-config.ts';
-import { electPreferred, electUnclean } from './elect-leaders.ts';
+import { electPreferred } from './elect-leaders.ts';
 import { fenceBrokers } from './fence-brokers.ts';
 import { LeaderBalancer } from './leader-balancer.ts';
 import { type ClusterIdentity, MetadataReplica } from './metadata-replica.ts';
@@ -17,7 +17,7 @@ import { SessionKeeper } from './session-keeper.ts';
 import { TopicConfigRules } from './topic-configs.ts';
 import { keepTopicDefaults } from './topic-defaults.ts';
 
-/** The most partitions that get another leader in one step, for each kind of election. */
+/** The most partitions that return to their preferred leader in one step. */
 const BALANCED_AT_A_TIME = 1_000;
 
 /** The log of the metadata. */
@@ -95,10 +95,7 @@ export class Controller {
     const { balanceIntervalMs } = this.#context.config;
     const balancer = new LeaderBalancer(balanceIntervalMs, parts.timers, () =>
       this.write((image) => ({
-        records: [
-          ...electUnclean(image, BALANCED_AT_A_TIME),
-          ...electPreferred(image, BALANCED_AT_A_TIME),
-        ],
+        records: electPreferred(image, BALANCED_AT_A_TIME),
         response: undefined,
       })),
     );

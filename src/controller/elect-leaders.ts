@@ -5,10 +5,9 @@ import {
   topicByName,
 } from '../metadata/image.ts';
 import type { PartitionChangeRecord } from '../metadata/metadata-records.ts';
-import { allowsUncleanElection } from '../metadata/topic-safety.ts';
-import { type NodeId, partitionName } from '../model/ids.ts';
+import { type NodeId, partitionName, type TopicPartition } from '../model/ids.ts';
 import type { ChangePlan } from './change-plan.ts';
-import { changeEach, changePartition, type WantedLeadership } from './partition-changes.ts';
+import { changeEach, changePartition } from './partition-changes.ts';
 import { type Refusal, refuse } from './refusal.ts';
 
 /** The partitions for which a leader is to be elected. */
@@ -19,6 +18,13 @@ export interface ElectionRequest {
    * Allows a replica that may lack records to lead if no other can. Those records are then lost.
    */
   readonly isUnclean: boolean;
+  /** Needed for each partition of an unclean election that has several candidates. */
+  readonly rankings?: readonly Ranking[];
+}
+
+export interface Ranking extends TopicPartition {
+  /** All candidates, the one with the most records first. */
+  readonly replicas: readonly NodeId[];
 }
 
 export interface ElectedLeader {
@@ -48,34 +54,30 @@ export function electPreferred(image: MetadataImage, most: number): PartitionCha
   });
 }
 
-/** Gives at most `most` partitions a leader that may lack records, where their topics allow it. */
-export function electUnclean(image: MetadataImage, most: number): PartitionChangeRecord[] {
-  return changeEach(image, (topic, partition) =>
-    partition.leader === null && allowsUncleanElection(image, topic)
-      ? uncleanLeadership(image, partition)
-      : undefined,
-  ).slice(0, most);
-}
-
-function uncleanLeadership(
+/**
+ * The replicas that could lead a partition without a leader. One that is in sync and in service is
+ * not among them: it must be unreadable, or it would lead.
+ */
+export const uncleanCandidates = (
   { brokers }: MetadataImage,
-  { replicas, isr, adding }: PartitionImage,
-): WantedLeadership | undefined {
-  // The partition has no leader, so a replica that is in sync and in service must be unreadable.
-  const able = replicas.filter((node) => isActive(brokers.get(node)) && !isr.includes(node));
-  // New replicas may have no records yet, so they come last.
-  const leader = able.find((node) => !adding.includes(node)) ?? able[0];
-  return leader === undefined ? undefined : { isr: [leader], leader, lost: new Set(replicas) };
-}
+  { replicas, isr }: PartitionImage,
+): NodeId[] => replicas.filter((node) => isActive(brokers.get(node)) && !isr.includes(node));
 
 /** Elects preferred leaders, or if `isUnclean` a leader for partitions without one. */
 export function electLeaders(
   plan: ChangePlan,
-  { partitions, isUnclean }: ElectionRequest,
+  { partitions, isUnclean, rankings = [] }: ElectionRequest,
 ): ElectedLeader[] {
   const asked = partitions.length > 0 ? partitions : allPartitions(plan.image);
+  const ranked = new Map(rankings.map((each) => [partitionName(each), each.replicas]));
   const elected = asked.map(({ topic, partition }) => {
-    const error = elect(plan, topic, partition, isUnclean);
+    const error = elect(
+      plan,
+      topic,
+      partition,
+      isUnclean,
+      ranked.get(partitionName({ topic, partition })),
+    );
     const leader = topicByName(plan.image, topic)?.partitions[partition]?.leader ?? null;
     return { topic, partition, leader, ...(error === null ? {} : { error }) };
   });
@@ -89,7 +91,13 @@ const allPartitions = ({ topics }: MetadataImage): ElectionRequest['partitions']
     topic.partitions.map((_, partition) => ({ topic: topic.name, partition })),
   );
 
-function elect(plan: ChangePlan, name: string, index: number, isUnclean: boolean): Refusal | null {
+function elect(
+  plan: ChangePlan,
+  name: string,
+  index: number,
+  isUnclean: boolean,
+  ranking: readonly NodeId[] | undefined,
+): Refusal | null {
   const { image } = plan;
   const topic = topicByName(image, name);
   const partition = topic?.partitions[index];
@@ -105,12 +113,19 @@ function elect(plan: ChangePlan, name: string, index: number, isUnclean: boolean
     return refuse('ELECTION_NOT_NEEDED', `${shown} is led by broker ${leader}`);
   }
   if (isUnclean) {
-    const wanted = uncleanLeadership(image, partition);
-    if (wanted === undefined) {
+    const candidates = uncleanCandidates(image, partition);
+    if (candidates.length === 0) {
       const detail = `${shown} has replicas on the brokers ${replicas.join(', ')}, and none of them is in service${replicas.some(isInService) ? ' with a readable log' : ''}`;
       return refuse('ELIGIBLE_LEADERS_NOT_AVAILABLE', detail);
     }
-    return plan.add([changePartition(image, topic, index, wanted)!]);
+    const ranked = ranking ?? candidates.slice(0, 1);
+    const next = ranked[0]!;
+    if (!candidates.includes(next) || !candidates.every((node) => ranked.includes(node))) {
+      const detail = `it is not known yet which replica of ${shown} has the most records; ask again`;
+      return refuse('ELIGIBLE_LEADERS_NOT_AVAILABLE', detail);
+    }
+    const lost = new Set(replicas);
+    return plan.add([changePartition(image, topic, index, { isr: [next], leader: next, lost })!]);
   }
   if (!isr.includes(preferred) || !isInService(preferred)) {
     const detail = `${shown} cannot be led by broker ${preferred}, which is not in sync`;

@@ -1,6 +1,6 @@
 import type { Timer, Timers } from '../env/ports.ts';
 
-/** While this node is the active controller, holds the preferred and unclean elections that are due. */
+/** While this node is the active controller, returns partitions to their preferred leaders. */
 export class LeaderBalancer {
   readonly #intervalMs: number;
   readonly #timers: Timers;

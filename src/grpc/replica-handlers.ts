@@ -29,7 +29,7 @@ export function serveReplicas(table: HandlerTable, broker: Broker): void {
   table.onCall(
     adminMethods.electLeaders,
     async ({ partitions, unclean: isUnclean }, { signal }) => {
-      const elected = await placement.electLeaders({ partitions, isUnclean }, signal);
+      const elected = await broker.electLeaders({ partitions, isUnclean }, signal);
       return {
         partitions: elected.map(({ topic, partition, leader, error }) => ({
           ...{ topic, partition, leaderId: leader ?? -1, error: errorOf(error) },

@@ -114,7 +114,7 @@ function declare(keyOf: KeyOf, unitKeys: UnitKeys = {}): SettingGroup<TopicLogCo
     uncleanLeaderElection: setting.boolean({
       key: keyOf('unclean.leader.election.enable'),
       default: false,
-      doc: 'Whether a replica that is behind may lead when no other can. Acknowledged records that it lacks are lost. The controller looks every `leader.imbalance.check.interval.ms`.',
+      doc: 'Whether a replica that is behind may lead, within 10 s, when no other can. Acknowledged records that it lacks are lost.',
     }),
     retentionMs: setting.ms({
       key: keyOf('retention.ms'),

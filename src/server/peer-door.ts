@@ -1,5 +1,5 @@
 import type { Broker } from '../broker/broker.ts';
-import { listEndOffsets } from '../broker/end-offsets.ts';
+import { listEndOffsets, listLogEnds } from '../broker/end-offsets.ts';
 import { MemoryBudget } from '../broker/memory-budget.ts';
 import type { Controller } from '../controller/controller.ts';
 import type { ControllerApi, ControllerNode } from '../controller/controller-api.ts';
@@ -160,6 +160,9 @@ export class PeerDoor {
     serveReplicas(table, () => broker()?.replicaNetwork);
     table.onCall(listEndOffsets, async ({ partitions }) => ({
       offsets: partitions.map((each) => broker()?.endOffset(each) ?? -1),
+    }));
+    table.onCall(listLogEnds, async ({ partitions }) => ({
+      ends: broker()?.logEnds(partitions) ?? [],
     }));
     serveRelay(table, this.#parts.door);
     this.#peers.addHandlers(table);

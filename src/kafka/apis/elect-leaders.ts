@@ -49,7 +49,7 @@ export const electLeaders: Api = api(
     let elected: readonly ElectedLeader[];
     try {
       const isUnclean = electionType === UNCLEAN;
-      elected = await broker.placement.electLeaders({ partitions, isUnclean }, signalOf(context));
+      elected = await broker.electLeaders({ partitions, isUnclean }, signalOf(context));
     } catch (thrown) {
       return { ...nothing, errorCode: codeOf(outcomeOf(thrown).row) };
     }

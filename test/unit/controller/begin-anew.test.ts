@@ -45,9 +45,7 @@ test('nothing is given up that is led, or that a replica in service has some of'
   cluster.fence(4);
   cluster.register(2, 'again');
   expect(partition(2)).toMatchObject({ isr: [4], leader: null });
-  expect(() => begin(2)).toThrow(
-    'save those that it has with "varve partition elect t 2 --unclean"',
-  );
+  expect(() => begin(2)).toThrow('save them with "varve partition elect t 2 --unclean"');
 });
 
 test('nothing begins anew elsewhere while released nodes may be there that cannot read of it', () => {

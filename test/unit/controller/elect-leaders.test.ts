@@ -55,7 +55,7 @@ test('a replica that may lack records leads only where nobody else can, and when
   expect(partitions[0]).toMatchObject({ leader: 2, isr: [2], eligible: [] });
 });
 
-test('a replica that is only being filled leads when there is no older one', () => {
+test('of several candidates the first of a complete ranking leads', () => {
   const { made, elect } = cluster([1, 2, 3]);
   made.register(4, 'i');
   const plan = new ChangePlan(made.image, made.image.position);
@@ -66,5 +66,12 @@ test('a replica that is only being filled leads when there is no older one', () 
   made.heartbeat(2);
   made.fence(3);
   made.fence(1);
-  expect(elect(true, 0)).toEqual(['0: 2']);
+  expect(elect(true, 0)).toEqual(['0: ELIGIBLE_LEADERS_NOT_AVAILABLE']);
+  const leaderBy = (replicas) => {
+    const rankings = [{ topic: 't', partition: 0, replicas }];
+    const again = new ChangePlan(made.image, made.image.position);
+    return electLeaders(again, { partitions: rankings, isUnclean: true, rankings })[0].leader;
+  };
+  // Broker 4 has come into service since the third ranking, and broker 3 has left since the fourth.
+  expect([[2, 4], [4, 2], [2], [3, 2, 4]].map(leaderBy)).toEqual([2, 4, null, null]);
 });

@@ -105,10 +105,18 @@ export class LogReader {
     if (this.#state.isReleased) throw new FileError('EBADF', segment.path('.log'), 'read');
     const { epochs } = this.#state;
     const lent = readBuffers.lend(chunkBytes(range));
-    const read = await readers.use(segment, intervalBytes, (open) =>
-      readSegment(open, segment, range, epochs, lent?.bytes),
-    );
-    return released(read, lent);
+    try {
+      const read = await readers.use(segment, intervalBytes, (open) =>
+        readSegment(open, segment, range, epochs, lent?.bytes),
+      );
+      return released(read, lent);
+    } catch (error) {
+      const isMissing = error instanceof FileError && error.code === 'ENOENT';
+      // Meanwhile the log itself may have removed the segment.
+      if (!isMissing || this.#state.isReleased || !this.#state.segments.includes(segment))
+        throw error;
+      throw new LogCorruptError(`${segment.path('.log')} is missing`);
+    }
   }
 
   /**

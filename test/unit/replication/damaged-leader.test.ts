@@ -84,6 +84,17 @@ test.each(Array.from({ length: 17 }, (_, position) => position))(
   },
 );
 
+test('a leader whose segment is deleted under it hands over, and copies the replica again', async () => {
+  const { cluster, admin, leaderId, partition, send, read } = await open(3);
+  await cluster.run(admin.alterConfigs([{ name: 't', set: { 'segment.bytes': 16_384 } }]));
+  for (let count = 0; count < 3; count++) await send('x'.repeat(12_000));
+  await cluster.pass(3_000);
+  await cluster.run(cluster.node(leaderId).machine.env.files.removeFile(SEGMENT));
+  expect(await read()).toHaveLength(4);
+  await cluster.pass(3_000);
+  expect((await partition()).isrIds).toHaveLength(3);
+});
+
 test('new replicas of a damaged only copy get into sync once the damaged records are deleted', async () => {
   const { cluster, admin, leaderId, partition, send, flip, read } = await open(1);
   await cluster.pass(1_000);

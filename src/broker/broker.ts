@@ -37,7 +37,7 @@ import {
   partitionName,
   type TopicPartition,
 } from '../model/ids.ts';
-import { endOf, type LogEnd } from '../replication/divergence.ts';
+import { endOf } from '../replication/divergence.ts';
 import type { IsrChange } from '../replication/isr-changes.ts';
 import type { PartitionLookup } from '../replication/partition-lookup.ts';
 import { ReplicaManager } from '../replication/replica-manager.ts';
@@ -55,7 +55,7 @@ import { Departures } from './departures.ts';
 import { describeLogDirs, type LogDirDescription } from './describe-logs.ts';
 import { describeProducers, type ProducersAnswer } from './describe-producers.ts';
 import { describeReplicas, type ReplicasAnswer } from './describe-replicas.ts';
-import { askLogEnds, clusterEndOffsets } from './end-offsets.ts';
+import { askLogEnds, clusterEndOffsets, type ReplicaEnd } from './end-offsets.ts';
 import { FetchOnce, type FetchQuestion, type FetchTerms } from './fetch-once.ts';
 import { type FetchLimits, FetchSession, type FetchSink } from './fetch-session.ts';
 import type { GroupConfig } from './group-config.ts';
@@ -112,7 +112,7 @@ type PlacementApi = Pick<
 const DELETE_TIMEOUT_MS = 30_000;
 
 /** Ranks below an empty log. */
-const NO_LOG: LogEnd = { nextOffset: -1 as Offset, lastEpoch: NO_LEADER_EPOCH };
+const NO_LOG: ReplicaEnd = { nextOffset: -1 as Offset, lastEpoch: NO_LEADER_EPOCH, damaged: true };
 
 /**
  * A broker: it follows the metadata, leads what it is told to lead, and serves the use cases that
@@ -272,11 +272,11 @@ export class Broker {
   }
 
   /** Where the logs of this broker end; nothing while it is out of service. */
-  logEnds(partitions: readonly TopicPartition[]): LogEnd[] {
+  logEnds(partitions: readonly TopicPartition[]): ReplicaEnd[] {
     if (this.#replicas.outOfService !== null) return [];
     return partitions.map(({ topic, partition }) => {
       const log = this.#replicas.partition(topic, partition)?.log;
-      return log?.corruption === null ? endOf(log) : NO_LOG;
+      return log?.corruption === null ? { ...endOf(log), damaged: log.isDamaged } : NO_LOG;
     });
   }
 

@@ -17,10 +17,15 @@ export const listEndOffsets: Method<
   response: reflectedCodec(() => messageType('ListEndOffsetsResponse')),
 };
 
+export interface ReplicaEnd extends LogEnd {
+  /** Some of its records cannot be read. */
+  readonly damaged: boolean;
+}
+
 /** The call by which a broker asks any replica where its logs end. */
 export const listLogEnds: Method<
   { readonly partitions: readonly TopicPartition[] },
-  { readonly ends: readonly LogEnd[] }
+  { readonly ends: readonly ReplicaEnd[] }
 > = {
   path: '/varve.internal.v1.OffsetService/ListLogEnds',
   request: reflectedRequestCodec(() => messageType('ListLogEndsRequest')),
@@ -70,7 +75,7 @@ export async function clusterEndOffsets(
 export const askLogEnds = (
   channel: Channel | undefined,
   partitions: readonly TopicPartition[],
-): Promise<LogEnd[]> => ask(channel, listLogEnds, partitions, (answer) => answer.ends);
+): Promise<ReplicaEnd[]> => ask(channel, listLogEnds, partitions, (answer) => answer.ends);
 
 /** Returns the items that arrived before a failure, and closes the channel. */
 async function ask<Answer, Item>(

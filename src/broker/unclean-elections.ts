@@ -10,9 +10,9 @@ import { type MetadataImage, topicByName } from '../metadata/image.ts';
 import { allowsUncleanElection } from '../metadata/topic-safety.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import { type NodeId, partitionName, type TopicPartition } from '../model/ids.ts';
-import type { LogEnd } from '../replication/divergence.ts';
 import type { Background } from '../telemetry/background.ts';
 import type { Logger } from '../telemetry/logger.ts';
+import type { ReplicaEnd } from './end-offsets.ts';
 
 /** How often topics with `unclean.leader.election.enable` are looked at. */
 const LOOK_MS = 10_000;
@@ -28,11 +28,17 @@ export interface UncleanElectionParts {
   /** Whether this node is the active controller. */
   isActive(): boolean;
   /** Where the logs of a broker end. Fewer than were asked for if it does not answer. */
-  logEnds(nodeId: NodeId, partitions: readonly TopicPartition[]): Promise<readonly LogEnd[]>;
+  logEnds(nodeId: NodeId, partitions: readonly TopicPartition[]): Promise<readonly ReplicaEnd[]>;
+}
+
+interface Candidate extends ReplicaEnd {
+  readonly nodeId: NodeId;
+  readonly isAdding: boolean;
 }
 
 interface Ranked extends Ranking {
-  readonly bestHasRecords: boolean;
+  /** The setting alone does not allow the election of the best replica. */
+  readonly needsOperator: boolean;
 }
 
 /**
@@ -41,6 +47,7 @@ interface Ranked extends Ranking {
  */
 export class UncleanElections {
   readonly #parts: UncleanElectionParts;
+  readonly #stopped = new AbortController();
   #timer: Timer | undefined;
 
   constructor(parts: UncleanElectionParts) {
@@ -57,75 +64,91 @@ export class UncleanElections {
 
   stop(): void {
     this.#timer?.cancel();
+    this.#stopped.abort(new ApiError(Errors.BROKER_STOPPING, 'the broker has stopped'));
   }
 
-  /** @throws ApiError REQUEST_TIMED_OUT if a broker in service does not say what it has */
   async elect(request: ElectionRequest, signal?: AbortSignal): Promise<readonly ElectedLeader[]> {
     const asked = request.partitions.length > 0 ? request.partitions : this.#leaderless();
-    const rankings = await this.#rank(asked);
+    const rankings = (await this.#rank(asked)).slice(0, RANKED_MAX);
     return await this.#parts.controller.electLeaders({ ...request, rankings }, signal);
   }
 
   async #electAllowed(): Promise<void> {
     const { controller, logger } = this.#parts;
-    const image = this.#parts.image();
-    const allowed = this.#leaderless().filter(({ topic }) =>
-      allowsUncleanElection(image, topicByName(image, topic)!),
-    );
+    const ranked = await this.#rank(this.#leaderless(allowsUncleanElection));
+    // Meanwhile the setting may have been switched off.
+    const allowed = new Set(this.#leaderless(allowsUncleanElection).map(partitionName));
+    const rankings = ranked
+      .filter((each) => !each.needsOperator && allowed.has(partitionName(each)))
+      .slice(0, RANKED_MAX);
+    if (rankings.length === 0) return;
     try {
-      // Only an operator may give up all records. And a new replica that leads can end the move,
-      // which deletes the old ones.
-      const rankings = (await this.#rank(allowed)).filter(
-        ({ topic, partition, replicas, bestHasRecords }) =>
-          bestHasRecords &&
-          !topicByName(image, topic)!.partitions[partition]!.adding.includes(replicas[0]!),
-      );
-      if (rankings.length === 0) return;
       const request = { partitions: rankings, rankings, isUnclean: true };
-      for (const { leader, error, ...partition } of await controller.electLeaders(request)) {
+      const elected = await controller.electLeaders(request, this.#stopped.signal);
+      for (const { leader, error, ...partition } of elected) {
         if (error !== undefined) continue;
         const fields = { partition: partitionName(partition), leader };
         logger.warn(fields, 'a replica that may lack records leads, as its topic allows');
       }
     } catch (err) {
       if (!(err instanceof ApiError)) throw err;
-      logger.warn({ err }, 'an unclean election is tried again later');
+      logger.warn({ err }, 'an unclean election has failed');
     }
   }
 
-  #leaderless(): TopicPartition[] {
-    return [...this.#parts.image().topics.values()].flatMap(({ name: topic, partitions }) =>
-      partitions.flatMap(({ leader }, partition) => (leader === null ? { topic, partition } : [])),
-    );
+  #leaderless(isChosen: typeof allowsUncleanElection = () => true): TopicPartition[] {
+    const image = this.#parts.image();
+    return [...image.topics.values()]
+      .filter((topic) => isChosen(image, topic))
+      .flatMap(({ name: topic, partitions }) =>
+        partitions.flatMap(({ leader }, partition) =>
+          leader === null ? { topic, partition } : [],
+        ),
+      );
   }
 
+  /** Leaves out partitions that have no candidate, or one that does not answer. */
   async #rank(partitions: readonly TopicPartition[]): Promise<Ranked[]> {
     const image = this.#parts.image();
-    const open = partitions
-      .map(({ topic, partition }) => {
-        const state = topicByName(image, topic)?.partitions[partition];
-        const replicas = state?.leader === null ? uncleanCandidates(image, state) : [];
-        return { topic, partition, replicas, ends: new Map<NodeId, LogEnd>() };
-      })
-      .filter(({ replicas }) => replicas.length > 0)
-      .slice(0, RANKED_MAX);
-    const asking = [...new Set(open.flatMap(({ replicas }) => replicas))].map(async (nodeId) => {
-      const held = open.filter(({ replicas }) => replicas.includes(nodeId));
-      const found = await this.#parts.logEnds(nodeId, held);
-      if (found.length < held.length) {
-        const detail = `broker ${nodeId} has not said how many records it has; no leader was elected`;
-        throw new ApiError(Errors.REQUEST_TIMED_OUT, detail);
+    const open = partitions.flatMap(({ topic, partition }) => {
+      const state = topicByName(image, topic)?.partitions[partition];
+      if (state?.leader !== null) return [];
+      const nodes = uncleanCandidates(image, state);
+      return { topic, partition, nodes, adding: state.adding, answers: [] as Candidate[] };
+    });
+    const asking = [...new Set(open.flatMap(({ nodes }) => nodes))].map(async (nodeId) => {
+      const held = open.filter(({ nodes }) => nodes.includes(nodeId));
+      const ends = await this.#parts.logEnds(nodeId, held);
+      for (const [at, { answers, adding }] of held.slice(0, ends.length).entries()) {
+        answers.push({ ...ends[at]!, nodeId, isAdding: adding.includes(nodeId) });
       }
-      for (const [at, { ends }] of held.entries()) ends.set(nodeId, found[at]!);
     });
     await Promise.all(asking);
-    return open.map(({ topic, partition, replicas, ends }) => {
-      const ranked = replicas.toSorted((a, b) => newestFirst(ends.get(a)!, ends.get(b)!));
-      const bestHasRecords = ends.get(ranked[0]!)!.lastEpoch >= 0;
-      return { topic, partition, replicas: ranked, bestHasRecords };
-    });
+    return open
+      .filter(({ nodes, answers }) => nodes.length > 0 && answers.length === nodes.length)
+      .map(({ topic, partition, answers }) => {
+        const ranked = bestFirst(answers);
+        // An empty leader gives up all records. A new one can end the move, which deletes the old replicas.
+        const needsOperator = isEmpty(ranked[0]!) || ranked[0]!.isAdding;
+        return { topic, partition, replicas: ranked.map(({ nodeId }) => nodeId), needsOperator };
+      });
   }
 }
 
-const newestFirst = (a: LogEnd, b: LogEnd): number =>
-  b.lastEpoch - a.lastEpoch || b.nextOffset - a.nextOffset;
+const isEmpty = ({ lastEpoch }: Candidate): boolean => lastEpoch < 0;
+
+function bestFirst(candidates: readonly Candidate[]): Candidate[] {
+  // An empty log knows that everything below its end is deleted. Such records count for nothing.
+  const deletedBefore = Math.max(0, ...candidates.filter(isEmpty).map((each) => each.nextOffset));
+  const epochOf = (each: Candidate): number =>
+    each.nextOffset > deletedBefore ? each.lastEpoch : -1;
+  return candidates.toSorted(
+    (a, b) =>
+      epochOf(b) - epochOf(a) ||
+      b.nextOffset - a.nextOffset ||
+      Number(isEmpty(b)) - Number(isEmpty(a)) ||
+      Number(a.damaged) - Number(b.damaged) ||
+      Number(a.isAdding) - Number(b.isAdding) ||
+      a.nodeId - b.nodeId,
+  );
+}

@@ -121,7 +121,7 @@ function elect(
     const ranked = ranking ?? candidates.slice(0, 1);
     const next = ranked[0]!;
     if (!candidates.includes(next) || !candidates.every((node) => ranked.includes(node))) {
-      const detail = `it is not known yet which replica of ${shown} has the most records; ask again`;
+      const detail = `not all of the brokers ${candidates.join(', ')} have said how many records of ${shown} they have; ask again`;
       return refuse('ELIGIBLE_LEADERS_NOT_AVAILABLE', detail);
     }
     const lost = new Set(replicas);

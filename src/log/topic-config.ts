@@ -114,7 +114,7 @@ function declare(keyOf: KeyOf, unitKeys: UnitKeys = {}): SettingGroup<TopicLogCo
     uncleanLeaderElection: setting.boolean({
       key: keyOf('unclean.leader.election.enable'),
       default: false,
-      doc: 'Whether a replica that is behind may lead, within 10 s, when no other can. Acknowledged records that it lacks are lost.',
+      doc: 'Whether a replica that is behind may lead, within 10 s, when no other can. Acknowledged records that it lacks are lost. One that is empty or still being added needs `varve partition elect --unclean`.',
     }),
     retentionMs: setting.ms({
       key: keyOf('retention.ms'),

@@ -4,6 +4,7 @@ import { rotFile } from '../../simulation/env/bit-rot.ts';
 import { DATA_DIR, hostOf, ServerCluster } from '../../support/server-cluster.ts';
 
 const UNCLEAN = 'unclean.leader.election.enable';
+const SEGMENT = `${DATA_DIR}/t-0/00000000000000000000.log`;
 /** So many that the metadata outlive all replicas of the partition. */
 const IDS = [1, 2, 3, 4, 5, 6, 7];
 
@@ -50,11 +51,42 @@ test('the replica with the most records is elected, not the first', async () => 
 
 test('an unreadable replica comes last', async () => {
   const { cluster, replicaIds, start, elect, read } = await staggered();
-  const segment = `${DATA_DIR}/t-0/00000000000000000000.log`;
-  rotFile(cluster.node(replicaIds[2]).machine.disk.state, segment, { type: 'cut', size: 100 });
+  rotFile(cluster.node(replicaIds[2]).machine.disk.state, SEGMENT, { type: 'cut', size: 100 });
   await start(replicaIds[1], replicaIds[2]);
   expect((await elect()).leaderId).toBe(replicaIds[1]);
   expect(await read()).toEqual(['first']);
+});
+
+test('of two replicas with the same records, the one without known damage is elected', async () => {
+  const { cluster, replicaIds, start, send, elect, read } = await open(
+    3,
+    {},
+    { 'log.scrub.interval.ms': '1000' },
+  );
+  const [leader, ...others] = replicaIds;
+  const [rotten, sound] = others.toSorted();
+  await send('second');
+  for (const id of others) await cluster.stop(id);
+  await send('third');
+  await cluster.stop(leader);
+  await start(rotten, sound);
+  rotFile(cluster.node(rotten).machine.disk.state, SEGMENT, { type: 'flip', position: 68, bit: 0 });
+  await cluster.pass(3_000);
+  expect((await elect()).leaderId).toBe(sound);
+  expect(await read()).toEqual(['first', 'second']);
+});
+
+test('a replica that knows of a deletion beats one that has only deleted records', async () => {
+  const { cluster, admin, replicaIds, start, send, elect, read } = await open(3);
+  const [leader, stale, current] = replicaIds;
+  await cluster.stop(stale);
+  await send('second');
+  await cluster.run(admin.deleteRecords([{ topic: 't', partition: 0, beforeOffset: 2 }]));
+  for (const id of [current, leader]) await cluster.stop(id);
+  await start(stale, current);
+  expect((await elect()).leaderId).toBe(current);
+  expect(await read()).toEqual([]);
+  expect((await send('third')).offset).toBe(2);
 });
 
 test('nobody is elected while a candidate in service cannot be asked', async () => {
@@ -66,8 +98,8 @@ test('nobody is elected while a candidate in service cannot be asked', async () 
   cluster.wires.cut(hostOf(asked), hostOf(long));
   const ports = { env: cluster.clients.env, transport: cluster.transport };
   const client = await cluster.run(openClient({ brokers: [`${hostOf(asked)}:9095`] }, ports));
-  const electing = client.admin().electLeaders([], { unclean: true, timeoutMs: 5_010 });
-  await expect(cluster.run(electing)).rejects.toThrow(`broker ${long} has not said`);
+  const [{ error }] = await cluster.run(client.admin().electLeaders([], { unclean: true }));
+  expect(error.message).toContain('have said how many records of t-0 they have; ask again');
   cluster.wires.mend();
   expect((await elect()).leaderId).toBe(long);
 });

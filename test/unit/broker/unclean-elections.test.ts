@@ -61,7 +61,7 @@ test('of two replicas with the same records, the one without known damage is ele
   const { cluster, replicaIds, start, send, elect, read } = await open(
     3,
     {},
-    { 'log.scrub.interval.ms': '1000' },
+    { 'log.scrub.interval.ms': '1000', 'log.scrub.bytes.per.second': '1000000' },
   );
   const [leader, ...others] = replicaIds;
   const [rotten, sound] = others.toSorted();

@@ -276,10 +276,12 @@ export class CompactionPass {
       await commitSwap(files, this.#folder, range);
       isCommitted = true;
       const fresh = this.#segmentOf(output, range.to);
+      fresh.isSwapping = true;
       state.segments.splice(state.segments.indexOf(first), sources.length, fresh);
       await readers.replace(sources, fresh, this.#config.indexIntervalBytes, () =>
         finishSwap(files, this.#folder, range, segment.indexes),
       );
+      fresh.isSwapping = false;
     });
     if (!isCommitted) await this.#giveUp(output);
     return isCommitted;

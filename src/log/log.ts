@@ -476,7 +476,8 @@ export class Log implements Flushable, Markable, HandleHolder, JournalUser {
 
   /** The durable part of each segment. Valid until the log is closed or changed. */
   scrubTargets(): ScrubTarget[] {
-    if (this.#isIdle) return [];
+    // During a truncation the files do not match the segments.
+    if (this.#isIdle || this.#isTruncating) return [];
     return scrubTargets(this.#state).map((target) => ({
       ...target,
       isCurrent: () => !this.#isIdle && target.isCurrent(),

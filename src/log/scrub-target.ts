@@ -21,6 +21,7 @@ export function scrubTargets(state: LogState): ScrubTarget[] {
   for (const segment of state.segments) {
     const { baseOffset: nextOffset } = segment;
     if (nextOffset > durable.segmentBase) break;
+    if (segment.isSwapping) continue;
     const isLast = nextOffset === durable.segmentBase;
     const to = isLast ? durable.position : segment.sizeInBytes;
     const endOffset = isLast ? durable.endOffset : segment.endOffset;

@@ -119,7 +119,9 @@ export class Scrubber {
       }
     } catch (error) {
       if (!(error instanceof FileError)) throw error;
-      if (isCurrent()) this.#reports.error({ file: path, err: error }, 'cannot scrub a segment');
+      if (!isCurrent()) return 0;
+      this.#reports.error({ file: path, err: error }, 'cannot scrub a segment');
+      if (error.code === 'ENOENT') target.damaged();
       return 0;
     }
   }

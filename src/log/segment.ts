@@ -26,6 +26,8 @@ export class Segment {
   journaledBytes = 0;
   /** The file exists and its name is durable. Only then does anything in it count as flushed. */
   isNamed = false;
+  /** Compaction has made it, and its name still belongs to the file that it replaces. */
+  isSwapping = false;
   /** Closed, with everything durable: bytes, indexes and the producers at the end. */
   isFinished = false;
   /** `null` if the indexes are only on disk. */

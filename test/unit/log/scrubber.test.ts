@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { offset } from '../../../src/model/ids.ts';
-import { FOLDER, LogWorld, makeBatch } from './log-world.ts';
+import { FOLDER, keyedBatch, LogWorld, makeBatch } from './log-world.ts';
 
 const PASS = 'scrubbed all logs';
 const DAMAGE = 'a segment is damaged: these offsets cannot be read, the others can';
@@ -94,6 +94,39 @@ describe('the scrubber', () => {
     await passes(2);
     expect(damages()).toEqual([]);
     expect(world.failures).toEqual([]);
+  });
+
+  it('leaves a compacted segment alone until its file is in place', async () => {
+    world = new LogWorld(6);
+    world.config = {
+      ...world.config,
+      scrubIntervalMs: 5,
+      scrubBytesPerSecond: 1e9,
+      cleanerBackoffMs: 100,
+    };
+    const compacted = { cleanupPolicy: ['compact'], segmentBytes: 500, minCleanableDirtyRatio: 0 };
+    world.topicConfig = { ...world.topicConfig, ...compacted };
+    await world.start();
+    for (let i = 0; i < 20; i++) await world.appendDurably(keyedBatch([['k', 'v'.repeat(40)]]));
+    const { log, machine } = world;
+    const before = log.sizeInBytes;
+    machine.disk.plan({ operation: 'syncDirectory', path: /./, delayMs: 100, times: 99 });
+    log.highWatermark = log.flushedOffset;
+    await world.settle(3_000);
+    expect(log.sizeInBytes).toBeLessThan(before);
+    expect(log.isDamaged).toBe(false);
+  });
+
+  it('leaves a log alone while it begins anew', async () => {
+    world.machine.disk.plan({ operation: 'syncDirectory', path: /./, delayMs: 1_000, times: 9 });
+    await world.run(world.log.beginAt(offset(100)));
+    expect(world.log.isDamaged).toBe(false);
+  });
+
+  it('takes a missing segment for damage', async () => {
+    await world.run(world.env.files.removeFile(`${FOLDER}/00000000000000000000.log`));
+    await passes(1);
+    expect(world.log.isDamaged).toBe(true);
   });
 
   it('says so and goes on if a segment cannot be read', async () => {

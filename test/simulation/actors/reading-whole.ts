@@ -21,12 +21,13 @@ export async function readWhole(
   partitionCount: number,
 ): Promise<void> {
   const { history, env } = scene;
-  for (let attempt = 0; ; attempt++) {
+  // Each attempt begins at the start, so the checkers must take it for another reader.
+  let attempts = 0;
+  const read = () =>
+    readToEnd(scene, client, topic, `last reader of ${topic.key} no. ${attempts++}`);
+  for (;;) {
     const before = await marksOf(scene, client, topic, partitionCount);
-    const reader = `last reader of ${topic.key} no. ${attempt}`;
-    const reads = await answered(scene, () => readToEnd(scene, client, topic, reader)).catch(
-      noneIfOutOfRange,
-    );
+    const reads = await answered(scene, read).catch(noneIfOutOfRange);
     const after = await marksOf(scene, client, topic, partitionCount);
     const hasMoved = ({ start, end }: Marks, partition: number): boolean =>
       start !== after[partition]!.start || end !== after[partition]!.end;

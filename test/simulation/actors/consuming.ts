@@ -116,9 +116,11 @@ function readOf(scene: Scene, record: ConsumerRecord, topic: SimulatedTopic, rea
     record.headers.length === 1 &&
     isEqual(record.headers[0]!.value, Buffer.from(send.producer)) &&
     (topic.hasAppendTime || record.timestampMs === send.timestampMs);
+  // A broker that is cut off may still serve an older topic of that name.
+  const sentTo = history.isCluster ? history.topics.get(send?.topic ?? '') : undefined;
   return {
     reader,
-    topic: topic.key,
+    topic: sentTo?.name === topic.name ? sentTo.key : topic.key,
     partition,
     offset,
     sendId,

@@ -12,7 +12,8 @@ interface Marks {
 
 /**
  * Reads a whole topic, to which nothing is sent any more, and writes down what it holds. Again, if
- * retention has moved a start meanwhile, or a new leader has found more records to be safe.
+ * retention has moved a start meanwhile, or a new leader has found more records to be safe. And until
+ * no broker serves an older topic of that name any more.
  */
 export async function readWhole(
   scene: Scene,
@@ -31,7 +32,7 @@ export async function readWhole(
     const after = await marksOf(scene, client, topic, partitionCount);
     const hasMoved = ({ start, end }: Marks, partition: number): boolean =>
       start !== after[partition]!.start || end !== after[partition]!.end;
-    if (before.some(hasMoved)) continue;
+    if (before.some(hasMoved) || reads.some((read) => read.topic !== topic.key)) continue;
     for (const [partition, { start, end }] of after.entries()) {
       history.finalLogs.push({
         topic: topic.key,

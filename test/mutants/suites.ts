@@ -126,7 +126,7 @@ const all: readonly Suite[] = [
   property('quorum-cluster', 25),
   property('quorum-controller', 100),
   property('broker-lifecycle', 1),
-  property('forwarding', 30),
+  property('forwarding', 30, 20),
   property('classic-group', 300),
   property('codec', 1),
   property('compaction', 60),

@@ -404,7 +404,9 @@ export class Broker {
   ): Promise<Refusal | undefined> {
     const upgrade = checkFeatureUpdates(this.image, updates);
     if (typeof upgrade === 'object') return upgrade;
-    if (upgrade === 'is needed') await this.upgradeCluster(validateOnly);
+    // The metadata version is the only feature.
+    if (upgrade === 'is needed')
+      await this.#parts.controller.upgradeCluster(validateOnly, updates[0]!.level);
     return undefined;
   }
 

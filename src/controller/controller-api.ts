@@ -96,10 +96,10 @@ export interface ControllerApi extends QuorumApi {
   /** Removes a broker that is stopped and has no replicas. */
   unregisterBroker(nodeId: NodeId, signal?: AbortSignal): Promise<void>;
   /**
-   * Raises the metadata version to the newest that this program knows. Rejects with
+   * Raises the metadata version, by default to the newest that this program knows. Rejects with
    * INVALID_UPDATE_VERSION while an older broker is registered.
    */
-  upgradeCluster(validateOnly?: boolean): Promise<UpgradedCluster>;
+  upgradeCluster(validateOnly?: boolean, level?: number): Promise<UpgradedCluster>;
   /** Gives up the data directory of a broker. The next one with the same id replaces it. */
   replaceBroker(nodeId: NodeId, signal?: AbortSignal): Promise<void>;
   /** Gives up all records of a partition whose brokers are lost for good. */
@@ -374,14 +374,20 @@ export const operations: { readonly [Name in OperationName]: OperationOf<Control
   },
   upgradeCluster: {
     request: {
-      to: ([validateOnly = false]) => ({ validateOnly }),
-      from: ({ validateOnly }: { readonly validateOnly: boolean }) => [validateOnly],
+      to: ([validateOnly = false, level = 0]) => ({ validateOnly, level }),
+      from: ({
+        validateOnly,
+        level,
+      }: {
+        readonly validateOnly: boolean;
+        readonly level: number;
+      }) => (level === 0 ? [validateOnly] : [validateOnly, level]),
     },
     response: { to: (upgraded) => upgraded, from: (upgraded: UpgradedCluster) => upgraded },
     isRepeatable: always,
     isReadBack: true,
-    run: async ({ controller }, validateOnly = false) => {
-      const upgraded = await controller.plan(validateOnly, upgradeCluster);
+    run: async ({ controller }, validateOnly = false, level) => {
+      const upgraded = await controller.plan(validateOnly, (plan) => upgradeCluster(plan, level));
       if (!validateOnly) await controller.keepTopicDefaults();
       return upgraded;
     },

@@ -74,13 +74,15 @@ export interface UpgradedCluster {
 }
 
 /**
- * Raises the metadata version to the newest that this program knows.
+ * Raises the metadata version, by default to the newest that this program knows.
  *
  * @throws ApiError INVALID_UPDATE_VERSION while a broker is registered that does not know it
  */
-export function upgradeCluster(plan: ChangePlan): UpgradedCluster {
+export function upgradeCluster(
+  plan: ChangePlan,
+  level: number = rangeOf(supportedFeatures, METADATA_VERSION)!.max,
+): UpgradedCluster {
   const previousVersion = plan.image.features.get(METADATA_VERSION) ?? 0;
-  const { max: level } = rangeOf(supportedFeatures, METADATA_VERSION)!;
   const [updated] = updateFeatures(plan, [{ name: METADATA_VERSION, level }]);
   if (updated?.error !== undefined) throw new ApiError(updated.error.row, updated.error.detail);
   return { previousVersion, metadataVersion: level };

@@ -9,12 +9,13 @@ import type { FeatureRange } from './metadata-records.ts';
  * defaults for topics. A broker can be marked as having lost its data directory.
  * 4. Topics can be compacted, and brokers keep consumer groups in such a topic. Older brokers would
  * delete its old segments. Some settings of brokers can change while they run.
+ * 5. Topics can have all of Kafka's settings.
  */
 export const METADATA_VERSION = 'metadata.version';
 
 /** The levels that this version of the program knows. */
 export const supportedFeatures: readonly FeatureRange[] = [
-  { name: METADATA_VERSION, min: 2, max: 4 },
+  { name: METADATA_VERSION, min: 2, max: 5 },
 ];
 
 /** From this level on, partitions can have several replicas. */

@@ -13,12 +13,12 @@ function check(current, ...levels) {
   return found.detail ?? found;
 }
 
-test('the newest level needs an upgrade, that of now nothing, and others cannot be had', () => {
-  expect(check(2, 4)).toBe('is needed');
-  expect(check(4, 4)).toBe('is done');
+test('a higher level needs an upgrade, that of now nothing, and others cannot be had', () => {
+  expect(check(2, 5)).toBe('is needed');
+  expect(check(5, 5)).toBe('is done');
   expect(check(2, 2)).toBe('is done');
-  expect(check(4, 2)).toContain('is at level 4 and cannot go back to 2');
-  expect(check(4, 5)).toContain('cannot be at level 5');
-  expect(check(0, 2)).toBe('metadata.version can only be raised to level 4');
-  expect(check(2, 4, 4)).toContain('stands twice');
+  expect(check(5, 2)).toContain('is at level 5 and cannot go back to 2');
+  expect(check(5, 6)).toContain('cannot be at level 6');
+  expect(check(2, 4)).toBe('is needed');
+  expect(check(2, 5, 5)).toContain('stands twice');
 });

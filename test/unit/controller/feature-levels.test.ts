@@ -25,13 +25,13 @@ test('a broker that does not know a level that counts is not let in', () => {
   expect(() => cluster.register(1, 'i', { features: [{ name: NAME, min: 1, max: 1 }] })).toThrow(
     expect.objectContaining({
       row: Errors.UNSUPPORTED_VERSION,
-      message: `broker 1 supports levels 1 to 1 of ${NAME}, the cluster uses level 4; start it with a version of varve that knows that`,
+      message: `broker 1 supports levels 1 to 1 of ${NAME}, the cluster uses level 5; start it with a version of varve that knows that`,
     }),
   );
   expect(() => cluster.register(1, 'i', { features: [] })).toThrow(
-    `broker 1 does not know feature ${NAME}, the cluster uses level 4`,
+    `broker 1 does not know feature ${NAME}, the cluster uses level 5`,
   );
-  const newer = [{ name: NAME, min: 5, max: 6 }];
+  const newer = [{ name: NAME, min: 6, max: 7 }];
   expect(() => cluster.register(1, 'i', { features: newer })).toThrow('supports levels 5 to 6');
   expect(cluster.image).toBe(image);
 });
@@ -40,20 +40,20 @@ test('levels rise to what is known here, and never fall', () => {
   const cluster = ClusterMetadata.formed();
   cluster.register(1, 'i');
   const { image } = cluster;
-  expect(update(cluster, { name: NAME, level: 4 })).toEqual([`${NAME} ok`]);
+  expect(update(cluster, { name: NAME, level: 5 })).toEqual([`${NAME} ok`]);
   const wrong = `${NAME} INVALID_UPDATE_VERSION: ${NAME}`;
-  for (const level of [0, -1, 1, 2.5, 5]) {
+  for (const level of [0, -1, 1, 2.5, 6]) {
     expect(update(cluster, { name: NAME, level })).toEqual([
-      `${wrong} cannot be at level ${level}, give from 2 to 4`,
+      `${wrong} cannot be at level ${level}, give from 2 to 5`,
     ]);
   }
   expect(update(cluster, { name: 'group.version', level: 1 })).toEqual([
     `group.version INVALID_UPDATE_VERSION: there is no feature "group.version"; there is ${NAME}`,
   ]);
   expect(update(cluster, { name: NAME, level: 2 })).toEqual([
-    `${wrong} is at level 4 and cannot go back to 2`,
+    `${wrong} is at level 5 and cannot go back to 2`,
   ]);
-  const twice = { name: NAME, level: 4 };
+  const twice = { name: NAME, level: 5 };
   expect(update(cluster, twice, twice)[1]).toContain('stands twice in the request');
   expect(cluster.image).toBe(image);
 });
@@ -66,18 +66,19 @@ test('an upgrade goes to the newest level, and waits for brokers that do not kno
   ]);
   cluster.register(1, 'i');
   cluster.register(2, 'i', { features: [{ name: NAME, min: 1, max: 2 }] });
-  const upgrade = () =>
+  const upgrade = (level) =>
     cluster.decide((image, position) => {
       const plan = new ChangePlan(image, position);
-      const response = upgradeCluster(plan);
+      const response = upgradeCluster(plan, level);
       return { records: plan.records, response };
     });
   expect(upgrade).toThrow(
-    `broker 2 supports levels 1 to 2 of ${NAME}, so the cluster cannot go to level 4; update it, or unregister it`,
+    `broker 2 supports levels 1 to 2 of ${NAME}, so the cluster cannot go to level 5; update it, or unregister it`,
   );
   cluster.register(2, 'newer');
-  expect(upgrade()).toEqual({ previousVersion: 2, metadataVersion: 4 });
-  expect(upgrade()).toEqual({ previousVersion: 4, metadataVersion: 4 });
+  expect(upgrade(4)).toEqual({ previousVersion: 2, metadataVersion: 4 });
+  expect(upgrade()).toEqual({ previousVersion: 4, metadataVersion: 5 });
+  expect(upgrade()).toEqual({ previousVersion: 5, metadataVersion: 5 });
 });
 
 test('a level is raised when every broker that is registered knows it', () => {

@@ -248,7 +248,7 @@ export class CompactionPass {
   /** Returns false if the old segments stay, and the pass must end. */
   async #swapIn(output: Output, cleaner: BatchCleaner): Promise<boolean> {
     const { segment, file, sources } = output;
-    const { files, marks, readers, health } = this.#shared;
+    const { files, marks, readers, readAhead, health } = this.#shared;
     const state = this.#state;
     this.#writtenBytes += await health.guard(() => segment.finish());
     const isTooLarge = segment.sizeInBytes > MAX_INT32;
@@ -278,6 +278,9 @@ export class CompactionPass {
       const fresh = this.#segmentOf(output, range.to);
       fresh.isSwapping = true;
       state.segments.splice(state.segments.indexOf(first), sources.length, fresh);
+      // Memory still has the records that this pass has removed.
+      state.tail.dropBefore(range.to);
+      readAhead.forget(state);
       await readers.replace(sources, fresh, this.#config.indexIntervalBytes, () =>
         finishSwap(files, this.#folder, range, segment.indexes),
       );

@@ -53,6 +53,7 @@ export class LogTrimmer {
       await this.#shared.marks.save();
       state.logStartOffset = startOffset;
       state.epochs.truncateFromStart(startOffset);
+      state.tail.dropBefore(startOffset);
     }
     await this.#removeBeforeStart();
   }

@@ -80,7 +80,7 @@ export class ReadAhead {
     this.#stretches.push({ log, range, generation, beganMs: nowMs, read: begun });
   }
 
-  /** Drops the ranges of a log that is closed. */
+  /** Drops the ranges of a log that is closed or compacted. */
   forget(log: Truncatable): void {
     for (const stretch of this.#stretches) if (stretch.log === log) discard(stretch);
     this.#stretches = this.#stretches.filter((stretch) => stretch.log !== log);

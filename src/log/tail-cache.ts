@@ -198,6 +198,15 @@ export class LogTail {
     if (this.#writtenOffset > endOffset) this.#writtenOffset = endOffset;
   }
 
+  /** Drops the written appends that begin before `offset`. Readers then get them from the files. */
+  dropBefore(offset: Offset): void {
+    while (this.#head < this.#chunks.length) {
+      const first = this.#chunks[this.#head]!;
+      if (first.baseOffset >= offset || first.endOffset > this.#writtenOffset) break;
+      this.dropOldest(first);
+    }
+  }
+
   clear(): void {
     for (let at = this.#head; at < this.#chunks.length; at++) this.#cache.drop(this.#chunks[at]!);
     this.#chunks = [];

@@ -44,7 +44,7 @@ export class CompactionRun {
     };
     world.config = {
       ...world.config,
-      tailCacheBytes: 0,
+      tailCacheBytes: random.pick([0, 500, 1_000_000]),
       cleanerBackoffMs: 500,
       // Room for a few keys or for all.
       cleanerDedupeBufferBytes: random.pick([100, 10_000]),
@@ -62,6 +62,7 @@ export class CompactionRun {
     this.#world.log.roll();
     await this.#world.settle(3 * DELETE_RETENTION_MS);
     await this.#check();
+    await this.#checkSameAfterRestart();
     if (this.#world.failures.length > 0) throw this.#world.failures[0]!;
     const errors = this.#world.reports.filter(({ level }) => level === 'error');
     demand(errors.length === 0, () => `it reports ${JSON.stringify(errors)}`);
@@ -115,6 +116,15 @@ export class CompactionRun {
     else await this.#world.crashAndOpen(kind);
     this.#count(kind);
     await this.#checkFiles();
+  }
+
+  /** A restart empties every cache. Readers must have got what the files have before it, too. */
+  async #checkSameAfterRestart(): Promise<void> {
+    const world = this.#world;
+    const before = recordsIn(await world.readAll(0));
+    await world.restartCleanly();
+    const after = recordsIn(await world.readAll(0));
+    demand(`${before}` === `${after}`, () => `it served ${before}, but its files have ${after}`);
   }
 
   /** Right after a start, when nothing changes the files. */

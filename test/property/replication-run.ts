@@ -591,7 +591,7 @@ function compactSoon(logs: LogWorld): void {
     ...{ cleanupPolicy: ['compact'], segmentBytes: 500, minCleanableDirtyRatio: 0 },
     deleteRetentionMs: 300,
   };
-  logs.config = { ...logs.config, cleanerBackoffMs: 100, tailCacheBytes: 0 };
+  logs.config = { ...logs.config, cleanerBackoffMs: 100 };
 }
 
 const isRunning = ({ machine }: LogWorld): boolean =>

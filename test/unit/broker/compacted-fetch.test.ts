@@ -16,9 +16,7 @@ async function compacted() {
   write(['a', 'last']);
   await world.replicated(1);
   logs.log.roll();
-  // Pushes the rest out of the memory.
-  write(['end', 'x'.repeat(3000)]);
-  write(['end', 'y'.repeat(3000)]);
+  write(['end', 'x']);
   await world.pass(60_000);
   const fetch = (offset: number, maxBytes: number) => {
     const question = { topic: 'orders', partition: 0, offset, maxBytes, leaderEpoch: -1 };

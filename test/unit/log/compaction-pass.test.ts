@@ -8,8 +8,7 @@ let world: LogWorld;
 beforeEach(async () => {
   world = new LogWorld(7);
   world.topicConfig = { ...world.topicConfig, cleanupPolicy: ['compact'], segmentBytes: 1 << 20 };
-  // So that all is read from the segments.
-  world.config = { ...world.config, tailCacheBytes: 0 };
+  world.config = { ...world.config, tailCacheBytes: 1 << 20 };
   await world.start();
 });
 

@@ -5,7 +5,7 @@ import { hostOf, ServerCluster } from '../../support/server-cluster.ts';
 /** A cluster that compacts at once whatever is there. */
 async function compacting() {
   const cluster = new ServerCluster(21, [1]);
-  const settings = { 'log.cleaner.backoff.ms': '100', 'log.tail.cache.bytes': '0' };
+  const settings = { 'log.cleaner.backoff.ms': '100' };
   await cluster.run(cluster.start(1, settings));
   const { env } = cluster.clients;
   const brokers = [`${hostOf(1)}:9095`];

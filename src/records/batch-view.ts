@@ -79,11 +79,15 @@ export function batchSizeAt(bytes: Uint8Array, position: number): number {
   return Math.max(0, length + BATCH_LENGTH_PREFIX_BYTES);
 }
 
+/** The number of records of the batch at `position`. */
+export const recordCountAt = (bytes: Uint8Array, position: number): number =>
+  int32At(bytes, position + BatchField.recordCount);
+
 /** The number of records in whole batches. It reads only their headers, and allocates nothing. */
 export function countRecords(batches: Uint8Array): number {
   let count = 0;
   for (let at = 0; at < batches.length; ) {
-    count += int32At(batches, at + BatchField.recordCount);
+    count += recordCountAt(batches, at);
     at += Math.max(BATCH_HEADER_BYTES, batchSizeAt(batches, at));
   }
   return count;

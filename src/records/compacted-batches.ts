@@ -1,5 +1,5 @@
 import type { Offset } from '../model/ids.ts';
-import { BatchView } from './batch-view.ts';
+import { BATCH_HEADER_BYTES, BatchView, batchSizeAt, recordCountAt } from './batch-view.ts';
 import { emptyBatch } from './rebuild-batch.ts';
 import { RecordCursor } from './record-cursor.ts';
 import { MAX_DECOMPRESSED_BYTES } from './record-times.ts';
@@ -27,6 +27,29 @@ function reaches(batch: BatchView, offset: number): boolean {
   const cursor = new RecordCursor(batch, { maxDecompressedBytes: MAX_DECOMPRESSED_BYTES });
   while (cursor.advance()) if (cursor.offset >= offset) return true;
   return false;
+}
+
+/**
+ * Leaves out the batches without records, except a last one, by which a reader gets past its offsets.
+ * kafka-go panics on two such batches in a row. Kafka's own logs have gaps in those places.
+ */
+// Hot path: it reads only headers, and copies no bytes.
+export function withoutEmptyBatches(pieces: readonly Uint8Array[]): Uint8Array[] {
+  const kept: Uint8Array[] = [];
+  for (const [index, piece] of pieces.entries()) {
+    let start = 0;
+    for (let at = 0; at < piece.length; ) {
+      const end = at + Math.max(BATCH_HEADER_BYTES, batchSizeAt(piece, at));
+      const isLast = end === piece.length && index === pieces.length - 1;
+      if (recordCountAt(piece, at) === 0 && !isLast) {
+        if (at > start) kept.push(piece.subarray(start, at));
+        start = end;
+      }
+      at = end;
+    }
+    if (start < piece.length) kept.push(start === 0 ? piece : piece.subarray(start));
+  }
+  return kept;
 }
 
 /**

@@ -1,6 +1,7 @@
 import type { FetchAnswer, FetchQuestion } from '../../broker/fetch-once.ts';
 import { Errors } from '../../model/errors.ts';
 import type { NodeId } from '../../model/ids.ts';
+import { withoutEmptyBatches } from '../../records/compacted-batches.ts';
 import { type Api, api } from '../api.ts';
 import {
   array,
@@ -110,7 +111,7 @@ const NO_ID = new Uint8Array(0);
 const FULL: ReadonlySet<number> = new Set([0, -1]);
 
 /**
- * Reads whole batches, which are sent exactly as they are in the log. The answer never opens a
+ * Reads whole batches, and sends those with records as they are in the log. The answer never opens a
  * fetch session, as KIP-227 allows, so clients name all their partitions in every request.
  */
 export const fetch: Api = api(
@@ -193,6 +194,6 @@ function answerOf(
     // There are no transactions, so none was aborted.
     abortedTransactions: isCommitted ? [] : null,
     preferredReadReplica: nearbyId ?? -1,
-    records: batches,
+    records: withoutEmptyBatches(batches),
   };
 }

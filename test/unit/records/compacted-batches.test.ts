@@ -1,7 +1,11 @@
 import { expect, test } from 'vitest';
 import { leaderEpoch, offset } from '../../../src/model/ids.ts';
 import { BatchView } from '../../../src/records/batch-view.ts';
-import { batchesFrom, hasRecordFrom } from '../../../src/records/compacted-batches.ts';
+import {
+  batchesFrom,
+  hasRecordFrom,
+  withoutEmptyBatches,
+} from '../../../src/records/compacted-batches.ts';
 import { emptyBatch, rebuildBatch } from '../../../src/records/rebuild-batch.ts';
 import { makeBatch } from '../log/log-world.ts';
 
@@ -40,4 +44,20 @@ test('an empty batch can begin later, one with records cannot', () => {
   expect(batchesFrom(empty, offset(0))).toBe(undefined);
   expect(batchesFrom(empty, offset(10))).toBe(undefined);
   expect(batchesFrom(next, offset(11))).toBe(undefined);
+});
+
+test('of the empty batches only one at the end is left, wherever the pieces are cut', () => {
+  const batches = { e: empty, r: full(10).bytes };
+  const bytesOf = (letters: string) =>
+    Buffer.concat([...letters].map((letter) => batches[letter as 'e' | 'r']));
+  for (const [pieces, left] of [
+    ['rr', 'rr'],
+    ['eereer', 'rr'],
+    ['re|e|er', 'rr'],
+    ['re|ee', 're'],
+    ['ee', 'e'],
+  ] as const) {
+    const kept = withoutEmptyBatches(pieces.split('|').map(bytesOf));
+    expect(Buffer.concat(kept), pieces).toEqual(bytesOf(left));
+  }
 });

@@ -19,7 +19,7 @@ import type { BrokerRegistration } from '../controller/register-broker.ts';
 import type { Clock, Random, Timers } from '../env/ports.ts';
 import type { Log } from '../log/log.ts';
 import type { LogDirectory } from '../log/log-directory.ts';
-import { type TopicLogConfig, topicLogConfig } from '../log/topic-config.ts';
+import type { TopicLogConfig } from '../log/topic-config.ts';
 import {
   GROUPS_TOPIC,
   hasDynamicSettings,
@@ -351,7 +351,8 @@ export class Broker {
 
   deleteRecords(topic: string, partition: number, before: number): Promise<OffsetResult> {
     const deadlineMs = this.#parts.clock.monotonicMs() + DELETE_TIMEOUT_MS;
-    const deleted = deleteRecords(this.#lookup, topic, partition, before, deadlineMs);
+    const isRepair = topic === GROUPS_TOPIC && this.groups.hasFailed(partition);
+    const deleted = deleteRecords(this.#lookup, topic, partition, before, deadlineMs, isRepair);
     return this.#orRefused('delete records', deleted);
   }
 
@@ -411,9 +412,7 @@ export class Broker {
   }
 
   describeConfigs(topic: TopicImage): ConfigEntry[] {
-    const { topicDefaults, brokerConfigs } = this.image;
-    const defaults = topicLogConfig(this.#topicDefaults, topicDefaults);
-    return describeConfigs(defaults, topic, brokerConfigs.get(null));
+    return describeConfigs(this.image, topic, this.#topicDefaults);
   }
 
   describeBrokerConfigs(): ConfigEntry<string | null>[] {

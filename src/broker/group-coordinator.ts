@@ -100,6 +100,11 @@ export class GroupCoordinator {
     }
   }
 
+  /** Whether the groups of a partition of `__consumer_offsets` are out of service because of a record in it. */
+  hasFailed(index: number): boolean {
+    return this.#led.get(index)?.shard.isUnreadable === true;
+  }
+
   stop(): void {
     this.#isStopped = true;
     this.#sweep?.cancel();
@@ -276,26 +281,27 @@ export class GroupCoordinator {
           // Another leadership may have begun in its place.
           if (this.#led.get(index) === led) this.#led.delete(index);
         },
+        // Wrapped, as a broken invariant would end the process there.
+        onFailed: (cause) =>
+          this.#parts.background(
+            'coordinate consumer groups',
+            Promise.reject(new Error(`${GROUPS_TOPIC}-${index} has failed`, { cause })),
+          ),
         nextTurn: () => this.#nextTurn(),
       },
     );
     const groups = shard.loaded.then((runtime) => {
       // Nobody would ever end what begins after the shard has ended.
       if (shard.isEnded) throw new ApiError(Errors.NOT_COORDINATOR);
-      led.loaded = new GroupShard(this.#config, runtime, this.#parts);
+      led.loaded = new GroupShard(this.#config, runtime, { ...this.#parts, timers: shard.timers });
       return led.loaded;
     });
     const led: Led = { shard, groups, loaded: null };
     this.#led.set(index, led);
-    this.#parts.background(
-      'read the log of consumer groups',
-      groups.catch((error: unknown) => {
-        // The next request makes another attempt.
-        const wasEnded = shard.isEnded;
-        shard.end(Errors.KAFKA_STORAGE_ERROR);
-        if (!wasEnded) throw error;
-      }),
-    );
+    groups.catch((error: unknown) => {
+      // The next request makes another attempt.
+      if (!shard.isEnded && !shard.isUnreadable) shard.fail(error);
+    });
     return led;
   }
 

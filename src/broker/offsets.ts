@@ -156,11 +156,13 @@ export async function deleteRecords(
   partition: number,
   beforeOffset: number,
   deadlineMs: number,
+  /** A coordinator cannot read the partition. Then records may go although it is compacted. */
+  isRepair = false,
 ): Promise<OffsetResult> {
   const found = lookup(claim(topic, partition));
   if ('refusal' in found) return refusedOffset(found.refusal.row, found.refusal.detail);
   const { log, marks } = found.partition;
-  if (!log.config.cleanupPolicy.includes('delete')) {
+  if (!isRepair && !log.config.cleanupPolicy.includes('delete')) {
     return refusedOffset(Errors.POLICY_VIOLATION, `topic ${topic} has no cleanup.policy=delete`);
   }
   const isAtEnd = beforeOffset === -1 || beforeOffset > marks.highWatermark;

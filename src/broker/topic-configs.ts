@@ -1,44 +1,48 @@
+import { readSetting } from '../config/setting.ts';
 import {
   type TopicLogConfig,
-  topicLogConfig,
   topicLogDefaultSettings,
   topicLogSettings,
 } from '../log/topic-config.ts';
-import type { TopicImage } from '../metadata/image.ts';
+import type { MetadataImage, TopicImage } from '../metadata/image.ts';
 import { type ConfigEntry, type ConfigSynonym, configTypeOf, shownValue } from './config-entry.ts';
 
-/** All settings of a topic, sorted by name. `dynamic` has the dynamic settings of all brokers. */
+/** All settings of a topic, sorted by name. `own` has the defaults that this broker was started with. */
 export function describeConfigs(
-  defaults: TopicLogConfig,
+  image: MetadataImage,
   topic: TopicImage,
-  dynamic: ReadonlyMap<string, string> = new Map(),
+  own: TopicLogConfig,
 ): ConfigEntry[] {
-  const config = topicLogConfig(defaults, topic.configs);
   const names = Object.keys(topicLogSettings) as (keyof TopicLogConfig)[];
   return names
-    .map((name) => describe(name, { config, defaults }, topic, dynamic))
+    .map((name) => describe(name, image, topic, own))
     .sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
 function describe<Name extends keyof TopicLogConfig>(
   name: Name,
-  { config, defaults }: { readonly config: TopicLogConfig; readonly defaults: TopicLogConfig },
+  { topicDefaults, brokerConfigs }: MetadataImage,
   topic: TopicImage,
-  dynamic: ReadonlyMap<string, string>,
+  own: TopicLogConfig,
 ): ConfigEntry {
   const setting = topicLogSettings[name];
   const { key, default: builtIn } = topicLogDefaultSettings[name];
-  const value = shownValue(setting.format(config[name]));
-  const ofBroker = shownValue(setting.format(defaults[name]));
-  const ofProgram = shownValue(setting.format(builtIn));
+  // A value that cannot be read is shown as it is stored, so that the operator sees what to mend.
+  const shown = (text: string): string => {
+    const value = readSetting(setting, text);
+    return value === undefined ? text : shownValue(setting.format(value));
+  };
+  const ofProgram = shown(setting.format(builtIn));
+  const ofBroker = shown(topicDefaults.get(setting.key) ?? setting.format(own[name]));
+  const ofCluster = brokerConfigs.get(null)?.get(key);
+  const ofTopic = topic.configs.get(setting.key);
   const synonyms: ConfigSynonym[] = [{ name: key, value: ofProgram, source: 'default' }];
   if (ofBroker !== ofProgram) synonyms.unshift({ name: key, value: ofBroker, source: 'broker' });
-  const ofCluster = dynamic.get(key);
   if (ofCluster !== undefined) {
-    synonyms.unshift({ name: key, value: shownValue(ofCluster), source: 'cluster' });
+    synonyms.unshift({ name: key, value: shown(ofCluster), source: 'cluster' });
   }
-  if (topic.configs.has(setting.key)) {
-    synonyms.unshift({ name: setting.key, value, source: 'topic' });
+  if (ofTopic !== undefined) {
+    synonyms.unshift({ name: setting.key, value: shown(ofTopic), source: 'topic' });
   }
   return {
     name: setting.key,

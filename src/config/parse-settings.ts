@@ -98,13 +98,12 @@ function parseGiven<T>(declared: Setting<T>, given: string | GivenSetting): T {
 }
 
 /**
- * Accepts common spellings in files and variables: `TRUE`, and quotes that come from an env file
- * for containers. Text settings stay as they are, as quotes may belong to them.
+ * Accepts common spellings in files and variables: quotes that come from an env file for
+ * containers. Text settings stay as they are, as quotes may belong to them.
  */
 function meant(type: string, text: string): string {
   if (type === 'text') return text;
-  const bare = text.trim().replace(/^(["'])(.*)\1$/, '$2');
-  return type === 'boolean' ? bare.toLowerCase() : bare;
+  return text.trim().replace(/^(["'])(.*)\1$/, '$2');
 }
 
 /** Levenshtein distance: insertions, deletions and replacements of one character. */

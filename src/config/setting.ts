@@ -1,4 +1,5 @@
 import { assert } from '../model/assert.ts';
+import { formatDecimal, parseDouble } from './doubles.ts';
 import {
   byteUnits,
   describeQuantity,
@@ -50,6 +51,16 @@ export interface Setting<T> {
   format(value: T): string;
   /** Like `format`, but with units, for people. */
   describe(value: T): string;
+}
+
+/** The value of a text; `undefined` if the text is invalid. */
+export function readSetting<T>(declared: Setting<T>, text: string): T | undefined {
+  try {
+    return declared.parse(text);
+  } catch (error) {
+    if (error instanceof SettingError) return undefined;
+    throw error;
+  }
 }
 
 /** The settings of one folder, by the names of their values. */
@@ -118,15 +129,18 @@ export const setting: {
     declare(options, {
       type: 'double',
       valid: 'from 0 to 1',
-      read: (text) => (/^\d+(\.\d+)?$/.test(text) && Number(text) <= 1 ? Number(text) : undefined),
-      format: String,
+      read(text) {
+        const value = parseDouble(text);
+        return value !== undefined && value >= 0 && value <= 1 ? Math.abs(value) : undefined;
+      },
+      format: formatDecimal,
     }),
 
   boolean: (options) =>
     declare(options, {
       type: 'boolean',
       valid: 'true or false',
-      read: (text) => (text === 'true' ? true : text === 'false' ? false : undefined),
+      read: (text) => booleans.get(text.toLowerCase()),
       format: String,
     }),
 
@@ -160,6 +174,11 @@ export const setting: {
     });
   },
 };
+
+const booleans: ReadonlyMap<string, boolean> = new Map([
+  ['true', true],
+  ['false', false],
+]);
 
 /** What differs between the types of settings. */
 interface Reading<T> {

@@ -7,6 +7,7 @@ import type { NodeId, TopicId } from '../model/ids.ts';
 import type { ControllerConfig } from './controller-config.ts';
 import { type Refusal, refuse } from './refusal.ts';
 import type { TopicConfigRules } from './topic-configs.ts';
+import { tryRecords } from './trial.ts';
 
 /** What decisions need besides the metadata. */
 export interface DecisionContext {
@@ -55,11 +56,14 @@ export class ChangePlan {
     );
   }
 
-  /** Adds all records of an item, or none if the request gets too large. */
+  /** Adds all records of an item, or none if the request gets too large or nodes could not apply them. */
   add(records: readonly MetadataRecord[]): Refusal | null {
     const refusal = this.checkRoom(records.length);
     if (refusal !== null) return refusal;
-    this.addConsequences(records);
+    const tried = tryRecords(this.#image, records, this.#position);
+    if ('row' in tried) return tried;
+    this.#image = tried.image;
+    for (const record of tried.records) this.#records.push(record);
     return null;
   }
 

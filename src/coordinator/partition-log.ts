@@ -1,7 +1,7 @@
 import { Compression } from '../codec/compression.ts';
 import type { Clock } from '../env/ports.ts';
 import { ApiError, type ErrorRow } from '../model/errors.ts';
-import type { Offset } from '../model/ids.ts';
+import type { Offset, TopicPartition } from '../model/ids.ts';
 import { BatchBuilder } from '../records/batch-builder.ts';
 import { BatchView } from '../records/batch-view.ts';
 import { RecordCursor } from '../records/record-cursor.ts';
@@ -42,7 +42,11 @@ export interface LedPartition {
   readonly highWatermark: Offset;
   /** Whether the high watermark covers all that was in the log when the leadership began. */
   readonly knowsSafeRecords: boolean;
-  readonly log: { readonly logStartOffset: Offset; readonly logEndOffset: Offset };
+  readonly log: {
+    readonly topicPartition: TopicPartition;
+    readonly logStartOffset: Offset;
+    readonly logEndOffset: Offset;
+  };
   append(
     records: Uint8Array,
     origin: 'client',

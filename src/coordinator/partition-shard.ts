@@ -1,5 +1,6 @@
 import type { Clock, Timer, Timers } from '../env/ports.ts';
 import { ApiError, type ErrorRow, Errors } from '../model/errors.ts';
+import { type Offset, partitionName } from '../model/ids.ts';
 import { CoordinatorRuntime, type CoordinatorSettings, type Shard } from './coordinator-runtime.ts';
 import {
   type KeyedBytes,
@@ -26,6 +27,8 @@ export interface PartitionShardParts {
   readonly timers: Timers;
   /** Called once, when this broker no longer leads the partition. */
   onEnded(): void;
+  /** Called when the shard meets an error that nobody expected. That costs only this shard. */
+  onFailed(error: unknown): void;
   /** Resolves when the shard may go on reading its log: many shards that begin at once would stop everything else. */
   nextTurn(): Promise<void>;
 }
@@ -36,6 +39,9 @@ const READ_BYTES = 128 * 1024;
 /**
  * A shard for as long as this broker leads its partition in one leader epoch. It first reads the log. That begins when
  * everything in it is committed, so that no answer rests on what may vanish.
+ *
+ * If a record cannot be replayed, the shard is out of service and `loaded` says why. It ends when the log starts
+ * later, so that the next shard tries again.
  */
 export class PartitionShard<State, Rec> {
   readonly #settings: PartitionShardSettings;
@@ -48,6 +54,8 @@ export class PartitionShard<State, Rec> {
   readonly loaded: Promise<CoordinatorRuntime<State, Rec, KeyedBytes>>;
   #runtime: CoordinatorRuntime<State, Rec, KeyedBytes> | null = null;
   #endedBy: ErrorRow | null = null;
+  /** Set if the log has a record that cannot be replayed. */
+  #unreadable: { readonly logStartOffset: Offset } | null = null;
   #look: Timer | undefined;
   /** Where the log ended at the last look. */
   #lookedAt = 0;
@@ -81,6 +89,33 @@ export class PartitionShard<State, Rec> {
     return this.#endedBy !== null;
   }
 
+  /** Whether the shard is out of service because of a record in its log. */
+  get isUnreadable(): boolean {
+    return this.#unreadable !== null;
+  }
+
+  /** Timers for the work of the shard. An error in one ends the shard instead of the process; the next one reads the log again. */
+  get timers(): Timers {
+    const { timers } = this.#parts;
+    const contained = (work: () => void) => () => {
+      try {
+        work();
+      } catch (error) {
+        this.fail(error);
+      }
+    };
+    return {
+      after: (ms, work) => timers.after(ms, contained(work)),
+      nextTurn: (work) => timers.nextTurn(contained(work)),
+    };
+  }
+
+  /** Reports an error that nobody expected, and ends the shard. */
+  fail(error: unknown): void {
+    this.#parts.onFailed(error);
+    this.end(Errors.UNKNOWN_SERVER_ERROR);
+  }
+
   /** Refuses everything from now on. Waiting clients are told to look for another coordinator. */
   end(row: ErrorRow): void {
     if (this.#endedBy !== null) return;
@@ -93,6 +128,11 @@ export class PartitionShard<State, Rec> {
   }
 
   #marksMoved(): void {
+    if (this.#unreadable !== null) {
+      const isMended = this.#partition.log.logStartOffset > this.#unreadable.logStartOffset;
+      if (isMended) this.end(Errors.COORDINATOR_LOAD_IN_PROGRESS);
+      return;
+    }
     if (this.#partition.knowsSafeRecords) this.#safe.resolve();
     this.#runtime?.committedTo(this.#partition.highWatermark);
   }
@@ -109,8 +149,11 @@ export class PartitionShard<State, Rec> {
       const read = await this.#partition.read(from, READ_BYTES);
       if (this.#endedBy !== null) throw ended(this.#endedBy);
       if (!read.ok) throw new ApiError(read.row, read.detail);
-      for (const batches of read.batches) state = this.#replay(state, batches);
-      read.release?.();
+      try {
+        for (const batches of read.batches) state = this.#replay(state, batches);
+      } finally {
+        read.release?.();
+      }
       from = read.nextOffset;
       await this.#parts.nextTurn();
       if (this.#endedBy !== null) throw ended(this.#endedBy);
@@ -129,9 +172,19 @@ export class PartitionShard<State, Rec> {
 
   #replay(before: State, batches: Uint8Array): State {
     let state = before;
+    const { logStartOffset, topicPartition } = this.#partition.log;
     visitRecords(batches, (bytes, offset) => {
-      const record = this.#shard.decode(bytes);
-      if (record !== undefined) state = this.#shard.replay(state, record, offset);
+      if (offset < logStartOffset) return;
+      try {
+        const record = this.#shard.decode(bytes);
+        if (record !== undefined) state = this.#shard.replay(state, record, offset);
+      } catch (cause) {
+        this.#unreadable = { logStartOffset };
+        const detail = `the coordinator of ${partitionName(topicPartition)} is out of service: it cannot replay the record at offset ${offset} (${cause}); to go on without that record and all before it, delete the records of this partition before offset ${offset + 1} (kafka-delete-records, or deleteRecords of the admin client)`;
+        const error = new ApiError(Errors.COORDINATOR_NOT_AVAILABLE, detail, { cause });
+        this.#parts.onFailed(error);
+        throw error;
+      }
     });
     return state;
   }

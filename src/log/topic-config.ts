@@ -1,4 +1,4 @@
-import { type SettingGroup, setting } from '../config/setting.ts';
+import { SettingError, type SettingGroup, setting } from '../config/setting.ts';
 
 /**
  * When a broker acknowledges a record. `durable`: after an fsync. `replicated`: when it is in the
@@ -246,18 +246,26 @@ export const clusterDefaults = (defaults: TopicLogConfig): ReadonlyMap<string, s
   );
 
 /**
- * The configuration of a topic: its own settings, and the broker's defaults for the rest. Throws
- * `SettingError` for an invalid value. Unknown keys are ignored.
+ * The configuration of a topic: its own settings, and the broker's defaults for the rest. Unknown
+ * keys are ignored.
+ *
+ * @param onInvalid is told of each invalid value, whose default then stays. Without it, the first one
+ * is thrown.
  */
 export function topicLogConfig(
   defaults: TopicLogConfig,
   overrides: ReadonlyMap<string, string>,
-  keys: SettingGroup<TopicLogConfig> = topicLogSettings,
+  onInvalid?: (error: SettingError) => void,
 ): TopicLogConfig {
   const values: Record<string, unknown> = { ...defaults };
-  for (const [name, declared] of Object.entries(keys)) {
+  for (const [name, declared] of Object.entries(topicLogSettings)) {
     const text = overrides.get(declared.key);
-    if (text !== undefined) values[name] = declared.parse(text);
+    try {
+      if (text !== undefined) values[name] = declared.parse(text);
+    } catch (error) {
+      if (onInvalid === undefined || !(error instanceof SettingError)) throw error;
+      onInvalid(error);
+    }
   }
   return Object.freeze(values) as unknown as TopicLogConfig;
 }

@@ -28,7 +28,8 @@ export function minInSyncOf(
   { replicas, adding }: Pick<PartitionImage, 'replicas' | 'adding'>,
 ): number {
   const text = settingOf(image, topic, MIN_IN_SYNC);
-  const minimum = text === undefined ? DEFAULT_MINIMUM : Number(text);
+  // A value that cannot be read asks for all replicas.
+  const minimum = text === undefined ? DEFAULT_MINIMUM : Number(text) || replicas.length;
   // New replicas do not count before they have all records. So a topic with one replica still
   // accepts records while it gets more.
   return Math.min(minimum, replicas.length - adding.length);

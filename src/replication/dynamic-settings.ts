@@ -1,9 +1,10 @@
 import type { AnySettingGroup } from '../config/parse-settings.ts';
-import { type Setting, setting } from '../config/setting.ts';
+import { readSetting, type Setting, setting } from '../config/setting.ts';
 import {
   type TopicLogConfig,
   topicLogConfig,
   topicLogDefaultSettings,
+  topicLogSettings,
 } from '../log/topic-config.ts';
 import type { MetadataImage } from '../metadata/image.ts';
 import type { NodeId } from '../model/ids.ts';
@@ -18,16 +19,48 @@ export const copyRateSetting: Setting<number> = setting.bytes({
 /** The settings that can change while brokers run. */
 export const dynamicSettings: AnySettingGroup = { ...topicLogDefaultSettings, copyRateSetting };
 
-/** The defaults for topics: dynamic ones first, then those of the controller, then this node's own. */
-export function topicDefaultsOf(image: MetadataImage, own: TopicLogConfig): TopicLogConfig {
-  const shared = topicLogConfig(own, image.topicDefaults);
-  const dynamic = image.brokerConfigs.get(null);
-  return dynamic === undefined ? shared : topicLogConfig(shared, dynamic, topicLogDefaultSettings);
+/** What a broker derives from the settings of a topic. */
+export interface DerivedConfig {
+  readonly config: TopicLogConfig;
+  /** Why settings cannot be read. While there is a reason, the topic is out of service. */
+  readonly problems: readonly string[];
 }
 
-/** The dynamic limit of a broker for copies, if it has one. */
+/** The value that cannot be read may be the one that keeps the records. So nothing is deleted or compacted. */
+const KEEP_ALL: Partial<TopicLogConfig> = {
+  cleanupPolicy: ['delete'],
+  retentionMs: -1,
+  retentionBytes: -1,
+  durability: 'durable',
+};
+
+/**
+ * The configuration of a topic. Its own settings count first, then the dynamic defaults, then those of
+ * the controller, then this node's own.
+ */
+export function logConfigOf(
+  image: MetadataImage,
+  configs: ReadonlyMap<string, string>,
+  own: TopicLogConfig,
+): DerivedConfig {
+  const texts = new Map(image.topicDefaults);
+  const dynamic = image.brokerConfigs.get(null);
+  for (const [name, { key }] of Object.entries(topicLogDefaultSettings)) {
+    const text = dynamic?.get(key);
+    if (text !== undefined) texts.set(topicLogSettings[name as keyof TopicLogConfig].key, text);
+  }
+  for (const [key, text] of configs) texts.set(key, text);
+  const problems: string[] = [];
+  const config = topicLogConfig(own, texts, ({ key, message }) => {
+    problems.push(configs.has(key) ? message : `the cluster's default for ${message}`);
+  });
+  if (problems.length === 0) return { config, problems };
+  return { config: Object.freeze({ ...config, ...KEEP_ALL }), problems };
+}
+
+/** The dynamic limit of a broker for copies, if it has one that can be read. */
 export function copyRateOf({ brokerConfigs }: MetadataImage, nodeId: NodeId): number | undefined {
   const { key } = copyRateSetting;
   const text = brokerConfigs.get(nodeId)?.get(key) ?? brokerConfigs.get(null)?.get(key);
-  return text === undefined ? undefined : copyRateSetting.parse(text);
+  return text === undefined ? undefined : readSetting(copyRateSetting, text);
 }

@@ -62,11 +62,15 @@ export interface LookupState {
   /** Why no partition at all is served; null while they are. */
   readonly outOfService: ErrorRow | null;
   partition(topic: string, index: number): Partition | undefined;
+  /** Why a topic is out of service on this broker; undefined if it is not. */
+  whyUnusable(topic: string): string | undefined;
   /** A follower of a partition that this broker leads to which a reader is to go; undefined if it stays here. */
   nearbyReplica(partition: Partition, reader: NearbyClaim): NodeId | undefined;
 }
 
 export function findPartition(state: LookupState, claim: PartitionClaim): FoundPartition {
+  const unusable = state.whyUnusable(claim.topic);
+  if (unusable !== undefined) return { refusal: refusal(Errors.KAFKA_STORAGE_ERROR, unusable) };
   const partition = state.partition(claim.topic, claim.partition);
   const { nearby } = claim;
   const name = `${claim.topic}-${claim.partition}`;

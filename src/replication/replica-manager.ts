@@ -1,7 +1,7 @@
 import type { Clock, Random, Timer, Timers } from '../env/ports.ts';
 import type { Log } from '../log/log.ts';
 import type { LogDirectory } from '../log/log-directory.ts';
-import { type TopicLogConfig, topicLogConfig } from '../log/topic-config.ts';
+import type { TopicLogConfig } from '../log/topic-config.ts';
 import {
   emptyImage,
   isActive,
@@ -26,7 +26,7 @@ import type { Channel } from '../rpc/transport.ts';
 import type { Background } from '../telemetry/background.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import { CopyThrottle } from './copy-throttle.ts';
-import { copyRateOf, topicDefaultsOf } from './dynamic-settings.ts';
+import { copyRateOf, logConfigOf } from './dynamic-settings.ts';
 import { IsrChanges, type IsrController } from './isr-changes.ts';
 import { Partition } from './partition.ts';
 import {
@@ -82,6 +82,8 @@ export class ReplicaManager implements LookupState {
   readonly #throttle: CopyThrottle;
   /** By topic name, then by partition index: no key is built on the way of a request. */
   readonly #partitions = new Map<string, (Partition | undefined)[]>();
+  /** Why topics are out of service, by name. */
+  readonly #unusable = new Map<string, string>();
   #image: MetadataImage = emptyImage;
   #network: ReplicaNetwork | undefined;
   #outOfService: ErrorRow | null = NOT_STARTED;
@@ -161,6 +163,11 @@ export class ReplicaManager implements LookupState {
     return this.#network;
   }
 
+  /** Why a topic is out of service on this broker; undefined if it is not. */
+  whyUnusable(topic: string): string | undefined {
+    return this.#unusable.get(topic);
+  }
+
   /** The replica of a partition, if this broker has one. */
   partition(topic: string, index: number): Partition | undefined {
     return this.#partitions.get(topic)?.[index];
@@ -206,6 +213,7 @@ export class ReplicaManager implements LookupState {
     const { nodeId } = this;
     const isServed = (topic: string, index: number, { leader, replicas }: PartitionImage) => {
       if (!replicas.includes(nodeId)) return true;
+      if (this.#unusable.has(topic)) return false;
       if (leader !== nodeId) return leader !== null;
       return this.partition(topic, index)?.isLed === true;
     };
@@ -298,6 +306,7 @@ export class ReplicaManager implements LookupState {
     logger.info({ topic: name, topicId }, 'topic removed');
     const ofTopic = this.#partitions.get(name) ?? [];
     this.#partitions.delete(name);
+    this.#unusable.delete(name);
     for (const partition of ofTopic) {
       if (partition === undefined) continue;
       this.#network?.unfollow(partition);
@@ -311,8 +320,12 @@ export class ReplicaManager implements LookupState {
 
   /** @param partitions those that have changed; missing if the settings have, for all of them */
   #changeTopic(topic: TopicImage, partitions?: readonly number[]): void {
-    const defaults = topicDefaultsOf(this.#image, this.#settings.topicDefaults);
-    const config = topicLogConfig(defaults, topic.configs);
+    const { config, problems } = logConfigOf(
+      this.#image,
+      topic.configs,
+      this.#settings.topicDefaults,
+    );
+    this.#problemsAre(topic.name, problems);
     for (const index of partitions ?? topic.partitions.keys()) {
       const state = topic.partitions[index]!;
       if (!state.replicas.includes(this.nodeId)) {
@@ -326,6 +339,19 @@ export class ReplicaManager implements LookupState {
       if (partitions === undefined) partition.log.updateConfig(config);
       this.#takeRole(partition, state, minInSyncOf(this.#image, topic, state));
     }
+  }
+
+  /** Only clients are refused. The replicas keep their roles, so the topic is whole as soon as it is mended. */
+  #problemsAre(topic: string, problems: readonly string[]): void {
+    const { logger } = this.#parts;
+    if (problems.length === 0) {
+      if (this.#unusable.delete(topic)) logger.info({ topic }, 'a topic is in service again');
+      return;
+    }
+    const reason = `topic ${topic} is out of service and keeps its records: ${problems.join('; ')}; change the value with "varve topic alter", or a default with "varve config set"`;
+    if (this.#unusable.get(topic) === reason) return;
+    this.#unusable.set(topic, reason);
+    logger.error({ topic, reason }, 'a topic is out of service');
   }
 
   #takeRole(partition: Partition, state: PartitionImage, minInSync: number): void {

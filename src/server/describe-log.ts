@@ -1,8 +1,8 @@
-import { type TopicLogConfig, topicLogConfig } from '../log/topic-config.ts';
+import type { TopicLogConfig } from '../log/topic-config.ts';
 import type { MetadataImage } from '../metadata/image.ts';
 import { firstLeaderEpoch } from '../metadata/recovery-gaps.ts';
 import type { TopicId, TopicPartition } from '../model/ids.ts';
-import { topicDefaultsOf } from '../replication/dynamic-settings.ts';
+import { logConfigOf } from '../replication/dynamic-settings.ts';
 
 /** What the metadata say of a log that was found: the settings of its topic, or why it has none. */
 export function describeLog(
@@ -15,7 +15,7 @@ export function describeLog(
   if (known?.name === topic) {
     // The partition was added in metadata that a recovery has lost.
     if (partition >= known.partitions.length && firstLeaderEpoch(known) > 0) return 'unknown';
-    return topicLogConfig(topicDefaultsOf(image, defaults), known.configs);
+    return logConfigOf(image, known.configs, defaults).config;
   }
   return image.removedTopics.has(topicId) ? 'deleted' : 'unknown';
 }

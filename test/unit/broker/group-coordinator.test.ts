@@ -1,6 +1,8 @@
 import { expect, test } from 'vitest';
 import { GroupCoordinator } from '../../../src/broker/group-coordinator.ts';
+import { groupPartition } from '../../../src/group/group-id.ts';
 import { METADATA_VERSION } from '../../../src/metadata/features.ts';
+import { BatchBuilder } from '../../../src/records/batch-builder.ts';
 import { makeBatch } from '../log/log-world.ts';
 import { BrokerWorld, item } from './broker-world.ts';
 
@@ -78,4 +80,33 @@ test('when the broker stops, who waits in a group is told to look elsewhere', as
   await expect(world.run(groups.offsets('g'))).rejects.toMatchObject({
     row: { name: 'NOT_COORDINATOR' },
   });
+});
+
+test('a record that cannot be replayed costs one shard, until the operator deletes it', async () => {
+  const world = await BrokerWorld.open({ 'offsets.topic.num.partitions': '2' });
+  const topic = '__consumer_offsets';
+  const [broken, sound] = [0, 1].map((index) =>
+    ['a', 'b'].find((id) => groupPartition(id, 2) === index),
+  );
+  await world.run(world.broker.groups.find(broken));
+  const refusal = async (index) =>
+    (await world.run(world.broker.deleteRecords(topic, index, 0))).row.name;
+  expect(await refusal(0)).toBe('POLICY_VIOLATION');
+  // The key of a committed offset that ends too early.
+  const builder = new BatchBuilder({ compression: 0 });
+  builder.append({ key: Buffer.of(0, 1, 0, 9), value: null, timestampMs: 1, headers: [] });
+  const log = world.logs.log({ topic, partition: 0 });
+  log.append(builder.build(), log.leaderEpochs.latestEpoch, 'client');
+  await world.pass(100);
+  await world.crashAndStart();
+  const { groups } = world.broker;
+  await expect(world.run(groups.offsets(broken))).rejects.toMatchObject({
+    row: { name: 'COORDINATOR_NOT_AVAILABLE' },
+    message: expect.stringMatching(/__consumer_offsets-0 is out of service.*before offset 1 /),
+  });
+  expect(await world.run(groups.offsets(sound))).toEqual([]);
+  expect(await refusal(1)).toBe('POLICY_VIOLATION');
+  expect((await world.run(world.broker.deleteRecords(topic, 0, 1))).offset).toBe(1);
+  expect(await world.run(groups.offsets(broken))).toEqual([]);
+  expect(world.lines.filter(({ level }) => level === 'error')).toHaveLength(1);
 });

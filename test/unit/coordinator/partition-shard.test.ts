@@ -64,6 +64,7 @@ class MemoryPartition {
     this.epochStart = this.batches.length;
     const timers = new HeldTimers(5);
     let ends = 0;
+    const failures = [];
     const settings = { maxWaiting: 10, commitTimeoutMs: 5 };
     const clock = { wallMs: () => 7, monotonicMs: () => 0 };
     const onEnded = () => ends++;
@@ -71,10 +72,11 @@ class MemoryPartition {
       clock,
       timers,
       onEnded,
+      onFailed: (error) => failures.push(error),
       nextTurn: settled,
     });
     shard.loaded.catch(() => {});
-    return { shard, timers, ends: () => ends };
+    return { shard, timers, failures, ends: () => ends };
   }
 }
 
@@ -150,4 +152,17 @@ test('records are in batches as a partition has them', async () => {
   const found = [];
   visitRecords(partition.batches[0], ({ value }, offset) => found.push(`${offset} ${value}`));
   expect(found).toEqual([`0 ${Buffer.from('a')}`, '1 98'].map((_, at) => `${at} ${97 + at}`));
+});
+
+test('an error in a timer ends the shard and not the process, and the next shard works', async () => {
+  const partition = new MemoryPartition();
+  const { shard, timers, failures, ends } = partition.lead();
+  await shard.loaded;
+  const bug = new Error('a bug');
+  shard.timers.after(5, () => {
+    throw bug;
+  });
+  timers.fire();
+  expect([failures, ends(), shard.runtime]).toEqual([[bug], 1, null]);
+  expect((await partition.lead().shard.loaded).committed).toBe('');
 });

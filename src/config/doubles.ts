@@ -1,0 +1,15 @@
+/** The decimal forms of Java's `Double.parseDouble`, which Kafka uses: `.5`, `1.`, `1.0E-4`, `0.5d`. */
+const double = /^([+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][+-]?\d+)?)[dDfF]?$/;
+
+/** Returns `undefined` if `text` is no number. */
+export function parseDouble(text: string): number | undefined {
+  const digits = double.exec(text)?.[1];
+  return digits === undefined ? undefined : Number(digits);
+}
+
+/** Formats a number from 0 to 1 without an exponent, which nodes below metadata.version 5 cannot read. */
+export function formatDecimal(value: number): string {
+  const [digits, exponent] = `${value}`.split('e-') as [string, string?];
+  if (exponent === undefined) return digits;
+  return `0.${'0'.repeat(Number(exponent) - 1)}${digits.replace('.', '')}`;
+}

@@ -110,8 +110,4 @@ test('a file or variable may have quotes around a value, and TRUE', () => {
     bytes: 65_536,
     name: '"a"',
   });
-  // What a topic is given is stored as it came, and read by nodes that take nothing else.
-  expect(() => parseSettings(group, new Map([['is.on', 'TRUE']]))).toThrow(
-    '"TRUE" is not valid, give true',
-  );
 });

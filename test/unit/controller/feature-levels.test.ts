@@ -32,7 +32,7 @@ test('a broker that does not know a level that counts is not let in', () => {
     `broker 1 does not know feature ${NAME}, the cluster uses level 5`,
   );
   const newer = [{ name: NAME, min: 6, max: 7 }];
-  expect(() => cluster.register(1, 'i', { features: newer })).toThrow('supports levels 5 to 6');
+  expect(() => cluster.register(1, 'i', { features: newer })).toThrow('supports levels 6 to 7');
   expect(cluster.image).toBe(image);
 });
 

@@ -1,6 +1,5 @@
 import type { SettingValue } from '../config/setting-values.ts';
-import { alterableSettings } from '../controller/alter-broker-configs.ts';
-import { cordonSetting } from '../controller/cordon.ts';
+import { alterableSettings, metadataOnlySettings } from '../controller/alter-broker-configs.ts';
 import type { MetadataImage } from '../metadata/image.ts';
 import type { NodeId } from '../model/ids.ts';
 import { type ConfigEntry, type ConfigSynonym, configTypeOf, shownValue } from './config-entry.ts';
@@ -11,7 +10,13 @@ export const describeBrokerConfigs = (
   { brokerConfigs }: MetadataImage,
   nodeId: NodeId,
 ): ConfigEntry<string | null>[] =>
-  [...settings, { declared: cordonSetting, value: '' }]
+  [
+    ...settings,
+    ...metadataOnlySettings.map((declared) => ({
+      declared,
+      value: declared.format(declared.default),
+    })),
+  ]
     .sort((a, b) => (a.declared.key < b.declared.key ? -1 : 1))
     .map((setting) => {
       const { key } = setting.declared;

@@ -1,4 +1,5 @@
-import { readSetting } from '../config/setting.ts';
+import { readSetting, type Setting } from '../config/setting.ts';
+import { inertTopicSettings } from '../log/inert-settings.ts';
 import {
   type TopicLogConfig,
   topicLogDefaultSettings,
@@ -14,39 +15,49 @@ export function describeConfigs(
   own: TopicLogConfig,
 ): ConfigEntry[] {
   const names = Object.keys(topicLogSettings) as (keyof TopicLogConfig)[];
+  const inert = Object.values(inertTopicSettings).map((setting) =>
+    describe(setting, topic, [
+      { name: setting.key, value: setting.format(setting.default), source: 'default' },
+    ]),
+  );
   return names
-    .map((name) => describe(name, image, topic, own))
+    .map((name) => describe(topicLogSettings[name], topic, defaultsOf(name, image, own)))
+    .concat(inert)
     .sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
-function describe<Name extends keyof TopicLogConfig>(
+/** The defaults of a setting, the strongest first. */
+function defaultsOf<Name extends keyof TopicLogConfig>(
   name: Name,
   { topicDefaults, brokerConfigs }: MetadataImage,
-  topic: TopicImage,
   own: TopicLogConfig,
-): ConfigEntry {
-  const setting = topicLogSettings[name];
-  const { key, default: builtIn } = topicLogDefaultSettings[name];
-  // A value that cannot be read is shown as it is stored, so that the operator sees what to mend.
-  const shown = (text: string): string => {
-    const value = readSetting(setting, text);
-    return value === undefined ? text : shownValue(setting.format(value));
-  };
-  const ofProgram = shown(setting.format(builtIn));
-  const ofBroker = shown(topicDefaults.get(setting.key) ?? setting.format(own[name]));
+): ConfigSynonym[] {
+  const setting = topicLogDefaultSettings[name];
+  const { key } = setting;
+  const ofProgram = setting.format(setting.default);
+  const ofBroker = topicDefaults.get(topicLogSettings[name].key) ?? setting.format(own[name]);
   const ofCluster = brokerConfigs.get(null)?.get(key);
-  const ofTopic = topic.configs.get(setting.key);
   const synonyms: ConfigSynonym[] = [{ name: key, value: ofProgram, source: 'default' }];
   if (ofBroker !== ofProgram) synonyms.unshift({ name: key, value: ofBroker, source: 'broker' });
-  if (ofCluster !== undefined) {
-    synonyms.unshift({ name: key, value: shown(ofCluster), source: 'cluster' });
-  }
-  if (ofTopic !== undefined) {
-    synonyms.unshift({ name: setting.key, value: shown(ofTopic), source: 'topic' });
-  }
+  if (ofCluster !== undefined) synonyms.unshift({ name: key, value: ofCluster, source: 'cluster' });
+  return synonyms;
+}
+
+function describe(
+  setting: Setting<unknown>,
+  { configs }: TopicImage,
+  defaults: readonly ConfigSynonym[],
+): ConfigEntry {
+  const { key } = setting;
+  const value = configs.get(key);
+  const own: ConfigSynonym[] = value === undefined ? [] : [{ name: key, value, source: 'topic' }];
+  const synonyms = [...own, ...defaults].map((each) => ({
+    ...each,
+    value: shown(setting, each.value!),
+  }));
   return {
-    name: setting.key,
-    value: synonyms[0]!.value!,
+    name: key,
+    value: synonyms[0]!.value,
     type: configTypeOf(setting),
     source: synonyms[0]!.source,
     synonyms,
@@ -54,4 +65,10 @@ function describe<Name extends keyof TopicLogConfig>(
     isSensitive: setting.isSecret,
     documentation: setting.doc,
   };
+}
+
+/** A value that cannot be read is shown as it is stored, so that the operator sees what to mend. */
+function shown(setting: Setting<unknown>, text: string): string {
+  const value = readSetting(setting, text);
+  return value === undefined ? text : shownValue(setting.format(value));
 }

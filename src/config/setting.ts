@@ -72,11 +72,18 @@ interface Declared<T> {
   readonly doc: string;
 }
 
-/** Limits are inclusive. `min` is 0 by default. -1 is valid only if `min` is -1. */
+/** Limits are inclusive. `min` is 0 by default. */
 export interface NumberSetting extends Declared<number> {
   readonly min?: number;
   readonly max?: number;
+  /** Whether every negative number counts as -1. */
+  readonly isAnyNegative?: boolean;
   readonly inUnits?: { readonly [key: string]: string };
+}
+
+export interface BooleanSetting extends Declared<boolean> {
+  /** If given, the default is the only valid value, and this says why. */
+  readonly only?: string;
 }
 
 export interface TextSetting extends Declared<string> {
@@ -93,6 +100,8 @@ export interface ChoiceSetting<V extends string> extends Declared<V> {
 export interface ListSetting<V extends string> extends Declared<readonly V[]> {
   /** The valid items; any if left out. */
   readonly values?: readonly V[];
+  /** What every item must look like, and a name for that in messages. */
+  readonly shape?: { readonly pattern: RegExp; readonly name: string };
   /** The least number of items; 0 by default. */
   readonly min?: number;
 }
@@ -114,10 +123,10 @@ export const setting: {
   ms(options: NumberSetting): Setting<number>;
   /** A share from 0 to 1 (Kafka's type double). */
   share(options: Declared<number>): Setting<number>;
-  boolean(options: Declared<boolean>): Setting<boolean>;
+  boolean(options: BooleanSetting): Setting<boolean>;
   text(options: TextSetting): Setting<string>;
   oneOf<V extends string>(options: ChoiceSetting<V>): Setting<V>;
-  /** Distinct items separated by commas. Blanks around an item are ignored. */
+  /** Items separated by commas. Blanks around an item are ignored, and so is its repetition. */
   list<V extends string = string>(options: ListSetting<V>): Setting<readonly V[]>;
 } = {
   int: (options) => numberSetting('int', { max: 2 ** 31 - 1, ...options }, noUnits),
@@ -139,8 +148,12 @@ export const setting: {
   boolean: (options) =>
     declare(options, {
       type: 'boolean',
-      valid: 'true or false',
-      read: (text) => booleans.get(text.toLowerCase()),
+      valid: options.only === undefined ? 'true or false' : `only ${options.default}`,
+      ...(options.only === undefined ? {} : { expected: `${options.default}: ${options.only}` }),
+      read(text) {
+        const value = booleans.get(text.toLowerCase());
+        return options.only === undefined || value === options.default ? value : undefined;
+      },
       format: String,
     }),
 
@@ -245,6 +258,7 @@ function numberSetting(type: string, options: NumberSetting, units: Units): Sett
     ...(inUnits === undefined ? {} : { inUnits }),
     expected: `${units.noun} ${valid}${names === '' ? '' : ` (units: ${names})`}`,
     read(text) {
+      if (options.isAnyNegative && /^-0*[1-9]\d*$/.test(text)) return -1;
       const value = parseQuantity(text, units) ?? parseHuge(text);
       return value !== undefined && value >= min && value <= max ? value : undefined;
     },
@@ -258,20 +272,22 @@ function numberSetting(type: string, options: NumberSetting, units: Units): Sett
  * largest number.
  */
 function parseHuge(text: string): number | undefined {
-  const isHuge = /^\d{16,19}$/.test(text) && BigInt(text) < 2n ** 63n;
+  const isHuge = /^\+?\d{16,19}$/.test(text) && BigInt(text) < 2n ** 63n;
   return isHuge ? Number.MAX_SAFE_INTEGER : undefined;
 }
 
 function readList<V extends string>(text: string, options: ListSetting<V>): V[] | undefined {
-  const items = text.trim() === '' ? [] : text.split(',').map((item) => item.trim() as V);
+  const { values, shape, min = 0 } = options;
+  const items = text === '' ? [] : [...new Set(text.split(',').map((item) => item.trim() as V))];
   const isValid =
-    items.length >= (options.min ?? 0) &&
-    new Set(items).size === items.length &&
-    items.every((item) => item !== '' && (options.values?.includes(item) ?? true));
+    items.length >= min &&
+    items.every(
+      (item) => item !== '' && (values?.includes(item) ?? shape?.pattern.test(item) ?? true),
+    );
   return isValid ? items : undefined;
 }
 
-function describeList<V extends string>({ values, min = 0 }: ListSetting<V>): string {
-  const of = values === undefined ? 'items' : `of ${values.join(', ')}`;
+function describeList<V extends string>({ values, shape, min = 0 }: ListSetting<V>): string {
+  const of = values === undefined ? (shape?.name ?? 'items') : `of ${values.join(', ')}`;
   return `${min === 0 ? 'any' : `at least ${min}`} ${of}, with commas between`;
 }

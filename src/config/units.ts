@@ -33,7 +33,7 @@ export const timeUnits: Units = {
 
 export const noUnits: Units = { noun: 'a whole number', factors: new Map() };
 
-const quantity = /^(-?\d+) ?([A-Za-z]*)$/;
+const quantity = /^([+-]?\d+) ?([A-Za-z]*)$/;
 
 /** The number in the smallest unit; `undefined` if `text` is no exact number. */
 export function parseQuantity(text: string, units: Units): number | undefined {

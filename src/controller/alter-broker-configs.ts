@@ -1,4 +1,5 @@
 import { type AnySettingGroup, hintFor } from '../config/parse-settings.ts';
+import { type Setting, setting } from '../config/setting.ts';
 import { hasDynamicSettings } from '../metadata/image.ts';
 import type { MetadataRecord } from '../metadata/metadata-records.ts';
 import type { NodeId } from '../model/ids.ts';
@@ -8,11 +9,32 @@ import type { ChangedTopic } from './change-topics.ts';
 import { type ConfigChanges, wantedConfigs } from './config-changes.ts';
 import { cordonSetting } from './cordon.ts';
 import { type Refusal, refuse } from './refusal.ts';
+import { checkOlderNodes } from './released-settings.ts';
 import { shownKey, TopicConfigRules } from './topic-configs.ts';
 import { followMinimum } from './topic-defaults.ts';
 
+/** `kafka-reassign-partitions --throttle` sets it beside the leader's rate. */
+const followerRateSetting = setting.bytes({
+  key: 'follower.replication.throttled.rate',
+  default: Number.MAX_SAFE_INTEGER,
+  doc: `No effect: leaders limit copies, by ${copyRateSetting.key}.`,
+});
+
+/** The settings that only the metadata hold: no node is started with them. */
+export const metadataOnlySettings: readonly Setting<unknown>[] = [
+  cordonSetting,
+  followerRateSetting,
+];
+
+/** The settings in which brokers may differ. */
+const keysOfOneBroker = [copyRateSetting, ...metadataOnlySettings].map(({ key }) => key);
+
 /** All settings of brokers that the metadata can hold. */
-export const alterableSettings: AnySettingGroup = { ...dynamicSettings, cordonSetting };
+export const alterableSettings: AnySettingGroup = {
+  ...dynamicSettings,
+  cordonSetting,
+  followerRateSetting,
+};
 
 const keys = Object.values(alterableSettings).map(({ key }) => key);
 
@@ -21,11 +43,6 @@ class BrokerConfigRules extends TopicConfigRules {
     if (keys.includes(key)) return null;
     const detail = `${shownKey(key)} cannot change while a broker runs: only defaults for topics, ${copyRateSetting.key} and ${cordonSetting.key} can, other settings need a restart`;
     return refuse('INVALID_REQUEST', `${detail}${hintFor(key, keys)}`);
-  }
-
-  /** `kafka-reassign-partitions --verify` deletes all of Kafka's throttles. */
-  override checkDeletedKey(): null {
-    return null;
   }
 }
 
@@ -64,13 +81,13 @@ function alter(plan: ChangePlan, change: ConfigChanges): Refusal | null {
         `${key} is a setting of one broker: name it with --node or --entity-name`,
       );
     }
-    if (nodeId !== null && key !== copyRateSetting.key && key !== cordonSetting.key) {
+    if (nodeId !== null && !keysOfOneBroker.includes(key)) {
       const detail = `${key} must be the same for all replicas: set it for all brokers (without --node, or with --entity-default)`;
       return refuse('INVALID_CONFIG', detail);
     }
     records.push({ type: 'broker-config', nodeId, key, value });
   }
-  return plan.add(records);
+  return checkOlderNodes(wanted, plan.image) ?? plan.add(records);
 }
 
 const NOT_UPGRADED = refuse(

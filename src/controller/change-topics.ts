@@ -7,10 +7,11 @@ import {
 import type { MetadataRecord } from '../metadata/metadata-records.ts';
 import type { NodeId, TopicId } from '../model/ids.ts';
 import { type ChangePlan, type DecisionContext, newPartitions } from './change-plan.ts';
-import { type ConfigChanges, checkCleanupPolicy, wantedConfigs } from './config-changes.ts';
+import { type ConfigChanges, wantedConfigs } from './config-changes.ts';
 import { checkPartitionCount } from './create-topics.ts';
 import { checkReplicas } from './manual-assignment.ts';
 import { type Refusal, refuse, repeatedNames } from './refusal.ts';
+import { checkOlderNodes } from './released-settings.ts';
 import { checkPlaces, placePartitions } from './replication-factor.ts';
 import type { TopicConfigRules } from './topic-configs.ts';
 import { followMinimum } from './topic-defaults.ts';
@@ -112,7 +113,7 @@ export function alterTopicConfigs(
       const detail = `${name} needs cleanup.policy=compact: any other would delete consumer groups`;
       return refuse('INVALID_CONFIG', detail);
     }
-    const tooEarly = checkCleanupPolicy(wanted, plan.image);
+    const tooEarly = checkOlderNodes(wanted, plan.image);
     if (tooEarly !== null) return tooEarly;
     return [...wanted]
       .filter(([key, value]) => (configs.get(key) ?? null) !== value)

@@ -1,8 +1,5 @@
-import { canCompact, type MetadataImage } from '../metadata/image.ts';
 import { type Refusal, refuse, repeatedNames } from './refusal.ts';
 import { type ConfigTexts, shownKey, type TopicConfigRules } from './topic-configs.ts';
-
-const CLEANUP_POLICY = 'cleanup.policy';
 
 /**
  * One of Kafka's operations on a setting. `append` and `subtract` work only on lists: they add
@@ -46,22 +43,6 @@ export function wantedConfigs(
   if ('operations' in changes) return operated(changes.operations, configs, rules);
   if ('replacement' in changes) return replaced(changes.replacement, configs, rules);
   return setAndUnset(changes.set, changes.unset, rules);
-}
-
-/**
- * Refuses compaction while the cluster may have nodes that do not know it: they would delete the old
- * segments of a compacted topic.
- */
-export function checkCleanupPolicy(
-  configs: ReadonlyMap<string, string | null>,
-  image: MetadataImage,
-): Refusal | null {
-  const policy = configs.get(CLEANUP_POLICY)?.split(',') ?? [];
-  if (!policy.includes('compact') || canCompact(image)) return null;
-  return refuse(
-    'INVALID_CONFIG',
-    `${CLEANUP_POLICY}: the cluster works as released nodes without compaction do; update all nodes, then run "varve cluster upgrade"`,
-  );
 }
 
 /** The settings of a new topic. Null values are refused, as in Kafka. */
@@ -123,10 +104,9 @@ function operated(
   const wanted = new Map<string, string | null>();
   for (const operation of operations) {
     const { key } = operation;
+    // As in Kafka, any key can be deleted. MirrorMaker deletes all that the source leaves at their defaults.
     const result =
-      operation.operation === 'delete'
-        ? rules.checkDeletedKey(key)
-        : afterOperation(operation, configs.get(key), rules);
+      operation.operation === 'delete' ? null : afterOperation(operation, configs.get(key), rules);
     if (result !== null && typeof result !== 'string') return result;
     wanted.set(key, result);
   }

@@ -2,6 +2,7 @@ import type { AnySettingGroup } from '../config/parse-settings.ts';
 import type { CommitListener, WriteResult } from '../coordinator/coordinator-runtime.ts';
 import type { ShardLog } from '../coordinator/shard-log.ts';
 import type { Clock, Random, Timers } from '../env/ports.ts';
+import { inertTopicSettings } from '../log/inert-settings.ts';
 import type { MetadataImage } from '../metadata/image.ts';
 import type { MetadataRecord } from '../metadata/metadata-records.ts';
 import { ApiError, Errors } from '../model/errors.ts';
@@ -47,7 +48,7 @@ export class Controller {
   readonly replica: MetadataReplica;
 
   /**
-   * @param topicSettings the settings that topics can have
+   * @param topicSettings the settings of topics that have an effect
    * @param topicDefaults the defaults for topics that all nodes must share
    */
   constructor(
@@ -63,7 +64,11 @@ export class Controller {
     const replica = new MetadataReplica(log, identity);
     this.replica = replica;
     this.#context = {
-      ...{ config, random, configRules: new TopicConfigRules(topicSettings) },
+      ...{
+        config,
+        random,
+        configRules: new TopicConfigRules({ ...inertTopicSettings, ...topicSettings }),
+      },
       get voters() {
         return replica.voters;
       },

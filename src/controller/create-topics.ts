@@ -2,10 +2,11 @@ import { collidingTopic, type MetadataImage } from '../metadata/image.ts';
 import type { MetadataRecord } from '../metadata/metadata-records.ts';
 import type { NodeId, TopicId } from '../model/ids.ts';
 import { type ChangePlan, type DecisionContext, newPartitions } from './change-plan.ts';
-import { type ConfigText, checkCleanupPolicy, initialConfigs } from './config-changes.ts';
+import { type ConfigText, initialConfigs } from './config-changes.ts';
 import type { ControllerConfig } from './controller-config.ts';
 import { assignReplicas, type ReplicaAssignment } from './manual-assignment.ts';
 import { type Refusal, refuse, repeatedNames } from './refusal.ts';
+import { checkOlderNodes } from './released-settings.ts';
 import {
   checkPlaces,
   checkReplicationFactor,
@@ -76,7 +77,7 @@ function createTopic(
   if ('row' in place) return place;
   const configs = initialConfigs(topic.configs, configRules);
   if ('row' in configs) return configs;
-  const tooEarly = checkCleanupPolicy(configs, image);
+  const tooEarly = checkOlderNodes(configs, image);
   if (tooEarly !== null) return tooEarly;
 
   const full = plan.checkRoom(1 + place.partitionCount + configs.size);

@@ -2,14 +2,8 @@ import { type AnySettingGroup, hintFor } from '../config/parse-settings.ts';
 import { type Setting, SettingError } from '../config/setting.ts';
 import { type Refusal, refuse } from './refusal.ts';
 
-/**
- * The topic settings that `kafka-reassign-partitions --throttle` uses to limit single replicas. In
- * Varve each node has one rate for all replicas that are not in sync.
- */
-const THROTTLED_REPLICAS: ReadonlySet<string> = new Set([
-  'leader.replication.throttled.replicas',
-  'follower.replication.throttled.replicas',
-]);
+/** As in Kafka. */
+const MAX_VALUE_LENGTH = 32_767;
 
 /** Settings by key, as a request has them. */
 export type ConfigTexts = { readonly [key: string]: string };
@@ -24,17 +18,8 @@ export class TopicConfigRules {
 
   checkKey(key: string): Refusal | null {
     if (this.#settings.has(key)) return null;
-    if (THROTTLED_REPLICAS.has(key)) {
-      const detail = `${key} is no setting of a topic here: moves are slowed by leader.replication.throttled.rate in the settings of brokers (kafka-configs, varve config set); leave --throttle out`;
-      return refuse('INVALID_CONFIG', detail);
-    }
     const hint = hintFor(key, [...this.#settings.keys()]);
     return refuse('INVALID_CONFIG', `${shownKey(key)}: a topic has no such setting${hint}`);
-  }
-
-  /** Like `checkKey`, for a deletion. Kafka's tool deletes its throttle even if none is set. */
-  checkDeletedKey(key: string): Refusal | null {
-    return THROTTLED_REPLICAS.has(key) ? null : this.checkKey(key);
   }
 
   /**
@@ -56,6 +41,10 @@ export class TopicConfigRules {
     const declared = this.#settings.get(key);
     if (declared === undefined) return this.checkKey(key)!;
     if (!text.isWellFormed()) return refuse('INVALID_CONFIG', `${key}: the value is not Unicode`);
+    if (text.length > MAX_VALUE_LENGTH) {
+      const detail = `${key}: a value has at most ${MAX_VALUE_LENGTH} characters, not ${text.length}`;
+      return refuse('INVALID_CONFIG', detail);
+    }
     try {
       return declared.format(declared.parse(text));
     } catch (error) {

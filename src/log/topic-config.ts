@@ -18,7 +18,7 @@ export type CleanupPolicy = 'delete' | 'compact';
 /** The settings of a topic. Names, types and defaults are Kafka's where Kafka has the setting. */
 export interface TopicLogConfig {
   readonly cleanupPolicy: readonly CleanupPolicy[];
-  readonly compressionType: 'producer';
+  readonly compressionType: string;
   readonly durability: Durability;
   readonly maxMessageBytes: number;
   readonly messageTimestampType: TimestampType;
@@ -67,14 +67,13 @@ function declare(keyOf: KeyOf, unitKeys: UnitKeys = {}): SettingGroup<TopicLogCo
       key: keyOf('cleanup.policy'),
       default: ['delete'],
       values: ['delete', 'compact'],
-      min: 1,
-      doc: '`delete`: the oldest segments are deleted by age and size. `compact`: of each key the newest record stays, and every record needs a key. With both, what is compacted is deleted later, too.',
+      doc: '`delete`: the oldest segments are deleted by age and size. `compact`: of each key the newest record stays, and every record needs a key. With both, what is compacted is deleted later, too. With neither, all records stay.',
     }),
     compressionType: setting.oneOf({
       key: keyOf('compression.type'),
       default: 'producer',
-      values: ['producer'],
-      doc: 'Batches stay as their producer compressed them; the broker never compresses anew.',
+      values: ['producer', 'uncompressed', 'gzip', 'snappy', 'lz4', 'zstd'],
+      doc: 'No effect: with any value, batches stay as their producer compressed them.',
     }),
     durability: setting.oneOf({
       key: keyOf('durability'),
@@ -85,7 +84,6 @@ function declare(keyOf: KeyOf, unitKeys: UnitKeys = {}): SettingGroup<TopicLogCo
     maxMessageBytes: setting.bytes({
       key: keyOf('max.message.bytes'),
       default: 1_048_588,
-      min: 1,
       max: MAX_SEGMENT_BYTES,
       doc: 'The largest record batch, as it is stored.',
     }),
@@ -127,6 +125,7 @@ function declare(keyOf: KeyOf, unitKeys: UnitKeys = {}): SettingGroup<TopicLogCo
       key: keyOf('retention.bytes'),
       default: -1,
       min: -1,
+      isAnyNegative: true,
       doc: 'The oldest segments of a partition are deleted while at least this much remains. -1: no limit.',
     }),
   };
@@ -187,8 +186,8 @@ function declareSegments(keyOf: KeyOf, unitKeys: UnitKeys): SettingGroup<Segment
     segmentIndexBytes: setting.bytes({
       key: keyOf('segment.index.bytes'),
       default: 10 * 1024 ** 2,
-      min: 1024,
-      max: 256 * 1024 ** 2,
+      min: 4,
+      max: MAX_SEGMENT_BYTES,
       doc: 'A segment whose index reaches this size is closed at the next append.',
     }),
     indexIntervalBytes: setting.bytes({

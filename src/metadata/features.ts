@@ -27,6 +27,9 @@ export const COMPACTION_LEVEL = 4;
 /** From this level on, settings can change while brokers run. */
 export const DYNAMIC_SETTINGS_LEVEL = 4;
 
+/** From this level on, topics can have all of Kafka's settings. */
+export const KAFKA_SETTINGS_LEVEL = 5;
+
 /** The range of a feature; undefined if the list does not have it. */
 export const rangeOf = (
   features: readonly FeatureRange[],

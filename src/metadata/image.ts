@@ -10,6 +10,7 @@ import {
 import {
   COMPACTION_LEVEL,
   DYNAMIC_SETTINGS_LEVEL,
+  KAFKA_SETTINGS_LEVEL,
   METADATA_VERSION,
   REPLICATION_LEVEL,
 } from './features.ts';
@@ -115,6 +116,9 @@ export const canCompact = ({ features }: MetadataImage): boolean =>
 
 export const hasDynamicSettings = ({ features }: MetadataImage): boolean =>
   (features.get(METADATA_VERSION) ?? 0) >= DYNAMIC_SETTINGS_LEVEL;
+
+export const hasKafkaSettings = ({ features }: MetadataImage): boolean =>
+  (features.get(METADATA_VERSION) ?? 0) >= KAFKA_SETTINGS_LEVEL;
 
 /** Whether a broker can lead partitions and get new ones. */
 export const isActive = (broker: BrokerImage | undefined): boolean => broker?.state === 'unfenced';

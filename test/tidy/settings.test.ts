@@ -3,6 +3,7 @@ import { pathToFileURL } from 'node:url';
 import { expect, test } from 'vitest';
 import { documentSettings, withTable } from '../../src/config/document-settings.ts';
 import type { AnySettingGroup } from '../../src/config/parse-settings.ts';
+import { inertTopicSettings } from '../../src/log/inert-settings.ts';
 import { topicLogSettings } from '../../src/log/topic-config.ts';
 import { allSettings } from '../../src/server/all-settings.ts';
 import { filesUnder, root } from './source-files.ts';
@@ -51,7 +52,7 @@ test('every group is one of a node or of a topic', () => {
 test('the README of server lists every setting', async () => {
   const readme = readFileSync(root + README, 'utf8');
   const ofNodes = documentSettings(Object.values(allSettings));
-  const ofTopics = documentSettings([topicLogSettings]);
+  const ofTopics = documentSettings([topicLogSettings, inertTopicSettings]);
   const withNodes = withTable(readme, 'settings of a node', ofNodes) ?? '';
   const expected = withTable(withNodes, 'settings of a topic', ofTopics);
   expect(expected, `${README} has no place for the tables`).toBeDefined();

@@ -1,4 +1,5 @@
 import type { ConfigEntry, TopicDescription } from '../../client/main.ts';
+import { hasNoEffect } from '../../log/inert-settings.ts';
 import { formatColumns } from '../columns.ts';
 import type { CommandContext } from '../command-context.ts';
 import { type ConnectionOptions, withClient } from '../connection.ts';
@@ -50,13 +51,22 @@ const topicJson = ({ topic, entries }: Described) => ({
       ...{ partition, leaderId, leaderEpoch, replicaIds, isrIds, offlineIds },
     }),
   ),
-  configs: entries.map(({ name, value, source }) => ({ name, value, source })),
+  configs: entries.map(({ name, value, source }) => ({
+    name,
+    value,
+    source,
+    ...(hasNoEffect(name, value) ? { noEffect: true } : {}),
+  })),
 });
 
 function topicText({ topic, entries }: Described): string {
   const settings = entries
     .filter(({ source }) => source !== 'default')
-    .map(({ name, value, source }) => [name, value, source]);
+    .map(({ name, value, source }) => [
+      name,
+      value,
+      hasNoEffect(name, value) ? `${source} (no effect)` : source,
+    ]);
   const partitions = topic.partitions.map(
     ({ partition, leaderId, leaderEpoch, replicaIds, isrIds, offlineIds }) => [
       partition,

@@ -70,7 +70,8 @@ test('a text can be required to say something', () => {
 
 test('a list is cut at commas, without blanks, empty items or repeats', () => {
   expect(policy.parse('compact, delete')).toEqual(['compact', 'delete']);
-  for (const text of ['', 'delete,', 'delete,delete', 'drop']) {
+  expect(policy.parse('delete,delete')).toEqual(['delete']);
+  for (const text of ['', 'delete,', 'drop']) {
     expect(() => policy.parse(text)).toThrow(SettingError);
   }
   expect(setting.list({ key: 'voters', default: [], doc: '' }).parse(' ')).toEqual([]);

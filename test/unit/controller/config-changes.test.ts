@@ -76,7 +76,11 @@ test('only lists are appended to and subtracted from', () => {
   expect(operate({}, op('subtract', 'retention.ms', '5'))).toBe(notAList);
 });
 
-test.for(['set', 'delete', 'append', 'subtract'] as const)(
+test('a setting that there is not can be deleted, as MirrorMaker does', () => {
+  expect(operate({}, op('delete', 'of.kafka', null))).toEqual({ 'of.kafka': null });
+});
+
+test.for(['set', 'append', 'subtract'] as const)(
   '%s of a setting that there is not is refused by name',
   (operation) => {
     expect(operate({}, op(operation, 'retention.mm', '5'))).toBe(

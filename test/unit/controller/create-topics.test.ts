@@ -50,7 +50,7 @@ test('one topic that fails does not stop the others', async () => {
     newTopic('zero', { replicationFactor: 0 }),
     newTopic('three', { replicationFactor: 3 }),
     newTopic('typo', { configs: { 'retention.mss': '1' } }),
-    newTopic('alien', { configs: { 'compression.level': '1' } }),
+    newTopic('alien', { configs: { colour: '1' } }),
     newTopic('value', { configs: { 'retention.ms': 'soon' } }),
     newTopic('fine'),
   ]);
@@ -67,7 +67,7 @@ test('one topic that fails does not stop the others', async () => {
     'zero INVALID_REPLICATION_FACTOR: topic "zero" cannot have replication factor 0: give from 1 to 32767',
     'three INVALID_REPLICATION_FACTOR: topic "three" needs 3 replicas of each partition, and the cluster has 1 node',
     'typo INVALID_CONFIG: "retention.mss": a topic has no such setting, did you mean retention.ms',
-    'alien INVALID_CONFIG: "compression.level": a topic has no such setting',
+    'alien INVALID_CONFIG: "colour": a topic has no such setting',
     expect.stringContaining('value INVALID_CONFIG: retention.ms: "soon" is not valid'),
     'fine ok',
   ]);

@@ -31,9 +31,9 @@ describe('the configuration of a topic', () => {
     expect(Object.isFrozen(config)).toBe(true);
   });
 
-  it('refuses what is not built, and says so', () => {
+  it('refuses an invalid value by its key', () => {
     const set = (key: string, text: string) => topicLogConfig(defaults, new Map([[key, text]]));
-    expect(() => set('compression.type', 'zstd')).toThrow('compression.type');
+    expect(() => set('compression.type', 'zip')).toThrow('compression.type');
     expect(() => set('retention.ms', 'soon')).toThrow('retention.ms');
   });
 

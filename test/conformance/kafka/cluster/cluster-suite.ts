@@ -118,16 +118,10 @@ export const clusterSuite: Suite<Prepared> = {
       const plan = ['--reassignment-json-file', file];
 
       const throttled = ['--execute', '--throttle', '1000000', ...plan];
-      await rejects(
-        tools.run('kafka-reassign-partitions', ...throttled),
-        /leader\.replication\.throttled\.rate in the settings of brokers .*; leave --throttle out/,
-      );
-      match(`${await replicas()}`, new RegExp(`^${before}$`));
-
-      const begun = await tools.run('kafka-reassign-partitions', '--execute', ...plan);
+      const begun = await tools.run('kafka-reassign-partitions', ...throttled);
       match(begun, /Successfully started partition reassignment/);
       await until('the partition has moved', async () => `${await replicas()}` === `${target}`);
-      // It also takes back the throttle, whether there was one or not.
+      // It also takes back the throttle.
       const verified = await tools.run('kafka-reassign-partitions', '--verify', ...plan);
       match(verified, /Reassignment of partition moves-0 is completed/);
       match(verified, /Clearing topic-level throttles on topic moves/);

@@ -49,3 +49,10 @@ test('a topic that is missing fails, after the others are shown', async () => {
   expect(lines[0]).toMatch(/^varve: .*"no"/);
   expect(lines[1]).toMatch(/^varve: .*"nor"/);
 });
+
+test('a setting that changes nothing here is marked', async () => {
+  await run(['topic', 'create', 'inert', '--config', 'flush.ms=5']);
+  expect((await run(['topic', 'describe', 'inert'])).stdout).toMatch(
+    /flush.ms +5 +topic \(no effect\)/,
+  );
+});

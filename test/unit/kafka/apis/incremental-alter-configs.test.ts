@@ -61,7 +61,7 @@ test('who only asks changes nothing', async () => {
   expect(topicByName(world.world.broker.image, 'a')!.configs.size).toBe(0);
 });
 
-test('a throttle of a topic is refused with where it belongs, and one that was never set can be deleted', async () => {
+test('the throttles of kafka-reassign-partitions can be set and deleted', async () => {
   const world = await open();
   const key = 'follower.replication.throttled.replicas';
   const ask = async (resources: readonly object[]) =>
@@ -77,12 +77,9 @@ test('a throttle of a topic is refused with where it belongs, and one that was n
     ...{ resourceType, resourceName },
     configs: [{ name, configOperation: value === null ? 1 : 0, value }],
   });
-  const rate = 'leader.replication.throttled.rate';
+  const rate = 'follower.replication.throttled.rate';
   expect(await ask([change(2, 'a', key, '0:1'), change(4, '1', rate, '1')])).toMatchObject([
-    {
-      errorCode: 40,
-      errorMessage: expect.stringContaining(`${rate} in the settings of brokers`),
-    },
+    { errorCode: 0 },
     { errorCode: 0 },
   ]);
   expect(await ask([change(4, '1', rate, null), change(2, 'a', key, null)])).toMatchObject([

@@ -1,0 +1,94 @@
+import type { AnySettingGroup } from '../config/parse-settings.ts';
+import { setting } from '../config/setting.ts';
+
+const FOR_EVER = Number.MAX_SAFE_INTEGER;
+
+const NO_FLUSH = 'No effect: `durability` says when records are fsynced.';
+const NO_LEVEL = 'No effect: a broker never compresses.';
+const NO_TIERS = 'No effect: there is no tiered storage.';
+
+const throttledReplicas = (key: string) =>
+  setting.list({
+    key,
+    default: [],
+    shape: { pattern: /^(\*|\d+:\d+)$/, name: 'PARTITION:BROKER or *' },
+    doc: 'No effect: `leader.replication.throttled.rate` of a broker limits all copies to replicas that are not in sync.',
+  });
+
+/**
+ * Kafka's topic settings that change nothing here. They are checked as Kafka checks them, stored and
+ * described, so that topic definitions and tools written for Kafka work.
+ */
+export const inertTopicSettings: AnySettingGroup = {
+  gzipLevel: setting.int({
+    key: 'compression.gzip.level',
+    default: -1,
+    min: -1,
+    max: 9,
+    doc: NO_LEVEL,
+  }),
+  lz4Level: setting.int({
+    key: 'compression.lz4.level',
+    default: 9,
+    min: 1,
+    max: 17,
+    doc: NO_LEVEL,
+  }),
+  zstdLevel: setting.int({
+    key: 'compression.zstd.level',
+    default: 3,
+    min: -131_072,
+    max: 22,
+    doc: NO_LEVEL,
+  }),
+  fileDeleteDelayMs: setting.ms({
+    key: 'file.delete.delay.ms',
+    default: 60_000,
+    doc: 'No effect: the files of a deleted segment go at once.',
+  }),
+  flushMessages: setting.long({ key: 'flush.messages', default: FOR_EVER, min: 1, doc: NO_FLUSH }),
+  flushMs: setting.ms({ key: 'flush.ms', default: FOR_EVER, doc: NO_FLUSH }),
+  followerThrottledReplicas: throttledReplicas('follower.replication.throttled.replicas'),
+  leaderThrottledReplicas: throttledReplicas('leader.replication.throttled.replicas'),
+  localRetentionBytes: setting.bytes({
+    key: 'local.retention.bytes',
+    default: -2,
+    min: -2,
+    doc: NO_TIERS,
+  }),
+  localRetentionMs: setting.ms({ key: 'local.retention.ms', default: -2, min: -2, doc: NO_TIERS }),
+  preallocate: setting.boolean({
+    key: 'preallocate',
+    default: false,
+    doc: 'No effect: a segment grows as it is written.',
+  }),
+  remoteCopyDisable: setting.boolean({
+    key: 'remote.log.copy.disable',
+    default: false,
+    doc: NO_TIERS,
+  }),
+  remoteDeleteOnDisable: setting.boolean({
+    key: 'remote.log.delete.on.disable',
+    default: false,
+    doc: NO_TIERS,
+  }),
+  remoteStorageEnable: setting.boolean({
+    key: 'remote.storage.enable',
+    default: false,
+    only: 'there is no tiered storage',
+    doc: NO_TIERS,
+  }),
+  segmentJitterMs: setting.ms({
+    key: 'segment.jitter.ms',
+    default: 0,
+    doc: 'No effect: a segment is closed when `segment.ms` says so.',
+  }),
+};
+
+const inertKeys: ReadonlySet<string> = new Set(
+  Object.values(inertTopicSettings).map(({ key }) => key),
+);
+
+/** Whether a setting of a topic is only stored. */
+export const hasNoEffect = (key: string, value: string): boolean =>
+  inertKeys.has(key) || (key === 'compression.type' && value !== 'producer');

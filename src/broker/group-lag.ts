@@ -1,4 +1,4 @@
-import type { GroupState } from '../group/group-state.ts';
+import type { GroupState, PartitionOffset } from '../group/group-state.ts';
 import { isCurrent } from '../group/offset-rules.ts';
 import type { MetadataImage } from '../metadata/image.ts';
 import type { TopicPartition } from '../model/ids.ts';
@@ -13,9 +13,12 @@ export interface GroupLagParts {
   image(): MetadataImage;
   /** High watermarks by partition name. One is missing if its leader does not answer. */
   endOffsets(partitions: Iterable<TopicPartition>): Promise<ReadonlyMap<string, number>>;
-  /** Lets other work run between two shards. */
+  /** Lets other work run. */
   nextTurn(): Promise<void>;
 }
+
+/** Some milliseconds of work. */
+const OFFSETS_PER_TURN = 5_000;
 
 /** The `limit` largest lags of all groups in these shards, the largest first. */
 export async function largestLags(
@@ -24,35 +27,37 @@ export async function largestLags(
   parts: GroupLagParts,
 ): Promise<GroupLag[]> {
   const read = new Map<string, TopicPartition>();
-  for (const { offsets } of shards) {
-    for (const ofGroup of offsets.values()) {
-      for (const [name, { partition }] of ofGroup) read.set(name, partition);
-    }
-    await parts.nextTurn();
-  }
+  await visitOffsets(shards, parts, (_, name, { partition }) => read.set(name, partition));
   const ends = await parts.endOffsets(read.values());
   let largest: GroupLag[] = [];
-  for (const shard of shards) {
-    const larger = lagsAbove(largest[limit - 1]?.lag ?? -1, shard, ends, parts.image());
-    largest = [...largest, ...larger].sort((a, b) => b.lag - a.lag).slice(0, limit);
-    await parts.nextTurn();
-  }
+  let threshold = -1;
+  const keepLargest = (): void => {
+    largest = largest.sort((a, b) => b.lag - a.lag).slice(0, limit);
+    threshold = largest[limit - 1]?.lag ?? -1;
+  };
+  await visitOffsets(shards, parts, (groupId, name, committed) => {
+    const end = ends.get(name);
+    if (end === undefined) return;
+    const lag = Math.max(0, end - committed.offset);
+    if (lag <= threshold || !isCurrent(parts.image(), committed)) return;
+    largest.push({ groupId, ...committed.partition, lag });
+    if (largest.length >= 2 * limit) keepLargest();
+  });
+  keepLargest();
   return largest;
 }
 
-function* lagsAbove(
-  threshold: number,
-  { offsets }: GroupState,
-  ends: ReadonlyMap<string, number>,
-  image: MetadataImage,
-): Iterable<GroupLag> {
-  for (const [groupId, ofGroup] of offsets) {
-    for (const [name, committed] of ofGroup) {
-      const end = ends.get(name);
-      if (end === undefined) continue;
-      const lag = Math.max(0, end - committed.offset);
-      if (lag > threshold && isCurrent(image, committed)) {
-        yield { groupId, ...committed.partition, lag };
+async function visitOffsets(
+  shards: readonly GroupState[],
+  parts: GroupLagParts,
+  visit: (groupId: string, partitionName: string, committed: PartitionOffset) => void,
+): Promise<void> {
+  let count = 0;
+  for (const { offsets } of shards) {
+    for (const [groupId, ofGroup] of offsets) {
+      for (const [name, committed] of ofGroup) {
+        visit(groupId, name, committed);
+        if (++count % OFFSETS_PER_TURN === 0) await parts.nextTurn();
       }
     }
   }

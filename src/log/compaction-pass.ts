@@ -48,6 +48,8 @@ export interface CompactionResult {
 
 /** The size of one read, small enough not to delay other work for long. */
 const CHUNK_BYTES = 256 * 1024;
+/** Some milliseconds of work. A chunk of compressed batches may hold many more. */
+const RECORDS_PER_TURN = 5_000;
 /** Indexes store relative offsets and positions in 32 bits. */
 const MAX_INT32 = 2 ** 31 - 1;
 /** "For ever" in a batch: the times of its records are relative to it, and must fit. */
@@ -103,7 +105,8 @@ export class CompactionPass {
     const nowMs = this.#lane.mayDropTombstones(firstDirtyOffset) ? this.#means.nowMs : -1;
     const { deleteRetentionMs } = this.#config;
     const state = this.#state;
-    const newestOffsets = new OffsetMap(maxMapBytes, firstDirtyOffset, seed);
+    const mapBytes = Math.min(maxMapBytes, OffsetMap.bytesFor(wantedEnd - firstDirtyOffset));
+    const newestOffsets = new OffsetMap(mapBytes, firstDirtyOffset, seed);
     const endOffset = await this.#readKeys(newestOffsets, { firstDirtyOffset, wantedEnd });
     const cleaner = new BatchCleaner({
       ...{ newestOffsets, firstDirtyOffset, endOffset, nowMs },
@@ -205,12 +208,18 @@ export class CompactionPass {
       const range = { from: 0, to, nextOffset, endOffset, epochs: this.#state.epochs };
       const survey = new SegmentSurvey(file, range, CHUNK_BYTES);
       let position = 0;
+      let records = 0;
       let hasMore = true;
       while (hasMore && !this.#isOver) {
         hasMore = await survey.fill();
         if (this.#isOver) return;
         for (let batch = hasMore ? survey.next() : null; batch !== null; batch = survey.next()) {
           if (!take(batch)) return;
+          records += batch.recordCount;
+          if (records < RECORDS_PER_TURN) continue;
+          records = 0;
+          await this.#means.pace(0);
+          if (this.#isOver) return;
         }
         const [damage] = survey.damages;
         if (damage !== undefined) throw new DamagedError(segment.path('.log'), damage);

@@ -3,7 +3,6 @@ import type { Offset } from '../model/ids.ts';
 /** Four words of the hash of a key, and how far its offset lies behind the first, plus 1. */
 const ENTRY_WORDS = 5;
 const ENTRY_BYTES = ENTRY_WORDS * 4;
-const FIRST_CAPACITY = 1024;
 /** With more entries than this share of the places, searches take long. */
 const MAX_LOAD = 0.75;
 const MAX_DISTANCE = 2 ** 32 - 2;
@@ -13,24 +12,28 @@ const MAX_DISTANCE = 2 ** 32 - 2;
  * hashes of 128 bits, so that an entry takes 20 bytes however long the key is. Two keys with the
  * same hash would delete each other's records. With a random seed nobody can make such keys.
  *
- * It grows as keys are added, up to its limit.
+ * It has its final size from the start, as moving millions of entries would stop the event loop. The
+ * system supplies the memory only as far as it is touched.
  */
 export class OffsetMap {
   readonly #seed: OffsetMapSeed;
   readonly #firstOffset: Offset;
-  readonly #maxCapacity: number;
-  #words: Uint32Array;
-  #capacity: number;
+  readonly #words: Uint32Array;
+  readonly #capacity: number;
   #size = 0;
   readonly #hash = new Uint32Array(4);
 
   /** @param firstOffset no offset is lower */
-  constructor(maxBytes: number, firstOffset: Offset, seed: OffsetMapSeed) {
+  constructor(bytes: number, firstOffset: Offset, seed: OffsetMapSeed) {
     this.#seed = seed;
     this.#firstOffset = firstOffset;
-    this.#maxCapacity = Math.max(2, Math.floor(maxBytes / ENTRY_BYTES));
-    this.#capacity = Math.min(FIRST_CAPACITY, this.#maxCapacity);
+    this.#capacity = Math.max(2, Math.floor(bytes / ENTRY_BYTES));
     this.#words = new Uint32Array(this.#capacity * ENTRY_WORDS);
+  }
+
+  /** The size of a map that has room for so many keys. */
+  static bytesFor(keys: number): number {
+    return Math.ceil((keys + 1) / MAX_LOAD) * ENTRY_BYTES;
   }
 
   /** The number of keys. */
@@ -43,13 +46,9 @@ export class OffsetMap {
     const distance = offset - this.#firstOffset;
     if (distance > MAX_DISTANCE) return false;
     keyHash(key, this.#seed, this.#hash);
-    let at = this.#find(this.#hash);
+    const at = this.#find(this.#hash);
     if (this.#words[at + 4] === 0) {
-      if (this.#size + 1 > this.#capacity * MAX_LOAD) {
-        if (this.#capacity === this.#maxCapacity) return false;
-        this.#grow();
-        at = this.#find(this.#hash);
-      }
+      if (this.#size + 1 > this.#capacity * MAX_LOAD) return false;
       this.#words.set(this.#hash, at);
       this.#size++;
     }
@@ -69,7 +68,10 @@ export class OffsetMap {
   #find(hash: Uint32Array): number {
     const words = this.#words;
     const end = this.#capacity * ENTRY_WORDS;
-    const [a, b, c, d] = hash as unknown as [number, number, number, number];
+    const a = hash[0]!;
+    const b = hash[1]!;
+    const c = hash[2]!;
+    const d = hash[3]!;
     let at = (a % this.#capacity) * ENTRY_WORDS;
     while (words[at + 4] !== 0) {
       if (words[at] === a && words[at + 1] === b && words[at + 2] === c && words[at + 3] === d) {
@@ -79,17 +81,6 @@ export class OffsetMap {
       if (at === end) at = 0;
     }
     return at;
-  }
-
-  #grow(): void {
-    const before = this.#words;
-    this.#capacity = Math.min(this.#capacity * 2, this.#maxCapacity);
-    this.#words = new Uint32Array(this.#capacity * ENTRY_WORDS);
-    for (let from = 0; from < before.length; from += ENTRY_WORDS) {
-      if (before[from + 4] === 0) continue;
-      const entry = before.subarray(from, from + ENTRY_WORDS);
-      this.#words.set(entry, this.#find(entry));
-    }
   }
 }
 

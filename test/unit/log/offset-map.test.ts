@@ -45,3 +45,10 @@ test('an offset too far from the first one does not fit', () => {
   expect(map.newest(key('a'))).toBe(5 + 2 ** 32 - 2);
   expect(map.put(key('b'), offset(5 + 2 ** 32 - 1))).toBe(false);
 });
+
+test('a map that is sized for a number of keys takes them all', () => {
+  for (let count = 0; count < 30; count++) {
+    const map = new OffsetMap(OffsetMap.bytesFor(count), offset(0), [1, 2]);
+    for (let at = 0; at < count; at++) expect(map.put(key(`${at}`), offset(at))).toBe(true);
+  }
+});

@@ -15,6 +15,7 @@ import {
 import { groupPartition } from '../group/group-id.ts';
 import type { GroupRecord } from '../group/group-records.ts';
 import type { GroupState, PartitionOffset } from '../group/group-state.ts';
+import { JOIN_EPOCH } from '../group/modern-group.ts';
 import type { HeartbeatResponse } from '../group/modern-heartbeat.ts';
 import type { DescribedModernGroup } from '../group/modern-queries.ts';
 import type { HeartbeatRequest } from '../group/modern-request.ts';
@@ -146,17 +147,17 @@ export class GroupCoordinator {
     if (sessionTimeoutMs < minSessionTimeoutMs || sessionTimeoutMs > maxSessionTimeoutMs) {
       return refusedJoin(Errors.INVALID_SESSION_TIMEOUT, memberId);
     }
-    const shard = await this.shardOf(groupId);
+    const shard = await this.shardOf(named(groupId));
     const newMemberId = this.#newMemberId(instanceId ?? clientId);
     return await shard.join(groupId, { ...asked, newMemberId });
   }
 
   async sync(groupId: string, request: SyncRequest): Promise<SyncAnswer> {
-    return await (await this.shardOf(groupId)).sync(groupId, request);
+    return await (await this.shardOf(named(groupId))).sync(groupId, request);
   }
 
   async heartbeat(groupId: string, claim: MemberClaim, generation: number): Promise<ErrorRow> {
-    return await (await this.shardOf(groupId)).heartbeat(groupId, claim, generation);
+    return await (await this.shardOf(named(groupId))).heartbeat(groupId, claim, generation);
   }
 
   /** A heartbeat by the newer protocol (KIP-848); see `GroupShard.heartbeatModern`. */
@@ -177,13 +178,17 @@ export class GroupCoordinator {
       const detail = `a session time-out of ${sessionTimeoutMs} ms was asked for; it has to be from ${min} to ${max}`;
       throw new ApiError(Errors.INVALID_SESSION_TIMEOUT, detail);
     }
-    const shard = await this.shardOf(groupId);
+    if (!membership.subscribedTopicNames?.length && !membership.subscribedTopicRegex) {
+      const detail = 'a member subscribes to topics, by name or by a regular expression';
+      if (membership.memberEpoch === JOIN_EPOCH) throw new ApiError(Errors.INVALID_REQUEST, detail);
+    }
+    const shard = await this.shardOf(named(groupId));
     const memberId = membership.memberId || this.#newMemberId(clientId);
     return new GroupMember(shard, this.#parts.timers, { ...membership, memberId }, sink);
   }
 
   async describeModern(groupId: string): Promise<DescribedModernGroup> {
-    const shard = await this.shardOf(groupId);
+    const shard = await this.shardOf(named(groupId));
     const described = shard.describeModern(groupId);
     if (described !== undefined) return described;
     const isClassic = shard.describe(groupId).state !== 'Dead';
@@ -192,7 +197,7 @@ export class GroupCoordinator {
   }
 
   async leave(groupId: string, claims: readonly MemberClaim[]): Promise<readonly ErrorRow[]> {
-    return await (await this.shardOf(groupId)).leave(groupId, claims);
+    return await (await this.shardOf(named(groupId))).leave(groupId, claims);
   }
 
   /** One outcome for each offset. */
@@ -209,7 +214,7 @@ export class GroupCoordinator {
     groupId: string,
     partitions: readonly TopicPartition[],
   ): Promise<readonly ErrorRow[]> {
-    return await (await this.shardOf(groupId)).deleteOffsets(groupId, partitions);
+    return await (await this.shardOf(named(groupId))).deleteOffsets(groupId, partitions);
   }
 
   async describe(groupId: string): Promise<DescribedGroup> {
@@ -389,7 +394,13 @@ export class GroupCoordinator {
 }
 
 function checkGroupId(groupId: string): void {
-  if (groupId.length > 0 && groupId.length <= MAX_GROUP_ID) return;
-  const detail = `a group id has 1 to ${MAX_GROUP_ID} characters, not ${groupId.length}`;
+  if (groupId.length <= MAX_GROUP_ID) return;
+  const detail = `a group id has at most ${MAX_GROUP_ID} characters, not ${groupId.length}`;
   throw new ApiError(Errors.INVALID_GROUP_ID, detail);
+}
+
+/** As in Kafka, the empty group id can keep offsets, for old clients, but it has no members. */
+function named(groupId: string): string {
+  if (groupId !== '') return groupId;
+  throw new ApiError(Errors.INVALID_GROUP_ID, 'the group id is empty; give the group a name');
 }

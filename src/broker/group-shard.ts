@@ -42,6 +42,7 @@ import {
   withoutGroup,
   withoutOffset,
 } from '../group/offset-rules.ts';
+import { topicByName } from '../metadata/image.ts';
 import { ApiError, type ErrorRow, Errors } from '../model/errors.ts';
 import { partitionName, type TopicId, type TopicPartition } from '../model/ids.ts';
 import type { GroupConfig } from './group-config.ts';
@@ -188,8 +189,8 @@ export class GroupShard {
 
   /** One outcome for each offset. */
   async commit(groupId: string, request: CommitRequest): Promise<readonly ErrorRow[]> {
-    const { offsets, generation } = request;
-    const row = this.#checkCommit(groupId, request, generation);
+    const { offsets } = request;
+    const row = this.#checkCommit(groupId, request);
     if (row !== Errors.NONE) return offsets.map(() => row);
     const beganMs = this.#nowMs;
     try {
@@ -217,18 +218,27 @@ export class GroupShard {
     }
   }
 
-  #checkCommit(groupId: string, claim: MemberClaim, generation: number): ErrorRow {
+  #checkCommit(groupId: string, request: CommitRequest): ErrorRow {
+    const { memberId, generation, offsets } = request;
     const modern = this.#runtime.latest.modern.get(groupId);
     if (modern !== undefined) {
+      const image = this.#parts.image();
+      // Unknown partitions get an error of their own.
+      const known = offsets.flatMap(({ partition: { topic: name, partition } }) => {
+        const topic = topicByName(image, name);
+        return topic?.partitions[partition]
+          ? { topicId: topic.topicId, partitions: [partition] }
+          : [];
+      });
       try {
-        checkCommit(modern, claim.memberId, generation);
+        checkCommit(modern, memberId, generation, known);
         return Errors.NONE;
       } catch (error) {
         return rowOf(error);
       }
     }
     if (!this.#knows(groupId)) return generation < 0 ? Errors.NONE : Errors.ILLEGAL_GENERATION;
-    return this.#activate(groupId).group.checkCommit(claim, generation, this.#nowMs);
+    return this.#activate(groupId).group.checkCommit(request, generation, this.#nowMs);
   }
 
   /** The offsets that a group has committed for topics that still exist. */

@@ -1,10 +1,5 @@
 import type { GroupTopic, GroupTopics } from '../group/subscription-topics.ts';
-import {
-  isInternalTopic,
-  type MetadataImage,
-  type TopicImage,
-  topicByName,
-} from '../metadata/image.ts';
+import { type MetadataImage, type TopicImage, topicByName } from '../metadata/image.ts';
 
 /**
  * The topics of the cluster as groups see them. An unchanged topic stays the same object, so that groups need not look at
@@ -21,8 +16,7 @@ export class GroupTopicCache {
   at(image: MetadataImage, timestamp: number): GroupTopics {
     if (image === this.#image && this.#topics !== undefined) return { ...this.#topics, timestamp };
     if (image.topicIds !== this.#image?.topicIds) {
-      const names = [...image.topics.values()].map(({ name }) => name);
-      this.#names = names.filter((name) => !isInternalTopic(name)).sort();
+      this.#names = [...image.topics.values()].map(({ name }) => name).sort();
     }
     const racks = [...image.brokers.values()].map(({ nodeId, rack }) => `${nodeId} ${rack}`).join();
     if (racks !== this.#racks) this.#known = new WeakMap();

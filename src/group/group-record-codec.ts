@@ -24,6 +24,9 @@ const LAST_VERSION = 4;
 
 const TOPIC_ID_TAG = 0;
 const TOPIC_ID_BYTES = 16;
+/** Our own. Kafka goes back to version 1 for this time, which has no room for the topic id. */
+const EXPIRES_TAG = 10_000;
+const INT64_BYTES = 8;
 
 /** Writes records in the formats of Kafka's `__consumer_offsets`, so that its tools can read them. */
 export function encodeGroupRecord(record: GroupRecord): KeyedBytes {
@@ -60,18 +63,23 @@ export function decodeGroupRecord(bytes: KeyedBytes): GroupRecord | undefined {
   });
 }
 
-function encodeOffset({ topicId: id, ...committed }: CommittedOffset): Uint8Array {
+function encodeOffset({ topicId: id, expiresMs, ...committed }: CommittedOffset): Uint8Array {
   const out = new ByteWriter(64);
   out.int16(OFFSET_VERSION);
   out.int64(committed.offset);
   out.int32(committed.leaderEpoch);
   writeCompactString(out, committed.metadata);
   out.int64(committed.committedMs);
-  out.uvarint(id === null ? 0 : 1);
+  out.uvarint((id === null ? 0 : 1) + (expiresMs === undefined ? 0 : 1));
   if (id !== null) {
     out.uvarint(TOPIC_ID_TAG);
     out.uvarint(TOPIC_ID_BYTES);
     out.bytes(Buffer.from(id, 'base64url'));
+  }
+  if (expiresMs !== undefined) {
+    out.uvarint(EXPIRES_TAG);
+    out.uvarint(INT64_BYTES);
+    out.int64(expiresMs);
   }
   return out.toBytes();
 }
@@ -84,18 +92,22 @@ function decodeOffset(value: Uint8Array): CommittedOffset {
   const leaderEpoch = version >= 3 ? reader.int32() : -1;
   const metadata = isFlexible ? readCompactString(reader) : readString(reader);
   const committedMs = reader.int64();
-  const id = isFlexible ? readTopicId(reader) : null;
-  return { offset, leaderEpoch, metadata, committedMs, topicId: id };
-}
-
-function readTopicId(reader: ByteReader): TopicId | null {
   let id: TopicId | null = null;
-  for (let left = reader.uvarint(); left > 0; left--) {
+  let expiresMs = version === 1 ? reader.int64() : -1;
+  for (let left = isFlexible ? reader.uvarint() : 0; left > 0; left--) {
     const tag = reader.uvarint();
     const bytes = reader.view(reader.uvarint());
     if (tag === TOPIC_ID_TAG && bytes.length === TOPIC_ID_BYTES) id = topicIdOf(bytes);
+    else if (tag === EXPIRES_TAG) expiresMs = new ByteReader(bytes).int64();
   }
-  return id;
+  return {
+    offset,
+    leaderEpoch,
+    metadata,
+    committedMs,
+    expiresMs: expiresMs < 0 ? undefined : expiresMs,
+    topicId: id,
+  };
 }
 
 /** Most offsets are of the same topic as the one before: a log of a million has few ids. */
@@ -140,7 +152,10 @@ function decodeGroup(value: Uint8Array): StoredGroup {
     isFlexible ? readNullableCompactString(reader) : readNullableString(reader);
   const count = (): number => (isFlexible ? reader.uvarint() - 1 : reader.int32());
   const skipTags = (): void => {
-    if (isFlexible) readTopicId(reader);
+    for (let left = isFlexible ? reader.uvarint() : 0; left > 0; left--) {
+      reader.uvarint();
+      reader.skip(reader.uvarint());
+    }
   };
   const group = {
     protocolType: text() ?? '',

@@ -11,6 +11,8 @@ export interface CommittedOffset {
   readonly metadata: string;
   /** When it was committed, in ms since 1970. */
   readonly committedMs: number;
+  /** When it expires, if the commit asked for a retention time of its own. */
+  readonly expiresMs?: number | undefined;
   /** Of the topic that was read: another one of its name begins anew. Null if not known. */
   readonly topicId: TopicId | null;
 }

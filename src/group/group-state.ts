@@ -56,8 +56,16 @@ export function replayGroupRecord(state: GroupState, record: GroupRecord): Group
 /** Names each field: a spread makes a larger object, and a coordinator may hold millions. */
 const partitionOffset = (
   partition: TopicPartition,
-  { offset, leaderEpoch, metadata, committedMs, topicId }: CommittedOffset,
-): PartitionOffset => ({ partition, offset, leaderEpoch, metadata, committedMs, topicId });
+  { offset, leaderEpoch, metadata, committedMs, expiresMs, topicId }: CommittedOffset,
+): PartitionOffset => ({
+  partition,
+  offset,
+  leaderEpoch,
+  metadata,
+  committedMs,
+  expiresMs,
+  topicId,
+});
 
 const setOrDelete = <V>(
   map: PersistentMap<string, V>,

@@ -14,6 +14,9 @@ export interface TopicPartitions {
 
 export const noPartitions: Assignment = new Map();
 
+/** By topic and partition, the member epoch in which a member got it (KIP-1251). */
+export type AssignmentEpochs = ReadonlyMap<TopicId, ReadonlyMap<number, number>>;
+
 /** Makes an assignment from a list that may name topics and partitions in any order, and twice. */
 export function assignmentOf(list: Iterable<TopicPartitions>): Assignment {
   const found = new Map<TopicId, Set<number>>();

@@ -50,6 +50,13 @@ export interface ModernGroup {
   readonly owners: PersistentMap<TopicId, PersistentMap<number, string>>;
 }
 
+/** The member epoch in which a member got a partition that it has. */
+export const assignmentEpochOf = (
+  { assignmentEpochs, memberEpoch }: MemberAssignment,
+  topicId: TopicId,
+  partition: number,
+): number => assignmentEpochs?.get(topicId)?.get(partition) ?? Math.max(JOIN_EPOCH, memberEpoch);
+
 /** The group after a record; undefined if there is none. */
 export function replayModern(
   group: ModernGroup | undefined,
@@ -177,7 +184,11 @@ function withAssignment(
   // Of a member that has left, a compacted log may keep this record alone until its deletion follows.
   if (before === undefined && assignment === null) return {};
   const known = before ?? { ...unknownMetadata, memberId, subscription: '' };
-  const member: ModernMember = { ...known, ...(assignment ?? nothingAssigned) };
+  const member: ModernMember = {
+    ...known,
+    ...(assignment ?? nothingAssigned),
+    assignmentEpochs: assignment?.assignmentEpochs,
+  };
   const owners = before === undefined ? group.owners : withoutOwner(group.owners, before);
   return { members: group.members.set(memberId, member), owners: withOwner(owners, member) };
 }

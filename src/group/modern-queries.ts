@@ -1,6 +1,7 @@
 import { ApiError, Errors } from '../model/errors.ts';
-import { type Assignment, noPartitions } from './modern-assignment.ts';
-import type { ModernGroup, ModernMember } from './modern-group.ts';
+import type { TopicId } from '../model/ids.ts';
+import { type Assignment, noPartitions, type TopicPartitions } from './modern-assignment.ts';
+import { assignmentEpochOf, type ModernGroup, type ModernMember } from './modern-group.ts';
 import { assignorOf } from './modern-targets.ts';
 
 /** With Kafka's names, which clients print and filter by. */
@@ -43,32 +44,47 @@ export function describe(group: ModernGroup, defaultAssignor: string): Described
 }
 
 /**
- * Refuses to commit offsets for who is not a member in its current epoch. Without members anybody who
- * names no epoch (-1) may: tools that reset offsets, and consumers that choose their partitions.
+ * Refuses to commit offsets for who is not a member in its current epoch. A commit may have crossed the
+ * heartbeat that raised the epoch, so an older one counts for partitions that the member has had since
+ * (KIP-1251). Without members anybody who names no epoch (-1) may commit: tools that reset offsets, and
+ * consumers that choose their partitions.
  */
-export function checkCommit(group: ModernGroup, memberId: string, memberEpoch: number): void {
+export function checkCommit(
+  group: ModernGroup,
+  memberId: string,
+  memberEpoch: number,
+  committed: readonly TopicPartitions[],
+): void {
   if (memberEpoch < 0 && group.members.size === 0) return;
-  checkMember(group, memberId, memberEpoch);
+  const member = memberOf(group, memberId);
+  if (memberEpoch === member.memberEpoch) return;
+  const hasHad = (topicId: TopicId, partition: number): boolean =>
+    group.owners.get(topicId)?.get(partition) === memberId &&
+    assignmentEpochOf(member, topicId, partition) <= memberEpoch;
+  const isGood =
+    memberEpoch < member.memberEpoch &&
+    committed.every(({ topicId, partitions }) => partitions.every((each) => hasHad(topicId, each)));
+  if (!isGood) throw wrongEpoch(member, memberEpoch);
 }
 
 /** Refuses to read offsets for a former member. Anybody who names no member may read them. */
 export function checkFetch(group: ModernGroup, memberId: string | null, memberEpoch: number): void {
   if (!memberId && memberEpoch < 0) return;
-  checkMember(group, memberId ?? '', memberEpoch);
+  const member = memberOf(group, memberId ?? '');
+  if (member.memberEpoch !== memberEpoch) throw wrongEpoch(member, memberEpoch);
 }
 
-function checkMember(group: ModernGroup, memberId: string, memberEpoch: number): void {
+function memberOf(group: ModernGroup, memberId: string): ModernMember {
   const member = group.members.get(memberId);
-  if (member === undefined) {
-    throw new ApiError(
-      Errors.UNKNOWN_MEMBER_ID,
-      `group ${group.groupId} has members, and ${JSON.stringify(memberId)} is none of them`,
-    );
-  }
-  if (member.memberEpoch !== memberEpoch) {
-    throw new ApiError(
-      member.classic ? Errors.ILLEGAL_GENERATION : Errors.STALE_MEMBER_EPOCH,
-      `member ${memberId} comes with epoch ${memberEpoch}, but it is in epoch ${member.memberEpoch}`,
-    );
-  }
+  if (member !== undefined) return member;
+  throw new ApiError(
+    Errors.UNKNOWN_MEMBER_ID,
+    `group ${group.groupId} has members, and ${JSON.stringify(memberId)} is none of them`,
+  );
 }
+
+const wrongEpoch = (member: ModernMember, memberEpoch: number): ApiError =>
+  new ApiError(
+    member.classic ? Errors.ILLEGAL_GENERATION : Errors.STALE_MEMBER_EPOCH,
+    `member ${member.memberId} comes with epoch ${memberEpoch}, but it is in epoch ${member.memberEpoch}`,
+  );

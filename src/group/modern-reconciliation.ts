@@ -1,13 +1,14 @@
 import type { TopicId } from '../model/ids.ts';
 import {
   type Assignment,
+  type AssignmentEpochs,
   filterAssignment,
   hasPartition,
   noPartitions,
   sameAssignment,
   type TopicPartitions,
 } from './modern-assignment.ts';
-import type { ModernGroup, ModernMember } from './modern-group.ts';
+import { assignmentEpochOf, type ModernGroup, type ModernMember } from './modern-group.ts';
 import type { MemberAssignment } from './modern-records.ts';
 
 /**
@@ -28,7 +29,26 @@ export function reconcile(
   // Each confirmed revocation is an epoch of its own, until the member reaches that of the target.
   const epoch = state === 'unrevoked' ? memberEpoch + 1 : memberEpoch;
   const next = nextAssignment(group, member, epoch, owned);
-  return isSameState(member, next) ? undefined : next;
+  if (isSameState(member, next)) return undefined;
+  return { ...next, assignmentEpochs: assignmentEpochs(member, next) };
+}
+
+/** Partitions that the member had keep their epochs. New ones get its next epoch. */
+function assignmentEpochs(
+  member: ModernMember,
+  { assigned, pendingRevocation, memberEpoch }: MemberAssignment,
+): AssignmentEpochs | undefined {
+  const found = new Map<TopicId, Map<number, number>>();
+  for (const [topicId, partitions] of [...assigned, ...pendingRevocation]) {
+    const ofTopic = found.get(topicId) ?? new Map<number, number>();
+    found.set(topicId, ofTopic);
+    const had = new Set(member.assigned.get(topicId));
+    for (const partition of partitions) {
+      const isNew = !had.has(partition);
+      ofTopic.set(partition, isNew ? memberEpoch : assignmentEpochOf(member, topicId, partition));
+    }
+  }
+  return found.size === 0 ? undefined : found;
 }
 
 function nextAssignment(

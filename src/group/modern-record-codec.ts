@@ -2,8 +2,13 @@ import { ByteReader, CorruptError, corruptIfBroken } from '../codec/reader.ts';
 import { ByteWriter } from '../codec/writer.ts';
 import type { KeyedBytes } from '../coordinator/partition-log.ts';
 import { unreachable } from '../model/assert.ts';
-import { topicId } from '../model/ids.ts';
-import { type Assignment, assignmentOf, type TopicPartitions } from './modern-assignment.ts';
+import { type TopicId, topicId } from '../model/ids.ts';
+import {
+  type Assignment,
+  type AssignmentEpochs,
+  assignmentOf,
+  type TopicPartitions,
+} from './modern-assignment.ts';
 import type {
   ClassicMetadata,
   MemberAssignment,
@@ -38,6 +43,7 @@ const typeByKind: ReadonlyMap<number, ModernRecord['type']> = new Map(
 const VERSION = 0;
 const METADATA_HASH_TAG = 0;
 const CLASSIC_MEMBER_TAG = 0;
+const ASSIGNMENT_EPOCHS_TAG = 0;
 /** Stands before a tagged structure that may be null. */
 const NOT_NULL = 1;
 const INT64_BYTES = 8;
@@ -81,8 +87,8 @@ function writeValue(out: ByteWriter, record: ModernRecord): void {
       out.int32(record.value.memberEpoch);
       out.int32(record.value.previousMemberEpoch);
       out.int8(stateCodes.indexOf(record.value.state));
-      writeAssignment(out, record.value.assigned);
-      writeAssignment(out, record.value.pendingRevocation);
+      writeAssignment(out, record.value.assigned, record.value.assignmentEpochs);
+      writeAssignment(out, record.value.pendingRevocation, record.value.assignmentEpochs);
       break;
     case 'subscription-expression':
       writeStrings(out, record.value.topics);
@@ -260,10 +266,12 @@ function readMemberAssignment(reader: ByteReader): MemberAssignment {
   const code = reader.int8();
   const state = stateCodes[code];
   if (state === undefined) throw new CorruptError(`a member is in state ${code}, known are 0 to 2`);
-  const assigned = readAssignment(reader);
+  const epochs = new Map<TopicId, Map<number, number>>();
+  const assigned = readAssignment(reader, epochs);
+  const pendingRevocation = readAssignment(reader, epochs);
   return {
-    ...{ memberEpoch, previousMemberEpoch, state, assigned },
-    pendingRevocation: readAssignment(reader),
+    ...{ memberEpoch, previousMemberEpoch, state, assigned, pendingRevocation },
+    assignmentEpochs: epochs.size === 0 ? undefined : epochs,
   };
 }
 
@@ -273,26 +281,57 @@ const readExpression = (reader: ByteReader): ResolvedExpression => ({
   timestamp: reader.int64(),
 });
 
-function writeAssignment(out: ByteWriter, assignment: Assignment): void {
+function writeAssignment(out: ByteWriter, assignment: Assignment, epochs?: AssignmentEpochs): void {
   out.uvarint(assignment.size + 1);
   for (const [id, partitions] of assignment) {
     out.bytes(Buffer.from(id, 'base64url'));
-    out.uvarint(partitions.length + 1);
-    for (const partition of partitions) out.int32(partition);
-    writeNoTags(out);
+    writeNumbers(out, partitions);
+    const ofTopic = epochs?.get(id);
+    if (ofTopic === undefined || !partitions.every((partition) => ofTopic.has(partition))) {
+      writeNoTags(out);
+      continue;
+    }
+    const field = new ByteWriter(8 + 4 * partitions.length);
+    writeNumbers(
+      field,
+      partitions.map((partition) => ofTopic.get(partition)!),
+    );
+    out.uvarint(1);
+    out.uvarint(ASSIGNMENT_EPOCHS_TAG);
+    out.uvarint(field.length);
+    out.bytes(field.toBytes());
   }
 }
 
-function readAssignment(reader: ByteReader): Assignment {
+/** @param epochs gets the assignment epochs that are stored with the partitions */
+function readAssignment(
+  reader: ByteReader,
+  epochs?: Map<TopicId, Map<number, number>>,
+): Assignment {
   const list: TopicPartitions[] = [];
   for (let left = readCount(reader, UUID_BYTES + 2); left > 0; left--) {
     const id = topicId(Buffer.from(reader.view(UUID_BYTES)).toString('base64url'));
-    const partitions = Array.from({ length: readCount(reader, 4) }, () => reader.int32());
-    readTags(reader);
+    const partitions = readNumbers(reader);
+    readTags(reader, (tag, field) => {
+      if (tag !== ASSIGNMENT_EPOCHS_TAG || epochs === undefined) return;
+      const stored = readNumbers(field);
+      if (stored.length !== partitions.length) return;
+      const ofTopic = epochs.get(id) ?? new Map<number, number>();
+      for (const [at, partition] of partitions.entries()) ofTopic.set(partition, stored[at]!);
+      epochs.set(id, ofTopic);
+    });
     list.push({ topicId: id, partitions });
   }
   return assignmentOf(list);
 }
+
+function writeNumbers(out: ByteWriter, numbers: readonly number[]): void {
+  out.uvarint(numbers.length + 1);
+  for (const each of numbers) out.int32(each);
+}
+
+const readNumbers = (reader: ByteReader): readonly number[] =>
+  Array.from({ length: readCount(reader, 4) }, () => reader.int32());
 
 function writeStrings(out: ByteWriter, texts: readonly string[]): void {
   out.uvarint(texts.length + 1);

@@ -1,5 +1,5 @@
 import type { MemberProtocol } from './classic-messages.ts';
-import type { Assignment } from './modern-assignment.ts';
+import type { Assignment, AssignmentEpochs } from './modern-assignment.ts';
 
 /** The details that a member sends about itself. */
 export interface MemberMetadata {
@@ -43,6 +43,8 @@ export interface MemberAssignment {
   readonly assigned: Assignment;
   /** The member must give up these partitions, and has not confirmed that yet. */
   readonly pendingRevocation: Assignment;
+  /** For the partitions of both. Where it is missing, they count from the member epoch on. */
+  readonly assignmentEpochs?: AssignmentEpochs | undefined;
 }
 
 /** The topics that a regular expression matched. */

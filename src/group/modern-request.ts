@@ -64,8 +64,8 @@ function checkJoin(request: HeartbeatRequest): void {
   if (request.ownedPartitions?.length !== 0) {
     refuse('a joining member has no partitions, and says so with an empty list');
   }
-  // A classic member matches its pattern itself, and may have found no topic yet.
-  if (!request.classic && !request.subscribedTopicNames?.length && !request.subscribedTopicRegex) {
+  // An empty list is right: a member that matches its pattern itself may have found no topic yet.
+  if (request.subscribedTopicNames === null && request.subscribedTopicRegex === null) {
     refuse('a joining member subscribes to topics, by name or by a regular expression');
   }
 }

@@ -14,6 +14,8 @@ export interface OffsetToCommit {
   /** -1 if not known. */
   readonly leaderEpoch: number;
   readonly metadata: string;
+  /** How long it is kept after the commit; missing for `offsets.retention.minutes`. */
+  readonly retentionMs?: number | undefined;
 }
 
 /** Decides which of the offsets are committed. Each has its own outcome. */
@@ -25,14 +27,18 @@ export function commitOffsets(
   committedMs: number,
 ): { readonly records: GroupRecord[]; readonly rows: ErrorRow[] } {
   const records: GroupRecord[] = [];
-  const rows = offsets.map(({ partition, offset, leaderEpoch, metadata }) => {
+  const rows = offsets.map(({ partition, offset, leaderEpoch, metadata, retentionMs }) => {
     const topic = topicByName(image, partition.topic);
     if (topic?.partitions[partition.partition] === undefined) {
       return Errors.UNKNOWN_TOPIC_OR_PARTITION;
     }
     if (Buffer.byteLength(metadata) > maxMetadataBytes) return Errors.OFFSET_METADATA_TOO_LARGE;
     const { topicId } = topic;
-    const committed = { offset, leaderEpoch, metadata, committedMs, topicId };
+    const expiresMs =
+      retentionMs === undefined
+        ? undefined
+        : Math.min(committedMs + Math.max(0, retentionMs), Number.MAX_SAFE_INTEGER);
+    const committed = { offset, leaderEpoch, metadata, committedMs, expiresMs, topicId };
     records.push({ type: 'offset', groupId, partition, committed });
     return Errors.NONE;
   });
@@ -76,7 +82,7 @@ export function withoutGroup(state: GroupState, groupId: string): GroupRecord[] 
 
 /**
  * Deletes the expired offsets of a group (KIP-211). The time of an offset begins when the group has no members any more, or no longer
- * reads the topic. A group without members and offsets is deleted.
+ * reads the topic; a retention time of its own begins with the commit. A group without members and offsets is deleted.
  */
 export function expireGroup(
   state: GroupState,
@@ -86,7 +92,7 @@ export function expireGroup(
   nowMs: number,
 ): GroupRecord[] {
   const offsets = offsetsOf(state, groupId);
-  const kept = keptOffsets(state, groupId, image, nowMs - retentionMs);
+  const kept = keptOffsets(state, groupId, image, retentionMs, nowMs);
   if (kept.size === 0 && !hasMembers(state, groupId)) return withoutGroup(state, groupId);
   return [...offsets.values()]
     .filter((each) => !kept.has(each))
@@ -97,7 +103,8 @@ function keptOffsets(
   state: GroupState,
   groupId: string,
   image: MetadataImage,
-  sinceMs: number,
+  retentionMs: number,
+  nowMs: number,
 ): ReadonlySet<PartitionOffset> {
   const isRead = readsTopic(state, groupId);
   const emptyMs = hasMembers(state, groupId)
@@ -109,7 +116,8 @@ function keptOffsets(
     [...offsetsOf(state, groupId).values()].filter(
       (each) =>
         isCurrent(image, each) &&
-        (isRead(each.partition.topic) || Math.max(emptyMs, each.committedMs) > sinceMs),
+        (isRead(each.partition.topic) ||
+          nowMs < (each.expiresMs ?? Math.max(emptyMs, each.committedMs) + retentionMs)),
     ),
   );
 }

@@ -1,4 +1,5 @@
 import { ExpressionError, linearExpression } from '../codec/linear-expression.ts';
+import { isInternalTopic } from '../metadata/image.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 
 /** The names in a list that an expression matched. */
@@ -23,6 +24,7 @@ let lastDifference: Difference | undefined;
 /**
  * The names that a regular expression matches as a whole, sorted. It tries only names that are new since
  * it was last asked: a new topic must not cost a look at all others for every group.
+ * An internal topic matches only an expression that spells the two underscores of its name.
  *
  * @param names sorted
  * @throws ApiError INVALID_REGULAR_EXPRESSION
@@ -39,7 +41,9 @@ export function matchingTopics(expression: string, names: readonly string[]): re
 
 function filter(expression: string, names: readonly string[]): readonly string[] {
   try {
-    return names.filter(linearExpression(expression));
+    const matching = names.filter(linearExpression(expression));
+    // Whoever subscribes to `.*` does not mean the broker's own records.
+    return expression.includes('__') ? matching : matching.filter((name) => !isInternalTopic(name));
   } catch (cause) {
     if (!(cause instanceof ExpressionError)) throw cause;
     throw new ApiError(

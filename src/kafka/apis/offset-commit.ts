@@ -37,6 +37,7 @@ export const offsetCommit: Api = api(
         offset: each.committedOffset,
         leaderEpoch: each.committedLeaderEpoch,
         metadata: each.committedMetadata ?? '',
+        retentionMs: asked.retentionTimeMs === -1 ? undefined : asked.retentionTimeMs,
       })),
     );
     const { memberId, groupInstanceId: instanceId, generationIdOrMemberEpoch: generation } = asked;

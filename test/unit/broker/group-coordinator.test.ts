@@ -50,9 +50,11 @@ test('nobody else writes to it, nor changes what groups are found by', async () 
 
 test('an id that cannot be is refused with what would be right', async () => {
   const world = await BrokerWorld.open();
-  for (const id of ['', 'x'.repeat(1_025)]) {
-    await expect(world.run(world.broker.groups.find(id))).rejects.toThrow('1 to 1024 characters');
-  }
+  const { groups } = world.broker;
+  await expect(world.run(groups.find('x'.repeat(1_025)))).rejects.toThrow(
+    'at most 1024 characters',
+  );
+  await expect(world.run(groups.leave('', []))).rejects.toThrow('give the group a name');
 });
 
 test('before the cluster is upgraded there are no groups', async () => {

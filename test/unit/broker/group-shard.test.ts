@@ -173,9 +173,9 @@ test('a dead member is expelled also if the log refuses the first attempt', asyn
 test('bad requests get a named error each, and the group goes on', async () => {
   const { world, settle, commit, heartbeat, groups } = await coordinated();
   const member = await settle();
-  for (const name of ['', 'g'.repeat(1_025)]) {
-    await expect(groups.find(name)).rejects.toMatchObject({ row: Errors.INVALID_GROUP_ID });
-  }
+  const invalid = { row: Errors.INVALID_GROUP_ID };
+  await expect(groups.find('g'.repeat(1_025))).rejects.toMatchObject(invalid);
+  await expect(groups.heartbeat('', member, 1)).rejects.toMatchObject(invalid);
   expect(await commit(1, { ...member, memberId: 'stranger' })).toBe('UNKNOWN_MEMBER_ID');
   const partition = { topic: 't', partition: 0 };
   const offsets = [{ partition, offset: 1, leaderEpoch: 0, metadata: 'm'.repeat(4_097) }];
@@ -183,4 +183,16 @@ test('bad requests get a named error each, and the group goes on', async () => {
     Errors.OFFSET_METADATA_TOO_LARGE,
   ]);
   expect([await heartbeat(member), await commit(2, member)]).toEqual(['NONE', 'NONE']);
+});
+
+test('the empty group id keeps offsets, until it is deleted', async () => {
+  const { world, groups } = await coordinated();
+  const offsets = [
+    { partition: { topic: 't', partition: 0 }, offset: 5, leaderEpoch: 0, metadata: '' },
+  ];
+  expect(await world.run(groups.find(''))).toBe(1);
+  expect(await world.run(groups.commit('', { ...outside, offsets }))).toEqual([Errors.NONE]);
+  expect(await world.run(groups.offsets(''))).toMatchObject([{ offset: 5 }]);
+  expect(await world.run(groups.delete(''))).toBe(Errors.NONE);
+  expect(await world.run(groups.offsets(''))).toEqual([]);
 });

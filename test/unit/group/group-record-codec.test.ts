@@ -25,7 +25,10 @@ test('offsets of older versions are read, without what they lack', () => {
   const read = (text) => decodeGroupRecord({ key, value: bytesOf(text) }).committed;
   const old = { offset: 9, leaderEpoch: -1, metadata: 'm', committedMs: 7, topicId: null };
   expect(read('0000 0000000000000009 0001 6d 0000000000000007')).toEqual(old);
-  expect(read('0001 0000000000000009 0001 6d 0000000000000007 0000000000000008')).toEqual(old);
+  expect(read('0001 0000000000000009 0001 6d 0000000000000007 0000000000000008')).toEqual({
+    ...old,
+    expiresMs: 8,
+  });
   expect(read('0003 0000000000000009 00000002 0001 6d 0000000000000007')).toEqual({
     ...old,
     leaderEpoch: 2,
@@ -94,4 +97,22 @@ test('a kind of record from the future is passed over, broken bytes are not', ()
   );
   const { key, value } = encodeGroupRecord(offset);
   expect(() => decodeGroupRecord({ key, value: value.subarray(0, 12) })).toThrow(CorruptError);
+});
+
+test('the time at which an offset expires is stored with it', () => {
+  const committed = {
+    offset: 9,
+    leaderEpoch: 1,
+    metadata: '',
+    committedMs: 7,
+    expiresMs: 8,
+    topicId: null,
+  };
+  const record = {
+    type: 'offset',
+    groupId: 'g',
+    partition: { topic: 't', partition: 0 },
+    committed,
+  };
+  expect(decodeGroupRecord(encodeGroupRecord(record))).toEqual(record);
 });

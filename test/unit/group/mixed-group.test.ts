@@ -68,7 +68,7 @@ test('classic members are refused with errors that they know', () => {
   const { group, round, heartbeat } = mixed();
   round(classicJoin(''));
   expect(() => heartbeat(1)).toThrow(refusal(Errors.ILLEGAL_GENERATION));
-  expect(() => checkCommit(group.state, 'old', 1)).toThrow(refusal(Errors.ILLEGAL_GENERATION));
+  expect(() => checkCommit(group.state, 'old', 99, [])).toThrow(refusal(Errors.ILLEGAL_GENERATION));
   expect(() => round(classicJoin('first'))).toThrow(refusal(Errors.UNKNOWN_MEMBER_ID));
   for (const more of [
     { protocolType: 'connect' },

@@ -1,11 +1,14 @@
 import { expect, test } from 'vitest';
+import { replayModern } from '../../../src/group/modern-group.ts';
 import { checkCommit, checkFetch, describe, stateOf } from '../../../src/group/modern-queries.ts';
+import { decodeModernRecord, encodeModernRecord } from '../../../src/group/modern-record-codec.ts';
 import { fenceMember } from '../../../src/group/modern-upkeep.ts';
 import { ApiError } from '../../../src/model/errors.ts';
 import { beat, groupWith, join, topic, topicsOf } from './modern-fixtures.ts';
 
 const a = topic('a', 2);
 const only = (...partitions) => new Map([[a.topicId, partitions]]);
+const list = (...partitions) => [{ topicId: a.topicId, partitions }];
 
 const outcome = (check) => {
   try {
@@ -45,7 +48,7 @@ test('a description tells what members have and what they are to have', () => {
 test('only members commit offsets, and only in their epoch', () => {
   const group = groupWith(topicsOf(a));
   group.ask(join('x', ['a']));
-  const commit = (...of) => outcome(() => checkCommit(group.state, ...of));
+  const commit = (...of) => outcome(() => checkCommit(group.state, ...of, list(0)));
   expect(commit('x', 1)).toBe('NONE');
   expect(commit('x', 0)).toBe('STALE_MEMBER_EPOCH');
   expect(commit('x', -1)).toBe('STALE_MEMBER_EPOCH');
@@ -63,4 +66,31 @@ test('offsets are read by anybody who names no member, and by members in their e
   expect(fetch('x', 1)).toBe('NONE');
   expect(fetch('x', 2)).toBe('STALE_MEMBER_EPOCH');
   expect(fetch('y', 1)).toBe('UNKNOWN_MEMBER_ID');
+});
+
+test('an older epoch commits for partitions that the member has had since, also at the next coordinator', () => {
+  const group = groupWith(topicsOf(a));
+  const { ask, log } = group;
+  const commit = (epoch, ...partitions) => {
+    const loaded = log
+      .map(encodeModernRecord)
+      .map(decodeModernRecord)
+      .reduce(replayModern, undefined);
+    const [here, there] = [group.state, loaded].map((state) =>
+      outcome(() => checkCommit(state, 'x', epoch, list(...partitions))),
+    );
+    expect(there).toBe(here);
+    return here;
+  };
+  ask(join('x', ['a']));
+  ask(join('y', ['a']));
+  ask(beat('x', 1));
+  expect(ask(beat('x', 1, { ownedPartitions: list(0) })).memberEpoch).toBe(2);
+  expect([commit(1, 0), commit(1, 0, 1)]).toEqual(['NONE', 'STALE_MEMBER_EPOCH']);
+  // The other member may have committed for partition 1 meanwhile.
+  ask(beat('y', -1));
+  expect(ask(beat('x', 2)).assignment).toEqual(only(0, 1));
+  expect([commit(1, 0), commit(2, 1), commit(3, 1), commit(4, 0)]).toEqual([
+    ...['NONE', 'STALE_MEMBER_EPOCH', 'NONE', 'STALE_MEMBER_EPOCH'],
+  ]);
 });

@@ -9,7 +9,6 @@ test.each([
   [beat('m', 3, { groupId: '' }), /INVALID_REQUEST: the group id is empty/],
   [join('m', ['a'], { instanceId: '' }), /INVALID_REQUEST: the instance id is empty/],
   [join('m', ['a'], { rackId: '' }), /INVALID_REQUEST: the rack id is empty/],
-  [join('m', []), /INVALID_REQUEST: a joining member subscribes to topics/],
   [join('m', null), /INVALID_REQUEST: a joining member subscribes to topics/],
   [join('m', ['']), /INVALID_REQUEST: the name of a topic is empty/],
   [join('m', new Array(10_001).fill('a')), /10001 topics are subscribed to; at most 10000/],
@@ -28,4 +27,9 @@ test.each([
 ])('the request %o is refused and changes nothing', (request, reason) => {
   const group = groupWith(topicsOf(topic('a', 1)));
   expect(group.refusal(request)).toMatch(reason);
+});
+
+test('a member may join before its pattern matches a topic', () => {
+  const group = groupWith(topicsOf(topic('a', 1)));
+  expect(group.refusal(join('m', []))).toBe('none');
 });

@@ -40,3 +40,9 @@ test('a new topic costs no second look at ten thousand others', () => {
   expect(performance.now() - start).toBeLessThan(500);
   expect(matchingTopics('topic-.*99', more)).toContain('topic-99999');
 });
+
+test('an internal topic matches only an expression that names it', () => {
+  const names = ['__consumer_offsets', 'a'];
+  expect(matchingTopics('.*', names)).toEqual(['a']);
+  expect(matchingTopics('a|__consumer_.*', names)).toEqual(names);
+});

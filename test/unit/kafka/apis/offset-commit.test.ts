@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { ConnectionWorld } from '../connection-world.ts';
 
-async function opened() {
-  const world = await ConnectionWorld.open({ 'offset.metadata.max.bytes': '4' });
+async function opened(settings = {}) {
+  const world = await ConnectionWorld.open({ 'offset.metadata.max.bytes': '4', ...settings });
   await world.world.createTopic('t', 2);
   await world.ask('FindCoordinator', 0, { key: 'g' });
   const commit = (partitions, more = {}, version = 9) =>
@@ -49,5 +49,22 @@ test('a refusal of the group holds for each partition', async () => {
   ];
   const codes = async (more) => outcomes(await commit(asked, more)).map(([, , code]) => code);
   expect(await codes({ generationIdOrMemberEpoch: 3, memberId: 'm' })).toEqual([22, 22]);
-  expect(await codes({ groupId: '' })).toEqual([24, 24]);
+  expect(await codes({ groupId: 'g'.repeat(1_025) })).toEqual([24, 24]);
+});
+
+test('a retention time of the commit counts instead of that of the broker, shorter or longer', async () => {
+  const { world, commit } = await opened({
+    ...{ 'offsets.retention.minutes': '1', 'offsets.retention.check.interval.ms': '1000' },
+  });
+  await commit([['t', 0, '']], { retentionTimeMs: 5_000 }, 4);
+  await commit([['t', 1, '']], { retentionTimeMs: 100_000 }, 4);
+  const keptAfter = async (ms: number) => {
+    await world.world.pass(ms);
+    const offsets = await world.world.run(world.world.broker.groups.offsets('g'));
+    return offsets.map(({ partition }) => partition.partition).sort();
+  };
+  expect(await keptAfter(3_000)).toEqual([0, 1]);
+  expect(await keptAfter(5_000)).toEqual([1]);
+  expect(await keptAfter(80_000)).toEqual([1]);
+  expect(await keptAfter(20_000)).toEqual([]);
 });

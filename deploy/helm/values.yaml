@@ -11,6 +11,10 @@ replicas: 3
 # So many of the first nodes form the cluster. Later, use `varve quorum add-voter`.
 voters: 3
 
+# false: after a change, run deploy/update-pods.sh. true lets Kubernetes restart the pods itself. That is
+# safe only with its feature gate MaxUnavailableStatefulSet, which is on by default from 1.37.
+rollingUpdate: false
+
 tls:
   # false lets everybody who reaches a pod do anything.
   enabled: true
@@ -18,7 +22,7 @@ tls:
   peerSecret: varve-peer
   serverSecret: varve-server
 
-# Further settings of the nodes, such as `log.retention.ms: 3d`. A change restarts them one by one.
+# Further settings of the nodes, such as `log.retention.ms: 3d`. A change counts when the pods are restarted.
 settings: {}
 
 storage:

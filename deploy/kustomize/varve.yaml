@@ -64,8 +64,12 @@ metadata:
 spec:
   serviceName: varve-nodes
   replicas: 3
-  # No pod gets ready before the other voters run. Updates still go one by one.
+  # No pod gets ready before the other voters run.
   podManagementPolicy: Parallel
+  # With that policy a rolling update restarts a pod although another one is down, unless the feature
+  # gate MaxUnavailableStatefulSet is on. So update-pods.sh restarts the pods.
+  updateStrategy:
+    type: OnDelete
   selector:
     matchLabels:
       app.kubernetes.io/name: varve

@@ -8,11 +8,14 @@ import { alertSuite } from './deploy/alerts.ts';
 import { containerSuite } from './deploy/containers.ts';
 import { kubernetesSuite, systemdSuite } from './deploy/manifests.ts';
 import { manualSuite } from './deploy/manual.ts';
+import { podUpdateSuite } from './deploy/pod-updates.ts';
 import { writeAdminMethods } from './kafka/admin/admin-methods.ts';
 import { clusterSuite } from './kafka/cluster/cluster-suite.ts';
 import { copySuite } from './kafka/disk/copy-suite.ts';
 import { dumpSuite } from './kafka/disk/dump-suite.ts';
 import { exchangeSuite } from './kafka/disk/exchange-suite.ts';
+import { kafkaGoSuite } from './kafka/go/suite.ts';
+import { groupRulesSuite } from './kafka/group-rules/suite.ts';
 import { schemaSuite } from './kafka/schemas.ts';
 import { runKafkaClients } from './kafka/suite.ts';
 import { cutNetworkSuite } from './outages/cut-networks.ts';
@@ -42,6 +45,9 @@ const suites: Readonly<Record<string, (folder: string) => Promise<Result[]>>> = 
   'cut-networks': (folder) => runSuite(cutNetworkSuite, folder),
   'power-cuts': (folder) => runSuite(powerCutSuite, folder),
   console: (folder) => runSuite(consoleSuite, folder),
+  'group-rules': (folder) => runSuite(groupRulesSuite, folder),
+  'kafka-go': (folder) => runSuite(kafkaGoSuite, folder),
+  'pod-updates': (folder) => runSuite(podUpdateSuite, folder),
   cluster: (folder) => runSuite(clusterSuite, folder),
 };
 

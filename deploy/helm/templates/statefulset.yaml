@@ -16,8 +16,16 @@ metadata:
 spec:
   serviceName: {{ .Release.Name }}-nodes
   replicas: {{ .Values.replicas }}
-  # No pod gets ready before the other voters run. Updates still go one by one.
+  # No pod gets ready before the other voters run.
   podManagementPolicy: Parallel
+  # With that policy a rolling update restarts a pod although another one is down, unless the feature
+  # gate MaxUnavailableStatefulSet is on. So update-pods.sh restarts the pods.
+  updateStrategy:
+    {{- if .Values.rollingUpdate }}
+    type: RollingUpdate
+    {{- else }}
+    type: OnDelete
+    {{- end }}
   selector:
     matchLabels: {{- include "varve.labels" . | nindent 6 }}
   template:

@@ -22,11 +22,13 @@ import {
 
 /** A Kubernetes API server without machines. */
 interface ApiServer extends AsyncDisposable {
+  /** The file that lets tools work in its namespace `test`. */
+  readonly kubeconfig: string;
   /** Rejects if the server refuses a manifest, or warns of it. */
   validate(manifests: string): Promise<void>;
 }
 
-async function startApiServer(folder: string): Promise<ApiServer> {
+export async function startApiServer(folder: string): Promise<ApiServer> {
   await using stack = new AsyncDisposableStack();
   const etcd = `http://127.0.0.1:${await freePort()}`;
   const port = await freePort();
@@ -66,7 +68,20 @@ async function startApiServer(folder: string): Promise<ApiServer> {
   await server.ready(() => call('/readyz'));
   const labels = { 'pod-security.kubernetes.io/warn': 'restricted' };
   await call('/api/v1/namespaces', { metadata: { name: 'test', labels } });
+  const kubeconfig = `${folder}/kubeconfig`;
+  const cluster = {
+    server: `https://127.0.0.1:${port}`,
+    'certificate-authority': `${folder}/server/ca.crt`,
+  };
+  const config = {
+    clusters: [{ name: 'test', cluster }],
+    users: [{ name: 'test', user: { token } }],
+    contexts: [{ name: 'test', context: { cluster: 'test', user: 'test', namespace: 'test' } }],
+    'current-context': 'test',
+  };
+  writeFileSync(kubeconfig, JSON.stringify(config));
   return owning(stack, {
+    kubeconfig,
     async validate(manifests: string) {
       const objects = parseAllDocuments(manifests).map((document) => document.toJS());
       strictEqual(objects.length, 4);

@@ -14,7 +14,7 @@ export const deployFile = (name: string): string => readFileSync(deployPath(name
 
 const PACKAGES = [
   ...['kubernetes-helm=4.2.0', 'kustomize=5.8.1', 'kubernetes-server=1.34.3', 'etcd=3.4.16'],
-  'docker-compose=5.5.1',
+  ...['kubernetes-client=1.34.3', 'docker-compose=5.5.1'],
 ];
 
 /** The path of a program of these conda-forge packages. Installing them takes micromamba. */

@@ -1,0 +1,111 @@
+import { deepStrictEqual, strictEqual } from 'node:assert/strict';
+import { cpSync, readFileSync, writeFileSync } from 'node:fs';
+import { delimiter, dirname } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { until } from '../../support/cluster-processes.ts';
+import type { Suite } from '../check.ts';
+import { execute } from '../command.ts';
+import { startApiServer } from './manifests.ts';
+import { Daemon, deployFile, deployPath, owning, tool } from './tools.ts';
+
+/** Kubernetes' API server and controllers. There are no machines: the checks say which pods are ready. */
+interface ControlPlane extends AsyncDisposable {
+  readonly folder: string;
+  run(program: string, ...args: readonly string[]): Promise<string>;
+}
+
+async function prepare(folder: string): Promise<ControlPlane> {
+  await using stack = new AsyncDisposableStack();
+  const { kubeconfig } = stack.use(await startApiServer(folder));
+  const manager = await tool('kube-controller-manager');
+  stack.use(
+    new Daemon([
+      ...[manager, `--kubeconfig=${kubeconfig}`, '--leader-elect=false', '--secure-port=0'],
+      '--controllers=statefulset,disruption,serviceaccount',
+    ]),
+  );
+  const PATH = [dirname(manager), process.env['PATH']].join(delimiter);
+  const env = { KUBECONFIG: kubeconfig, KUBECACHEDIR: `${folder}/cache`, PATH };
+  const run = (program: string, ...args: readonly string[]) => execute(program, args, { env });
+  return owning(stack, { folder, run });
+}
+
+/** An installation of the chart, whose pod 0 is down. */
+async function install({ run }: ControlPlane, name: string, ...chart: readonly string[]) {
+  /** The image tag of each pod, by its number. */
+  const tags = async (): Promise<string[]> => {
+    const labels = `app.kubernetes.io/instance=${name}`;
+    const images = 'jsonpath={.items[*].spec.containers[0].image}';
+    const found = await run('kubectl', 'get', 'pods', '-l', labels, '-o', images);
+    return found.split(' ').map((image) => image.split(':')[1]!);
+  };
+  const setReady = async (pod: number, isReady: boolean): Promise<void> => {
+    const conditions = [{ type: 'Ready', status: isReady ? 'True' : 'False' }];
+    const patch = JSON.stringify({ status: { phase: 'Running', conditions } });
+    await run('kubectl', 'patch', 'pod', `${name}-${pod}`, '--subresource=status', '-p', patch);
+  };
+  const become = (wanted: string) =>
+    until(`the pods are ${wanted}`, async () => `${await tags()}` === wanted);
+  await run('helm', 'install', name, ...chart, '--set', 'image.tag=old');
+  await become('old,old,old');
+  for (const pod of [0, 1, 2]) await setReady(pod, pod > 0);
+  return { tags, setReady, become };
+}
+
+const CHART = deployPath('helm');
+/** Longer than two rounds of the script. */
+const WATCH_MS = 5_000;
+
+export const podUpdateSuite: Suite<ControlPlane> = {
+  name: 'Kubernetes updates',
+  prepare,
+  checks: {
+    "Kubernetes' own rolling update restarts a pod while another one is down": async (plane) => {
+      const options = [CHART, '--set', 'rollingUpdate=true'];
+      const { become } = await install(plane, 'rolling', ...options);
+      await plane.run('helm', 'upgrade', 'rolling', ...options, '--set', 'image.tag=new');
+      await become('old,old,new');
+    },
+
+    'update-pods.sh never does, and begins with the pod that is down': async (plane) => {
+      const { tags, setReady, become } = await install(plane, 'safe', CHART);
+      await plane.run('helm', 'upgrade', 'safe', CHART, '--set', 'image.tag=new');
+      const updated = plane.run('sh', deployPath('update-pods.sh'), 'safe');
+      updated.catch(() => {});
+      await become('new,old,old');
+      await sleep(WATCH_MS);
+      deepStrictEqual(await tags(), ['new', 'old', 'old']);
+      await setReady(0, true);
+      await become('new,new,old');
+      // A pod that has been updated fails meanwhile.
+      await setReady(0, false);
+      await setReady(1, true);
+      await sleep(WATCH_MS);
+      deepStrictEqual(await tags(), ['new', 'new', 'old']);
+      await setReady(0, true);
+      await become('new,new,new');
+      await setReady(2, true);
+      await updated;
+    },
+
+    'the command of the manual switches an installation from rolling updates': async (plane) => {
+      const older = `${plane.folder}/older-chart`;
+      cpSync(CHART, older, { recursive: true });
+      const file = `${older}/templates/statefulset.yaml`;
+      writeFileSync(
+        file,
+        readFileSync(file, 'utf8').replace(/ {2}updateStrategy:\n( {4}.*\n)+/, ''),
+      );
+      const { tags } = await install(plane, 'older', older);
+      const [patch] = /^kubectl patch statefulset varve .*/m.exec(deployFile('README.md'))!;
+      await plane.run('sh', '-c', patch.replace('varve', 'older'));
+      await plane.run('helm', 'upgrade', 'older', CHART, '--set', 'image.tag=new');
+      const type = 'jsonpath={.spec.updateStrategy.type}';
+      strictEqual(
+        await plane.run('kubectl', 'get', 'statefulset', 'older', '-o', type),
+        'OnDelete',
+      );
+      deepStrictEqual(await tags(), ['old', 'old', 'old']);
+    },
+  },
+};

@@ -19,18 +19,22 @@ export class VarveBefore extends Varve {
   }
 
   override async prepare(): Promise<void> {
-    const archive = join(this.tree, 'sources.tar');
-    this.#run('git', ['archive', '-o', archive, '--end-of-options', this.#revision, ...SOURCES]);
-    this.#run('tar', ['-xf', archive, '-C', this.tree]);
-    cpSync(join(ROOT, 'bench'), join(this.tree, 'bench'), { recursive: true });
-    symlinkSync(join(ROOT, 'node_modules'), join(this.tree, 'node_modules'));
+    checkOut(this.#revision, this.tree);
     await super.prepare();
   }
+}
 
-  #run(file: string, args: readonly string[]): void {
+/** Puts the sources of a commit into a folder, with today's bench and packages. */
+export function checkOut(revision: string, tree: string): void {
+  const run = (file: string, args: readonly string[]): void => {
     const { status, stderr, error } = spawnSync(file, args, { cwd: ROOT, encoding: 'utf8' });
-    if (status !== 0) throw new Error(`--compare ${this.#revision}: ${error ?? stderr.trim()}`);
-  }
+    if (status !== 0) throw new Error(`--compare ${revision}: ${error ?? stderr.trim()}`);
+  };
+  const archive = join(tree, 'sources.tar');
+  run('git', ['archive', '-o', archive, '--end-of-options', revision, ...SOURCES]);
+  run('tar', ['-xf', archive, '-C', tree]);
+  cpSync(join(ROOT, 'bench'), join(tree, 'bench'), { recursive: true });
+  symlinkSync(join(ROOT, 'node_modules'), join(tree, 'node_modules'));
 }
 
 /** The scenario in its first mode, on both versions in turn. */

@@ -15,6 +15,8 @@ import type { ClusterNodes } from './nodes.ts';
 
 const TOPIC = 'orders';
 const PARTITIONS = 100;
+/** The topic of which offsets are committed. */
+export const GROUP_TOPIC = { name: TOPIC, partitionCount: PARTITIONS } as const;
 const AT_A_TIME = 32;
 const MAX_ATTEMPTS = 60;
 const RETRY_MS = 500;
@@ -30,7 +32,7 @@ export async function runManyGroups(
 ): Promise<number> {
   await using client = await connect({ brokers: nodes.ids.map((id) => nodes.address(id)) });
   const admin = client.admin();
-  await admin.createTopic({ name: TOPIC, partitionCount: PARTITIONS });
+  await admin.createTopic(GROUP_TOPIC);
   const groups = Array.from({ length: count }, (_, at) => `group-${at}`);
   await admin.resetGroupOffsets(groups[0]!, [{ topic: TOPIC, to: 'earliest' }]);
   await using coordinators = new Coordinators(nodes, admin);
@@ -87,7 +89,7 @@ const topicBytes = (folder: string): number =>
   );
 
 /** Calls coordinators directly: the admin client would ask the leaders about each offset, too. */
-class Coordinators {
+export class Coordinators {
   readonly #admin: Admin;
   readonly #channels: ReadonlyMap<number, Channel>;
   #leaders: readonly number[] = [];

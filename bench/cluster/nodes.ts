@@ -5,33 +5,40 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import type { Wires } from './wires.ts';
 
-const ENTRY = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url));
+export const ENTRY: string = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url));
 /** Of a start, with the wait for the others. */
 const READY_MS = 60_000;
+
+export interface NodeOptions {
+  /** `KEY=VALUE` */
+  readonly settings?: readonly string[];
+  /** The arguments of Node that run the command; the built package if they are missing. */
+  readonly program?: readonly string[];
+  readonly servesHttp?: boolean;
+}
 
 /** Nodes of a cluster, a process each. */
 export class ClusterNodes {
   readonly ids: readonly number[];
   readonly #folder: string;
   readonly #wires: Wires;
-  readonly #settings: readonly string[];
+  readonly #options: NodeOptions;
   readonly #processes = new Map<number, ChildProcess>();
 
-  constructor(
-    folder: string,
-    ids: readonly number[],
-    wires: Wires,
-    settings: readonly string[] = [],
-  ) {
+  constructor(folder: string, ids: readonly number[], wires: Wires, options: NodeOptions = {}) {
     this.#folder = folder;
     this.ids = ids;
     this.#wires = wires;
-    this.#settings = settings;
+    this.#options = options;
   }
 
   /** `HOST:PORT` of the gRPC API. */
   address(id: number): string {
     return `${this.#wires.host(id)}:9095`;
+  }
+
+  httpAddress(id: number): string {
+    return `${this.#wires.host(id)}:9644`;
   }
 
   pid(id: number): number {
@@ -46,13 +53,14 @@ export class ClusterNodes {
   async start(id: number): Promise<void> {
     const voters = this.ids.map((each) => `${each}@${this.#wires.host(each)}:9093`).join(',');
     const host = this.#wires.host(id);
+    const { settings = [], program = [ENTRY], servesHttp = false } = this.#options;
     const [file, ...args] = [
       ...this.#wires.prefix(id),
-      ...[process.execPath, ENTRY, 'start', '--json', '--insecure'],
+      ...[process.execPath, ...program, 'start', '--json', '--insecure'],
       ...['--data-dir', join(this.#folder, `node-${id}`), '--node-id', `${id}`],
       ...['--voters', voters, '--peer', `${host}:9093`, '--grpc', this.address(id)],
-      ...['--kafka', '', '--http', ''],
-      ...this.#settings.flatMap((setting) => ['--set', setting]),
+      ...['--kafka', '', '--http', servesHttp ? this.httpAddress(id) : ''],
+      ...settings.flatMap((setting) => ['--set', setting]),
     ];
     const child = spawn(file!, args, { stdio: ['ignore', 'pipe', 'pipe'] });
     this.#processes.set(id, child);

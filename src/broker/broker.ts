@@ -76,6 +76,7 @@ import {
 import { PartitionMeters } from './partition-meters.ts';
 import { Produce, type ProduceItem, type ProduceOptions, type ProduceResult } from './produce.ts';
 import { ProducerIds } from './producer-ids.ts';
+import { RefusalLog } from './refusal-log.ts';
 import { describeConfigs } from './topic-configs.ts';
 import { UncleanElections } from './unclean-elections.ts';
 import { checkFeatureUpdates } from './update-features.ts';
@@ -134,6 +135,7 @@ export class Broker {
   readonly #producerIds: ProducerIds;
   readonly groups: GroupCoordinator;
   readonly departures: Departures;
+  readonly refusals: RefusalLog;
   readonly #unclean: UncleanElections;
   readonly #lookup: PartitionLookup = (claim) => this.#replicas.find(claim);
   #unfollow: (() => void) | undefined;
@@ -156,6 +158,7 @@ export class Broker {
     this.#topicDefaults = topicDefaults;
     this.#parts = parts;
     this.departures = new Departures(parts.clock);
+    this.refusals = new RefusalLog(parts.clock, parts.logger);
     const { replicaLagMaxMs: lagMaxMs, copyBytesPerSecond } = config;
     const servesNearby = config.replicaSelector !== 'leader';
     this.#replicas = new ReplicaManager(
@@ -290,6 +293,10 @@ export class Broker {
     const beganMs = this.#meters.produceBegun(items);
     return this.#produce.run(items, options).then((results) => {
       this.#meters.produceEnded(beganMs, results);
+      results.forEach(({ row, detail }, at) => {
+        if (row !== Errors.NONE)
+          this.refusals.note('Produce', { row, detail, subject: partitionName(items[at]!) });
+      });
       return results;
     });
   }

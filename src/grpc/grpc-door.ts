@@ -32,14 +32,23 @@ export class GrpcDoor {
     facts: Pick<ServerFacts, 'serverVersion'>,
     onRefused: OnRefused,
   ) {
-    this.handlers = new HandlerTable(onRefused);
+    this.handlers = new HandlerTable(onRefused, (path, response, peer) =>
+      broker.refusals.noteAnswer(path, response, peer),
+    );
     serveAdmin(this.handlers, broker, { ...facts, maxMessageBytes: config.maxMessageBytes });
     serveGroups(this.handlers, broker);
     for (const [path, handler] of this.handlers.unary) {
       this.handlers.unary.set(path, async (request, context) => {
         await this.#begun.promise;
         if (this.#isStopping) throw new ApiError(Errors.BROKER_STOPPING);
-        return await handler(request, context);
+        try {
+          return await handler(request, context);
+        } catch (error) {
+          if (error instanceof ApiError) {
+            broker.refusals.note(path, { row: error.row, detail: error.message }, context.peer);
+          }
+          throw error;
+        }
       });
     }
     this.handlers.onStream(produceMethod, (stream) =>

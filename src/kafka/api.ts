@@ -23,6 +23,8 @@ export interface ApiSchema<Request extends Fields, Response extends Fields> {
    * connection are unanswered. Any other request starts when everything before it is answered.
    */
   readonly overlaps?: boolean;
+  /** Answers of such an API are not searched for refusals to log: they are on the path of every record. */
+  readonly carriesRecords?: boolean;
   /**
    * Whether the header of a flexible response is flexible too. True for all APIs but ApiVersions.
    */
@@ -114,6 +116,10 @@ export function api<Request extends Fields, Response extends Fields>(
           const message = request.read(new ByteReader(body));
           return async (context) => {
             const answer = await serve(message, context);
+            if (answer !== null && !schema.carriesRecords) {
+              const client = `${context.clientId} at ${context.clientHost}`;
+              context.broker.refusals.noteAnswer(schema.name, answer, client);
+            }
             return answer === null ? null : (writer) => response.write(writer, answer);
           };
         },

@@ -75,6 +75,9 @@ export function openStream<Request, Response>(
   return encodingStream(stream, method.request);
 }
 
+/** Told of the response to each call. */
+type OnAnswer = (path: string, response: object, peer: string) => void;
+
 /**
  * The handlers of a server, collected method by method. A request that cannot be decoded gets the
  * answer INVALID_REQUEST; on a stream, that ends the stream.
@@ -85,9 +88,11 @@ export class HandlerTable implements ServerHandlers {
   readonly streams: Map<string, (stream: MessageStream, context: CallContext) => StreamEvents> =
     new Map();
   readonly #onRefused: OnRefused;
+  readonly #onAnswer: OnAnswer;
 
   /** @param onRefused told of requests that cannot be decoded */
-  constructor(onRefused: OnRefused = () => {}) {
+  constructor(onRefused: OnRefused = () => {}, onAnswer: OnAnswer = () => {}) {
+    this.#onAnswer = onAnswer;
     this.#onRefused = onRefused;
   }
 
@@ -99,7 +104,9 @@ export class HandlerTable implements ServerHandlers {
       const request = decodeOr(method.request, bytes, (error) => {
         throw this.#refuse(error, context);
       });
-      return method.response.encode(await handler(request, context));
+      const response = await handler(request, context);
+      this.#onAnswer(method.path, response as object, context.peer);
+      return method.response.encode(response);
     });
   }
 

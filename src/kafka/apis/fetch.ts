@@ -115,7 +115,15 @@ const FULL: ReadonlySet<number> = new Set([0, -1]);
  * fetch session, as KIP-227 allows, so clients name all their partitions in every request.
  */
 export const fetch: Api = api(
-  { key: 1, name: 'Fetch', versions: '4-17', flexible: '12+', request, response },
+  {
+    key: 1,
+    name: 'Fetch',
+    carriesRecords: true,
+    versions: '4-17',
+    flexible: '12+',
+    request,
+    response,
+  },
   async (given, context) => {
     if (!FULL.has(given.sessionEpoch)) return sessionUnknown;
     const { broker, config } = context;

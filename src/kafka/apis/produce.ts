@@ -69,6 +69,7 @@ export const produce: Api = api(
   {
     key: 0,
     name: 'Produce',
+    carriesRecords: true,
     versions: '3-11',
     advertised: '0-11',
     flexible: '9+',

@@ -1,0 +1,45 @@
+import { expect, test } from 'vitest';
+import { adminMethods } from '../../../src/rpc/admin-service.ts';
+import { groupMethods } from '../../../src/rpc/group-service.ts';
+import { DoorWorld } from '../grpc/door-world.ts';
+import { ConnectionWorld } from '../kafka/connection-world.ts';
+import { makeBatch } from '../log/log-world.ts';
+import { item } from './broker-world.ts';
+
+const refusals = ({ lines }) =>
+  lines.filter(({ message }) => message === 'a request was refused').map(({ fields }) => fields);
+
+test('a refusal of a Kafka client is logged with who asked for what, at a bounded rate', async () => {
+  const kafka = await ConnectionWorld.open();
+  const create = (name, configs) =>
+    kafka.ask('CreateTopics', 7, {
+      topics: [{ name, numPartitions: 1, replicationFactor: 1, assignments: [], configs }],
+      ...{ timeoutMs: 1000, validateOnly: false },
+    });
+  await create('good', []);
+  const odd = [{ name: 'colour', value: 'red' }];
+  for (let count = 0; count < 50; count++) await create('bad', odd);
+  await kafka.world.pass(10_000);
+  await create('bad', odd);
+  const line = {
+    ...{ request: 'CreateTopics', error: 'INVALID_CONFIG', subject: 'bad' },
+    ...{ client: 'me at 127.0.0.1', detail: expect.stringContaining('"colour"') },
+  };
+  expect(refusals(kafka.world)).toEqual([
+    { ...line, count: 1 },
+    { ...line, count: 50 },
+  ]);
+});
+
+test('so are refused records, items and calls of gRPC clients, but no redirection', async () => {
+  const door = await DoorWorld.open();
+  await door.world.produce([item('t', 0, makeBatch()), item('none', 3, makeBatch())]);
+  await door.call(adminMethods.deleteTopics, { names: ['gone'] });
+  await door.call(groupMethods.describeGroup, { groupId: 'elsewhere' }).catch(() => {});
+  await door.call(groupMethods.findCoordinator, { groupId: 'x'.repeat(2000) }).catch(() => {});
+  expect(refusals(door.world).map(({ error, subject }) => [error, subject])).toEqual([
+    ['UNKNOWN_TOPIC_OR_PARTITION', 'none-3'],
+    ['UNKNOWN_TOPIC_OR_PARTITION', 'gone'],
+    ['INVALID_GROUP_ID', undefined],
+  ]);
+});

@@ -127,6 +127,7 @@ const all: readonly Suite[] = [
   property('quorum-controller', 100),
   property('broker-lifecycle', 1),
   property('forwarding', 30, 20),
+  property('changing-requests', 1),
   property('classic-group', 300),
   property('codec', 1),
   property('compaction', 60),

@@ -1,13 +1,18 @@
 import { execFileSync } from 'node:child_process';
 import { symlinkSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { resolve } from 'node:path';
 
-/** The first version that was released: it keeps one replica of each partition. */
-const RELEASED = 'test/fixtures/released-0.1.0.tar.gz';
+/** `0.1.0` keeps one replica of each partition. `3079f07` has metadata.version 4. */
+export type Release = '0.1.0' | '3079f07';
 
-/** Unpacks the first release into a folder, and returns its program. */
-export function releasedProgram(folder: string): string {
-  execFileSync('tar', ['xzf', resolve(RELEASED), '-C', folder]);
+/** Unpacks a release into a folder, and returns its program. */
+export function releasedProgram(folder: string, release: Release = '0.1.0'): string {
+  execFileSync('tar', ['xzf', resolve(`test/fixtures/released-${release}.tar.gz`), '-C', folder]);
   symlinkSync(resolve('node_modules'), `${folder}/node_modules`);
   return `${folder}/dist/cli/main.js`;
 }
+
+/** The client library of the release that is unpacked in a folder. Node loads it, not the test runner. */
+export const releasedClient = (folder: string): typeof import('../../src/client/main.ts') =>
+  createRequire(import.meta.url)(`${folder}/dist/client/main.js`);

@@ -11,15 +11,12 @@ import type { MetadataReplica } from '../../../src/controller/metadata-replica.t
 import { QuorumAdmin } from '../../../src/controller/quorum-admin.ts';
 import type { BrokerRegistration } from '../../../src/controller/register-broker.ts';
 import type { LogDirectory } from '../../../src/log/log-directory.ts';
-import {
-  topicLogConfig,
-  topicLogDefaultSettings,
-  topicLogSettings,
-} from '../../../src/log/topic-config.ts';
+import { topicLogDefaultSettings, topicLogSettings } from '../../../src/log/topic-config.ts';
 import { nodeId } from '../../../src/model/ids.ts';
 import type { RequiredAcks } from '../../../src/replication/partition.ts';
 import { allSettings } from '../../../src/server/all-settings.ts';
 import { DataDirectory } from '../../../src/server/data-directory.ts';
+import { describeLog } from '../../../src/server/describe-log.ts';
 import { makeBackground } from '../../../src/telemetry/background.ts';
 import { noMetrics } from '../../../src/telemetry/no-metrics.ts';
 import { type SimulatedMachine, simulatedEnv } from '../../simulation/env/simulated-env.ts';
@@ -81,10 +78,8 @@ export class BrokerWorld {
     this.logs = await this.run(
       this.data.openLogs(
         {
-          describe: (_, topicId) => {
-            const topic = controller.image.topics.get(topicId);
-            return topic === undefined ? 'unknown' : topicLogConfig(topicDefaults, topic.configs);
-          },
+          describe: (partition, topicId) =>
+            describeLog(controller.image, partition, topicId, topicDefaults),
           highWatermark: (log) => this.broker.highWatermark(log),
           onFailure: fail,
           onFlushStall: () => {},

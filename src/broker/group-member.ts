@@ -23,6 +23,7 @@ export interface AssignedPartition extends TopicPartition {
   readonly topicId: TopicId;
   /** Where the group goes on; -1 if it has committed nothing. */
   readonly committedOffset: number;
+  readonly committedMetadata: string;
 }
 
 /** An update that the coordinator sends to a member. */
@@ -165,8 +166,9 @@ export class GroupMember {
       // It was deleted a moment ago; the group will hear of it.
       if (topic === undefined) return [];
       return partitions.map((partition) => {
-        const committedOffset = this.#shard.committedOffset(groupId, { topic, partition });
-        return { topic, topicId, partition, committedOffset };
+        const { offset = -1, metadata = '' } =
+          this.#shard.committedOffset(groupId, { topic, partition }) ?? {};
+        return { topic, topicId, partition, committedOffset: offset, committedMetadata: metadata };
       });
     });
   }

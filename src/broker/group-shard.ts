@@ -251,10 +251,9 @@ export class GroupShard {
     );
   }
 
-  /** -1 if nothing is committed. */
-  committedOffset(groupId: string, partition: TopicPartition): number {
+  committedOffset(groupId: string, partition: TopicPartition): PartitionOffset | undefined {
     const known = offsetsOf(this.#runtime.committed, groupId).get(partitionName(partition));
-    return known !== undefined && isCurrent(this.#parts.image(), known) ? known.offset : -1;
+    return known !== undefined && isCurrent(this.#parts.image(), known) ? known : undefined;
   }
 
   topicName(topicId: TopicId): string | undefined {

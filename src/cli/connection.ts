@@ -1,7 +1,9 @@
 import type { Client, ClientTls } from '../client/main.ts';
+import { warningLogger } from '../client/warnings.ts';
 import type { CommandContext } from './command-context.ts';
 import { CommandError, ExitCode } from './exit-code.ts';
 import { brokerList } from './option-values.ts';
+import { printable } from './printable.ts';
 
 /** The options of every command that talks to a broker. */
 export interface ConnectionOptions {
@@ -26,6 +28,7 @@ export async function withClient(
   const client = await context.connect({
     brokers,
     signal: context.signal,
+    logger: warningLogger((line) => context.errors.tell(`warning: ${printable(line)}\n`)),
     ...(tls === undefined ? {} : { tls }),
   });
   try {

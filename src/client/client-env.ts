@@ -18,7 +18,9 @@ export interface Tracing {
   /** Adds the headers that name the active span. */
   withContext(headers: readonly RecordHeader[]): readonly RecordHeader[];
   /** Each call of the handler runs within a span. */
-  handler<R extends AnyRecord>(handle: (record: R) => unknown): (record: R) => unknown;
+  handler<R extends AnyRecord, C>(
+    handle: (record: R, context: C) => unknown,
+  ): (record: R, context: C) => unknown;
   /** The span of an item lasts until the loop asks for the next one. */
   puller<T extends AnyRecord | ConsumedBatch<unknown, unknown>>(inner: Puller<T>): Puller<T>;
 }

@@ -12,7 +12,8 @@ import { GroupConsumer } from './group-consumer.ts';
 import type { GroupConsumerOptions } from './group-options.ts';
 import { LeaderCalls } from './leader-calls.ts';
 import { OffsetLookup } from './offset-lookup.ts';
-import { milliseconds } from './options.ts';
+import { milliseconds, UnknownOptions } from './options.ts';
+import { Pacer } from './pacer.ts';
 import { Producer } from './producer.ts';
 import type { ProducerLimits, ProducerOptions } from './producer-options.ts';
 import { Projection, type ProjectionOptions, projectionOptions } from './projection.ts';
@@ -22,7 +23,7 @@ import type { OutputOf, Serialization } from './serializer.ts';
 export interface ClientOptions {
   /** `HOST:PORT` of the gRPC listener of some brokers; the others are found through them. */
   readonly brokers: readonly string[];
-  /** Where log lines go; nowhere by default. */
+  /** Where log lines go; without it `connect` turns warnings into warnings of the process. */
   readonly logger?: Logger;
   /** How long calls may take that give no time themselves, in ms; 30,000 by default. */
   readonly requestTimeoutMs?: number;
@@ -43,7 +44,7 @@ const FIRST_CALL_TIMEOUT_MS = 10_000;
 const MESSAGE_OVERHEAD_BYTES = 4096;
 
 export interface CloseOptions {
-  /** Gives up waiting for records that are not yet stored: they fail. */
+  /** Gives up waiting for handlers, and for records that are not yet stored: those fail. */
   readonly signal?: AbortSignal;
 }
 
@@ -61,7 +62,10 @@ export class Client {
   readonly #limits: ProducerLimits;
   readonly #leaders: LeaderCalls;
   readonly #admin: Admin;
+  readonly #pacer: Pacer;
+  readonly #unknown: UnknownOptions;
   readonly #open = new Set<Closable>();
+  #isClosed = false;
   #closing: Promise<void> | undefined;
 
   /** `openClient` makes clients. */
@@ -75,6 +79,8 @@ export class Client {
     this.#channels = parts.channels;
     this.#metadata = parts.metadata;
     this.#logger = parts.logger;
+    this.#pacer = new Pacer(env);
+    this.#unknown = new UnknownOptions(parts.logger);
     this.#leaders = new LeaderCalls(env, parts.channels, parts.metadata);
     this.#admin = new Admin(limits.requestTimeoutMs, env, parts.channels, this.#leaders);
   }
@@ -109,7 +115,7 @@ export class Client {
     return this.#track<Consumer<K, V> | GroupConsumer<K, V>>((onClosed) => {
       const parts = this.#consumerParts(onClosed);
       return 'group' in options
-        ? new GroupConsumer(options, this.#env, parts)
+        ? new GroupConsumer(options, this.#env, { ...parts, admin: this.#admin })
         : new Consumer(options, this.#env, parts);
     });
   }
@@ -158,22 +164,27 @@ export class Client {
       metadata: this.#metadata,
       offsets: new OffsetLookup(this.#leaders, this.#metadata),
       logger: this.#logger.child({ component: 'consumer' }),
+      pacer: this.#pacer,
+      unknown: this.#unknown,
       requestTimeoutMs: this.#limits.requestTimeoutMs,
       onClosed,
     };
   }
 
   admin(): Admin {
-    if (this.#closing !== undefined) throw closedError('client');
+    if (this.#isClosed) throw closedError('client');
     return this.#admin;
   }
 
   /**
-   * Closes producers, which send what they hold and may need their delivery timeout for it, and
-   * consumers, then the connections.
+   * Closes members of groups and projections first, because their handlers may still send records. Then it closes the
+   * other readers, and the producers, which may need their delivery timeout to send what they hold.
    */
   close(options?: CloseOptions): Promise<void> {
-    this.#closing ??= this.#close(options);
+    // At every call: a member does not wait for a handler that calls this.
+    const workers = [...this.#open].filter(isWorker).map((one) => one.close(options));
+    const outcomes = workers.length === 0 ? undefined : Promise.allSettled(workers);
+    this.#closing ??= this.#close(outcomes, options);
     return this.#closing;
   }
 
@@ -182,18 +193,29 @@ export class Client {
   }
 
   #track<T extends Closable>(make: (onClosed: () => void) => T): T {
-    if (this.#closing !== undefined) throw closedError('client');
+    if (this.#isClosed) throw closedError('client');
     const made = make(() => this.#open.delete(made));
     this.#open.add(made);
     return made;
   }
 
-  async #close(options: CloseOptions | undefined): Promise<void> {
-    await Promise.all([...this.#open].map((one) => one.close(options)));
+  /** Closes everything, also if something fails to close, and then throws the first failure. */
+  async #close(
+    ofWorkers: Promise<PromiseSettledResult<void>[]> | undefined,
+    options: CloseOptions | undefined,
+  ): Promise<void> {
+    const outcomes = ofWorkers === undefined ? [] : await ofWorkers;
+    this.#isClosed = true;
+    outcomes.push(...(await Promise.allSettled([...this.#open].map((one) => one.close(options)))));
     this.#metadata.close();
     await this.#channels.close();
+    const failed = outcomes.find((outcome) => outcome.status === 'rejected');
+    if (failed !== undefined) throw failed.reason;
   }
 }
+
+const isWorker = (one: Closable): boolean =>
+  one instanceof GroupConsumer || one instanceof Projection;
 
 /** Asks each of the brokers once; fails with NETWORK_EXCEPTION if none answers. */
 export async function openClient(options: ClientOptions, ports: ClientPorts): Promise<Client> {

@@ -2,12 +2,13 @@ import { useNativeCrc32c } from '../codec/crc32c.ts';
 import { NodeClock } from '../env/node-clock.ts';
 import { NodeRandom } from '../env/node-random.ts';
 import { NodeTimers } from '../env/node-timers.ts';
+import { warnProcess } from '../env/process-warning.ts';
 import type { TlsOptions } from '../rpc/transport.ts';
-import { silentLogger } from '../telemetry/logger.ts';
 import { unfailingLogger } from '../telemetry/unfailing-logger.ts';
 import { type Client, type ClientOptions, openClient } from './client.ts';
 import { onlyKnown } from './options.ts';
 import { loadTracing } from './tracing.ts';
+import { warningLogger } from './warnings.ts';
 
 /** Certificates in PEM. `{}` checks the broker against the certificate authorities of the system. */
 export interface ClientTls {
@@ -46,7 +47,7 @@ export async function connect(options: ConnectOptions): Promise<Client> {
   // Half of a reader's time goes into checksums without it.
   useNativeCrc32c();
   const { tls } = options;
-  const logger = unfailingLogger(options.logger ?? silentLogger);
+  const logger = unfailingLogger(options.logger ?? warningLogger(warnProcess));
   const timers = new NodeTimers({ keepProcess: true });
   const tracing = options.tracing === false ? undefined : await loadTracing();
   const env = { clock: new NodeClock(), timers, random: new NodeRandom(), tracing };

@@ -8,6 +8,7 @@ import {
   topicName,
   wholeNumber,
 } from './options.ts';
+import type { OnUnreadable } from './record-decoder.ts';
 import type { Serialization } from './serializer.ts';
 
 /** A topic with all its partitions, also those it will get, or one partition of it. */
@@ -52,6 +53,8 @@ export interface ConsumerOptions<
    * never were: fail (the default), or go on at the first or after the last record.
    */
   readonly onOutOfRange?: 'error' | 'earliest' | 'latest';
+  /** What to do with a record whose key or value cannot be decoded; `fail` by default. */
+  readonly onUnreadable?: OnUnreadable;
   /** Whether the checksum of each batch is computed; true by default. */
   readonly checkCrcs?: boolean;
   /** The most that the records of one compressed batch may take when they are unpacked; 64 MiB by default. */
@@ -84,7 +87,7 @@ const MIB = 1024 * 1024;
 const names = {
   ...{ topics: true, from: true, until: true, key: true, value: true, prefetchBytes: true },
   ...{ isolation: true, onOutOfRange: true, checkCrcs: true, maxDecompressedBytes: true },
-  ...{ requestTimeoutMs: true, rack: true, signal: true },
+  ...{ requestTimeoutMs: true, rack: true, signal: true, onUnreadable: true },
 } as const;
 
 /** Checks the options and fills in what is not given. */

@@ -2,7 +2,12 @@ import type { RecordCursor } from '../records/record-cursor.ts';
 import type { FetchedBatch } from './fetch-buffer.ts';
 import type { PartitionReader } from './partition-reader.ts';
 import type { Puller } from './pull-iterator.ts';
-import type { ConsumerRecord, RecordDecoder } from './record-decoder.ts';
+import {
+  type ConsumerRecord,
+  type Decoded,
+  type RecordDecoder,
+  Unreadable,
+} from './record-decoder.ts';
 
 /** The source from which a loop over a consumer reads. */
 export interface BatchSource {
@@ -25,136 +30,152 @@ export interface ConsumedBatch<K = Uint8Array, V = Uint8Array> {
   readonly nextOffset: number;
 }
 
+/** A batch that is being read. A seek or a pause makes it stale, which drops the rest of it. */
 interface Current extends FetchedBatch {
   readonly cursor: RecordCursor;
   /** Of the reader, when the batch was taken. */
   readonly generation: number;
 }
 
-/** Pulls record after record. */
-export class RecordPuller<K, V> implements Puller<ConsumerRecord<K, V>> {
-  readonly #source: BatchSource;
-  readonly #decoder: RecordDecoder<K, V>;
-  #current: Current | undefined;
+const isStale = ({ reader, generation }: Current): boolean => reader.generation !== generation;
+
+type Pulled<T> = T | undefined | Promise<T | undefined>;
+
+/** What the pullers of records and of batches share. */
+abstract class DecodingPuller<K, V, T> implements Puller<T> {
+  protected readonly source: BatchSource;
+  protected readonly decoder: RecordDecoder<K, V>;
+  protected current: Current | undefined;
+  #isEnded = false;
 
   constructor(source: BatchSource, decoder: RecordDecoder<K, V>) {
-    this.#source = source;
-    this.#decoder = decoder;
+    this.source = source;
+    this.decoder = decoder;
   }
 
-  pull(): ConsumerRecord<K, V> | undefined | Promise<ConsumerRecord<K, V> | undefined> {
-    for (;;) {
-      const current = this.#current ?? this.#takeBatch();
-      if (current === undefined) return undefined;
-      const { reader, batch, cursor, generation } = current;
-      // A seek or a pause drops the rest of the batch.
-      const isStale = reader.generation !== generation;
-      if (!isStale && this.#decoder.advance(cursor, reader)) {
-        const record = this.#decoder.decode(cursor, reader);
-        if (record instanceof Promise) return this.#whenDecoded(record, current);
-        this.#source.advance(reader, record.offset + 1);
-        return record;
-      }
-      this.#current = undefined;
-      if (!isStale) this.#source.advance(reader, batch.nextOffset);
-    }
-  }
+  abstract pull(): Pulled<T>;
 
+  /** The rest of a batch may be at hand. */
   wait(): Promise<boolean> {
-    return this.#source.wait();
+    return this.current === undefined ? this.source.wait() : Promise.resolve(!this.#isEnded);
   }
 
   end(): void {
-    this.#current = undefined;
-    this.#source.end();
+    this.#isEnded = true;
+    this.current = undefined;
+    this.source.end();
   }
 
-  #takeBatch(): Current | undefined {
-    const taken = this.#source.take();
+  protected takeBatch(): Current | undefined {
+    const taken = this.source.take();
     if (taken === undefined) return undefined;
     const { reader, batch } = taken;
-    const cursor = this.#decoder.cursorOf(batch, reader);
-    this.#current = { reader, batch, cursor, generation: reader.generation };
-    return this.#current;
+    const cursor = this.decoder.cursorOf(batch, reader);
+    this.current = { reader, batch, cursor, generation: reader.generation };
+    return this.current;
   }
 
-  async #whenDecoded(
-    decoding: Promise<ConsumerRecord<K, V>>,
-    { reader, generation }: Current,
-  ): Promise<ConsumerRecord<K, V> | undefined> {
-    const record = await decoding;
-    // A seek meanwhile means that this record is no longer wanted.
-    if (reader.generation !== generation) return undefined;
-    this.#source.advance(reader, record.offset + 1);
-    return record;
+  /** Does what `onUnreadable` says. The position passes the record only after that. */
+  protected leaveOut(
+    { record, error }: Unreadable,
+    current: Current,
+  ): Promise<undefined> | undefined {
+    const { onUnreadable } = this.decoder;
+    if (onUnreadable === 'fail') throw error;
+    const pass = (): undefined => {
+      if (!isStale(current)) this.source.advance(current.reader, record.offset + 1);
+    };
+    return onUnreadable === 'skip'
+      ? pass()
+      : Promise.resolve(onUnreadable(record, error)).then(pass);
   }
 }
 
-/** Pulls batch after batch. */
-export class BatchPuller<K, V> implements Puller<ConsumedBatch<K, V>> {
-  readonly #source: BatchSource;
-  readonly #decoder: RecordDecoder<K, V>;
-
-  constructor(source: BatchSource, decoder: RecordDecoder<K, V>) {
-    this.#source = source;
-    this.#decoder = decoder;
-  }
-
-  pull(): ConsumedBatch<K, V> | undefined | Promise<ConsumedBatch<K, V> | undefined> {
-    for (let taken = this.#source.take(); taken !== undefined; taken = this.#source.take()) {
-      const { reader, batch } = taken;
-      const cursor = this.#decoder.cursorOf(batch, reader);
-      const records: ConsumerRecord<K, V>[] = [];
-      const promises: Promise<ConsumerRecord<K, V>>[] = [];
-      try {
-        while (this.#decoder.advance(cursor, reader)) {
-          const record = this.#decoder.decode(cursor, reader);
-          if (record instanceof Promise) promises.push(record);
-          else records.push(record);
-        }
-      } catch (error) {
-        // The records before it are still being checked, and nobody will wait for them.
-        void Promise.allSettled(promises);
-        throw error;
+/** Pulls record after record. */
+export class RecordPuller<K, V> extends DecodingPuller<K, V, ConsumerRecord<K, V>> {
+  pull(): Pulled<ConsumerRecord<K, V>> {
+    for (;;) {
+      const current = this.current ?? this.takeBatch();
+      if (current === undefined) return undefined;
+      const { reader, batch, cursor } = current;
+      if (!isStale(current) && this.decoder.advance(cursor, reader)) {
+        const decoded = this.decoder.decode(cursor, reader);
+        if (decoded instanceof Promise) return this.#whenDecoded(decoded, current);
+        return this.#handOut(decoded, current);
       }
-      if (promises.length > 0) return this.#whenDecoded(taken, records, promises);
-      const handedOut = this.#handOut(taken, records);
-      if (handedOut !== undefined) return handedOut;
+      this.current = undefined;
+      if (!isStale(current)) this.source.advance(reader, batch.nextOffset);
     }
-    return undefined;
   }
 
-  wait(): Promise<boolean> {
-    return this.#source.wait();
-  }
-
-  end(): void {
-    this.#source.end();
-  }
-
-  /** `undefined` if nothing in the batch is wanted. */
-  #handOut(
-    { reader, batch }: FetchedBatch,
-    records: readonly ConsumerRecord<K, V>[],
-  ): ConsumedBatch<K, V> | undefined {
-    const { topic, partition } = reader;
-    const nextOffset = Math.min(batch.nextOffset, reader.endOffset);
-    this.#source.advance(reader, nextOffset);
-    return records.length === 0 ? undefined : { topic, partition, records, nextOffset };
+  #handOut(decoded: Decoded<K, V>, current: Current): Pulled<ConsumerRecord<K, V>> {
+    if (decoded instanceof Unreadable) return this.leaveOut(decoded, current);
+    current.reader.handOut(decoded.offset);
+    this.source.advance(current.reader, decoded.offset + 1);
+    return decoded;
   }
 
   async #whenDecoded(
-    taken: FetchedBatch,
-    decoded: readonly ConsumerRecord<K, V>[],
-    promises: readonly Promise<ConsumerRecord<K, V>>[],
-  ): Promise<ConsumedBatch<K, V> | undefined> {
-    const { generation } = taken.reader;
-    const records = [...decoded, ...(await Promise.all(promises))];
-    // A seek meanwhile means that this batch is no longer wanted.
-    if (taken.reader.generation !== generation) return undefined;
-    return this.#handOut(
-      taken,
-      records.sort((a, b) => a.offset - b.offset),
-    );
+    decoding: Promise<Decoded<K, V>>,
+    current: Current,
+  ): Promise<ConsumerRecord<K, V> | undefined> {
+    const decoded = await decoding;
+    return isStale(current) ? undefined : await this.#handOut(decoded, current);
+  }
+}
+
+/** Pulls batch after batch. An unreadable record splits its batch. */
+export class BatchPuller<K, V> extends DecodingPuller<K, V, ConsumedBatch<K, V>> {
+  /** The wanted records of the current batch, and how many of them are done with. */
+  #decoded: readonly Decoded<K, V>[] = [];
+  #done = 0;
+
+  pull(): Pulled<ConsumedBatch<K, V>> {
+    if (this.current !== undefined) return this.#handOut(this.current);
+    const current = this.takeBatch();
+    if (current === undefined) return undefined;
+    const { reader, cursor } = current;
+    const decoded: (Decoded<K, V> | Promise<Decoded<K, V>>)[] = [];
+    let isLater = false;
+    while (this.decoder.advance(cursor, reader)) {
+      const record = this.decoder.decode(cursor, reader);
+      isLater ||= record instanceof Promise;
+      decoded.push(record);
+    }
+    if (!isLater) return this.#begin(decoded as Decoded<K, V>[], current);
+    return Promise.all(decoded).then((all) => this.#begin(all, current));
+  }
+
+  #begin(decoded: readonly Decoded<K, V>[], current: Current): Pulled<ConsumedBatch<K, V>> {
+    this.#decoded = decoded;
+    this.#done = 0;
+    return this.#handOut(current);
+  }
+
+  /** Hands out the records up to the next unreadable one, or deals with that one. */
+  #handOut(current: Current): Pulled<ConsumedBatch<K, V>> {
+    if (isStale(current)) {
+      this.current = undefined;
+      return undefined;
+    }
+    const { reader, batch } = current;
+    const decoded = this.#decoded;
+    const from = this.#done;
+    let to = from;
+    for (; to < decoded.length && !(decoded[to] instanceof Unreadable); to++) {
+      reader.handOut((decoded[to] as ConsumerRecord<K, V>).offset);
+    }
+    const unreadable = decoded[to] as Unreadable | undefined;
+    if (unreadable !== undefined && to === from) {
+      this.#done++;
+      return this.leaveOut(unreadable, current);
+    }
+    this.#done = to;
+    if (unreadable === undefined) this.current = undefined;
+    const nextOffset = unreadable?.record.offset ?? Math.min(batch.nextOffset, reader.endOffset);
+    this.source.advance(reader, nextOffset);
+    const records = decoded.slice(from, to) as ConsumerRecord<K, V>[];
+    const { topic, partition } = reader;
+    return records.length === 0 ? undefined : { topic, partition, records, nextOffset };
   }
 }

@@ -7,6 +7,7 @@ import {
   type ConsumerOptions,
   type ConsumerSettings,
   consumerSettings,
+  type StartPosition,
   startPosition,
 } from './consumer-options.ts';
 import {
@@ -18,7 +19,8 @@ import {
 import { argumentError, closedError, VarveError } from './errors.ts';
 import { Fetcher, type FetcherParts } from './fetcher.ts';
 import type { LookupPosition } from './offset-lookup.ts';
-import { partitionIndex, topicName } from './options.ts';
+import { partitionIndex, topicName, type UnknownOptions } from './options.ts';
+import type { Pacer } from './pacer.ts';
 import { PartitionReader, ReaderTable, type ReadRange } from './partition-reader.ts';
 import { PullIterator } from './pull-iterator.ts';
 import { type ConsumerRecord, RecordDecoder } from './record-decoder.ts';
@@ -39,6 +41,8 @@ export type SeekTarget = TopicPartition &
 
 /** The parts that a consumer shares with its client. */
 export interface ConsumerParts extends FetcherParts {
+  readonly pacer: Pacer;
+  readonly unknown: UnknownOptions;
   readonly requestTimeoutMs: number;
   readonly onClosed: () => void;
   /** Called when a loop has got all that is at hand, and asks for more. */
@@ -90,7 +94,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
   [Symbol.asyncIterator](): AsyncIterator<ConsumerRecord<OutputOf<K>, OutputOf<V>>, undefined> {
     this.#begin();
     const puller = new RecordPuller(this.#source(), this.#decoder);
-    return new PullIterator(this.#env.tracing?.puller(puller) ?? puller);
+    return new PullIterator(this.#env.tracing?.puller(puller) ?? puller, this.#parts.pacer);
   }
 
   /**
@@ -102,7 +106,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
       [Symbol.asyncIterator]: () => {
         this.#begin();
         const puller = new BatchPuller(this.#source(), this.#decoder);
-        return new PullIterator(this.#env.tracing?.puller(puller) ?? puller);
+        return new PullIterator(this.#env.tracing?.puller(puller) ?? puller, this.#parts.pacer);
       },
     };
   }
@@ -112,8 +116,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
    * resolved, nothing from before is handed out, not even the rest of a batch that is being read.
    */
   async seek(target: SeekTarget): Promise<void> {
-    const { offset, timestampMs } = target;
-    const position = startPosition(offset === undefined ? { timestampMs } : { offset });
+    const position = positionOf(target);
     await this.#started();
     const reader = this.#reader(target);
     const { readCommitted, requestTimeoutMs: timeoutMs } = this.#settings;
@@ -365,6 +368,9 @@ function chosenPartitions(
   return [...(chosen ?? partitions.keys())].map((partition) => ({ topic: name, partition }));
 }
 
+export const positionOf = ({ offset, timestampMs }: SeekTarget): StartPosition =>
+  startPosition(offset === undefined ? { timestampMs } : { offset });
+
 /** Checks what was given and names it. */
-const nameOf = ({ topic, partition }: TopicPartition): string =>
+export const nameOf = ({ topic, partition }: TopicPartition): string =>
   partitionName({ topic: topicName(topic), partition: partitionIndex(partition, topic) });

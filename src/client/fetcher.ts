@@ -328,8 +328,11 @@ export class Fetcher {
   #resume(reader: PartitionReader, reason: string, offset: number): void {
     reader.isHalted = true;
     this.buffer.pushMark(reader, () => {
-      this.#parts.logger.warn({ partition: partitionName(reader), offset, reason }, 'reading on');
-      reader.moveTo(offset);
+      this.#parts.logger.warn(
+        { partition: partitionName(reader), offset, reason },
+        'the log has lost records that were read; reading on with those that have their offsets now',
+      );
+      reader.jumpTo(offset);
       this.wake();
     });
   }
@@ -355,8 +358,13 @@ export class Fetcher {
       ([offset]) => {
         // A seek may have decided otherwise meanwhile.
         if (this.#closed || reader.generation !== generation) return;
-        this.#parts.logger.warn({ partition, from, to: offset }, 'position out of range, moved');
-        reader.moveTo(offset!);
+        this.#parts.logger.warn(
+          { partition, from, to: offset },
+          offset! > from
+            ? 'records were deleted before they were read; reading on after them'
+            : 'the position is beyond the end of the log; reading on before it',
+        );
+        reader.jumpTo(offset!);
         this.wake();
       },
       (error: unknown) => {

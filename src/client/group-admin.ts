@@ -56,7 +56,7 @@ export interface GroupPartition extends TopicPartition {
   readonly offset: number;
   /** The one that the next record of the partition will have; -1 if its leader does not answer. */
   readonly endOffset: number;
-  /** How many records are between the two; -1 if not known. */
+  /** How many records between the two the log still has; -1 if not known. */
   readonly lag: number;
   /** Text that was stored with the offset. */
   readonly metadata: string;
@@ -153,7 +153,10 @@ export class GroupAdmin {
     const places = [...new Map(all.map((each) => [partitionName(each), each])).values()].sort(
       (a, b) => (a.topic === b.topic ? a.partition - b.partition : a.topic < b.topic ? -1 : 1),
     );
-    const ends = await this.#endsOf(places, options);
+    const [starts, ends] = await Promise.all([
+      this.#offsetsAt('earliest', places, options),
+      this.#offsetsAt('latest', places, options),
+    ]);
     const partitions = places.map(({ topic, partition }, at): GroupPartition => {
       const name = partitionName({ topic, partition });
       const { offset = -1, metadata = '', committedMs = -1 } = committed.get(name) ?? {};
@@ -161,7 +164,7 @@ export class GroupAdmin {
       const memberId = readers.get(name) ?? '';
       return {
         ...{ topic, partition, offset, endOffset, metadata, committedMs, memberId },
-        lag: lagOf(offset, endOffset),
+        lag: lagOf(offset, starts[at]!, endOffset),
       };
     });
     return { groupId, state, type, members, partitions };
@@ -246,11 +249,15 @@ export class GroupAdmin {
   }
 
   /** -1 for partitions whose leaders do not answer soon: the rest is told without them. */
-  async #endsOf(places: readonly TopicPartition[], options: CallOptions): Promise<number[]> {
+  async #offsetsAt(
+    at: 'earliest' | 'latest',
+    places: readonly TopicPartition[],
+    options: CallOptions,
+  ): Promise<number[]> {
     const { timeoutMs = this.#timeoutMs } = options;
     try {
       const ends = await this.#topics.listOffsets(
-        places.map(({ topic, partition }) => ({ topic, partition, at: 'latest' })),
+        places.map(({ topic, partition }) => ({ topic, partition, at })),
         { ...options, timeoutMs: Math.min(timeoutMs, ATTEMPT_TIMEOUT_MS) },
       );
       return ends.map(({ offset, error }) => (error === undefined ? offset : -1));
@@ -388,10 +395,10 @@ export class GroupAdmin {
   }
 }
 
-function lagOf(offset: number, endOffset: number): number {
+function lagOf(offset: number, startOffset: number, endOffset: number): number {
   // Of a partition without records everybody has read all.
-  if (endOffset === 0) return 0;
-  return offset < 0 || endOffset < 0 ? -1 : Math.max(0, endOffset - offset);
+  if (endOffset >= 0 && endOffset === startOffset) return 0;
+  return offset < 0 || endOffset < 0 ? -1 : Math.max(0, endOffset - Math.max(offset, startOffset));
 }
 
 type Counted = { readonly offset: number } | { readonly last: number };

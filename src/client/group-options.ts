@@ -8,6 +8,7 @@ import { argumentError } from './errors.ts';
 import type { GroupSessionSettings } from './group-session.ts';
 import { milliseconds, oneOf, onlyKnown, text, topicName, wholeNumber } from './options.ts';
 import type { Serialization } from './serializer.ts';
+import { brokerPattern } from './topic-pattern.ts';
 
 type Shared<K extends Serialization, V extends Serialization> = Omit<
   ConsumerOptions<K, V>,
@@ -21,11 +22,16 @@ export interface GroupConsumerOptions<
 > extends Shared<K, V> {
   /** Id of the group. Its members share the partitions. */
   readonly group: string;
-  /** Names of topics, or an expression for them; with an expression also topics that are made later. */
+  /**
+   * Names of topics, or an expression for them, which also finds topics that are made later. An expression without `^` and
+   * `$` has to match the whole name.
+   */
   readonly topics: readonly string[] | RegExp;
-  /** Where to begin in a partition for which the group has no offset; `earliest` by default. */
+  /** Where a group without any offset begins; `earliest` by default. Partitions that come later begin at their first record. */
   readonly from?: 'earliest' | 'latest';
-  /** `auto`: a record counts as processed when the loop asks for the next one (the default). `manual`: when `commit` says so. */
+  /** What to do when the log no longer has the group's offset; `earliest` by default, with a warning. */
+  readonly onOutOfRange?: 'error' | 'earliest' | 'latest';
+  /** `auto`: a record counts as processed when its handler returns or the loop asks for the next one (the default). `manual`: when `commit` says so. */
   readonly commit?: 'auto' | 'manual';
   /** How often offsets are stored, in ms; 500 by default. */
   readonly commitIntervalMs?: number;
@@ -33,6 +39,8 @@ export interface GroupConsumerOptions<
   readonly sessionTimeoutMs?: number;
   /** How long the member may take to finish its work on partitions that it gives up, in ms; by default the maximum, 24 days. */
   readonly rebalanceTimeoutMs?: number;
+  /** How long `close` waits for handlers and for the body of a loop, in ms; 10,000 by default. */
+  readonly closeTimeoutMs?: number;
   /** A name that outlives restarts: a member that comes back under it within the session gets its partitions back. */
   readonly instanceId?: string;
   /** The program, as tools show it; `varve` by default. */
@@ -48,6 +56,7 @@ export interface GroupSettings {
   readonly session: GroupSessionSettings;
   readonly isManual: boolean;
   readonly commitIntervalMs: number;
+  readonly closeTimeoutMs: number;
 }
 
 /** Messages carry 32 bits. */
@@ -68,7 +77,7 @@ const shared = {
 const names = {
   ...{ ...shared, group: true, topics: true, from: true, commit: true, commitIntervalMs: true },
   ...{ sessionTimeoutMs: true, rebalanceTimeoutMs: true, instanceId: true, clientId: true },
-  ...{ onAssigned: true, onRevoked: true },
+  ...{ onAssigned: true, onRevoked: true, onUnreadable: true, closeTimeoutMs: true },
 } as const;
 
 /** Checks the options and fills in what is not given. */
@@ -79,7 +88,7 @@ export function groupSettings(
   onlyKnown('a member of a group', options, names);
   const { group, from = 'earliest', commit = 'auto', commitIntervalMs = 500 } = options;
   const { sessionTimeoutMs = 10_000, rebalanceTimeoutMs = MAX_TIMEOUT_MS } = options;
-  const { instanceId = '', clientId = 'varve' } = options;
+  const { instanceId = '', clientId = 'varve', closeTimeoutMs = 10_000 } = options;
   if (text('group', group) === '') {
     throw argumentError('option `group` is empty; give the id of a group');
   }
@@ -89,7 +98,7 @@ export function groupSettings(
   const placeholder = { ...Object.fromEntries(others), from, topics: ['-'] };
   const fetching = consumerSettings(placeholder, defaults);
   return {
-    fetching: { ...fetching, onOutOfRange: options.onOutOfRange ?? from },
+    fetching: { ...fetching, onOutOfRange: options.onOutOfRange ?? 'earliest' },
     session: {
       ...{ group, ...subscriptionOf(options.topics), rack: fetching.rack },
       instanceId: text('instanceId', instanceId),
@@ -100,6 +109,7 @@ export function groupSettings(
     },
     isManual: oneOf('commit', commit, ['auto', 'manual']) === 'manual',
     commitIntervalMs: milliseconds('commitIntervalMs', commitIntervalMs, 1),
+    closeTimeoutMs: milliseconds('closeTimeoutMs', closeTimeoutMs, 0),
   };
 }
 
@@ -117,8 +127,5 @@ function subscriptionOf(
       'option `topics` has to be a list of names of topics, or a regular expression',
     );
   }
-  if (topics.flags === '') return { topics: [], topicPattern: topics.source };
-  throw argumentError(
-    `the flags '${topics.flags}' of option \`topics\` mean nothing to the broker; write (?i) for 'i'`,
-  );
+  return { topics: [], topicPattern: brokerPattern(topics) };
 }

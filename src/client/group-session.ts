@@ -19,6 +19,7 @@ import type { BrokerChannels } from './broker-channels.ts';
 import type { ClientEnv } from './client-env.ts';
 import type { ClusterMetadata } from './cluster-metadata.ts';
 import { closedError, errorOfMessage, errorOfStatus, VarveError } from './errors.ts';
+import { partitionKey } from './member-state.ts';
 
 export interface GroupSessionSettings {
   readonly group: string;
@@ -41,11 +42,8 @@ export interface GroupSessionParts {
 export interface GroupSessionEvents {
   /** All that the member may read from now on. */
   onAssigned(partitions: readonly AssignedPartition[]): void;
-  /**
-   * The group goes on without this member: others read its partitions. It joins again when the result resolves. A member that still
-   * works on records would get new partitions, and not read them.
-   */
-  onExpelled(): Promise<void>;
+  /** The group goes on without this member: others read its partitions. Called once and last. */
+  onExpelled(error: VarveError): void;
   /** The group does not take the member. Called once and last. */
   onFailed(error: unknown): void;
 }
@@ -81,10 +79,6 @@ const passing: readonly ErrorRow[] = [
   Errors.NONE,
 ];
 
-/** Tells a partition from that of an older topic with the same name. */
-export const partitionKey = ({ topicId, partition }: OwnedPartition): string =>
-  `${topicId}/${partition}`;
-
 /** The membership of a consumer in a group, over as many streams as it takes. */
 export class GroupSession implements TypedStreamEvents<JoinResponse> {
   readonly #settings: GroupSessionSettings;
@@ -98,8 +92,7 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
   #owned: readonly OwnedPartition[] = [];
   /** Of the newest assignment on this stream; undefined before the first. */
   #assignmentNumber: number | undefined;
-  /** Resolves when the member has given up what it had before it was expelled. */
-  #isFree: Promise<void> = Promise.resolve();
+  #hasWarnedOfTwin = false;
   #correlationId = 0;
   readonly #unanswered = new Map<number, Unanswered>();
   #heartbeat: Timer | undefined;
@@ -131,29 +124,19 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
 
   /** Resolves when the offsets are stored. Rejects if one is not, as the partition belongs to another member. */
   async commit(commits: readonly OffsetCommit[]): Promise<void> {
-    const stored = await this.#ask({ commits, leave: false });
-    const refused = stored.find(({ error }) => error !== undefined);
-    if (refused?.error === undefined) return;
-    throw errorOfMessage(refused.error, `the offset of ${refused.topic}-${refused.partition}`);
+    expectStored(await this.#ask({ commits, leave: false }));
   }
 
-  /**
-   * Leaves the group, after a last commit, if its coordinator can be reached in time. Tells whether the offsets are
-   * stored.
-   */
-  async leave(commits: readonly OffsetCommit[] = []): Promise<boolean> {
-    if (this.#over.signal.aborted) return false;
-    const timer = this.#env.timers.after(this.#settings.requestTimeoutMs, () => this.#end());
+  /** Leaves the group after a last commit. Rejects if the offsets are not stored; the session is over in any case. */
+  async leave(commits: readonly OffsetCommit[] = []): Promise<void> {
     try {
       // The coordinator may have accepted a join that it has not answered yet.
-      if (this.#memberId === '' && this.#stream === undefined) return false;
-      const stored = await this.#ask({ commits, leave: true });
-      return stored.every(({ error }) => error === undefined);
-    } catch {
-      // The session ends by itself, and the records come again.
-      return false;
+      if (this.#memberId === '' && this.#stream === undefined) return;
+      expectStored(await this.#ask({ commits, leave: true }));
+    } catch (error) {
+      // Without an answer the coordinator ends the session by itself.
+      if (commits.length > 0) throw error;
     } finally {
-      timer.cancel();
       this.#end();
     }
   }
@@ -162,14 +145,15 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
   expireIfSilent(): boolean {
     const { sessionTimeoutMs, group } = this.#settings;
     const silentMs = Math.round(this.#env.clock.monotonicMs() - this.#heardMs);
-    if (this.#memberId === '' || silentMs <= sessionTimeoutMs) return false;
+    if (this.#memberId === '' || silentMs <= sessionTimeoutMs || this.#over.signal.aborted)
+      return false;
     this.#expelled(`group ${group} has not been heard of for ${silentMs} ms`);
-    this.#dropStream();
     return true;
   }
 
   onMessage(response: JoinResponse): void {
     const { correlationId, memberId, memberEpoch, assignment, commits } = response;
+    if (this.#over.signal.aborted) return;
     this.#heardMs = this.#env.clock.monotonicMs();
     if (this.#heardMs - this.#openedMs > STEADY_MS) this.#attempts = 0;
     if (memberId !== '') {
@@ -202,20 +186,35 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
     );
     // A consumer that was not a member yet need not join again only to leave.
     if (this.#memberId === '') this.#rejectAll(closedError('consumer'));
+    if (row === Errors.UNRELEASED_INSTANCE_ID) this.#warnOfTwin();
     if (expelling.includes(row)) this.#expelled(status.message);
-    else if (!row.retriable && !passing.includes(row)) {
-      this.#failed(errorOfStatus(status, `group ${group}`));
-      return;
-    }
-    void this.#connect();
+    else if (row.retriable || passing.includes(row)) void this.#connect();
+    else this.#failed(errorOfStatus(status, `group ${group}`));
+  }
+
+  #warnOfTwin(): void {
+    if (this.#hasWarnedOfTwin) return;
+    this.#hasWarnedOfTwin = true;
+    const { group, instanceId } = this.#settings;
+    this.#parts.logger.warn(
+      { group, instanceId },
+      'another member has this instanceId; this one reads nothing until the other is gone',
+    );
   }
 
   #ask(what: Pick<Unanswered, 'commits' | 'leave'>): Promise<readonly CommittedOffset[]> {
     if (this.#over.signal.aborted) return Promise.reject(closedError('consumer'));
     const answered = Promise.withResolvers<readonly CommittedOffset[]>();
-    const correlationId = this.#send(what);
-    this.#unanswered.set(correlationId, { ...what, answered });
-    return answered.promise;
+    this.#unanswered.set(this.#send(what), { ...what, answered });
+    const { group, requestTimeoutMs } = this.#settings;
+    const timer = this.#env.timers.after(requestTimeoutMs, () => {
+      for (const [id, asked] of this.#unanswered) {
+        if (asked.answered === answered) this.#unanswered.delete(id);
+      }
+      const text = `the coordinator of group ${group} has not answered within ${requestTimeoutMs} ms`;
+      answered.reject(new VarveError('REQUEST_TIMED_OUT', text, { retriable: true }));
+    });
+    return answered.promise.finally(() => timer.cancel());
   }
 
   /** Without a stream it is sent when there is one. */
@@ -230,7 +229,6 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
     const { group, topics, requestTimeoutMs: timeoutMs } = this.#settings;
     while (!signal.aborted && this.#stream === undefined) {
       try {
-        await this.#isFree;
         if (this.#attempts > 0) {
           await delay(retryMs(this.#attempts - 1, this.#env.random), this.#env.timers, signal);
         }
@@ -280,7 +278,7 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
       const quietMs = this.#env.clock.monotonicMs() - Math.max(this.#heardMs, this.#openedMs);
       // The coordinator may be frozen, and another broker coordinate the group by now.
       if (!this.expireIfSilent() && quietMs > sessionTimeoutMs / 2) this.#dropStream();
-      this.#beatLater();
+      if (!this.#over.signal.aborted) this.#beatLater();
     });
   }
 
@@ -290,15 +288,16 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
 
   #expelled(reason: string): void {
     const { group } = this.#settings;
-    this.#memberId = '';
-    this.#memberEpoch = 0;
-    this.#owned = [];
     const error = new VarveError(
       'UNKNOWN_MEMBER_ID',
       `group ${group} goes on without this member: ${reason}`,
     );
     this.#rejectAll(error);
-    this.#isFree = this.#events.onExpelled();
+    // A stream that is only ended stays open until a silent coordinator answers.
+    this.#over.abort();
+    this.#dropStream();
+    this.#end();
+    this.#events.onExpelled(error);
   }
 
   #failed(error: unknown): void {
@@ -320,4 +319,10 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
     this.#stream?.end();
     this.#stream = undefined;
   }
+}
+
+function expectStored(outcomes: readonly CommittedOffset[]): void {
+  const refused = outcomes.find(({ error }) => error !== undefined);
+  if (refused?.error === undefined) return;
+  throw errorOfMessage(refused.error, `the offset of ${refused.topic}-${refused.partition}`);
 }

@@ -51,8 +51,8 @@ export type { OutgoingHeader, Producer, ProducerRecord, SendOptions } from './pr
 export type { RecordMetadata } from './producer-batch.ts';
 export type { ProducerOptions } from './producer-options.ts';
 export type { Projection, ProjectionOptions } from './projection.ts';
-export type { ConsumerRecord } from './record-decoder.ts';
-export type { RunOptions } from './record-runner.ts';
+export type { ConsumerRecord, OnUnreadable } from './record-decoder.ts';
+export type { Handler, HandlerContext, RunOptions } from './record-runner.ts';
 export type { Checkpoint, Replay, ReplayOptions } from './replay.ts';
 export type { InputOf, OutputOf, Serialization, Serializer } from './serializer.ts';
 export type { StandardSchemaV1 } from './standard-schema.ts';

@@ -1,3 +1,4 @@
+import type { Logger } from '../telemetry/logger.ts';
 import { argumentError } from './errors.ts';
 
 /** Options come from programs that may not be type-checked; each check names the option. */
@@ -54,22 +55,45 @@ const foreignNames: Readonly<Record<string, string>> = {
   numPartitions: 'give `partitionCount`',
 };
 
-/**
- * Refuses an option that does not exist. Without this the client would ignore it silently.
- *
- * @param names all options; the compiler checks that none is missing
- */
-export function onlyKnown<T extends object>(
-  what: string,
-  given: T,
-  names: { readonly [name in keyof Required<T>]: boolean },
-): void {
-  const unknown = Object.keys(given).find(
-    (name) => !Object.hasOwn(names, name) && given[name as keyof T] !== undefined,
+/** All options of a call. The compiler checks that none is missing. */
+type Names<T> = { readonly [name in keyof Required<T>]: boolean };
+
+/** Refuses an option that does not exist. */
+export function onlyKnown<T extends object>(what: string, given: T, names: Names<T>): void {
+  const [unknown] = unknownOf(given, names);
+  if (unknown !== undefined) throw argumentError(complaint(what, unknown, names));
+}
+
+/** Warns of options that do not exist, once for each. It serves calls at which programs may have passed such options for long. */
+export class UnknownOptions {
+  readonly #logger: Logger;
+  readonly #told = new Set<string>();
+
+  constructor(logger: Logger) {
+    this.#logger = logger;
+  }
+
+  check<T extends object>(what: string, given: T | undefined, names: Names<T>): void {
+    for (const name of unknownOf(given ?? {}, names)) {
+      const text = complaint(what, name, names);
+      if (this.#told.has(text) || this.#told.size >= MAX_TOLD) continue;
+      this.#told.add(text);
+      this.#logger.warn({ err: argumentError(text) }, 'an unknown option is ignored');
+    }
+  }
+}
+
+/** A program may pass objects with ever new keys. */
+const MAX_TOLD = 100;
+
+const unknownOf = (given: object, names: object): string[] =>
+  Object.keys(given).filter(
+    (name) => !Object.hasOwn(names, name) && Reflect.get(given, name) !== undefined,
   );
-  if (unknown === undefined) return;
+
+function complaint(what: string, unknown: string, names: object): string {
   const instead = Object.hasOwn(foreignNames, unknown)
     ? foreignNames[unknown]
     : `it has ${Object.keys(names).join(', ')}`;
-  throw argumentError(`${what} has no \`${unknown}\`; ${instead}`);
+  return `${what} has no \`${unknown}\`; ${instead}`;
 }

@@ -79,6 +79,19 @@ export class PartitionReader implements TopicPartition {
     return this.#position >= this.endOffset;
   }
 
+  /** False for a record that the program has finished before. Only a member of a group knows such records. */
+  wants(_offset: number): boolean {
+    return true;
+  }
+
+  /** A record goes to the program. */
+  handOut(_offset: number): void {}
+
+  /** Goes on at `offset`, because the log does not have the position. */
+  jumpTo(offset: number): void {
+    this.moveTo(offset);
+  }
+
   /** Records below `offset` have been handed out or passed over. */
   advance(offset: number): void {
     if (offset > this.#position) this.#position = offset;
@@ -127,25 +140,25 @@ export class PartitionReader implements TopicPartition {
 }
 
 /** The readers of a consumer, by topic and partition. */
-export class ReaderTable {
-  readonly #all: PartitionReader[] = [];
-  readonly #byTopic = new Map<string, (PartitionReader | undefined)[]>();
+export class ReaderTable<R extends PartitionReader = PartitionReader> {
+  readonly #all: R[] = [];
+  readonly #byTopic = new Map<string, (R | undefined)[]>();
 
   /** In the order in which they were added. */
-  get all(): readonly PartitionReader[] {
+  get all(): readonly R[] {
     return this.#all;
   }
 
-  get(topic: string, partition: number): PartitionReader | undefined {
+  get(topic: string, partition: number): R | undefined {
     return this.#byTopic.get(topic)?.[partition];
   }
 
-  remove(reader: PartitionReader): void {
+  remove(reader: R): void {
     this.#all.splice(this.#all.indexOf(reader), 1);
     delete this.#byTopic.get(reader.topic)![reader.partition];
   }
 
-  add(reader: PartitionReader): void {
+  add(reader: R): void {
     this.#all.push(reader);
     const ofTopic = this.#byTopic.get(reader.topic) ?? [];
     ofTopic[reader.partition] = reader;

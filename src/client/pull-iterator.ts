@@ -1,3 +1,5 @@
+import type { Pacer } from './pacer.ts';
+
 /** Where an iterator gets its items from. */
 export interface Puller<T> {
   /**
@@ -16,18 +18,22 @@ const DONE: IteratorReturnResult<undefined> = { done: true, value: undefined };
 /** Iterates over what a puller gives, without waiting while it has items at hand. */
 export class PullIterator<T> implements AsyncIterator<T, undefined> {
   readonly #puller: Puller<T>;
+  readonly #pacer: Pacer | undefined;
   /** The last call of `next` that is under way: later ones come after it. */
   #pending: Promise<unknown> | undefined;
   #isDone = false;
 
-  constructor(puller: Puller<T>) {
+  constructor(puller: Puller<T>, pacer?: Pacer) {
     this.#puller = puller;
+    this.#pacer = pacer;
   }
 
   // Hot path: one promise an item.
   next(): Promise<IteratorResult<T, undefined>> {
     if (this.#pending !== undefined) return this.#inTurn(this.#pending, undefined);
     if (this.#isDone) return Promise.resolve(DONE);
+    const turn = this.#pacer?.pause();
+    if (turn !== undefined) return this.#inTurn(turn, undefined);
     try {
       const item = this.#puller.pull();
       if (item === undefined) return this.#inTurn(undefined, undefined);
@@ -68,7 +74,11 @@ export class PullIterator<T> implements AsyncIterator<T, undefined> {
       while (item === undefined && !this.#isDone) {
         item = await this.#puller.pull();
         // While it was waited for, the loop may have been left.
-        if (item === undefined && !this.#isDone && !(await this.#puller.wait())) this.#end();
+        if (item !== undefined || this.#isDone) break;
+        if (!(await this.#puller.wait())) this.#end();
+        // A puller that leaves out record after record never has to wait.
+        const turn = this.#pacer?.pause();
+        if (turn !== undefined) await turn;
       }
       return item === undefined || this.#isDone ? DONE : { done: false, value: item };
     } catch (error) {

@@ -3,6 +3,7 @@ import type { RecordHeader } from '../records/record.ts';
 import { RecordCursor } from '../records/record-cursor.ts';
 import { VarveError } from './errors.ts';
 import { corruption } from './fetch-buffer.ts';
+import { oneOf } from './options.ts';
 import type { PartitionReader } from './partition-reader.ts';
 import { type Decoder, decoderOf, type Serialization, serializationError } from './serializer.ts';
 
@@ -20,16 +21,53 @@ export interface ConsumerRecord<K = Uint8Array, V = Uint8Array> {
   readonly headers: readonly RecordHeader[];
 }
 
+/**
+ * What a reader does with a record whose key or value it cannot decode: end with the error, leave the record out, or call
+ * a function. The function gets the record as bytes. The reader goes on when it returns, and ends if it throws.
+ */
+export type OnUnreadable =
+  | 'fail'
+  | 'skip'
+  | ((record: ConsumerRecord, error: VarveError) => unknown);
+
+/** A record whose key or value cannot be decoded. */
+export class Unreadable {
+  readonly record: ConsumerRecord;
+  readonly error: VarveError;
+
+  constructor(record: ConsumerRecord, cause: unknown) {
+    const { topic, partition, offset } = record;
+    const { code, message } = serializationError(
+      cause,
+      `the record at offset ${offset} of ${topic}-${partition} cannot be read (option \`onUnreadable\` can leave it out)`,
+    );
+    this.record = record;
+    this.error = new VarveError(code, message, { cause, record: { topic, partition, offset } });
+  }
+}
+
+export type Decoded<K, V> = ConsumerRecord<K, V> | Unreadable;
+
 /** Turns the records of batches into what the program reads. */
 export class RecordDecoder<K, V> {
+  readonly onUnreadable: OnUnreadable;
   readonly #decodeKey: Decoder;
   readonly #decodeValue: Decoder;
   readonly #maxDecompressedBytes: number;
 
   constructor(
-    options: { readonly key?: Serialization; readonly value?: Serialization },
+    options: {
+      readonly key?: Serialization;
+      readonly value?: Serialization;
+      readonly onUnreadable?: OnUnreadable;
+    },
     maxDecompressedBytes: number,
   ) {
+    const { onUnreadable = 'fail' } = options;
+    if (typeof onUnreadable !== 'function') {
+      oneOf('onUnreadable, unless it is a function,', onUnreadable, ['fail', 'skip']);
+    }
+    this.onUnreadable = onUnreadable;
     this.#decodeKey = decoderOf(options.key ?? 'bytes', 'key');
     this.#decodeValue = decoderOf(options.value ?? 'bytes', 'value');
     this.#maxDecompressedBytes = maxDecompressedBytes;
@@ -52,7 +90,7 @@ export class RecordDecoder<K, V> {
     try {
       while (cursor.advance()) {
         const { offset } = cursor;
-        if (offset >= reader.position) return offset < reader.endOffset;
+        if (offset >= reader.position && reader.wants(offset)) return offset < reader.endOffset;
       }
       return false;
     } catch (error) {
@@ -61,11 +99,9 @@ export class RecordDecoder<K, V> {
   }
 
   /** The record that the cursor is at; a promise if a schema checks asynchronously. */
-  decode(
-    cursor: RecordCursor,
-    { topic, partition }: PartitionReader,
-  ): ConsumerRecord<K, V> | Promise<ConsumerRecord<K, V>> {
+  decode(cursor: RecordCursor, reader: PartitionReader): Decoded<K, V> | Promise<Decoded<K, V>> {
     // Hot path: no allocation beside the record and its views.
+    const { topic, partition } = reader;
     const { offset, timestamp: timestampMs, headers, key: keyBytes, value: valueBytes } = cursor;
     let key: unknown = null;
     let value: unknown = null;
@@ -75,33 +111,29 @@ export class RecordDecoder<K, V> {
     } catch (error) {
       // The key may still be being checked, and nobody will wait for it.
       if (key instanceof Promise) key.catch(() => {});
-      throw unreadable(error, { topic, partition, offset });
+      return new Unreadable(asBytes(cursor, reader), error);
     }
-    const isLater = key instanceof Promise || value instanceof Promise;
-    const record = { topic, partition, offset, timestampMs, key, value, headers };
-    return isLater ? whenDecoded<K, V>(record) : (record as ConsumerRecord<K, V>);
+    if (key instanceof Promise || value instanceof Promise) {
+      return whenDecoded(asBytes(cursor, reader), key, value);
+    }
+    return { topic, partition, offset, timestampMs, key, value, headers } as ConsumerRecord<K, V>;
   }
+}
+
+function asBytes(cursor: RecordCursor, { topic, partition }: PartitionReader): ConsumerRecord {
+  const { offset, timestamp: timestampMs, key, value, headers } = cursor;
+  return { topic, partition, offset, timestampMs, key, value, headers };
 }
 
 /** The record when its key and value have been checked. */
 async function whenDecoded<K, V>(
-  record: ConsumerRecord<unknown, unknown>,
-): Promise<ConsumerRecord<K, V>> {
+  bytes: ConsumerRecord,
+  ...checks: [key: unknown, value: unknown]
+): Promise<Decoded<K, V>> {
   try {
-    const [key, value] = await Promise.all([record.key, record.value]);
-    return { ...record, key: key as K | null, value: value as V | null };
+    const [key, value] = await Promise.all(checks);
+    return { ...bytes, key: key as K | null, value: value as V | null };
   } catch (error) {
-    throw unreadable(error, record);
+    return new Unreadable(bytes, error);
   }
-}
-
-type Place = { readonly topic: string; readonly partition: number; readonly offset: number };
-
-function unreadable(cause: unknown, record: Place): VarveError {
-  const { topic, partition, offset } = record;
-  const { code, message } = serializationError(
-    cause,
-    `the record at offset ${offset} of ${topic}-${partition} cannot be read; seek past it to leave it out`,
-  );
-  return new VarveError(code, message, { cause, record });
 }

@@ -1,6 +1,13 @@
-import type { TopicPartition } from '../model/ids.ts';
+import { type Caller, runAs } from '../env/callers.ts';
 import { partitionName } from '../model/ids.ts';
+import type { AnyRecord } from './client-env.ts';
+import type { BatchSource } from './consumer-pullers.ts';
+import type { GroupDriver, View } from './group-driver.ts';
+import type { HeldPartition, Work } from './held-partition.ts';
+import { Lanes } from './lanes.ts';
 import { oneOf, wholeNumber } from './options.ts';
+import type { Pacer } from './pacer.ts';
+import type { Puller } from './pull-iterator.ts';
 
 export interface RunOptions {
   /** How many records are worked on at a time; 16 by default. */
@@ -9,105 +16,242 @@ export interface RunOptions {
   readonly order?: 'key' | 'partition' | 'none';
 }
 
-/** Who keeps track of the work on records. */
-export interface Progress {
-  begin(record: TopicPartition & { readonly offset: number }): void;
-  finish(record: TopicPartition & { readonly offset: number }): void;
-  giveUp(record: TopicPartition & { readonly offset: number }): void;
+export interface HandlerContext {
+  /** Aborts when the work no longer counts: the member has lost the partition, or `close` has stopped waiting. */
+  readonly signal: AbortSignal;
 }
 
-interface Keyed extends TopicPartition {
-  readonly offset: number;
-  readonly key: unknown;
-}
+export type Handler<R> = (record: R, context: HandlerContext) => unknown;
 
 /** Records that wait for their turn, for each that is worked on. */
 const QUEUE_FACTOR = 8;
 
-/** Works on many records at a time, in the order that was asked for. */
-export class RecordRunner<R extends Keyed> {
+/** A record on its way through `run`. */
+class Job<R extends AnyRecord> implements Work, Caller {
+  readonly record: R;
+  readonly held: HeldPartition;
+  readonly offsets: readonly number[];
+  readonly lane: string | undefined;
+  readonly #round: number;
+  isOver = false;
+  #controller: AbortController | undefined;
+
+  constructor(record: R, held: HeldPartition, lane: string | undefined) {
+    this.record = record;
+    this.held = held;
+    this.offsets = [record.offset];
+    this.lane = lane;
+    this.#round = held.round;
+  }
+
+  get isRecalled(): boolean {
+    return this.#round !== this.held.round;
+  }
+
+  /** Made on demand: it costs more than all else in a job, and most handlers use none. */
+  get controller(): AbortController {
+    this.#controller ??= new AbortController();
+    return this.#controller;
+  }
+
+  /** Whether the handler has only obeyed its signal. Node's own functions wrap the reason. */
+  isAbort(error: unknown): boolean {
+    const signal = this.#controller?.signal;
+    if (signal?.aborted !== true) return false;
+    return error === signal.reason || Object(error).cause === signal.reason;
+  }
+}
+
+class JobContext implements HandlerContext {
+  readonly #job: Job<AnyRecord>;
+
+  constructor(job: Job<AnyRecord>) {
+    this.#job = job;
+  }
+
+  get signal(): AbortSignal {
+    return this.#job.controller.signal;
+  }
+}
+
+/** `run`: works on many records of a member at a time, in the order that was asked for. */
+export class RecordRunner<R extends AnyRecord> implements View {
+  readonly kind = 'concurrent';
   readonly #concurrency: number;
   readonly #order: 'key' | 'partition' | 'none';
-  readonly #handler: (record: R) => unknown;
-  readonly #progress: Progress;
-  /** The last work of each key or partition. */
-  readonly #lanes = new Map<string, Promise<void>>();
-  #taken = 0;
-  #running = 0;
-  readonly #turns: (() => void)[] = [];
-  #room: PromiseWithResolvers<void> | undefined;
+  readonly #handler: Handler<R>;
+  readonly #driver: GroupDriver;
+  readonly #pacer: Pacer;
+  readonly #lanes = new Lanes<Job<R>>();
+  readonly #running = new Set<Job<R>>();
+  /** Ends the wait of `run`. */
+  #wake: (() => void) | undefined;
+  /** Resolves when nothing more is to be read. */
+  readonly #over = Promise.withResolvers<void>();
+  #isEnded = false;
+  #isPausing = false;
+  #recalls = 0;
   #failure: { readonly error: unknown } | undefined;
 
-  constructor(options: RunOptions, handler: (record: R) => unknown, progress: Progress) {
+  constructor(options: RunOptions, handler: Handler<R>, driver: GroupDriver, pacer: Pacer) {
     const { concurrency = 16, order = 'key' } = options;
     this.#concurrency = wholeNumber('concurrency', concurrency, { min: 1 });
     this.#order = oneOf('order', order, ['key', 'partition', 'none']);
     this.#handler = handler;
-    this.#progress = progress;
+    this.#driver = driver;
+    this.#pacer = pacer;
   }
 
-  get hasFailed(): boolean {
-    return this.#failure !== undefined;
-  }
-
-  async run(records: AsyncIterable<R>): Promise<void> {
+  async run(pullerOf: (source: BatchSource) => Puller<R>): Promise<void> {
+    const records = pullerOf(this.#driver.open(this));
     try {
-      for await (const record of records) {
-        this.#take(record);
-        while (this.#taken >= this.#concurrency * QUEUE_FACTOR) {
-          this.#room = Promise.withResolvers();
-          await this.#room.promise;
-        }
-        if (this.#failure !== undefined) break;
-      }
-    } finally {
-      await Promise.all(this.#lanes.values());
-    }
-    if (this.#failure !== undefined) throw this.#failure.error;
-  }
-
-  #take(record: R): void {
-    this.#taken++;
-    this.#progress.begin(record);
-    const lane = this.#laneOf(record);
-    const work = (this.#lanes.get(lane) ?? Promise.resolve()).then(() => this.#work(record));
-    this.#lanes.set(lane, work);
-    void work.then(() => {
-      if (this.#lanes.get(lane) === work) this.#lanes.delete(lane);
-      this.#taken--;
-      this.#room?.resolve();
-    });
-  }
-
-  #laneOf(record: R): string {
-    const name = partitionName(record);
-    if (this.#order === 'partition') return name;
-    const { key } = record;
-    if (this.#order === 'none' || key === null) return `${name}@${record.offset}`;
-    const text =
-      key instanceof Uint8Array ? Buffer.from(key).toString('latin1') : JSON.stringify(key);
-    return `${name}/${text}`;
-  }
-
-  /** Never rejects. After a failure nothing more is begun. */
-  async #work(record: R): Promise<void> {
-    if (this.#running < this.#concurrency) this.#running++;
-    else await new Promise<void>((resolve) => this.#turns.push(resolve));
-    try {
-      if (this.#failure !== undefined) {
-        this.#progress.giveUp(record);
-        return;
-      }
-      await this.#handler(record);
-      this.#progress.finish(record);
+      // Reading may hang in a schema or in `onUnreadable`.
+      await Promise.race([this.#read(records), this.#over.promise]);
     } catch (error) {
       this.#failure ??= { error };
-      this.#progress.giveUp(record);
-    } finally {
-      // Who has waited takes the place before anybody else can.
-      const next = this.#turns.shift();
-      if (next === undefined) this.#running--;
-      else next();
+    }
+    await this.#until(() => this.#running.size === 0 || this.#driver.state.hasStoppedWaiting);
+    this.#isEnded = true;
+    records.end();
+    if (this.#failure !== undefined) throw this.#failure.error;
+    this.#driver.throwIfFailed();
+  }
+
+  onChange(): void {
+    const { recalls } = this.#driver.state;
+    // They would keep the records of other partitions out of the queue.
+    if (recalls !== this.#recalls) this.#lanes.removeWaiting(({ isRecalled }) => isRecalled);
+    this.#recalls = recalls;
+    if (this.#isOver) this.#over.resolve();
+    this.#wake?.();
+  }
+
+  onClosedBy(callers: readonly Caller[]): void {
+    for (const job of this.#running) if (callers.includes(job)) this.#driver.state.abandon(job);
+  }
+
+  onAbort(reason: unknown, which: 'all' | 'lost'): void {
+    for (const job of this.#running) {
+      if (which === 'all' || job.held.isLost) job.controller.abort(reason);
     }
   }
+
+  get #isOver(): boolean {
+    return this.#isEnded || this.#failure !== undefined || this.#driver.isInterrupted;
+  }
+
+  async #read(records: Puller<R>): Promise<void> {
+    const { state } = this.#driver;
+    const hasRoom = (): boolean => this.#lanes.size < this.#concurrency * QUEUE_FACTOR;
+    while (!this.#isOver) {
+      const wait = hasRoom() ? this.#pacer.pause() : this.#until(() => hasRoom() || this.#isOver);
+      if (wait !== undefined) {
+        await wait;
+        continue;
+      }
+      try {
+        const pulled = records.pull();
+        const record = pulled instanceof Promise ? await pulled : pulled;
+        if (record !== undefined) this.#add(record);
+        else if (!this.#isOver) await records.wait();
+      } catch (error) {
+        // A program that seeks past the place of the error must have had all records before it.
+        const { recalls } = state;
+        await this.#until(() => this.#lanes.size === 0 || this.#isOver);
+        if (this.#isOver) return;
+        if (state.recalls === recalls) throw error;
+        // Some were taken back. The error comes again after them.
+        state.recall();
+        this.#driver.update();
+      }
+    }
+  }
+
+  async #until(condition: () => boolean): Promise<void> {
+    while (!condition()) {
+      await new Promise<void>((resolve) => {
+        const before = this.#wake;
+        this.#wake = () => {
+          this.#wake = undefined;
+          before?.();
+          resolve();
+        };
+      });
+    }
+  }
+
+  #add(record: R): void {
+    const held = this.#driver.state.held.get(record.topic, record.partition);
+    // While a schema has checked the record, the member may have taken it back.
+    if (held?.isWaiting(record.offset) !== true) return;
+    this.#lanes.add(new Job(record, held, this.#laneOf(record)));
+    this.#startJobs();
+  }
+
+  #laneOf(record: R): string | undefined {
+    if (this.#order === 'partition') return partitionName(record);
+    const { key } = record;
+    if (this.#order === 'none' || key === null) return undefined;
+    const text =
+      key instanceof Uint8Array ? Buffer.from(key).toString('latin1') : JSON.stringify(key);
+    return `${partitionName(record)}/${text}`;
+  }
+
+  #startJobs(): void {
+    while (this.#lanes.hasReady && this.#running.size < this.#concurrency && !this.#isPausing) {
+      if (this.#isOver) return;
+      const turn = this.#pacer.pause();
+      if (turn !== undefined) {
+        this.#isPausing = true;
+        void turn.then(() => this.#goOn());
+        return;
+      }
+      const job = this.#lanes.take()!;
+      if (!job.isRecalled && this.#driver.state.beginWork(job)) void this.#work(job);
+      else this.#done(job);
+    }
+  }
+
+  #goOn(): void {
+    this.#isPausing = false;
+    this.#driver.checkSession();
+    this.#startJobs();
+  }
+
+  #done(job: Job<R>): void {
+    this.#lanes.done(job);
+    this.#wake?.();
+  }
+
+  /** Never rejects. */
+  async #work(job: Job<R>): Promise<void> {
+    this.#running.add(job);
+    let isFinished = false;
+    try {
+      await runAs(job, () => this.#handler(job.record, new JobContext(job)));
+      isFinished = true;
+    } catch (error) {
+      if (!job.isAbort(error)) this.#failure ??= { error: withRecord(error, job.record) };
+    }
+    job.isOver = true;
+    this.#running.delete(job);
+    this.#driver.state.endWork(job, isFinished);
+    this.#done(job);
+    // The member may wait for this work to give up the partition.
+    if (!isFinished || job.held.isPaused) this.#driver.update();
+    this.#startJobs();
+  }
+}
+
+/** Errors that have their `record` from here. A program may throw the same object again. */
+const marked = new WeakSet<object>();
+
+/** Adds `record` to an error, unless the program uses that name itself. Loggers do not print it: it holds the value. */
+function withRecord(error: unknown, record: AnyRecord): unknown {
+  if (typeof error !== 'object' || error === null) return error;
+  if (Reflect.get(error, 'record') !== undefined && !marked.has(error)) return error;
+  marked.add(error);
+  const property = { value: record, enumerable: false, configurable: true, writable: true };
+  Reflect.defineProperty(error, 'record', property);
+  return error;
 }

@@ -52,10 +52,12 @@ class Spans implements Tracing {
     return [...headers, ...added];
   }
 
-  handler<R extends AnyRecord>(handle: (record: R) => unknown): (record: R) => unknown {
-    return (record) => {
+  handler<R extends AnyRecord, C>(
+    handle: (record: R, context: C) => unknown,
+  ): (record: R, context: C) => unknown {
+    return (record, context) => {
       const parent = this.#contextOf(record);
-      return this.#within(this.#recordSpan(record, parent), parent, () => handle(record));
+      return this.#within(this.#recordSpan(record, parent), parent, () => handle(record, context));
     };
   }
 

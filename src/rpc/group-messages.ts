@@ -69,6 +69,7 @@ export interface AssignedPartition {
   readonly topicId: string;
   readonly partition: number;
   readonly committedOffset: number;
+  readonly committedMetadata: string;
 }
 
 export interface CommittedOffset {

@@ -327,9 +327,9 @@ test('what cannot be is refused in words', async () => {
   const { join } = await withTopic();
   expect(() => join({ group: '' })).toThrow('option `group` is empty');
   expect(() => join({ topics: [] })).toThrow('option `topics` has to be a list');
-  expect(() => join({ topics: /a/i })).toThrow('write (?i)');
+  expect(() => join({ topics: /a/y })).toThrow("cannot have the flag 'y'");
   expect(() => join({ commit: 'never' })).toThrow("commit must be one of 'auto', 'manual'");
-  const consumer = join({ topics: ['x'], sessionTimeoutMs: 3_600_000 });
+  const consumer = join({ sessionTimeoutMs: 3_600_000 });
   await expect(read(consumer, 1)).rejects.toThrow('has to be from 1000 to 1800000');
 });
 

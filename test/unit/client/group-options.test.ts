@@ -10,7 +10,7 @@ test('nothing is lost by default: a new group begins with the first record', () 
     session: { group: 'g', topics: ['t'], topicPattern: '', sessionTimeoutMs: 10_000 },
     ...{ isManual: false, commitIntervalMs: 500 },
   });
-  expect(settingsOf({ from: 'latest' }).fetching.onOutOfRange).toBe('latest');
+  expect(settingsOf({ from: 'latest' }).fetching.onOutOfRange).toBe('earliest');
 });
 
 test('an expression is passed on as text', () => {
@@ -22,7 +22,7 @@ test.each([
   [{ group: '' }, 'option `group` is empty; give the id of a group'],
   [{ topics: [] }, 'has to be a list of names of topics, or a regular expression'],
   [{ topics: 't' }, 'has to be a list of names of topics'],
-  [{ topics: /a/i }, "write (?i) for 'i'"],
+  [{ topics: /a/y }, "cannot have the flag 'y'"],
   [{ topics: [''] }, 'a topic is named by a text'],
   [{ commit: 'never' }, "commit must be one of 'auto', 'manual'"],
   [{ sessionTimeoutMs: 0 }, 'sessionTimeoutMs must be a whole number from 1 to 2147483647'],

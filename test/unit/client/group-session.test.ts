@@ -39,7 +39,14 @@ let coordinator;
 let session;
 let told;
 beforeEach(() => begin(60_000));
-afterEach(() => session.leave());
+afterEach(end);
+
+/** The coordinator does not answer by itself. */
+async function end() {
+  const left = session.leave();
+  coordinator.streams.at(-1).close(Errors.UNKNOWN_MEMBER_ID);
+  await left;
+}
 
 async function begin(sessionTimeoutMs) {
   coordinator = new Coordinator();
@@ -51,7 +58,7 @@ async function begin(sessionTimeoutMs) {
   };
   const settings = {
     ...{ group: 'g', instanceId: '', clientId: 'c', rack: '', topics: ['t'], topicPattern: '' },
-    ...{ sessionTimeoutMs, rebalanceTimeoutMs: 9, requestTimeoutMs: 50 },
+    ...{ sessionTimeoutMs, rebalanceTimeoutMs: 9, requestTimeoutMs: 60_000 },
   };
   const opened = coordinator.next();
   session = new GroupSession(settings, nodeEnv(), parts, {
@@ -96,23 +103,20 @@ test('a lost stream is followed by another one, with what was not answered', asy
   expect(told).toEqual(['0,1']);
 });
 
-test('who is expelled joins anew, and what it wanted to commit is refused', async () => {
+test('the session of an expelled member is over, and what it wanted to commit is refused', async () => {
   const [first] = coordinator.streams;
   first.answer(assigned(0));
   const refused = expect(session.commit([offset])).rejects.toMatchObject({
     code: 'UNKNOWN_MEMBER_ID',
   });
-  const next = coordinator.next();
   first.close(Errors.FENCED_MEMBER_EPOCH);
-  const second = await next;
   await refused;
-  expect(second.received).toHaveLength(1);
-  expect(second.received[0].membership).toMatchObject({ memberId: '', memberEpoch: 0 });
+  await expect(session.commit([offset])).rejects.toMatchObject({ code: 'CLOSED' });
   expect(told).toEqual(['0', 'expelled']);
 });
 
 test('a coordinator that does not answer is left for whoever coordinates now', async () => {
-  await session.leave();
+  await end();
   await begin(40);
   await coordinator.next();
   expect(coordinator.streams.length).toBeGreaterThan(1);
@@ -131,12 +135,12 @@ test('who leaves before it was answered says so: it may be a member all the same
   const left = session.leave();
   expect(received.at(-1)).toMatchObject({ leave: true });
   answer({ ...response, correlationId: received.at(-1).correlationId });
-  expect(await left).toBe(true);
+  await left;
 });
 
 test('who leaves before it was answered does not join again for it', async () => {
   const left = session.leave();
   coordinator.streams[0].close(Errors.NOT_COORDINATOR);
-  expect(await left).toBe(false);
+  await left;
   expect(coordinator.streams).toHaveLength(1);
 });

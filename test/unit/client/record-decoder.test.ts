@@ -54,8 +54,9 @@ test('records before the position and from the end on are left out', () => {
 
 test('a value that cannot be read is an error that names its place', () => {
   const decoder = new RecordDecoder({ value: 'json' }, 1000);
-  const read = () => decodeAll(decoder, batchOf(['1', 'oops']), readerAt(10));
-  expect(read).toThrow('the record at offset 11 of orders-1 cannot be read; seek past it');
+  const [, { error, record }] = decodeAll(decoder, batchOf(['1', 'oops']), readerAt(10));
+  expect(error.message).toContain('the record at offset 11 of orders-1 cannot be read');
+  expect(Buffer.from(record.value).toString()).toBe('oops');
 });
 
 test('a batch that decompresses to more than allowed is refused', () => {
@@ -85,8 +86,7 @@ test('a decoder that takes its time makes a promise of the record', async () => 
   const decoder = new RecordDecoder<unknown, unknown>({ value: slow }, 1000);
   const [first, second] = decodeAll(decoder, batchOf(['1', '2']), readerAt(10)) as unknown[];
   await expect(first).resolves.toMatchObject({ value: 'one', offset: 10 });
-  await expect(second).rejects.toMatchObject({
-    code: 'SERIALIZATION_FAILED',
-    record: { offset: 11 },
+  await expect(second).resolves.toMatchObject({
+    error: { code: 'SERIALIZATION_FAILED', record: { offset: 11 } },
   });
 });

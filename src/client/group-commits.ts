@@ -1,0 +1,76 @@
+import type { OffsetCommit } from '../rpc/group-messages.ts';
+import { VarveError } from './errors.ts';
+import { MAX_METADATA_BYTES, type StoredOffset, toStored } from './group-offset.ts';
+import type { HeldPartition } from './held-partition.ts';
+
+type Send = (commits: readonly OffsetCommit[]) => Promise<void>;
+
+/** Stores the offsets of a member, one commit at a time. */
+export class GroupCommits {
+  readonly #held: () => readonly HeldPartition[];
+  readonly #send: Send;
+  #maxMetadataBytes = MAX_METADATA_BYTES;
+  /** Settles when the commits that were asked for are over. */
+  #last: Promise<unknown> = Promise.resolve();
+  /** A commit that has not begun yet. All who ask meanwhile share it. */
+  #next: Promise<void> | undefined;
+
+  /** @param held the partitions whose offsets `store` looks at */
+  constructor(held: () => readonly HeldPartition[], send: Send) {
+    this.#held = held;
+    this.#send = send;
+  }
+
+  /** Resolves when what counts as processed now is stored, for all partitions that the member still has. */
+  store(): Promise<void> {
+    this.#next ??= this.#inTurn(() => {
+      this.#next = undefined;
+      return this.#store(this.#held(), this.#send).catch((error: unknown) => {
+        if (!this.#learnLimit(error)) throw error;
+        return this.#store(this.#held(), this.#send);
+      });
+    });
+    return this.#next;
+  }
+
+  /** Gives the last offsets of these partitions to `leave`, also if none has changed. */
+  storeLast(partitions: readonly HeldPartition[], leave: Send): Promise<void> {
+    return this.#inTurn(async () => {
+      let hasLeft = false;
+      await this.#store(partitions, (commits) => {
+        hasLeft = true;
+        return leave(commits);
+      });
+      if (!hasLeft) await leave([]);
+    });
+  }
+
+  #inTurn(commit: () => Promise<void>): Promise<void> {
+    const result = this.#last.then(commit);
+    this.#last = result.catch(() => {});
+    return result;
+  }
+
+  async #store(partitions: readonly HeldPartition[], send: Send): Promise<void> {
+    const due = partitions.flatMap((held) => {
+      if (held.isLost || !held.isStarted) return [];
+      const now = toStored(held.progress(), this.#maxMetadataBytes);
+      return isSame(now, held.stored) ? [] : { held, now };
+    });
+    if (due.length === 0) return;
+    // A commit that fails may have been stored all the same.
+    for (const { held } of due) held.stored = undefined;
+    await send(due.map(({ held: { topic, partition }, now }) => ({ topic, partition, ...now })));
+    for (const { held, now } of due) held.stored = now;
+  }
+
+  /** A broker with a low `offset.metadata.max.bytes` gets plain offsets. */
+  #learnLimit(error: unknown): boolean {
+    if (!VarveError.is(error) || error.code !== 'OFFSET_METADATA_TOO_LARGE') return false;
+    this.#maxMetadataBytes = 0;
+    return true;
+  }
+}
+
+const isSame = (a: StoredOffset, b: StoredOffset | undefined): boolean =>
+  a.offset === b?.offset && a.metadata === b.metadata;

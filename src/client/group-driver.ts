@@ -1,0 +1,319 @@
+import { type Caller, currentCallers, runAs } from '../env/callers.ts';
+import type { Timer } from '../env/ports.ts';
+import type { TopicPartition } from '../model/ids.ts';
+import type { AssignedPartition } from '../rpc/group-messages.ts';
+import type { ClientEnv } from './client-env.ts';
+import type { BatchSource } from './consumer-pullers.ts';
+import { argumentError, closedError, VarveError } from './errors.ts';
+import { Fetcher } from './fetcher.ts';
+import { GroupCommits } from './group-commits.ts';
+import type { GroupConsumerOptions, GroupSettings } from './group-options.ts';
+import { GroupSession } from './group-session.ts';
+import { type GroupParts, GroupStart } from './group-start.ts';
+import type { HeldPartition } from './held-partition.ts';
+import { MemberState, type Step } from './member-state.ts';
+import type { Serialization } from './serializer.ts';
+
+type Options = GroupConsumerOptions<Serialization, Serialization>;
+type Hook = Options['onAssigned'];
+
+/** A way of reading: a loop, or `run`. A member has one at a time. */
+export interface View {
+  readonly kind: 'in order' | 'concurrent';
+  /** The state has changed. */
+  onChange(): void;
+  /** `close` was called from within these callers. The member must not wait for their work. */
+  onClosedBy(callers: readonly Caller[]): void;
+  /** The work that runs no longer counts: all of it, or that on lost partitions. */
+  onAbort(reason: unknown, which: 'all' | 'lost'): void;
+}
+
+/** The shell of a member: it carries out the steps of `MemberState`, and tells it what the coordinator and the clock say. */
+export class GroupDriver {
+  readonly state: MemberState;
+  readonly start: GroupStart;
+  readonly commits: GroupCommits;
+  readonly #settings: GroupSettings;
+  readonly #options: Options;
+  readonly #env: ClientEnv;
+  readonly #parts: GroupParts;
+  readonly #fetcher: Fetcher;
+  readonly #closed = Promise.withResolvers<void>();
+  /** Run when the member is closed. */
+  readonly #cleanups: (() => void)[];
+  #session: GroupSession | undefined;
+  #view: View | undefined;
+  /** The hook that runs. */
+  #hook: (Caller & { readonly isAssigning: boolean; abandon(): void }) | undefined;
+  #commitTimer: Timer | undefined;
+  #restTimer: Timer | undefined;
+  #closeFailure: { readonly error: unknown } | undefined;
+  #isEnded = false;
+
+  constructor(settings: GroupSettings, options: Options, env: ClientEnv, parts: GroupParts) {
+    this.#settings = settings;
+    this.#options = options;
+    this.#env = env;
+    this.#parts = parts;
+    const { isManual, fetching } = this.#settings;
+    this.state = new MemberState({ isManual, dropFetched: (held) => this.#fetcher.stop(held) });
+    const { held } = this.state;
+    this.#fetcher = new Fetcher(fetching, env, parts, held);
+    this.start = new GroupStart(this.#settings, options.topics, env, parts);
+    this.commits = new GroupCommits(
+      () => held.all,
+      (commits) => this.#session!.commit(commits),
+    );
+    this.#cleanups = [
+      parts.metadata.keepFresh(() => new Set(held.all.map(({ topic }) => topic))),
+      () => this.#fetcher.close(),
+      parts.onClosed,
+    ];
+    this.#whenAborted(options.signal, (reason) => this.#view?.onAbort(reason, 'all'));
+    this.#commitLater();
+    this.update();
+  }
+
+  /** Begins a way of reading, which lasts until the source is ended. */
+  open(view: View): BatchSource {
+    if (this.state.isClosing) throw closedError('consumer');
+    if (this.#view !== undefined) {
+      throw argumentError('the consumer is being read already; use one consumer for each loop');
+    }
+    this.#view = view;
+    this.state.loopBegan(view.kind);
+    this.update();
+    const { buffer } = this.#fetcher;
+    return {
+      take: () => {
+        this.checkSession();
+        return buffer.take();
+      },
+      wait: async () => {
+        if (!this.isInterrupted) await buffer.whenArrived();
+        return true;
+      },
+      advance: (reader, offset) => buffer.advance(reader, offset),
+      end: () => {
+        this.#view = undefined;
+        this.state.loopEnded();
+        this.update();
+      },
+    };
+  }
+
+  /** The view is to end: with the error of `throwIfFailed`, or else quietly. */
+  get isInterrupted(): boolean {
+    return this.state.isStopped || this.state.hasFailure || this.#options.signal?.aborted === true;
+  }
+
+  throwIfFailed(): void {
+    this.state.throwFailure();
+    if (!this.state.isStopped) this.#options.signal?.throwIfAborted();
+  }
+
+  /** After the process was frozen, records arrive before any timer fires. They belong to others by now. */
+  checkSession(): void {
+    this.#session?.expireIfSilent();
+  }
+
+  /** Follows every change of the state. */
+  update(): void {
+    if (this.#isEnded) return;
+    this.#fetcher.wake();
+    this.#fetcher.buffer.wake();
+    this.#view?.onChange();
+    this.#watchUse();
+    const step = this.state.nextStep();
+    if (step !== undefined) void this.#carryOut(step);
+  }
+
+  close(signal: AbortSignal | undefined): Promise<void> {
+    if (this.#isEnded) return this.#closed.promise;
+    if (!this.state.isClosing) {
+      this.state.close();
+      this.start.close();
+      const timer = this.#env.timers.after(this.#settings.closeTimeoutMs, () =>
+        this.#stopWaiting(),
+      );
+      this.#cleanups.push(() => timer.cancel());
+    }
+    const callers = currentCallers();
+    this.#view?.onClosedBy(callers);
+    if (this.#hook !== undefined && callers.includes(this.#hook)) this.#hook.abandon();
+    this.#whenAborted(signal, () => this.#stopWaiting());
+    this.update();
+    return this.#closed.promise;
+  }
+
+  async #carryOut(step: Step): Promise<void> {
+    try {
+      if (step.kind === 'end') return this.#end();
+      // At once: the list answers the newest assignment, and the next message may bring another.
+      if (step.kind === 'confirm') this.#session!.owns(step.partitions);
+      else if (step.kind === 'join') await this.#join();
+      else if (step.kind === 'acquire') await this.#acquire(step.partitions);
+      else if (step.kind === 'release') await this.#release(step.partitions);
+      else await this.#leave(step.partitions);
+    } catch (error) {
+      if (!this.state.isClosing) this.#fail(error);
+      else if (step.kind === 'release' || step.kind === 'leave') this.#closeFailure ??= { error };
+    }
+    this.state.stepDone();
+    this.update();
+  }
+
+  async #join(): Promise<void> {
+    await this.start.prepare();
+    if (this.state.isClosing) return;
+    this.state.joined();
+    this.#session = new GroupSession(this.#settings.session, this.#env, this.#parts, {
+      onAssigned: (partitions) => {
+        this.state.assigned(partitions);
+        this.update();
+      },
+      onExpelled: (err) => {
+        this.#warn(
+          err,
+          'the member has lost its partitions; records since its last commit come again',
+        );
+        this.#sessionEnded(err);
+      },
+      onFailed: (error) => {
+        this.#fail(error);
+        this.#sessionEnded(error);
+      },
+    });
+  }
+
+  #sessionEnded(reason: unknown): void {
+    this.#session = undefined;
+    this.state.sessionEnded();
+    this.#view?.onAbort(reason, 'lost');
+    this.update();
+  }
+
+  async #acquire(partitions: readonly AssignedPartition[]): Promise<void> {
+    const starts = await this.start.startsOf(partitions);
+    // The state leaves out what the member has lost meanwhile.
+    const held = this.state.hold(partitions, starts);
+    if (await this.#call(this.#options.onAssigned, held, true)) this.state.start(held);
+  }
+
+  async #release(partitions: readonly HeldPartition[]): Promise<void> {
+    if (!(await this.#call(this.#options.onRevoked, partitions, false))) return;
+    // Others begin where the last commit was.
+    await this.commits.store().catch((err: unknown) => this.#warnOfCommit(err));
+  }
+
+  async #leave(partitions: readonly HeldPartition[]): Promise<void> {
+    let isFlushed = false;
+    try {
+      isFlushed = await this.#call(this.#options.onRevoked, partitions, false);
+    } finally {
+      // A hook that fails prevents the last commit, but the member must not keep its partitions.
+      await this.commits
+        .storeLast(isFlushed ? partitions : [], async (commits) => {
+          const session = this.#session;
+          this.#session = undefined;
+          this.state.sessionEnded();
+          await session?.leave(commits);
+        })
+        .catch((err: unknown) => this.#warnOfCommit(err));
+    }
+  }
+
+  /** False if the member has stopped waiting for the hook. */
+  async #call(hook: Hook, held: readonly HeldPartition[], isAssigning: boolean): Promise<boolean> {
+    // A hook never runs within a call of the program, such as `close`.
+    await Promise.resolve();
+    if (hook === undefined || held.length === 0) return true;
+    const { promise: abandoned, resolve } = Promise.withResolvers<boolean>();
+    const caller = { isOver: false, isAssigning, abandon: () => resolve(false) };
+    this.#hook = caller;
+    try {
+      const done = runAs(caller, async () => await hook(held.map(placeOf)));
+      return await Promise.race([done.then(() => true), abandoned]);
+    } finally {
+      caller.isOver = true;
+      this.#hook = undefined;
+    }
+  }
+
+  #stopWaiting(): void {
+    const text =
+      'the consumer is closed, and has stopped waiting for this record, which comes again';
+    if (this.state.abandonAll()) {
+      const { closeTimeoutMs, session } = this.#settings;
+      this.#parts.logger.warn(
+        { group: session.group, closeTimeoutMs },
+        'close has stopped waiting for work on records; they come again',
+      );
+    }
+    this.#view?.onAbort(new VarveError('CLOSED', text), 'all');
+    if (this.#hook?.isAssigning) this.#hook.abandon();
+    this.update();
+  }
+
+  #end(): void {
+    this.#isEnded = true;
+    this.#commitTimer?.cancel();
+    for (const cleanup of this.#cleanups) cleanup();
+    if (this.#closeFailure === undefined) this.#closed.resolve();
+    else this.#closed.reject(this.#closeFailure.error);
+  }
+
+  /** A member that nobody reads gives its partitions back. */
+  #watchUse(): void {
+    if (this.state.isUnused) {
+      this.#restTimer ??= this.#env.timers.after(this.#settings.session.sessionTimeoutMs, () => {
+        this.state.rest();
+        this.update();
+      });
+    } else {
+      this.#restTimer?.cancel();
+      this.#restTimer = undefined;
+    }
+  }
+
+  #commitLater(): void {
+    this.#commitTimer = this.#env.timers.after(this.#settings.commitIntervalMs, async () => {
+      await this.commits.store().catch((err: unknown) => this.#warnOfCommit(err));
+      if (!this.#isEnded) this.#commitLater();
+    });
+    // The session keeps the process alive, as long as there is one.
+    this.#commitTimer.unref();
+  }
+
+  #whenAborted(signal: AbortSignal | undefined, react: (reason: unknown) => void): void {
+    if (signal === undefined) return;
+    const listener = (): void => {
+      react(signal.reason);
+      this.update();
+    };
+    signal.addEventListener('abort', listener);
+    this.#cleanups.push(() => signal.removeEventListener('abort', listener));
+    if (signal.aborted) react(signal.reason);
+  }
+
+  #fail(error: unknown): void {
+    this.state.fail(error);
+    if (this.#view === undefined)
+      this.#warn(error, 'the member has failed; its next loop throws the error');
+  }
+
+  #warnOfCommit(err: unknown): void {
+    // A member that is expelled warns of that.
+    const isExpelled = VarveError.is(err) && err.code === 'UNKNOWN_MEMBER_ID';
+    if (!isExpelled) this.#warn(err, 'offsets could not be stored');
+  }
+
+  #warn(err: unknown, message: string): void {
+    this.#parts.logger.warn({ err, group: this.#settings.session.group }, message);
+  }
+}
+
+export const placeOf = ({ topic, partition }: TopicPartition): TopicPartition => ({
+  topic,
+  partition,
+});

@@ -1,0 +1,165 @@
+import type { Timer } from '../env/ports.ts';
+import type { TopicPartition } from '../model/ids.ts';
+import type { AssignedPartition } from '../rpc/group-messages.ts';
+import type { Admin } from './admin.ts';
+import type { ClientEnv } from './client-env.ts';
+import type { TopicMetadata } from './cluster-metadata.ts';
+import type { ConsumerParts } from './consumer.ts';
+import type { StartPosition } from './consumer-options.ts';
+import { VarveError } from './errors.ts';
+import type { GroupSettings } from './group-options.ts';
+import { matcherOf, mayMatchMore, missedBy } from './topic-pattern.ts';
+
+export interface GroupParts extends ConsumerParts {
+  readonly admin: Admin;
+}
+
+const PATTERN_CHECK_MS = 60_000;
+/** Topics that a warning names. */
+const NAMED_MAX = 10;
+
+/** Finds out what a member reads, and where it begins. */
+export class GroupStart {
+  readonly #settings: GroupSettings;
+  readonly #topics: readonly string[] | RegExp;
+  readonly #env: ClientEnv;
+  readonly #parts: GroupParts;
+  readonly #closed = new AbortController();
+  #isPrepared = false;
+  /** The ends of the partitions when this member found the group without offsets, by topic id and index. */
+  readonly #ends = new Map<string, number>();
+  #patternCheck: Timer | undefined;
+
+  constructor(
+    settings: GroupSettings,
+    topics: readonly string[] | RegExp,
+    env: ClientEnv,
+    parts: GroupParts,
+  ) {
+    this.#settings = settings;
+    this.#topics = topics;
+    this.#env = env;
+    this.#parts = parts;
+    if (topics instanceof RegExp && mayMatchMore(topics)) void this.#checkPattern(topics);
+  }
+
+  /** Comes before the first join. */
+  async prepare(): Promise<void> {
+    if (this.#isPrepared) return;
+    // A name that no topic has would leave the loop waiting for ever.
+    await this.#load(this.#settings.session.topics);
+    if (this.#settings.fetching.from === 'latest') await this.#placeAtEnd();
+    this.#isPrepared = true;
+  }
+
+  /** Where to begin in each partition, if the group has no offset for it. */
+  async startsOf(partitions: readonly AssignedPartition[]): Promise<number[]> {
+    const { metadata } = this.#parts;
+    const unknown = partitions.filter(({ topic, topicId, partition }) => {
+      const known = metadata.topic(topic);
+      return known?.topicId !== topicId || partition >= known.partitions.length;
+    });
+    await this.#load(unknown.map(({ topic }) => topic));
+    const known = partitions.map(({ committedOffset, topicId, partition }) =>
+      committedOffset < 0 ? this.#ends.get(`${topicId}/${partition}`) : committedOffset,
+    );
+    const unread = partitions.filter((_, at) => known[at] === undefined);
+    const firsts = (await this.find(unread, 'earliest', this.#closed.signal)).values();
+    return known.map((offset) => offset ?? firsts.next().value!);
+  }
+
+  async find(
+    partitions: readonly TopicPartition[],
+    at: StartPosition,
+    signal?: AbortSignal,
+  ): Promise<number[]> {
+    if (partitions.length === 0) return [];
+    const { readCommitted, requestTimeoutMs: timeoutMs } = this.#settings.fetching;
+    return await this.#parts.offsets.find(partitions, at, { readCommitted, timeoutMs, signal });
+  }
+
+  /** Ends the look-ups that are under way. */
+  close(): void {
+    this.#closed.abort();
+    this.#patternCheck?.cancel();
+  }
+
+  get #limits(): { readonly timeoutMs: number; readonly signal: AbortSignal } {
+    return { timeoutMs: this.#settings.fetching.requestTimeoutMs, signal: this.#closed.signal };
+  }
+
+  #load(names: readonly string[]): Promise<TopicMetadata[]> {
+    const { metadata } = this.#parts;
+    return Promise.all([...new Set(names)].map((name) => metadata.load(name, this.#limits)));
+  }
+
+  /**
+   * Gives a new group an offset in every partition, before anybody reads. From then on a partition without an offset is one
+   * that came later, and begins at its first record.
+   */
+  async #placeAtEnd(): Promise<void> {
+    if (await this.#hasOffsets()) return;
+    const topics = await this.#load(await this.#topicNames());
+    const places = topics.flatMap(({ name: topic, topicId, partitions }) =>
+      partitions.map((_, partition) => ({ topic, topicId, partition })),
+    );
+    const ends = await this.find(places, 'latest', this.#closed.signal);
+    // Another member may have placed the group meanwhile, and these ends would lie beyond records that it has to read.
+    if (places.length === 0 || (await this.#hasOffsets())) return;
+    for (const [at, { topicId, partition }] of places.entries()) {
+      this.#ends.set(`${topicId}/${partition}`, ends[at]!);
+    }
+    const resets = places.map(({ topic, partition }, at) => ({
+      topic,
+      partition,
+      to: { offset: ends[at]! },
+    }));
+    // It is refused if the group has members. This member then stores the ends of the partitions that it gets.
+    await this.#parts.admin
+      .resetGroupOffsets(this.#settings.session.group, resets, this.#limits)
+      .catch(unless('NON_EMPTY_GROUP'));
+  }
+
+  async #hasOffsets(): Promise<boolean> {
+    const described = await this.#parts.admin
+      .describeGroup(this.#settings.session.group, this.#limits)
+      .catch(unless('GROUP_ID_NOT_FOUND'));
+    return described?.partitions.some(({ offset }) => offset >= 0) ?? false;
+  }
+
+  async #topicNames(): Promise<readonly string[]> {
+    const topics = this.#topics;
+    return topics instanceof RegExp ? (await this.#allNames()).filter(matcherOf(topics)) : topics;
+  }
+
+  async #allNames(): Promise<string[]> {
+    const topics = await this.#parts.admin.listTopics(this.#limits);
+    // The coordinator leaves out internal topics, too.
+    return topics.map(({ name }) => name).filter((name) => !name.startsWith('__'));
+  }
+
+  /** Looks for topics that the program may expect to get and does not, until it has warned once. */
+  async #checkPattern(pattern: RegExp): Promise<void> {
+    // The next check makes up for one that fails.
+    const missed = missedBy(pattern, await this.#allNames().catch(() => []));
+    if (this.#closed.signal.aborted) return;
+    if (missed.length > 0) {
+      this.#parts.logger.warn(
+        { expression: `${pattern}`, topics: missed.slice(0, NAMED_MAX) },
+        'these topics are not read: an expression without ^ or $ has to match the whole name',
+      );
+      return;
+    }
+    this.#patternCheck = this.#env.timers.after(
+      PATTERN_CHECK_MS,
+      () => void this.#checkPattern(pattern),
+    );
+    this.#patternCheck.unref();
+  }
+}
+
+const unless =
+  (code: string) =>
+  (error: unknown): undefined => {
+    if (!VarveError.is(error) || error.code !== code) throw error;
+  };

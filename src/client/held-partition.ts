@@ -1,0 +1,194 @@
+import type { AssignedPartition } from '../rpc/group-messages.ts';
+import { fromStored, type GroupOffset, type StoredOffset } from './group-offset.ts';
+import { PartitionReader } from './partition-reader.ts';
+
+/** A call of a handler, or a pass through the body of a loop. */
+export interface Work {
+  readonly held: HeldPartition;
+  /** Of one record, or of the records of a batch. */
+  readonly offsets: readonly number[];
+}
+
+export interface HeldRules {
+  /** Only `approve` says that records are processed. */
+  readonly isManual: boolean;
+  /** Drops what was fetched for the partition and not handed out. */
+  readonly dropFetched: (held: HeldPartition) => void;
+}
+
+/**
+ * A partition that a member of a group reads, and which of its records are finished. Pure.
+ *
+ * A record that the reader hands out is *open* until it is finished or given back. One that was given back comes *again*:
+ * the reader goes back to it, and leaves out the finished records after it.
+ */
+export class HeldPartition extends PartitionReader {
+  /** `onAssigned` has returned for it. */
+  isStarted = false;
+  /** The group no longer takes commits for it from this member. */
+  isLost = false;
+  /** What the coordinator has; undefined if that is not known. */
+  stored: StoredOffset | undefined;
+  readonly #rules: HeldRules;
+  /** The work on each open record; null while the record waits for its turn. */
+  readonly #open = new Map<number, Work | null>();
+  readonly #again: Set<number>;
+  /** Records that the program has marked with `begin`. */
+  readonly #begun = new Set<number>();
+  /** How far the reader had come before it went back. */
+  #reached: number;
+  /** The program has said that the records before it are processed. */
+  #approved: number;
+  /** Commits stay at or above it, until the program moves back. */
+  #floor: number;
+  /** Where the program has moved back to, until a record comes from there. */
+  #movedBackTo: number = Number.POSITIVE_INFINITY;
+  #round = 0;
+
+  /** @param start counts if the group has no offset for the partition */
+  constructor(assigned: AssignedPartition, start: number, rules: HeldRules) {
+    const { topicId, committedOffset, committedMetadata } = assigned;
+    const stored = { offset: committedOffset, metadata: committedMetadata };
+    const position = committedOffset < 0 ? start : committedOffset;
+    super(assigned, topicId, { position, endOffset: Number.POSITIVE_INFINITY });
+    const { end, pending } = fromStored({ ...stored, offset: position });
+    this.isPaused = true;
+    // Text of another program stays until the offset moves.
+    this.stored = pending.length > 0 ? stored : { ...stored, metadata: '' };
+    this.#rules = rules;
+    this.#again = new Set(pending);
+    this.#reached = end;
+    this.#approved = end;
+    this.#floor = position;
+  }
+
+  /** Rises when the records that wait for their turn are taken back. */
+  get round(): number {
+    return this.#round;
+  }
+
+  get hasBegunRecords(): boolean {
+    return this.#begun.size > 0;
+  }
+
+  override wants(offset: number): boolean {
+    return offset >= this.#reached || this.#again.has(offset);
+  }
+
+  override handOut(offset: number): void {
+    if (offset < this.#reached) this.#again.delete(offset);
+    this.#movedBackTo = Number.POSITIVE_INFINITY;
+    this.#open.set(offset, null);
+  }
+
+  /** The log no longer has the position. If it has lost its end, other records have taken the offsets. */
+  override jumpTo(offset: number): void {
+    if (offset < this.position) this.seek(offset);
+    else this.moveTo(offset);
+  }
+
+  /** The record was handed out, and has neither begun nor been taken back. */
+  isWaiting(offset: number): boolean {
+    return this.#open.get(offset) === null;
+  }
+
+  /** False if the records were taken back since they were handed out. */
+  start(work: Work): boolean {
+    if (!this.isWaiting(work.offsets[0]!)) return false;
+    for (const offset of work.offsets) this.#open.set(offset, work);
+    return true;
+  }
+
+  /** Records that are not finished come again. Work from before a seek changes nothing. */
+  end(work: Work, isFinished: boolean): void {
+    for (const offset of work.offsets) {
+      if (this.#open.get(offset) !== work) continue;
+      if (isFinished) this.#open.delete(offset);
+      else this.#open.set(offset, null);
+    }
+    if (!isFinished) this.recall();
+  }
+
+  /** Takes back the records that wait for their turn, and goes back to the first record that comes again. */
+  recall(): void {
+    this.#round++;
+    this.#dropRemoved();
+    for (const [offset, work] of this.#open) {
+      if (work !== null) continue;
+      this.#open.delete(offset);
+      this.#again.add(offset);
+    }
+    this.#rules.dropFetched(this);
+    this.#reached = Math.max(this.#reached, this.position);
+    let first = this.position;
+    for (const offset of this.#again) first = Math.min(first, offset);
+    if (first < this.position) this.moveTo(first);
+  }
+
+  /** All records from `offset` on come, and none before it. */
+  seek(offset: number): void {
+    this.#open.clear();
+    this.#again.clear();
+    this.recall();
+    this.#forgetFrom(offset);
+    this.#reached = offset;
+    this.moveTo(offset);
+  }
+
+  /** A record comes again, with all that follow it. */
+  repeatFrom(offset: number): void {
+    this.#begun.delete(offset);
+    this.recall();
+    if (offset >= this.#reached) return;
+    this.#forgetFrom(offset);
+    if (offset < this.position) this.moveTo(offset);
+  }
+
+  /** No commit passes the record until `approve`. */
+  begin(offset: number): void {
+    this.#begun.add(offset);
+  }
+
+  /**
+   * The program says that a record is processed.
+   *
+   * @param withEarlier so are the open ones before it. Not so in `run`, where other handlers have them
+   */
+  approve(offset: number, withEarlier: boolean): void {
+    this.#begun.delete(offset);
+    if (offset >= this.#movedBackTo) return;
+    for (const offsets of [this.#open, this.#again]) {
+      offsets.delete(offset);
+      if (!withEarlier) continue;
+      for (const each of offsets.keys()) if (each < offset) offsets.delete(each);
+    }
+    this.#approved = Math.max(this.#approved, offset + 1);
+  }
+
+  /** What may be committed now. */
+  progress(): GroupOffset {
+    this.#dropRemoved();
+    const read = this.#rules.isManual ? 0 : Math.max(this.#reached, this.position);
+    const end = Math.max(read, this.#approved, this.#floor);
+    const pending = [...new Set([...this.#open.keys(), ...this.#again, ...this.#begun])]
+      .filter((offset) => offset >= this.#floor && offset < end)
+      .sort((a, b) => a - b);
+    this.#floor = pending[0] ?? end;
+    return { end, pending };
+  }
+
+  /** The reader has passed these without handing them out: retention or compaction has removed them. */
+  #dropRemoved(): void {
+    for (const offset of this.#again) if (offset < this.position) this.#again.delete(offset);
+  }
+
+  #forgetFrom(offset: number): void {
+    if (offset < this.#reached) this.#movedBackTo = offset;
+    for (const offsets of [this.#open, this.#again]) {
+      for (const each of offsets.keys()) if (each >= offset) offsets.delete(each);
+    }
+    this.#reached = Math.min(this.#reached, offset);
+    this.#approved = Math.min(this.#approved, offset);
+    this.#floor = Math.min(this.#floor, offset);
+  }
+}

@@ -1,0 +1,12 @@
+import { type LogFields, type Logger, silentLogger } from '../telemetry/logger.ts';
+
+/** A logger that passes on each warning and error as one line of text, and drops the rest. */
+export function warningLogger(write: (line: string) => void): Logger {
+  const warn = ({ err, ...fields }: LogFields, message: string): void => {
+    const reason = err === undefined ? '' : `: ${err instanceof Error ? err.message : err}`;
+    const pairs = Object.entries(fields).map(([name, value]) => `${name}=${JSON.stringify(value)}`);
+    write(`${message}${reason}${pairs.length === 0 ? '' : ` (${pairs.join(' ')})`}`);
+  };
+  const logger: Logger = { ...silentLogger, warn, error: warn, child: () => logger };
+  return logger;
+}

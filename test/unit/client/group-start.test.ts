@@ -1,0 +1,53 @@
+import { expect, test } from 'vitest';
+import { groupWorld, numbers, valuesOf } from './group-world.ts';
+
+test('latest places a group once: later partitions and topics begin at their first record', async () => {
+  const { cluster, send, join, pass, run } = await groupWorld();
+  await send([0]);
+  const first = join({ from: 'latest' });
+  await pass(100);
+  await run(first.close());
+  await cluster.growTopic('t', 2);
+  await cluster.addTopic('u');
+  await send([1]);
+  await send([2], () => ({ partition: 1 }));
+  await send([3], () => ({ topic: 'u' }));
+  const values = valuesOf(join({ from: 'latest', topics: ['t', 'u'] }));
+  await pass(1_000);
+  expect(values.sort()).toEqual([1, 2, 3]);
+});
+
+test('members that begin together at the end all leave out the old records', async () => {
+  const { send, join, pass } = await groupWorld(4);
+  await send(numbers(0, 4), (partition) => ({ partition }));
+  const lists = [1, 2, 3].map(() => valuesOf(join({ from: 'latest' })));
+  await pass(1_000);
+  await send([9]);
+  await pass(1_000);
+  expect(lists.flat()).toEqual([9]);
+});
+
+test('a group that retention has passed goes on at the oldest record, with a warning', async () => {
+  const { cluster, admin, send, join, pass, run, warnings } = await groupWorld();
+  await send(numbers(0, 5));
+  await run(admin.resetGroupOffsets('g', [{ topic: 't', to: { offset: 1 } }]));
+  await cluster.deleteRecords('t', 0, 3);
+  const values = valuesOf(join({ from: 'latest' }));
+  await pass(1_000);
+  expect(values).toEqual([3, 4]);
+  expect(warnings()).toEqual([expect.stringContaining('deleted before they were read')]);
+});
+
+test.each([
+  [/^orders-/, ['orders-eu'], 0],
+  [/-eu$/, ['old-orders-eu', 'orders-eu'], 0],
+  [/^ORDERS/i, ['orders-eu'], 0],
+  [/orders-[^u].*/, ['orders-eu'], 1],
+])('%s matches %j', async (topics, expected, warningCount) => {
+  const { cluster, join, pass, warnings } = await groupWorld();
+  for (const name of ['orders-eu', 'old-orders-eu']) await cluster.addTopic(name);
+  const member = join({ topics, from: 'latest' });
+  await pass(1_000);
+  expect(member.assignment.map(({ topic }) => topic).sort()).toEqual(expected);
+  expect(warnings()).toHaveLength(warningCount);
+});

@@ -1,10 +1,12 @@
 import type { Admin } from '../client/admin.ts';
+import type { TopicDescription } from '../client/admin-calls.ts';
 import type { GroupDescription } from '../client/group-admin.ts';
 import type { Clock } from '../env/ports.ts';
 import { mapLimited } from '../log/serial-lane.ts';
 import { partitionName, type TopicPartition } from '../model/ids.ts';
 import type { Usage } from './api.ts';
 import { History } from './history.ts';
+import { topicPages } from './topic-pages.ts';
 import {
   BRIEFLY,
   type LogExtent,
@@ -54,7 +56,8 @@ export class Monitor {
   }
 
   async sampleTopics(): Promise<void> {
-    const topics = await this.#admin.describeTopics([], BRIEFLY);
+    const topics: TopicDescription[] = [];
+    for await (const page of topicPages(this.#admin, BRIEFLY)) topics.push(...page);
     // Healthy leaders answer at once, so the start is their time even if another one hangs.
     const startMs = this.#clock.monotonicMs();
     const timeMs = this.#clock.wallMs();

@@ -5,6 +5,7 @@ import type { GroupDescription } from '../client/group-admin.ts';
 import { partitionName } from '../model/ids.ts';
 import type { PartitionReplicas } from '../rpc/admin-messages.ts';
 import type { Usage } from './api.ts';
+import { PAGE_PARTITIONS } from './topic-pages.ts';
 
 /** A broker that hangs must not hold up what the others can tell. */
 export const BRIEFLY: { readonly timeoutMs: number } = { timeoutMs: 3_000 };
@@ -22,11 +23,18 @@ export async function measureLogs(
     )
     .filter(({ leaderId }) => leaderId >= 0);
   const byLeader = Map.groupBy(led, ({ leaderId }) => leaderId);
-  const answers = await Promise.all(
-    Array.from(byLeader.values(), (some) => orNothing(admin.describeReplicas(some, BRIEFLY))),
+  const logs = new Map<string, LogExtent>();
+  await Promise.all(
+    Array.from(byLeader.values(), async (all) => {
+      for (let at = 0; at < all.length; at += PAGE_PARTITIONS) {
+        const some = all.slice(at, at + PAGE_PARTITIONS);
+        const answer = await orNothing(admin.describeReplicas(some, BRIEFLY));
+        if (answer === undefined) return;
+        for (const log of answer) if (log.error === undefined) logs.set(partitionName(log), log);
+      }
+    }),
   );
-  const logs = answers.flatMap((each) => each ?? []).filter(({ error }) => error === undefined);
-  return new Map(logs.map((log) => [partitionName(log), log]));
+  return logs;
 }
 
 /** Turns a failure of the cluster into `undefined`. A bug stays an exception. */

@@ -15,17 +15,22 @@ import type {
 } from './api.ts';
 import { ALL_TOPICS } from './monitor.ts';
 import type { Session } from './session.ts';
+import { topicPages } from './topic-pages.ts';
 import { BRIEFLY, lagOf, measureLogs, totalOf, usageOf } from './usage.ts';
 
 const TROUBLED_MAX = 200;
 
 export async function clusterView({ admin, monitor, sampled }: Session): Promise<ClusterView> {
-  const [cluster, topics] = await Promise.all([
-    admin.describeCluster(),
-    admin.describeTopics([]),
-    sampled,
-  ]);
-  const partitions = topics.flatMap(statesOf);
+  const [cluster] = await Promise.all([admin.describeCluster(), sampled]);
+  const partitions: PartitionState[] = [];
+  const totals: Usage[] = [];
+  let topicCount = 0;
+  for await (const topics of topicPages(admin)) {
+    const states = topics.flatMap(statesOf);
+    partitions.push(...states);
+    totals.push(totalOf(states.map((each) => monitor.usageOf(each))));
+    topicCount += topics.filter(({ internal }) => !internal).length;
+  }
   const troubled = worstFirst(partitions);
   const brokers = [
     ...cluster.brokers.map((broker) => brokerRow(broker, true, partitions)),
@@ -35,23 +40,25 @@ export async function clusterView({ admin, monitor, sampled }: Session): Promise
     clusterId: cluster.clusterId,
     controllerId: cluster.controllerId,
     brokers: brokers.sort((a, b) => a.nodeId - b.nodeId),
-    topicCount: topics.filter(({ internal }) => !internal).length,
+    topicCount,
     partitionCount: partitions.length,
     troubledCount: troubled.length,
     troubled: troubled.slice(0, TROUBLED_MAX),
     rates: monitor.rates.of(ALL_TOPICS),
-    ...totalOf(partitions.map((each) => monitor.usageOf(each))),
+    ...totalOf(totals),
   };
 }
 
 export async function topicsView({ admin, monitor, sampled }: Session): Promise<TopicRow[]> {
-  const [topics] = await Promise.all([admin.describeTopics([]), sampled]);
-  return topics.map((topic) =>
-    topicRow(
-      topic,
-      statesOf(topic).map((each) => ({ ...each, ...monitor.usageOf(each) })),
-    ),
-  );
+  await sampled;
+  const rows: TopicRow[] = [];
+  for await (const topics of topicPages(admin)) {
+    for (const topic of topics) {
+      const partitions = statesOf(topic).map((each) => ({ ...each, ...monitor.usageOf(each) }));
+      rows.push(topicRow(topic, partitions));
+    }
+  }
+  return rows;
 }
 
 export async function topicView({ admin, monitor }: Session, name: string): Promise<TopicView> {

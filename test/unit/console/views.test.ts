@@ -26,3 +26,15 @@ test('the cluster is shown without a majority, too', async () => {
   expect((await call('cluster', {})).controllerId).toBe(-1);
   expect((await call('quorum', {})).leaderId).toBe(-1);
 });
+
+test('the views count more partitions than one call asks for', async () => {
+  const { call, pass, cluster, context } = await consoleWorld();
+  const topics = ['a', 'b', 'c'].map((name) => ({ name, partitionCount: 300 }));
+  await cluster.run(context.session.admin.createTopics(topics));
+  await call('cluster', {});
+  await pass(6_000);
+  expect(await call('cluster', {})).toMatchObject({ topicCount: 4, partitionCount: 903 });
+  expect(await call('topics', {})).toMatchObject(
+    ['a', 'b', 'c', 't'].map((name) => ({ name, records: 0 })),
+  );
+});

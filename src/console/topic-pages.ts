@@ -1,0 +1,22 @@
+import type { Admin } from '../client/admin.ts';
+import type { TopicDescription } from '../client/admin-calls.ts';
+
+/** The console shares the event loop with its broker, so one call asks for about so many partitions. */
+export const PAGE_PARTITIONS = 500;
+
+/** All topics in the order of their names, a few at a time. */
+export async function* topicPages(
+  admin: Admin,
+  options: { readonly timeoutMs?: number } = {},
+): AsyncIterable<TopicDescription[]> {
+  const listed = await admin.listTopics(options);
+  for (let at = 0; at < listed.length; ) {
+    const names: string[] = [];
+    for (let count = 0; at < listed.length && count < PAGE_PARTITIONS; at++) {
+      names.push(listed[at]!.name);
+      count += listed[at]!.partitionCount;
+    }
+    // A topic may have been deleted meanwhile.
+    yield (await admin.describeTopics(names, options)).filter(({ error }) => error === undefined);
+  }
+}

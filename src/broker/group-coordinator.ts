@@ -2,6 +2,7 @@ import type { ControllerApi } from '../controller/controller-api.ts';
 import { PartitionShard } from '../coordinator/partition-shard.ts';
 import type { Clock, Random, Timer, Timers } from '../env/ports.ts';
 import { randomId } from '../env/random-id.ts';
+import { TimeSlices } from '../env/time-slices.ts';
 import {
   type DescribedGroup,
   type JoinAnswer,
@@ -75,6 +76,8 @@ export class GroupCoordinator {
   readonly #config: GroupConfig;
   readonly #parts: GroupCoordinatorParts;
   readonly #led = new Map<number, Led>();
+  /** For heartbeats, of which a large group sends hundreds at once. */
+  readonly #slices: TimeSlices;
   #creating: Promise<void> | null = null;
   /** As they were when the groups last heard of them. */
   #topics: MetadataImage['topics'] | undefined;
@@ -86,6 +89,7 @@ export class GroupCoordinator {
   constructor(config: GroupConfig, parts: GroupCoordinatorParts) {
     this.#config = config;
     this.#parts = parts;
+    this.#slices = new TimeSlices(parts.clock, parts.timers);
     this.#sweepLater();
     if (config.lagMaxSeries > 0) this.#measureLagLater();
   }
@@ -163,7 +167,8 @@ export class GroupCoordinator {
   /** A heartbeat by the newer protocol (KIP-848); see `GroupShard.heartbeatModern`. */
   async heartbeatModern(request: HeartbeatRequest): Promise<HeartbeatResponse> {
     const memberId = request.memberId || this.#newMemberId(request.clientId);
-    return await (await this.shardOf(request.groupId)).heartbeatModern({ ...request, memberId });
+    const shard = await this.shardOf(request.groupId);
+    return await this.#slices.run(() => shard.heartbeatModern({ ...request, memberId }));
   }
 
   /**
@@ -184,7 +189,8 @@ export class GroupCoordinator {
     }
     const shard = await this.shardOf(named(groupId));
     const memberId = membership.memberId || this.#newMemberId(clientId);
-    return new GroupMember(shard, this.#parts.timers, { ...membership, memberId }, sink);
+    const turns = { timers: this.#parts.timers, slices: this.#slices };
+    return new GroupMember(shard, turns, { ...membership, memberId }, sink);
   }
 
   async describeModern(groupId: string): Promise<DescribedModernGroup> {

@@ -1,4 +1,5 @@
 import type { Timers } from '../env/ports.ts';
+import type { TimeSlices } from '../env/time-slices.ts';
 import type { Assignment, TopicPartitions } from '../group/modern-assignment.ts';
 import { AWAY_EPOCH, LEAVE_EPOCH } from '../group/modern-group.ts';
 import type { HeartbeatResponse } from '../group/modern-heartbeat.ts';
@@ -50,6 +51,7 @@ export interface MemberSink {
 export class GroupMember {
   readonly #shard: GroupShard;
   readonly #timers: Timers;
+  readonly #slices: TimeSlices;
   readonly #membership: Membership;
   readonly #sink: MemberSink;
   #memberEpoch: number;
@@ -60,9 +62,15 @@ export class GroupMember {
   #isLookDue = false;
   #isClosed = false;
 
-  constructor(shard: GroupShard, timers: Timers, membership: Membership, sink: MemberSink) {
+  constructor(
+    shard: GroupShard,
+    { timers, slices }: { readonly timers: Timers; readonly slices: TimeSlices },
+    membership: Membership,
+    sink: MemberSink,
+  ) {
     this.#shard = shard;
     this.#timers = timers;
+    this.#slices = slices;
     this.#membership = membership;
     this.#sink = sink;
     this.#memberEpoch = membership.memberEpoch;
@@ -122,10 +130,13 @@ export class GroupMember {
 
   /** Runs one heartbeat at a time, so that a newer assignment never overtakes an older one. */
   #inTurn<T>(heartbeat: () => Promise<T>): Promise<T> {
-    const result = this.#lastHeartbeat.then(() => {
-      if (this.#isClosed) throw new ApiError(Errors.NETWORK_EXCEPTION, 'the connection has ended');
-      return heartbeat();
-    });
+    const result = this.#lastHeartbeat.then(() =>
+      this.#slices.run(() => {
+        if (this.#isClosed)
+          throw new ApiError(Errors.NETWORK_EXCEPTION, 'the connection has ended');
+        return heartbeat();
+      }),
+    );
     this.#lastHeartbeat = result.catch(() => {});
     return result;
   }

@@ -45,6 +45,10 @@ interface Session {
   slow: { readonly timer: Timer; readonly memberEpoch: number } | undefined;
 }
 
+/** From this size on, a group gets new targets at most once in so many ms for each member. */
+const LARGE_GROUP = 32;
+const TARGET_INTERVAL_MS_PER_MEMBER = 1;
+
 /** Tells whether the member or the broker caused a heartbeat. */
 export interface HeartbeatOrigin {
   /** The broker asks for a member that has an open connection. That does not say that it is alive. */
@@ -71,6 +75,8 @@ export class ModernMembers {
   readonly #watchers = new Map<string, Map<string, MemberWatcher>>();
   /** When the groups that are not stable began to rebalance. */
   readonly #rebalancingSinceMs = new Map<string, number>();
+  /** Large groups that have just got targets, and when they may get the next. */
+  readonly #targetIntervals = new Map<string, Timer>();
 
   constructor(config: GroupConfig, runtime: GroupRuntime, parts: GroupShardParts) {
     this.#config = config;
@@ -98,6 +104,7 @@ export class ModernMembers {
       }
     }
     this.#sessions.clear();
+    for (const timer of this.#targetIntervals.values()) timer.cancel();
     const watchers = [...this.#watchers.values()].flatMap((each) => [...each.values()]);
     this.#watchers.clear();
     for (const watcher of watchers) watcher.changed();
@@ -110,7 +117,9 @@ export class ModernMembers {
       const classic = memberEpoch === JOIN_EPOCH ? state.classic.get(groupId) : undefined;
       const upgrade = classic === undefined ? [] : upgradeGroup(groupId, classic, topics);
       const group = upgrade.reduce(replayGroupRecord, state).modern.get(groupId);
-      const { records, response } = heartbeat(group, request, topics, this.#settings);
+      const defers =
+        group !== undefined && group.targetEpoch > 0 && this.#targetIntervals.has(groupId);
+      const { records, response } = heartbeat(group, request, topics, this.#settings, defers);
       return { records: [...upgrade, ...records], response };
     };
     return this.#serve(groupId, memberId, decide, origin);
@@ -218,9 +227,25 @@ export class ModernMembers {
       if (record.value === null) this.#forget(groupId, record.memberId);
       else this.#heard(groupId, record.memberId);
     }
-    for (const watcher of this.#watchers.get(groupId)?.values() ?? []) watcher.changed();
+    if (records.some(({ type }) => type === 'target-epoch')) this.#beginTargetInterval(groupId);
+    this.#notify(groupId);
     const isNewEpoch = records.some(({ type }) => type === 'modern-group');
     if (isNewEpoch || this.#rebalancingSinceMs.has(groupId)) this.#measureRebalance(groupId);
+  }
+
+  #notify(groupId: string): void {
+    for (const watcher of this.#watchers.get(groupId)?.values() ?? []) watcher.changed();
+  }
+
+  /** New targets cost time and a record for each member, so n joins would cost n times n. */
+  #beginTargetInterval(groupId: string): void {
+    const size = this.#runtime.latest.modern.get(groupId)?.members.size ?? 0;
+    if (size < LARGE_GROUP || this.#targetIntervals.has(groupId)) return;
+    const timer = this.#parts.timers.after(size * TARGET_INTERVAL_MS_PER_MEMBER, () => {
+      this.#targetIntervals.delete(groupId);
+      this.#notify(groupId);
+    });
+    this.#targetIntervals.set(groupId, timer);
   }
 
   #measureRebalance(groupId: string): void {

@@ -44,12 +44,15 @@ export interface HeartbeatDecision {
 /**
  * Decides about a heartbeat of a member, by which it joins, stays or leaves. Throws an `ApiError` if it
  * is refused. A heartbeat that brings nothing new costs next to nothing.
+ *
+ * @param defersTargets leaves new targets to a later heartbeat, so that many joins share one computation
  */
 export function heartbeat(
   group: ModernGroup | undefined,
   request: HeartbeatRequest,
   topics: GroupTopics,
   settings: ModernSettings,
+  defersTargets = false,
 ): HeartbeatDecision {
   checkHeartbeat(request, settings.assignors);
   const { memberId, memberEpoch } = request;
@@ -64,10 +67,12 @@ export function heartbeat(
     const { subscription } = change.group.members.get(memberId)!;
     if (subscription !== before?.subscription) raiseEpoch(change, topics);
   }
-  if (change.group.epoch > change.group.targetEpoch) {
+  const member = change.group.members.get(memberId)!;
+  // The old target of such a member may have topics that it no longer wants.
+  const hasResubscribed = before !== undefined && before.subscription !== member.subscription;
+  if (change.group.epoch > change.group.targetEpoch && (!defersTargets || hasResubscribed)) {
     assignTargets(change, topics, settings.assignors[0]);
   }
-  const member = change.group.members.get(memberId)!;
   const value = reconcile(change.group, member, request.ownedPartitions);
   if (value !== undefined) {
     change.add({ type: 'member-assignment', groupId: request.groupId, memberId, value });

@@ -1,5 +1,6 @@
 import type { Broker } from '../broker/broker.ts';
 import type { Clock, Timers } from '../env/ports.ts';
+import { TimeSlices } from '../env/time-slices.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import { groupMethods } from '../rpc/group-service.ts';
 import { fetchMethod, produceMethod } from '../rpc/log-service.ts';
@@ -32,8 +33,10 @@ export class GrpcDoor {
     facts: Pick<ServerFacts, 'serverVersion'>,
     onRefused: OnRefused,
   ) {
-    this.handlers = new HandlerTable(onRefused, (path, response, peer) =>
-      broker.refusals.noteAnswer(path, response, peer),
+    this.handlers = new HandlerTable(
+      onRefused,
+      (path, response, peer) => broker.refusals.noteAnswer(path, response, peer),
+      new TimeSlices(env.clock, env.timers),
     );
     serveAdmin(this.handlers, broker, { ...facts, maxMessageBytes: config.maxMessageBytes });
     serveGroups(this.handlers, broker);

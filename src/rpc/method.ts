@@ -1,4 +1,5 @@
 import { CorruptError } from '../codec/reader.ts';
+import type { TimeSlices } from '../env/time-slices.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import { rpcStatusOf } from './error-message.ts';
 import {
@@ -89,11 +90,20 @@ export class HandlerTable implements ServerHandlers {
     new Map();
   readonly #onRefused: OnRefused;
   readonly #onAnswer: OnAnswer;
+  readonly #slices: Pick<TimeSlices, 'run'>;
 
-  /** @param onRefused told of requests that cannot be decoded */
-  constructor(onRefused: OnRefused = () => {}, onAnswer: OnAnswer = () => {}) {
+  /**
+   * @param onRefused told of requests that cannot be decoded
+   * @param slices spreads calls that come at once over several turns of the event loop
+   */
+  constructor(
+    onRefused: OnRefused = () => {},
+    onAnswer: OnAnswer = () => {},
+    slices: Pick<TimeSlices, 'run'> = { run: async (task) => task() },
+  ) {
     this.#onAnswer = onAnswer;
     this.#onRefused = onRefused;
+    this.#slices = slices;
   }
 
   onCall<Request, Response>(
@@ -104,9 +114,9 @@ export class HandlerTable implements ServerHandlers {
       const request = decodeOr(method.request, bytes, (error) => {
         throw this.#refuse(error, context);
       });
-      const response = await handler(request, context);
+      const response = await this.#slices.run(() => handler(request, context));
       this.#onAnswer(method.path, response as object, context.peer);
-      return method.response.encode(response);
+      return await this.#slices.run(() => method.response.encode(response));
     });
   }
 

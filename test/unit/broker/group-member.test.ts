@@ -172,3 +172,19 @@ test('a static member that has crashed is replaced at once, but a connected one 
   a.member.close();
   expect((await join('a', { instanceId: 'i' })).told).toEqual(['0,1']);
 });
+
+test('many members that join a large group share one new target, and are told of it unasked', async () => {
+  const { world, join } = await groupWorld();
+  await world.createTopic('other', 1);
+  const { groups } = world.broker;
+  for (let at = 0; at < 200; at++)
+    await join(`idle-${at}`, { subscribedTopicNames: ['other'], sessionTimeoutMs: 60_000 });
+  await world.pass(1_000);
+  await join('last-idle', { subscribedTopicNames: ['other'] });
+  const [a, b] = [await join('a'), await join('b')];
+  expect([a.told, b.told]).toEqual([[''], ['']]);
+  expect((await world.run(groups.describeModern('g'))).state).toBe('Assigning');
+  await world.pass(1_000);
+  const shares = [a, b].map(({ told }) => told.slice(1));
+  expect(shares.sort()).toEqual([['0'], ['1']]);
+});

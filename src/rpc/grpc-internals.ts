@@ -13,7 +13,7 @@ import { joined, toBuffer } from './plain-bytes.ts';
 /**
  * Features that Varve needs and grpc-js 1.14 does not offer, reached through its private fields.
  * Each function checks the fields first, and returns false or nothing where grpc-js has changed; tests then
- * fail.
+ * fail. So package.json allows only the version that is tested.
  */
 
 /**

@@ -1,4 +1,5 @@
 import * as http2 from 'node:http2';
+import { createRequire } from 'node:module';
 import type { ServerInterceptingCallInterface } from '@grpc/grpc-js';
 import { Client, credentials, Server } from '@grpc/grpc-js';
 import { afterEach, expect, test } from 'vitest';
@@ -14,6 +15,12 @@ import { closeOpened, openGrpc } from './grpc-world.ts';
 import { STREAM, until } from './transport-world.ts';
 
 afterEach(closeOpened);
+
+test('the package allows no other grpc-js than the one that is tested here', () => {
+  const require = createRequire(import.meta.url);
+  const { version } = require('@grpc/grpc-js/package.json');
+  expect(require('../../../package.json').dependencies['@grpc/grpc-js']).toBe(version);
+});
 
 test('what grpc-js has inside is still there', async () => {
   expect(setUpSessions(new Server(), 1000, () => {})).toBe(true);

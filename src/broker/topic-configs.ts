@@ -15,11 +15,7 @@ export function describeConfigs(
   own: TopicLogConfig,
 ): ConfigEntry[] {
   const names = Object.keys(topicLogSettings) as (keyof TopicLogConfig)[];
-  const inert = Object.values(inertTopicSettings).map((setting) =>
-    describe(setting, topic, [
-      { name: setting.key, value: setting.format(setting.default), source: 'default' },
-    ]),
-  );
+  const inert = Object.values(inertTopicSettings).map((setting) => describe(setting, topic, []));
   return names
     .map((name) => describe(topicLogSettings[name], topic, defaultsOf(name, image, own)))
     .concat(inert)
@@ -57,9 +53,9 @@ function describe(
   }));
   return {
     name: key,
-    value: synonyms[0]!.value,
+    value: synonyms[0]?.value ?? shownValue(setting.format(setting.default)),
     type: configTypeOf(setting),
-    source: synonyms[0]!.source,
+    source: synonyms[0]?.source ?? 'default',
     synonyms,
     isReadOnly: false,
     isSensitive: setting.isSecret,

@@ -7,6 +7,16 @@ export function parseDouble(text: string): number | undefined {
   return digits === undefined ? undefined : Number(digits);
 }
 
+/** Formats a number from 0 to 1 as Java's `Double.toString` does: `1.0`, `0.5`, `1.0E-4`. */
+export function formatAsJava(value: number): string {
+  const isPlain = value === 0 || value >= 0.001;
+  const [digits, exponent] = (isPlain ? `${value}` : value.toExponential()).split('e') as [
+    string,
+    string?,
+  ];
+  return `${digits.includes('.') ? digits : `${digits}.0`}${isPlain ? '' : `E${exponent}`}`;
+}
+
 /** Formats a number from 0 to 1 without an exponent, which nodes below metadata.version 5 cannot read. */
 export function formatDecimal(value: number): string {
   const [digits, exponent] = `${value}`.split('e-') as [string, string?];

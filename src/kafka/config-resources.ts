@@ -1,7 +1,11 @@
-import type { ConfigSource } from '../broker/config-entry.ts';
+import type { Broker } from '../broker/broker.ts';
+import type { ConfigEntry, ConfigSource } from '../broker/config-entry.ts';
+import { formatAsJava, parseDouble } from '../config/doubles.ts';
 import type { ChangedTopic } from '../controller/change-topics.ts';
 import type { ConfigChanges } from '../controller/config-changes.ts';
 import { type Refusal, refuse } from '../controller/refusal.ts';
+import type { TopicImage } from '../metadata/image.ts';
+import { MIN_IN_SYNC, minInSyncOf } from '../metadata/topic-safety.ts';
 import { array, type Field, int8, int16, string } from './fields.ts';
 import { errorFields, outcomeOf } from './kafka-errors.ts';
 import { type RequestContext, signalOf } from './request-context.ts';
@@ -28,6 +32,24 @@ const sources: { readonly [source in ConfigSource]: number } = {
 };
 
 export const configSourceOf = (source: ConfigSource): number => sources[source];
+
+/** A value as Kafka spells it. Tools that compare texts would take another spelling for a change. */
+export function spelled(value: string | null, { type }: Pick<ConfigEntry, 'type'>): string | null {
+  const number = type === 'DOUBLE' && value !== null ? parseDouble(value) : undefined;
+  return number === undefined ? value : formatAsJava(number);
+}
+
+/**
+ * The settings of a topic. The built-in minimum of in-sync replicas is told as it counts for this topic.
+ * Otherwise `kafka-topics --under-min-isr-partitions` would list every healthy partition with one replica.
+ */
+export const topicEntries = (broker: Broker, topic: TopicImage): ConfigEntry[] =>
+  broker.describeConfigs(topic).map((entry) => {
+    const [first] = topic.partitions;
+    if (entry.name !== MIN_IN_SYNC || entry.source !== 'default' || first === undefined)
+      return entry;
+    return { ...entry, value: `${minInSyncOf(broker.image, topic, first)}` };
+  });
 
 /**
  * Why the client cannot use the settings of a resource here; null for topics and for this broker.
@@ -66,7 +88,10 @@ export const alteredResources: Field<readonly AlteredResource[]> = array('0+', {
   resourceName: string('0+'),
 });
 
-/** Changes the settings of resources: those of all topics in one step, those of brokers in another. */
+/** MirrorMaker sends 30 settings for each of its topics in one request, which may be too much for one step of the controller. */
+const RESOURCES_AT_A_TIME = 500;
+
+/** Changes the settings of resources, one type after the other. */
 export async function alterResources<Resource extends ConfigResource>(
   resources: readonly Resource[],
   changesOf: (resource: Resource) => ConfigChanges | Refusal,
@@ -84,9 +109,16 @@ export async function alterResources<Resource extends ConfigResource>(
     const chosen = plans.flatMap((plan, at) =>
       resources[at]!.resourceType === type && !('row' in plan) ? [{ plan, at }] : [],
     );
-    const changes = chosen.map(({ plan }) => plan);
-    const changed = await alter(useCase, changes, validateOnly, context);
-    for (const [i, { at }] of chosen.entries()) errors[at] = changed[i]!.error;
+    for (let from = 0; from < chosen.length; from += RESOURCES_AT_A_TIME) {
+      const part = chosen.slice(from, from + RESOURCES_AT_A_TIME);
+      const changed = await alter(
+        useCase,
+        part.map(({ plan }) => plan),
+        validateOnly,
+        context,
+      );
+      for (const [i, { at }] of part.entries()) errors[at] = changed[i]!.error;
+    }
   }
   return resources.map(({ resourceType, resourceName }, at) => ({
     ...{ resourceType, resourceName },
@@ -100,7 +132,6 @@ async function alter(
   validateOnly: boolean,
   context: RequestContext,
 ): Promise<readonly ChangedTopic[]> {
-  if (changes.length === 0) return [];
   try {
     return await context.broker[useCase](changes, validateOnly, signalOf(context));
   } catch (thrown) {

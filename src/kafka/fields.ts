@@ -9,6 +9,7 @@ import {
   type NullableWireType,
   RECORDS,
   STRING,
+  UINT16,
   UUID,
   type WireType,
 } from './wire-types.ts';
@@ -87,6 +88,7 @@ const maker =
 
 export const int8: Maker<number> = maker(INT8);
 export const int16: Maker<number> = maker(INT16);
+export const uint16: Maker<number> = maker(UINT16);
 export const int32: Maker<number> = maker(INT32);
 /** Values beyond ±(2^53 - 1) are read as that limit. No offset, time or id of Varve gets there. */
 export const int64: Maker<number> = maker(INT64);

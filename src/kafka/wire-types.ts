@@ -69,6 +69,13 @@ export const INT16: WireType<number> = fixed(
   (r) => r.int16(),
   (w, v) => w.fields.int16(v),
 );
+export const UINT16: WireType<number> = fixed(
+  'uint16',
+  2,
+  0,
+  (r) => r.int16() & 0xffff,
+  (w, v) => w.fields.int16((v << 16) >> 16),
+);
 export const INT32: WireType<number> = fixed(
   'int32',
   4,

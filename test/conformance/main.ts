@@ -10,6 +10,7 @@ import { kubernetesSuite, systemdSuite } from './deploy/manifests.ts';
 import { manualSuite } from './deploy/manual.ts';
 import { podUpdateSuite } from './deploy/pod-updates.ts';
 import { writeAdminMethods } from './kafka/admin/admin-methods.ts';
+import { besideKafkaSuite } from './kafka/beside-kafka/suite.ts';
 import { clusterSuite } from './kafka/cluster/cluster-suite.ts';
 import { copySuite } from './kafka/disk/copy-suite.ts';
 import { dumpSuite } from './kafka/disk/dump-suite.ts';
@@ -48,6 +49,7 @@ const suites: Readonly<Record<string, (folder: string) => Promise<Result[]>>> = 
   'group-rules': (folder) => runSuite(groupRulesSuite, folder),
   'kafka-go': (folder) => runSuite(kafkaGoSuite, folder),
   'pod-updates': (folder) => runSuite(podUpdateSuite, folder),
+  'beside-kafka': (folder) => runSuite(besideKafkaSuite, folder),
   cluster: (folder) => runSuite(clusterSuite, folder),
 };
 

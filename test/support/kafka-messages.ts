@@ -84,6 +84,7 @@ const integer = (bits: number): fc.Arbitrary<number> =>
 const values: ReadonlyMap<string, fc.Arbitrary<unknown>> = new Map<string, fc.Arbitrary<unknown>>([
   ['int8', integer(8)],
   ['int16', integer(16)],
+  ['uint16', fc.nat(65_535)],
   ['int32', integer(32)],
   ['int64', fc.oneof(fc.maxSafeInteger(), fc.constantFrom(...edges(54).slice(0, 4), 2 ** 32))],
   ['bool', fc.boolean()],

@@ -2,7 +2,7 @@ import type { CreatedTopic, NewTopic } from '../../controller/create-topics.ts';
 import { topicByName } from '../../metadata/image.ts';
 import { Errors } from '../../model/errors.ts';
 import { type Api, api } from '../api.ts';
-import { configSourceOf } from '../config-resources.ts';
+import { configSourceOf, spelled, topicEntries } from '../config-resources.ts';
 import {
   array,
   arrayOf,
@@ -94,6 +94,14 @@ const newTopicOf = (topic: Wanted): NewTopic => ({
 
 function answerOf(topic: CreatedTopic, { broker }: RequestContext): TopicAnswer {
   const { name, error, topicId, partitionCount, replicationFactor } = topic;
+  if (error?.row === Errors.TOPIC_ALREADY_EXISTS) {
+    // In Kafka's words, as scripts look for them in the output of kafka-topics.
+    return {
+      ...nothing,
+      name,
+      ...errorFields({ ...error, detail: `Topic '${name}' already exists.` }),
+    };
+  }
   if (error !== undefined) {
     return {
       ...nothing,
@@ -111,11 +119,11 @@ function answerOf(topic: CreatedTopic, { broker }: RequestContext): TopicAnswer 
     configs:
       made === undefined
         ? []
-        : broker.describeConfigs(made).map(({ name: key, value, source }) => ({
-            name: key,
-            value,
+        : topicEntries(broker, made).map((entry) => ({
+            name: entry.name,
+            value: spelled(entry.value, entry),
             readOnly: false,
-            configSource: configSourceOf(source),
+            configSource: configSourceOf(entry.source),
             isSensitive: false,
           })),
   };

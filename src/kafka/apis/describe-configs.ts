@@ -3,7 +3,13 @@ import type { Refusal } from '../../controller/refusal.ts';
 import { topicByName } from '../../metadata/image.ts';
 import { Errors } from '../../model/errors.ts';
 import { type Api, api } from '../api.ts';
-import { configSourceOf, refusedResource, TOPIC } from '../config-resources.ts';
+import {
+  configSourceOf,
+  refusedResource,
+  spelled,
+  TOPIC,
+  topicEntries,
+} from '../config-resources.ts';
 import { array, arrayOf, bool, int8, int16, int32, type MessageOf, string } from '../fields.ts';
 import { codeOf, textOf } from '../kafka-errors.ts';
 import type { RequestContext } from '../request-context.ts';
@@ -89,7 +95,7 @@ function entriesOf(resource: Resource, context: RequestContext): readonly Entry[
     return resourceName === '' ? entries.flatMap(ofAllBrokers) : entries;
   }
   const topic = topicByName(broker.image, resourceName);
-  if (topic !== undefined) return broker.describeConfigs(topic);
+  if (topic !== undefined) return topicEntries(broker, topic);
   const row = unknownTopicRow(resourceName);
   return { row, detail: row.message };
 }
@@ -102,14 +108,14 @@ const ofAllBrokers = (entry: Entry): Entry[] =>
 
 const configOf = (entry: Entry, { includeSynonyms, includeDocumentation }: Request): Config => ({
   name: entry.name,
-  value: entry.value,
+  value: spelled(entry.value, entry),
   readOnly: entry.isReadOnly,
   configSource: configSourceOf(entry.source),
   isSensitive: entry.isSensitive,
   synonyms: includeSynonyms
     ? entry.synonyms.map(({ name, value, source }) => ({
         name,
-        value,
+        value: spelled(value, entry),
         source: configSourceOf(source),
       }))
     : [],

@@ -1,8 +1,11 @@
 import type { QuorumMember } from '../../controller/quorum-api.ts';
+import type { MetadataImage } from '../../metadata/image.ts';
 import { Errors } from '../../model/errors.ts';
+import { parseAddress } from '../../rpc/address.ts';
 import { type Api, api } from '../api.ts';
-import { array, int16, int32, int64, string } from '../fields.ts';
-import { codeOf, outcomeOf } from '../kafka-errors.ts';
+import { array, int16, int32, int64, string, uint16, uuid } from '../fields.ts';
+import { errorFields, outcomeOf } from '../kafka-errors.ts';
+import { NO_UUID } from '../wire-types.ts';
 
 const request = {
   topics: array('0+', {
@@ -13,6 +16,7 @@ const request = {
 
 const replicaState = {
   replicaId: int32('0+'),
+  replicaDirectoryId: uuid('2+'),
   logEndOffset: int64('0+'),
   lastFetchTimestamp: int64('1+', { default: -1 }),
   lastCaughtUpTimestamp: int64('1+', { default: -1 }),
@@ -20,17 +24,23 @@ const replicaState = {
 
 const response = {
   errorCode: int16('0+'),
+  errorMessage: string('2+', { nullable: '2+' }),
   topics: array('0+', {
     topicName: string('0+'),
     partitions: array('0+', {
       partitionIndex: int32('0+'),
       errorCode: int16('0+'),
+      errorMessage: string('2+', { nullable: '2+' }),
       leaderId: int32('0+'),
       leaderEpoch: int32('0+'),
       highWatermark: int64('0+'),
       currentVoters: array('0+', replicaState),
       observers: array('0+', replicaState),
     }),
+  }),
+  nodes: array('2+', {
+    nodeId: int32('2+'),
+    listeners: array('2+', { name: string('2+'), host: string('2+'), port: uint16('2+') }),
   }),
 };
 
@@ -39,7 +49,7 @@ const METADATA_TOPIC = '__cluster_metadata';
 
 /** Reports the members of the controller quorum, which keeps the metadata. */
 export const describeQuorum: Api = api(
-  { key: 55, name: 'DescribeQuorum', versions: '0-1', flexible: '0+', request, response },
+  { key: 55, name: 'DescribeQuorum', versions: '0-2', flexible: '0+', request, response },
   async ({ topics }, { broker }) => {
     const nobody = { leaderId: -1, leaderEpoch: -1, highWatermark: -1 };
     const nothing = { ...nobody, currentVoters: [], observers: [] };
@@ -52,23 +62,39 @@ export const describeQuorum: Api = api(
         ...{ currentVoters: ofRole('voter'), observers: ofRole('learner') },
       };
       return {
-        errorCode: Errors.NONE.code,
+        ...errorFields(undefined),
+        nodes: members.flatMap((member) => nodeOf(member, broker.image)),
         topics: topics.map(({ topicName, partitions }) => ({
           topicName,
           partitions: partitions.map(({ partitionIndex }) => {
             const isIt = topicName === METADATA_TOPIC && partitionIndex === 0;
             const row = isIt ? Errors.NONE : Errors.UNKNOWN_TOPIC_OR_PARTITION;
-            return { partitionIndex, errorCode: row.code, ...(isIt ? quorum : nothing) };
+            return {
+              partitionIndex,
+              errorCode: row.code,
+              errorMessage: null,
+              ...(isIt ? quorum : nothing),
+            };
           }),
         })),
       };
     } catch (thrown) {
-      return { errorCode: codeOf(outcomeOf(thrown).row), topics: [] };
+      return { ...errorFields(outcomeOf(thrown)), topics: [], nodes: [] };
     }
   },
 );
 
-const stateOf = ({ nodeId, matchIndex }: QuorumMember) => ({
-  ...{ replicaId: nodeId, logEndOffset: matchIndex ?? -1 },
-  ...{ lastFetchTimestamp: -1, lastCaughtUpTimestamp: -1 },
-});
+function stateOf({ nodeId, directoryId, matchIndex }: QuorumMember) {
+  const id = Buffer.from(directoryId, 'base64url');
+  return {
+    ...{ replicaId: nodeId, replicaDirectoryId: id.length === NO_UUID.length ? id : NO_UUID },
+    ...{ logEndOffset: matchIndex ?? -1, lastFetchTimestamp: -1, lastCaughtUpTimestamp: -1 },
+  };
+}
+
+/** Where a voter listens for the others. A node that runs alone has no such listener. */
+function nodeOf({ nodeId, role }: QuorumMember, { brokers }: MetadataImage) {
+  if (role !== 'voter') return [];
+  const address = brokers.get(nodeId)?.peerAddress;
+  return [{ nodeId, listeners: address ? [{ name: 'PEER', ...parseAddress(address) }] : [] }];
+}

@@ -8,7 +8,7 @@ import type { Client, Program } from './client.ts';
 const sources = fileURLToPath(new URL('java/', import.meta.url));
 
 /** One of our main classes beside the jars of Kafka that the bench installs. */
-async function javaProgram(mainClass: string): Promise<Program> {
+export async function javaProgram(mainClass: string): Promise<Program> {
   const jars = join(installKafkaJars(), '*');
   const classes = await installOnce('kafka-java', textOf(sources, '.java'), async (folder) => {
     const files = [
@@ -20,6 +20,7 @@ async function javaProgram(mainClass: string): Promise<Program> {
       'MainClass',
       'Tools',
       'Group',
+      'Transcript',
     ];
     const paths = files.map((file) => join(sources, `${file}.java`));
     await execute('javac', ['-cp', jars, '-d', folder, ...paths]);

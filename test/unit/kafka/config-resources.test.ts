@@ -52,3 +52,12 @@ test('what is not named goes back to its default', async () => {
   await alter([{ name: 'retention.bytes', value: '2000' }]);
   expect(configs()).toEqual({ 'retention.bytes': '2000' });
 });
+
+test('more resources than one step takes are all answered, in order', async () => {
+  const world = await open();
+  const resources = Array.from({ length: 1001 }, (_, at) =>
+    resource(2, at === 1000 ? 'a' : `no-${at}`),
+  );
+  const { responses } = await world.ask('AlterConfigs', 2, { resources, validateOnly: false });
+  expect(responses.map(({ errorCode }) => errorCode)).toEqual([...Array(1000).fill(3), 0]);
+});

@@ -3,12 +3,14 @@ import { execute } from '../../command.ts';
 import { JVM_FLAGS } from '../disk/java-programs.ts';
 
 /** Main classes that the scripts of a Kafka start. */
-const TOOLS = {
+export const TOOLS = {
   'kafka-configs': 'kafka.admin.ConfigCommand',
   'kafka-console-consumer': 'org.apache.kafka.tools.consumer.ConsoleConsumer',
+  'kafka-console-producer': 'org.apache.kafka.tools.ConsoleProducer',
   'kafka-consumer-groups': 'org.apache.kafka.tools.consumer.group.ConsumerGroupCommand',
   'kafka-features': 'org.apache.kafka.tools.FeatureCommand',
   'kafka-reassign-partitions': 'org.apache.kafka.tools.reassign.ReassignPartitionsCommand',
+  'kafka-topics': 'org.apache.kafka.tools.TopicCommand',
 } as const;
 
 /** Runs tools of Kafka against one server. */
@@ -23,11 +25,16 @@ export class KafkaTools {
 
   /** What a tool prints; fails with all that it says if it fails. */
   run(tool: keyof typeof TOOLS, ...args: readonly string[]): Promise<string> {
+    return this.pipe('', tool, ...args);
+  }
+
+  /** The same for a tool that reads its input. */
+  pipe(input: string, tool: keyof typeof TOOLS, ...args: readonly string[]): Promise<string> {
     const where = ['--bootstrap-server', this.#server];
-    return execute('java', [
-      ...[...JVM_FLAGS, '-cp', this.#classPath, TOOLS[tool]],
-      ...where,
-      ...args,
-    ]);
+    return execute(
+      'java',
+      [...[...JVM_FLAGS, '-cp', this.#classPath, TOOLS[tool]], ...where, ...args],
+      { input },
+    );
   }
 }

@@ -4,6 +4,9 @@ import { type Retirement, retiredFolder } from './file-names.ts';
 import type { LogReporter } from './log-reporter.ts';
 import { SerialLane } from './serial-lane.ts';
 
+/** The thread pool also serves the writes of all logs. They must not wait behind thousands of renames. */
+const RENAMES_AT_A_TIME = 4;
+
 /** Partition folders that are being deleted. They are first renamed and later removed. */
 export class RetiredFolders {
   readonly #directory: string;
@@ -11,6 +14,8 @@ export class RetiredFolders {
   readonly #reporter: LogReporter;
   /** Removes one folder at a time. */
   readonly #removals = new SerialLane();
+  readonly #renames = Array.from({ length: RENAMES_AT_A_TIME }, () => new SerialLane());
+  #renameCount = 0;
   /** The folders of damaged logs that are kept for now, by name. */
   readonly #damaged = new Map<string, PartitionId>();
 
@@ -31,7 +36,12 @@ export class RetiredFolders {
   }
 
   /** Renames a folder, and returns whether it did. The caller makes the new name durable. */
-  async retire(name: string, topicId: TopicId, as: Retirement): Promise<boolean> {
+  retire(name: string, topicId: TopicId, as: Retirement): Promise<boolean> {
+    const lane = this.#renames[this.#renameCount++ % RENAMES_AT_A_TIME]!;
+    return lane.run(() => this.#rename(name, topicId, as));
+  }
+
+  async #rename(name: string, topicId: TopicId, as: Retirement): Promise<boolean> {
     const from = `${this.#directory}/${name}`;
     const retired = retiredFolder(name, topicId, as);
     const to = `${this.#directory}/${retired}`;

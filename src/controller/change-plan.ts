@@ -84,14 +84,22 @@ export function newPartitions(
   firstIndex: number,
   placed: readonly (readonly NodeId[])[],
 ): PartitionRecord[] {
+  const active = new Set([...brokers.values()].filter(isActive).map(({ nodeId }) => nodeId));
+  const leaderEpoch = firstLeaderEpoch(topics.get(topicId));
   return placed.map((replicas, i) => {
-    const isr = replicas.filter((node) => isActive(brokers.get(node)));
+    const isr = replicas.filter((node) => active.has(node));
     assert(isr.length > 0, 'a new partition has a replica in service');
     return {
-      ...{ type: 'partition', topicId, index: firstIndex + i, replicas, isr },
-      ...{ eligible: [], adding: [], removing: [] },
+      type: 'partition',
+      topicId,
+      index: firstIndex + i,
+      replicas,
+      isr,
+      eligible: [],
+      adding: [],
+      removing: [],
       leader: isr[0]!,
-      leaderEpoch: firstLeaderEpoch(topics.get(topicId)),
+      leaderEpoch,
       partitionEpoch: 0,
     };
   });

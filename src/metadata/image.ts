@@ -188,13 +188,17 @@ export function replayAll(
       levelOf(record) <= level,
       'a record can be read by every node that may be in the cluster',
     );
-    image = { ...image, ...changes(image, record, position, copies), position: position + 1 };
+    const changed = changes(image, record, position, copies);
+    if (changed !== IN_PLACE) image = { ...image, ...changed, position: position + 1 };
   }
   return image;
 }
 
 /** The lists that one call of `replayAll` has made. No caller has seen them, so they may still change. */
 type PartitionCopies = Set<readonly PartitionImage[]>;
+
+/** The record has changed only such a list, which the image has already. */
+const IN_PLACE: Partial<MetadataImage> = {};
 
 function ownPartitions({ partitions }: TopicImage, copies: PartitionCopies): PartitionImage[] {
   const own = copies.has(partitions) ? (partitions as PartitionImage[]) : [...partitions];
@@ -345,10 +349,12 @@ function withPartition(
   const topic = knownTopic(image, record.topicId);
   assert(record.index === topic.partitions.length, 'partitions are added in order of their index');
   assert(record.replicas.length > 0, 'a partition has a replica');
-  const { type: _, topicId: __, index: ___, ...described } = record;
+  const { replicas, isr, eligible, adding, removing, leader, leaderEpoch, partitionEpoch } = record;
   const partitions = ownPartitions(topic, copies);
-  partitions.push(checked(described));
-  return changedTopic(image, { ...topic, partitions });
+  partitions.push(
+    checked({ replicas, isr, eligible, adding, removing, leader, leaderEpoch, partitionEpoch }),
+  );
+  return partitions === topic.partitions ? IN_PLACE : changedTopic(image, { ...topic, partitions });
 }
 
 function withPartitionChange(
@@ -368,11 +374,9 @@ function withPartitionChange(
   const { isr, eligible, leader, leaderEpoch, partitionEpoch } = record;
   const { replicas, adding, removing } = record.assignment ?? before;
   const partitions = ownPartitions(topic, copies);
-  partitions[record.index] = checked({
-    ...{ replicas, isr, eligible, adding, removing },
-    ...{ leader, leaderEpoch, partitionEpoch },
-  });
-  return changedTopic(image, { ...topic, partitions });
+  const after = { replicas, isr, eligible, adding, removing, leader, leaderEpoch, partitionEpoch };
+  partitions[record.index] = checked(after);
+  return partitions === topic.partitions ? IN_PLACE : changedTopic(image, { ...topic, partitions });
 }
 
 function withTopicConfig(image: MetadataImage, record: TopicConfigRecord): Partial<MetadataImage> {

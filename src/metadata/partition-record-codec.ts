@@ -29,17 +29,25 @@ export function writePartition(out: ByteWriter, record: PartitionRecord): void {
   writeNodes(out, record.removing);
 }
 
+// Hot path: one entry may have 10,000 of these records, and spreads take several times as long.
 export function readPartition(reader: ByteReader, version: number): PartitionRecord {
-  const key = readKey(reader);
+  const { topicId, index } = readKey(reader);
   const replicas = readNodes(reader);
-  const leadership = readLeadership(reader);
+  const { isr, leader, leaderEpoch, partitionEpoch } = readLeadership(reader);
   const record: PartitionRecord = {
-    ...{ type: 'partition', ...key, replicas, ...leadership },
+    type: 'partition',
+    topicId,
+    index,
+    replicas,
+    isr,
+    leader,
+    leaderEpoch,
+    partitionEpoch,
     eligible: version === 1 ? [] : readNodes(reader),
     adding: version === 1 ? [] : readNodes(reader),
     removing: version === 1 ? [] : readNodes(reader),
   };
-  if (!leadership.isr.every((node) => replicas.includes(node))) {
+  if (!isr.every((node) => replicas.includes(node))) {
     throw new CorruptError('a partition has in-sync replicas that are not its replicas');
   }
   checkVersion(version, partitionVersion(record));
@@ -60,8 +68,16 @@ export function writePartitionChange(out: ByteWriter, record: PartitionChangeRec
 }
 
 export function readPartitionChange(reader: ByteReader, version: number): PartitionChangeRecord {
+  const { topicId, index } = readKey(reader);
+  const { isr, leader, leaderEpoch, partitionEpoch } = readLeadership(reader);
   const record: PartitionChangeRecord = {
-    ...{ type: 'partition-change', ...readKey(reader), ...readLeadership(reader) },
+    type: 'partition-change',
+    topicId,
+    index,
+    isr,
+    leader,
+    leaderEpoch,
+    partitionEpoch,
     eligible: version === 1 ? [] : readNodes(reader),
     ...(version === 1 ? {} : readAssignment(reader)),
   };

@@ -14,10 +14,19 @@ const TOPIC_ID_BYTES = 22;
 /** Means "no leader" or "no value". */
 export const NONE = -1;
 
+/** Most records are of the same topic as the one before. */
+let lastId: TopicId | undefined;
+
 export function readTopicId(reader: ByteReader): TopicId {
-  const text = reader.utf8(TOPIC_ID_BYTES);
+  const { bytes } = reader;
+  const start = reader.skip(TOPIC_ID_BYTES);
+  let same = 0;
+  while (same < TOPIC_ID_BYTES && bytes[start + same] === lastId?.charCodeAt(same)) same++;
+  if (same === TOPIC_ID_BYTES) return lastId!;
+  const text = String.fromCharCode(...bytes.subarray(start, start + TOPIC_ID_BYTES));
   if (!/^[A-Za-z0-9_-]{22}$/.test(text)) throw new CorruptError('a topic id is not base64url');
-  return topicId(text);
+  lastId = topicId(text);
+  return lastId;
 }
 
 export function readBrokerEpoch(reader: ByteReader): BrokerEpoch {

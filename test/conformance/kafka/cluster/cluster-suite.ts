@@ -100,7 +100,7 @@ export const clusterSuite: Suite<Prepared> = {
       match(described, /DYNAMIC_DEFAULT_BROKER_CONFIG:log.retention.ms=86400001/);
       match(described, new RegExp(`DYNAMIC_BROKER_CONFIG:${rate}`));
     },
-    'kafka-reassign-partitions moves a partition, and says why it cannot throttle': async ({
+    'kafka-reassign-partitions moves a partition with a throttle': async ({
       cluster,
       client,
       tools,

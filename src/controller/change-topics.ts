@@ -113,6 +113,11 @@ export function alterTopicConfigs(
       const detail = `${name} needs cleanup.policy=compact: any other would delete consumer groups`;
       return refuse('INVALID_CONFIG', detail);
     }
+    const durability = wanted.get('durability');
+    if (name === GROUPS_TOPIC && durability !== undefined && durability !== 'durable') {
+      const detail = `${name} needs durability=durable: otherwise a power cut would lose committed offsets`;
+      return refuse('INVALID_CONFIG', detail);
+    }
     const tooEarly = checkOlderNodes(wanted, plan.image);
     if (tooEarly !== null) return tooEarly;
     return [...wanted]

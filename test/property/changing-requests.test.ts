@@ -273,7 +273,7 @@ test('whatever clients ask to change, the node goes on, and has the same after a
   );
   const numRuns = 40;
   await fc.assert(check, { numRuns });
-  expect(changes).toBeGreaterThan(4 * numRuns);
+  expect(changes).toBeGreaterThan(3 * numRuns);
 });
 
 test('whichever settings of a topic cannot be read, its records stay, and it can be mended', async () => {

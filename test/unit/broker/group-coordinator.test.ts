@@ -46,6 +46,9 @@ test('nobody else writes to it, nor changes what groups are found by', async () 
   const changes = [{ name, set: { 'cleanup.policy': 'delete' } }];
   const [altered] = await world.run(broker.alterTopicConfigs(changes, false));
   expect(altered.error?.detail).toContain('needs cleanup.policy=compact');
+  const lax = [{ name, set: { durability: 'replicated' } }];
+  const [refused] = await world.run(broker.alterTopicConfigs(lax, false));
+  expect(refused.error?.detail).toContain('needs durability=durable');
 });
 
 test('an id that cannot be is refused with what would be right', async () => {

@@ -71,14 +71,16 @@ export const pauseLoads: Readonly<Record<string, PauseLoad>> = {
       async ({ client }) =>
       async () => {
         await client.admin().createTopic({ name: topic, partitionCount: 10_000 }, PATIENTLY);
-        const ends = range(10_000).map((partition) => ({
-          topic,
-          partition,
-          at: 'latest' as const,
-        }));
-        await until('served', async () =>
-          (await client.admin().listOffsets(ends, PATIENTLY)).every(({ error }) => !error),
-        );
+        for (let from = 0; from < 10_000; from += 500) {
+          const ends = range(500).map((at) => ({
+            topic,
+            partition: from + at,
+            at: 'latest' as const,
+          }));
+          await until('served', async () =>
+            (await client.admin().listOffsets(ends, PATIENTLY)).every(({ error }) => !error),
+          );
+        }
       },
   },
 
@@ -101,11 +103,11 @@ export const pauseLoads: Readonly<Record<string, PauseLoad>> = {
 
   /** Makes every node take two snapshots of the metadata of 100,000 partitions. */
   snapshot: {
-    settings: ['metadata.snapshot.interval.entries=500'],
+    settings: ['metadata.snapshot.interval.entries=50'],
     async prepare({ client }) {
       await createTopics(client, 10_000, 10);
       return async () => {
-        for (const at of range(1_000))
+        for (const at of range(100))
           await alter(client, 'load-0', { 'retention.ms': `${1e9 + at}` });
       };
     },

@@ -48,8 +48,9 @@ export interface CompactionResult {
 
 /** The size of one read, small enough not to delay other work for long. */
 const CHUNK_BYTES = 256 * 1024;
-/** Some milliseconds of work. A chunk of compressed batches may hold many more. */
-const RECORDS_PER_TURN = 5_000;
+/** A chunk of compressed batches may hold work for much longer, and so may the first keys of a large map. */
+const TURN_MS = 10;
+const RECORDS_PER_LOOK = 256;
 /** Indexes store relative offsets and positions in 32 bits. */
 const MAX_INT32 = 2 ** 31 - 1;
 /** "For ever" in a batch: the times of its records are relative to it, and must fit. */
@@ -77,6 +78,7 @@ export class CompactionPass {
   readonly #config: TopicLogConfig;
   readonly #means: CleaningMeans;
   readonly #generation: number;
+  #turnBeganMs = 0;
   #readBytes = 0;
   #writtenBytes = 0;
 
@@ -137,13 +139,37 @@ export class CompactionPass {
       if (segment.endOffset <= firstDirtyOffset) continue;
       if (segment.baseOffset >= wantedEnd || this.#isOver) break;
       let fullAt: Offset | null = null;
-      await this.#read(segment, (batch) => {
-        fullAt = addKeys(map, batch, firstDirtyOffset);
+      await this.#read(segment, async (batch) => {
+        fullAt = await this.#addKeys(map, batch, firstDirtyOffset);
         return fullAt === null;
       });
       if (fullAt !== null) return fullAt;
     }
     return wantedEnd;
+  }
+
+  /**
+   * Adds the keys of a batch from `from` on. Returns the offset of the first record for which there is
+   * no room; `null` if there is for all. Throws `CorruptError`.
+   */
+  async #addKeys(map: OffsetMap, batch: BatchView, from: Offset): Promise<Offset | null> {
+    // A transaction may be aborted, and then its records supersede nothing.
+    if (batch.isControl || batch.isTransactional) return null;
+    const cursor = new RecordCursor(batch, { maxDecompressedBytes: MAX_DECOMPRESSED_BYTES });
+    for (let count = 1; cursor.advance(); count++) {
+      const { offset: at, key } = cursor;
+      if (key !== null && at >= from && !map.put(key, at)) return at;
+      if (count % RECORDS_PER_LOOK === 0) await this.#shareTurn();
+    }
+    return null;
+  }
+
+  /** Lets other work run if this turn of the event loop is used up. */
+  async #shareTurn(): Promise<void> {
+    const { clock } = this.#shared;
+    if (clock.monotonicMs() - this.#turnBeganMs < TURN_MS) return;
+    await this.#means.pace(0);
+    this.#turnBeganMs = clock.monotonicMs();
   }
 
   /** Returns whether all segments up to `endOffset` are compacted. */
@@ -197,10 +223,10 @@ export class CompactionPass {
    */
   async #read(
     segment: Segment,
-    take: (batch: BatchView) => boolean,
+    take: (batch: BatchView) => boolean | Promise<boolean>,
     afterChunk: () => Promise<void> = async () => {},
   ): Promise<void> {
-    const { readers } = this.#shared;
+    const { readers, clock } = this.#shared;
     // Retention may have deleted the segment meanwhile.
     if (this.#isOver || !this.#state.segments.includes(segment)) return;
     await readers.use(segment, this.#config.indexIntervalBytes, async ({ file }) => {
@@ -208,17 +234,14 @@ export class CompactionPass {
       const range = { from: 0, to, nextOffset, endOffset, epochs: this.#state.epochs };
       const survey = new SegmentSurvey(file, range, CHUNK_BYTES);
       let position = 0;
-      let records = 0;
       let hasMore = true;
       while (hasMore && !this.#isOver) {
         hasMore = await survey.fill();
         if (this.#isOver) return;
+        this.#turnBeganMs = clock.monotonicMs();
         for (let batch = hasMore ? survey.next() : null; batch !== null; batch = survey.next()) {
-          if (!take(batch)) return;
-          records += batch.recordCount;
-          if (records < RECORDS_PER_TURN) continue;
-          records = 0;
-          await this.#means.pace(0);
+          if (!(await take(batch))) return;
+          await this.#shareTurn();
           if (this.#isOver) return;
         }
         const [damage] = survey.damages;
@@ -319,21 +342,6 @@ export class CompactionPass {
       await this.#shared.files.removeFile(`${this.#folder}/${temporaryName(segment.baseOffset)}`);
     });
   }
-}
-
-/**
- * Adds the keys of a batch from `from` on. Returns the offset of the first record for which there is
- * no room; `null` if there is for all. Throws `CorruptError`.
- */
-function addKeys(map: OffsetMap, batch: BatchView, from: Offset): Offset | null {
-  // A transaction may be aborted, and then its records supersede nothing.
-  if (batch.isControl || batch.isTransactional) return null;
-  const cursor = new RecordCursor(batch, { maxDecompressedBytes: MAX_DECOMPRESSED_BYTES });
-  while (cursor.advance()) {
-    const { offset: at, key } = cursor;
-    if (key !== null && at >= from && !map.put(key, at)) return at;
-  }
-  return null;
 }
 
 function rememberedBatches({ producers }: LogState): Set<number> {

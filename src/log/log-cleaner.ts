@@ -27,6 +27,8 @@ export interface CleanerPorts {
 const CLOCK_TOLERANCE_MS = 60_000;
 /** A log that could not be compacted is left alone for so long. */
 const FAILED_MS = 10 * 60_000;
+/** Some milliseconds of work. A look at a log that is not compacted waits for nothing. */
+const LOOKS_PER_TURN = 2_000;
 
 type CleanerSettings = Pick<
   LogConfig,
@@ -143,7 +145,8 @@ export class LogCleaner<Log extends Cleanable> {
   ): Promise<{ readonly log: Log; readonly dirty: DirtyPart } | null> {
     let dirtiest: { readonly log: Log; readonly dirty: DirtyPart } | null = null;
     let maxDirtyRatio = 0;
-    for (const log of [...this.#logs()]) {
+    for (const [at, log] of [...this.#logs()].entries()) {
+      if ((at + 1) % LOOKS_PER_TURN === 0) await this.#pause(0);
       if (this.#isStopped) return null;
       const { monotonicMs } = this.#now();
       if ((this.#failedUntil.get(log) ?? 0) > monotonicMs) continue;

@@ -657,11 +657,11 @@ export class Log implements Flushable, Markable, HandleHolder, JournalUser {
       const detail = 'the data directory is out of service; the log of the broker says why';
       return { ok: false, row: Errors.KAFKA_STORAGE_ERROR, detail };
     }
+    if (this.#corrupt === null && !this.#isClosed) return null;
     const name = partitionName(this.topicPartition);
     if (this.#corrupt !== null) {
       return { ok: false, row, detail: `${name} is damaged; the log of the broker says where` };
     }
-    if (!this.#isClosed) return null;
     return { ok: false, row: Errors.KAFKA_STORAGE_ERROR, detail: `the log of ${name} is closed` };
   }
 }

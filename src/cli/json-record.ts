@@ -1,6 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import type { OutgoingHeader, ProducerRecord } from '../client/main.ts';
 import { LineError } from './keyed-line.ts';
+import { parseTime } from './start-position.ts';
 
 /** A record without the place where it goes. */
 type PlacelessRecord = Omit<ProducerRecord<Uint8Array, Uint8Array>, 'topic' | 'partition'>;
@@ -13,22 +14,19 @@ const HEADER_FIELDS = new Set(['key', 'value', 'valueBase64']);
 
 /**
  * Reads a record as `recordFields` writes it for `varve consume --format json`. Only `value` must be there; `null` is a tombstone.
+ * It also takes what people type: any JSON as a key or value, headers as an object, and a time as text.
  * Throws `LineError` for everything that would be lost or changed on the way.
  */
 export function parseJsonRecord(line: Uint8Array): PlacelessRecord {
   const fields = objectOf(parseJson(line), RECORD_FIELDS);
   const { timestamp, headers = [] } = fields;
-  if (!Array.isArray(headers)) throw new LineError('has headers that are no list');
-  if (timestamp !== undefined && !(Number.isSafeInteger(timestamp) && Number(timestamp) >= 0)) {
-    throw new LineError('has a timestamp that is no whole number of ms since 1970');
-  }
   const value = bytesOf(fields, 'value');
   if (value === undefined) throw new LineError('has no value; null deletes the key');
   return {
     key: bytesOf(fields, 'key') ?? null,
     value,
-    headers: headers.map(headerOf),
-    ...(timestamp === undefined ? {} : { timestampMs: Number(timestamp) }),
+    headers: headersOf(headers),
+    ...(timestamp === undefined ? {} : { timestampMs: timeOf(timestamp) }),
   };
 }
 
@@ -36,10 +34,38 @@ function parseJson(line: Uint8Array): unknown {
   if (!isUtf8(line)) throw new LineError('is not UTF-8');
   const text = Buffer.from(line.buffer, line.byteOffset, line.length).toString();
   try {
-    return JSON.parse(text);
+    return JSON.parse(text, INEXACT.test(text) ? keepDigits : undefined);
   } catch (error) {
     throw new LineError(`is not JSON: ${(error as Error).message}`, { cause: error });
   }
+}
+
+/** A number that may come out with other digits than it went in. */
+const INEXACT = /\d{16}|\d[.eE]|-0/;
+
+/** Keeps each number as it was written. */
+function keepDigits(_key: string, value: unknown, context?: { readonly source: string }): unknown {
+  const isChanged = typeof value === 'number' && `${value}` !== context!.source;
+  return isChanged ? Reflect.get(JSON, 'rawJSON')(context!.source) : value;
+}
+
+function timeOf(json: unknown): number {
+  const timestampMs =
+    typeof json === 'string'
+      ? parseTime(json.length === 10 ? `${json}T00:00:00Z` : json)?.timestampMs
+      : JSON.parse(JSON.stringify(json));
+  if (Number.isSafeInteger(timestampMs) && timestampMs >= 0) return timestampMs;
+  throw new LineError(
+    'has a timestamp that is no whole number of ms since 1970, and no time such as "2026-01-31T12:00:00Z"',
+  );
+}
+
+function headersOf(json: unknown): OutgoingHeader[] {
+  if (Array.isArray(json)) return json.map(headerOf);
+  if (typeof json !== 'object' || json === null || Object.getPrototypeOf(json) === null) {
+    throw new LineError('has headers that are no object such as {"h":"v"}, and no list');
+  }
+  return Object.entries(json).map(([key, value]) => headerOf({ key, value }));
 }
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -51,7 +77,9 @@ function objectOf(json: unknown, known: ReadonlySet<string>): Fields {
   const unknown = Object.keys(json).find((name) => !known.has(name));
   if (unknown === undefined) return json as Fields;
   const names = [...known].join(', ');
-  throw new LineError(`has the unknown field ${JSON.stringify(unknown)}; known are ${names}`);
+  throw new LineError(
+    `has the unknown field ${JSON.stringify(unknown)}; known are ${names}${known === RECORD_FIELDS ? '; without --format json each line is a value' : ''}`,
+  );
 }
 
 function headerOf(json: unknown): OutgoingHeader {
@@ -62,15 +90,15 @@ function headerOf(json: unknown): OutgoingHeader {
   throw new LineError('has a header that is not like {"key":"h","value":"v"}');
 }
 
-/** The bytes of a text, or of base64 under the other name; `undefined` if neither is there. */
+/** The bytes of a text, of any other JSON, or of base64 under the other name; `undefined` if neither is there. */
 function bytesOf(fields: Fields, name: 'key' | 'value'): Uint8Array | null | undefined {
   const text = fields[name];
   const base64 = fields[`${name}Base64`];
   if (base64 === undefined) {
     if (text === undefined || text === null) return text;
-    // Half of a pair of surrogates has no UTF-8.
-    if (typeof text === 'string' && text.isWellFormed()) return Buffer.from(text);
-    throw new LineError(`has a ${name} that is neither text nor null; write JSON in quotes`);
+    if (typeof text !== 'string') return Buffer.from(JSON.stringify(text));
+    if (text.isWellFormed()) return Buffer.from(text);
+    throw new LineError(`has a ${name} with half of a surrogate pair, which UTF-8 cannot express`);
   }
   if (text !== undefined) throw new LineError(`has both ${name} and ${name}Base64`);
   const bytes = typeof base64 === 'string' ? Buffer.from(base64, 'base64') : undefined;

@@ -231,7 +231,8 @@ function addProduce(program: Command, context: CommandContext): void {
 
 const PRODUCE_JSON_HELP =
   'With --format json a line is {"key","value","headers","timestamp"}; only the value must be there, and null\n' +
-  'deletes the key. What consume --format json prints can be written to another topic.';
+  'deletes the key. A key or value that is no text is stored as its JSON. Headers may be an object, and the\n' +
+  'timestamp a time such as 2026-01-31T12:00:00Z. What consume --format json prints can be written to another topic.';
 
 function addConsume(program: Command, context: CommandContext): void {
   const command = program

@@ -46,7 +46,8 @@ function safe<T>(value: number, make: (value: number) => T): T | undefined {
 const rfc3339 =
   /^(\d{4})-(\d\d)-(\d\d)[Tt ](\d\d:\d\d:\d\d)(\.\d+)?([Zz]|[+-](?:[01]\d|2[0-3]):[0-5]\d)$/;
 
-function parseTime(text: string): StartPosition | undefined {
+/** Reads a time as RFC 3339 has it. */
+export function parseTime(text: string): { readonly timestampMs: number } | undefined {
   const match = rfc3339.exec(text);
   if (match === null) return undefined;
   const [, year, month, day, time, fraction = '', zone] = match;

@@ -32,6 +32,10 @@ export interface PartitionOffset extends TopicPartition {
   /** Time of the record at `offset`; -1 for earliest and latest. */
   readonly timestampMs: number;
   readonly leaderEpoch: number;
+  /** With `earliest`: compaction has dropped no tombstone from this offset on. 0 if the broker is too old to tell. */
+  readonly tombstonesFrom: number;
+  /** With `earliest`: compaction has left one record for each key before this offset. 0 likewise. */
+  readonly compactedTo: number;
 }
 
 /** What `Admin` tells of topics, for the parts that it is made of. */

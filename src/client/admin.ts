@@ -20,7 +20,7 @@ import type {
 } from './admin-calls.ts';
 import type { BrokerChannels } from './broker-channels.ts';
 import type { ClientEnv } from './client-env.ts';
-import type { TopicChoice } from './consumer-options.ts';
+import { chosenOf, type TopicChoice } from './consumer-options.ts';
 import { argumentError, errorOfMessage, VarveError } from './errors.ts';
 import {
   GroupAdmin,
@@ -30,7 +30,7 @@ import {
   type ResetOffset,
 } from './group-admin.ts';
 import type { LeaderCalls, Waited } from './leader-calls.ts';
-import { onlyKnown, topicName } from './options.ts';
+import { onlyKnown, topicName, type UnknownOptions } from './options.ts';
 
 /** A topic to make; what is not given is the broker's default. */
 export interface TopicSpec {
@@ -152,9 +152,17 @@ export class Admin {
   readonly #channels: BrokerChannels;
   readonly #leaders: LeaderCalls;
   readonly #groups: GroupAdmin;
+  readonly #unknown: UnknownOptions | undefined;
 
   /** @param timeoutMs for calls that give none */
-  constructor(timeoutMs: number, env: ClientEnv, channels: BrokerChannels, leaders: LeaderCalls) {
+  constructor(
+    timeoutMs: number,
+    env: ClientEnv,
+    channels: BrokerChannels,
+    leaders: LeaderCalls,
+    unknown?: UnknownOptions,
+  ) {
+    this.#unknown = unknown;
     this.#timeoutMs = timeoutMs;
     this.#channels = channels;
     this.#leaders = leaders;
@@ -165,6 +173,7 @@ export class Admin {
     topics: readonly TopicSpec[],
     options: CallOptions & ValidateOption = {},
   ): Promise<Outcome<CreatedTopic>[]> {
+    this.#check('createTopics', options, 'validateOnly');
     for (const topic of topics) onlyKnown('a new topic', topic, topicNames);
     const request = {
       topics: topics.map(({ name, partitionCount = 0, replicationFactor = 0, configs = {} }) => ({
@@ -190,6 +199,7 @@ export class Admin {
     names: readonly string[],
     options: CallOptions = {},
   ): Promise<Outcome<{ readonly name: string }>[]> {
+    this.#check('deleteTopics', options);
     const request = { names: names.map(topicName) };
     const answer = await this.#call(adminMethods.deleteTopics, request, options);
     return answer.topics.map((topic) => outcome(topic, `topic ${topic.name}`));
@@ -201,6 +211,7 @@ export class Admin {
 
   /** All topics, sorted by name. */
   async listTopics(options: CallOptions = {}): Promise<readonly TopicListing[]> {
+    this.#check('listTopics', options);
     return (await this.#call(adminMethods.listTopics, {}, options)).topics;
   }
 
@@ -209,6 +220,7 @@ export class Admin {
     names: readonly string[],
     options: CallOptions = {},
   ): Promise<Outcome<TopicDescription>[]> {
+    this.#check('describeTopics', options);
     const request = { names: names.map(topicName) };
     const answer = await this.#call(adminMethods.describeTopics, request, options);
     return answer.topics.map((topic) => outcome(topic, `topic ${topic.name}`));
@@ -222,6 +234,7 @@ export class Admin {
     topics: readonly { readonly name: string; readonly totalCount: number }[],
     options: CallOptions & ValidateOption = {},
   ): Promise<Outcome<{ readonly name: string }>[]> {
+    this.#check('createPartitions', options, 'validateOnly');
     const request = { topics, validateOnly: options.validateOnly ?? false };
     const answer = await this.#call(adminMethods.createPartitions, request, options);
     return answer.topics.map((topic) => outcome(topic, `topic ${topic.name}`));
@@ -231,6 +244,7 @@ export class Admin {
     topics: readonly string[],
     options: CallOptions = {},
   ): Promise<Outcome<TopicConfigs>[]> {
+    this.#check('describeConfigs', options);
     const request = { topics: topics.map(topicName) };
     const answer = await this.#call(adminMethods.describeConfigs, request, options);
     return answer.topics.map((topic) =>
@@ -240,6 +254,7 @@ export class Admin {
 
   /** The settings of the broker that answers, the first one that the client was given if it is there. */
   async describeBrokerConfigs(options: CallOptions = {}): Promise<BrokerConfigs> {
+    this.#check('describeBrokerConfigs', options);
     const answer = await this.#call(adminMethods.describeBrokerConfigs, {}, options);
     return { nodeId: answer.nodeId, entries: answer.entries.map(configEntry) };
   }
@@ -252,6 +267,7 @@ export class Admin {
     changes: Omit<ConfigChanges, 'name'> & { readonly nodeId?: number | undefined },
     options: CallOptions & ValidateOption = {},
   ): Promise<void> {
+    this.#check('alterBrokerConfigs', options, 'validateOnly');
     onlyKnown('a change of settings', changes, { nodeId: true, set: true, unset: true });
     const { nodeId, set = {}, unset = [] } = changes;
     const request = {
@@ -266,6 +282,9 @@ export class Admin {
     topics: readonly ConfigChanges[],
     options: CallOptions & ValidateOption = {},
   ): Promise<Outcome<{ readonly name: string }>[]> {
+    this.#check('alterConfigs', options, 'validateOnly');
+    for (const changes of topics)
+      this.#unknown?.check('a change of settings', changes, { name: true, set: true, unset: true });
     const request = {
       topics: topics.map(({ name, set = {}, unset = [] }) => ({ name, set: asText(set), unset })),
       validateOnly: options.validateOnly ?? false,
@@ -279,6 +298,7 @@ export class Admin {
     partitions: readonly (TopicPartition & { readonly at: OffsetSpec })[],
     options: CallOptions & { readonly isolation?: 'read_uncommitted' | 'read_committed' } = {},
   ): Promise<Outcome<PartitionOffset>[]> {
+    this.#check('listOffsets', options, 'isolation');
     const asked = partitions.map(({ topic, partition, at }) => ({
       topic: topicName(topic),
       partition,
@@ -298,11 +318,21 @@ export class Admin {
     if (VarveError.is(first) && answers.every((answer) => VarveError.is(answer))) throw first;
     return answers.map((answer, at) => {
       const { topic, partition } = asked[at]!;
-      if (!VarveError.is(answer)) return outcome(answer, `${topic}-${partition}`);
+      if (!VarveError.is(answer))
+        return outcome({ tombstonesFrom: 0, compactedTo: 0, ...answer }, `${topic}-${partition}`);
       const error = new VarveError(answer.code, `${topic}-${partition}: ${answer.message}`, {
         ...{ cause: answer, retriable: true },
       });
-      return { topic, partition, offset: -1, timestampMs: -1, leaderEpoch: -1, error };
+      return {
+        topic,
+        partition,
+        offset: -1,
+        timestampMs: -1,
+        leaderEpoch: -1,
+        tombstonesFrom: 0,
+        compactedTo: 0,
+        error,
+      };
     });
   }
 
@@ -314,6 +344,7 @@ export class Admin {
     partitions: readonly (TopicPartition & { readonly beforeOffset: number })[],
     options: CallOptions = {},
   ): Promise<Outcome<TopicPartition & { readonly logStartOffset: number }>[]> {
+    this.#check('deleteRecords', options);
     const answers = await this.#callLeaders(
       adminMethods.deleteRecords,
       partitions,
@@ -324,11 +355,13 @@ export class Admin {
   }
 
   describeCluster(options: CallOptions = {}): Promise<ClusterDescription> {
+    this.#check('describeCluster', options);
     return this.#call(adminMethods.describeCluster, {}, options);
   }
 
   /** Whichever broker is asked, the leader of the quorum answers, if there is one. */
   async describeQuorum(options: CallOptions = {}): Promise<QuorumDescription> {
+    this.#check('describeQuorum', options);
     const answer = await this.#call(adminMethods.describeQuorum, {}, options);
     const members = answer.members.map(
       ({ voter, ...member }): QuorumMember => ({ ...member, role: voter ? 'voter' : 'observer' }),
@@ -341,6 +374,7 @@ export class Admin {
    * a while. Nothing happens if it is a voter.
    */
   async addVoter(nodeId: number, options: CallOptions = {}): Promise<void> {
+    this.#check('addVoter', options);
     await this.#call(adminMethods.addVoter, { nodeId: checkedNodeId(nodeId) }, options);
   }
 
@@ -354,12 +388,14 @@ export class Admin {
     nodeId: number,
     options: CallOptions & { readonly force?: boolean } = {},
   ): Promise<void> {
+    this.#check('removeVoter', options, 'force');
     const request = { nodeId: checkedNodeId(nodeId), force: options.force ?? false };
     await this.#call(adminMethods.removeVoter, request, options);
   }
 
   /** Makes another voter the leader of the quorum. Nothing happens if it is. */
   async transferLeadership(nodeId: number, options: CallOptions = {}): Promise<void> {
+    this.#check('transferLeadership', options);
     await this.#call(adminMethods.transferLeadership, { nodeId: checkedNodeId(nodeId) }, options);
   }
 
@@ -368,6 +404,7 @@ export class Admin {
    * Refused while the broker is in service, or has records that no other one has.
    */
   async replaceBroker(nodeId: number, options: CallOptions = {}): Promise<void> {
+    this.#check('replaceBroker', options);
     await this.#call(adminMethods.replaceBroker, { nodeId: checkedNodeId(nodeId) }, options);
   }
 
@@ -379,6 +416,7 @@ export class Admin {
   async upgradeCluster(
     options: CallOptions & { readonly validateOnly?: boolean } = {},
   ): Promise<UpgradedCluster> {
+    this.#check('upgradeCluster', options, 'validateOnly');
     const request = { validateOnly: options.validateOnly ?? false };
     return await this.#call(adminMethods.upgradeCluster, request, options);
   }
@@ -388,9 +426,16 @@ export class Admin {
    * and `removingIds` what is under way.
    */
   async reassignPartitions(
-    { partitions = [], topics = [], drainedIds = [] }: ReassignmentRequest,
+    moves: ReassignmentRequest,
     options: CallOptions & ValidateOption = {},
   ): Promise<Outcome<TopicPartition & { readonly replicaIds: readonly number[] }>[]> {
+    this.#check('reassignPartitions', options, 'validateOnly');
+    this.#unknown?.check('a reassignment', moves, {
+      partitions: true,
+      topics: true,
+      drainedIds: true,
+    });
+    const { partitions = [], topics = [], drainedIds = [] } = moves;
     const { validateOnly = false } = options;
     const request = { partitions, topics, drainedIds: drainedIds.map(checkedNodeId), validateOnly };
     const answer = await this.#call(adminMethods.reassignPartitions, request, options);
@@ -405,6 +450,7 @@ export class Admin {
     partitions: readonly TopicPartition[],
     options: CallOptions = {},
   ): Promise<Outcome<Omit<PartitionReplicas, 'error'>>[]> {
+    this.#check('describeReplicas', options);
     const answers = await this.#callLeaders(
       adminMethods.describeReplicas,
       partitions,
@@ -424,6 +470,7 @@ export class Admin {
     partitions: readonly TopicPartition[] = [],
     options: CallOptions & { readonly unclean?: boolean } = {},
   ): Promise<Outcome<TopicPartition & { readonly leaderId: number }>[]> {
+    this.#check('electLeaders', options, 'unclean');
     const request = { partitions, unclean: options.unclean ?? false };
     const answer = await this.#call(adminMethods.electLeaders, request, options);
     return answer.partitions.map((one) => outcome(one, subjectOf(one)));
@@ -431,6 +478,7 @@ export class Admin {
 
   /** Forgets a broker that is stopped for good and holds no partition. */
   async unregisterBroker(nodeId: number, options: CallOptions = {}): Promise<void> {
+    this.#check('unregisterBroker', options);
     await this.#call(adminMethods.unregisterBroker, { nodeId: checkedNodeId(nodeId) }, options);
   }
 
@@ -444,6 +492,7 @@ export class Admin {
     { topic, partition }: TopicPartition,
     options: CallOptions & ValidateOption = {},
   ): Promise<{ readonly replicaIds: readonly number[]; readonly lostIds: readonly number[] }> {
+    this.#check('beginPartitionAnew', options, 'validateOnly');
     const { validateOnly = false } = options;
     const request = { topic: topicName(topic), partition, validateOnly };
     return this.#call(adminMethods.beginPartitionAnew, request, options);
@@ -451,11 +500,13 @@ export class Admin {
 
   /** The consumer groups of all brokers that answer. Fails if none does. */
   listGroups(options: CallOptions = {}): Promise<GroupList> {
+    this.#check('listGroups', options);
     return this.#groups.list(options);
   }
 
   /** A consumer group: who reads what, and how far. */
   describeGroup(groupId: string, options: CallOptions = {}): Promise<GroupDescription> {
+    this.#check('describeGroup', options);
     return this.#groups.describe(groupId, options);
   }
 
@@ -469,6 +520,15 @@ export class Admin {
     resets: readonly OffsetReset[],
     options: CallOptions & ValidateOption = {},
   ): Promise<Outcome<ResetOffset>[]> {
+    this.#check('resetGroupOffsets', options, 'validateOnly');
+    for (const reset of resets) {
+      this.#unknown?.check('a reset of offsets', reset, {
+        topic: true,
+        partition: true,
+        to: true,
+        metadata: true,
+      });
+    }
     return this.#groups.resetOffsets(groupId, resets, options);
   }
 
@@ -478,20 +538,33 @@ export class Admin {
     partitions: readonly TopicChoice[],
     options: CallOptions = {},
   ): Promise<Outcome<TopicPartition>[]> {
+    this.#check('deleteGroupOffsets', options);
+    for (const choice of partitions) chosenOf(choice, this.#unknown);
     return this.#groups.deleteOffsets(groupId, partitions, options);
   }
 
   /** Deletes a consumer group without members, with all that it has committed. */
   deleteGroup(groupId: string, options: CallOptions = {}): Promise<void> {
+    this.#check('deleteGroup', options);
     return this.#groups.delete(groupId, options);
   }
 
   /** The version and the limits of the broker that answers. */
   capabilities(options: CallOptions = {}): Promise<Capabilities> {
+    this.#check('capabilities', options);
     return this.#call(adminMethods.getCapabilities, {}, options);
   }
 
   /** Who leads what is learned from the first answers; what has no leader for a moment is asked for again. */
+  #check(call: string, options: CallOptions, ...more: string[]): void {
+    const names = {
+      signal: true,
+      timeoutMs: true,
+      ...Object.fromEntries(more.map((name) => [name, true])),
+    };
+    this.#unknown?.check(`\`${call}\``, options, names);
+  }
+
   #callLeaders<
     Item extends TopicPartition,
     Request,

@@ -1,10 +1,14 @@
-import { resolve } from 'node:path';
+import { constants } from 'node:buffer';
+import nodePath from 'node:path';
 import { NodeFiles } from '../env/node-files.ts';
 import { NodeStores } from '../env/node-stores.ts';
-import { FileError } from '../env/ports.ts';
-import { replaceFile } from '../env/replace-file.ts';
+import { NodeTimers } from '../env/node-timers.ts';
+import { FileError, type FileSystem } from '../env/ports.ts';
+import { warnProcess } from '../env/process-warning.ts';
+import { replaceFile, swapFile } from '../env/replace-file.ts';
 import { VarveError } from './errors.ts';
 import type { Checkpoint } from './replay.ts';
+import { revive, StateWriter } from './state-text.ts';
 
 /** A state, and the records that have led to it. */
 export interface SavedState<State> {
@@ -16,30 +20,76 @@ export interface SavedState<State> {
 export interface CheckpointStore<State> {
   /** Undefined if nothing was saved yet. */
   load(): Promise<SavedState<State> | undefined>;
-  save(saved: SavedState<State>): Promise<void>;
+  /**
+   * A projection does not change the state until this has settled.
+   *
+   * @param warn passes a line to the client's warnings
+   */
+  save(saved: SavedState<State>, warn?: (line: string) => void): Promise<void>;
   close?(): Promise<void>;
 }
 
-const textOf = <State>(saved: SavedState<State>): Uint8Array => Buffer.from(JSON.stringify(saved));
+type Encoder = (saved: SavedState<unknown>, warn?: (line: string) => void) => Promise<Uint8Array>;
+
+/** The encoder of one store, which warns at most once. */
+function stateEncoder(): Encoder {
+  const timers = new NodeTimers({ keepProcess: true });
+  let hasWarned = false;
+  return async ({ checkpoint, state }, warn = warnProcess) => {
+    const writer = new StateWriter();
+    const pieces = [Buffer.from(`{"checkpoint":${JSON.stringify(checkpoint)},"state":`)];
+    let length = 0;
+    for (const chunk of writer.chunks(state)) {
+      if (length > 0) await new Promise<void>((resolve) => timers.nextTurn(resolve));
+      pieces.push(Buffer.from(chunk));
+      length += pieces.at(-1)!.length;
+      if (length + pieces[0]!.length + TAIL.length > constants.MAX_STRING_LENGTH) throw tooLarge();
+    }
+    if (writer.change !== undefined && !hasWarned) {
+      hasWarned = true;
+      warn(writer.change);
+    }
+    return Buffer.concat([...pieces, Buffer.from(writer.hasTags ? TAIL : '}')]);
+  };
+}
+
+/** Without it a state is plain JSON, whatever keys it has. */
+const TAIL = ',"tagged":true}';
+
+const tooLarge = (): VarveError =>
+  new VarveError(
+    'SERIALIZATION_FAILED',
+    `the state takes more than ${constants.MAX_STRING_LENGTH} bytes, and could not be loaded; give the projection a \`store\` of your own`,
+  );
 
 function parsed<State>(bytes: Uint8Array, path: string): SavedState<State> {
   try {
-    const saved = JSON.parse(Buffer.from(bytes).toString()) as SavedState<State>;
+    const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString();
+    const { checkpoint, state, tagged } = JSON.parse(text);
     // The next save would overwrite a file of something else.
-    if (!Array.isArray(saved.checkpoint?.offsets)) throw new TypeError('it has no checkpoint');
-    return saved;
+    if (!Array.isArray(checkpoint?.offsets)) throw new TypeError('it has no checkpoint');
+    return { checkpoint, state: tagged === true ? revive(state) : state };
   } catch (cause) {
     const text = `${path} is no saved state; delete it to begin with the first record`;
     throw new VarveError('INVALID_ARGUMENT', text, { cause });
   }
 }
 
-/** Keeps a state as JSON in a file. */
-export function fileCheckpoints<State>(path: string): CheckpointStore<State> {
-  const files = new NodeFiles();
-  const full = resolve(path);
-  const cut = full.lastIndexOf('/');
-  const folder = full.slice(0, cut) || '/';
+/** Keeps a state as JSON in a file, with its Maps, Sets, Dates, BigInts and bytes. */
+export const fileCheckpoints = <State>(path: string): CheckpointStore<State> =>
+  fileStore(path, new NodeFiles(), nodePath);
+
+/** @param paths the rules for paths on this system */
+export function fileStore<State>(
+  path: string,
+  files: FileSystem,
+  paths: Pick<typeof nodePath, 'resolve' | 'dirname' | 'basename' | 'sep'>,
+): CheckpointStore<State> {
+  const full = paths.resolve(path);
+  const folder = paths.dirname(full);
+  // Windows cannot fsync a folder. After a power cut the file may be the one before, which is whole, too.
+  const replace = paths.sep === '\\' ? swapFile : replaceFile;
+  const encode = stateEncoder();
   return {
     async load() {
       try {
@@ -47,20 +97,22 @@ export function fileCheckpoints<State>(path: string): CheckpointStore<State> {
       } catch (error) {
         if (!(error instanceof FileError && error.code === 'ENOENT')) throw error;
         if ((await files.stat(folder)) !== undefined) return undefined;
-        // Otherwise nobody would hear of it before the last save.
+        // Otherwise nobody would hear of it before the first save.
         throw new VarveError('INVALID_ARGUMENT', `there is no folder ${folder}; make it first`);
       }
     },
-    save: (saved) => replaceFile(files, folder, full.slice(cut + 1), textOf(saved)),
+    save: async (saved, warn) =>
+      replace(files, folder, paths.basename(full), await encode(saved, warn)),
   };
 }
 
 const KEY: Uint8Array = Buffer.from('state');
 
-/** Keeps a state as JSON in a LevelDB folder, which nobody else can open meanwhile. */
+/** Keeps a state in the same form in a LevelDB folder, which nobody else can open meanwhile. */
 export function levelCheckpoints<State>(path: string): CheckpointStore<State> {
-  const full = resolve(path);
+  const full = nodePath.resolve(path);
   const stores = new NodeStores(new NodeFiles());
+  const encode = stateEncoder();
   let opened: ReturnType<NodeStores['open']> | undefined;
   const store = (): ReturnType<NodeStores['open']> => {
     opened ??= stores.open(full);
@@ -71,10 +123,9 @@ export function levelCheckpoints<State>(path: string): CheckpointStore<State> {
       const bytes = await (await store()).get(KEY);
       return bytes === undefined ? undefined : parsed<State>(bytes, full);
     },
-    async save(saved) {
-      await (await store()).batch([{ type: 'put', key: KEY, value: textOf(saved) }], {
-        sync: true,
-      });
+    async save(saved, warn) {
+      const value = await encode(saved, warn);
+      await (await store()).batch([{ type: 'put', key: KEY, value }], { sync: true });
     },
     async close() {
       await (await opened)?.close();

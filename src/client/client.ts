@@ -16,7 +16,7 @@ import { milliseconds, UnknownOptions } from './options.ts';
 import { Pacer } from './pacer.ts';
 import { Producer } from './producer.ts';
 import type { ProducerLimits, ProducerOptions } from './producer-options.ts';
-import { Projection, type ProjectionOptions, projectionOptions } from './projection.ts';
+import { Projection, type ProjectionOptions } from './projection.ts';
 import { Replay, type ReplayOptions } from './replay.ts';
 import type { OutputOf, Serialization } from './serializer.ts';
 
@@ -82,7 +82,13 @@ export class Client {
     this.#pacer = new Pacer(env);
     this.#unknown = new UnknownOptions(parts.logger);
     this.#leaders = new LeaderCalls(env, parts.channels, parts.metadata);
-    this.#admin = new Admin(limits.requestTimeoutMs, env, parts.channels, this.#leaders);
+    this.#admin = new Admin(
+      limits.requestTimeoutMs,
+      env,
+      parts.channels,
+      this.#leaders,
+      this.#unknown,
+    );
   }
 
   /** Makes a producer; one for a whole program is best, since batches are shared. */
@@ -96,6 +102,7 @@ export class Client {
           metadata: this.#metadata,
           logger: this.#logger.child({ component: 'producer' }),
           limits: this.#limits,
+          unknown: this.#unknown,
           onClosed,
         }),
     );
@@ -125,20 +132,7 @@ export class Client {
     topic: string,
     options: ReplayOptions<K, V> = {},
   ): Replay<OutputOf<K>, OutputOf<V>> {
-    const { from = 'earliest', ...others } = options;
-    const checkpoint = typeof from === 'object' && 'offsets' in from ? from : undefined;
-    return new Replay(
-      topic,
-      checkpoint,
-      this.admin(),
-      (onWaiting) =>
-        this.#track((onClosed) => {
-          const start = typeof from === 'object' && 'offsets' in from ? 'earliest' : from;
-          const parts = { ...this.#consumerParts(onClosed), onWaiting };
-          return new Consumer({ ...others, topics: [topic], from: start }, this.#env, parts);
-        }),
-      options.signal,
-    );
+    return this.#replay(topic, options, false) as Replay<OutputOf<K>, OutputOf<V>>;
   }
 
   /** Keeps a state that follows from the records of a topic, and picks it up again after a restart. */
@@ -146,16 +140,41 @@ export class Client {
     topic: string,
     options: ProjectionOptions<State, K, V>,
   ): Projection<State> {
-    const { replaying, ...keeping } = projectionOptions(options);
+    if ('from' in options)
+      this.#unknown.tell(
+        'a projection has no `from`; it reads all records, or goes on from its `store`',
+      );
     return this.#track(
       (onClosed) =>
-        new Projection(
-          keeping,
-          (from) => this.replay<K, V>(topic, { ...replaying, from }),
-          this.#env.timers,
+        new Projection(options as ProjectionOptions<State, Serialization, Serialization>, {
+          replay: (replaying) => this.#replay(topic, replaying, true),
+          timers: this.#env.timers,
+          logger: this.#logger.child({ component: 'projection', topic }),
           onClosed,
-        ),
+        }),
     );
+  }
+
+  #replay(
+    topic: string,
+    options: ReplayOptions<Serialization, Serialization>,
+    needsTombstones: boolean,
+  ): Replay<unknown, unknown> {
+    if ('topics' in options) this.#unknown.tell('a replay has no `topics`; it reads one topic');
+    return new Replay(topic, options, {
+      admin: this.admin(),
+      logger: this.#logger.child({ component: 'replay' }),
+      timers: this.#env.timers,
+      needsTombstones,
+      consume: (consuming, hooks) =>
+        this.#track((untrack) => {
+          const onClosed = (): void => {
+            untrack();
+            hooks.onClosed();
+          };
+          return new Consumer(consuming, this.#env, { ...hooks, ...this.#consumerParts(onClosed) });
+        }),
+    });
   }
 
   #consumerParts(onClosed: () => void): ConsumerParts {
@@ -181,6 +200,7 @@ export class Client {
    * other readers, and the producers, which may need their delivery timeout to send what they hold.
    */
   close(options?: CloseOptions): Promise<void> {
+    this.#unknown.check('`close`', options, { signal: true });
     // At every call: a member does not wait for a handler that calls this.
     const workers = [...this.#open].filter(isWorker).map((one) => one.close(options));
     const outcomes = workers.length === 0 ? undefined : Promise.allSettled(workers);

@@ -6,7 +6,7 @@ import { warnProcess } from '../env/process-warning.ts';
 import type { TlsOptions } from '../rpc/transport.ts';
 import { unfailingLogger } from '../telemetry/unfailing-logger.ts';
 import { type Client, type ClientOptions, openClient } from './client.ts';
-import { onlyKnown } from './options.ts';
+import { onlyKnown, UnknownOptions } from './options.ts';
 import { loadTracing } from './tracing.ts';
 import { warningLogger } from './warnings.ts';
 
@@ -48,6 +48,7 @@ export async function connect(options: ConnectOptions): Promise<Client> {
   useNativeCrc32c();
   const { tls } = options;
   const logger = unfailingLogger(options.logger ?? warningLogger(warnProcess));
+  new UnknownOptions(logger).check('option `tls`', tls, { ca: true, cert: true, key: true });
   const timers = new NodeTimers({ keepProcess: true });
   const tracing = options.tracing === false ? undefined : await loadTracing();
   const env = { clock: new NodeClock(), timers, random: new NodeRandom(), tracing };

@@ -6,13 +6,20 @@ import {
   partitionIndex,
   text,
   topicName,
+  type UnknownOptions,
   wholeNumber,
 } from './options.ts';
 import type { OnUnreadable } from './record-decoder.ts';
 import type { Serialization } from './serializer.ts';
 
-/** A topic with all its partitions, also those it will get, or one partition of it. */
-export type TopicChoice = string | { readonly topic: string; readonly partition?: number };
+/** A topic with all its partitions, also those it will get, or some partitions of it. */
+export type TopicChoice =
+  | string
+  | {
+      readonly topic: string;
+      readonly partition?: number;
+      readonly partitions?: readonly number[];
+    };
 
 /**
  * Where to begin: at the first record there is, after the last one, at an offset, or at the first
@@ -93,7 +100,7 @@ const names = {
 /** Checks the options and fills in what is not given. */
 export function consumerSettings(
   options: ConsumerOptions<Serialization, Serialization>,
-  defaults: { readonly requestTimeoutMs: number },
+  defaults: { readonly requestTimeoutMs: number; readonly unknown?: UnknownOptions },
 ): ConsumerSettings {
   onlyKnown('a consumer', options, names);
   const { from = 'latest', until, checkCrcs = true, onOutOfRange = 'error' } = options;
@@ -103,7 +110,7 @@ export function consumerSettings(
   if (until !== undefined) oneOf('until', until, ['end']);
   oneOf('isolation', isolation, ['read_uncommitted', 'read_committed']);
   return {
-    subscription: subscriptionOf(options.topics),
+    subscription: subscriptionOf(options.topics, defaults.unknown),
     from: startPosition(from),
     untilEnd: until === 'end',
     prefetchBytes: wholeNumber('prefetchBytes', prefetchBytes, { min: 1 }),
@@ -116,25 +123,41 @@ export function consumerSettings(
   };
 }
 
-function subscriptionOf(choices: readonly TopicChoice[]): Subscription {
+function subscriptionOf(
+  choices: readonly TopicChoice[],
+  unknown: UnknownOptions | undefined,
+): Subscription {
   if (!Array.isArray(choices) || choices.length === 0) {
     throw argumentError('option `topics` is empty; name at least one topic');
   }
-  const chosen = new Map<string, number[] | undefined>();
+  const chosen = new Map<string, readonly number[] | undefined>();
   for (const choice of choices as readonly TopicChoice[]) {
-    const { topic, partition } = typeof choice === 'string' ? { topic: choice } : choice;
-    const name = topicName(topic);
-    if (partition === undefined) {
-      chosen.set(name, undefined);
-      continue;
-    }
-    const index = partitionIndex(partition, name);
-    const others = chosen.get(name) ?? [];
-    // All partitions are chosen already if the topic is there without a list.
-    if (chosen.has(name) && chosen.get(name) === undefined) continue;
-    if (!others.includes(index)) chosen.set(name, [...others, index]);
+    const [name, partitions] = chosenOf(choice, unknown);
+    const others = chosen.has(name) ? chosen.get(name) : [];
+    // A topic without a list stands for all its partitions.
+    chosen.set(name, partitions && others && [...new Set([...others, ...partitions])]);
   }
   return chosen;
+}
+
+/** Checks a choice. Its partitions are undefined for all. */
+export function chosenOf(
+  choice: TopicChoice,
+  unknown: UnknownOptions | undefined,
+): [topic: string, partitions: number[] | undefined] {
+  if (typeof choice !== 'object' || choice === null) return [topicName(choice), undefined];
+  unknown?.check('a choice of a topic', choice, { topic: true, partition: true, partitions: true });
+  const { topic, partition, partitions } = choice;
+  if (partitions !== undefined && !(Array.isArray(partitions) && partitions.length > 0)) {
+    throw argumentError(
+      `\`partitions\` of ${topic} has to be a list of at least one partition; leave it out for all`,
+    );
+  }
+  const indexes = [...(partition === undefined ? [] : [partition]), ...(partitions ?? [])];
+  return [
+    topicName(topic),
+    indexes.length === 0 ? undefined : indexes.map((index) => partitionIndex(index, topic)),
+  ];
 }
 
 /**

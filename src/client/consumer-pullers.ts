@@ -1,7 +1,7 @@
 import type { RecordCursor } from '../records/record-cursor.ts';
 import type { FetchedBatch } from './fetch-buffer.ts';
 import type { PartitionReader } from './partition-reader.ts';
-import type { Puller } from './pull-iterator.ts';
+import type { Failure, Puller } from './pull-iterator.ts';
 import {
   type ConsumerRecord,
   type Decoded,
@@ -18,7 +18,7 @@ export interface BatchSource {
   /** Records below `offset` were handed out. */
   advance(reader: PartitionReader, offset: number): void;
   /** As in `Puller`. */
-  end(): void;
+  end(failure?: Failure): void;
 }
 
 /** The records of one batch that are wanted. */
@@ -60,10 +60,10 @@ abstract class DecodingPuller<K, V, T> implements Puller<T> {
     return this.current === undefined ? this.source.wait() : Promise.resolve(!this.#isEnded);
   }
 
-  end(): void {
+  end(failure?: Failure): void {
     this.#isEnded = true;
     this.current = undefined;
-    this.source.end();
+    this.source.end(failure);
   }
 
   protected takeBatch(): Current | undefined {

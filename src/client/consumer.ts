@@ -47,6 +47,10 @@ export interface ConsumerParts extends FetcherParts {
   readonly onClosed: () => void;
   /** Called when a loop has got all that is at hand, and asks for more. */
   readonly onWaiting?: () => void;
+  /** Called when a loop ends with an error of the reading. */
+  readonly onFailed?: (error: unknown) => void;
+  /** An empty table to use, for a maker that looks at the readers. */
+  readonly readers?: ReaderTable;
 }
 
 /**
@@ -65,7 +69,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
   readonly #parts: ConsumerParts;
   readonly #signal: AbortSignal | undefined;
   readonly #decoder: RecordDecoder<OutputOf<K>, OutputOf<V>>;
-  readonly #readers = new ReaderTable();
+  readonly #readers: ReaderTable;
   readonly #paused = new Set<string>();
   readonly #stops: readonly (() => void)[];
   #start: Promise<void> | undefined;
@@ -80,6 +84,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
     this.#settings = consumerSettings(options, parts);
     this.#env = env;
     this.#parts = parts;
+    this.#readers = parts.readers ?? new ReaderTable();
     this.#signal = options.signal;
     this.#decoder = new RecordDecoder(options, this.#settings.maxDecompressedBytes);
     const { metadata } = parts;
@@ -126,6 +131,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
     this.#fetcher?.stop(reader);
     reader.moveTo(found[0]!);
     reader.isPlaced = true;
+    reader.unbrokenTo = reader.position;
     this.#fetcher?.wake();
   }
 
@@ -185,7 +191,10 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
       },
       wait: () => this.#wait(),
       advance: (reader, offset) => this.#fetcher?.buffer.advance(reader, offset),
-      end: () => this.#end(),
+      end: (failure) => {
+        this.#end();
+        if (failure !== undefined) this.#parts.onFailed?.(failure.error);
+      },
     };
   }
 

@@ -15,7 +15,9 @@ const clientCodes = {
   DELIVERY_TIMEOUT: 'DELIVERY_TIMEOUT',
   /** Nobody can say whether the record is stored: sending it again may store it twice. */
   OUTCOME_UNKNOWN: 'OUTCOME_UNKNOWN',
-  /** A key or value could not be turned into bytes or back, or its schema refuses it. */
+  /** Records or tombstones are gone that a replay or projection never saw. */
+  INCOMPLETE_REPLAY: 'INCOMPLETE_REPLAY',
+  /** A key, a value or a state could not be turned into bytes or back, or its schema refuses it. */
   SERIALIZATION_FAILED: 'SERIALIZATION_FAILED',
 } as const;
 

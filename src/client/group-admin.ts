@@ -15,7 +15,12 @@ import type {
 import { retryMs } from './backoff.ts';
 import type { BrokerCallOptions, BrokerChannels } from './broker-channels.ts';
 import type { ClientEnv } from './client-env.ts';
-import { type StartPosition, startPosition, type TopicChoice } from './consumer-options.ts';
+import {
+  chosenOf,
+  type StartPosition,
+  startPosition,
+  type TopicChoice,
+} from './consumer-options.ts';
 import { errorOfMessage, VarveError } from './errors.ts';
 import { partsOf } from './leader-calls.ts';
 import { partitionIndex, text, topicName } from './options.ts';
@@ -209,12 +214,9 @@ export class GroupAdmin {
   ): Promise<Outcome<TopicPartition>[]> {
     const { offsets } = await this.#describe(groupId, options);
     const places = choices.flatMap((choice): TopicPartition[] => {
-      const { topic, partition } = typeof choice === 'string' ? { topic: choice } : choice;
-      if (partition !== undefined) {
-        return [{ topic: topicName(topic), partition: partitionIndex(partition, topic) }];
-      }
-      const known = offsets.filter((each) => each.topic === topicName(topic));
-      return known.map((each) => ({ topic, partition: each.partition }));
+      const [topic, chosen] = chosenOf(choice, undefined);
+      const known = offsets.filter((each) => each.topic === topic).map((each) => each.partition);
+      return (chosen ?? known).map((partition) => ({ topic, partition }));
     });
     const outcomes: Outcome<TopicPartition>[] = [];
     for (const partitions of partsOf(places)) {

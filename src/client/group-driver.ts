@@ -96,6 +96,8 @@ export class GroupDriver {
       advance: (reader, offset) => buffer.advance(reader, offset),
       end: () => {
         this.#view = undefined;
+        // The loop has ended for another reason. There may be no next one.
+        if (this.state.failure !== undefined) this.#warnOfFailure(this.state.failure.error);
         this.state.loopEnded();
         this.update();
       },
@@ -104,7 +106,11 @@ export class GroupDriver {
 
   /** The view is to end: with the error of `throwIfFailed`, or else quietly. */
   get isInterrupted(): boolean {
-    return this.state.isStopped || this.state.hasFailure || this.#options.signal?.aborted === true;
+    return (
+      this.state.isStopped ||
+      this.state.failure !== undefined ||
+      this.#options.signal?.aborted === true
+    );
   }
 
   throwIfFailed(): void {
@@ -157,7 +163,7 @@ export class GroupDriver {
       else await this.#leave(step.partitions);
     } catch (error) {
       if (!this.state.isClosing) this.#fail(error);
-      else if (step.kind === 'release' || step.kind === 'leave') this.#closeFailure ??= { error };
+      else this.#failToClose(error, step);
     }
     this.state.stepDone();
     this.update();
@@ -233,7 +239,9 @@ export class GroupDriver {
     this.#hook = caller;
     try {
       const done = runAs(caller, async () => await hook(held.map(placeOf)));
-      return await Promise.race([done.then(() => true), abandoned]);
+      const isDone = await Promise.race([done.then(() => true), abandoned]);
+      if (!isDone) done.catch((err: unknown) => this.#warnOfFailure(err));
+      return isDone;
     } finally {
       caller.isOver = true;
       this.#hook = undefined;
@@ -297,9 +305,19 @@ export class GroupDriver {
   }
 
   #fail(error: unknown): void {
-    this.state.fail(error);
-    if (this.#view === undefined)
-      this.#warn(error, 'the member has failed; its next loop throws the error');
+    if (!this.state.fail(error) || this.#view === undefined) this.#warnOfFailure(error);
+  }
+
+  /** `close` rejects only if `onRevoked` has failed: that costs the last commit. */
+  #failToClose(error: unknown, { kind }: Step): void {
+    if (this.start.isEndedBy(error)) return;
+    if (this.#closeFailure === undefined && (kind === 'release' || kind === 'leave'))
+      this.#closeFailure = { error };
+    else this.#warnOfFailure(error);
+  }
+
+  #warnOfFailure(err: unknown): void {
+    this.#warn(err, 'the member has failed while no loop could throw the error');
   }
 
   #warnOfCommit(err: unknown): void {

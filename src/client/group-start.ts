@@ -84,6 +84,11 @@ export class GroupStart {
     this.#patternCheck?.cancel();
   }
 
+  /** Whether an error only says that `close` has ended a look-up. */
+  isEndedBy(error: unknown): boolean {
+    return this.#closed.signal.aborted && error === this.#closed.signal.reason;
+  }
+
   get #limits(): { readonly timeoutMs: number; readonly signal: AbortSignal } {
     return { timeoutMs: this.#settings.fetching.requestTimeoutMs, signal: this.#closed.signal };
   }

@@ -46,12 +46,13 @@ export type {
 } from './group-admin.ts';
 export type { GroupConsumer } from './group-consumer.ts';
 export type { GroupConsumerOptions } from './group-options.ts';
-export type { Partitioner } from './partitioner.ts';
+export { type Partitioner, partitionForKey } from './partitioner.ts';
 export type { OutgoingHeader, Producer, ProducerRecord, SendOptions } from './producer.ts';
 export type { RecordMetadata } from './producer-batch.ts';
 export type { ProducerOptions } from './producer-options.ts';
 export type { Projection, ProjectionOptions } from './projection.ts';
 export type { ConsumerRecord, OnUnreadable } from './record-decoder.ts';
+export { headerText } from './record-headers.ts';
 export type { Handler, HandlerContext, RunOptions } from './record-runner.ts';
 export type { Checkpoint, Replay, ReplayOptions } from './replay.ts';
 export type { InputOf, OutputOf, Serialization, Serializer } from './serializer.ts';

@@ -74,8 +74,8 @@ export class MemberState {
     return this.#hasStoppedWaiting;
   }
 
-  get hasFailure(): boolean {
-    return this.#failure !== undefined;
+  get failure(): { readonly error: unknown } | undefined {
+    return this.#failure;
   }
 
   /** The member should `rest` if this lasts. One that has not begun its first loop yet keeps its partitions. */
@@ -162,9 +162,12 @@ export class MemberState {
     for (const held of this.held.all) held.recall();
   }
 
-  fail(error: unknown): void {
-    this.#failure ??= { error };
+  /** False if an earlier failure waits for a loop, which will not throw this one. */
+  fail(error: unknown): boolean {
     this.#isBlocked = true;
+    if (this.#failure !== undefined) return false;
+    this.#failure = { error };
+    return true;
   }
 
   /** Throws the failure, once. */

@@ -74,12 +74,13 @@ export class UnknownOptions {
   }
 
   check<T extends object>(what: string, given: T | undefined, names: Names<T>): void {
-    for (const name of unknownOf(given ?? {}, names)) {
-      const text = complaint(what, name, names);
-      if (this.#told.has(text) || this.#told.size >= MAX_TOLD) continue;
-      this.#told.add(text);
-      this.#logger.warn({ err: argumentError(text) }, 'an unknown option is ignored');
-    }
+    for (const name of unknownOf(given ?? {}, names)) this.tell(complaint(what, name, names));
+  }
+
+  tell(text: string): void {
+    if (this.#told.has(text) || this.#told.size >= MAX_TOLD) return;
+    this.#told.add(text);
+    this.#logger.warn({ err: argumentError(text) }, 'an unknown option is ignored');
   }
 }
 

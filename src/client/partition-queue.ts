@@ -201,7 +201,8 @@ export class PartitionQueue {
     if (!this.#landed(batch)) return;
     batch.mayBeStored ||= refusal.mayBeStored;
     this.#lastError = refusal.error;
-    this.#attempts++;
+    // Halving a batch takes many answers, and none of them says that the broker is in trouble.
+    if (refusal.reaction !== 'split') this.#attempts++;
     this.#retryAtMs = Math.max(this.#retryAtMs, refusal.retryAtMs);
     this.#await('resend');
     switch (refusal.reaction) {
@@ -209,7 +210,7 @@ export class PartitionQueue {
         this.#outOfSequence(batch, refusal.error);
         break;
       case 'split':
-        this.#tooLarge(batch, refusal.error);
+        this.#split(batch, refusal.error);
         break;
       case 'fail':
         this.#giveUp(batch, refusal.error);
@@ -299,7 +300,7 @@ export class PartitionQueue {
     else this.#await('renumber');
   }
 
-  #tooLarge(batch: ProducerBatch, error: VarveError): void {
+  #split(batch: ProducerBatch, error: VarveError): void {
     if (batch.recordCount === 1) {
       this.#giveUp(batch, error);
       return;

@@ -28,6 +28,8 @@ export class PartitionReader implements TopicPartition {
   #fetchOffset = 0;
   #lastEpoch = -1;
   #generation = 0;
+  /** From where it began up to here, every offset had a record that was handed out. */
+  unbrokenTo = 0;
   link: ReaderLink | undefined;
   /** False while its leader has not told where to begin: nothing is fetched. */
   isPlaced = false;
@@ -85,7 +87,9 @@ export class PartitionReader implements TopicPartition {
   }
 
   /** A record goes to the program. */
-  handOut(_offset: number): void {}
+  handOut(offset: number): void {
+    if (offset === this.unbrokenTo) this.unbrokenTo++;
+  }
 
   /** Goes on at `offset`, because the log does not have the position. */
   jumpTo(offset: number): void {
@@ -117,6 +121,7 @@ export class PartitionReader implements TopicPartition {
     if (this.isPlaced) return;
     this.#position = position;
     this.#fetchOffset = position;
+    this.unbrokenTo = position;
     this.isPlaced = true;
   }
 

@@ -1,11 +1,22 @@
-import { partitionForKey } from '../codec/murmur2.ts';
+import { partitionForKey as partitionForBytes } from '../codec/murmur2.ts';
 import type { Random } from '../env/ports.ts';
+import { argumentError } from './errors.ts';
+import { wholeNumber } from './options.ts';
 
 /**
  * Picks the partition of a record that names none itself: a whole number from 0 to below
  * `partitionCount`. `key` is as it will be stored.
  */
 export type Partitioner = (topic: string, key: Uint8Array | null, partitionCount: number) => number;
+
+/** The partition to which a producer sends a key by default, as Kafka's Java client does. A text counts as UTF-8. */
+export function partitionForKey(key: Uint8Array | string, partitionCount: number): number {
+  if (typeof key !== 'string' && !(key instanceof Uint8Array)) {
+    throw argumentError(`a key is a Uint8Array or a string as it is stored, not ${String(key)}`);
+  }
+  const bytes = typeof key === 'string' ? Buffer.from(key) : key;
+  return partitionForBytes(bytes, wholeNumber('partitionCount', partitionCount, { min: 1 }));
+}
 
 /**
  * Where the records of one topic go. With a key: the partition that every Kafka client picks for it
@@ -28,7 +39,7 @@ export class StickyPartitioner {
     partitionCount: number,
     hasLeader: (partition: number) => boolean,
   ): number {
-    if (key !== null) return partitionForKey(key, partitionCount);
+    if (key !== null) return partitionForBytes(key, partitionCount);
     if (this.#current < 0 || this.#current >= partitionCount) {
       this.#current = this.#another(partitionCount, hasLeader);
     }

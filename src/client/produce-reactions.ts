@@ -37,8 +37,15 @@ const reactions: ReadonlyMap<number, ProduceReaction> = new Map(
   ).map(([name, reaction]) => [Errors[name].code, reaction]),
 );
 
-export const reactionTo = (error: ErrorMessage): ProduceReaction =>
-  reactions.get(error.code) ?? (error.retriable ? 'retry' : 'fail');
+export function reactionTo(
+  error: ErrorMessage,
+  batch?: { readonly hasMixedKeys: boolean; readonly hasMixedTimes: boolean },
+): ProduceReaction {
+  // A broker refuses a whole batch for one record. Halving it until its records are alike spares the others.
+  if (error.code === Errors.INVALID_RECORD.code && batch?.hasMixedKeys) return 'split';
+  if (error.code === Errors.INVALID_TIMESTAMP.code && batch?.hasMixedTimes) return 'split';
+  return reactions.get(error.code) ?? (error.retriable ? 'retry' : 'fail');
+}
 
 /**
  * Answers that a broker gives before it appends anything. After every other one the batch may be

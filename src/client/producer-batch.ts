@@ -75,6 +75,7 @@ export class ProducerBatch {
   readonly #promised: number[] = [];
   #toldCount = 0;
   #maxTimestamp = -1;
+  #keylessCount = 0;
   #sealed: Uint8Array | undefined;
   #isSettled = false;
   /** The values in the header, once there is one. */
@@ -122,6 +123,15 @@ export class ProducerBatch {
     return this.#isSettled;
   }
 
+  /** Some of its records have a key, and some have none. */
+  get hasMixedKeys(): boolean {
+    return this.#keylessCount > 0 && this.#keylessCount < this.recordCount;
+  }
+
+  get hasMixedTimes(): boolean {
+    return this.#timestamps.some((timestampMs) => timestampMs !== this.#maxTimestamp);
+  }
+
   /** The most that `plainBytes` grows by. */
   static boundOf({ key, value, headers }: NewRecord): number {
     let bytes = MOST_RECORD_OVERHEAD_BYTES + (key?.length ?? 0) + (value?.length ?? 0);
@@ -139,6 +149,7 @@ export class ProducerBatch {
     const timestampDelta = count === 0 ? 0 : record.timestampMs - this.#timestamps[0]!;
     writeRecord(this.#writer, record, { offsetDelta: count, timestampDelta });
     if (record.timestampMs > this.#maxTimestamp) this.#maxTimestamp = record.timestampMs;
+    if (record.key === null) this.#keylessCount++;
     this.#timestamps.push(record.timestampMs);
   }
 

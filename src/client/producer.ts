@@ -6,7 +6,7 @@ import type { BrokerChannels } from './broker-channels.ts';
 import type { ClientEnv, Tracing } from './client-env.ts';
 import type { ClusterMetadata } from './cluster-metadata.ts';
 import { argumentError, closedError, VarveError } from './errors.ts';
-import { partitionIndex, topicName, wholeNumber } from './options.ts';
+import { partitionIndex, topicName, type UnknownOptions, wholeNumber } from './options.ts';
 import { ProducerBatch, type RecordMetadata } from './producer-batch.ts';
 import { type ProducerLimits, type ProducerOptions, producerSettings } from './producer-options.ts';
 import { Receipts } from './receipts.ts';
@@ -59,6 +59,7 @@ export interface ProducerParts {
   readonly metadata: ClusterMetadata;
   readonly logger: Logger;
   readonly limits: ProducerLimits;
+  readonly unknown: UnknownOptions;
   readonly onClosed: () => void;
 }
 
@@ -70,6 +71,7 @@ const NO_HEADERS: readonly RecordHeader[] = [];
 export class Producer<K extends Serialization = 'bytes', V extends Serialization = 'bytes'> {
   readonly #clock: TurnClock;
   readonly #tracing: Tracing | undefined;
+  readonly #unknown: UnknownOptions;
   readonly #encodeKey: Encoder;
   readonly #encodeValue: Encoder;
   readonly #maxRecordBytes: number;
@@ -85,6 +87,7 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
     const { channels, metadata, logger } = parts;
     this.#clock = new TurnClock(env);
     this.#tracing = env.tracing;
+    this.#unknown = parts.unknown;
     this.#encodeKey = encoderOf(options.key ?? 'bytes', 'key');
     this.#encodeValue = encoderOf(options.value ?? 'bytes', 'value');
     this.#maxRecordBytes = Math.min(parts.limits.maxBatchBytes, settings.bufferBytes);
@@ -113,7 +116,7 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
     record: ProducerRecord<InputOf<K>, InputOf<V>>,
     options?: SendOptions,
   ): Promise<RecordMetadata> {
-    const signal = options?.signal;
+    const signal = this.#signalOf('`send`', options);
     if (this.#tracing === undefined) return this.#send(record, signal);
     // With `bind`, since a closure would make every call allocate its variables.
     return this.#tracing.send([record], this.#send.bind(this, record, signal));
@@ -127,7 +130,7 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
     records: readonly ProducerRecord<InputOf<K>, InputOf<V>>[],
     options?: SendOptions,
   ): Promise<RecordMetadata[]> {
-    const signal = options?.signal;
+    const signal = this.#signalOf('`sendBatch`', options);
     const send = (): Promise<RecordMetadata[]> => {
       const receipts = new Receipts();
       for (const record of records) receipts.add(this.#admit(record, signal));
@@ -138,7 +141,7 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
 
   /** Resolves when every record sent before is stored or has failed; nothing lingers meanwhile. */
   async flush(options?: SendOptions): Promise<void> {
-    options?.signal?.throwIfAborted();
+    this.#signalOf('`flush`', options)?.throwIfAborted();
     await orAbort(this.#flush(), options?.signal);
   }
 
@@ -147,12 +150,18 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
    * What has no answer by then fails.
    */
   close(options?: SendOptions): Promise<void> {
-    this.#closing ??= this.#close(options?.signal);
+    this.#closing ??= this.#close(this.#signalOf('`close`', options));
     return this.#closing;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
+  }
+
+  #signalOf(call: string, options: SendOptions | undefined): AbortSignal | undefined {
+    // `records.map(producer.send)` and its like pass an index.
+    if (typeof options === 'object') this.#unknown.check(call, options, { signal: true });
+    return options?.signal;
   }
 
   #send(
@@ -183,11 +192,16 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
     if ('timestamp' in given) {
       throw argumentError('a record has no `timestamp`; give its time as `timestampMs`');
     }
+    for (const name in given) {
+      if (!isRecordField(name)) this.#unknown.check('a record', given, recordFields);
+    }
+    // A record that was read has -1 for no time.
+    const hasTime = timestampMs !== undefined && !(timestampMs === -1 && 'offset' in given);
     const record = {
       key: key === undefined || key === null ? null : this.#encode('key', topic, key),
       value: value === null ? null : this.#encode('value', topic, value),
       headers: headers === undefined ? NO_HEADERS : headersOf(headers),
-      timestampMs: timestampMs === undefined ? this.#clock.wallMs() : timeOf(timestampMs),
+      timestampMs: hasTime ? timeOf(timestampMs) : this.#clock.wallMs(),
     };
     if (this.#tracing !== undefined) record.headers = this.#tracing.withContext(record.headers);
     const bytes = ProducerBatch.boundOf(record);
@@ -229,6 +243,22 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
     await this.#sender.close(error);
   }
 }
+
+/** `offset` is there so that a record that was read may be sent as it is. */
+const recordFields = {
+  ...{ topic: true, key: true, value: true, headers: true },
+  ...{ partition: true, timestampMs: true, offset: true },
+} as const;
+
+// Hot path: the same as `recordFields`, and faster than a look-up there.
+const isRecordField = (name: string): boolean =>
+  name === 'topic' ||
+  name === 'value' ||
+  name === 'key' ||
+  name === 'partition' ||
+  name === 'headers' ||
+  name === 'timestampMs' ||
+  name === 'offset';
 
 const timeOf = (timestampMs: number): number =>
   wholeNumber('the timestampMs of a record', timestampMs, { min: 0 });

@@ -1,15 +1,32 @@
+import { isDeepStrictEqual } from 'node:util';
+import { orAbort } from '../env/abortable.ts';
+import { currentCallers, runAs } from '../env/callers.ts';
 import type { Timer, Timers } from '../env/ports.ts';
+import type { Logger } from '../telemetry/logger.ts';
 import type { CheckpointStore } from './checkpoint-stores.ts';
+import { argumentError, closedError } from './errors.ts';
 import { milliseconds } from './options.ts';
 import type { ConsumerRecord } from './record-decoder.ts';
-import type { Checkpoint, Replay, ReplayOptions } from './replay.ts';
+import {
+  type Checkpoint,
+  MissedTombstones,
+  quietResolvers,
+  type Replay,
+  type ReplayOptions,
+} from './replay.ts';
 import type { OutputOf, Serialization } from './serializer.ts';
+
+// biome-ignore lint/suspicious/noConfusingVoidType: a function without `return` has this type
+type Applied<State> = State | void;
 
 interface Keeping<State, K, V> {
   /** The state before the first record. */
   readonly initial: State;
-  /** The state after a record: a new one, or the same object changed. */
-  readonly apply: (state: State, record: ConsumerRecord<K, V>) => State | Promise<State>;
+  /** Returns the state after a record, or changes it in place and returns nothing. */
+  readonly apply: (
+    state: State,
+    record: ConsumerRecord<K, V>,
+  ) => Applied<State> | Promise<Applied<State>>;
   /** Keeps the state over restarts; without it each start replays all. */
   readonly store?: CheckpointStore<State>;
   /** How often the state is saved, in ms; 10,000 by default. */
@@ -23,26 +40,35 @@ export interface ProjectionOptions<
 > extends Keeping<State, OutputOf<K>, OutputOf<V>>,
     Omit<ReplayOptions<K, V>, 'from'> {}
 
-/** Tells what is for the projection from what is for the replay below it. */
-export function projectionOptions<State, K extends Serialization, V extends Serialization>(
-  options: ProjectionOptions<State, K, V>,
-): Keeping<State, OutputOf<K>, OutputOf<V>> & { readonly replaying: ReplayOptions<K, V> } {
-  const { initial, apply, store, saveIntervalMs = 10_000, ...replaying } = options;
-  milliseconds('saveIntervalMs', saveIntervalMs, 1);
-  const keeping = { initial, apply, saveIntervalMs, replaying: replaying as ReplayOptions<K, V> };
-  return store === undefined ? keeping : { ...keeping, store };
+type AnyOptions<State> = ProjectionOptions<State, Serialization, Serialization>;
+type AnyReplay = Replay<unknown, unknown>;
+
+export interface ProjectionParts {
+  readonly replay: (options: ReplayOptions<Serialization, Serialization>) => AnyReplay;
+  readonly timers: Timers;
+  readonly logger: Logger;
+  readonly onClosed: () => void;
 }
 
 /** A state that follows from the records of a topic, one after the other. */
 export class Projection<State> {
-  readonly #timers: Timers;
+  readonly #options: AnyOptions<State>;
+  readonly #parts: ProjectionParts;
   readonly #intervalMs: number;
-  readonly #store: CheckpointStore<State> | undefined;
-  readonly #onClosed: () => void;
-  readonly #caughtUp = Promise.withResolvers<void>();
+  readonly #caughtUp = quietResolvers<void>();
   readonly #done: Promise<void>;
-  #replay: Replay<unknown, unknown> | undefined;
+  /** All that `#run` calls runs within it. */
+  readonly #caller = { isOver: false };
+  /** Aborts when `close` is not to wait for `apply`. */
+  readonly #impatience = new AbortController();
+  #replay: AnyReplay | undefined;
   #state: State;
+  /** What the program sees while the state is rebuilt. */
+  #former: { readonly state: State } | undefined;
+  #failure: { readonly error: unknown } | undefined;
+  /** The promises that the program has asked for and that can still bring it a failure. */
+  readonly #awaited = new Set<'caughtUp' | 'done'>();
+  #isCaughtUp = false;
   /** Records were applied since the last save. */
   #hasChanged = false;
   /** A record is in hand: the checkpoint is beyond it already, and the state is not. */
@@ -55,54 +81,49 @@ export class Projection<State> {
   #closing: Promise<void> | undefined;
 
   /** `Client.projection` makes projections. */
-  constructor(
-    keeping: Keeping<State, never, never>,
-    replay: (from: Checkpoint | 'earliest') => Replay<unknown, unknown>,
-    timers: Timers,
-    onClosed: () => void,
-  ) {
-    this.#state = keeping.initial;
-    this.#timers = timers;
-    this.#intervalMs = keeping.saveIntervalMs!;
-    this.#store = keeping.store;
-    this.#onClosed = onClosed;
-    const apply = keeping.apply as (state: State, record: unknown) => State | Promise<State>;
-    this.#done = this.#run(replay, apply);
-    this.#done.catch((error: unknown) => {
-      // The record that has failed comes again after a restart, with those since the last save.
-      this.#hasChanged = false;
-      this.#isApplying = false;
-      this.#timer?.cancel();
-      this.#due?.reject(error);
-      this.#caughtUp.reject(error);
-    });
-    this.#caughtUp.promise.catch(() => {});
+  constructor(options: AnyOptions<State>, parts: ProjectionParts) {
+    const { initial, apply, saveIntervalMs = 10_000 } = options;
+    if (typeof apply !== 'function') throw argumentError('option `apply` must be a function');
+    this.#intervalMs = milliseconds('saveIntervalMs', saveIntervalMs, 1);
+    this.#options = options;
+    this.#parts = parts;
+    this.#state = initial;
+    this.#done = runAs(this.#caller, () => this.#run());
+    this.#done.catch((error: unknown) => this.#failed(error));
   }
 
+  /** Throws the error of a projection that has failed: its state would fall behind for ever. */
   get state(): State {
-    return this.#state;
+    if (this.#failure !== undefined) throw this.#failure.error;
+    return this.#former === undefined ? this.#state : this.#former.state;
   }
 
   /** Resolves when the state has in it all that was there at the start. Rejects if that cannot be. */
   get caughtUp(): Promise<void> {
+    if (!this.#isCaughtUp) this.#awaited.add('caughtUp');
     return this.#caughtUp.promise;
   }
 
-  /** Resolves when the projection was closed; rejects if `apply`, the store or the reading has failed. */
+  /** Resolves when the projection was closed; rejects if `apply`, the loading or the reading has failed. */
   get done(): Promise<void> {
+    this.#awaited.add('done');
     return this.#done;
   }
 
   /** Saves the state, after the record that is being applied. */
-  save(): Promise<void> {
-    if (!this.#isApplying) return this.#save();
+  async save(): Promise<void> {
+    // The replay may have handed out a record that the loop has not got yet. In a new turn it has.
+    if (!this.#isApplying)
+      await new Promise<void>((resolve) => this.#parts.timers.nextTurn(resolve));
+    if (!this.#isApplying) return await this.#save();
     this.#due ??= Promise.withResolvers();
-    return this.#due.promise;
+    await this.#due.promise;
   }
 
-  /** Ends after the record that is being applied, and saves the state. */
-  close(): Promise<void> {
-    this.#closing ??= this.#close();
+  /** Ends after the record that is being applied, and saves the state. Called from `apply`, or after the signal, it neither waits nor saves. */
+  close(options?: { readonly signal?: AbortSignal }): Promise<void> {
+    if (currentCallers().includes(this.#caller)) this.#impatience.abort();
+    this.#closing ??= this.#close(options?.signal);
     return this.#closing;
   }
 
@@ -110,38 +131,88 @@ export class Projection<State> {
     await this.close();
   }
 
-  async #close(): Promise<void> {
+  async #close(signal: AbortSignal | undefined): Promise<void> {
+    const { store } = this.#options;
     this.#timer?.cancel();
     await this.#replay?.close();
-    await this.#done.catch(() => {});
+    await orAbort(orAbort(this.#done, signal), this.#impatience.signal).catch(() => {});
     try {
-      await this.#save();
+      await this.#saving?.catch(() => {});
+      if (!this.#isApplying) await this.#save();
     } finally {
-      await this.#store?.close?.();
-      this.#onClosed();
+      this.#caughtUp.reject(closedError('projection'));
+      await store?.close?.();
+      this.#parts.onClosed();
     }
   }
 
-  async #run(
-    replay: (from: Checkpoint | 'earliest') => Replay<unknown, unknown>,
-    apply: (state: State, record: unknown) => State | Promise<State>,
-  ): Promise<void> {
-    const saved = await this.#store?.load();
+  async #run(): Promise<void> {
+    const { initial, store } = this.#options;
+    const saved = await store?.load();
     if (saved !== undefined) this.#state = saved.state;
-    if (this.#closing !== undefined) return;
-    const records = replay(saved?.checkpoint ?? 'earliest');
-    this.#replay = records;
-    records.caughtUp.then(() => this.#caughtUp.resolve(), this.#caughtUp.reject);
-    if (this.#store !== undefined) this.#saveLater();
-    for await (const record of records) {
-      this.#isApplying = true;
-      if (this.#saving !== undefined) await this.#saving.catch(() => {});
-      const next = apply(this.#state, record);
-      this.#state = next instanceof Promise ? await next : next;
-      this.#isApplying = false;
-      this.#hasChanged = true;
-      if (this.#due !== undefined) await this.#saveDue(this.#due);
+    if (store !== undefined && this.#closing === undefined) this.#saveLater();
+    const fresh = freshStates(initial, saved === undefined);
+    for (let from = saved?.checkpoint; this.#closing === undefined; from = undefined) {
+      try {
+        return await this.#follow(from ?? 'earliest');
+      } catch (err) {
+        // It was closed before the replay had begun.
+        if (this.#closing !== undefined && Object(err).code === 'CLOSED') return;
+        const start = err instanceof MissedTombstones ? fresh() : undefined;
+        if (start === undefined) throw err;
+        this.#parts.logger.warn({ err }, 'the projection rebuilds its state');
+        await this.#saving?.catch(() => {});
+        if (this.#isCaughtUp) this.#former ??= { state: this.#state };
+        this.#state = start.state;
+      }
     }
+  }
+
+  async #follow(from: Checkpoint | 'earliest'): Promise<void> {
+    const { initial, apply, store: _, saveIntervalMs: __, ...replaying } = this.#options;
+    const records = this.#parts.replay({ ...replaying, from });
+    this.#replay = records;
+    // The loop gets the same failure.
+    records.caughtUp
+      .then(async () => (await records.checkTombstones()) && this.#wentLive())
+      .catch(() => {});
+    try {
+      for await (const record of records) {
+        this.#isApplying = true;
+        if (this.#saving !== undefined) await this.#saving.catch(() => {});
+        const result = apply(this.#state, record as never);
+        const next = result instanceof Promise ? await result : result;
+        if (next !== undefined || initial === undefined) this.#state = next as State;
+        this.#isApplying = false;
+        this.#hasChanged = true;
+        if (this.#due !== undefined) await this.#saveDue(this.#due);
+      }
+    } catch (error) {
+      // The record that has failed comes again after a restart, with those since the last save.
+      this.#hasChanged = false;
+      this.#isApplying = false;
+      await records.close();
+      throw error;
+    }
+  }
+
+  #wentLive(): void {
+    this.#isCaughtUp = true;
+    this.#former = undefined;
+    this.#awaited.delete('caughtUp');
+    this.#caughtUp.resolve();
+  }
+
+  #failed(err: unknown): void {
+    this.#caller.isOver = true;
+    this.#timer?.cancel();
+    this.#due?.reject(err);
+    this.#caughtUp.reject(err);
+    // The program has ended it itself.
+    const { signal } = this.#options;
+    if (signal?.aborted && err === signal.reason) return;
+    this.#failure = { error: err };
+    if (this.#awaited.size === 0) this.#parts.logger.warn({ err }, 'the projection has failed');
   }
 
   async #saveDue(due: PromiseWithResolvers<void>): Promise<void> {
@@ -150,23 +221,62 @@ export class Projection<State> {
   }
 
   async #save(): Promise<void> {
-    if (this.#store === undefined || !this.#hasChanged) return;
-    this.#saving ??= this.#saveTo(this.#store).finally(() => {
+    const { store } = this.#options;
+    if (store === undefined || !this.#hasChanged) return;
+    this.#saving ??= this.#saveTo(store).finally(() => {
       this.#saving = undefined;
     });
     await this.#saving;
   }
 
   async #saveTo(store: CheckpointStore<State>): Promise<void> {
-    await store.save({ checkpoint: this.#replay!.checkpoint(), state: this.#state });
+    await store.save({ checkpoint: this.#replay!.checkpoint(), state: this.#state }, (err) =>
+      this.#parts.logger.warn({ err }, 'a part of the state is saved as plain JSON'),
+    );
     this.#hasChanged = false;
   }
 
-  #saveLater(): void {
-    this.#timer = this.#timers.after(this.#intervalMs, () => {
-      // A later save makes up for one that fails; the last one, at the end, is reported.
-      this.save().catch(() => {});
-      this.#saveLater();
+  /** @param told why the save before has failed: one warning is enough for the same reason */
+  #saveLater(told?: string): void {
+    this.#timer = this.#parts.timers.after(this.#intervalMs, async () => {
+      let reason: string | undefined;
+      try {
+        await this.save();
+      } catch (err) {
+        reason = `${err}`;
+        const isNews = reason !== told && this.#failure === undefined;
+        if (isNews)
+          this.#parts.logger.warn(
+            { err },
+            'the state could not be saved; the projection goes on and tries again',
+          );
+      }
+      if (this.#closing === undefined && !this.#caller.isOver) this.#saveLater(reason);
     });
   }
+}
+
+/**
+ * Gives states to rebuild from, as long as it can. `apply` may change the one that it gets, so it keeps a copy.
+ *
+ * @param isUsed `apply` gets `initial` itself
+ */
+function freshStates<State>(
+  initial: State,
+  isUsed: boolean,
+): () => { readonly state: State } | undefined {
+  let unused = isUsed ? undefined : { state: initial };
+  let copy: { readonly state: State } | undefined;
+  try {
+    copy = structuredClone({ state: initial });
+    // The clone of an instance has lost its class.
+    if (!isDeepStrictEqual(copy.state, initial)) copy = undefined;
+  } catch {
+    // It has functions.
+  }
+  return () => {
+    const next = unused ?? structuredClone(copy);
+    unused = undefined;
+    return next;
+  };
 }

@@ -9,8 +9,12 @@ export interface Puller<T> {
   pull(): T | undefined | Promise<T | undefined>;
   /** Waits until `pull` may have one; false at the end. */
   wait(): Promise<boolean>;
-  /** The iteration is over, however it ended. */
-  end(): void;
+  /** The iteration is over, however it ended. `failure` is what `pull` or `wait` has thrown. */
+  end(failure?: Failure): void;
+}
+
+export interface Failure {
+  readonly error: unknown;
 }
 
 const DONE: IteratorReturnResult<undefined> = { done: true, value: undefined };
@@ -40,7 +44,7 @@ export class PullIterator<T> implements AsyncIterator<T, undefined> {
       if (isPromise(item)) return this.#inTurn(undefined, item);
       return Promise.resolve({ done: false, value: item });
     } catch (error) {
-      this.#end();
+      this.#end({ error });
       return Promise.reject(error);
     }
   }
@@ -82,15 +86,15 @@ export class PullIterator<T> implements AsyncIterator<T, undefined> {
       }
       return item === undefined || this.#isDone ? DONE : { done: false, value: item };
     } catch (error) {
-      this.#end();
+      this.#end({ error });
       throw error;
     }
   }
 
-  #end(): void {
+  #end(failure?: Failure): void {
     if (this.#isDone) return;
     this.#isDone = true;
-    this.#puller.end();
+    this.#puller.end(failure);
   }
 }
 

@@ -112,9 +112,12 @@ export class RecordRunner<R extends AnyRecord> implements View {
     }
     await this.#until(() => this.#running.size === 0 || this.#driver.state.hasStoppedWaiting);
     this.#isEnded = true;
-    records.end();
-    if (this.#failure !== undefined) throw this.#failure.error;
-    this.#driver.throwIfFailed();
+    try {
+      if (this.#failure !== undefined) throw this.#failure.error;
+      this.#driver.throwIfFailed();
+    } finally {
+      records.end();
+    }
   }
 
   onChange(): void {

@@ -1,11 +1,16 @@
+import type { Timer, Timers } from '../env/ports.ts';
+import { partitionName } from '../model/ids.ts';
+import type { Logger } from '../telemetry/logger.ts';
 import type { Admin } from './admin.ts';
-import type { CallOptions } from './admin-calls.ts';
-import type { Consumer } from './consumer.ts';
+import type { CallOptions, PartitionOffset } from './admin-calls.ts';
+import type { Consumer, ConsumerParts, SeekTarget } from './consumer.ts';
 import type { ConsumerOptions, StartPosition } from './consumer-options.ts';
 import { argumentError, closedError, VarveError } from './errors.ts';
-import { topicName } from './options.ts';
+import { oneOf, topicName } from './options.ts';
+import { ReaderTable } from './partition-reader.ts';
 import type { ConsumerRecord } from './record-decoder.ts';
 import type { Serialization } from './serializer.ts';
+import { TombstoneWatch } from './tombstone-watch.ts';
 
 /** How far a topic was replayed. Plain JSON; keep it together with what was made of the records. */
 export interface Checkpoint {
@@ -14,6 +19,8 @@ export interface Checkpoint {
   readonly topicId: string;
   /** By partition: the offset of the next record. */
   readonly offsets: readonly number[];
+  /** By partition: up to where no tombstone was missed. Left out where that is the same as `offsets`. */
+  readonly tombstonesSeenTo?: readonly number[];
 }
 
 type Shared<K extends Serialization, V extends Serialization> = Omit<
@@ -25,14 +32,40 @@ export interface ReplayOptions<K extends Serialization = 'bytes', V extends Seri
   extends Shared<K, V> {
   /** Where to begin: `earliest` by default, an offset, a time, the last records, or where a checkpoint was made. */
   readonly from?: Exclude<StartPosition, 'latest'> | Checkpoint;
+  /** What to do if records or tombstones are gone that the replay never saw: `warn` (the default), or `fail`. */
+  readonly onIncomplete?: 'warn' | 'fail';
 }
 
 /** The part of a consumer that a replay uses. */
 type Reading<K, V> = AsyncIterable<ConsumerRecord<K, V>> &
   Pick<Consumer, 'position' | 'seek' | 'close'>;
 
+export interface ReplayParts<K, V> {
+  readonly admin: Admin;
+  readonly logger: Logger;
+  readonly timers: Timers;
+  /** Makes the consumer below the replay. */
+  readonly consume: (
+    options: ConsumerOptions<Serialization, Serialization>,
+    hooks: Required<Pick<ConsumerParts, 'readers' | 'onWaiting' | 'onFailed' | 'onClosed'>>,
+  ) => Reading<K, V>;
+  /** Missed tombstones end the loop with `MissedTombstones`, whatever `onIncomplete` says. */
+  readonly needsTombstones: boolean;
+}
+
+/** Compaction has dropped tombstones before the replay has read them. */
+export class MissedTombstones extends VarveError {
+  constructor(partition: string) {
+    super(
+      'INCOMPLETE_REPLAY',
+      `compaction has dropped tombstones of ${partition} that were not read within delete.retention.ms, so deleted keys would stay; replay it from earliest into an empty state`,
+    );
+  }
+}
+
 /** After so many records it is looked whether the end was reached, also while more are always at hand. */
 const RECORDS_A_LOOK = 256;
+const TOMBSTONE_CHECK_MS = 60_000;
 
 /**
  * Reads a topic again, and then goes on live in the same loop:
@@ -43,36 +76,62 @@ const RECORDS_A_LOOK = 256;
  */
 export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
   readonly #topic: string;
-  readonly #from: Checkpoint | undefined;
-  readonly #admin: Admin;
+  readonly #from: StartPosition | Checkpoint;
+  readonly #mustBeWhole: boolean;
+  readonly #parts: ReplayParts<K, V>;
   readonly #callOptions: CallOptions;
   readonly #consumer: Reading<K, V>;
-  readonly #caughtUp = Promise.withResolvers<Checkpoint>();
+  readonly #readers = new ReaderTable();
+  #caughtUp = quietResolvers<Checkpoint>();
+  #hasFailed = false;
   #start: Promise<void> | undefined;
   #isLive = false;
+  #isClosed = false;
   #topicId = '';
   /** By partition: the end that was seen at the start. */
   #ends: readonly number[] = [];
   #recordsToLook = RECORDS_A_LOOK;
+  /** By partition: what the watch of its tombstones begins with. */
+  #seenAtStart: readonly number[] = [];
+  readonly #watches: TombstoneWatch[] = [];
+  #checkTimer: Timer | undefined;
+  #lastCheck = Promise.resolve(true);
+  /** Ends the loop with what a check in the background has found. */
+  readonly #interruption = new AbortController();
 
-  /** @param consume makes the consumer, which calls back whenever it has handed out all that is at hand */
+  /** `Client.replay` makes replays. */
   constructor(
     topic: string,
-    from: Checkpoint | undefined,
-    admin: Admin,
-    consume: (onWaiting: () => void) => Reading<K, V>,
-    signal?: AbortSignal,
+    options: ReplayOptions<Serialization, Serialization>,
+    parts: ReplayParts<K, V>,
   ) {
-    this.#callOptions = signal === undefined ? {} : { signal };
+    const { from = 'earliest', onIncomplete = 'warn', ...others } = options;
     this.#topic = topicName(topic);
     this.#from = from;
-    this.#admin = admin;
-    this.#consumer = consume(() => this.#look());
-    // A caller that does not await `caughtUp` gets the error from the loop.
-    this.#caughtUp.promise.catch(() => {});
+    this.#mustBeWhole = oneOf('onIncomplete', onIncomplete, ['warn', 'fail']) === 'fail';
+    if (this.#mustBeWhole && (others.onOutOfRange ?? 'error') !== 'error') {
+      throw argumentError(
+        "`onOutOfRange` would pass records that `onIncomplete: 'fail'` needs; leave one out",
+      );
+    }
+    this.#parts = parts;
+    this.#callOptions = options.signal === undefined ? {} : { signal: options.signal };
+    const signal = AbortSignal.any([this.#interruption.signal, options.signal ?? []].flat());
+    this.#consumer = parts.consume(
+      { ...others, signal, topics: [topic], from: isCheckpoint(from) ? 'earliest' : from },
+      {
+        readers: this.#readers,
+        onWaiting: () => this.#look(),
+        onFailed: (error) => this.#failed(error),
+        onClosed: () => this.#closed(),
+      },
+    );
   }
 
-  /** Resolves when all that was there at the start is processed: the loop has asked for the next record. Tells where that was. */
+  /**
+   * Resolves when all that was there at the start is processed: the loop has asked for the next record. Tells where that
+   * was. Rejects if the loop fails or the replay is closed before that.
+   */
   get caughtUp(): Promise<Checkpoint> {
     return this.#caughtUp.promise;
   }
@@ -83,23 +142,41 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
 
   /** Where to go on after the record that the loop has got last. */
   checkpoint(): Checkpoint {
-    const offsets: number[] = [];
-    // Also of partitions that the topic got since.
-    for (let at = this.#position(0); at !== undefined; at = this.#position(offsets.length)) {
-      offsets.push(at);
+    const offsets = this.#positions();
+    if (offsets.length === 0 || offsets.length < this.#ends.length) {
+      throw argumentError('the replay has not begun; make a checkpoint from its first record on');
     }
-    if (offsets.length > 0 && offsets.length >= this.#ends.length) {
-      return { topic: this.#topic, topicId: this.#topicId, offsets };
-    }
-    throw argumentError('the replay has not begun; make a checkpoint from its first record on');
+    const checkpoint = { topic: this.#topic, topicId: this.#topicId, offsets };
+    const tombstonesSeenTo = offsets.map((_, partition) => this.#watchOf(partition).seenTo);
+    const isSame = tombstonesSeenTo.every((offset, at) => offset === offsets[at]);
+    return isSame ? checkpoint : { ...checkpoint, tombstonesSeenTo };
+  }
+
+  /** Goes on in a partition at an offset, or at the first record of a time or later. */
+  async seek(target: SeekTarget): Promise<void> {
+    await this.#started();
+    await this.#consumer.seek(target);
+  }
+
+  /**
+   * Checks now whether tombstones were missed, as the replay does once a minute. False if that ends the loop. It asks the
+   * leaders only if the replay has passed removed records.
+   */
+  checkTombstones(): Promise<boolean> {
+    this.#lastCheck = this.#lastCheck.then(() => this.#check());
+    return this.#lastCheck;
   }
 
   [Symbol.asyncIterator](): AsyncIterator<ConsumerRecord<K, V>, undefined> {
+    // The loop before has failed, and this one may yet catch up.
+    if (this.#hasFailed && !this.#isLive && !this.#isClosed) this.#caughtUp = quietResolvers();
+    this.#hasFailed = false;
     let records: AsyncIterator<ConsumerRecord<K, V>, undefined> | undefined;
     const begin = async (): Promise<IteratorResult<ConsumerRecord<K, V>, undefined>> => {
-      this.#start ??= this.#begin();
-      this.#start.catch(this.#caughtUp.reject);
-      await this.#start;
+      await this.#started().catch((error: unknown) => {
+        this.#failed(error);
+        throw error;
+      });
       records = this.#consumer[Symbol.asyncIterator]();
       return await records.next();
     };
@@ -107,7 +184,7 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
       // Hot path: no promise beside that of the consumer.
       next: () => {
         if (records === undefined) return begin();
-        if (!this.#isLive && --this.#recordsToLook <= 0) this.#look();
+        if (--this.#recordsToLook <= 0) this.#look();
         return records.next();
       },
       return: async () => (await records?.return?.()) ?? { done: true, value: undefined },
@@ -115,7 +192,6 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
   }
 
   async close(): Promise<void> {
-    this.#caughtUp.reject(closedError('replay'));
     await this.#consumer.close();
   }
 
@@ -123,13 +199,31 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
     await this.close();
   }
 
+  #failed(error: unknown): void {
+    this.#hasFailed = true;
+    this.#caughtUp.reject(error);
+  }
+
+  #closed(): void {
+    this.#isClosed = true;
+    this.#checkTimer?.cancel();
+    this.#caughtUp.reject(closedError('replay'));
+  }
+
+  #started(): Promise<void> {
+    this.#start ??= this.#begin().catch((error: unknown) => {
+      // The next loop tries again.
+      this.#start = undefined;
+      throw error;
+    });
+    return this.#start;
+  }
+
   async #begin(): Promise<void> {
     const topic = this.#topic;
-    const [described] = await this.#admin.describeTopics([topic], this.#callOptions);
-    if (described!.error !== undefined) throw described!.error;
-    const { topicId, partitions } = described!;
+    const { topicId, partitions } = await this.#parts.admin.describeTopic(topic, this.#callOptions);
     this.#topicId = topicId;
-    const from = this.#from;
+    const from = isCheckpoint(this.#from) ? this.#from : undefined;
     if (from !== undefined && from.topic !== topic) {
       throw argumentError(`the checkpoint belongs to topic ${from.topic}, not to ${topic}`);
     }
@@ -137,27 +231,118 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
       const text = `topic ${topic} was deleted and made anew since the checkpoint; replay it from earliest`;
       throw new VarveError('INCONSISTENT_TOPIC_ID', text);
     }
-    const asked = partitions.map(({ partition }) => ({ topic, partition, at: 'latest' as const }));
-    const ends = await this.#admin.listOffsets(asked, this.#callOptions);
-    const failed = ends.find(({ error }) => error !== undefined);
-    if (failed?.error !== undefined) throw failed.error;
+    const indexes = partitions.map(({ partition }) => partition);
+    const [firsts, ends] = await Promise.all([
+      this.#ask('earliest', indexes),
+      this.#ask('latest', indexes),
+    ]);
     const known = from?.offsets.slice(0, ends.length) ?? [];
+    // Where the program has asked for everything. A checkpoint that retention has passed is out of range.
+    const wanted =
+      from !== undefined || this.#from === 'earliest' ? firsts.slice(known.length) : [];
+    const cut = wanted.find(({ offset }) => offset > 0);
+    if (cut !== undefined) this.#incomplete(deletedRecords(cut));
+    const seen = known.map((offset, at) => from?.tombstonesSeenTo?.[at] ?? offset);
+    // Who has had no record of a partition needs none of its tombstones.
+    const missed = firsts.find(
+      ({ tombstonesFrom }, at) => known[at]! > 0 && tombstonesFrom > seen[at]!,
+    );
+    if (missed !== undefined) this.#incomplete(new MissedTombstones(partitionName(missed)));
     await Promise.all(
       known.map((offset, partition) => this.#consumer.seek({ topic, partition, offset })),
     );
+    // Nor does it need those in the compacted part, where the records that they delete are gone.
+    this.#seenAtStart = firsts.map(({ tombstonesFrom, compactedTo }, at) =>
+      Math.max(tombstonesFrom, known[at]! > 0 ? seen[at]! : compactedTo),
+    );
     this.#ends = ends.map(({ offset }) => offset);
+    this.#checkLater();
   }
 
-  #position(partition: number): number | undefined {
-    return this.#consumer.position({ topic: this.#topic, partition });
+  async #ask(at: 'earliest' | 'latest', indexes: readonly number[]): Promise<PartitionOffset[]> {
+    const asked = indexes.map((partition) => ({ topic: this.#topic, partition, at }));
+    const answers = await this.#parts.admin.listOffsets(asked, this.#callOptions);
+    const failed = answers.find(({ error }) => error !== undefined);
+    if (failed !== undefined) throw failed.error;
+    return answers;
+  }
+
+  #incomplete(err: VarveError): void {
+    if (this.#mustBeWhole || (err instanceof MissedTombstones && this.#parts.needsTombstones))
+      throw err;
+    this.#parts.logger.warn({ err }, 'the replay is not whole');
+  }
+
+  /** A replay that is slow or cut off may miss tombstones while it runs. */
+  #checkLater(): void {
+    if (this.#isClosed) return;
+    this.#checkTimer = this.#parts.timers.after(TOMBSTONE_CHECK_MS, async () => {
+      if (await this.checkTombstones()) this.#checkLater();
+    });
+    this.#checkTimer.unref();
+  }
+
+  async #check(): Promise<boolean> {
+    if (this.#ends.length === 0) return true;
+    const doubted = [...this.#positions().keys()].filter((at) => this.#watchOf(at).beginCheck());
+    // The next check makes up for one that fails.
+    const answers =
+      doubted.length === 0 ? [] : await this.#ask('earliest', doubted).catch(() => []);
+    try {
+      for (const answer of answers) this.#judge(answer);
+    } catch (error) {
+      this.#interruption.abort(error);
+    }
+    return !this.#interruption.signal.aborted;
+  }
+
+  /** After a failure the watch stays in doubt, so a replay from a later checkpoint finds the same. */
+  #judge(answer: PartitionOffset): void {
+    const watch = this.#watchOf(answer.partition);
+    if (answer.tombstonesFrom > watch.seenTo)
+      this.#incomplete(new MissedTombstones(partitionName(answer)));
+    watch.endCheck(answer.tombstonesFrom);
+  }
+
+  #watchOf(partition: number): TombstoneWatch {
+    const reader = this.#readers.get(this.#topic, partition)!;
+    this.#watches[partition] ??= new TombstoneWatch(reader, this.#seenAtStart[partition] ?? 0);
+    return this.#watches[partition];
+  }
+
+  /** Also of partitions that the topic got since. */
+  #positions(): number[] {
+    const offsets: number[] = [];
+    for (;;) {
+      const at = this.#consumer.position({ topic: this.#topic, partition: offsets.length });
+      if (at === undefined) return offsets;
+      offsets.push(at);
+    }
   }
 
   /** The loop has asked for more: all that it has got is processed. */
   #look(): void {
     this.#recordsToLook = RECORDS_A_LOOK;
     if (this.#isLive || this.#ends.length === 0) return;
-    if (this.#ends.some((end, partition) => (this.#position(partition) ?? -1) < end)) return;
+    const positions = this.#positions();
+    if (this.#ends.some((end, partition) => (positions[partition] ?? -1) < end)) return;
     this.#isLive = true;
     this.#caughtUp.resolve(this.checkpoint());
   }
+}
+
+const isCheckpoint = (from: StartPosition | Checkpoint): from is Checkpoint =>
+  typeof from === 'object' && from !== null && 'offsets' in from;
+
+const deletedRecords = (first: PartitionOffset): VarveError =>
+  new VarveError(
+    'INCOMPLETE_REPLAY',
+    `the records of ${partitionName(first)} before offset ${first.offset} are deleted; retention.ms=-1 keeps all records of a topic`,
+  );
+
+/** A program that does not await the promise gets the error in another way. */
+export function quietResolvers<T>(): PromiseWithResolvers<T> {
+  const resolvers = Promise.withResolvers<T>();
+  resolvers.promise.catch(() => {});
+  return resolvers;
 }

@@ -276,7 +276,7 @@ export class Sender {
     nowMs: number,
   ): void {
     const message = answer.error!;
-    const reaction = reactionTo(message);
+    const reaction = reactionTo(message, batch);
     if (reaction === 'stored') {
       queue.stored(batch, answer, nowMs);
       return;

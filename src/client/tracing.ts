@@ -3,6 +3,7 @@ import type { RecordHeader } from '../records/record.ts';
 import type { AnyRecord, Tracing } from './client-env.ts';
 import type { ConsumedBatch } from './consumer-pullers.ts';
 import type { Puller } from './pull-iterator.ts';
+import { headerText } from './record-headers.ts';
 
 type Api = typeof OpenTelemetry;
 type AnyBatch = ConsumedBatch<unknown, unknown>;
@@ -74,9 +75,9 @@ class Spans implements Tracing {
         return item instanceof Promise ? item.then(hand) : hand(item);
       },
       wait: () => inner.wait(),
-      end: () => {
+      end: (failure) => {
         hand(undefined);
-        inner.end();
+        inner.end(failure);
       },
     };
   }
@@ -144,8 +145,5 @@ const attributesOf = (operation: string, topic: string | undefined): OpenTelemet
 
 const headerGetter: OpenTelemetry.TextMapGetter<readonly RecordHeader[]> = {
   keys: (headers) => headers.map(({ key }) => key),
-  get: (headers, name) => {
-    const value = headers.findLast(({ key }) => key === name)?.value;
-    return value ? Buffer.from(value).toString() : undefined;
-  },
+  get: (headers, name) => headerText({ headers }, name),
 };

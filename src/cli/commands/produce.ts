@@ -29,6 +29,8 @@ export interface ProduceOptions extends ConnectionOptions {
 
 /** The largest message that a broker takes, unless its settings say otherwise. */
 const MAX_LINE_BYTES = 16 * 1024 * 1024;
+/** Space, tab and carriage return. A line of only these is no JSON record, and no mistake either. */
+const BLANKS = [0x20, 0x09, 0x0d];
 /** Lines that are read and not acknowledged; above either the input waits. */
 const MAX_OPEN_LINES = 65_536;
 const MAX_OPEN_BYTES = 16 * 1024 * 1024;
@@ -197,6 +199,7 @@ class ProduceRun {
   #send(line: Uint8Array): void {
     const { lineNumber } = this.#reader;
     const bytes = line.length;
+    if (this.#options.format === 'json' && line.every((byte) => BLANKS.includes(byte))) return;
     let record: ProducerRecord<Uint8Array, Uint8Array>;
     try {
       record = this.#recordOf(line);

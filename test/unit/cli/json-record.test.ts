@@ -32,6 +32,17 @@ test('only the value must be there', () => {
   expect(parse(' {"key":"k","value":null}\r')).toMatchObject({ value: null });
 });
 
+test('what people type is stored as they mean it, with all digits', () => {
+  const line = '{"key":12345678901234567890,"value":{"a":[1.10,true]},"headers":{"h":"v","n":7}}';
+  const { key, value, headers } = parse(line);
+  expect([key, value, ...headers.map((header) => header.value)].map(String)).toEqual([
+    ...['12345678901234567890', '{"a":[1.10,true]}', 'v', '7'],
+  ]);
+  for (const time of ['"1970-01-02T01:00:00+01:00"', '"1970-01-02"', '8.64e7']) {
+    expect(parse(`{"value":0,"timestamp":${time}}`).timestampMs).toBe(86_400_000);
+  }
+});
+
 test.each([
   ['hello', /^is not JSON: /],
   ['', /^is not JSON: /],
@@ -39,13 +50,11 @@ test.each([
   ['null', 'is no JSON object such as {"key":"k","value":"v"}'],
   ['{"key":"k"}', 'has no value; null deletes the key'],
   ['{"value":"v","header":[]}', /^has the unknown field "header"; known are partition, offset, /],
-  ['{"value":{"a":1}}', 'has a value that is neither text nor null; write JSON in quotes'],
-  ['{"value":"v","key":7}', /^has a key that is neither text nor null/],
-  ['{"value":"\\ud800"}', /^has a value that is neither text nor null/],
+  ['{"value":"\\ud800"}', /^has a value with half of a surrogate pair/],
   ['{"value":"v","valueBase64":"dg=="}', 'has both value and valueBase64'],
   ['{"valueBase64":"d!g="}', 'has a valueBase64 that is not base64'],
   ['{"valueBase64":null}', 'has a valueBase64 that is not base64'],
-  ['{"value":"v","headers":{}}', 'has headers that are no list'],
+  ['{"value":"v","headers":1.0}', /^has headers that are no object/],
   ['{"value":"v","headers":[{"key":"h"}]}', /^has a header that is not like /],
   ['{"value":"v","headers":[{"key":"h","value":"v","x":1}]}', /^has the unknown field "x"/],
   ['{"value":"v","timestamp":"now"}', /^has a timestamp that is no whole number/],

@@ -1,8 +1,14 @@
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, win32 } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { fileCheckpoints, levelCheckpoints } from '../../../src/client/checkpoint-stores.ts';
+import {
+  fileCheckpoints,
+  fileStore,
+  levelCheckpoints,
+} from '../../../src/client/checkpoint-stores.ts';
+import { memoryEnv } from '../../../src/env/memory-env.ts';
+import { FileError } from '../../../src/env/ports.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'varve-checkpoints-'));
 afterAll(() => rmSync(folder, { recursive: true }));
@@ -42,4 +48,60 @@ test('a file that is no saved state is not taken for one', async () => {
   const path = join(folder, 'broken');
   writeFileSync(path, '{');
   await expect(fileCheckpoints(path).load()).rejects.toThrow('is no saved state; delete it');
+});
+
+test('a file of plain JSON loads as it is, also with keys that look like tags', async () => {
+  const path = join(folder, 'released');
+  const old = { ...saved(1), state: { map: { $varve: 'Map', value: [] } } };
+  writeFileSync(path, JSON.stringify(old));
+  expect(await fileCheckpoints(path).load()).toEqual(old);
+  await fileCheckpoints(path).save(saved(1));
+  expect(readFileSync(path, 'utf8')).toBe(JSON.stringify(saved(1)));
+});
+
+test('a large state is saved over many turns of the event loop', async () => {
+  const state = new Map(Array.from({ length: 30_000 }, (_, at) => [`key ${at}`, at]));
+  let isLastRead = false;
+  let wasReadInFirstTurn;
+  state.set('last', {
+    get value() {
+      isLastRead = true;
+      return 1;
+    },
+  });
+  setImmediate(() => (wasReadInFirstTurn = isLastRead));
+  const store = fileCheckpoints(join(folder, 'large'));
+  await store.save({ ...saved(1), state });
+  expect([wasReadInFirstTurn, (await store.load()).state.size]).toEqual([false, 30_001]);
+});
+
+test('an instance of a class is saved as JSON, with one warning', async () => {
+  class Account {
+    total = 3;
+  }
+  const store = fileCheckpoints(join(folder, 'classes'));
+  const lines = [];
+  for (const _ of [1, 2])
+    await store.save({ ...saved(1), state: [new Account()] }, (line) => lines.push(line));
+  expect(lines).toEqual(['state[0] is of class Account, and is loaded as a plain Object']);
+  expect((await store.load()).state).toStrictEqual([{ total: 3 }]);
+});
+
+test('on Windows a path has backslashes, and no folder is synced', async () => {
+  const { files } = memoryEnv();
+  await files.makeDirectory('/data');
+  const asWindows = new Proxy(files, {
+    get:
+      (_, name) =>
+      (...given) => {
+        if (name === 'syncDirectory') throw new FileError('EPERM', given[0], 'sync folder');
+        const toPosix = (each) =>
+          typeof each === 'string' ? each.replace(/^C:/, '').replaceAll('\\', '/') : each;
+        return files[name](...given.map(toPosix));
+      },
+  });
+  const store = fileStore('C:\\data\\state.json', asWindows, win32);
+  expect(await store.load()).toBeUndefined();
+  for (const sum of [1, 2]) await store.save(saved(sum));
+  expect([await store.load(), await files.list('/data')]).toEqual([saved(2), ['state.json']]);
 });

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { fileCheckpoints, levelCheckpoints } from '../../../src/client/checkpoint-stores.ts';
 import { startBroker } from '../../../src/testing/main.ts';
+import { groupWorld } from './group-world.ts';
 
 let broker;
 let client;
@@ -166,4 +167,70 @@ test('a store is closed also when the last save fails', async () => {
   await projection.caughtUp;
   await expect(projection.close()).rejects.toThrow('full');
   expect(closes).toBe(1);
+});
+
+test('a state with a Map that apply changes in place outlives a restart', async () => {
+  const { send, sum } = await withTopic();
+  await send(1, 2);
+  const life = async () => {
+    const projection = sum({
+      ...{ initial: new Map(), store: fileCheckpoints(join(folder, 'map')) },
+      apply: (state, { value }) => void state.set(value, BigInt(value)),
+    });
+    await projection.caughtUp;
+    await projection.close();
+    return projection.state;
+  };
+  await life();
+  expect(await life()).toEqual(
+    new Map([
+      [1, 1n],
+      [2, 2n],
+    ]),
+  );
+});
+
+const counting = { initial: 0, apply: (count) => count + 1 };
+
+test('saves that fail are told once for each reason', async () => {
+  const { client, send, pass, warnings } = await groupWorld();
+  await send([1]);
+  const store = { load: async () => undefined, save: () => Promise.reject(new Error('disk full')) };
+  const projection = client.projection('t', { ...counting, store });
+  await pass(35_000);
+  expect([projection.state, warnings()]).toEqual([
+    1,
+    [expect.stringMatching(/not be saved.*disk full/)],
+  ]);
+});
+
+test('a failure that nobody awaits is a warning, and the old state is not handed out', async () => {
+  const { client, send, pass, run, warnings } = await groupWorld();
+  const projection = client.projection('t', { ...counting, value: 'json' });
+  await run(projection.caughtUp);
+  await send(['oops']);
+  await pass(100);
+  expect(warnings()).toEqual([expect.stringContaining('the projection has failed')]);
+  expect(() => projection.state).toThrow('offset 0 of t-0 cannot be read');
+});
+
+test('apply may await the close of its client', async () => {
+  const { client, send, run } = await groupWorld();
+  await send([1, 2]);
+  const projection = client.projection('t', {
+    initial: 0,
+    apply: (count) => client.close().then(() => count + 1),
+  });
+  await run(projection.done);
+  expect(projection.state).toBe(1);
+});
+
+test('a projection whose first records are deleted warns, or fails if it is asked to', async () => {
+  const { client, cluster, send, run, failure, warnings } = await groupWorld();
+  await send([1, 2, 3]);
+  await cluster.deleteRecords('t', 0, 2);
+  await run(client.projection('t', counting).caughtUp);
+  const strict = client.projection('t', { ...counting, onIncomplete: 'fail' });
+  expect((await failure(strict.caughtUp)).code).toBe('INCOMPLETE_REPLAY');
+  expect(warnings()).toEqual([expect.stringContaining('t-0 before offset 2 are deleted')]);
 });

@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { startBroker } from '../../../src/testing/main.ts';
+import { groupWorld } from './group-world.ts';
 
 let broker;
 let client;
@@ -107,4 +108,23 @@ test('a checkpoint has in it also the partitions that the topic got since', asyn
   }
   await first.close();
   expect(checkpoint.offsets).toEqual([1, 1]);
+});
+
+test('caughtUp rejects when the loop fails, and a seek lets the next loop catch up', async () => {
+  const { client, send, failure, run, pass } = await groupWorld();
+  await send([1, 'oops', 3]);
+  const replay = client.replay('t', { value: 'json' });
+  const error = await failure(Array.fromAsync(replay));
+  await expect(replay.caughtUp).rejects.toBe(error);
+  await run(replay.seek({ ...error.record, offset: 2 }));
+  void Array.fromAsync(replay);
+  await pass(100);
+  expect((await replay.caughtUp).offsets).toEqual([3]);
+});
+
+test('caughtUp rejects when the client is closed', async () => {
+  const { client, run } = await groupWorld();
+  const replay = client.replay('t');
+  await run(client.close());
+  await expect(replay.caughtUp).rejects.toMatchObject({ code: 'CLOSED' });
 });

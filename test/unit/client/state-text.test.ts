@@ -1,0 +1,59 @@
+import assert from 'node:assert';
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { revive, StateWriter } from '../../../src/client/state-text.ts';
+
+function reloaded(state) {
+  const writer = new StateWriter();
+  const json = JSON.parse([...writer.chunks(state)].join(''));
+  return { state: writer.hasTags ? revive(json) : json, change: writer.change };
+}
+
+test('any state of plain data, Maps, Sets, Dates, BigInts and bytes is loaded as it was', () => {
+  const anything = fc.anything({
+    ...{
+      withMap: true,
+      withSet: true,
+      withBigInt: true,
+      withTypedArray: true,
+      withNullPrototype: true,
+    },
+    ...{
+      maxDepth: 4,
+      key: fc.constantFrom('a', '1', '$varve', 'value', '__proto__', 'constructor', 'toJSON'),
+    },
+    values: [
+      ...[fc.double(), fc.string({ unit: 'binary' }), fc.date({ noInvalidDate: true })],
+      fc.constantFrom(null, undefined, true, /a/gi, Buffer.from('é'), new ArrayBuffer(2)),
+    ],
+  });
+  fc.assert(
+    fc.property(anything, (state) =>
+      assert.deepStrictEqual(reloaded(state), { state, change: undefined }),
+    ),
+    { numRuns: 500 },
+  );
+});
+
+test('what JSON changes is named', () => {
+  const url = new URL('http://localhost/');
+  expect(reloaded({ pages: new Map([['home', [url]]]) })).toEqual({
+    state: { pages: new Map([['home', [url.href]]]) },
+    change: 'state.pages.get("home")[0] has `toJSON`, and is loaded as what that returns',
+  });
+  expect(reloaded({ 'a b': () => 1 }).change).toContain('state["a b"] is a function');
+});
+
+test('what cannot be saved is refused by its place', () => {
+  const cycle = { list: [] };
+  cycle.list.push(1, cycle);
+  expect(() => reloaded(cycle)).toThrow('state.list[1] contains itself');
+  expect(() => reloaded({ seen: new WeakSet() })).toThrow('state.seen is a WeakSet');
+});
+
+test('the deepest state that can be saved can be loaded', () => {
+  let state = 0n;
+  for (let depth = 0; depth < 4_000; depth++) state = { next: state };
+  expect(reloaded(state).change).toBeUndefined();
+  expect(() => reloaded([state])).toThrow('has more than 4000 levels');
+});

@@ -24,7 +24,8 @@ export const USAGE = `npm run sim -- [options]
   --drop SITE     take the fsyncs of one site out (as --drop-syncs prints it); with it, try that one alone
   --aim SITE      let more of the crashes come at that site
   --suite raft    the metadata quorum in place of the broker, with options of its own
-  --suite cluster whole clusters, with the same options`;
+  --suite cluster whole clusters, with the same options
+  --suite client  drawn programs that use the client, with the same options`;
 
 /** @throws Error if an argument is unknown or not a number */
 export function parseArguments(args: readonly string[]): SimulationOptions {

@@ -1,4 +1,5 @@
 import { parseArguments, type SimulationOptions, USAGE } from './arguments.ts';
+import { clientSuite } from './client/client-suite.ts';
 import { clusterSuite } from './cluster/cluster-suite.ts';
 import { describeStates, runCrashStates } from './crash-states/run-crash-states.ts';
 import { dropSyncs } from './drop-syncs.ts';
@@ -90,7 +91,8 @@ try {
   if (suite === undefined) process.exitCode = (await simulate(parseArguments(args))) ? 0 : 1;
   else if (suite === 'raft') process.exitCode = await runSuite(quorumSuite, args);
   else if (suite === 'cluster') process.exitCode = await runSuite(clusterSuite, args);
-  else throw new Error(`there is no suite ${suite}, but raft and cluster`);
+  else if (suite === 'client') process.exitCode = await runSuite(clientSuite, args);
+  else throw new Error(`there is no suite ${suite}, but raft, cluster and client`);
 } catch (error) {
   console.error(error instanceof Error ? error.message : error);
   console.error(suite === undefined ? USAGE : SUITE_USAGE);

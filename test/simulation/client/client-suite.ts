@@ -1,0 +1,49 @@
+import { withoutNeedless } from '../minimise.ts';
+import type { SeedSuite, SuiteTotals } from '../seed-suite.ts';
+import { type ClientPlan, drawPlan, FAULT_KINDS } from './client-plan.ts';
+import { type ClientResult, runPlan, voidReason } from './run-client-seed.ts';
+
+/** Green seeds say little unless these have occurred. */
+const NEEDED: readonly string[] = [
+  ...FAULT_KINDS.map((kind) => `fault ${kind}`),
+  ...['for await', 'batches', 'run'].map((way) => `loops with ${way}`),
+  ...['throw', 'hang', 'pause', 'seek', 'stop', 'close'].map((deed) => `handlers that ${deed}`),
+  ...['hooks that throw', 'long rests', 'commits with gaps', 'loops ended by an unreadable record'],
+  ...['saves that fail'],
+  'warning: records were deleted before they were read',
+  'warning: the member has lost its partitions',
+  'warning: close has stopped waiting for work on records',
+];
+
+class ClientTotals implements SuiteTotals<ClientResult> {
+  seeds = 0;
+  readonly #counts = new Map<string, number>();
+
+  add({ counts }: ClientResult): void {
+    this.seeds++;
+    for (const [name, count] of counts)
+      this.#counts.set(name, (this.#counts.get(name) ?? 0) + count);
+  }
+
+  get missing(): string[] {
+    return NEEDED.filter((name) => !this.#counts.has(name));
+  }
+
+  describe(): string[] {
+    return [...this.#counts].sort().map(([name, count]) => `${name}: ${count}`);
+  }
+}
+
+/** Drawn programs that use the client against a cluster under faults. */
+export const clientSuite: SeedSuite<ClientPlan, ClientResult> = {
+  name: 'client',
+  worker: new URL('./seed-worker.ts', import.meta.url),
+  seedsForTotals: 100,
+  makeTotals: () => new ClientTotals(),
+  ...{ drawPlan, runPlan, voidReason },
+  minimise: async (plan, runs, fails) => ({
+    ...plan,
+    faults: await withoutNeedless(plan.faults, runs, (faults) => fails({ ...plan, faults })),
+  }),
+  isTelling: (line) => !/ (begins|finishes) orders/.test(line),
+};

@@ -30,18 +30,17 @@ import { type ErrorRow, Errors } from '../model/errors.ts';
 import {
   type BrokerEpoch,
   NO_BROKER_EPOCH,
-  NO_LEADER_EPOCH,
   type NodeId,
   type Offset,
   type ProducerId,
   partitionName,
   type TopicPartition,
 } from '../model/ids.ts';
-import { endOf } from '../replication/divergence.ts';
 import type { IsrChange } from '../replication/isr-changes.ts';
 import type { PartitionLookup } from '../replication/partition-lookup.ts';
 import { ReplicaManager } from '../replication/replica-manager.ts';
 import type { ReplicaNetwork } from '../replication/replica-network.ts';
+import type { LogEndQuestion, ReplicaEnd } from '../replication/tail-checks.ts';
 import type { Channel } from '../rpc/transport.ts';
 import type { Background } from '../telemetry/background.ts';
 import type { Logger } from '../telemetry/logger.ts';
@@ -55,7 +54,7 @@ import { Departures } from './departures.ts';
 import { describeLogDirs, type LogDirDescription } from './describe-logs.ts';
 import { describeProducers, type ProducersAnswer } from './describe-producers.ts';
 import { describeReplicas, type ReplicasAnswer } from './describe-replicas.ts';
-import { askLogEnds, clusterEndOffsets, type ReplicaEnd } from './end-offsets.ts';
+import { askLogEnds, clusterEndOffsets } from './end-offsets.ts';
 import { FetchOnce, type FetchQuestion, type FetchTerms } from './fetch-once.ts';
 import { type FetchLimits, FetchSession, type FetchSink } from './fetch-session.ts';
 import type { GroupConfig } from './group-config.ts';
@@ -96,6 +95,8 @@ export interface BrokerParts {
   readonly metrics: Metrics;
   readonly background: Background;
   readonly groupConfig: GroupConfig;
+  /** The controller fences a broker that it has not heard of for so long. */
+  readonly sessionTimeoutMs: number;
   /** All settings of the node, for who asks what they are. */
   readonly settings: readonly SettingValue[];
   /** A connection of its own to another node; undefined while it is not known where that is. */
@@ -111,9 +112,6 @@ type PlacementApi = Pick<
 
 /** How long a deletion of records waits for the other replicas: longer than a slow one stays in sync. */
 const DELETE_TIMEOUT_MS = 30_000;
-
-/** Ranks below an empty log. */
-const NO_LOG: ReplicaEnd = { nextOffset: -1 as Offset, lastEpoch: NO_LEADER_EPOCH, damaged: true };
 
 /**
  * A broker: it follows the metadata, leads what it is told to lead, and serves the use cases that
@@ -146,6 +144,7 @@ export class Broker {
   /** Ends what a start still waits for. */
   readonly #ending = new AbortController();
   #hasLeftService = false;
+  #controllerHeardMs = Number.POSITIVE_INFINITY;
 
   constructor(
     config: BrokerConfig,
@@ -161,9 +160,20 @@ export class Broker {
     this.refusals = new RefusalLog(parts.clock, parts.logger);
     const { replicaLagMaxMs: lagMaxMs, copyBytesPerSecond } = config;
     const servesNearby = config.replicaSelector !== 'leader';
+    const { controller, metadata, sessionTimeoutMs } = parts;
+    const logEnds = async (id: NodeId, questions: readonly LogEndQuestion[]) =>
+      id === nodeId ? this.logEnds(questions) : await askLogEnds(parts.connect(id), questions);
     this.#replicas = new ReplicaManager(
-      { nodeId, topicDefaults, lagMaxMs, copyBytesPerSecond, servesNearby },
-      { ...parts, controller: { changeIsr: (changes) => this.#changeIsr(changes) } },
+      { nodeId, topicDefaults, lagMaxMs, copyBytesPerSecond, servesNearby, sessionTimeoutMs },
+      {
+        ...{ ...parts, logEnds },
+        controller: { changeIsr: (changes) => this.#changeIsr(changes) },
+        handOver: (handOvers) => controller.handOver(nodeId, handOvers),
+        catchUp: async (signal) =>
+          metadata.reached(await controller.currentPosition(signal), signal),
+        controllerHeardMs: () => this.#controllerHeardMs,
+        onLed: () => this.groups.follow(),
+      },
     );
     const byPartition = new PartitionMeters(parts.metrics, config.meteredPartitionsMax, () =>
       parts.logs.logs(),
@@ -176,8 +186,7 @@ export class Broker {
       ...parts,
       image: () => this.image,
       isActive: () => this.controllerId === nodeId,
-      logEnds: async (id, partitions) =>
-        id === nodeId ? this.logEnds(partitions) : await askLogEnds(parts.connect(id), partitions),
+      logEnds,
     });
     this.groups = new GroupCoordinator(parts.groupConfig, {
       ...parts,
@@ -275,12 +284,8 @@ export class Broker {
   }
 
   /** Where the logs of this broker end; nothing while it is out of service. */
-  logEnds(partitions: readonly TopicPartition[]): ReplicaEnd[] {
-    if (this.#replicas.outOfService !== null) return [];
-    return partitions.map(({ topic, partition }) => {
-      const log = this.#replicas.partition(topic, partition)?.log;
-      return log?.corruption === null ? { ...endOf(log), damaged: log.isDamaged } : NO_LOG;
-    });
+  logEnds(questions: readonly LogEndQuestion[]): ReplicaEnd[] {
+    return this.#replicas.logEnds(questions);
   }
 
   electLeaders(request: ElectionRequest, signal?: AbortSignal): Promise<readonly ElectedLeader[]> {
@@ -483,7 +488,11 @@ export class Broker {
     const identity = { nodeId: this.nodeId, brokerEpoch };
     this.#lifecycle = new BrokerLifecycle(identity, this.config.heartbeatIntervalMs, {
       ...{ timers, logger },
-      heartbeat: (beat) => controller.heartbeat(beat),
+      heartbeat: async (beat) => {
+        const answer = await controller.heartbeat(beat);
+        this.#controllerHeardMs = this.#parts.clock.monotonicMs();
+        return answer;
+      },
       position: () => metadata.image.position,
       wantsFence: () => this.#parts.logs.isStalled && this.#replicas.canBeTakenOver,
       damaged: () => this.#replicas.damaged(),

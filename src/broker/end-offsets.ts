@@ -1,6 +1,6 @@
 import { type MetadataImage, topicByName } from '../metadata/image.ts';
 import { type NodeId, partitionName, type TopicPartition } from '../model/ids.ts';
-import type { LogEnd } from '../replication/divergence.ts';
+import type { LogEndQuestion, ReplicaEnd } from '../replication/tail-checks.ts';
 import { call, type Method } from '../rpc/method.ts';
 import { protoTypes, reflectedCodec, reflectedRequestCodec } from '../rpc/proto-codec.ts';
 import { type Channel, RpcError } from '../rpc/transport.ts';
@@ -17,14 +17,9 @@ export const listEndOffsets: Method<
   response: reflectedCodec(() => messageType('ListEndOffsetsResponse')),
 };
 
-export interface ReplicaEnd extends LogEnd {
-  /** Some of its records cannot be read. */
-  readonly damaged: boolean;
-}
-
 /** The call by which a broker asks any replica where its logs end. */
 export const listLogEnds: Method<
-  { readonly partitions: readonly TopicPartition[] },
+  { readonly partitions: readonly LogEndQuestion[] },
   { readonly ends: readonly ReplicaEnd[] }
 > = {
   path: '/varve.internal.v1.OffsetService/ListLogEnds',
@@ -74,14 +69,14 @@ export async function clusterEndOffsets(
 /** Where the logs of another broker end; fewer after a failure. Closes the channel. */
 export const askLogEnds = (
   channel: Channel | undefined,
-  partitions: readonly TopicPartition[],
+  partitions: readonly LogEndQuestion[],
 ): Promise<ReplicaEnd[]> => ask(channel, listLogEnds, partitions, (answer) => answer.ends);
 
 /** Returns the items that arrived before a failure, and closes the channel. */
-async function ask<Answer, Item>(
+async function ask<Question, Answer, Item>(
   channel: Channel | undefined,
-  method: Method<{ readonly partitions: readonly TopicPartition[] }, Answer>,
-  all: readonly TopicPartition[],
+  method: Method<{ readonly partitions: readonly Question[] }, Answer>,
+  all: readonly Question[],
   itemsOf: (answer: Answer) => readonly Item[],
 ): Promise<Item[]> {
   if (channel === undefined) return [];

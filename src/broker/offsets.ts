@@ -3,7 +3,7 @@ import { FileError } from '../env/ports.ts';
 import { LogCorruptError, StorageError } from '../log/disk-health.ts';
 import { type ErrorRow, Errors } from '../model/errors.ts';
 import { type LeaderEpoch, NO_LEADER_EPOCH, offset, type TopicPartition } from '../model/ids.ts';
-import type { Partition } from '../replication/partition.ts';
+import { type Partition, UNCONFIRMED } from '../replication/partition.ts';
 import type { PartitionClaim, PartitionLookup } from '../replication/partition-lookup.ts';
 
 /** One request works on so many partitions at a time: each reads from the disk, or syncs it. */
@@ -169,6 +169,9 @@ export async function deleteRecords(
   if (isAtEnd && !found.partition.knowsSafeRecords) return unknownEnd(topic, partition);
   const before = beforeOffset === -1 ? marks.highWatermark : beforeOffset;
   if (before < 0 || before > marks.highWatermark) {
+    if (before >= 0 && !(await found.partition.isCurrent())) {
+      return refusedOffset(UNCONFIRMED.row, UNCONFIRMED.detail);
+    }
     const detail = `records of ${topic}-${partition} can be deleted before ${marks.highWatermark} at most, not before ${beforeOffset}`;
     return refusedOffset(Errors.OFFSET_OUT_OF_RANGE, detail);
   }

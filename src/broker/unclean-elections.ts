@@ -10,9 +10,9 @@ import { type MetadataImage, topicByName } from '../metadata/image.ts';
 import { allowsUncleanElection } from '../metadata/topic-safety.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import { type NodeId, partitionName, type TopicPartition } from '../model/ids.ts';
+import type { ReplicaEnd } from '../replication/tail-checks.ts';
 import type { Background } from '../telemetry/background.ts';
 import type { Logger } from '../telemetry/logger.ts';
-import type { ReplicaEnd } from './end-offsets.ts';
 
 /** How often topics with `unclean.leader.election.enable` are looked at. */
 const LOOK_MS = 10_000;

@@ -3,7 +3,13 @@ import { formatAddress } from '../rpc/address.ts';
 import type { Broker } from '../rpc/admin-messages.ts';
 import { rowOfRpcStatus } from '../rpc/error-message.ts';
 import { call, type Method } from '../rpc/method.ts';
-import { type Channel, RpcError, type TlsOptions, type Transport } from '../rpc/transport.ts';
+import {
+  type Channel,
+  RpcCode,
+  RpcError,
+  type TlsOptions,
+  type Transport,
+} from '../rpc/transport.ts';
 import { retryMs } from './backoff.ts';
 import type { ClientEnv } from './client-env.ts';
 import { argumentError, closedError, errorOfCall, VarveError } from './errors.ts';
@@ -27,6 +33,8 @@ export interface BrokerCallOptions {
 
 /** How long the first broker is waited for until the next one is asked, too. */
 const HEAD_START_MS = 500;
+/** How long a call looks for the client's cluster while a node of another one answers. */
+const STRANGER_PATIENCE_MS = 10_000;
 /** Largest answer taken. A broker gathers 1 MiB a message, but one batch may be larger. */
 const MAX_MESSAGE_BYTES = 128 * 1024 * 1024;
 
@@ -45,6 +53,8 @@ export class BrokerChannels {
   #answered = '';
   /** Failures since then: after each the next broker is asked. */
   #failures = 0;
+  /** Empty until an answer has named it. */
+  #clusterId = '';
   #closed = false;
 
   constructor(
@@ -96,6 +106,9 @@ export class BrokerChannels {
   ): Promise<Response> {
     const { signal } = options;
     const deadlineMs = this.#env.clock.monotonicMs() + options.timeoutMs;
+    const strangersFromMs =
+      this.#env.clock.monotonicMs() + Math.min(STRANGER_PATIENCE_MS, options.timeoutMs / 2);
+    const strangers = new Set<string>();
     let refusal: RpcError | undefined;
     for (let attempt = 0; ; attempt++) {
       if (this.#closed) throw closedError('client');
@@ -104,6 +117,15 @@ export class BrokerChannels {
       try {
         const timeoutMs = Math.max(1, Math.min(leftMs, options.attemptTimeoutMs ?? leftMs));
         const answer = await callOnce(channel, method, request, { timeoutMs, signal });
+        const clusterId = clusterIdOf(answer) || this.#clusterId;
+        if (this.#clusterId !== '' && clusterId !== this.#clusterId) {
+          // The cluster was replaced or recovered if none of its nodes is left.
+          strangers.add(address);
+          const isAnyLeft = this.#candidates.some((each) => !strangers.has(each));
+          if (isAnyLeft && this.#env.clock.monotonicMs() < strangersFromMs)
+            throw otherCluster(clusterId);
+        }
+        this.#clusterId = clusterId;
         this.#hasAnswered(address);
         return answer;
       } catch (error) {
@@ -238,6 +260,15 @@ const unreachable = (addresses: readonly string[], errors: readonly unknown[]): 
     { retriable: true, cause: errors.length === 1 ? errors[0] : new AggregateError(errors) },
   );
 };
+
+const clusterIdOf = (answer: unknown): string =>
+  (answer as { readonly clusterId?: string }).clusterId ?? '';
+
+const otherCluster = (clusterId: string): RpcError =>
+  new RpcError({
+    code: RpcCode.UNAVAILABLE,
+    message: `the node belongs to another cluster, ${clusterId}`,
+  });
 
 const callOnce = <Request, Response>(
   channel: Channel,

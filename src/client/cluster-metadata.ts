@@ -40,6 +40,11 @@ export interface ClusterMetadataSettings {
 
 /** How long a topic or partition may be unknown before that is told: it may just have been made. */
 export const UNKNOWN_TOPIC_PATIENCE_MS: number = 3000;
+/**
+ * After so many answers in a row, over so long, that all know less than the client, the client is
+ * wrong: it has heard from a copy of the cluster, or the cluster was restored from a backup.
+ */
+const CONTRADICTIONS = { count: 5, ms: 5000 };
 /** A broker that does not answer so soon is passed over: any other can answer as well. */
 const ATTEMPT_TIMEOUT_MS = 5000;
 
@@ -54,6 +59,8 @@ export class ClusterMetadata {
   readonly #topics = new Map<string, TopicMetadata>();
   readonly #errors = new Map<string, VarveError>();
   readonly #listeners = new Set<() => void>();
+  /** The answers in a row that were older than what is known of a topic. */
+  readonly #older = new Map<string, { count: number; readonly sinceMs: number }>();
   readonly #wanted = new Set<string>();
   /** Nodes whose word on who leads does not count for the next call. */
   #doubted = new Set<number>();
@@ -212,7 +219,10 @@ export class ClusterMetadata {
     }
     this.#errors.delete(name);
     const before = this.#topics.get(name);
-    const same = before?.topicId === topicId ? before : undefined;
+    const same =
+      before?.topicId === topicId && !this.#isOverruled(before, topic, askedMs)
+        ? before
+        : undefined;
     // A broker that lags behind may know less than another has told us already.
     const told = topic.partitions.map(({ partition, leaderId, leaderEpoch }) => {
       const known = same?.partitions[partition];
@@ -223,6 +233,24 @@ export class ClusterMetadata {
     const partitions = [...told, ...(same?.partitions.slice(told.length) ?? [])];
     const topicIdBytes = same?.topicIdBytes ?? new Uint8Array(Buffer.from(topicId, 'base64url'));
     this.#topics.set(name, { name, topicId, topicIdBytes, partitions, askedMs });
+  }
+
+  #isOverruled(
+    known: TopicMetadata,
+    { name, partitions }: TopicDescription,
+    askedMs: number,
+  ): boolean {
+    const isOlder = known.partitions.some(
+      ({ leaderEpoch }, at) => (partitions[at]?.leaderEpoch ?? -1) < leaderEpoch,
+    );
+    const older = this.#older.get(name) ?? { count: 0, sinceMs: askedMs };
+    const isOverruled =
+      isOlder &&
+      ++older.count >= CONTRADICTIONS.count &&
+      askedMs - older.sinceMs >= CONTRADICTIONS.ms;
+    if (isOlder && !isOverruled) this.#older.set(name, older);
+    else this.#older.delete(name);
+    return isOverruled;
   }
 }
 

@@ -1,6 +1,7 @@
 import { CorruptError } from '../codec/reader.ts';
 import { type ErrorRow, errorByCode } from '../model/errors.ts';
 import type { BrokerEpoch, NodeId, ProducerId, TopicPartition } from '../model/ids.ts';
+import type { HandOver } from '../replication/tail-checks.ts';
 import type {
   BeginPartitionAnewRequest,
   BeginPartitionAnewResponse,
@@ -29,6 +30,7 @@ import type * as messages from './controller-messages.ts';
 import { type CreatedTopic, createTopics, type NewTopic } from './create-topics.ts';
 import { type ElectedLeader, type ElectionRequest, electLeaders } from './elect-leaders.ts';
 import { type UpgradedCluster, upgradeCluster } from './feature-levels.ts';
+import { handOver } from './hand-over.ts';
 import { type BrokerHeartbeat, type HeartbeatAnswer, heartbeat } from './heartbeat.ts';
 import { giveUpNode, registerNode } from './node-replacement.ts';
 import type { QuorumAdmin } from './quorum-admin.ts';
@@ -84,6 +86,8 @@ export interface ControllerApi extends QuorumApi {
    * change, in order.
    */
   changeIsr(request: IsrRequest): Promise<readonly ErrorRow[]>;
+  /** Ends leader epochs of a broker that has cut its tails, in favour of replicas with more records. */
+  handOver(leader: NodeId, handOvers: readonly HandOver[]): Promise<void>;
   /** Reserves `count` producer ids for good, even after a crash, and returns the first. */
   allocateProducerIds(count: number): Promise<ProducerId>;
   /** Moves partitions while they stay in use. Resolves when the moves have begun. */
@@ -271,6 +275,19 @@ export const operations: { readonly [Name in OperationName]: OperationOf<Control
     // The controller refuses a repeated change, and that answer would hide the result of the first.
     isRepeatable: never,
     run: ({ controller }, request) => controller.write((image) => changeIsr(image, request)),
+  },
+  handOver: {
+    request: {
+      to: ([leader, all]) => ({ nodeId: leader, handOvers: all.map(codecs.toHandOver) }),
+      from: (request: {
+        readonly nodeId: number;
+        readonly handOvers: readonly messages.PartitionHandOver[];
+      }) => [codecs.nodeIdOf(request.nodeId), request.handOvers.map(codecs.fromHandOver)],
+    },
+    response: nothing,
+    isRepeatable: always,
+    run: ({ controller }, leader, all) =>
+      controller.plan(false, (plan) => handOver(plan, leader, all)),
   },
   allocateProducerIds: {
     request: {

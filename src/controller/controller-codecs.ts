@@ -12,6 +12,7 @@ import {
   type TopicId,
   topicId,
 } from '../model/ids.ts';
+import type { HandOver } from '../replication/tail-checks.ts';
 import type { ErrorMessage } from '../rpc/admin-messages.ts';
 import { fromErrorMessage, toErrorMessage } from '../rpc/error-message.ts';
 import type { IsrRequest } from './change-isr.ts';
@@ -170,6 +171,20 @@ export const fromIsrRequest = (request: messages.ChangeIsrRequest): IsrRequest =
       brokerEpoch: previousEpochOf(member.brokerEpoch),
     })),
   })),
+});
+
+export const toHandOver = ({ successor, ...rest }: HandOver): messages.PartitionHandOver => ({
+  ...{ ...rest, successorId: successor.nodeId, successorEpoch: successor.brokerEpoch },
+});
+
+export const fromHandOver = (message: messages.PartitionHandOver): HandOver => ({
+  topicId: topicIdOf(message.topicId),
+  partition: fromZero(message.partition, 'a partition'),
+  leaderEpoch: leaderEpochOf(message.leaderEpoch),
+  successor: {
+    nodeId: nodeIdOf(message.successorId),
+    brokerEpoch: brokerEpochOf(message.successorEpoch),
+  },
 });
 
 const previousEpochOf = (epoch: number): BrokerEpoch =>

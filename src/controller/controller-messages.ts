@@ -145,6 +145,14 @@ export interface ChangeIsrRequest {
   readonly changes: readonly IsrChange[];
 }
 
+export interface PartitionHandOver {
+  readonly topicId: string;
+  readonly partition: number;
+  readonly leaderEpoch: number;
+  readonly successorId: number;
+  readonly successorEpoch: number;
+}
+
 export interface IsrChange {
   readonly topicId: string;
   readonly partition: number;

@@ -12,6 +12,7 @@ import { ChangePlan, type DecisionContext } from './change-plan.ts';
 import type { ControllerConfig } from './controller-config.ts';
 import { electPreferred } from './elect-leaders.ts';
 import { fenceBrokers } from './fence-brokers.ts';
+import { FlapDamping } from './flap-damping.ts';
 import { LeaderBalancer } from './leader-balancer.ts';
 import { type ClusterIdentity, MetadataReplica } from './metadata-replica.ts';
 import { SessionKeeper } from './session-keeper.ts';
@@ -98,9 +99,12 @@ export class Controller {
     });
     this.#sessions = sessions;
     const { balanceIntervalMs } = this.#context.config;
+    const damping = new FlapDamping(balanceIntervalMs);
+    replica.onImage((before, after) => damping.follow(before, after, parts.clock.monotonicMs()));
+    const mayLead = (node: NodeId): boolean => damping.mayLead(node, parts.clock.monotonicMs());
     const balancer = new LeaderBalancer(balanceIntervalMs, parts.timers, () =>
       this.write((image) => ({
-        records: electPreferred(image, BALANCED_AT_A_TIME),
+        records: electPreferred(image, BALANCED_AT_A_TIME, mayLead),
         response: undefined,
       })),
     );

@@ -40,8 +40,13 @@ export interface ElectedLeader {
  *
  * @param most the most partitions to change. Each is unavailable until its clients have found the
  * new leader.
+ * @param mayLead false for a broker that has to wait
  */
-export function electPreferred(image: MetadataImage, most: number): PartitionChangeRecord[] {
+export function electPreferred(
+  image: MetadataImage,
+  most: number,
+  mayLead: (node: NodeId) => boolean = () => true,
+): PartitionChangeRecord[] {
   let left = most;
   return changeEach(image, (_, { replicas, isr, leader }) => {
     const [preferred] = replicas;
@@ -49,6 +54,7 @@ export function electPreferred(image: MetadataImage, most: number): PartitionCha
     if (left === 0 || !isr.includes(preferred) || !isActive(image.brokers.get(preferred))) {
       return undefined;
     }
+    if (!mayLead(preferred)) return undefined;
     left--;
     return { isr, leader: preferred };
   });

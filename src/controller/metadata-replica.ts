@@ -15,6 +15,7 @@ import {
 } from '../metadata/image.ts';
 import { decodeMetadataRecord, encodeMetadataRecord } from '../metadata/metadata-record-codec.ts';
 import type { MetadataRecord } from '../metadata/metadata-records.ts';
+import { isOtherHistory } from '../metadata/other-history.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import type { LeaderEpoch, NodeId } from '../model/ids.ts';
 import type { MetadataMachine } from '../quorum/metadata-quorum.ts';
@@ -162,6 +163,17 @@ export class MetadataReplica implements MetadataMachine {
     this.#membersAre(configuration);
     this.#imageIs(replayed(emptyImage, records, last.index));
     this.#positionIs(last.index + 1);
+  }
+
+  isOtherHistory({ last }: SnapshotMeta, records: readonly Uint8Array[]): boolean {
+    // A late snapshot is older than the image, and Raft passes over it.
+    if (last.index < this.#position || this.#image.cluster === null) return false;
+    try {
+      return isOtherHistory(this.#image, replayed(emptyImage, records, last.index));
+    } catch {
+      // `restore` fails in the same way, and its error says why the node ends.
+      return false;
+    }
   }
 
   became(role: RoleName, _epoch: LeaderEpoch, leader: Member | null): void {

@@ -76,6 +76,7 @@ function serveTopics(table: HandlerTable, broker: Broker): void {
             return topic === undefined ? unknownTopic(name) : describeTopic(broker.image, topic);
           }),
     brokers: brokers(broker),
+    clusterId: broker.clusterId,
   }));
   table.onCall(adminMethods.createTopics, async ({ topics, validateOnly }, { signal }) => {
     // In a proto3 message "not given" is 0; the use case says -1, as Kafka does.

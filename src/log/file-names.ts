@@ -13,6 +13,7 @@ import {
  */
 export const IDENTITY_FILE = 'identity.json';
 export const MARKS_FILE = 'durable-marks';
+export const CUT_TAILS_FILE = 'cut-tails';
 export const TOPIC_ID_FILE = 'partition.metadata';
 export const EPOCHS_FILE = 'leader-epoch-checkpoint';
 

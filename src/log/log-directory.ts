@@ -11,6 +11,7 @@ import {
 import { type Metrics, readGauge } from '../telemetry/metrics.ts';
 import { timedFile } from '../telemetry/timed-file.ts';
 import { CommitJournal } from './commit-journal.ts';
+import { ALL_LOGS, CutTails } from './cut-tails.ts';
 import { DiskHealth, LogCorruptError } from './disk-health.ts';
 import { DiskSpace } from './disk-space.ts';
 import type { LogMark } from './durable-marks.ts';
@@ -120,6 +121,7 @@ export class LogDirectory {
   #lastRetention = { wallMs: 0, monotonicMs: 0 };
   #isClosed = false;
   #lossyTopics: readonly TopicId[] = [];
+  #cutTails!: CutTails;
 
   private constructor(
     settings: LogDirectorySettings,
@@ -244,6 +246,16 @@ export class LogDirectory {
     this.#marksFile.changed();
   }
 
+  /** Whether the end of a log may lack acknowledged records; see `CutTails`. */
+  hasCutTail(topicPartition: TopicPartition): boolean {
+    return this.#cutTails.has(partitionName(topicPartition));
+  }
+
+  /** Every log with a cut tail was compared with other replicas. */
+  async tailsAreChecked(): Promise<void> {
+    if (!this.#isClosed) await this.#cutTails.clear();
+  }
+
   /** Why the directory is out of service; `null` if it is in service. */
   get failure(): Error | null {
     return this.#shared.health.failure;
@@ -339,7 +351,7 @@ export class LogDirectory {
     await this.#cleaner.stop();
     await this.#marksFile.stop();
     // Running deletions would otherwise change the folder after another process has taken it over.
-    await Promise.allSettled(this.#leaving.values());
+    await Promise.allSettled([...this.#leaving.values(), this.#cutTails.settled()]);
     // The largest first, as the next start would take longest to read those.
     const logs = [...this.#logs.values()].sort((a, b) => b.sizeInBytes - a.sizeInBytes);
     const { clock } = this.#ports;
@@ -377,6 +389,8 @@ export class LogDirectory {
     this.#retired.holdUntil(renamed.promise);
     const folders: { name: string; topicPartition: TopicPartition }[] = [];
     const names = await files.list(path);
+    this.#cutTails = await CutTails.open(files, path, names);
+    if (journal.torn !== null) await this.#cutTails.note(ALL_LOGS);
     for (const name of names) {
       const folder = parseFolder(name);
       if (folder?.kind === 'partition') folders.push({ name, ...folder });
@@ -462,6 +476,7 @@ export class LogDirectory {
       const recovered = await recoverLog(mark, settings, {
         ...{ files, reporter: this.#reporter },
         onScanned: (bytes) => progress.scanned(bytes),
+        beforeCut: () => this.#cutTails.note(name),
       });
       this.#add(topicPartition, topicId, config, { recovered });
     } catch (error) {

@@ -37,7 +37,7 @@ export interface RecoveredLog {
 }
 
 /** The message that is logged when the end of a file is cut off. */
-export const TORN_TAIL = 'cut a torn tail: bytes that were never acknowledged as durable';
+export const TORN_TAIL = 'cut a torn tail: bytes that are not known to have been durable';
 
 export interface RecoverySettings {
   readonly folder: string;
@@ -54,6 +54,8 @@ export interface RecoveryPorts {
   readonly reporter: LogReports;
   /** Called with the number of bytes checked since the last call. */
   readonly onScanned: (bytes: number) => void;
+  /** Awaited before a tail is cut. */
+  readonly beforeCut: () => Promise<void>;
 }
 
 /**
@@ -61,7 +63,7 @@ export interface RecoveryPorts {
  * stop it reads only what is needed. Otherwise it checks every batch above the mark:
  *
  * - A bad batch in the last segment, above both the mark and the journaled bytes, is a torn tail.
- * It is cut off, as it was never acknowledged.
+ * It is cut off. It may also be damage in acknowledged records, so the cut is noted first.
  * - A bad or missing batch anywhere else is corruption. Recovery throws `LogCorruptError` and cuts
  * nothing.
  * - Sound batches above the mark are written again and fsynced before they count. They may have
@@ -86,6 +88,7 @@ class Recovery {
   readonly #files: FileSystem;
   readonly #reporter: LogReports;
   readonly #onScanned: (bytes: number) => void;
+  readonly #beforeCut: () => Promise<void>;
   readonly #epochs: LeaderEpochs;
   readonly #producers: ProducerStates;
   #segments: Segment[] = [];
@@ -105,6 +108,7 @@ class Recovery {
     this.#files = ports.files;
     this.#reporter = ports.reporter;
     this.#onScanned = ports.onScanned;
+    this.#beforeCut = ports.beforeCut;
     this.#epochs = new LeaderEpochs(mark?.epochs);
     this.#producers = new ProducerStates(settings.producerIdsMax);
   }
@@ -328,6 +332,7 @@ class Recovery {
     if (walk.problem !== null) {
       const lost = segment.sizeInBytes - walk.position;
       this.#reporter.warn({ where, bytes: lost, problem: walk.problem }, TORN_TAIL);
+      await this.#beforeCut();
       await file.truncate(walk.position);
     }
     if (isLast) {

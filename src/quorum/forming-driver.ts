@@ -36,6 +36,7 @@ export interface FormingOptions {
   readonly voters: ReadonlyMap<NodeId, string>;
   /** Where this node listens for its peers. */
   readonly address: string;
+  readonly processId: string;
   readonly tls?: TlsOptions;
 }
 
@@ -111,6 +112,17 @@ export class Forming {
     table.onCall(introduceMethod, (request) => this.#introduced(request));
   }
 
+  /** The node belongs to a cluster and answers who it is, but does not take part yet. */
+  answerAs(formed: FormedCluster): void {
+    this.#owner ??= { formed: () => formed };
+  }
+
+  /** Asks who runs at an address. That node does not learn where this one is. */
+  async identify(address: string): Promise<Introduction | undefined> {
+    const unplaced = { ...this.#introduction(), address: '' };
+    return (await this.#ask(address, false, unplaced))?.introduction;
+  }
+
   /**
    * The node belongs to a cluster, and tells others of it from now on. While it hears from no
    * leader, it announces its address to the listed voters and asks to join again: it may have been
@@ -129,11 +141,11 @@ export class Forming {
     this.#isAsking = true;
     for (let round = 0; ; round++) {
       const decision = await this.#round();
-      this.#throwIfClosed();
+      this.throwIfClosed();
       const beginning = this.#beginningOf(decision);
       if (beginning !== undefined) return await this.#begin(beginning);
       await this.#pause(round);
-      this.#throwIfClosed();
+      this.throwIfClosed();
     }
   }
 
@@ -148,10 +160,8 @@ export class Forming {
     await this.#parts.begin(beginning);
     this.#isAsking = false;
     this.#trouble = '';
-    if (initial !== null) {
-      const formed = { clusterId, initial, current: initial, leader: undefined };
-      this.#owner ??= { formed: () => formed };
-    }
+    if (initial !== null)
+      this.answerAs({ clusterId, initial, current: initial, leader: undefined });
     this.#parts.logger.info(
       { clusterId, voters: initial?.voters.map(({ id }) => id) ?? null },
       initial === null ? 'this node has joined a cluster' : 'this node is a voter of a new cluster',
@@ -253,11 +263,15 @@ export class Forming {
     return { kind: 'refuse', reason: `cluster ${clusterId} does not let this node in: ${why}` };
   }
 
-  async #ask(address: string, wantsToJoin: boolean): Promise<IntroduceResponse | undefined> {
+  async #ask(
+    address: string,
+    wantsToJoin: boolean,
+    introduction: Introduction = this.#introduction(),
+  ): Promise<IntroduceResponse | undefined> {
     const channel = this.#channelTo(address);
     if (channel === undefined) return undefined;
     try {
-      const request: IntroduceRequest = { introduction: this.#introduction(), wantsToJoin };
+      const request: IntroduceRequest = { introduction, wantsToJoin };
       const answer = await call(channel, introduceMethod, request, {
         timeoutMs: wantsToJoin ? JOIN_TIMEOUT_MS : ASK_TIMEOUT_MS,
         signal: this.#closing.signal,
@@ -347,9 +361,9 @@ export class Forming {
   }
 
   #introduction(): Introduction {
-    const { self, clusterId, voters, address } = this.#options;
+    const { self, clusterId, voters, address, processId } = this.#options;
     return {
-      ...{ self, clusterId, address, seen: this.#seen },
+      ...{ self, clusterId, address, processId, seen: this.#seen },
       voters: [...voters].map(([id, at]) => ({ id, address: at })),
       formed: this.#owner?.formed(),
     };
@@ -377,7 +391,7 @@ export class Forming {
     });
   }
 
-  #throwIfClosed(): void {
+  throwIfClosed(): void {
     if (!this.#closing.signal.aborted) return;
     throw new ApiError(Errors.BROKER_STOPPING, 'the node stopped before it was of a cluster');
   }

@@ -45,6 +45,8 @@ export interface Introduction {
   readonly seen: readonly Member[];
   /** Absent on an empty node. */
   readonly formed: FormedCluster | undefined;
+  /** A random id of its process; empty if the node does not send one. */
+  readonly processId: string;
 }
 
 /** The result of one round of asking the listed voters. */

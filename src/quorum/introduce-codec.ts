@@ -13,7 +13,7 @@ import type { MessageCodec, Method } from '../rpc/method.ts';
 import { ProtobufReader, requestHeapBytes } from '../rpc/protobuf.ts';
 import type { FormedCluster, Introduction, KnownLeader, ListedVoter } from './forming.ts';
 import { configurationTable, memberTable } from './member-tables.ts';
-import { MAX_ADDRESS_BYTES, MAX_CLUSTER_ID_BYTES } from './peer-frames.ts';
+import { MAX_ADDRESS_BYTES, MAX_CLUSTER_ID_BYTES, MAX_PROCESS_ID_BYTES } from './peer-frames.ts';
 
 const MAX_REFUSAL_BYTES = 2_000;
 
@@ -49,6 +49,7 @@ const introductionTable = new MessageTable<Introduction>({
   address: address(4),
   seen: repeated(5, memberTable),
   formed: optional(6, formedTable),
+  processId: text(7, MAX_PROCESS_ID_BYTES, 'a process id'),
 });
 
 /** The unary method of `varve.internal.v1.RaftService`. */

@@ -5,6 +5,7 @@ import { ApiError, Errors } from '../model/errors.ts';
 import type { Configuration, Member, MembershipChange } from '../raft/configuration.ts';
 import { memberOf, NO_CONFIGURATION, sameMember } from '../raft/configuration.ts';
 import type { RefusalReason } from '../raft/effects.ts';
+import type { Entry } from '../raft/entry.ts';
 import type { RaftMessage } from '../raft/messages.ts';
 import type { RaftStatus } from '../raft/raft-node.ts';
 import type { Logger } from '../telemetry/logger.ts';
@@ -153,6 +154,14 @@ export class MetadataQuorum implements ShardLog {
   /** The machine has applied everything up to here. */
   get appliedIndex(): number {
     return this.#started.appliedIndex;
+  }
+
+  get lastIndex(): number {
+    return this.#started.lastIndex;
+  }
+
+  entryAt(index: number): Entry | undefined {
+    return this.#started.entryAt(index);
   }
 
   get nextPosition(): number {

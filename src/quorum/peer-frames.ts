@@ -16,6 +16,7 @@ import {
 } from '../rpc/message-table.ts';
 import type { MessageCodec, Method } from '../rpc/method.ts';
 import { ProtobufReader } from '../rpc/protobuf.ts';
+import type { EntryChecksum } from './entry-checksums.ts';
 import { memberTable } from './member-tables.ts';
 import {
   fromRaftParts,
@@ -35,7 +36,7 @@ export const PEER_MESSAGE_BYTES_MAX: number = 40 * 1024 * 1024;
 export const MAX_CLUSTER_ID_BYTES = 255;
 /** Most bytes of `host:port`. */
 export const MAX_ADDRESS_BYTES = 300;
-const MAX_PROCESS_ID_BYTES = 255;
+export const MAX_PROCESS_ID_BYTES = 255;
 const MAX_SETTING_BYTES = 1_000;
 const MAX_DETAIL_BYTES = 2_000;
 
@@ -61,6 +62,8 @@ export interface Hello {
   readonly log: LogEnd | undefined;
   /** The settings that should be the same on all nodes; empty if the node does not send them. */
   readonly settings: readonly NodeSetting[];
+  /** The newest entries of its log; empty if the node does not send them. */
+  readonly entries: readonly EntryChecksum[];
 }
 
 export interface NodeSetting {
@@ -93,6 +96,7 @@ export const Refusal = {
   COPY_IN_USE: 6,
   OLDER_COPY: 7,
   SUPERSEDED: 8,
+  OTHER_HISTORY: 9,
 } as const;
 
 /** The first response accepts or refuses the hello. */
@@ -127,6 +131,14 @@ const helloTable = new MessageTable<Hello>({
     new MessageTable<NodeSetting>({
       key: text(1, MAX_SETTING_BYTES, 'the key of a setting'),
       value: text(2, MAX_SETTING_BYTES, 'the value of a setting'),
+    }),
+  ),
+  entries: repeated(
+    9,
+    new MessageTable<EntryChecksum>({
+      index: int64(1),
+      epoch: int32(2, leaderEpoch),
+      checksum: int64(3),
     }),
   ),
 });

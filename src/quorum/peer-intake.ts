@@ -42,6 +42,8 @@ export interface IntakeOwner {
   isInService(hello: Hello): boolean;
   /** True if the sender has less of the log than it has acknowledged to this node. */
   hasForgotten(hello: Hello): boolean;
+  /** True if the sender's log has other entries than this node's at the same index and epoch. */
+  hasOtherEntries(hello: Hello): boolean;
   /** A hello was accepted. */
   helloed(hello: Hello): void;
   received(from: Member, message: RaftMessage): void;
@@ -63,6 +65,8 @@ export class PeerIntake {
   /** The streams with an accepted hello, by sender. */
   readonly #streams = new Map<string, IncomingStream>();
   readonly #refused = new Set<string>();
+  /** The last process of each member that has contradicted what is committed here. */
+  readonly #strangers = new Map<string, string>();
 
   constructor(owner: IntakeOwner, parts: IntakeParts) {
     this.#owner = owner;
@@ -85,6 +89,18 @@ export class PeerIntake {
     return this.#streams.has(memberKey(member));
   }
 
+  /** Ends the stream of a member that has contradicted what is committed here, and keeps its process out. False if it has no stream. */
+  expel(member: Member): boolean {
+    const stream = this.#streams.get(memberKey(member));
+    const hello = stream?.hello;
+    if (stream === undefined || hello == null) return false;
+    if (this.#strangers.size >= STREAMS_MAX) this.#strangers.clear();
+    if (hello.processId !== '') this.#strangers.set(memberKey(member), hello.processId);
+    this.#streams.delete(memberKey(member));
+    this.#refuse(stream, hello, this.#otherHistory(hello));
+    return true;
+  }
+
   close(): void {
     for (const stream of this.#streams.values()) stream.fail(STOPPING);
   }
@@ -93,8 +109,7 @@ export class PeerIntake {
   #hello(stream: IncomingStream, hello: Hello): void {
     const reason = this.#reasonAgainst(hello) ?? this.#reasonOfCopy(hello, stream.peer);
     if (reason !== undefined) {
-      stream.refuse(...reason);
-      this.#logRefusal(stream, hello, ...reason);
+      this.#refuse(stream, hello, reason);
       return;
     }
     const key = memberKey(hello.from);
@@ -144,6 +159,8 @@ export class PeerIntake {
   #reasonOfCopy(hello: Hello, address: string): Reason | undefined {
     const { from } = hello;
     const who = `node ${from.id} with data directory ${from.directoryId}`;
+    const isStranger = this.#strangers.get(memberKey(from)) === hello.processId;
+    if (isStranger || this.#owner.hasOtherEntries(hello)) return this.#otherHistory(hello);
     const before = this.#streams.get(memberKey(from));
     const isOther = before !== undefined && !before.isOf(hello);
     if (isOther && !this.#owner.isInService(hello)) {
@@ -163,7 +180,13 @@ export class PeerIntake {
     return undefined;
   }
 
-  #logRefusal(stream: IncomingStream, hello: Hello, refusal: number, detail: string): void {
+  #otherHistory({ from, address }: Hello): Reason {
+    const detail = `the metadata of node ${from.id} at ${address} contradict those of node ${this.#owner.self.id}: one of them runs on a copy or a restored backup that has gone its own way; stop that one, or make a new cluster of it with "varve quorum recover DIR"`;
+    return [Refusal.OTHER_HISTORY, detail];
+  }
+
+  #refuse(stream: IncomingStream, hello: Hello, [refusal, detail]: Reason): void {
+    stream.refuse(refusal, detail);
     // Every node that starts gets this refusal and tries again.
     if (refusal === Refusal.NOT_READY) return;
     const { from, clusterId } = hello;
@@ -239,6 +262,11 @@ class IncomingStream implements StreamEvents {
   /** The sender; `null` until its hello is accepted. */
   get from(): Member | null {
     return this.#hello?.from ?? null;
+  }
+
+  /** `null` until it is accepted. */
+  get hello(): Hello | null {
+    return this.#hello;
   }
 
   accept(hello: Hello): void {

@@ -27,6 +27,8 @@ export interface LinkParts {
   gone(address: string): void;
   /** A peer says that the cluster was recovered without this node. */
   superseded(detail: string): void;
+  /** The peer says that its log contradicts that of this node. */
+  contradicted(): void;
 }
 
 /**
@@ -95,6 +97,15 @@ export class PeerLink {
     if (this.#timer === null) return;
     this.#timer.cancel();
     this.#connect();
+  }
+
+  /** Gives up the stream if it goes to this address, as the peer is not the process there. */
+  leave(address: string): void {
+    if (this.#reachedAt !== address) return;
+    void this.#stream?.close();
+    this.#attempts = 0;
+    this.#lost();
+    this.#connectLater();
   }
 
   async close(): Promise<void> {
@@ -203,6 +214,7 @@ export class PeerLink {
     this.#lost();
     this.#connectLater();
     if (refusal === Refusal.SUPERSEDED) this.#parts.superseded(detail);
+    if (refusal === Refusal.OTHER_HISTORY) this.#parts.contradicted();
   }
 
   #ended(address: string, { message, isRefused }: RpcStatus): void {

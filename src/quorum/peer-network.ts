@@ -7,6 +7,7 @@ import type { RaftStatus } from '../raft/raft-node.ts';
 import type { HandlerTable } from '../rpc/method.ts';
 import type { OnRefused, TlsOptions, Transport } from '../rpc/transport.ts';
 import type { Logger } from '../telemetry/logger.ts';
+import { type EntrySource, hasOtherEntries, newestChecksums } from './entry-checksums.ts';
 import { memberKey } from './member-tables.ts';
 import {
   exchangeMethod,
@@ -61,7 +62,7 @@ export interface PeersParts {
 }
 
 /** Receives the messages and the state of peers: `QuorumDriver`. */
-export interface PeerReceiver {
+export interface PeerReceiver extends EntrySource {
   readonly status: Pick<RaftStatus, 'epoch' | 'last' | 'followers'>;
   received(from: Member, to: Member, message: RaftMessage): void;
   unreachable(peer: Member): void;
@@ -103,6 +104,8 @@ export class Peers implements PeerNetwork {
         isInService: ({ from, processId }) =>
           processId !== '' && processId === parts.processInService(from.id),
         hasForgotten: (hello) => this.#hasForgotten(hello),
+        hasOtherEntries: ({ entries }) =>
+          this.#receiver !== undefined && hasOtherEntries(this.#receiver, entries),
         helloed: (hello) => this.#helloed(hello),
         received: (from, message) => this.#receiver?.received(from, options.self, message),
       },
@@ -125,6 +128,15 @@ export class Peers implements PeerNetwork {
   send(to: Member, message: RaftMessage): void {
     if (this.#isClosed || this.#receiver === undefined) return;
     this.#linkOf(to, this.#receiver).send(message);
+  }
+
+  expel(member: Member): void {
+    if (!this.#intake.expel(member)) return;
+    // If it has led, the broker must not ask it any more.
+    this.#receiver?.gone(member);
+    const address = this.#heard.get(member.id);
+    this.#heard.delete(member.id);
+    if (address !== undefined) this.#links.get(memberKey(member))?.leave(address);
   }
 
   /** Connects to members at once, and calls `onAccepted` when all have accepted this node. */
@@ -173,6 +185,10 @@ export class Peers implements PeerNetwork {
   }
 
   #rememberAddress(member: Member, address: string): void {
+    const before = this.#heard.get(member.id);
+    // A copy may have spoken first, and would go on to get the messages for the original.
+    if (before !== undefined && before !== address)
+      this.#links.get(memberKey(member))?.leave(before);
     this.#heard.delete(member.id);
     this.#heard.set(member.id, address);
     for (const id of this.#heard.keys()) {
@@ -205,6 +221,7 @@ export class Peers implements PeerNetwork {
         ...{ protocolVersion: PROTOCOL_VERSION, clusterId: this.#clusterId! },
         ...{ from: self, to: peer, address, processId },
         log: { epoch, lastIndex: last.index },
+        entries: newestChecksums(receiver),
         settings: [...settings].map(([key, value]) => ({ key, value })),
       };
     };
@@ -214,6 +231,8 @@ export class Peers implements PeerNetwork {
       connect: (to) => transport.connect(to, connectOptions),
       hello,
       superseded: (detail) => this.#parts.superseded(detail),
+      // Only the node with the longer log may be able to tell.
+      contradicted: () => this.expel(peer),
       reachable: () => {
         receiver.reachable(peer);
         const greeting = this.#greeting;

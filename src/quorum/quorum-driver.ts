@@ -23,6 +23,8 @@ import { groupWrites, type WaitingWrite } from './write-groups.ts';
  */
 export interface PeerNetwork {
   send(to: Member, message: RaftMessage): void;
+  /** The process of this member has contradicted what is committed here, and must not be heard. */
+  expel?(member: Member): void;
 }
 
 /**
@@ -34,6 +36,8 @@ export interface StateMachine {
   apply(entries: readonly Entry[]): void;
   /** Replaces the whole state with this one. */
   restore(snapshot: SnapshotMeta, records: readonly Uint8Array[]): void;
+  /** Whether a snapshot from a leader cannot have come from the present state. */
+  isOtherHistory?(snapshot: SnapshotMeta, records: readonly Uint8Array[]): boolean;
   /** The role, epoch or leader has changed. A leader may append from here on. */
   became(role: RoleName, epoch: LeaderEpoch, leader: Member | null): void;
 }
@@ -133,6 +137,10 @@ export class QuorumDriver {
     return this.#node.lastIndex;
   }
 
+  entryAt(index: number): Entry | undefined {
+    return this.#node.entryAt(index);
+  }
+
   /** The state machine has applied everything up to here. */
   get appliedIndex(): number {
     return this.#applying.appliedIndex;
@@ -163,6 +171,11 @@ export class QuorumDriver {
     if (this.#stoppedBy !== null) return;
     if (message.kind === 'snapshot-chunk' && !this.#incoming.accepts(message)) {
       this.#parts.logger.warn({ from: from.id }, 'a snapshot of the metadata came damaged');
+      return;
+    }
+    const whole = message.kind === 'snapshot-chunk' ? this.#incoming.whole : null;
+    if (whole !== null && this.#parts.machine.isOtherHistory?.(whole.meta, whole.records)) {
+      this.#parts.network.expel?.(from);
       return;
     }
     this.#run((node) => node.step(from, to, message));
@@ -315,6 +328,7 @@ export class QuorumDriver {
         this.#endTransfer('given-up');
         return;
       case 'ignored':
+        if (effect.reason === 'other-history') this.#parts.network.expel?.(effect.from);
         this.#parts.logger.debug(
           { from: effect.from.id, reason: effect.reason },
           'a message of the metadata quorum was passed over',

@@ -85,6 +85,11 @@ export class IncomingSnapshot {
     return this.#arrived !== null;
   }
 
+  /** The snapshot that the last accepted piece completes; `null` if it does not. */
+  get whole(): Arrived | null {
+    return this.#arrived;
+  }
+
   /** Raft has taken this piece. Returns the whole snapshot after the last one. */
   add({ offset, bytes, isLast }: ReceivedChunk): Arrived | null {
     const arrived = this.#arrived;

@@ -36,6 +36,8 @@ export interface ReceivedChunk {
 export type IgnoreReason =
   /** No correct node sends it: the peer is broken or hostile. */
   | 'impossible'
+  /** A leader lacks entries that this node knows to be committed. It leads copies of the voters. */
+  | 'other-history'
   /** Its epoch is over. */
   | 'stale'
   /** It is addressed to a directory that this node does not have, or no longer has. */

@@ -113,6 +113,12 @@ export const MAX_EPOCH = 0x7fff_ffff;
 export const isFromLeader = (message: RaftMessage): message is LeaderMessage =>
   message.kind === 'append' || message.kind === 'heartbeat' || message.kind === 'snapshot-chunk';
 
+/** The entries that a message shows its leader to have. */
+export function positionsOf(message: LeaderMessage): readonly Position[] {
+  if (message.kind === 'append') return [message.prev, ...message.entries];
+  return message.kind === 'snapshot-chunk' ? [message.snapshot.last] : [];
+}
+
 const isCount = (value: number): boolean => Number.isSafeInteger(value) && value >= 0;
 const isEpoch = (value: number): boolean => isCount(value) && value <= MAX_EPOCH;
 const isPosition = ({ index, epoch }: Position): boolean => isCount(index) && isEpoch(epoch);

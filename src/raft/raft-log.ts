@@ -64,7 +64,17 @@ export class RaftLog {
   /** The epoch of an entry; `undefined` if the log does not have it. */
   epochAt(index: number): LeaderEpoch | undefined {
     if (index === this.#base.index) return this.#base.epoch;
-    return this.#entries[index - this.#base.index - 1]?.epoch;
+    return this.entryAt(index)?.epoch;
+  }
+
+  entryAt(index: number): Entry | undefined {
+    return this.#entries[index - this.#base.index - 1];
+  }
+
+  /** True if no log can have both this entry and those of this log up to `commitIndex`. */
+  contradicts({ index, epoch }: Position, commitIndex: number): boolean {
+    if (index > commitIndex) return epoch < this.epochAt(commitIndex)!;
+    return (this.epochAt(index) ?? epoch) !== epoch;
   }
 
   /** True if this very entry is in the log, or was the last one dropped. */

@@ -9,12 +9,14 @@ import {
   sameMember,
 } from './configuration.ts';
 import type { Outcome, RaftEffect, RefusalReason, RoleName } from './effects.ts';
-import type { Position, SnapshotMeta, StoredState } from './entry.ts';
+import type { Entry, Position, SnapshotMeta, StoredState } from './entry.ts';
 import { Follower } from './follower.ts';
 import { Leader } from './leader.ts';
 import {
   isFromLeader,
   isWellFormed,
+  type LeaderMessage,
+  positionsOf,
   type RaftMessage,
   type VoteAnswer,
   type VoteRequest,
@@ -109,6 +111,11 @@ export class RaftNode {
   /** Index of the last entry in the log, durable or not. */
   get lastIndex(): number {
     return this.#context.log.last.index;
+  }
+
+  /** `undefined` if the entry is not in memory. */
+  entryAt(index: number): Entry | undefined {
+    return this.#context.log.entryAt(index);
   }
 
   /** Must be the first call. A node that is the only voter campaigns at once. */
@@ -303,7 +310,7 @@ export class RaftNode {
     }
   }
 
-  #hearLeader(from: Member, message: Exclude<RaftMessage, VoteRequest>): void {
+  #hearLeader(from: Member, message: LeaderMessage): void {
     const { epoch } = this.#context;
     if (message.epoch < epoch) {
       // Tells the old leader of the newer epoch. Otherwise a node whose epoch got ahead would
@@ -315,6 +322,11 @@ export class RaftNode {
     const { leader } = this.#role;
     if (message.epoch === epoch && leader !== null && !sameMember(leader, from)) {
       this.#context.ignore(from, 'impossible');
+      return;
+    }
+    const { log, commitIndex } = this.#context;
+    if (positionsOf(message).some((position) => log.contradicts(position, commitIndex))) {
+      this.#context.ignore(from, 'other-history');
       return;
     }
     this.#context.hurriedRounds = 0;

@@ -41,6 +41,10 @@ export function divergence(leader: EpochLog, follower: LogEnd): Divergence | und
   return end;
 }
 
+/** Whether a log with this end has nothing that `log` lacks or has otherwise, as far as that is not deleted. */
+export const continues = (log: EpochLog, end: LogEnd): boolean =>
+  end.nextOffset < log.logStartOffset || divergence(log, end) === undefined;
+
 /**
  * Where a follower is to end after the leader's answer, before it asks again; `undefined` if it has to begin
  * anew, as nothing of its log is known to be the leader's.

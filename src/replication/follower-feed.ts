@@ -141,6 +141,11 @@ export class FollowerFeed {
     else this.#report(session, progress);
   }
 
+  /** Whether the follower follows a partition in its present leader epoch, as far as it has told. */
+  serves(partition: Partition): boolean {
+    return this.#newest.has(partition);
+  }
+
   /** More can be sent again. */
   drained(): void {
     this.#isSinkFull = false;

@@ -135,7 +135,7 @@ export class InSyncReplicas {
   highWatermark(current: Offset, ownFlushedOffset: Offset): Offset {
     if (!this.isEnough) return current;
     const flushed = [ownFlushedOffset];
-    for (const node of this.#mayLead) {
+    for (const node of this.mayLead) {
       const report = this.#reports.get(node);
       if (report === undefined) return current;
       flushed.push(report.flushedOffset);
@@ -149,7 +149,7 @@ export class InSyncReplicas {
    */
   lowestLogStart(ownLogStart: Offset): Offset {
     if (!this.isEnough) return offset(0);
-    const starts = [...this.#mayLead].map((node) => this.#reports.get(node)?.logStartOffset ?? 0);
+    const starts = [...this.mayLead].map((node) => this.#reports.get(node)?.logStartOffset ?? 0);
     return offset(Math.min(ownLogStart, ...starts));
   }
 
@@ -227,7 +227,7 @@ export class InSyncReplicas {
   }
 
   /** The other replicas that are, or may be, in sync. */
-  get #mayLead(): ReadonlySet<NodeId> {
+  get mayLead(): ReadonlySet<NodeId> {
     const nodes = new Set([...this.#sets.isr, ...this.#proposed]);
     nodes.delete(this.#self);
     return nodes;

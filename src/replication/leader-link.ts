@@ -45,6 +45,8 @@ interface Connection {
   readonly sessions: Map<number, FollowedPartition>;
   /** Nothing has come since the last look. */
   misses: number;
+  /** The round that the leader waits to hear back; 0 for none. */
+  round: number;
 }
 
 /**
@@ -138,7 +140,8 @@ export class LeaderLink {
       return;
     }
     const stream = openStream(channel, replicateMethod, {
-      onMessage: ({ pushes }) => {
+      onMessage: ({ pushes, round }) => {
+        if (round !== undefined) connection.round = round;
         if (this.#connection === connection) this.#received(connection, pushes);
       },
       onDrain: () => {},
@@ -146,7 +149,14 @@ export class LeaderLink {
       onClose: (status) => this.#lost(connection, status),
     });
     const window = new CreditWindow(WINDOW_BYTES);
-    const connection: Connection = { channel, stream, window, sessions: new Map(), misses: 0 };
+    const connection: Connection = {
+      channel,
+      stream,
+      window,
+      sessions: new Map(),
+      misses: 0,
+      round: 0,
+    };
     this.#connection = connection;
     stream.send({
       subscriber: this.#parts.subscriber(this.#leader),
@@ -272,8 +282,10 @@ export class LeaderLink {
     this.#progress.clear();
     if (connection === null) return;
     const creditBytes = connection.window.takeGrant();
-    if (creditBytes + positions.length + progress.length === 0) return;
-    connection.stream.send({ creditBytes, positions, progress });
+    const { round } = connection;
+    connection.round = 0;
+    if (creditBytes + positions.length + progress.length + round === 0) return;
+    connection.stream.send({ creditBytes, positions, progress, round });
   }
 
   #lookLater(connection: Connection): void {

@@ -42,6 +42,15 @@ export interface Subscription {
   ended(row: ErrorRow): void;
 }
 
+/** The answer of a replica that may be out of date. Every client asks the metadata again after it. */
+export const UNCONFIRMED: { readonly ok: false; readonly row: ErrorRow; readonly detail: string } =
+  {
+    ok: false,
+    row: Errors.NOT_LEADER_OR_FOLLOWER,
+    detail:
+      'the offset is beyond the end of this replica, which cannot confirm that it is up to date',
+  };
+
 /** The state of a leader, for one leader epoch. */
 interface LeaderRole {
   readonly leaderEpoch: LeaderEpoch;
@@ -65,6 +74,7 @@ export class Partition {
   readonly topicIdBytes: Uint8Array;
   readonly log: Log;
   readonly #self: NodeId;
+  readonly #confirm: (partition: Partition) => Promise<boolean>;
   #leader: LeaderRole | null = null;
   /** The answer while this broker does not lead. */
   #notLedRow: ErrorRow = Errors.NOT_LEADER_OR_FOLLOWER;
@@ -89,7 +99,9 @@ export class Partition {
   /** Wait until the logs of all replicas in sync start later. */
   readonly #startWaiters = new OffsetWaiters();
 
-  constructor(log: Log, self: NodeId) {
+  /** @param confirm see `Confirmations` */
+  constructor(log: Log, self: NodeId, confirm: (partition: Partition) => Promise<boolean>) {
+    this.#confirm = confirm;
     this.topicPartition = log.topicPartition;
     this.topicId = log.topicId;
     this.topicIdBytes = Buffer.from(log.topicId, 'base64url');
@@ -245,7 +257,22 @@ export class Partition {
    */
   read(from: Offset, maxBytes: number): LogReadOutcome | Promise<LogReadOutcome> {
     this.#wasReadAsFollower = this.#leader === null;
-    return this.#read(from, maxBytes, this.highWatermark);
+    const isBeyond = from > this.log.logEndOffset && this.readableEpoch !== null;
+    const isCurrent = !isBeyond || this.isCurrent();
+    if (isCurrent === true) return this.#read(from, maxBytes, this.highWatermark);
+    return isCurrent.then((is) =>
+      is ? this.#read(from, maxBytes, this.highWatermark) : UNCONFIRMED,
+    );
+  }
+
+  /**
+   * Whether this replica has every record that was safe before the call. Only then may it say that
+   * something is not there: a reader that is told so gives up its position.
+   */
+  isCurrent(): true | Promise<boolean> {
+    if (this.#leader === null) return this.#confirm(this);
+    if (!this.knowsSafeRecords) return Promise.resolve(false);
+    return this.#leader.inSync.sets.replicas.length === 1 || this.#confirm(this);
   }
 
   /** The same up to the end of the log, for a follower: it takes what is not safe yet, so that it becomes safe. */
@@ -266,6 +293,13 @@ export class Partition {
     this.#flushWaiters.expire(nowMs, Errors.REQUEST_TIMED_OUT);
     this.#watermarkWaiters.expire(nowMs, Errors.REQUEST_TIMED_OUT);
     this.#startWaiters.expire(nowMs, Errors.REQUEST_TIMED_OUT);
+  }
+
+  /** This broker is cut off, and another one probably leads. Producers that wait for followers try there. */
+  releaseProducers(): void {
+    // Readers have no deadline. They stay, as the last survivor still serves them.
+    if (this.#leader?.inSync.hasOthers)
+      this.#watermarkWaiters.expire(Number.MAX_VALUE, Errors.NOT_LEADER_OR_FOLLOWER);
   }
 
   /** Stops leading and tells everybody who waits why; the log stays as it is. */
@@ -440,11 +474,6 @@ export class Partition {
     if (read.row === Errors.CORRUPT_MESSAGE && (leader === null || leader.inSync.hasOthers)) {
       // The other one will lead, as soon as the controller hears of this.
       return { ...read, row: Errors.NOT_LEADER_OR_FOLLOWER };
-    }
-    if (read.row === Errors.OFFSET_OUT_OF_RANGE && leader === null) {
-      // Clients go back to the leader for it. By the other name some begin at an end of the partition.
-      const detail = `${read.detail}; this replica follows, ask the leader`;
-      return { ...read, row: Errors.OFFSET_NOT_AVAILABLE, detail };
     }
     return read;
   }

@@ -15,6 +15,7 @@ import { type ErrorRow, Errors } from '../model/errors.ts';
 import {
   type BrokerEpoch,
   type DamagedReplica,
+  NO_LEADER_EPOCH,
   type NodeId,
   type Offset,
   type PartitionId,
@@ -25,7 +26,9 @@ import {
 import type { Channel } from '../rpc/transport.ts';
 import type { Background } from '../telemetry/background.ts';
 import type { Logger } from '../telemetry/logger.ts';
+import { type ConfirmationParts, Confirmations } from './confirmations.ts';
 import { CopyThrottle } from './copy-throttle.ts';
+import { continues, endOf } from './divergence.ts';
 import { copyRateOf, logConfigOf } from './dynamic-settings.ts';
 import { IsrChanges, type IsrController } from './isr-changes.ts';
 import { Partition } from './partition.ts';
@@ -39,6 +42,12 @@ import {
 } from './partition-lookup.ts';
 import { ReplicaNetwork } from './replica-network.ts';
 import type { ReplicaPosition } from './replicate-messages.ts';
+import {
+  type LogEndQuestion,
+  type ReplicaEnd,
+  type TailCheckParts,
+  TailChecks,
+} from './tail-checks.ts';
 
 /** How often all who wait are looked through for passed deadlines, in ms: an answer is at most so late. */
 const LOOK_INTERVAL_MS = 500;
@@ -51,11 +60,15 @@ export interface ReplicaManagerSettings {
   readonly lagMaxMs: number;
   /** Most that followers which are not in sync are sent of old records in a second, all together; 0 for no limit. */
   readonly copyBytesPerSecond: number;
+  /** The controller fences a broker that it has not heard of for so long. */
+  readonly sessionTimeoutMs: number;
   /** Readers are served by a follower in their rack. */
   readonly servesNearby: boolean;
 }
 
-export interface ReplicaManagerParts {
+export interface ReplicaManagerParts
+  extends Pick<ConfirmationParts, 'catchUp'>,
+    Pick<TailCheckParts, 'logEnds' | 'handOver'> {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly random: Random;
@@ -63,9 +76,21 @@ export interface ReplicaManagerParts {
   readonly logger: Logger;
   readonly background: Background;
   readonly controller: IsrController;
+  /** When the controller last answered a heartbeat, in monotonic ms. */
+  controllerHeardMs(): number;
+  /** A replica has begun to lead later than the metadata said so. */
+  onLed(): void;
   /** A connection of its own to a node; undefined while it is not known where that is. */
   connect(nodeId: NodeId): Channel | undefined;
 }
+
+/** Ranks below an empty log. */
+const NO_LOG: ReplicaEnd = {
+  nextOffset: -1 as Offset,
+  lastEpoch: NO_LEADER_EPOCH,
+  damaged: true,
+  continues: false,
+};
 
 /** Until the broker is registered nobody may lead what it led before. */
 const NOT_STARTED = Errors.LEADER_NOT_AVAILABLE;
@@ -80,6 +105,8 @@ export class ReplicaManager implements LookupState {
   readonly #parts: ReplicaManagerParts;
   readonly #isrChanges: IsrChanges;
   readonly #throttle: CopyThrottle;
+  readonly #confirmations: Confirmations;
+  readonly #tailChecks: TailChecks;
   /** By topic name, then by partition index: no key is built on the way of a request. */
   readonly #partitions = new Map<string, (Partition | undefined)[]>();
   /** Why topics are out of service, by name. */
@@ -95,6 +122,18 @@ export class ReplicaManager implements LookupState {
     this.#settings = settings;
     this.#parts = parts;
     this.#throttle = new CopyThrottle(settings.copyBytesPerSecond, parts.clock, parts.timers);
+    this.#confirmations = new Confirmations({
+      ...parts,
+      echo: async (node, partition) => (await this.#network?.echo(node, partition)) === true,
+    });
+    this.#tailChecks = new TailChecks(this.nodeId, {
+      ...parts,
+      image: () => this.#image,
+      passed: ({ topicId, topicPartition }) => {
+        this.#changeTopic(this.#image.topics.get(topicId)!, [topicPartition.partition]);
+        parts.onLed();
+      },
+    });
     this.#isrChanges = new IsrChanges({
       ...parts,
       canJoin: (nodeId, brokerEpoch) => {
@@ -129,6 +168,7 @@ export class ReplicaManager implements LookupState {
         throttle: this.#throttle,
         connect: (to) => this.#parts.connect(to),
         find: (position) => this.#findForFollower(position),
+        incarnationOf: (nodeId) => this.#image.brokers.get(nodeId),
         reported: (partition) => this.#isrChanges.look(partition),
       },
     );
@@ -136,6 +176,7 @@ export class ReplicaManager implements LookupState {
     this.#lookLater();
     this.#removeForgotten(image);
     this.follow(image);
+    this.#tailChecks.start();
   }
 
   /** Carries out what has changed since the image before. */
@@ -224,6 +265,16 @@ export class ReplicaManager implements LookupState {
     );
   }
 
+  /** Where the logs of this broker end; nothing while it is out of service. */
+  logEnds(questions: readonly LogEndQuestion[]): ReplicaEnd[] {
+    if (this.#outOfService !== null) return [];
+    return questions.map(({ topic, partition, end }) => {
+      const log = this.partition(topic, partition)?.log;
+      if (log?.corruption !== null || (end && end.topicId !== log.topicId)) return NO_LOG;
+      return { ...endOf(log), damaged: log.isDamaged, continues: !!end && continues(log, end) };
+    });
+  }
+
   /** Whether another broker leads, or could lead, something that this one has. */
   get canBeTakenOver(): boolean {
     const { topics, brokers } = this.#image;
@@ -264,6 +315,7 @@ export class ReplicaManager implements LookupState {
     this.#outOfService = row;
     this.#look?.cancel();
     this.#isrChanges.stop();
+    this.#tailChecks.stop();
     this.#network?.close();
     for (const partition of this.partitions()) partition.resign(row);
     this.#partitions.clear();
@@ -276,8 +328,10 @@ export class ReplicaManager implements LookupState {
       this.#lookedMs = nowMs;
       this.#network?.look();
       this.#parts.logs.removeDamaged((id) => this.#isCatchingUp(id));
+      const isCutOff = !hasStoodStill && this.#isCutOff(nowMs);
       for (const partition of this.partitions()) {
         partition.expire(nowMs);
+        if (isCutOff) partition.releaseProducers();
         const { inSync, log } = partition;
         if (inSync === null || inSync.sets.replicas.length === 1) continue;
         inSync.look(nowMs, log.logEndOffset, this.#settings.lagMaxMs, hasStoodStill);
@@ -285,6 +339,13 @@ export class ReplicaManager implements LookupState {
       }
       this.#lookLater();
     });
+  }
+
+  /** Whether this broker has heard neither the controller nor a follower for a session. */
+  #isCutOff(nowMs: number): boolean {
+    const { sessionTimeoutMs } = this.#settings;
+    if (nowMs - this.#parts.controllerHeardMs() <= sessionTimeoutMs) return false;
+    return this.#network?.hearsAny(Math.ceil(sessionTimeoutMs / LOOK_INTERVAL_MS)) === false;
   }
 
   #isCatchingUp({ topicId, partition }: PartitionId): boolean {
@@ -310,6 +371,7 @@ export class ReplicaManager implements LookupState {
     for (const partition of ofTopic) {
       if (partition === undefined) continue;
       this.#network?.unfollow(partition);
+      this.#tailChecks.remove(partition);
       partition.resign(Errors.UNKNOWN_TOPIC_OR_PARTITION);
     }
     for (const index of partitions.keys()) {
@@ -356,9 +418,11 @@ export class ReplicaManager implements LookupState {
 
   #takeRole(partition: Partition, state: PartitionImage, minInSync: number): void {
     const { leader, leaderEpoch, replicas, isr, partitionEpoch } = state;
+    const mustWait = this.#tailChecks.holdsBack(partition, state);
     if (leader === this.nodeId) {
       this.#network?.unfollow(partition);
-      partition.lead({ leaderEpoch, replicas, isr, partitionEpoch, minInSync });
+      if (mustWait) partition.resign(Errors.LEADER_NOT_AVAILABLE);
+      else partition.lead({ leaderEpoch, replicas, isr, partitionEpoch, minInSync });
       return;
     }
     if (partition.isLed || partition.refusal !== Errors.NOT_LEADER_OR_FOLLOWER) {
@@ -394,6 +458,7 @@ export class ReplicaManager implements LookupState {
     const partition = this.partition(name, index);
     if (partition !== undefined) {
       this.#network?.unfollow(partition);
+      this.#tailChecks.remove(partition);
       partition.resign(Errors.NOT_LEADER_OR_FOLLOWER);
       this.#partitions.get(name)![index] = undefined;
     }
@@ -409,7 +474,10 @@ export class ReplicaManager implements LookupState {
   }
 
   #add(log: Log): Partition {
-    const partition = new Partition(log, this.nodeId);
+    const partition = new Partition(log, this.nodeId, (asked) =>
+      this.#confirmations.confirm(asked),
+    );
+    this.#tailChecks.add(partition);
     const { topic, partition: index } = log.topicPartition;
     const ofTopic = this.#partitions.get(topic) ?? [];
     ofTopic[index] = partition;

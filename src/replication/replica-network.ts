@@ -1,13 +1,14 @@
 import type { Random, Timers } from '../env/ports.ts';
+import type { BrokerImage } from '../metadata/image.ts';
 import { ApiError, type ErrorRow, Errors } from '../model/errors.ts';
 import type { BrokerEpoch, LeaderEpoch, NodeId } from '../model/ids.ts';
-import { rpcStatusOfRow } from '../rpc/error-message.ts';
 import type { HandlerTable, TypedStream, TypedStreamEvents } from '../rpc/method.ts';
 import type { Channel } from '../rpc/transport.ts';
 import type { Background } from '../telemetry/background.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import type { CopyThrottle } from './copy-throttle.ts';
 import { FollowerFeed } from './follower-feed.ts';
+import { IncomingStream } from './incoming-stream.ts';
 import { LeaderLink } from './leader-link.ts';
 import type { Partition } from './partition.ts';
 import { replicateMethod } from './replicate-codec.ts';
@@ -41,6 +42,8 @@ export interface ReplicaNetworkParts {
   connect(nodeId: NodeId): Channel | undefined;
   /** The partition, or why this broker does not lead it in that epoch. */
   find(position: ReplicaPosition): Partition | ErrorRow;
+  /** The process that this broker's metadata know under a node id. */
+  incarnationOf(nodeId: NodeId): Pick<BrokerImage, 'brokerEpoch' | 'incarnationId'> | undefined;
   /** A follower has made progress. */
   reported(partition: Partition): void;
 }
@@ -95,6 +98,16 @@ export class ReplicaNetwork {
     return feed !== undefined && !feed.isClosed && feed.silentLooks <= SILENT_LOOKS_MAX;
   }
 
+  /** Whether any follower has said something within so many looks. */
+  hearsAny(looks: number): boolean {
+    return [...this.#feeds.values()].some((feed) => feed.silentLooks <= looks);
+  }
+
+  /** See `IncomingStream.echo`. */
+  async echo(node: NodeId, partition: Partition): Promise<boolean> {
+    return (await this.#feeds.get(node)?.echo(partition)) === true;
+  }
+
   /** Whether readers can be sent to a broker that follows this one. */
   servesReaders(node: NodeId): boolean {
     return this.hears(node) && this.#feeds.get(node)!.servesReaders;
@@ -115,7 +128,28 @@ export class ReplicaNetwork {
   }
 
   #subscriber(leaderId: NodeId): Subscriber {
-    return { protocolVersion: REPLICATE_VERSION, ...this.#self, leaderId };
+    return {
+      ...{ protocolVersion: REPLICATE_VERSION, ...this.#self, leaderId },
+      incarnationId: this.#incarnationId(this.#self.nodeId),
+      leaderIncarnationId: this.#incarnationId(leaderId),
+    };
+  }
+
+  #incarnationId(node: NodeId): string {
+    return this.#parts.incarnationOf(node)?.incarnationId ?? '';
+  }
+
+  /**
+   * Whether the metadata of both brokers know the same two processes. A broker epoch is a position in
+   * the metadata log, which a copy of a node can have, too. Earlier versions name nothing else.
+   */
+  #isKnown({ nodeId, brokerEpoch, incarnationId, leaderIncarnationId }: Subscriber): boolean {
+    if (this.#parts.incarnationOf(nodeId)?.brokerEpoch !== brokerEpoch) return false;
+    if (incarnationId === '') return true;
+    return (
+      incarnationId === this.#incarnationId(nodeId) &&
+      leaderIncarnationId === this.#incarnationId(this.#self.nodeId)
+    );
   }
 
   /** @throws ApiError if the two cannot work together */
@@ -131,12 +165,11 @@ export class ReplicaNetwork {
       const detail = `this is node ${self.nodeId} of cluster ${self.clusterId}, not node ${leaderId} of cluster ${clusterId}`;
       throw new ApiError(Errors.INVALID_REQUEST, detail);
     }
-    const before = this.#feeds.get(nodeId);
-    if (before !== undefined && before.brokerEpoch > brokerEpoch) {
-      const detail = `a newer incarnation of broker ${nodeId} follows already`;
+    if (!this.#isKnown(subscriber)) {
+      const detail = `brokers ${nodeId} and ${self.nodeId} know each other as other processes: one has just started, or runs on a copy of a data directory`;
       throw new ApiError(Errors.STALE_BROKER_EPOCH, detail);
     }
-    before?.fail(Errors.NETWORK_EXCEPTION);
+    this.#feeds.get(nodeId)?.fail(Errors.NETWORK_EXCEPTION);
     this.#feeds.set(nodeId, incoming);
     const { timers, throttle, logger, find, reported } = this.#parts;
     return new FollowerFeed(nodeId, brokerEpoch, {
@@ -158,90 +191,4 @@ export function serveReplicas(
     if (current === undefined) throw new ApiError(Errors.LEADER_NOT_AVAILABLE);
     return current.accept(stream);
   });
-}
-
-/** A stream of a follower; it says who it is with its first request. */
-class IncomingStream implements TypedStreamEvents<ReplicateRequest> {
-  readonly #stream: TypedStream<ReplicateResponse>;
-  readonly #admit: (subscriber: Subscriber, incoming: IncomingStream) => FollowerFeed;
-  #feed: FollowerFeed | undefined;
-  #brokerEpoch = -1;
-  #servesReaders = false;
-  #isClosed = false;
-  /** Since its last message. */
-  silentLooks = 0;
-
-  constructor(
-    stream: TypedStream<ReplicateResponse>,
-    admit: (subscriber: Subscriber, incoming: IncomingStream) => FollowerFeed,
-  ) {
-    this.#stream = stream;
-    this.#admit = admit;
-  }
-
-  get brokerEpoch(): number {
-    return this.#brokerEpoch;
-  }
-
-  get servesReaders(): boolean {
-    return this.#servesReaders;
-  }
-
-  get isClosed(): boolean {
-    return this.#isClosed;
-  }
-
-  onMessage(request: ReplicateRequest): void {
-    if (this.#isClosed) return;
-    this.silentLooks = 0;
-    const feed = this.#feed ?? this.#open(request);
-    if (feed === undefined) return;
-    const { creditBytes, positions, progress } = request;
-    // Progress may be that of a session which begins with the same request.
-    for (const position of positions) feed.begin(position);
-    for (const each of progress) feed.progressed(each);
-    if (creditBytes > 0) feed.grant(creditBytes);
-    // The follower asks whether anybody is there.
-    const isEmpty = creditBytes + positions.length + progress.length === 0;
-    if (isEmpty) this.#stream.send({ pushes: [] });
-  }
-
-  onDrain(): void {
-    this.#feed?.drained();
-  }
-
-  onEnd(): void {
-    this.#stream.end();
-  }
-
-  onClose(): void {
-    this.#isClosed = true;
-    this.#feed?.close();
-  }
-
-  send(pushes: ReplicateResponse['pushes'], sent: () => void): boolean {
-    return this.#stream.sendShared({ pushes }, sent);
-  }
-
-  fail(row: ErrorRow, detail: string = row.message): void {
-    if (this.#isClosed) return;
-    this.onClose();
-    this.#stream.fail(rpcStatusOfRow(row, detail));
-  }
-
-  #open({ subscriber }: ReplicateRequest): FollowerFeed | undefined {
-    try {
-      if (subscriber === undefined) {
-        throw new ApiError(Errors.INVALID_REQUEST, 'the first request does not say who subscribes');
-      }
-      this.#brokerEpoch = subscriber.brokerEpoch;
-      this.#servesReaders = subscriber.servesReaders;
-      this.#feed = this.#admit(subscriber, this);
-      return this.#feed;
-    } catch (error) {
-      if (!(error instanceof ApiError)) throw error;
-      this.fail(error.row, error.message);
-      return undefined;
-    }
-  }
 }

@@ -37,9 +37,9 @@ const TOPIC_ID_BYTES = 16;
 
 const replicateRequestCodec: MessageCodec<ReplicateRequest> = {
   encode(message) {
-    const { subscriber, creditBytes, positions, progress } = message;
+    const { subscriber, creditBytes, positions, progress, round = 0 } = message;
     const subscriberBytes = subscriber === undefined ? 0 : subscriberSize(subscriber);
-    let size = integerFieldSize(creditBytes);
+    let size = integerFieldSize(creditBytes) + integerFieldSize(round);
     if (subscriber !== undefined) size += messageFieldSize(subscriberBytes);
     for (const position of positions) size += messageFieldSize(positionSize(position));
     for (const each of progress) size += messageFieldSize(progressSize(each));
@@ -60,6 +60,7 @@ const replicateRequestCodec: MessageCodec<ReplicateRequest> = {
       writer.integerField(3, each.logStartOffset);
       writer.boolField(4, each.ended);
     }
+    writer.integerField(5, round);
     return writer.finish();
   },
 
@@ -68,6 +69,7 @@ const replicateRequestCodec: MessageCodec<ReplicateRequest> = {
       const reader = new ProtobufReader(bytes, requestHeapBytes(bytes.length));
       let subscriber: Subscriber | undefined;
       let creditBytes = 0;
+      let round = 0;
       const positions: ReplicaPosition[] = [];
       const progress: ReplicaProgress[] = [];
       while (reader.hasMore) {
@@ -76,10 +78,11 @@ const replicateRequestCodec: MessageCodec<ReplicateRequest> = {
         else if (tag === integerTag(2)) creditBytes = reader.int64();
         else if (tag === bytesTag(3)) positions.push(readPosition(reader));
         else if (tag === bytesTag(4)) progress.push(readProgress(reader));
+        else if (tag === integerTag(5)) round = reader.int64();
         else reader.skip(tag);
       }
       if (creditBytes < 0) throw new CorruptError(`credit of ${creditBytes} bytes is granted`);
-      return { subscriber, creditBytes, positions, progress };
+      return { subscriber, creditBytes, positions, progress, ...(round !== 0 && { round }) };
     }),
 };
 
@@ -92,12 +95,14 @@ const replicateResponseCodec: MessageCodec<ReplicateResponse> = {
     corruptIfBroken(() => {
       const reader = new ProtobufReader(bytes);
       const pushes: ReplicaPush[] = [];
+      let round = 0;
       while (reader.hasMore) {
         const tag = reader.tag();
         if (tag === bytesTag(1)) pushes.push(readPush(reader));
+        else if (tag === integerTag(2)) round = reader.int64();
         else reader.skip(tag);
       }
-      return { pushes };
+      return round === 0 ? { pushes } : { pushes, round };
     }),
 };
 
@@ -114,7 +119,9 @@ const subscriberSize = (subscriber: Subscriber): number =>
   integerFieldSize(subscriber.nodeId) +
   integerFieldSize(subscriber.brokerEpoch) +
   integerFieldSize(subscriber.leaderId) +
-  boolFieldSize(subscriber.servesReaders);
+  boolFieldSize(subscriber.servesReaders) +
+  textFieldSize(subscriber.incarnationId) +
+  textFieldSize(subscriber.leaderIncarnationId);
 
 function writeSubscriber(writer: ProtobufWriter, subscriber: Subscriber): void {
   writer.integerField(1, subscriber.protocolVersion);
@@ -123,6 +130,8 @@ function writeSubscriber(writer: ProtobufWriter, subscriber: Subscriber): void {
   writer.integerField(4, subscriber.brokerEpoch);
   writer.integerField(5, subscriber.leaderId);
   writer.boolField(6, subscriber.servesReaders);
+  writer.textField(7, subscriber.incarnationId);
+  writer.textField(8, subscriber.leaderIncarnationId);
 }
 
 function readSubscriber(reader: ProtobufReader): Subscriber {
@@ -132,6 +141,8 @@ function readSubscriber(reader: ProtobufReader): Subscriber {
   let epoch = 0;
   let leader = 0;
   let servesReaders = false;
+  let incarnationId = '';
+  let leaderIncarnationId = '';
   const outer = reader.enter();
   while (reader.hasMore) {
     const tag = reader.tag();
@@ -141,13 +152,15 @@ function readSubscriber(reader: ProtobufReader): Subscriber {
     else if (tag === integerTag(4)) epoch = reader.int64();
     else if (tag === integerTag(5)) leader = reader.int32();
     else if (tag === integerTag(6)) servesReaders = reader.bool();
+    else if (tag === bytesTag(7)) incarnationId = reader.text();
+    else if (tag === bytesTag(8)) leaderIncarnationId = reader.text();
     else reader.skip(tag);
   }
   reader.leave(outer);
   return {
     ...{ protocolVersion, clusterId },
     ...{ nodeId: nodeId(node), brokerEpoch: brokerEpoch(epoch), leaderId: nodeId(leader) },
-    servesReaders,
+    ...{ servesReaders, incarnationId, leaderIncarnationId },
   };
 }
 
@@ -239,8 +252,9 @@ function writeResponse(
   message: ReplicateResponse,
   shares: (piece: Uint8Array) => boolean,
 ): ProtobufWriter {
+  const { round = 0 } = message;
   const sizes: number[] = [];
-  let size = 0;
+  let size = integerFieldSize(round);
   for (const push of message.pushes) {
     const pushBytes = pushSize(push);
     sizes.push(pushBytes);
@@ -268,6 +282,7 @@ function writeResponse(
     }
     writer.boolField(7, push.hasClaimedTimes);
   }
+  writer.integerField(2, round);
   return writer;
 }
 

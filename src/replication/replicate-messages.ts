@@ -13,6 +13,7 @@ export interface ReplicateRequest {
   readonly creditBytes: number;
   readonly positions: readonly ReplicaPosition[];
   readonly progress: readonly ReplicaProgress[];
+  readonly round?: number;
 }
 
 export interface Subscriber {
@@ -22,6 +23,8 @@ export interface Subscriber {
   readonly brokerEpoch: BrokerEpoch;
   readonly leaderId: NodeId;
   readonly servesReaders: boolean;
+  readonly incarnationId: string;
+  readonly leaderIncarnationId: string;
 }
 
 export interface ReplicaPosition {
@@ -45,6 +48,7 @@ export interface ReplicaProgress {
 
 export interface ReplicateResponse {
   readonly pushes: readonly ReplicaPush[];
+  readonly round?: number;
 }
 
 export interface ReplicaPush {

@@ -48,6 +48,7 @@ export interface DescribeTopicsRequest {
 export interface DescribeTopicsResponse {
   readonly topics: readonly TopicDescription[];
   readonly brokers: readonly Broker[];
+  readonly clusterId: string;
 }
 
 export interface TopicDescription {

@@ -1,6 +1,7 @@
 import { dirname } from 'node:path';
 import { type GivenSettings, parseSettings } from '../config/parse-settings.ts';
 import { type Env, FileError, type FileSystem, StoreLockedError } from '../env/ports.ts';
+import { ALL_LOGS, CutTails } from '../log/cut-tails.ts';
 import { IDENTITY_FILE, MARKS_FILE } from '../log/file-names.ts';
 import { type Identity, IdentityError, nameCluster, openIdentity } from '../log/identity.ts';
 import { logSettings } from '../log/log-config.ts';
@@ -131,6 +132,10 @@ export class DataDirectory {
     await quorum.read();
   }
 
+  get path(): string {
+    return this.#options.path;
+  }
+
   get identity(): Identity {
     return this.#identity;
   }
@@ -158,6 +163,13 @@ export class DataDirectory {
     const { directoryId } = this.#identity;
     const { path } = this.#options;
     await refuseOlderCopy(path, known, { directoryId, lastEpoch }, this.#env.files);
+  }
+
+  /** A folder at a new address may be a copy that lacks the newest records. Call this before `openLogs`. */
+  async noteMove(): Promise<void> {
+    const { files } = this.#env;
+    const cuts = await CutTails.open(files, this.path, await files.list(this.path));
+    await cuts.note(ALL_LOGS);
   }
 
   /** Opens and recovers all logs. */

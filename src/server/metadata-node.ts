@@ -8,7 +8,7 @@ import { QuorumAdmin, successors } from '../controller/quorum-admin.ts';
 import type { Env } from '../env/ports.ts';
 import { clusterDefaults, type TopicLogConfig, topicLogSettings } from '../log/topic-config.ts';
 import { isActive } from '../metadata/image.ts';
-import { lastBrokerEpoch } from '../metadata/last-broker-epoch.ts';
+import { lastRegistrations } from '../metadata/registrations.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import { type BrokerEpoch, NO_BROKER_EPOCH } from '../model/ids.ts';
 import type { DataDirectory } from './data-directory.ts';
@@ -83,13 +83,16 @@ export class MetadataNode {
   async enter(broker: () => Broker | undefined): Promise<void> {
     const { quorum, identity } = this.#data;
     this.#data.checkRecoveryEnded();
-    this.#previousBrokerEpoch = lastBrokerEpoch(quorum.storedRecords(), identity.nodeId);
+    const registrations = lastRegistrations(quorum.storedRecords());
+    // A broker serves under an epoch only after its registration is on its disk. So a lower epoch than
+    // the cluster knows shows an older copy of the disk.
+    this.#previousBrokerEpoch = registrations.get(identity.nodeId)?.brokerEpoch ?? NO_BROKER_EPOCH;
     if (this.#peers === undefined) {
       await this.#data.leadAlone(this.replica);
       return;
     }
     await this.#peers.listen(this.#local, broker);
-    await this.#peers.enter();
+    await this.#peers.enter(registrations);
     this.#local.controller.keepSessions(this.#env);
     this.#peers.takePart(this.#local.controller);
     await this.#caughtUp();

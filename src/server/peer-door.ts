@@ -7,16 +7,24 @@ import { serveController } from '../controller/controller-service.ts';
 import { forwardingController } from '../controller/forwarding-controller.ts';
 import type { Env } from '../env/ports.ts';
 import type { MetadataImage } from '../metadata/image.ts';
+import type { RegisterBrokerRecord } from '../metadata/metadata-records.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import type { NodeId } from '../model/ids.ts';
 import { beginStorage } from '../quorum/begin-storage.ts';
+import { hasMoved } from '../quorum/copy-check.ts';
 import type { FormedCluster, KnownLeader } from '../quorum/forming.ts';
 import { Forming } from '../quorum/forming-driver.ts';
 import { lostDisk } from '../quorum/lost-disk.ts';
 import type { MetadataQuorum } from '../quorum/metadata-quorum.ts';
 import { PEER_MESSAGE_BYTES_MAX } from '../quorum/peer-frames.ts';
 import { Peers } from '../quorum/peer-network.ts';
-import { isMember, isVoter, type Member, memberOf } from '../raft/configuration.ts';
+import {
+  type Configuration,
+  isMember,
+  isVoter,
+  type Member,
+  memberOf,
+} from '../raft/configuration.ts';
 import { serveReplicas } from '../replication/replica-network.ts';
 import { HandlerTable } from '../rpc/method.ts';
 import { NodeChannels } from '../rpc/node-channels.ts';
@@ -28,6 +36,7 @@ import type {
   Transport,
 } from '../rpc/transport.ts';
 import type { Logger } from '../telemetry/logger.ts';
+import { CopyGuard } from './copy-guard.ts';
 import type { DataDirectory } from './data-directory.ts';
 import { listening } from './listening.ts';
 import { serveRelay } from './relay.ts';
@@ -65,8 +74,8 @@ export interface PeerDoorParts {
   readonly onRefused: OnRefused;
   /** The handlers of the gRPC listener, once it is open. */
   readonly door: () => ServerHandlers | undefined;
-  /** The cluster was recovered without this node, which must give up its start. */
-  superseded(detail: string): void;
+  /** The node must give up its start. */
+  endStart(reason: string, error: Error): void;
 }
 
 /** This node among its peers: it listens for them, forms or joins a cluster with them, and carries Raft. */
@@ -85,6 +94,8 @@ export class PeerDoor {
   /** That of this node, once it takes part. */
   #controller: Controller | undefined;
   #hasKnownLeader = false;
+  /** Missing on a node that has started empty. */
+  #guard: CopyGuard | undefined;
 
   constructor(data: DataDirectory, options: PeerDoorOptions, parts: PeerDoorParts) {
     const { identity } = data;
@@ -98,12 +109,18 @@ export class PeerDoor {
     this.channels = new NodeChannels(
       parts.transport,
       { maxMessageBytes: PEER_MESSAGE_BYTES_MAX, ...(tls === undefined ? {} : { tls }) },
-      (id) => this.#peers.addressOf(id),
+      (id) =>
+        this.#peers.addressOf(id) ?? (this.#image()?.brokers.get(id)?.peerAddress || undefined),
     );
     tls?.whenRenewed?.(() => this.channels.renew(parts.env.timers));
-    const own = { self: this.#self, address: this.#address, ...(tls === undefined ? {} : { tls }) };
+    const own = {
+      self: this.#self,
+      address: this.#address,
+      processId: incarnationId,
+      ...(tls === undefined ? {} : { tls }),
+    };
     this.#peers = new Peers(
-      { ...own, heartbeatIntervalMs, processId: incarnationId, settings: options.settings },
+      { ...own, heartbeatIntervalMs, settings: options.settings },
       {
         ...{ ...parts.env, ...parts, addressesOf: (id) => this.#addressesOf(id) },
         gone: (id, address) => this.#controller?.processIsGone(id, address),
@@ -183,9 +200,32 @@ export class PeerDoor {
     this.#listener = await listening('peer.listener', listener, opening);
   }
 
-  /** Makes an empty node part of a cluster, however long that takes. Rejects after `giveUp`. */
-  async enter(): Promise<void> {
-    if (this.#data.identity.clusterId === '') await this.#forming.run();
+  /**
+   * Makes an empty node part of a cluster, however long that takes. Rejects after `giveUp`, and if the
+   * folder is a copy of one that is in use.
+   *
+   * @param registrations the newest ones in the folder
+   */
+  async enter(registrations: ReadonlyMap<NodeId, RegisterBrokerRecord>): Promise<void> {
+    const { identity, quorum, path } = this.#data;
+    const { clusterId } = identity;
+    if (clusterId === '') {
+      await this.#forming.run();
+      return;
+    }
+    this.#forming.answerAs(this.#formed(quorum.storedMembers, null));
+    const placed = [...registrations.values()].filter(({ peerAddress }) => peerAddress !== '');
+    const where = {
+      ...{ self: this.#self, clusterId, processId: this.#options.incarnationId },
+      ...{ address: this.#address, listed: this.#options.voters },
+      recorded: new Map(placed.map(({ nodeId, peerAddress }) => [nodeId, peerAddress])),
+    };
+    const ask = (address: string) => this.#forming.identify(address);
+    this.#guard = new CopyGuard(path, where, { ...this.#parts.env, ask });
+    await this.#guard.check(quorum.storage.hardState.last.index);
+    // The questions end without an answer when the start is given up.
+    this.#forming.throwIfClosed();
+    if (hasMoved(where)) await this.#data.noteMove();
   }
 
   /** Takes part in the quorum, whose log `replica` follows. */
@@ -195,7 +235,9 @@ export class PeerDoor {
     this.#controller = controller;
     replica.onLeader(() => {
       this.#hasKnownLeader ||= replica.leaderId !== null;
+      if (this.#hasKnownLeader) this.#guard?.close();
     });
+    this.#guard?.watch((error) => this.#parts.endStart('its folder is a copy', error));
     // Not at the election already: only an active controller can fence the nodes that it finds gone.
     replica.whenActive((isActive) => {
       if (isActive) this.#peers.retry();
@@ -208,7 +250,7 @@ export class PeerDoor {
     quorum.start(this.#self, this.#peers, replica);
     this.#electSoon(quorum);
     this.#forming.serve({
-      formed: () => this.#formed(),
+      formed: () => this.#formed(quorum.status.configuration, quorum.status.leader),
       onJoin: (member) => letIn(quorum, member),
     });
   }
@@ -216,6 +258,7 @@ export class PeerDoor {
   /** Waits for a cluster no longer, and looks for none. */
   giveUp(): void {
     this.#forming.close();
+    this.#guard?.close();
   }
 
   /** Ends what is open, and the wait for a cluster. */
@@ -243,20 +286,20 @@ export class PeerDoor {
    * on: the recovery may be a mistake, and one node must not stop a working majority.
    */
   #superseded(detail: string): void {
-    if (!this.#hasKnownLeader) this.#parts.superseded(detail);
+    if (!this.#hasKnownLeader) this.#parts.endStart('its cluster was recovered', new Error(detail));
   }
 
   /** A node that has moved says so itself when it starts; the settings help when many have moved. */
   #addressesOf(id: NodeId): string[] {
-    const registered = this.#image()?.brokers.get(id)?.peerAddress;
+    const broker = this.#image()?.brokers.get(id);
+    const registered = broker && this.#guard?.mayDial(broker) !== false ? broker.peerAddress : '';
     return [registered, this.#options.voters.get(id)].filter(
       (each) => each !== undefined && each !== '',
     ) as string[];
   }
 
-  #formed(): FormedCluster {
+  #formed(current: Configuration, leader: Member | null): FormedCluster {
     const { quorum, identity } = this.#data;
-    const { configuration: current, leader } = quorum.status;
     const { snapshot } = quorum.storage;
     // Later the log has forgotten whom it was formed of; whoever begins so late is sent a snapshot.
     const initial = snapshot?.last.index === 0 ? snapshot.configuration : current;

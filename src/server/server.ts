@@ -281,6 +281,7 @@ export class Server {
         ...{ controller: metadata.controller, quorum: metadata.controller },
         ...{ metadata: replica, logs, logger, metrics },
         background: makeBackground(logger, metrics),
+        sessionTimeoutMs: parseSettings(controllerSettings, options.settings).sessionTimeoutMs,
         groupConfig: parseSettings(groupSettings, options.settings),
         settings: settingValues(Object.values(allSettings), options.settings),
         connect: (to) => this.#peers?.channels.connect(to),
@@ -352,7 +353,7 @@ export class Server {
         {
           ...{ env, transport, logger, onRefused: this.#onRefused },
           door: () => this.#door?.handlers,
-          superseded: (detail) => this.#end('its cluster was recovered', new Error(detail)),
+          endStart: (reason, error) => this.#end(reason, error),
         },
       );
     }

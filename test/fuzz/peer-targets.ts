@@ -40,6 +40,7 @@ const hello: PeerFrame = {
   hello: {
     ...{ protocolVersion: 1, clusterId: 'c', from: member, to: member, address: 'a:1' },
     ...{ processId: 'p', log: { epoch, lastIndex: 9 }, settings: [{ key: 'k', value: 'v' }] },
+    entries: [{ index: 9, epoch, checksum: 7 }],
   },
 };
 const frames: readonly PeerFrame[] = [
@@ -67,7 +68,7 @@ function enveloped(frame: Uint8Array): Uint8Array {
 }
 
 const introduction = {
-  ...{ self: member, clusterId: 'c', address: 'a:1', seen: [member] },
+  ...{ self: member, clusterId: 'c', address: 'a:1', seen: [member], processId: 'p' },
   voters: [{ id: nodeId(1), address: 'b:1' }],
   formed: {
     ...{ clusterId: 'c', initial: configuration, current: configuration },

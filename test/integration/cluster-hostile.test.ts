@@ -116,6 +116,7 @@ test('what is not from a peer is refused with a line, and disturbs nobody', asyn
       processId: '',
       log: undefined,
       settings: [],
+      entries: [],
     },
     ...{ from: { id: nodeId(7), directoryId: 'seven' }, to: memberOf(target) },
   };

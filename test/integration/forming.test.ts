@@ -55,7 +55,7 @@ async function prepare(id: NodeId, voters: Map<NodeId, string>): Promise<() => P
     },
   );
   const forming = new Forming(
-    { self, clusterId: '', voters, address: '' },
+    { self, clusterId: '', voters, address: '', processId: '' },
     {
       ...common,
       begin: ({ initial }) => beginStorage(storage, initial),

@@ -106,6 +106,7 @@ async function open(id: number, addressOf: () => string | undefined): Promise<Si
   const got: RaftMessage[] = [];
   const receiver: PeerReceiver = {
     status: { epoch: leaderEpoch(1), last: { index: 0, epoch: leaderEpoch(0) }, followers: [] },
+    ...{ lastIndex: 0, entryAt: () => undefined },
     received: (_from, _to, message) => got.push(message),
     reachable: (peer) => told.push(`reachable ${peer.id}`),
     unreachable: (peer) => told.push(`unreachable ${peer.id}`),

@@ -126,6 +126,7 @@ const all: readonly Suite[] = [
   property('quorum-cluster', 25),
   property('quorum-controller', 100),
   property('broker-lifecycle', 1),
+  property('restored-majority', 16),
   property('forwarding', 30, 20),
   property('changing-requests', 1),
   property('classic-group', 300),

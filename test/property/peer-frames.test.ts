@@ -79,6 +79,7 @@ const hello = fc
     processId: text,
     log: fc.option(fc.record({ epoch, lastIndex: count }), { nil: undefined }),
     settings: fc.array(fc.record({ key: text, value: text }), { maxLength: 3 }),
+    entries: fc.array(fc.record({ index: count, epoch, checksum: count }), { maxLength: 3 }),
   })
   .map((value): PeerFrame => ({ kind: 'hello', hello: value }));
 
@@ -104,6 +105,7 @@ const introduction = fc.record({
   }),
   address: text,
   seen: members,
+  processId: fc.string(),
   formed: fc.option(formed, { nil: undefined }),
 });
 const request = fc.record({ introduction, wantsToJoin: bool });

@@ -94,6 +94,7 @@ class Stranger {
             processId,
             log,
             settings: [],
+            entries: [],
           },
         };
       }

@@ -1,6 +1,7 @@
 import { changeIsr, type IsrChange } from '../../src/controller/change-isr.ts';
 import { ChangePlan } from '../../src/controller/change-plan.ts';
 import { electPreferred } from '../../src/controller/elect-leaders.ts';
+import { handOver } from '../../src/controller/hand-over.ts';
 import { reassignPartitions } from '../../src/controller/reassign-partitions.ts';
 import type { Log } from '../../src/log/log.ts';
 import type { PartitionImage } from '../../src/metadata/image.ts';
@@ -363,6 +364,20 @@ export class ReplicationRun {
         ...{ ...env, logger: silentLogger, logs: logs.directory },
         background: makeBackground(silentLogger, noMetrics),
         connect: (to) => transport.connect(`${to}:1`, roomyListener),
+        ...{ controllerHeardMs: () => Infinity, onLed: () => {}, catchUp: async () => {} },
+        logEnds: async (other, questions) => {
+          await this.#late(20);
+          return this.#nodes.get(other)!.manager?.logEnds(questions) ?? [];
+        },
+        handOver: async (handOvers) => {
+          await this.#late(this.#random.chance(0.1) ? 3_000 : 20);
+          this.#metadata.decide((image, position) => {
+            const plan = new ChangePlan(image, position);
+            handOver(plan, nodeId(id), handOvers);
+            return { records: plan.records, response: undefined };
+          });
+          this.#publish();
+        },
         controller: {
           changeIsr: async (changes) => {
             const { brokerEpoch } = this.#metadata.broker(id);

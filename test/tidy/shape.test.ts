@@ -11,6 +11,10 @@ const untested: ReadonlyMap<string, string> = new Map([
   ['src/env/ports.ts', 'interfaces; the contract is tested through every twin'],
   ['src/rpc/transport.ts', 'interfaces; the contract is tested through every twin'],
   ['src/server/server-metrics.ts', 'a list of gauges; integration/metrics.test.ts reads them'],
+  [
+    'src/replication/incoming-stream.ts',
+    'the tests of replica-network and confirmations use real streams',
+  ],
 ]);
 
 const file = (path: string, text: string) => ({ path, text });

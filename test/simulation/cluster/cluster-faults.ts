@@ -12,6 +12,9 @@ const SPAN_MS = [
 ] as const;
 /** When a fault is tried again that was not possible. */
 const AGAIN_MS = 300;
+/** When the oldest backup is made. */
+const BACKUP_MS = 700;
+const COPY_RUNS_MS = [3_000, 9_000] as const;
 const LONG_MS = [8_000, 15_000] as const;
 
 interface Context {
@@ -37,6 +40,7 @@ export class ClusterFaults {
   }
 
   schedule(faults: readonly PlannedFault[]): void {
+    this.#after(BACKUP_MS, () => this.#world.copies.backUp());
     for (const fault of faults) this.#after(fault.atMs, () => this.#run(fault));
   }
 
@@ -44,7 +48,8 @@ export class ClusterFaults {
   heal(): void {
     this.#isOver = true;
     this.#world.isHealed = true;
-    const { cluster, ids } = this.#world;
+    const { cluster, ids, copies } = this.#world;
+    copies.endAll();
     cluster.wires.mend();
     for (const id of ids) {
       const { machine } = cluster.node(id);
@@ -138,7 +143,23 @@ export class ClusterFaults {
       return true;
     },
     'lost disk': ({ id, random }) => this.#loseDisk(id, random),
-    'flipped bit': ({ random }) => this.#world.rot(random),
+    'flipped bit': ({ random }) => this.#world.rot(random, false),
+    'flipped bit before a blackout': (context) =>
+      this.#world.rot(context.random, true) && this.#actions.blackout(context),
+    'copies apart': ({ random }) => {
+      this.#after(random.between(...COPY_RUNS_MS), this.#world.copies.startApart(random));
+      return true;
+    },
+    'copy beside': ({ id, random }) => {
+      this.#after(random.between(...COPY_RUNS_MS), this.#world.copies.startBeside(id, random));
+      return true;
+    },
+    move: ({ id, spanMs }) => {
+      // One voter stays, through which a node with an old list finds the others.
+      if (id === 3 || !this.#crash(id, 'process', spanMs)) return false;
+      this.#world.move(id);
+      return true;
+    },
   };
 
   #loseDisk(id: number, random: SimulatedRandom): boolean {

@@ -1,5 +1,7 @@
 import { SimulatedRandom } from '../env/simulated-random.ts';
 
+export const VOTERS = [1, 2, 3];
+
 /** What a seed stands for: all faults in advance, so that some of them can be left out. */
 export interface ClusterPlan {
   readonly seed: number;
@@ -41,11 +43,17 @@ export const FAULT_KINDS = [
   'wall clock jump',
   'lost disk',
   'flipped bit',
+  'flipped bit before a blackout',
+  'copies apart',
+  'copy beside',
+  'move',
 ] as const;
 
 export type FaultKind = (typeof FAULT_KINDS)[number];
 
-const DESTRUCTIVE: readonly FaultKind[] = ['lost disk', 'flipped bit'];
+const FLIPS: readonly FaultKind[] = ['flipped bit', 'flipped bit before a blackout'];
+const ACCIDENTS: readonly FaultKind[] = ['copies apart', 'copy beside', 'move'];
+const RARE: readonly FaultKind[] = ['lost disk', ...FLIPS, ...ACCIDENTS];
 
 export interface PlannedFault {
   readonly atMs: number;
@@ -66,6 +74,7 @@ export function drawPlan(seed: number): ClusterPlan {
   const faults = [
     ...drawFaults(random.fork('faults'), shape),
     ...drawDestructive(random.fork('lost disks'), shape),
+    ...drawAccidents(random.fork('accidents'), shape),
   ];
   return { seed, shape, faults: faults.sort((a, b) => a.atMs - b.atMs) };
 }
@@ -105,7 +114,7 @@ function drawShape(random: SimulatedRandom): ClusterShape {
 
 function drawFaults(random: SimulatedRandom, { stormMs }: ClusterShape): PlannedFault[] {
   // Each kind is missing in some seeds, and frequent in others.
-  const wheel = FAULT_KINDS.filter((kind) => !DESTRUCTIVE.includes(kind)).flatMap((kind) => {
+  const wheel = FAULT_KINDS.filter((kind) => !RARE.includes(kind)).flatMap((kind) => {
     const weight = random.chance(0.6) ? random.between(1, 4) : 0;
     return Array.from({ length: weight }, () => kind);
   });
@@ -125,7 +134,16 @@ function drawDestructive(random: SimulatedRandom, shape: ClusterShape): PlannedF
   const rots = shape.rottingId !== null;
   return Array.from({ length: rots ? random.between(1, 6) : random.pick([0, 1, 2]) }, () => ({
     atMs: random.between(CALM_MS, shape.stormMs),
-    kind: rots ? 'flipped bit' : 'lost disk',
+    kind: rots ? random.pick(FLIPS) : 'lost disk',
+    draw: random.uint32(),
+  }));
+}
+
+/** Copies of folders that start elsewhere, and nodes that really move. */
+function drawAccidents(random: SimulatedRandom, { stormMs }: ClusterShape): PlannedFault[] {
+  return Array.from({ length: random.between(0, 3) }, () => ({
+    atMs: random.between(CALM_MS, stormMs),
+    kind: random.pick(ACCIDENTS),
     draw: random.uint32(),
   }));
 }

@@ -8,6 +8,10 @@ export const SEEDS_FOR_TOTALS = 100;
 const NEEDED: readonly string[] = [
   ...FAULT_KINDS.map((kind) => `fault ${kind}`),
   'disks replaced',
+  'copies refused',
+  'copies that served apart',
+  'unclean elections',
+  'a replica that has cut its tail lets a longer one lead',
   'compacted a log',
   'a replica is removed',
   'commits of the group',

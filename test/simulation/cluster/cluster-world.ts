@@ -2,10 +2,11 @@ import { type ClusterNode, hostOf, ServerCluster } from '../../support/server-cl
 import type { Scene } from '../actors/scene.ts';
 import { SimulatedRandom } from '../env/simulated-random.ts';
 import { History } from '../history.ts';
-import type { ClusterShape } from './cluster-plan.ts';
-import { flipBit } from './flip-bit.ts';
+import { type ClusterPlan, type ClusterShape, VOTERS } from './cluster-plan.ts';
+import { flipBit, newPlaces, oldPlaces } from './flip-bit.ts';
+import { FolderCopies } from './folder-copies.ts';
+import { RiskyTopic } from './risky-topic.ts';
 
-export const VOTERS = [1, 2, 3];
 /** Clients rest so many times longer than with a single broker, to which all of a seed happens in less time. */
 const EASE = 60;
 
@@ -17,7 +18,12 @@ export class ClusterWorld {
   readonly history: History = new History(true);
   readonly scene: Scene;
   readonly ids: readonly number[];
+  readonly copies: FolderCopies = new FolderCopies(this);
+  readonly risky: RiskyTopic;
   readonly #shape: ClusterShape;
+  /** How often nodes have moved to another port. */
+  readonly #moves = new Map<number, number>();
+  readonly #replaced = new Set<number>();
   readonly #print: Print | null;
   readonly #powerCutListeners = new Set<() => void>();
   /** Nodes whose disk has failed in this life: they may say so and end. */
@@ -28,7 +34,11 @@ export class ClusterWorld {
   isHealed = false;
   #isOver = false;
 
-  constructor(seed: number, shape: ClusterShape, print: Print | null) {
+  constructor({ seed, shape, faults }: ClusterPlan, print: Print | null) {
+    this.risky = new RiskyTopic(
+      this,
+      shape.rottingId !== null || faults.some(({ kind }) => kind === 'lost disk'),
+    );
     this.#shape = shape;
     this.#print = print;
     this.cluster = new ServerCluster(seed, VOTERS);
@@ -51,14 +61,47 @@ export class ClusterWorld {
       },
     };
     this.cluster.onLogged = (id, { level, message, fields }) => {
+      if (message === 'a node does not answer') this.copies.silent(id, fields['address']);
       if (level !== 'debug')
         this.note(() => `LOG of node ${id}: ${message} ${JSON.stringify(fields)}`);
     };
-    this.cluster.onFatal = (node, error) => this.#giveUp(node, error);
+    this.cluster.onFatal = (node, error) => {
+      if (this.ids.includes(node.id)) this.#giveUp(node, error);
+    };
   }
 
   get nowMs(): number {
     return this.cluster.scheduler.nowMs;
+  }
+
+  get settings(): ClusterShape['settings'] {
+    return this.#shape.settings;
+  }
+
+  /** The list of voters, as it is now. */
+  get voters(): string {
+    return VOTERS.map((id) => `${id}@${this.peerAddress(id)}`).join();
+  }
+
+  /** The storm is over, and all nodes serve. */
+  get isWhole(): boolean {
+    return (
+      this.isHealed && this.ids.every((id) => this.cluster.nodes.get(id)?.server !== undefined)
+    );
+  }
+
+  peerAddress(id: number): string {
+    return `${hostOf(id)}:${9093 + 100 * (this.#moves.get(id) ?? 0)}`;
+  }
+
+  /** A node that is down has another address for its peers from its next start on. */
+  move(id: number): void {
+    this.#moves.set(id, (this.#moves.get(id) ?? 0) + 1);
+  }
+
+  /** Whether a node has another address or disk than at first. */
+  hasChanged(id: number): boolean {
+    return this.#moves.has(id) || this.#replaced.has(id);
   }
 
   note(line: () => string): void {
@@ -82,7 +125,11 @@ export class ClusterWorld {
         times: Infinity,
       });
     }
-    this.cluster.start(id, { ...settings, 'broker.rack': `${id}` }).then(
+    const place = {
+      'controller.quorum.voters': this.voters,
+      'peer.listener': this.peerAddress(id),
+    };
+    this.cluster.start(id, { ...settings, ...place, 'broker.rack': `${id}` }).then(
       () => this.note(() => `node ${id} serves`),
       (error: unknown) => this.#giveUp(this.cluster.node(id), error),
     );
@@ -109,15 +156,24 @@ export class ClusterWorld {
   replaceDisk(id: number): void {
     this.note(() => `node ${id} has an empty disk`);
     this.replacedDisks++;
+    this.#replaced.add(id);
     this.cluster.wipe(id);
   }
 
-  /** Flips a bit on the rotting disk, whether its node runs or not. False if it has no records. */
-  rot(random: SimulatedRandom): boolean {
+  /** Flips a bit on the rotting disk, or one in the newest bytes of each log, whether its node runs or not. False if it has no records. */
+  rot(random: SimulatedRandom, inNewest: boolean): boolean {
     const { id, machine } = this.cluster.node(this.#shape.rottingId!);
-    const place = flipBit(machine.disk.state, random);
-    if (place !== undefined) this.note(() => `node ${id} has a flipped bit in ${place}`);
-    return place !== undefined;
+    const disk = machine.disk.state;
+    const risky = this.risky.placesToRot(disk);
+    const oneOf = <T>(all: T[]): T[] => (all.length === 0 ? [] : [random.pick(all)]);
+    const places = inNewest
+      ? [...newPlaces(disk), ...risky.slice(-1)]
+      : oneOf([...oldPlaces(disk, random), ...oneOf(risky)]);
+    for (const place of places) {
+      flipBit(disk, place, random);
+      this.note(() => `node ${id} has a flipped bit in byte ${place.position} of ${place.path}`);
+    }
+    return places.length > 0;
   }
 
   /** Stops in order; the process may be killed before that is done. */

@@ -3,6 +3,8 @@ import type { BatchView } from '../../../src/records/batch-view.ts';
 import { RecordCursor } from '../../../src/records/record-cursor.ts';
 import { answered, connected, type Scene, sleep } from '../actors/scene.ts';
 
+import { probeOffsets } from './offset-prober.ts';
+
 /** A compacted topic with one partition. */
 export const TABLE = 'table';
 
@@ -27,6 +29,8 @@ export async function writeTable(scene: Scene): Promise<Table> {
   });
   const producer = client.producer({ key: 'string', value: 'string' });
   const table: Table = new Map();
+  let end = 0;
+  const probing = probeOffsets(scene, TABLE, () => end);
   for (let round = 0; !scene.isOver(); round++) {
     const sends = Array.from({ length: random.between(1, 4) }, (_, n) => {
       // The keys drift, so that no later record hides a wrong state.
@@ -35,10 +39,10 @@ export async function writeTable(scene: Scene): Promise<Table> {
       apply(table, key, value);
       return producer.send({ topic: TABLE, key, value });
     });
-    await Promise.all(sends);
+    end = (await Promise.all(sends)).at(-1)!.offset + 1;
     await sleep(scene, random.below(5));
   }
-  await client.close();
+  await Promise.all([probing, client.close()]);
   return table;
 }
 

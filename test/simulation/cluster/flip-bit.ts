@@ -6,35 +6,66 @@ import type { DiskState } from '../env/disk-state.ts';
 import type { SimulatedRandom } from '../env/simulated-random.ts';
 
 /** These topics acknowledge records of which only one disk has a durable copy. */
-const SPARED = ['loose', 'cached'];
+const SPARED = ['loose', 'cached', 'risky'];
+/** The bytes of a batch up to here are outside its checksum. */
+const UNCHECKED_BYTES = 17;
 
-/** Flips a bit of a segment and says where; undefined if the disk has no records yet. */
-export function flipBit(disk: DiskState, random: SimulatedRandom): string | undefined {
-  const segments = [...markedSegments(disk)].filter(({ bytes }) => bytes > 0);
-  if (segments.length === 0) return undefined;
-  const { path, bytes } = random.pick(segments);
-  // The first 17 bytes of a batch are outside its checksum.
-  const position = random.below(random.chance(0.2) ? Math.min(17, bytes) : bytes);
-  rotFile(disk, path, { type: 'flip', position, bit: random.below(8) });
-  return `byte ${position} of ${path}`;
+export interface Place {
+  readonly path: string;
+  readonly position: number;
 }
 
-/** Leaves out the bytes above the durable marks: after a crash, damage there passes for a torn write. */
-function* markedSegments(disk: DiskState): Iterable<{ path: string; bytes: number }> {
+export interface SegmentFile {
+  readonly topic: string;
+  readonly path: string;
+  readonly bytes: Uint8Array;
+  /** So many bytes lie below the durable marks. */
+  readonly marked: number;
+}
+
+export function flipBit(disk: DiskState, { path, position }: Place, random: SimulatedRandom): void {
+  rotFile(disk, path, { type: 'flip', position, bit: random.below(8) });
+}
+
+/** A place below the marks in each segment. Recovery takes damage there for what it is. */
+export const oldPlaces = (disk: DiskState, random: SimulatedRandom): Place[] =>
+  [...segmentsOf(disk)]
+    .filter(({ topic, marked }) => marked > 0 && !SPARED.includes(topic))
+    .map(({ path, marked }) => ({
+      ...{
+        path,
+        position: random.below(random.chance(0.2) ? Math.min(UNCHECKED_BYTES, marked) : marked),
+      },
+    }));
+
+/** A place in the first batch above the marks of each log. After a crash, damage there passes for a torn write. */
+export const newPlaces = (disk: DiskState): Place[] =>
+  [...segmentsOf(disk)]
+    .filter(({ topic }) => !SPARED.includes(topic))
+    .map(({ path, bytes, marked }) => ({ path, bytes, position: marked + 2 * UNCHECKED_BYTES }))
+    .filter(({ bytes, position }) => position < bytes.length);
+
+/** The segments up to the one that the durable marks name. */
+export function* segmentsOf(disk: DiskState, only?: string): Iterable<SegmentFile> {
   const data = disk.tree.find(DATA_DIR, 'rot');
   if (data?.kind !== 'directory') return;
   const marks = data.entries.get(MARKS_FILE);
   // A power cut would bring back older marks while the rename of these is not durable.
   if (marks?.kind !== 'file' || marks !== disk.names.durableEntries(data).get(MARKS_FILE)) return;
   for (const [name, mark] of decodeMarks(marks.content.read(0, marks.content.size)).logs) {
+    const { topic } = mark.topicPartition;
     const folder = data.entries.get(name);
-    if (folder?.kind !== 'directory' || SPARED.includes(mark.topicPartition.topic)) continue;
+    if (folder?.kind !== 'directory' || topic !== (only ?? topic)) continue;
     for (const [file, node] of folder.entries) {
       const parsed = parseOffsetFile(file);
       if (node.kind !== 'file' || parsed?.suffix !== '.log') continue;
       if (parsed.at > mark.segmentBase) continue;
-      const end = parsed.at === mark.segmentBase ? mark.position : Infinity;
-      yield { path: `${DATA_DIR}/${name}/${file}`, bytes: Math.min(end, node.content.size) };
+      const bytes = node.content.read(0, node.content.size);
+      const marked = Math.min(
+        parsed.at === mark.segmentBase ? mark.position : Infinity,
+        bytes.length,
+      );
+      yield { topic, path: `${DATA_DIR}/${name}/${file}`, bytes, marked };
     }
   }
 }

@@ -5,9 +5,9 @@ import { type Violation, violationsOf } from '../checkers/all.ts';
 import type { History } from '../history.ts';
 import { Workload } from '../workload.ts';
 import { ClusterFaults } from './cluster-faults.ts';
-import { type ClusterPlan, SCRUB_MS } from './cluster-plan.ts';
+import { type ClusterPlan, SCRUB_MS, VOTERS } from './cluster-plan.ts';
 import { drawClusterTopics } from './cluster-topics.ts';
-import { ClusterWorld, type Print, textOf, VOTERS } from './cluster-world.ts';
+import { ClusterWorld, type Print, textOf } from './cluster-world.ts';
 import { writeTable } from './compacted-table.ts';
 import { compareReplicas } from './compare-replicas.ts';
 
@@ -40,7 +40,7 @@ export async function runPlan(
   plan: ClusterPlan,
   print: Print | null = null,
 ): Promise<ClusterResult> {
-  const world = new ClusterWorld(plan.seed, plan.shape, print);
+  const world = new ClusterWorld(plan, print);
   const faults = new ClusterFaults(world);
   const { history, cluster } = world;
   const failures: Violation[] = [];
@@ -62,6 +62,9 @@ export async function runPlan(
   for (const [kind, count] of faults.done) counts.set(`fault ${kind}`, count);
   counts.set('commits of the group', history.group.commits.length);
   counts.set('partitions given to members', history.group.ownerships.length);
+  counts.set('copies refused', world.copies.outcomes.refused);
+  counts.set('copies that served apart', world.copies.outcomes.served);
+  counts.set('unclean elections', world.risky.uncleanElections);
   counts.set('disks replaced', world.replacedDisks);
   return {
     seed: plan.seed,
@@ -100,9 +103,11 @@ async function play(plan: ClusterPlan, world: ClusterWorld, faults: ClusterFault
   for (const id of world.ids) world.start(id);
   await within(world, HEALING_MS, 'not all nodes serve', () => isServing(world));
   let isFinished = false;
-  const running = Promise.all([writeTable(scene), workload.run()]).finally(() => {
-    isFinished = true;
-  });
+  const running = Promise.all([writeTable(scene), workload.run(), world.risky.run(scene)]).finally(
+    () => {
+      isFinished = true;
+    },
+  );
   running.catch(() => {});
   faults.schedule(plan.faults);
   await cluster.pass(plan.shape.stormMs);
@@ -145,7 +150,10 @@ async function play(plan: ClusterPlan, world: ClusterWorld, faults: ClusterFault
   await untilInSync(world);
   await checkVoters(world);
   for (const id of world.ids) await cluster.stop(id);
-  world.history.findings.push(...(await compareReplicas(cluster, world.ids, table)));
+  world.history.findings.push(
+    ...(await compareReplicas(cluster, world.ids, table)),
+    ...world.risky.findings(),
+  );
 }
 
 /** A replaced voter has its vote back. */

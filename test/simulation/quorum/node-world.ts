@@ -223,7 +223,7 @@ export class NodeWorld {
     );
     let { clusterId, initial } = identity;
     const forming = new Forming(
-      { self, clusterId: node.settings.clusterId ?? '', voters, address },
+      { self, clusterId: node.settings.clusterId ?? '', voters, address, processId: '' },
       {
         ...parts,
         begin: async (beginning) => {

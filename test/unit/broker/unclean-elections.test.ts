@@ -11,7 +11,11 @@ const IDS = [1, 2, 3, 4, 5, 6, 7];
 /** A partition with the record "first", which takes records while one replica is in sync. */
 async function open(replicationFactor, own = {}, settings = {}) {
   const cluster = new ServerCluster(3, IDS);
-  const start = (...ids) => cluster.run(Promise.all(ids.map((id) => cluster.start(id, settings))));
+  const start = async (...ids) => {
+    await cluster.run(Promise.all(ids.map((id) => cluster.start(id, settings))));
+    // The other nodes learn a moment later that these are in service.
+    await cluster.pass(100);
+  };
   await start(...IDS);
   const brokers = IDS.map((id) => `${hostOf(id)}:9095`);
   const ports = { env: cluster.clients.env, transport: cluster.transport };

@@ -73,7 +73,7 @@ describe('recovery', () => {
     expect(world.log.corruption).toBe(null);
     expect(world.log.logEndOffset).toBe(10);
     expect(await world.sizeOf(file(9, '.log'))).toBe(whole);
-    expect(messages()).toContain('cut a torn tail: bytes that were never acknowledged as durable');
+    expect(messages()).toContain('cut a torn tail: bytes that are not known to have been durable');
   });
 
   it('rule 3: a mark follows within a second', async () => {

@@ -11,7 +11,14 @@ test('a whole large cluster fits into an introduction', () => {
   }));
   const configuration = { voters: members.slice(0, 5), learners: members.slice(5) };
   const introduction = {
-    ...{ self: members[0]!, clusterId: 'c', voters: [], address: 'a:1', seen: members },
+    ...{
+      self: members[0]!,
+      clusterId: 'c',
+      voters: [],
+      address: 'a:1',
+      seen: members,
+      processId: 'p',
+    },
     formed: { clusterId: 'c', initial: configuration, current: configuration, leader: undefined },
   };
   const request = { introduction, wantsToJoin: true };

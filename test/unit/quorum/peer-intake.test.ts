@@ -28,7 +28,7 @@ const epoch = leaderEpoch(7);
 const heartbeat: RaftMessage = { kind: 'heartbeat', epoch, commitIndex: 0, round: 0 };
 const goodHello: Hello = {
   ...{ protocolVersion: PROTOCOL_VERSION, clusterId: 'c', from: other, to: self, address: 'o:1' },
-  ...{ processId: 'first', log: undefined, settings: [] },
+  ...{ processId: 'first', log: undefined, settings: [], entries: [] },
 };
 
 /** A stream as a server has it. */
@@ -86,6 +86,7 @@ function openIntake() {
       ...{ self, clusterId: 'c', silenceMs: 1_000 },
       isInService: ({ processId }) => processId === 'in service',
       hasForgotten: ({ log }) => log?.lastIndex === 0,
+      hasOtherEntries: ({ entries }) => entries.length > 0,
       helloed: (hello) => hellos.push(hello),
       received: (from, message) => got.push(`${from.id} ${message.kind}`),
     },
@@ -167,6 +168,7 @@ test('a node that knows no cluster yet sends everybody away, without a word in t
       ...{
         isInService: () => false,
         hasForgotten: () => false,
+        hasOtherEntries: () => false,
         helloed: () => {},
         received: () => {},
       },

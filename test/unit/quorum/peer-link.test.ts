@@ -67,7 +67,7 @@ async function openWorld({ isListening = true } = {}) {
     connect: (to) => transport.connect(to, options),
     hello: () => ({
       ...{ protocolVersion: PROTOCOL_VERSION, clusterId: 'c', from: self, to: peer, address: '' },
-      ...{ processId: '', log: undefined, settings: [] },
+      ...{ processId: '', log: undefined, settings: [], entries: [] },
     }),
     reachable: () => told.push('reachable'),
     unreachable: () => told.push('unreachable'),

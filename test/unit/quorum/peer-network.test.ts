@@ -82,7 +82,14 @@ test('a link to a member that is no more is let go', async () => {
     last: { index: 0, epoch: leaderEpoch(0) },
     followers: [],
   };
-  peers.start('c', { status, received() {}, reachable() {}, unreachable() {}, gone() {} });
+  peers.start('c', {
+    status,
+    entryAt() {},
+    received() {},
+    reachable() {},
+    unreachable() {},
+    gone() {},
+  });
   peers.send(memberOf(2), message);
   peers.send(memberOf(3), message);
   await world.pass(60_000);

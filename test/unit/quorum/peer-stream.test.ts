@@ -22,6 +22,7 @@ const hello = {
     processId: '',
     log: undefined,
     settings: [],
+    entries: [],
   },
   from: { id: nodeId(1), directoryId: 'one' },
   to: { id: nodeId(2), directoryId: 'two' },

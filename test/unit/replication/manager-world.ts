@@ -36,6 +36,7 @@ export class ManagerWorld {
           },
         },
         connect: () => undefined,
+        controllerHeardMs: () => Infinity,
       },
     );
     return world;

@@ -36,18 +36,16 @@ test('a follower serves what is safe, and wakes who waits when more is', async (
   expect(read(3)).toMatchObject({ ok: true, nextOffset: 4 });
 });
 
-test('what is not safe yet is not served, and beyond the end only the leader knows', async () => {
+test('what is not safe yet is not served, and an offset is out of range only for a confirmed follower', async () => {
   const { world, partition, read } = await followed([1, 2, 3]);
   // It is in sync and lacks the record.
   world.cut(1, 3);
   world.append(1);
   await world.until(() => partition.log.logEndOffset === 4);
   expect(read(3)).toMatchObject({ ok: true, bytes: 0 });
-  expect(read(5)).toMatchObject({
-    ok: false,
-    row: Errors.OFFSET_NOT_AVAILABLE,
-    detail: expect.stringContaining('ask the leader'),
-  });
+  expect((await world.scheduler.complete(read(5))).row).toBe(Errors.OFFSET_OUT_OF_RANGE);
+  world.controller.isReached = false;
+  expect((await world.scheduler.complete(read(5))).row).toBe(Errors.NOT_LEADER_OR_FOLLOWER);
 });
 
 test('readers are sent away when the leader is not heard, and when the replica is not in sync', async () => {

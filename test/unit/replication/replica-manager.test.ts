@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { Errors } from '../../../src/model/errors.ts';
-import { brokerEpoch, leaderEpoch, nodeId, offset, topicId } from '../../../src/model/ids.ts';
+import { leaderEpoch, nodeId, offset, topicId } from '../../../src/model/ids.ts';
 import type { Partition } from '../../../src/replication/partition.ts';
 import { makeBatch, orders } from '../log/log-world.ts';
 import { ManagerWorld } from './manager-world.ts';
@@ -105,7 +105,7 @@ test('a follower is served by the leader of the very epoch that it follows', asy
   const { clusterId } = world.metadata.image.cluster!;
   const self = { protocolVersion: 1, clusterId, nodeId: nodeId(2), leaderId: nodeId(1) };
   events.onMessage({
-    subscriber: { ...self, brokerEpoch: brokerEpoch(1) },
+    subscriber: { ...self, brokerEpoch: world.metadata.broker(2).brokerEpoch, incarnationId: '' },
     creditBytes: 1_000,
     positions: [position(1, 0), position(2, 1), position(3, 2), position(4, 1, new Uint8Array(16))],
     progress: [],

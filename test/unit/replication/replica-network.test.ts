@@ -25,7 +25,8 @@ async function presented(world: ReplicaWorld, more: object = {}): Promise<string
     },
   });
   const subscriber = {
-    ...{ protocolVersion: 1, clusterId: 'c', nodeId: nodeId(2), brokerEpoch: brokerEpoch(9) },
+    ...{ protocolVersion: 1, clusterId: 'c', nodeId: nodeId(2), brokerEpoch: brokerEpoch(2) },
+    ...{ incarnationId: 'process 2', leaderIncarnationId: 'process 1' },
     ...{ leaderId: nodeId(1), ...more },
   };
   stream.send({ subscriber, creditBytes: 1, positions: [], progress: [] });
@@ -41,11 +42,20 @@ test('whoever belongs to another cluster, or looks for another node, is refused 
   expect(await presented(world, { protocolVersion: 2 })).toContain('upgrade the older of the two');
 });
 
-test('an older incarnation of a follower does not push out a newer one', async () => {
+test('a process that the metadata do not know is refused, and the known follower stays', async () => {
   const world = await ReplicaWorld.open([1, 2]);
-  expect(await presented(world, { brokerEpoch: brokerEpoch(9) })).toBe('accepted');
-  expect(await presented(world, { brokerEpoch: brokerEpoch(8) })).toContain('a newer incarnation');
-  expect(await presented(world, { brokerEpoch: brokerEpoch(10) })).toBe('accepted');
+  world.elect(1, 1);
+  await world.pass(1_000);
+  const copies = [{ incarnationId: 'copy' }, { leaderIncarnationId: 'copy' }];
+  for (const more of [...copies, { brokerEpoch: 1 }, { incarnationId: '', brokerEpoch: 3 }]) {
+    expect(await presented(world, more)).toContain('know each other as other processes');
+  }
+  expect(world.said(2, 'the stream from a leader has ended')).toEqual([]);
+});
+
+test('a follower of an earlier version counts by its broker epoch', async () => {
+  const world = await ReplicaWorld.open([1, 2]);
+  expect(await presented(world, { incarnationId: '', leaderIncarnationId: '' })).toBe('accepted');
 });
 
 test('a partition that changes its leader follows the new one alone', async () => {
@@ -86,12 +96,13 @@ test('what a follower has flushed counts also if it says so together with its po
     {
       ...{ timers, random, logger: silentLogger, background: expect.unreachable },
       ...{ connect: () => undefined, find: () => partition, reported: () => {} },
+      incarnationOf: (id) => ({ brokerEpoch: id, incarnationId: '' }),
     },
   );
   const stream = network.accept({ send: () => true, sendShared: () => true });
   const at = { session: 1, flushedOffset: offset(0), logStartOffset: offset(0) };
   const position = { partition: 0, leaderEpoch: leaderEpoch(2), lastEpoch: leaderEpoch(2) };
-  const subscriber = { clusterId: 'c', nodeId: nodeId(2), leaderId: nodeId(1) };
+  const subscriber = { clusterId: 'c', nodeId: nodeId(2), leaderId: nodeId(1), incarnationId: '' };
   stream.onMessage({
     creditBytes: 0,
     subscriber: { protocolVersion: REPLICATE_VERSION, brokerEpoch: brokerEpoch(2), ...subscriber },

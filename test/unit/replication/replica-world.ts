@@ -1,5 +1,7 @@
+import { delay } from '../../../src/env/abortable.ts';
 import { Errors } from '../../../src/model/errors.ts';
 import { brokerEpoch, leaderEpoch, type NodeId, nodeId } from '../../../src/model/ids.ts';
+import { Confirmations } from '../../../src/replication/confirmations.ts';
 import { Partition } from '../../../src/replication/partition.ts';
 import { ReplicaNetwork, serveReplicas } from '../../../src/replication/replica-network.ts';
 import { HandlerTable } from '../../../src/rpc/method.ts';
@@ -43,6 +45,10 @@ export class ReplicaWorld {
   reports = 0;
   #partitionEpoch = 0;
   #brokerEpochs = 0;
+  /** The processes that the metadata know. */
+  readonly #incarnations = new Map();
+  /** Whether replicas reach the controller to confirm their roles, and how often they have asked it. */
+  readonly controller = { isReached: true, asked: 0 };
   #tag = 0;
 
   static async open(ids: readonly number[] = [1, 2, 3], seed = 1): Promise<ReplicaWorld> {
@@ -148,15 +154,26 @@ export class ReplicaWorld {
     const lines = this.replicas.get(id)?.lines ?? [];
     const logger = recordingLogger(lines);
     const transport = this.wires.endOf(hostOf(id), machine.incarnation, env.timers);
-    const partition = new Partition(logs.log, nodeId(id));
+    const confirmations = new Confirmations({
+      ...env,
+      echo: (node, asked) => network.echo(node, asked),
+      catchUp: async (signal) => {
+        this.controller.asked++;
+        if (!this.controller.isReached) await delay(60_000, env.timers, signal);
+      },
+    });
+    const partition = new Partition(logs.log, nodeId(id), (asked) => confirmations.confirm(asked));
+    const epoch = brokerEpoch(++this.#brokerEpochs);
+    this.#incarnations.set(id, { brokerEpoch: epoch, incarnationId: `process ${epoch}` });
     const network = new ReplicaNetwork(
-      { clusterId: 'c', nodeId: nodeId(id), brokerEpoch: brokerEpoch(++this.#brokerEpochs) },
+      { clusterId: 'c', nodeId: nodeId(id), brokerEpoch: epoch },
       {
+        incarnationOf: (node) => this.#incarnations.get(node),
         ...{ ...env, logger, background: makeBackground(logger, noMetrics) },
         connect: (to) => transport.connect(`${hostOf(to)}:1`, roomyListener),
-        find: ({ leaderEpoch: epoch }) => {
+        find: ({ leaderEpoch: followed }) => {
           if (!partition.isLed) return Errors.NOT_LEADER_OR_FOLLOWER;
-          return epoch === partition.leaderEpoch ? partition : Errors.FENCED_LEADER_EPOCH;
+          return followed === partition.leaderEpoch ? partition : Errors.FENCED_LEADER_EPOCH;
         },
         reported: () => {
           this.reports++;

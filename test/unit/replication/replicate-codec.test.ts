@@ -21,18 +21,20 @@ const marks = {
 const subscriber = fc.record({
   ...{ protocolVersion: int32, clusterId: fc.string(), nodeId: int32.map(nodeId) },
   ...{ brokerEpoch: count.map(brokerEpoch), leaderId: int32.map(nodeId) },
-  servesReaders: fc.boolean(),
+  ...{ servesReaders: fc.boolean(), incarnationId: fc.string(), leaderIncarnationId: fc.string() },
 });
 const position = fc.record({
   ...{ session: int32, topicId: bytes(16), partition: int32, leaderEpoch: int32.map(leaderEpoch) },
   ...{ nextOffset: count.map(offset), lastEpoch: epoch, ...marks },
 });
 const progress = fc.record({ session: int32, ...marks, ended: fc.boolean() });
+const round = fc.option(fc.integer({ min: 1 }), { nil: undefined });
 const requests = fc.record({
   subscriber: fc.option(subscriber, { nil: undefined }),
   creditBytes: count,
   positions: fc.array(position, { maxLength: 4 }),
   progress: fc.array(progress, { maxLength: 4 }),
+  round,
 });
 const push = fc.record({
   ...{ session: int32, highWatermark: count.map(offset), logStartOffset: count.map(offset) },
@@ -40,7 +42,7 @@ const push = fc.record({
   divergence: fc.option(fc.record({ epoch, endOffset: count.map(offset) }), { nil: undefined }),
   hasClaimedTimes: fc.boolean(),
 });
-const responses = fc.record({ pushes: fc.array(push, { maxLength: 4 }) });
+const responses = fc.record({ pushes: fc.array(push, { maxLength: 4 }), round });
 
 /** What protobufjs makes of it and writes again. */
 function rewritten(name: string, encoded: Uint8Array): Uint8Array {

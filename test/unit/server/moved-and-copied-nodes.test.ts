@@ -112,7 +112,7 @@ test('an older folder of a voter is refused under a new leader, too, until someb
   expect(await cluster.topics(3)).toEqual(['since']);
 });
 
-test('a copy of the folder of a running voter stays out, and the voter goes on', async () => {
+test('a copy with the very settings of a running voter gives up, and the voter goes on', async () => {
   const cluster = await ServerCluster.started(6);
   expect(await cluster.createTopic(1, 'before')).toBe('ok');
   const leader = await cluster.controller(1);
@@ -120,7 +120,7 @@ test('a copy of the folder of a running voter stays out, and the voter goes on',
   cluster.add(20, cluster.node(copied).machine.disk.state.clone());
   const copy = begin(cluster, 20, { 'node.id': `${copied}` });
   await cluster.pass(30_000);
-  expect(copy).toEqual({ isServing: false, failure: '' });
+  expect(copy.failure).toContain(`node ${copied} of cluster`);
   for (const id of [leader, 20]) {
     expect(reasons(cluster, id)).toMatch(/runs already .* has a copy of its folder/);
   }
@@ -129,7 +129,6 @@ test('a copy of the folder of a running voter stays out, and the voter goes on',
   cluster.crash(leader);
   expect(await cluster.createTopic(copied, 'after')).toBe('ok');
   await cluster.pass(30_000);
-  expect(copy).toEqual({ isServing: false, failure: '' });
   expect(cluster.node(copied).fatal).toEqual([]);
   expect(await cluster.createTopic(copied, 'later')).toBe('ok');
 });

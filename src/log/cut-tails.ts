@@ -1,0 +1,66 @@
+import type { FileSystem } from '../env/ports.ts';
+import { replaceFile } from '../env/replace-file.ts';
+import { CUT_TAILS_FILE } from './file-names.ts';
+import { SerialLane } from './serial-lane.ts';
+
+/** Stands for every partition of the node. */
+export const ALL_LOGS = '*';
+/** With more cuts than this all logs count as cut, so that a start does not spend its time here. */
+const NAMES_MAX = 100;
+
+/**
+ * The logs that may have lost acknowledged records at their end. Recovery cannot tell a torn write
+ * from damage in the newest bytes, and a folder at a new address may be an older copy. The file
+ * `cut-tails` has one partition name a line.
+ */
+export class CutTails {
+  readonly #files: FileSystem;
+  readonly #directory: string;
+  readonly #names: Set<string>;
+  readonly #lane = new SerialLane();
+
+  private constructor(files: FileSystem, directory: string, names: readonly string[]) {
+    this.#files = files;
+    this.#directory = directory;
+    this.#names = new Set(names);
+  }
+
+  /** @param listing the names in the directory */
+  static async open(
+    files: FileSystem,
+    directory: string,
+    listing: readonly string[],
+  ): Promise<CutTails> {
+    if (!listing.includes(CUT_TAILS_FILE)) return new CutTails(files, directory, []);
+    const names = Buffer.from(await files.readFile(`${directory}/${CUT_TAILS_FILE}`)).toString();
+    return new CutTails(files, directory, names.split('\n'));
+  }
+
+  has(name: string): boolean {
+    return this.#names.has(name) || this.#names.has(ALL_LOGS);
+  }
+
+  /** Must resolve before the cut is made: afterwards nothing else shows it. */
+  note(name: string): Promise<void> {
+    return this.#lane.run(async () => {
+      if (this.has(name)) return;
+      this.#names.add(this.#names.size < NAMES_MAX ? name : ALL_LOGS);
+      const content = Buffer.from([...this.#names].join('\n'));
+      await replaceFile(this.#files, this.#directory, CUT_TAILS_FILE, content);
+    });
+  }
+
+  /** All logs were compared with other replicas. If a crash undoes this, they are compared again. */
+  clear(): Promise<void> {
+    return this.#lane.run(async () => {
+      if (this.#names.size === 0) return;
+      this.#names.clear();
+      await this.#files.removeFile(`${this.#directory}/${CUT_TAILS_FILE}`);
+    });
+  }
+
+  /** Resolves when nothing changes the file any more. */
+  settled(): Promise<void> {
+    return this.#lane.run(async () => {});
+  }
+}

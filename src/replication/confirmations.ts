@@ -1,0 +1,74 @@
+import type { Clock, Timers } from '../env/ports.ts';
+import type { NodeId } from '../model/ids.ts';
+import type { Partition } from './partition.ts';
+import { SharedRound } from './shared-round.ts';
+
+/** After so long without the echo of a follower, the controller is asked. */
+const FOLLOWERS_MS = 200;
+const CONTROLLER_MS = 1_500;
+/** After a failure others fail at once for so long. A request for many partitions would wait for each. */
+const REST_MS = 1_000;
+
+export interface ConfirmationParts {
+  readonly clock: Clock;
+  readonly timers: Timers;
+  /** True when a follower has said, after this call, that it still follows the partition. */
+  echo(follower: NodeId, partition: Partition): Promise<boolean>;
+  /** Resolves when this broker has carried out all metadata that were committed before the call. */
+  catchUp(signal: AbortSignal): Promise<void>;
+}
+
+/**
+ * Finds out whether a replica still has its role. There are no leases, so a leader may have been
+ * deposed without knowing, and a follower may have left the in-sync set.
+ */
+export class Confirmations {
+  readonly #parts: ConfirmationParts;
+  readonly #controller = new SharedRound(() => this.#askController());
+  #restsUntilMs = Number.NEGATIVE_INFINITY;
+
+  constructor(parts: ConfirmationParts) {
+    this.#parts = parts;
+  }
+
+  /** True if the replica has every record that was safe before this call. Never rejects. */
+  async confirm(partition: Partition): Promise<boolean> {
+    const { clock } = this.#parts;
+    if (clock.monotonicMs() < this.#restsUntilMs) return false;
+    const epoch = partition.readableEpoch;
+    if (!(await this.#askFollowers(partition)) && !(await this.#controller.join())) {
+      this.#restsUntilMs = clock.monotonicMs() + REST_MS;
+      return false;
+    }
+    // Meanwhile the replica may have heard that its role has ended.
+    return epoch !== null && partition.readableEpoch === epoch;
+  }
+
+  /**
+   * The next leader comes from the in-sync set, and stops following before it leads. Below the
+   * minimum it may come from elsewhere.
+   */
+  async #askFollowers(partition: Partition): Promise<boolean> {
+    const { inSync } = partition;
+    if (inSync === null || !inSync.isEnough || !inSync.hasOthers) return false;
+    const late = Promise.withResolvers<boolean[]>();
+    const timer = this.#parts.timers.after(FOLLOWERS_MS, () => late.resolve([false]));
+    const echoes = [...inSync.mayLead].map((node) => this.#parts.echo(node, partition));
+    const answers = await Promise.race([Promise.all(echoes), late.promise]);
+    timer.cancel();
+    return !answers.includes(false);
+  }
+
+  async #askController(): Promise<boolean> {
+    const late = new AbortController();
+    const timer = this.#parts.timers.after(CONTROLLER_MS, () => late.abort());
+    try {
+      await this.#parts.catchUp(late.signal);
+      return true;
+    } catch {
+      return false;
+    } finally {
+      timer.cancel();
+    }
+  }
+}

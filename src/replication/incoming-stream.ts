@@ -1,0 +1,108 @@
+import { ApiError, type ErrorRow, Errors } from '../model/errors.ts';
+import { rpcStatusOfRow } from '../rpc/error-message.ts';
+import type { TypedStream, TypedStreamEvents } from '../rpc/method.ts';
+import type { FollowerFeed } from './follower-feed.ts';
+import type { Partition } from './partition.ts';
+import type { ReplicateRequest, ReplicateResponse, Subscriber } from './replicate-messages.ts';
+import { SharedRound } from './shared-round.ts';
+
+/** A stream of a follower; it says who it is with its first request. */
+export class IncomingStream implements TypedStreamEvents<ReplicateRequest> {
+  readonly #stream: TypedStream<ReplicateResponse>;
+  readonly #admit: (subscriber: Subscriber, incoming: IncomingStream) => FollowerFeed;
+  #feed: FollowerFeed | undefined;
+  #subscriber: Subscriber | undefined;
+  readonly #rounds = new SharedRound(() => this.#sendRound());
+  #round = 0;
+  /** Ends the round that is under way. */
+  #echoed: (isEchoed: boolean) => void = () => {};
+  #isClosed = false;
+  /** Since its last message. */
+  silentLooks = 0;
+
+  constructor(
+    stream: TypedStream<ReplicateResponse>,
+    admit: (subscriber: Subscriber, incoming: IncomingStream) => FollowerFeed,
+  ) {
+    this.#stream = stream;
+    this.#admit = admit;
+  }
+
+  get servesReaders(): boolean {
+    return this.#subscriber?.servesReaders === true;
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  /** True when the follower has said, after this call, that it still follows the partition. */
+  async echo(partition: Partition): Promise<boolean> {
+    // A follower of an earlier version would never answer.
+    if (!this.#subscriber?.incarnationId) return false;
+    return (await this.#rounds.join()) && this.#feed?.serves(partition) === true;
+  }
+
+  onMessage(request: ReplicateRequest): void {
+    if (this.#isClosed) return;
+    this.silentLooks = 0;
+    const feed = this.#feed ?? this.#open(request);
+    if (feed === undefined) return;
+    const { creditBytes, positions, progress, round = 0 } = request;
+    // Progress may be that of a session which begins with the same request.
+    for (const position of positions) feed.begin(position);
+    for (const each of progress) feed.progressed(each);
+    if (creditBytes > 0) feed.grant(creditBytes);
+    if (round === this.#round) this.#echoed(true);
+    // The follower asks whether anybody is there.
+    const isEmpty = creditBytes + positions.length + progress.length + round === 0;
+    if (isEmpty) this.#stream.send({ pushes: [] });
+  }
+
+  onDrain(): void {
+    this.#feed?.drained();
+  }
+
+  onEnd(): void {
+    this.#stream.end();
+  }
+
+  onClose(): void {
+    this.#isClosed = true;
+    this.#feed?.close();
+    this.#echoed(false);
+  }
+
+  send(pushes: ReplicateResponse['pushes'], sent: () => void): boolean {
+    return this.#stream.sendShared({ pushes }, sent);
+  }
+
+  fail(row: ErrorRow, detail: string = row.message): void {
+    if (this.#isClosed) return;
+    this.onClose();
+    this.#stream.fail(rpcStatusOfRow(row, detail));
+  }
+
+  #sendRound(): Promise<boolean> {
+    return new Promise((resolve) => {
+      this.#echoed = resolve;
+      if (this.#isClosed) resolve(false);
+      else this.#stream.send({ pushes: [], round: ++this.#round });
+    });
+  }
+
+  #open({ subscriber }: ReplicateRequest): FollowerFeed | undefined {
+    try {
+      if (subscriber === undefined) {
+        throw new ApiError(Errors.INVALID_REQUEST, 'the first request does not say who subscribes');
+      }
+      this.#subscriber = subscriber;
+      this.#feed = this.#admit(subscriber, this);
+      return this.#feed;
+    } catch (error) {
+      if (!(error instanceof ApiError)) throw error;
+      this.fail(error.row, error.message);
+      return undefined;
+    }
+  }
+}

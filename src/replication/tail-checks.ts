@@ -1,0 +1,239 @@
+import type { Clock, Timer, Timers } from '../env/ports.ts';
+import type { LogDirectory } from '../log/log-directory.ts';
+import { HAND_OVER_LEVEL, includesLevel, METADATA_VERSION, rangeOf } from '../metadata/features.ts';
+import { isActive, type MetadataImage, type PartitionImage } from '../metadata/image.ts';
+import {
+  type BrokerEpoch,
+  type LeaderEpoch,
+  type NodeId,
+  partitionName,
+  type TopicId,
+  type TopicPartition,
+} from '../model/ids.ts';
+import type { Background } from '../telemetry/background.ts';
+import type { Logger } from '../telemetry/logger.ts';
+import { endOf, type LogEnd } from './divergence.ts';
+import type { InSyncMember } from './in-sync-replicas.ts';
+import type { Partition } from './partition.ts';
+import { findSuccessor, type TailReport } from './successor.ts';
+
+/** How long a leader with a cut waits for the replicas that may have more. */
+const PATIENCE_MS = 30_000;
+const ASK_AGAIN_MS = 100;
+/** Most partitions of one request to the controller. */
+const HAND_OVERS_MAX = 1_000;
+
+/** The leader of a partition asks the controller to let another replica lead. */
+export interface HandOver {
+  readonly topicId: TopicId;
+  readonly partition: number;
+  readonly leaderEpoch: LeaderEpoch;
+  readonly successor: InSyncMember;
+}
+
+/** Asks a replica where its log ends, and whether it continues a log with this end. */
+export interface LogEndQuestion extends TopicPartition {
+  readonly end?: (LogEnd & { readonly topicId: string }) | undefined;
+}
+
+export interface ReplicaEnd extends LogEnd {
+  /** Some of its records cannot be read. */
+  readonly damaged: boolean;
+  /** See `TailReport`; false if the question has no end. */
+  readonly continues: boolean;
+}
+
+export interface TailCheckParts {
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly logger: Logger;
+  readonly background: Background;
+  readonly logs: Pick<LogDirectory, 'hasCutTail' | 'tailsAreChecked'>;
+  image(): MetadataImage;
+  /** Fewer answers than questions if the broker does not answer. */
+  logEnds(nodeId: NodeId, questions: readonly LogEndQuestion[]): Promise<readonly ReplicaEnd[]>;
+  /** The controller ends each of these leader epochs. Rejects if that is not known. */
+  handOver(handOvers: readonly HandOver[]): Promise<void>;
+  /** The replica may lead now. */
+  passed(partition: Partition): void;
+}
+
+/** A replica that is elected, and does not lead yet. */
+interface Candidate {
+  readonly partition: Partition;
+  state: PartitionImage;
+  readonly sinceMs: number;
+  readonly reports: Map<NodeId, TailReport & { readonly brokerEpoch: BrokerEpoch }>;
+  /** Once this is asked for, the controller may make it at any time. The replica never leads in that epoch. */
+  handOver?: HandOver;
+}
+
+/**
+ * Keeps an elected replica that has cut its tail from leading, until it has compared its log with
+ * those of the others. They would otherwise cut acknowledged records to match it.
+ */
+export class TailChecks {
+  readonly #self: NodeId;
+  readonly #parts: TailCheckParts;
+  /** The replicas that may lack safe records at their end. */
+  readonly #unchecked = new Set<Partition>();
+  readonly #candidates = new Map<Partition, Candidate>();
+  /** Brokers that have not answered the last question yet. */
+  readonly #asked = new Set<NodeId>();
+  #isStarted = false;
+  #isHandingOver = false;
+  #timer: Timer | undefined;
+
+  constructor(self: NodeId, parts: TailCheckParts) {
+    this.#self = self;
+    this.#parts = parts;
+  }
+
+  /** The broker has opened a replica. One that it makes after `start` is empty on purpose. */
+  add(partition: Partition): void {
+    if (!this.#isStarted && this.#parts.logs.hasCutTail(partition.topicPartition))
+      this.#unchecked.add(partition);
+  }
+
+  /** The replicas that the broker had at its start are all added. */
+  start(): void {
+    this.#isStarted = true;
+    this.#clearIfDone();
+  }
+
+  /** The replica is gone, or needs no check any more. */
+  remove(partition: Partition): void {
+    this.#candidates.delete(partition);
+    if (this.#unchecked.delete(partition)) this.#clearIfDone();
+  }
+
+  /** Takes in the state of a partition. True if this replica is elected and must not lead yet. */
+  holdsBack(partition: Partition, state: PartitionImage): boolean {
+    if (!this.#unchecked.has(partition)) return false;
+    const { leader, isr, replicas } = state;
+    if (leader !== this.#self || partition.log.corruption !== null) {
+      this.#candidates.delete(partition);
+      // It has joined the in-sync set of another leader, which takes all safe records.
+      if (leader !== null && isr.includes(this.#self)) this.remove(partition);
+      return false;
+    }
+    if (replicas.length === 1 || !knowHandOver(this.#parts.image())) {
+      this.remove(partition);
+      return false;
+    }
+    const before = this.#candidates.get(partition);
+    if (before?.state.leaderEpoch === state.leaderEpoch) before.state = state;
+    else {
+      const sinceMs = before?.sinceMs ?? this.#parts.clock.monotonicMs();
+      this.#candidates.set(partition, { partition, state, sinceMs, reports: new Map() });
+    }
+    this.#lookAfter(0);
+    return true;
+  }
+
+  stop(): void {
+    this.#candidates.clear();
+    this.#timer?.cancel();
+  }
+
+  #clearIfDone(): void {
+    if (!this.#isStarted || this.#unchecked.size > 0) return;
+    this.#parts.background('forget the cut tails', this.#parts.logs.tailsAreChecked());
+  }
+
+  #lookAfter(ms: number): void {
+    this.#timer ??= this.#parts.timers.after(ms, () => {
+      this.#timer = undefined;
+      this.#decideAll();
+      for (const { nodeId } of this.#parts.image().brokers.values()) {
+        this.#parts.background('compare logs', this.#ask(nodeId));
+      }
+      if (this.#candidates.size > 0) this.#lookAfter(ASK_AGAIN_MS);
+    });
+  }
+
+  async #ask(nodeId: NodeId): Promise<void> {
+    const broker = this.#parts.image().brokers.get(nodeId)!;
+    if (nodeId === this.#self || !isActive(broker) || this.#asked.has(nodeId)) return;
+    const { brokerEpoch } = broker;
+    const open = [...this.#candidates.values()].filter(
+      ({ partition, state, reports }) =>
+        state.replicas.includes(nodeId) &&
+        reports.get(nodeId)?.brokerEpoch !== brokerEpoch &&
+        !partition.isCutting,
+    );
+    if (open.length === 0) return;
+    const questions = open.map(({ partition: { topicPartition, topicId, log } }) => ({
+      ...{ ...topicPartition, end: { topicId, ...endOf(log) } },
+    }));
+    this.#asked.add(nodeId);
+    const ends = await this.#parts
+      .logEnds(nodeId, questions)
+      .finally(() => this.#asked.delete(nodeId));
+    for (const [at, { nextOffset, continues, damaged }] of ends.entries()) {
+      // A damaged replica may have fewer records than its end says.
+      if (!damaged) open[at]?.reports.set(nodeId, { nodeId, brokerEpoch, nextOffset, continues });
+    }
+    this.#decideAll();
+  }
+
+  #decideAll(): void {
+    for (const candidate of this.#candidates.values()) {
+      if (candidate.handOver === undefined) this.#decide(candidate);
+    }
+    this.#parts.background('hand partitions over', this.#handOver());
+  }
+
+  #decide(candidate: Candidate): void {
+    const { partition, state, sinceMs } = candidate;
+    const { clock, logger } = this.#parts;
+    const { brokers } = this.#parts.image();
+    const isOther = (node: NodeId): boolean => node !== this.#self;
+    const others = state.replicas.filter(isOther);
+    const reports = [...candidate.reports.values()].filter(({ nodeId, brokerEpoch }) => {
+      const broker = brokers.get(nodeId);
+      return isActive(broker) && broker?.brokerEpoch === brokerEpoch && others.includes(nodeId);
+    });
+    const safe = [...state.isr, ...state.eligible].filter(isOther);
+    const nextOffset = partition.log.logEndOffset;
+    const { successor, isCertain } = findSuccessor({ nextOffset, others, safe, reports });
+    const fields = { partition: partitionName(partition.topicPartition), nextOffset, successor };
+    if (!isCertain) {
+      if (clock.monotonicMs() - sinceMs < PATIENCE_MS) return;
+      logger.warn(
+        fields,
+        'a replica that has cut its tail waits no longer for the others: acknowledged records may be lost',
+      );
+    }
+    if (successor === undefined) {
+      this.remove(partition);
+      this.#parts.passed(partition);
+      return;
+    }
+    logger.info(fields, 'a replica that has cut its tail lets a longer one lead');
+    const { topicId, topicPartition } = partition;
+    candidate.handOver = {
+      ...{ topicId, partition: topicPartition.partition, leaderEpoch: state.leaderEpoch },
+      successor: { nodeId: successor, brokerEpoch: brokers.get(successor)!.brokerEpoch },
+    };
+  }
+
+  /** Asks until the metadata show that the leader epoch has ended. */
+  async #handOver(): Promise<void> {
+    const due = [...this.#candidates.values()].flatMap(({ handOver }) => handOver ?? []);
+    if (this.#isHandingOver || due.length === 0) return;
+    this.#isHandingOver = true;
+    try {
+      await this.#parts.handOver(due.slice(0, HAND_OVERS_MAX));
+    } catch (err) {
+      this.#parts.logger.warn({ err }, 'it is not known whether partitions were handed over');
+    }
+    this.#isHandingOver = false;
+  }
+}
+
+/** Any node may become the controller, and one of an earlier version would never end the leader epoch. */
+const knowHandOver = ({ brokers }: MetadataImage): boolean =>
+  [...brokers.values()].every(({ features }) =>
+    includesLevel(rangeOf(features, METADATA_VERSION), HAND_OVER_LEVEL),
+  );

@@ -1,0 +1,55 @@
+import { expect, test } from 'vitest';
+import { Survivor } from '../../src/server/quorum-recovery.ts';
+import { SimulatedRandom } from '../simulation/env/simulated-random.ts';
+import { firstSeed } from '../support/property-seed.ts';
+import { DATA_DIR, hostOf, ServerCluster } from '../support/server-cluster.ts';
+
+const SEEDS = 16;
+const RESTORED = [1, 2];
+
+/**
+ * Two of three voters are restored from a backup, and go their own way while the third runs on, cut
+ * off. Raft promises nothing then. The third must still keep what it knows to be committed.
+ */
+async function restoreMajority(seed: number): Promise<void> {
+  const random = new SimulatedRandom(seed);
+  const cluster = await ServerCluster.started(seed);
+  const settings = { 'metadata.snapshot.interval.entries': random.pick(['3', '10000']) };
+  const restart = async (ids: number[]) => {
+    for (const id of ids) cluster.crash(id);
+    await cluster.run(Promise.all(ids.map((id) => cluster.start(id, settings))));
+  };
+  await cluster.pass(500);
+  const backup = RESTORED.map((id) => cluster.node(id).machine.disk.state.clone());
+  if (random.chance(0.5)) await restart([1, 2, 3]);
+  expect(await cluster.createTopic(3, 'kept')).toBe('ok');
+  await cluster.pass(500);
+  for (const id of RESTORED) {
+    cluster.crash(id);
+    cluster.add(id, backup[id - 1]);
+    cluster.wires.cut(hostOf(id), hostOf(3));
+  }
+  await restart(RESTORED);
+  for (let left = random.pick([3, 12]); left > 0; left--) await cluster.createTopic(1, `t${left}`);
+  // A leader that has restarted has only its snapshot for a follower that is behind.
+  if (random.chance(0.5)) await restart(RESTORED);
+  cluster.wires.mend();
+  await cluster.pass(45_000);
+  const { fatal, log, machine } = cluster.node(3);
+  // It ends if their controller has told it, before the refusal, that another process has its id.
+  const unexpected = fatal.filter(({ name, row }) => (row?.name ?? name) !== 'STALE_BROKER_EPOCH');
+  expect([...unexpected, ...cluster.errors], `seed ${seed}`).toEqual([]);
+  const reasons = log.map(({ fields }) => fields.reason).join();
+  expect(reasons, `seed ${seed}`).toContain('contradict those of node');
+  cluster.crash(3);
+  const { partitions } = await cluster.run(
+    Survivor.use(DATA_DIR, machine.restart(), async ({ report }) => report),
+  );
+  expect(Object.values(partitions).flat(), `seed ${seed}`).toEqual(['kept-0']);
+}
+
+test('a node refuses voters that were restored from a backup, and says why', {
+  tags: ['slow'],
+}, async () => {
+  for (let seed = firstSeed; seed < firstSeed + SEEDS; seed++) await restoreMajority(seed);
+});

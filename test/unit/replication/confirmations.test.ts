@@ -1,0 +1,73 @@
+import { expect, test } from 'vitest';
+import { ReplicaWorld } from './replica-world.ts';
+
+/** Replica 1 leads and has one safe record. */
+async function led(sets = {}) {
+  const world = await ReplicaWorld.open();
+  world.elect(1, 1, sets);
+  world.append(1);
+  await world.replicated(1);
+  const { partition } = world.replica(1);
+  const read = async (from) => {
+    const outcome = await world.scheduler.complete(Promise.resolve(partition.read(from, 1_000)));
+    return outcome.ok ? 'ok' : outcome.row.name;
+  };
+  return { world, partition, read };
+}
+
+test('the followers confirm a leader without the controller', async () => {
+  const { world, read } = await led();
+  world.controller.isReached = false;
+  expect(await read(5)).toBe('OFFSET_OUT_OF_RANGE');
+  expect(world.controller.asked).toBe(0);
+});
+
+test('a deposed leader does not say that an offset is out of range, and still serves its records', async () => {
+  const { world, read } = await led();
+  world.controller.isReached = false;
+  world.elect(2, 2, { isr: [2, 3], told: [2, 3] });
+  world.append(2, 10);
+  expect(await read(5)).toBe('NOT_LEADER_OR_FOLLOWER');
+  expect(await read(0)).toBe('ok');
+});
+
+test('the echo of a follower that has left the partition confirms nothing', async () => {
+  const { world, partition, read } = await led({ isr: [1, 2] });
+  world.controller.isReached = false;
+  const { network, partition: followed } = world.replica(2);
+  // Another partition keeps the stream open.
+  const other = Object.create(followed, { whenWhole: { value: () => new Promise(() => {}) } });
+  network.follow(other, 1, 1);
+  network.unfollow(followed);
+  expect(await read(5)).toBe('NOT_LEADER_OR_FOLLOWER');
+  expect(partition.isLed && world.replica(1).network.hears(2)).toBe(true);
+});
+
+test('the controller confirms a leader that is alone in sync, or has a silent follower', async () => {
+  const alone = await led({ isr: [1], minInSync: 1 });
+  expect(await alone.read(5)).toBe('OFFSET_OUT_OF_RANGE');
+  expect(alone.world.controller.asked).toBe(1);
+  const { world, read } = await led();
+  world.cut(1, 3);
+  expect(await read(5)).toBe('OFFSET_OUT_OF_RANGE');
+  expect(world.controller.asked).toBe(1);
+});
+
+test('requests share a round, and after a failure they fail at once for a while', async () => {
+  const { world, partition, read } = await led({ isr: [1], minInSync: 1 });
+  world.controller.isReached = false;
+  await world.scheduler.complete(Promise.all([5, 6, 7].map((from) => partition.read(from, 1))));
+  expect(await read(5)).toBe('NOT_LEADER_OR_FOLLOWER');
+  expect(world.controller.asked).toBe(1);
+  world.controller.isReached = true;
+  await world.pass(1_000);
+  expect(await read(5)).toBe('OFFSET_OUT_OF_RANGE');
+});
+
+test('a leader that does not know its high watermark says nothing of the end', async () => {
+  const { world, read } = await led();
+  world.cut(1, 3);
+  world.append(1);
+  world.elect(1, 2);
+  expect(await read(5)).toBe('NOT_LEADER_OR_FOLLOWER');
+});

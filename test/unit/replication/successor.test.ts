@@ -1,0 +1,38 @@
+import { expect, test } from 'vitest';
+import { findSuccessor } from '../../../src/replication/successor.ts';
+
+/** The leader ends at offset 10, and replicas 2 and 3 report `[end, continues]`. */
+const verdict = (safe, ends) =>
+  findSuccessor({
+    ...{ nextOffset: 10, others: [2, 3], safe },
+    reports: Object.entries(ends).map(([id, [nextOffset, continues]]) => ({
+      nodeId: Number(id),
+      nextOffset,
+      continues,
+    })),
+  });
+
+test.for([
+  ['nobody has reported', [2], {}, undefined, false],
+  ['an eligible replica has more', [2], { 2: [12, true] }, 2, true],
+  ['an eligible replica has the same', [2], { 2: [10, true], 3: [15, true] }, undefined, true],
+  ['an eligible replica has other records', [2], { 2: [12, false] }, undefined, true],
+  ['only a replica outside the sets has reported', [2], { 3: [12, true] }, 3, false],
+  [
+    'the leader is alone in sync, and another has more',
+    [],
+    { 2: [11, true], 3: [12, true] },
+    3,
+    true,
+  ],
+  ['it is alone in sync, and one of two is behind', [], { 2: [4, false] }, undefined, false],
+  [
+    'it is alone in sync, and both are behind',
+    [],
+    { 2: [4, false], 3: [5, false] },
+    undefined,
+    true,
+  ],
+])('%s', ([, safe, ends, successor, isCertain]) => {
+  expect(verdict(safe, ends)).toEqual({ successor, isCertain });
+});

@@ -1,0 +1,100 @@
+import { expect, test } from 'vitest';
+import { openClient } from '../../../src/client/client.ts';
+import { rotFile } from '../../simulation/env/bit-rot.ts';
+import { hostOf, ServerCluster } from '../../support/server-cluster.ts';
+
+const IDS = [1, 2, 3];
+const SEGMENT = '/data/t-0/00000000000000000000.log';
+/** No marks are written, so all records are among the newest bytes. */
+const SETTINGS = { 'log.marks.interval.ms': '600000' };
+
+/** Three records are acknowledged. */
+async function written(minimum) {
+  const cluster = new ServerCluster(1, IDS);
+  const start = (ids) => cluster.run(Promise.all(ids.map((id) => cluster.start(id, SETTINGS))));
+  await start(IDS);
+  const parts = { env: cluster.clients.env, transport: cluster.transport };
+  const client = await cluster.run(
+    openClient({ brokers: IDS.map((id) => `${hostOf(id)}:9095`) }, parts),
+  );
+  await cluster.run(
+    client.admin().createTopic({ name: 't', configs: { 'min.insync.replicas': minimum } }),
+  );
+  const producer = client.producer({ value: 'string', idempotent: false });
+  const send = async () => (await cluster.run(producer.send({ topic: 't', value: 'v' }))).offset;
+  for (let count = 0; count < 3; count++) await send();
+  const [leader] = await cluster.leaders(1, 't');
+  const others = IDS.filter((id) => id !== leader);
+  const disk = cluster.node(leader).machine.disk.state;
+  /** The leader is the last in sync when it goes down, and a bit of its records flips. */
+  const damage = async () => {
+    for (const id of others) await cluster.stop(id);
+    cluster.crash(leader);
+    rotFile(disk, SEGMENT, { type: 'flip', position: 100, bit: 0 });
+  };
+  const said = (part) => cluster.node(leader).log.some(({ message }) => message.includes(part));
+  const hasNote = () => disk.tree.find('/data/cut-tails', 'test') !== undefined;
+  return { cluster, start, send, leader, others, damage, said, hasNote };
+}
+
+test.for(['1', '2'])(
+  'with a minimum of %s, a leader that has cut acknowledged records lets another replica lead',
+  async (minimum) => {
+    const { cluster, start, send, damage, said, hasNote } = await written(minimum);
+    await damage();
+    await start(IDS);
+    expect(await send()).toBe(3);
+    // Otherwise an eligible replica may be elected first.
+    if (minimum === '1') expect(said('lets a longer one lead')).toBe(true);
+    await cluster.pass(2_000);
+    expect(hasNote()).toBe(false);
+  },
+);
+
+test('the cut is remembered through another crash', async () => {
+  const { cluster, start, send, leader, others, damage, hasNote } = await written('1');
+  await damage();
+  // It gets its metadata from a node whose logs never open.
+  const { machine } = cluster.node(others[0]);
+  machine.disk.plan({ operation: 'open', path: /t-0/, isStuck: true, times: Infinity });
+  void cluster.start(others[0], SETTINGS);
+  await start([leader]);
+  expect(hasNote()).toBe(true);
+  for (const id of [leader, others[0]]) cluster.crash(id, 'power');
+  machine.disk.clearFaults();
+  await start(IDS);
+  expect(await send()).toBe(3);
+});
+
+test('without another report it leads after 30 s, and says what may be lost', async () => {
+  const { cluster, start, send, leader, others, damage, said } = await written('1');
+  await damage();
+  cluster
+    .node(others[0])
+    .machine.disk.plan({ operation: 'open', path: /t-0/, isStuck: true, times: Infinity });
+  void cluster.start(others[0], SETTINGS);
+  await start([leader]);
+  await cluster.pass(29_000);
+  expect(cluster.node(leader).server.readiness.unservedPartitions).toEqual(['t-0']);
+  expect(await send()).toBe(1);
+  expect(said('acknowledged records may be lost')).toBe(true);
+});
+
+test('an older copy that takes the place of its node at another address loses nothing', async () => {
+  const { cluster, start, send, leader, others } = await written('1');
+  const copy = cluster.node(leader).machine.disk.state.clone();
+  await send();
+  for (const id of others) await cluster.stop(id);
+  // It has the newest metadata, so that only its records tell that it is older.
+  const disk = cluster.node(leader).machine.disk.state;
+  cluster.crash(leader);
+  rotFile(disk, SEGMENT, { type: 'old', content: copy.tree.find(SEGMENT, 'test').content });
+  const moved = {
+    'peer.listener': `${hostOf(leader)}:9193`,
+    'peer.advertised.listener': `${hostOf(leader)}:9193`,
+  };
+  const started = cluster.start(leader, { ...SETTINGS, ...moved });
+  await start(others);
+  await cluster.run(started);
+  expect(await send()).toBe(4);
+});

@@ -31,22 +31,22 @@ export type ConfigType =
   | 'PASSWORD';
 
 /** One of the values that a setting has in several places; the first of them is in force. */
-export interface ConfigSynonym {
+export interface ConfigSynonym<Source = ConfigSource> {
   /** The key under which it is given there. */
   readonly name: string;
   /** Null if it is sensitive. */
   readonly value: string | null;
-  readonly source: ConfigSource;
+  readonly source: Source;
 }
 
 /** A setting with its value in force. */
-export interface ConfigEntry<Value extends string | null = string> {
+export interface ConfigEntry<Value extends string | null = string, Source = ConfigSource> {
   readonly name: string;
   readonly value: Value;
   readonly type: ConfigType;
-  readonly source: ConfigSource;
+  readonly source: Source;
   /** All values that there are, the one in force first. */
-  readonly synonyms: readonly ConfigSynonym[];
+  readonly synonyms: readonly ConfigSynonym<Source>[];
   /** It cannot be changed by a request. */
   readonly isReadOnly: boolean;
   /** Its value is told to nobody. */

@@ -1,3 +1,7 @@
+import { alterGroupConfigs } from '../controller/alter-group-configs.ts';
+import { ChangePlan } from '../controller/change-plan.ts';
+import type { ChangedTopic } from '../controller/change-topics.ts';
+import type { ConfigChanges } from '../controller/config-changes.ts';
 import type { ControllerApi } from '../controller/controller-api.ts';
 import { PartitionShard } from '../coordinator/partition-shard.ts';
 import type { Clock, Random, Timer, Timers } from '../env/ports.ts';
@@ -20,7 +24,13 @@ import { JOIN_EPOCH } from '../group/modern-group.ts';
 import type { HeartbeatResponse } from '../group/modern-heartbeat.ts';
 import type { DescribedModernGroup } from '../group/modern-queries.ts';
 import type { HeartbeatRequest } from '../group/modern-request.ts';
-import { canCompact, GROUPS_TOPIC, type MetadataImage, topicByName } from '../metadata/image.ts';
+import {
+  canCompact,
+  GROUPS_TOPIC,
+  hasKafkaSettings,
+  type MetadataImage,
+  topicByName,
+} from '../metadata/image.ts';
 import { ApiError, type ErrorRow, Errors } from '../model/errors.ts';
 import type { NodeId, TopicPartition } from '../model/ids.ts';
 import type { Partition } from '../replication/partition.ts';
@@ -53,7 +63,7 @@ export interface GroupCoordinatorParts extends Pick<GroupLagParts, 'endOffsets'>
   readonly clock: Clock;
   readonly timers: Timers;
   readonly random: Random;
-  readonly controller: Pick<ControllerApi, 'createTopics'>;
+  readonly controller: Pick<ControllerApi, 'createTopics' | 'alterGroupConfigs'>;
   readonly background: Background;
   /** The metadata as far as this broker has carried them out. */
   image(): MetadataImage;
@@ -247,6 +257,19 @@ export class GroupCoordinator {
     const led = this.#ledPartition(index);
     if (led === undefined) throw new ApiError(Errors.NOT_COORDINATOR);
     return led.loaded ?? (await this.#patiently(led.groups));
+  }
+
+  /** Changes settings of groups, whoever coordinates them. */
+  async alterConfigs(
+    changes: readonly ConfigChanges[],
+    validateOnly: boolean,
+    signal?: AbortSignal,
+  ): Promise<ChangedTopic[]> {
+    const image = this.#parts.image();
+    // An older controller does not know the call. Nothing can change before the upgrade, so any node can answer.
+    if (!hasKafkaSettings(image))
+      return alterGroupConfigs(new ChangePlan(image, image.position), changes);
+    return await this.#parts.controller.alterGroupConfigs(changes, validateOnly, signal);
   }
 
   /** All groups that this broker coordinates. */

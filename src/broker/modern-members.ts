@@ -1,3 +1,4 @@
+import { type GroupTimes, groupTimes } from '../controller/alter-group-configs.ts';
 import type { WriteResult } from '../coordinator/coordinator-runtime.ts';
 import type { Timer } from '../env/ports.ts';
 import type {
@@ -66,7 +67,6 @@ export interface MemberWatcher {
 /** The members of modern groups in one shard: their sessions, and the connections to notify when a group changes. */
 export class ModernMembers {
   readonly #config: GroupConfig;
-  readonly #settings: ModernSettings;
   readonly #runtime: GroupRuntime;
   readonly #parts: GroupShardParts;
   readonly #topics = new GroupTopicCache();
@@ -80,11 +80,6 @@ export class ModernMembers {
 
   constructor(config: GroupConfig, runtime: GroupRuntime, parts: GroupShardParts) {
     this.#config = config;
-    this.#settings = {
-      maxSize: config.maxSize,
-      heartbeatIntervalMs: config.modernHeartbeatMs,
-      assignors: ['uniform', 'range'],
-    };
     this.#runtime = runtime;
     this.#parts = parts;
     for (const [groupId, { members }] of runtime.latest.modern) {
@@ -119,7 +114,13 @@ export class ModernMembers {
       const group = upgrade.reduce(replayGroupRecord, state).modern.get(groupId);
       const defers =
         group !== undefined && group.targetEpoch > 0 && this.#targetIntervals.has(groupId);
-      const { records, response } = heartbeat(group, request, topics, this.#settings, defers);
+      const { records, response } = heartbeat(
+        group,
+        request,
+        topics,
+        this.#settingsOf(groupId),
+        defers,
+      );
       return { records: [...upgrade, ...records], response };
     };
     return this.#serve(groupId, memberId, decide, origin);
@@ -128,7 +129,7 @@ export class ModernMembers {
   /** This and the next three serve classic requests to a group that is modern now. */
   joinClassic(group: ModernGroup, request: JoinRequest): Promise<JoinAnswer> {
     return this.#serve(group.groupId, request.memberId || request.newMemberId, (_, topics) =>
-      joinMixed(group, request, topics, this.#settings),
+      joinMixed(group, request, topics, this.#settingsOf(group.groupId)),
     );
   }
 
@@ -262,6 +263,17 @@ export class ModernMembers {
     return this.#topics.at(this.#parts.image(), this.#parts.clock.wallMs());
   }
 
+  #timesOf(groupId: string): GroupTimes {
+    const { modernHeartbeatMs: heartbeatMs, modernSessionTimeoutMs: sessionTimeoutMs } =
+      this.#config;
+    return groupTimes(this.#parts.image(), groupId, { heartbeatMs, sessionTimeoutMs });
+  }
+
+  #settingsOf(groupId: string): ModernSettings {
+    const heartbeatIntervalMs = this.#timesOf(groupId).heartbeatMs;
+    return { maxSize: this.#config.maxSize, heartbeatIntervalMs, assignors: ['uniform', 'range'] };
+  }
+
   #heard(groupId: string, memberId: string): void {
     const member = this.#runtime.latest.modern.get(groupId)?.members.get(memberId);
     if (member === undefined) return;
@@ -270,7 +282,7 @@ export class ModernMembers {
     const session = sessions.get(memberId) ?? { silent: undefined, slow: undefined };
     sessions.set(memberId, session);
     const timeoutMs =
-      (member.classic ?? member).sessionTimeoutMs ?? this.#config.modernSessionTimeoutMs;
+      (member.classic ?? member).sessionTimeoutMs ?? this.#timesOf(groupId).sessionTimeoutMs;
     session.silent?.cancel();
     session.silent = this.#parts.timers.after(timeoutMs, () => {
       const isOut = this.#change(groupId, (state, topics) =>

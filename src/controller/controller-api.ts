@@ -12,6 +12,7 @@ import type {
 } from '../rpc/admin-messages.ts';
 import { allocateProducerIds } from './allocate-producer-ids.ts';
 import { alterBrokerConfigs } from './alter-broker-configs.ts';
+import { alterGroupConfigs } from './alter-group-configs.ts';
 import { type BegunAnew, beginAnew } from './begin-anew.ts';
 import { changeIsr, type IsrRequest } from './change-isr.ts';
 import {
@@ -62,6 +63,11 @@ export interface ControllerApi extends QuorumApi {
     signal?: AbortSignal,
   ): Promise<ChangedTopic[]>;
   alterTopicConfigs(
+    changes: readonly ConfigChanges[],
+    validateOnly?: boolean,
+    signal?: AbortSignal,
+  ): Promise<ChangedTopic[]>;
+  alterGroupConfigs(
     changes: readonly ConfigChanges[],
     validateOnly?: boolean,
     signal?: AbortSignal,
@@ -232,6 +238,11 @@ export const operations: { readonly [Name in OperationName]: OperationOf<Control
       controller.plan(validateOnly, (plan, { configRules }) =>
         alterTopicConfigs(plan, changes, configRules),
       ),
+  },
+  alterGroupConfigs: {
+    ...configChanges,
+    run: ({ controller }, changes, validateOnly = false) =>
+      controller.plan(validateOnly, (plan) => alterGroupConfigs(plan, changes)),
   },
   alterBrokerConfigs: {
     ...configChanges,

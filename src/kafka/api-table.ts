@@ -24,6 +24,7 @@ import { incrementalAlterConfigs } from './apis/incremental-alter-configs.ts';
 import { initProducerId } from './apis/init-producer-id.ts';
 import { joinGroup } from './apis/join-group.ts';
 import { leaveGroup } from './apis/leave-group.ts';
+import { listConfigResources } from './apis/list-config-resources.ts';
 import { listGroups } from './apis/list-groups.ts';
 import { listOffsets } from './apis/list-offsets.ts';
 import { listPartitionReassignments } from './apis/list-partition-reassignments.ts';
@@ -52,6 +53,7 @@ const others: readonly Api[] = [
   describeConfigs,
   alterConfigs,
   incrementalAlterConfigs,
+  listConfigResources,
   describeLogDirs,
   describeProducers,
   describeCluster,

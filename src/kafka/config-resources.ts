@@ -1,5 +1,6 @@
 import type { Broker } from '../broker/broker.ts';
-import type { ConfigEntry, ConfigSource } from '../broker/config-entry.ts';
+import type { ConfigEntry } from '../broker/config-entry.ts';
+import type { GroupConfigSource } from '../broker/describe-group-configs.ts';
 import { formatAsJava, parseDouble } from '../config/doubles.ts';
 import type { ChangedTopic } from '../controller/change-topics.ts';
 import type { ConfigChanges } from '../controller/config-changes.ts';
@@ -11,7 +12,7 @@ import { errorFields, outcomeOf } from './kafka-errors.ts';
 import { type RequestContext, signalOf } from './request-context.ts';
 
 /**
- * A topic or broker whose settings a client reads or changes. The type has Kafka's numbers
+ * A topic, broker or group whose settings a client reads or changes. The type has Kafka's numbers
  * (`ConfigResource.Type`).
  */
 export interface ConfigResource {
@@ -21,17 +22,19 @@ export interface ConfigResource {
 
 export const TOPIC = 2;
 export const BROKER = 4;
+export const GROUP = 32;
 
 /** Kafka's numbers for the source of a setting's value (`DescribeConfigsResponse.ConfigSource`). */
-const sources: { readonly [source in ConfigSource]: number } = {
+const sources: { readonly [source in GroupConfigSource]: number } = {
   topic: 1,
   node: 2,
   cluster: 3,
   broker: 4,
   default: 5,
+  group: 8,
 };
 
-export const configSourceOf = (source: ConfigSource): number => sources[source];
+export const configSourceOf = (source: GroupConfigSource): number => sources[source];
 
 /** A value as Kafka spells it. Tools that compare texts would take another spelling for a change. */
 export function spelled(value: string | null, { type }: Pick<ConfigEntry, 'type'>): string | null {
@@ -52,17 +55,17 @@ export const topicEntries = (broker: Broker, topic: TopicImage): ConfigEntry[] =
   });
 
 /**
- * Why the client cannot use the settings of a resource here; null for topics and for this broker.
+ * Why the client cannot use the settings of a resource here; null for topics, groups and this broker.
  */
 export function refusedResource(
   { resourceType, resourceName }: ConfigResource,
   { broker }: RequestContext,
 ): Refusal | null {
-  if (resourceType === TOPIC) return null;
+  if (resourceType === TOPIC || resourceType === GROUP) return null;
   if (resourceType !== BROKER) {
     return refuse(
       'INVALID_REQUEST',
-      `resources of type ${resourceType} have no settings here; topics (${TOPIC}) and brokers (${BROKER}) do`,
+      `resources of type ${resourceType} have no settings here; topics (${TOPIC}), brokers (${BROKER}) and groups (${GROUP}) do`,
     );
   }
   // An empty name means the defaults that all brokers share.
@@ -102,17 +105,14 @@ export async function alterResources<Resource extends ConfigResource>(
     (resource) => refusedResource(resource, context) ?? changesOf(resource),
   );
   const errors = plans.map((plan) => ('row' in plan ? plan : undefined));
-  for (const [type, useCase] of [
-    [TOPIC, 'alterTopicConfigs'],
-    [BROKER, 'alterBrokerConfigs'],
-  ] as const) {
+  for (const type of [TOPIC, BROKER, GROUP]) {
     const chosen = plans.flatMap((plan, at) =>
       resources[at]!.resourceType === type && !('row' in plan) ? [{ plan, at }] : [],
     );
     for (let from = 0; from < chosen.length; from += RESOURCES_AT_A_TIME) {
       const part = chosen.slice(from, from + RESOURCES_AT_A_TIME);
       const changed = await alter(
-        useCase,
+        type,
         part.map(({ plan }) => plan),
         validateOnly,
         context,
@@ -127,13 +127,17 @@ export async function alterResources<Resource extends ConfigResource>(
 }
 
 async function alter(
-  useCase: 'alterTopicConfigs' | 'alterBrokerConfigs',
+  type: number,
   changes: readonly ConfigChanges[],
   validateOnly: boolean,
   context: RequestContext,
 ): Promise<readonly ChangedTopic[]> {
   try {
-    return await context.broker[useCase](changes, validateOnly, signalOf(context));
+    const { broker } = context;
+    const signal = signalOf(context);
+    if (type === GROUP) return await broker.groups.alterConfigs(changes, validateOnly, signal);
+    if (type === BROKER) return await broker.alterBrokerConfigs(changes, validateOnly, signal);
+    return await broker.alterTopicConfigs(changes, validateOnly, signal);
   } catch (thrown) {
     const error = outcomeOf(thrown);
     return changes.map(({ name }) => ({ name, error }));

@@ -27,7 +27,7 @@ export const COMPACTION_LEVEL = 4;
 /** From this level on, settings can change while brokers run. */
 export const DYNAMIC_SETTINGS_LEVEL = 4;
 
-/** From this level on, topics can have all of Kafka's settings. */
+/** From this level on, topics can have all of Kafka's settings, and groups have settings. */
 export const KAFKA_SETTINGS_LEVEL = 5;
 
 /** Nodes that know this level compare their logs after a cut, whatever level the cluster uses. */

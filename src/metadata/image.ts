@@ -20,6 +20,7 @@ import type {
   BrokerConfigRecord,
   ClusterRecord,
   FeatureLevelRecord,
+  GroupConfigRecord,
   MetadataRecord,
   PartitionChangeRecord,
   PartitionRecord,
@@ -81,6 +82,8 @@ export interface MetadataImage {
   readonly topicDefaults: ReadonlyMap<string, string>;
   /** Dynamic settings by node; under null those for all brokers. */
   readonly brokerConfigs: ReadonlyMap<NodeId | null, ReadonlyMap<string, string>>;
+  /** The own settings of consumer groups, by group id. */
+  readonly groupConfigs: PersistentMap<string, ReadonlyMap<string, string>>;
   /** All producer ids below this one are given out. */
   readonly nextProducerId: ProducerId;
 }
@@ -103,6 +106,7 @@ export const emptyImage: MetadataImage = {
   removedTopics: new RemovedTopics(),
   topicDefaults: new Map(),
   brokerConfigs: new Map(),
+  groupConfigs: new PersistentMap(),
   nextProducerId: producerId(0),
 };
 
@@ -218,6 +222,9 @@ export function* imageRecords(image: MetadataImage): Generator<MetadataRecord> {
   for (const [nodeId, configs] of image.brokerConfigs) {
     for (const [key, value] of configs) yield { type: 'broker-config', nodeId, key, value };
   }
+  for (const [groupId, configs] of image.groupConfigs) {
+    for (const [key, value] of configs) yield { type: 'group-config', groupId, key, value };
+  }
   for (const topicId of image.removedTopics) yield { type: 'remove-topic', topicId };
   for (const { topicId, name, partitions, configs } of image.topics.values()) {
     yield { type: 'topic', topicId, name };
@@ -257,6 +264,8 @@ function changes(
       return { topicDefaults: new Map(image.topicDefaults).set(record.key, record.value) };
     case 'broker-config':
       return withBrokerConfig(image, record);
+    case 'group-config':
+      return withGroupConfig(image, record);
     case 'remove-topic':
       return withoutTopic(image, record.topicId);
     case 'producer-ids':
@@ -276,6 +285,19 @@ function withBrokerConfig(
   const brokerConfigs = new Map(image.brokerConfigs).set(nodeId, configs);
   if (configs.size === 0) brokerConfigs.delete(nodeId);
   return { brokerConfigs };
+}
+
+function withGroupConfig(
+  { groupConfigs }: MetadataImage,
+  { groupId, key, value }: GroupConfigRecord,
+): Partial<MetadataImage> {
+  const configs = new Map(groupConfigs.get(groupId));
+  if (value === null) configs.delete(key);
+  else configs.set(key, value);
+  return {
+    groupConfigs:
+      configs.size === 0 ? groupConfigs.delete(groupId) : groupConfigs.set(groupId, configs),
+  };
 }
 
 function withCluster(image: MetadataImage, record: ClusterRecord): Partial<MetadataImage> {

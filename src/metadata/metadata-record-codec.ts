@@ -14,6 +14,7 @@ import {
 import {
   DYNAMIC_SETTINGS_LEVEL,
   includesLevel,
+  KAFKA_SETTINGS_LEVEL,
   REPLICATION_LEVEL,
   rangeOf,
   supportedFeatures,
@@ -22,6 +23,7 @@ import {
   type BrokerConfigRecord,
   type ClusterRecord,
   type FeatureLevelRecord,
+  type GroupConfigRecord,
   METADATA_FORMAT,
   type MetadataRecord,
   type ProducerIdsRecord,
@@ -64,6 +66,7 @@ const typeNumbers: { readonly [T in MetadataRecord['type']]: number } = {
   'feature-level': 11,
   'topic-default': 12,
   'broker-config': 13,
+  'group-config': 14,
 };
 
 /**
@@ -96,6 +99,7 @@ function versionOf(record: MetadataRecord): number {
 export const levelOf = (record: MetadataRecord): number => {
   const { type } = record;
   if (type === 'broker-config') return DYNAMIC_SETTINGS_LEVEL;
+  if (type === 'group-config') return KAFKA_SETTINGS_LEVEL;
   const isNew =
     type === 'topic-default' ||
     (type === 'partition' && record.replicas.length > 1) ||
@@ -135,6 +139,7 @@ export const isRegistration = (bytes: Uint8Array): boolean =>
  *     11 feature-level    name text | level int16
  *     12 topic-default    key text | value text
  *     13 broker-config    node int32 (-1: all) | key text | 0 int8, or 1 int8 and value text
+ *     14 group-config     group id text | key text | 0 int8, or 1 int8 and value text
  *
  *     topic id: 22 characters of base64url    text: length int32 | UTF-8    nodes: count int32 | int32 each
  *     state: 0 fenced, 1 unfenced, 2 shutting down
@@ -179,6 +184,10 @@ export function encodeMetadataRecord(record: MetadataRecord): Uint8Array {
       break;
     case 'broker-config':
       out.int32(record.nodeId ?? -1);
+      writeConfig(out, record);
+      break;
+    case 'group-config':
+      writeText(out, record.groupId);
       writeConfig(out, record);
       break;
     case 'topic-default':
@@ -241,6 +250,7 @@ const readers = new Map<number, (reader: ByteReader, version: number) => Metadat
   [typeNumbers['feature-level'], readFeatureLevel],
   [typeNumbers['topic-default'], readTopicDefault],
   [typeNumbers['broker-config'], readBrokerConfig],
+  [typeNumbers['group-config'], readGroupConfig],
 ]);
 
 function readCluster(reader: ByteReader): ClusterRecord {
@@ -274,6 +284,10 @@ function readBrokerConfig(reader: ByteReader): BrokerConfigRecord {
   const node = reader.int32();
   if (node < -1) throw new CorruptError(`a setting is for node ${node}`);
   return { type: 'broker-config', nodeId: node < 0 ? null : nodeId(node), ...readConfig(reader) };
+}
+
+function readGroupConfig(reader: ByteReader): GroupConfigRecord {
+  return { type: 'group-config', groupId: readText(reader), ...readConfig(reader) };
 }
 
 type Config = Pick<TopicConfigRecord, 'key' | 'value'>;

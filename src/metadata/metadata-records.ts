@@ -161,6 +161,15 @@ export interface TopicDefaultRecord {
   readonly value: string;
 }
 
+/** Changes a setting of one consumer group. */
+export interface GroupConfigRecord {
+  readonly type: 'group-config';
+  readonly groupId: string;
+  readonly key: string;
+  /** Null removes the setting. */
+  readonly value: string | null;
+}
+
 /** Changes a dynamic setting. It overrides the value that a broker was started with. */
 export interface BrokerConfigRecord {
   readonly type: 'broker-config';
@@ -196,5 +205,6 @@ export type MetadataRecord =
   | TopicConfigRecord
   | TopicDefaultRecord
   | BrokerConfigRecord
+  | GroupConfigRecord
   | RemoveTopicRecord
   | ProducerIdsRecord;

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { alterableSettings } from '../../src/controller/alter-broker-configs.ts';
+import { ownGroupSettings } from '../../src/controller/alter-group-configs.ts';
 import { encodedRecords } from '../../src/controller/metadata-replica.ts';
 import { inertTopicSettings } from '../../src/log/inert-settings.ts';
 import { topicLogDefaultSettings, topicLogSettings } from '../../src/log/topic-config.ts';
@@ -109,6 +110,11 @@ const resources = (change) =>
   some(
     fc.oneof(
       fc.record({ resourceType: oneOf(2), resourceName: topic, configs: change(topicConfigs) }),
+      fc.record({
+        resourceType: oneOf(32),
+        resourceName: group,
+        configs: change(configsOf(ownGroupSettings)),
+      }),
       fc.record({
         resourceType: oneOf(4),
         resourceName: oneOf('', '', '1'),
@@ -235,7 +241,12 @@ async function stateOf(world) {
       [each.name, each.partitions.length, each.configs],
     ]),
   );
-  return { topics, brokerConfigs: image.brokerConfigs, offsets };
+  return {
+    topics,
+    brokerConfigs: image.brokerConfigs,
+    groupConfigs: new Map(image.groupConfigs),
+    offsets,
+  };
 }
 
 test('whatever clients ask to change, the node goes on, and has the same after a restart', async () => {

@@ -172,6 +172,12 @@ const anyRecord: fc.Arbitrary<MetadataRecord> = fc.oneof(
     key: text,
     value: fc.option(text),
   }),
+  fc.record({
+    type: fc.constant('group-config' as const),
+    groupId: text,
+    key: text,
+    value: fc.option(text),
+  }),
   fc.record({ type: fc.constant('topic-default' as const), key: text, value: text }),
   fc.record({
     type: fc.constant('topic-config' as const),

@@ -1,10 +1,15 @@
 import { type ConfigEntry, configTypes } from '../../broker/config-entry.ts';
+import {
+  describeGroupConfigs,
+  type GroupConfigSource,
+} from '../../broker/describe-group-configs.ts';
 import type { Refusal } from '../../controller/refusal.ts';
 import { topicByName } from '../../metadata/image.ts';
 import { Errors } from '../../model/errors.ts';
 import { type Api, api } from '../api.ts';
 import {
   configSourceOf,
+  GROUP,
   refusedResource,
   spelled,
   TOPIC,
@@ -52,10 +57,10 @@ const response = {
 
 type Request = MessageOf<typeof request>;
 type Resource = Request['resources'][number];
-type Entry = ConfigEntry<string | null>;
+type Entry = ConfigEntry<string | null, GroupConfigSource>;
 type Config = MessageOf<typeof response>['results'][number]['configs'][number];
 
-/** Reports the settings of topics and of this broker, and the source of each value. */
+/** Reports the settings of topics, groups and this broker, and the source of each value. */
 export const describeConfigs: Api = api(
   { key: 32, name: 'DescribeConfigs', versions: '1-4', flexible: '4+', request, response },
   async (given, context) => ({
@@ -90,6 +95,9 @@ function entriesOf(resource: Resource, context: RequestContext): readonly Entry[
   if (refusal !== null) return refusal;
   const { resourceType, resourceName } = resource;
   const { broker } = context;
+  if (resourceType === GROUP) {
+    return describeGroupConfigs(broker.image, resourceName, broker.describeBrokerConfigs());
+  }
   if (resourceType !== TOPIC) {
     const entries = broker.describeBrokerConfigs();
     return resourceName === '' ? entries.flatMap(ofAllBrokers) : entries;

@@ -1,0 +1,132 @@
+import { hintFor } from '../config/parse-settings.ts';
+import { readSetting, type Setting, setting } from '../config/setting.ts';
+import { hasKafkaSettings, type MetadataImage } from '../metadata/image.ts';
+import type { MetadataRecord } from '../metadata/metadata-records.ts';
+import type { ChangePlan } from './change-plan.ts';
+import type { ChangedTopic } from './change-topics.ts';
+import { type ConfigChanges, wantedConfigs } from './config-changes.ts';
+import { type Refusal, refuse } from './refusal.ts';
+import { shownKey, TopicConfigRules } from './topic-configs.ts';
+
+/** Every node keeps them in memory, and they outlive their groups, as in Kafka. */
+const MAX_GROUPS = 100_000;
+const MAX_GROUP_ID = 1_024;
+
+const heartbeatMs = setting.ms({
+  key: 'consumer.heartbeat.interval.ms',
+  default: 5_000,
+  min: 100,
+  max: 600_000,
+  doc: 'How often members of this group tell that they are there, by the newer protocol (KIP-848).',
+});
+
+const sessionTimeoutMs = setting.ms({
+  key: 'consumer.session.timeout.ms',
+  default: 45_000,
+  min: 1_000,
+  max: 1_800_000,
+  doc: 'How long a member of this group may be silent, by the newer protocol (KIP-848).',
+});
+
+const assignmentMs = setting.int({
+  key: 'consumer.assignment.interval.ms',
+  default: 0,
+  doc: 'No effect: a group gets a new assignment as soon as it needs one.',
+});
+
+/** The settings of one consumer group. A broker's setting of the same key after `group.` is the default. */
+export const ownGroupSettings: readonly Setting<number>[] = [
+  assignmentMs,
+  heartbeatMs,
+  sessionTimeoutMs,
+];
+
+const keys = ownGroupSettings.map(({ key }) => key);
+
+class GroupConfigRules extends TopicConfigRules {
+  override checkKey(key: string): Refusal | null {
+    if (keys.includes(key)) return null;
+    const hint = hintFor(key, keys) || `; it has ${keys.join(', ')}`;
+    return refuse('INVALID_CONFIG', `${shownKey(key)}: a group has no such setting${hint}`);
+  }
+}
+
+const rules = new GroupConfigRules({ assignmentMs, heartbeatMs, sessionTimeoutMs });
+
+/** How often members of a group send heartbeats, and how long they may be silent. */
+export interface GroupTimes {
+  readonly heartbeatMs: number;
+  readonly sessionTimeoutMs: number;
+}
+
+/** The times of a group: its own, and the broker's for the rest. */
+export function groupTimes(
+  image: MetadataImage,
+  groupId: string,
+  defaults: GroupTimes,
+): GroupTimes {
+  const configs = image.groupConfigs.get(groupId);
+  if (configs === undefined) return defaults;
+  const session = ownValue(configs, sessionTimeoutMs) ?? defaults.sessionTimeoutMs;
+  const heartbeat = ownValue(configs, heartbeatMs) ?? defaults.heartbeatMs;
+  // The controller does not know the defaults of brokers, so it cannot refuse every pair that does not fit.
+  const fitting = heartbeat < session ? heartbeat : Math.ceil(session / 3);
+  return { heartbeatMs: fitting, sessionTimeoutMs: session };
+}
+
+const ownValue = (
+  configs: ReadonlyMap<string, string | null>,
+  declared: Setting<number>,
+): number | undefined => {
+  const text = configs.get(declared.key);
+  return typeof text === 'string' ? readSetting(declared, text) : undefined;
+};
+
+/** Changes settings of groups. A group need not exist yet. */
+export const alterGroupConfigs = (
+  plan: ChangePlan,
+  changes: readonly ConfigChanges[],
+): ChangedTopic[] =>
+  changes.map((change) => {
+    const { name } = change;
+    const error = alter(plan, change);
+    return error === null ? { name } : { name, error };
+  });
+
+function alter(plan: ChangePlan, change: ConfigChanges): Refusal | null {
+  const { name: groupId } = change;
+  const { groupConfigs } = plan.image;
+  if (groupId.length === 0 || groupId.length > MAX_GROUP_ID) {
+    return refuse(
+      'INVALID_REQUEST',
+      `a group id has 1 to ${MAX_GROUP_ID} characters, not ${groupId.length}`,
+    );
+  }
+  const configs = groupConfigs.get(groupId) ?? new Map<string, string>();
+  const wanted = wantedConfigs(change, configs, rules);
+  if ('row' in wanted) return wanted;
+  const records = [...wanted]
+    .filter(([key, value]) => (configs.get(key) ?? null) !== value)
+    .map(([key, value]): MetadataRecord => ({ type: 'group-config', groupId, key, value }));
+  if (records.length === 0) return null;
+  if (!hasKafkaSettings(plan.image)) {
+    return refuse(
+      'INVALID_REQUEST',
+      'settings of groups need metadata.version 5; update all nodes, then run "varve cluster upgrade"',
+    );
+  }
+  if (configs.size === 0 && groupConfigs.size >= MAX_GROUPS) {
+    return refuse(
+      'POLICY_VIOLATION',
+      `at most ${MAX_GROUPS} groups can have settings; delete those of groups that are gone`,
+    );
+  }
+  const after = new Map([...configs, ...wanted]);
+  if ((ownValue(after, heartbeatMs) ?? 0) >= (ownValue(after, sessionTimeoutMs) ?? Infinity)) {
+    return refuse(
+      'INVALID_CONFIG',
+      `${sessionTimeoutMs.key} must be longer than ${heartbeatMs.key}`,
+    );
+  }
+  return plan.add(records);
+}

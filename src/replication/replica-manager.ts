@@ -26,6 +26,7 @@ import {
 import type { Channel } from '../rpc/transport.ts';
 import type { Background } from '../telemetry/background.ts';
 import type { Logger } from '../telemetry/logger.ts';
+import { Backlog } from './backlog.ts';
 import { type ConfirmationParts, Confirmations } from './confirmations.ts';
 import { CopyThrottle } from './copy-throttle.ts';
 import { continues, endOf } from './divergence.ts';
@@ -51,6 +52,8 @@ import {
 
 /** How often all who wait are looked through for passed deadlines, in ms: an answer is at most so late. */
 const LOOK_INTERVAL_MS = 500;
+/** Some milliseconds of work. */
+const LOOKED_PER_TURN = 5_000;
 
 export interface ReplicaManagerSettings {
   readonly nodeId: NodeId;
@@ -105,6 +108,8 @@ export class ReplicaManager implements LookupState {
   readonly #parts: ReplicaManagerParts;
   readonly #isrChanges: IsrChanges;
   readonly #throttle: CopyThrottle;
+  /** Replicas of new topics that are not made yet, and those of removed ones that are still there. */
+  readonly #backlog: Backlog;
   readonly #confirmations: Confirmations;
   readonly #tailChecks: TailChecks;
   /** By topic name, then by partition index: no key is built on the way of a request. */
@@ -121,6 +126,7 @@ export class ReplicaManager implements LookupState {
     this.nodeId = settings.nodeId;
     this.#settings = settings;
     this.#parts = parts;
+    this.#backlog = new Backlog(parts.timers);
     this.#throttle = new CopyThrottle(settings.copyBytesPerSecond, parts.clock, parts.timers);
     this.#confirmations = new Confirmations({
       ...parts,
@@ -176,6 +182,7 @@ export class ReplicaManager implements LookupState {
     this.#lookLater();
     this.#removeForgotten(image);
     this.follow(image);
+    this.#backlog.finishAll();
     this.#tailChecks.start();
   }
 
@@ -185,8 +192,10 @@ export class ReplicaManager implements LookupState {
     this.#image = image;
     for (const change of changedTopics(before, image)) {
       if (change.after === undefined) this.#removeTopic(change.before!);
+      else if (change.before === undefined) this.#addTopic(change.after);
       else this.#changeTopic(change.after, change.configsChanged ? undefined : change.partitions);
     }
+    this.#backlog.advance();
     if (
       image.topicDefaults !== before.topicDefaults ||
       image.brokerConfigs !== before.brokerConfigs
@@ -231,9 +240,11 @@ export class ReplicaManager implements LookupState {
   damaged(): DamagedReplica[] {
     const { topics, brokers } = this.#image;
     const isOther = (node: NodeId): boolean => node !== this.nodeId;
-    const damaged = [...this.partitions()].filter((replica) => {
-      const { log, topicId, topicPartition, followedEpoch } = replica;
-      if (!log.isDamaged) return false;
+    // Each heartbeat asks, so the sound ones must cost little.
+    const found = [...this.#partitions.values()].flatMap((ofTopic) =>
+      ofTopic.filter((replica): replica is Partition => replica?.log.isDamaged === true),
+    );
+    const damaged = found.filter(({ log, topicId, topicPartition, followedEpoch }) => {
       const state = topics.get(topicId)!.partitions[topicPartition.partition]!;
       const { isr, eligible, leader, leaderEpoch } = state;
       const safe = [...isr, ...eligible];
@@ -312,6 +323,7 @@ export class ReplicaManager implements LookupState {
 
   /** Leaves service for good; who waits is told `row`. */
   stop(row: ErrorRow): void {
+    this.#backlog.finishAll();
     this.#outOfService = row;
     this.#look?.cancel();
     this.#isrChanges.stop();
@@ -329,16 +341,28 @@ export class ReplicaManager implements LookupState {
       this.#network?.look();
       this.#parts.logs.removeDamaged((id) => this.#isCatchingUp(id));
       const isCutOff = !hasStoodStill && this.#isCutOff(nowMs);
-      for (const partition of this.partitions()) {
+      this.#lookAt(this.partitions()[Symbol.iterator](), (partition) => {
         partition.expire(nowMs);
         if (isCutOff) partition.releaseProducers();
         const { inSync, log } = partition;
-        if (inSync === null || inSync.sets.replicas.length === 1) continue;
+        if (inSync === null || inSync.sets.replicas.length === 1) return;
         inSync.look(nowMs, log.logEndOffset, this.#settings.lagMaxMs, hasStoodStill);
         this.#isrChanges.look(partition);
-      }
-      this.#lookLater();
+      });
     });
+  }
+
+  /** Visits the partitions, some thousand in a turn, and then waits for the next look. */
+  #lookAt(partitions: Iterator<Partition>, visit: (partition: Partition) => void): void {
+    for (let left = LOOKED_PER_TURN; left > 0; left--) {
+      const next = partitions.next();
+      if (next.done === true) {
+        this.#lookLater();
+        return;
+      }
+      visit(next.value);
+    }
+    this.#look = this.#parts.timers.after(0, () => this.#lookAt(partitions, visit));
   }
 
   /** Whether this broker has heard neither the controller nor a follower for a session. */
@@ -365,42 +389,57 @@ export class ReplicaManager implements LookupState {
   #removeTopic({ name, topicId, partitions }: TopicImage): void {
     const { logs, background, logger } = this.#parts;
     logger.info({ topic: name, topicId }, 'topic removed');
+    this.#backlog.finish(name);
     const ofTopic = this.#partitions.get(name) ?? [];
     this.#partitions.delete(name);
+    for (const partition of ofTopic)
+      if (partition !== undefined) this.#tailChecks.remove(partition);
     this.#unusable.delete(name);
-    for (const partition of ofTopic) {
-      if (partition === undefined) continue;
-      this.#network?.unfollow(partition);
-      this.#tailChecks.remove(partition);
-      partition.resign(Errors.UNKNOWN_TOPIC_OR_PARTITION);
-    }
-    for (const index of partitions.keys()) {
+    this.#backlog.add(name, partitions.keys(), (index) => {
+      const partition = ofTopic[index];
+      if (partition !== undefined) {
+        this.#network?.unfollow(partition);
+        partition.resign(Errors.UNKNOWN_TOPIC_OR_PARTITION);
+      }
       const deleted = logs.delete({ topic: name, partition: index }, topicId);
       background('delete the log of a removed topic', deleted);
-    }
+    });
+  }
+
+  #addTopic(topic: TopicImage): void {
+    const config = this.#configOf(topic);
+    this.#backlog.add(topic.name, topic.partitions.keys(), (index) =>
+      this.#changePartition(topic, index, config),
+    );
   }
 
   /** @param partitions those that have changed; missing if the settings have, for all of them */
   #changeTopic(topic: TopicImage, partitions?: readonly number[]): void {
-    const { config, problems } = logConfigOf(
-      this.#image,
-      topic.configs,
-      this.#settings.topicDefaults,
-    );
-    this.#problemsAre(topic.name, problems);
+    this.#backlog.finish(topic.name);
+    const config = this.#configOf(topic);
     for (const index of partitions ?? topic.partitions.keys()) {
-      const state = topic.partitions[index]!;
-      if (!state.replicas.includes(this.nodeId)) {
-        this.#removeReplica(topic, index, 'it has moved to other brokers');
-        continue;
-      }
-      if (this.#isToBeMadeAnew(topic, index)) {
-        this.#removeReplica(topic, index, 'it is damaged, and is made anew from its leader');
-      }
-      const partition = this.#replica(topic, index, config);
-      if (partitions === undefined) partition.log.updateConfig(config);
-      this.#takeRole(partition, state, minInSyncOf(this.#image, topic, state));
+      if (partitions === undefined) this.partition(topic.name, index)?.log.updateConfig(config);
+      this.#changePartition(topic, index, config);
     }
+  }
+
+  #configOf({ name, configs }: TopicImage): TopicLogConfig {
+    const { config, problems } = logConfigOf(this.#image, configs, this.#settings.topicDefaults);
+    this.#problemsAre(name, problems);
+    return config;
+  }
+
+  #changePartition(topic: TopicImage, index: number, config: TopicLogConfig): void {
+    const state = topic.partitions[index]!;
+    if (!state.replicas.includes(this.nodeId)) {
+      this.#removeReplica(topic, index, 'it has moved to other brokers');
+      return;
+    }
+    if (this.#isToBeMadeAnew(topic, index)) {
+      this.#removeReplica(topic, index, 'it is damaged, and is made anew from its leader');
+    }
+    const partition = this.#replica(topic, index, config);
+    this.#takeRole(partition, state, minInSyncOf(this.#image, topic, state));
   }
 
   /** Only clients are refused. The replicas keep their roles, so the topic is whole as soon as it is mended. */

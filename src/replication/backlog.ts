@@ -1,0 +1,56 @@
+import type { Timers } from '../env/ports.ts';
+
+/** Some milliseconds of work. */
+const STEPS_PER_TURN = 500;
+
+/**
+ * Work on the partitions of topics that came or went, a step for each partition. Little work is done
+ * at once, and much is spread over turns of the event loop, in order.
+ */
+export class Backlog {
+  readonly #timers: Timers;
+  /** By topic name, oldest first. */
+  readonly #work = new Map<string, Iterator<unknown>>();
+  #isDue = false;
+
+  constructor(timers: Timers) {
+    this.#timers = timers;
+  }
+
+  /** Adds work for a topic, after it has finished older work for that name. */
+  add<T>(topic: string, items: Iterable<T>, step: (item: T) => void): void {
+    this.finish(topic);
+    this.#work.set(topic, stepsOf(items, step));
+  }
+
+  /** Does what fits into this turn, and the rest later. */
+  advance(): void {
+    let left = STEPS_PER_TURN;
+    for (const [topic, steps] of this.#work) {
+      while (left > 0 && steps.next().done !== true) left--;
+      if (left === 0) break;
+      this.#work.delete(topic);
+    }
+    if (this.#work.size === 0 || this.#isDue) return;
+    this.#isDue = true;
+    this.#timers.nextTurn(() => {
+      this.#isDue = false;
+      this.advance();
+    });
+  }
+
+  /** Does the rest of the work for a topic now. */
+  finish(topic: string): void {
+    const steps = this.#work.get(topic);
+    this.#work.delete(topic);
+    while (steps?.next().done === false);
+  }
+
+  finishAll(): void {
+    for (const topic of this.#work.keys()) this.finish(topic);
+  }
+}
+
+function* stepsOf<T>(items: Iterable<T>, step: (item: T) => void): Iterator<void> {
+  for (const item of items) yield step(item);
+}

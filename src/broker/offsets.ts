@@ -22,6 +22,9 @@ export interface OffsetResult {
   readonly offset: number;
   readonly timestampMs: number;
   readonly leaderEpoch: number;
+  /** With `earliest`: what the log says under these names. */
+  readonly tombstonesFrom?: number;
+  readonly compactedTo?: number;
 }
 
 /** Where a leader epoch ends in a log. */
@@ -81,7 +84,9 @@ export async function listOffset(
   const success = { row: Errors.NONE, detail: '', ...noOffset };
   if (spec === 'earliest') {
     const { logStartOffset: start } = marks;
-    return { ...success, offset: start, leaderEpoch: log.leaderEpochs.epochAt(start) };
+    const { tombstonesFrom, compactedTo } = log;
+    const leaderEpoch = log.leaderEpochs.epochAt(start);
+    return { ...success, offset: start, leaderEpoch, tombstonesFrom, compactedTo };
   }
   if (spec === 'latest') {
     // As Kafka does: the epoch of the leader that says so, not of a record.

@@ -318,8 +318,7 @@ export class Admin {
     if (VarveError.is(first) && answers.every((answer) => VarveError.is(answer))) throw first;
     return answers.map((answer, at) => {
       const { topic, partition } = asked[at]!;
-      if (!VarveError.is(answer))
-        return outcome({ tombstonesFrom: 0, compactedTo: 0, ...answer }, `${topic}-${partition}`);
+      if (!VarveError.is(answer)) return outcome(answer, `${topic}-${partition}`);
       const error = new VarveError(answer.code, `${topic}-${partition}: ${answer.message}`, {
         ...{ cause: answer, retriable: true },
       });

@@ -157,6 +157,8 @@ function serveOffsets(table: HandlerTable, broker: Broker): void {
         offset: result.offset,
         timestampMs: result.timestampMs,
         leaderEpoch: result.leaderEpoch,
+        tombstonesFrom: result.tombstonesFrom ?? 0,
+        compactedTo: result.compactedTo ?? 0,
       };
     }),
   }));

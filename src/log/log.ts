@@ -185,6 +185,11 @@ export class Log implements Flushable, Markable, HandleHolder, JournalUser {
     return isCompacted(this.#config) ? this.#state.tombstonesFrom : offset(0);
   }
 
+  /** Compaction has left at most one record for each key before this offset. */
+  get compactedTo(): Offset {
+    return isCompacted(this.#config) ? this.#state.firstDirtyOffset : offset(0);
+  }
+
   /** How often compaction has dropped tombstones since the log was opened. */
   get tombstoneDrops(): number {
     return this.#state.tombstoneDrops;

@@ -210,6 +210,8 @@ export interface OffsetAnswer {
   readonly offset: number;
   readonly timestampMs: number;
   readonly leaderEpoch: number;
+  readonly tombstonesFrom: number;
+  readonly compactedTo: number;
 }
 
 export interface DeleteRecordsRequest {

@@ -83,6 +83,21 @@ const cluster: Suite = {
   verdict: verdictOfSimulation,
 };
 
+/** Drawn programs that use the client. */
+const client: Suite = {
+  name: 'client',
+  replayedSeeds: 1,
+  huntedSeeds: 100,
+  mostHunts: 3,
+  command: (seed, seeds) => ({
+    args: [
+      ...['test/simulation/main.ts', '--suite', 'client', '--whole', '--workers', '1'],
+      ...['--from', `${seed}`, '--seeds', `${seeds}`],
+    ],
+  }),
+  verdict: verdictOfSimulation,
+};
+
 /** A file of `test/property`. It knows itself how many seeds it tries, or how many runs from one. */
 const property = (file: string, seeds: number, mostHunts = 2): Suite => ({
   ...vitest(file, [`test/property/${file}.test.ts`]),
@@ -119,6 +134,7 @@ const all: readonly Suite[] = [
   powerCuts,
   raft,
   raftNodes,
+  client,
   cluster,
   vitest('raft-transcripts', ['test/transcript/raft']),
   property('log', 200, 15),

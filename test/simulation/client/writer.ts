@@ -11,7 +11,7 @@ export const TABLE = 'table';
 
 const compacting = {
   ...{ 'cleanup.policy': 'compact', 'min.cleanable.dirty.ratio': 0 },
-  ...{ 'max.compaction.lag.ms': 300, 'delete.retention.ms': 3_600_000 },
+  ...{ 'max.compaction.lag.ms': 300, 'delete.retention.ms': 400 },
 };
 
 /** Whether the broker removes records of a partition by itself. */

@@ -106,8 +106,8 @@ export class BrokerChannels {
   ): Promise<Response> {
     const { signal } = options;
     const deadlineMs = this.#env.clock.monotonicMs() + options.timeoutMs;
-    const strangersFromMs =
-      this.#env.clock.monotonicMs() + Math.min(STRANGER_PATIENCE_MS, options.timeoutMs / 2);
+    const patienceMs = Math.min(STRANGER_PATIENCE_MS, options.timeoutMs / 2);
+    let strangersFromMs: number | undefined;
     const strangers = new Set<string>();
     let refusal: RpcError | undefined;
     for (let attempt = 0; ; attempt++) {
@@ -121,6 +121,7 @@ export class BrokerChannels {
         if (this.#clusterId !== '' && clusterId !== this.#clusterId) {
           // The cluster was replaced or recovered if none of its nodes is left.
           strangers.add(address);
+          strangersFromMs ??= this.#env.clock.monotonicMs() + patienceMs;
           const isAnyLeft = this.#candidates.some((each) => !strangers.has(each));
           if (isAnyLeft && this.#env.clock.monotonicMs() < strangersFromMs)
             throw otherCluster(clusterId);

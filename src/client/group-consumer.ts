@@ -146,7 +146,8 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
     if (record === undefined) return await this.#driver.commits.store();
     const held = this.#heldOf(record);
     if (held === undefined || held.isLost) throw lostError(record);
-    this.finish(record);
+    this.#driver.state.approveThrough(held, offsetOf(record));
+    if (held.isPaused) this.#driver.update();
     await this.#driver.commits.store();
     // The member may have lost the partition before this commit had its turn.
     if (held.isLost && (held.stored?.offset ?? -1) <= record.offset) throw lostError(record);

@@ -43,6 +43,8 @@ export class HeldPartition extends PartitionReader {
   #floor: number;
   /** Where the program has moved back to, until a record comes from there. */
   #movedBackTo: number = Number.POSITIVE_INFINITY;
+  /** How far the reader had come before the program moved back. */
+  #movedBackFrom = 0;
   #round = 0;
 
   /** @param start counts if the group has no offset for the partition */
@@ -156,13 +158,21 @@ export class HeldPartition extends PartitionReader {
    */
   approve(offset: number, withEarlier: boolean): void {
     this.#begun.delete(offset);
-    if (offset >= this.#movedBackTo) return;
+    // Late work from before a move back must not pass the records that have yet to come again.
+    const isAhead =
+      offset >= Math.max(this.#reached, this.position) && offset < this.#movedBackFrom;
+    if (offset >= this.#movedBackTo || (isAhead && !this.#open.has(offset))) return;
     for (const offsets of [this.#open, this.#again]) {
       offsets.delete(offset);
       if (!withEarlier) continue;
       for (const each of offsets.keys()) if (each < offset) offsets.delete(each);
     }
     this.#approved = Math.max(this.#approved, offset + 1);
+  }
+
+  /** Ends what `begin` has marked before an offset. */
+  finishBefore(offset: number): void {
+    for (const each of this.#begun) if (each < offset) this.#begun.delete(each);
   }
 
   /** What may be committed now. */
@@ -184,6 +194,7 @@ export class HeldPartition extends PartitionReader {
 
   #forgetFrom(offset: number): void {
     if (offset < this.#reached) this.#movedBackTo = offset;
+    this.#movedBackFrom = Math.max(this.#movedBackFrom, this.#reached);
     for (const offsets of [this.#open, this.#again]) {
       for (const each of offsets.keys()) if (each >= offset) offsets.delete(each);
     }

@@ -225,6 +225,12 @@ export class MemberState {
     held.approve(offset, !this.#wasConcurrent);
   }
 
+  /** The program says that a record and all before it are processed. In `run`, other handlers have those. */
+  approveThrough(held: HeldPartition, offset: number): void {
+    if (!this.#wasConcurrent) held.finishBefore(offset);
+    this.approve(held, offset);
+  }
+
   /** Counts also for partitions that the member gets later. */
   setPaused(names: readonly string[], isPaused: boolean): void {
     for (const name of names) {

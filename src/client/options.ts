@@ -74,7 +74,9 @@ export class UnknownOptions {
   }
 
   check<T extends object>(what: string, given: T | undefined, names: Names<T>): void {
-    for (const name of unknownOf(given ?? {}, names)) this.tell(complaint(what, name, names));
+    // A bound `close` that listens to a signal of the process gets its name.
+    if (typeof given !== 'object' || given === null) return;
+    for (const name of unknownOf(given, names)) this.tell(complaint(what, name, names));
   }
 
   tell(text: string): void {

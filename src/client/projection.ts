@@ -123,7 +123,11 @@ export class Projection<State> {
   /** Ends after the record that is being applied, and saves the state. Called from `apply`, or after the signal, it neither waits nor saves. */
   close(options?: { readonly signal?: AbortSignal }): Promise<void> {
     if (currentCallers().includes(this.#caller)) this.#impatience.abort();
-    this.#closing ??= this.#close(options?.signal);
+    // Also the signal of a later call ends the wait.
+    const closing = this.#closing ?? this.#close(options?.signal);
+    if (closing === this.#closing)
+      orAbort(closing, options?.signal).catch(() => this.#impatience.abort());
+    this.#closing = closing;
     return this.#closing;
   }
 
@@ -182,7 +186,10 @@ export class Projection<State> {
         if (this.#saving !== undefined) await this.#saving.catch(() => {});
         const result = apply(this.#state, record as never);
         const next = result instanceof Promise ? await result : result;
-        if (next !== undefined || initial === undefined) this.#state = next as State;
+        // Only an object can have been changed in place.
+        const isInPlace =
+          initial !== undefined && typeof this.#state === 'object' && this.#state !== null;
+        if (next !== undefined || !isInPlace) this.#state = next as State;
         this.#isApplying = false;
         this.#hasChanged = true;
         if (this.#due !== undefined) await this.#saveDue(this.#due);

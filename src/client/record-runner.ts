@@ -54,6 +54,10 @@ class Job<R extends AnyRecord> implements Work, Caller {
     return this.#controller;
   }
 
+  get isAborted(): boolean {
+    return this.#controller?.signal.aborted === true;
+  }
+
   /** Whether the handler has only obeyed its signal. Node's own functions wrap the reason. */
   isAbort(error: unknown): boolean {
     const signal = this.#controller?.signal;
@@ -232,7 +236,8 @@ export class RecordRunner<R extends AnyRecord> implements View {
     let isFinished = false;
     try {
       await runAs(job, () => this.#handler(job.record, new JobContext(job)));
-      isFinished = true;
+      // A handler may obey its signal by returning.
+      isFinished = !job.isAborted;
     } catch (error) {
       if (!job.isAbort(error)) this.#failure ??= { error: withRecord(error, job.record) };
     }

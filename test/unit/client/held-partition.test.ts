@@ -69,3 +69,15 @@ test('text that does not fit, or is not ours, costs only repetitions', () => {
     expect(fromStored({ offset: 10, metadata })).toEqual({ end: 10, pending: [] });
   }
 });
+
+test('late work from before a move back does not pass a record that was given up', () => {
+  const { held, begin, stored } = heldAt(3);
+  for (const offset of [3, 4, 5]) {
+    held.end(begin(offset), true);
+    held.begin(offset);
+  }
+  for (const offset of [3, 4]) held.repeatFrom(offset);
+  held.end(begin(3), true);
+  held.approve(5, true);
+  expect(stored().offset).toBe(4);
+});

@@ -135,3 +135,43 @@ test('an unknown option is told once, and a missing handler is refused', async (
   expect(warnings()).toEqual([expect.stringContaining('`run` has no `concurency`')]);
   await expect(member.run({})).rejects.toThrow('call `run(handler)` or `run(options, handler)`');
 });
+
+test('a handler that returns after its signal has not finished its record', async () => {
+  const { member, calls, join, pass } = await running({}, ['a']);
+  const { signal, resolve } = calls.get(0);
+  signal.addEventListener('abort', resolve);
+  void member.close({ signal: AbortSignal.abort() });
+  await pass(2_000);
+  const again = [];
+  join()
+    .run(({ offset }) => again.push(offset))
+    .catch(() => {});
+  await pass(2_000);
+  expect(again).toEqual([0]);
+});
+
+test('a commit in a loop also ends the earlier records that the program has begun', async () => {
+  const world = await groupWorld(1);
+  await world.send(numbers(0, 3));
+  const member = world.join({ commit: 'manual' });
+  const working = async () => {
+    for await (const record of member) {
+      member.begin(record);
+      if (record.offset < 2) continue;
+      await member.commit(record);
+      member.stop();
+    }
+    // As a listener of the process would call it.
+    await member.close('SIGTERM');
+  };
+  const done = working();
+  await world.pass(2_000);
+  await done;
+  const again = [];
+  world
+    .join()
+    .run(({ offset }) => again.push(offset))
+    .catch(() => {});
+  await world.pass(2_000);
+  expect(again).toEqual([]);
+});

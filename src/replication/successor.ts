@@ -6,6 +6,8 @@ export interface TailReport {
   readonly nextOffset: Offset;
   /** The leader's log is the beginning of this one, or all of it. */
   readonly continues: boolean;
+  /** It may have fewer records than its end says. */
+  readonly damaged: boolean;
 }
 
 export interface TailCheck {
@@ -15,6 +17,8 @@ export interface TailCheck {
   readonly others: readonly NodeId[];
   /** The other replicas that are in sync or eligible. */
   readonly safe: readonly NodeId[];
+  /** The other replicas whose brokers are in service. They report within moments. */
+  readonly active: readonly NodeId[];
   readonly reports: readonly TailReport[];
 }
 
@@ -30,13 +34,21 @@ export interface TailVerdict {
  * shorter beginning of every log that has them. A replica that continues its log has all that it
  * has, so it can lead even if it is not in sync.
  */
-export function findSuccessor({ nextOffset, others, safe, reports }: TailCheck): TailVerdict {
-  const ofSafe = reports.filter(({ nodeId }) => safe.includes(nodeId));
+export function findSuccessor({
+  nextOffset,
+  others,
+  safe,
+  active,
+  reports,
+}: TailCheck): TailVerdict {
+  const sound = reports.filter(({ damaged }) => !damaged);
+  const ofSafe = sound.filter(({ nodeId }) => safe.includes(nodeId));
   // Other logs may go on with records that were never safe.
-  const [longest] = (ofSafe.length > 0 ? ofSafe : reports)
+  const [longest] = (ofSafe.length > 0 ? ofSafe : sound)
     .filter(({ continues }) => continues)
     .toSorted((a, b) => b.nextOffset - a.nextOffset);
-  const hasWitness = safe.length > 0 ? ofSafe.length > 0 : longest !== undefined;
+  // The first to answer may have cut its tail, too.
+  const hasWitness = ofSafe.length > 0 && reports.length === active.length;
   return {
     successor:
       longest !== undefined && longest.nextOffset > nextOffset ? longest.nodeId : undefined,

@@ -118,6 +118,13 @@ export class TailChecks {
       return false;
     }
     if (replicas.length === 1 || !knowHandOver(this.#parts.image())) {
+      if (replicas.length > 1) {
+        const fields = { partition: partitionName(partition.topicPartition) };
+        this.#parts.logger.warn(
+          fields,
+          'a replica that has cut its tail leads unchecked, as a broker of an earlier version is registered: acknowledged records may be lost',
+        );
+      }
       this.remove(partition);
       return false;
     }
@@ -125,7 +132,12 @@ export class TailChecks {
     if (before?.state.leaderEpoch === state.leaderEpoch) before.state = state;
     else {
       const sinceMs = before?.sinceMs ?? this.#parts.clock.monotonicMs();
-      this.#candidates.set(partition, { partition, state, sinceMs, reports: new Map() });
+      this.#candidates.set(partition, {
+        partition,
+        state,
+        sinceMs,
+        reports: before?.reports ?? new Map(),
+      });
     }
     this.#lookAfter(0);
     return true;
@@ -171,8 +183,7 @@ export class TailChecks {
       .logEnds(nodeId, questions)
       .finally(() => this.#asked.delete(nodeId));
     for (const [at, { nextOffset, continues, damaged }] of ends.entries()) {
-      // A damaged replica may have fewer records than its end says.
-      if (!damaged) open[at]?.reports.set(nodeId, { nodeId, brokerEpoch, nextOffset, continues });
+      open[at]?.reports.set(nodeId, { nodeId, brokerEpoch, nextOffset, continues, damaged });
     }
     this.#decideAll();
   }
@@ -196,7 +207,8 @@ export class TailChecks {
     });
     const safe = [...state.isr, ...state.eligible].filter(isOther);
     const nextOffset = partition.log.logEndOffset;
-    const { successor, isCertain } = findSuccessor({ nextOffset, others, safe, reports });
+    const active = others.filter((node) => isActive(brokers.get(node)));
+    const { successor, isCertain } = findSuccessor({ nextOffset, others, safe, active, reports });
     const fields = { partition: partitionName(partition.topicPartition), nextOffset, successor };
     if (!isCertain) {
       if (clock.monotonicMs() - sinceMs < PATIENCE_MS) return;

@@ -2,9 +2,9 @@ import { expect, test } from 'vitest';
 import { findSuccessor } from '../../../src/replication/successor.ts';
 
 /** The leader ends at offset 10, and replicas 2 and 3 report `[end, continues]`. */
-const verdict = (safe, ends) =>
+const verdict = (safe, ends, active = Object.keys(ends)) =>
   findSuccessor({
-    ...{ nextOffset: 10, others: [2, 3], safe },
+    ...{ nextOffset: 10, others: [2, 3], safe, active },
     reports: Object.entries(ends).map(([id, [nextOffset, continues]]) => ({
       nodeId: Number(id),
       nextOffset,
@@ -35,4 +35,9 @@ test.for([
   ],
 ])('%s', ([, safe, ends, successor, isCertain]) => {
   expect(verdict(safe, ends)).toEqual({ successor, isCertain });
+});
+
+test('the first answer decides nothing while a better one may follow', () => {
+  expect(verdict([], { 2: [10, true] }).isCertain).toBe(false);
+  expect(verdict([2, 3], { 2: [10, true] }, [2, 3]).isCertain).toBe(false);
 });

@@ -1,6 +1,6 @@
 import { adminMethods } from '../../../src/rpc/admin-service.ts';
 import { RpcError } from '../../../src/rpc/transport.ts';
-import type { ServerCluster } from '../../support/server-cluster.ts';
+import { hostOf, type ServerCluster } from '../../support/server-cluster.ts';
 import { type Violation, violationsOf } from '../checkers/all.ts';
 import type { History } from '../history.ts';
 import { Workload } from '../workload.ts';
@@ -34,6 +34,8 @@ const FINISHING_MS = 180_000;
 /** Then everybody has heard of everything. */
 const CALM_MS = 1_000;
 const STEP_MS = 250;
+/** How long a node stays cut off after it was fenced. */
+const DEPOSED_MS = 2_000;
 
 /** A cluster under a plan: faults first, then none, and all has to be whole again. */
 export async function runPlan(
@@ -117,6 +119,8 @@ async function play(plan: ClusterPlan, world: ClusterWorld, faults: ClusterFault
   world.note(() => 'ALL IS HEALED');
   await within(world, HEALING_MS, 'not all nodes serve', () => isServing(world));
   await untilInSync(world);
+  await isolateOne(plan, world);
+  await untilInSync(world);
   await within(
     world,
     FINISHING_MS,
@@ -154,6 +158,16 @@ async function play(plan: ClusterPlan, world: ClusterWorld, faults: ClusterFault
     ...(await compareReplicas(cluster, world.ids, table)),
     ...world.risky.findings(),
   );
+}
+
+/** In the storm too little works for a deposed leader to fall behind while clients still reach it. */
+async function isolateOne({ seed, shape }: ClusterPlan, world: ClusterWorld): Promise<void> {
+  const { cluster, ids } = world;
+  const alone = ids[seed % ids.length]!;
+  world.note(() => `node ${alone} is cut off from the other nodes`);
+  for (const id of ids) if (id !== alone) cluster.wires.cut(hostOf(alone), hostOf(id));
+  await cluster.pass(Number(shape.settings['broker.session.timeout.ms']) + DEPOSED_MS);
+  cluster.wires.mend();
 }
 
 /** A replaced voter has its vote back. */

@@ -1,5 +1,5 @@
 import type { Client, ClientTls } from '../client/main.ts';
-import { warningLogger } from '../client/warnings.ts';
+import { LEADERLESS_WARNING, warningLogger } from '../client/warnings.ts';
 import type { CommandContext } from './command-context.ts';
 import { CommandError, ExitCode } from './exit-code.ts';
 import { brokerList } from './option-values.ts';
@@ -28,7 +28,11 @@ export async function withClient(
   const client = await context.connect({
     brokers,
     signal: context.signal,
-    logger: warningLogger((line) => context.errors.tell(`warning: ${printable(line)}\n`)),
+    logger: warningLogger((line) => {
+      // The commands that read have named those partitions already (`tellOffline`).
+      if (!line.startsWith(LEADERLESS_WARNING))
+        context.errors.tell(`warning: ${printable(line)}\n`);
+    }),
     ...(tls === undefined ? {} : { tls }),
   });
   try {

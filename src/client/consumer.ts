@@ -25,6 +25,7 @@ import { PartitionReader, ReaderTable, type ReadRange } from './partition-reader
 import { PullIterator } from './pull-iterator.ts';
 import { type ConsumerRecord, RecordDecoder } from './record-decoder.ts';
 import type { OutputOf, Serialization } from './serializer.ts';
+import { LEADERLESS_WARNING } from './warnings.ts';
 
 /** Leaders that take longer are not waited for, if others have answered. */
 const PATIENCE_MS = 5_000;
@@ -306,10 +307,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
     const { clock, timers } = this.#env;
     const { untilEnd, requestTimeoutMs } = this.#settings;
     const partitions = this.#late.slice(0, NAMED_MAX).map(partitionName);
-    this.#parts.logger.warn(
-      { partitions, count: this.#late.length },
-      'partitions without a leader are read as soon as they have one',
-    );
+    this.#parts.logger.warn({ partitions, count: this.#late.length }, LEADERLESS_WARNING);
     const deadlineMs = clock.monotonicMs() + requestTimeoutMs;
     while (this.#late.length > 0 && this.#fetcher === fetcher) {
       const late = this.#late;

@@ -1,5 +1,7 @@
 import { type LogFields, type Logger, silentLogger } from '../telemetry/logger.ts';
 
+export const LEADERLESS_WARNING = 'partitions without a leader are read as soon as they have one';
+
 /** A logger that passes on each warning and error as one line of text, and drops the rest. */
 export function warningLogger(write: (line: string) => void): Logger {
   const warn = ({ err, ...fields }: LogFields, message: string): void => {

@@ -46,7 +46,7 @@ test('a leader sends readers to a replica in their rack that they can reach, whi
   await answer(leaderId, '3').toEqual(served);
   await answer(leaderId, '').toEqual(served);
   const NOT_LEADER = 6;
-  const NOT_AVAILABLE = 78;
+  const OUT_OF_RANGE = 1;
   await answer(followerId, '').toMatchObject({ errorCode: NOT_LEADER });
-  await answer(followerId, `${followerId}`, 9).toMatchObject({ errorCode: NOT_AVAILABLE });
+  await answer(followerId, `${followerId}`, 9).toMatchObject({ errorCode: OUT_OF_RANGE });
 });

@@ -19,7 +19,7 @@ const FINISHING_MS = 120_000;
  */
 export async function runGroupCluster(seed: number): Promise<History> {
   const plan = drawPlan(seed);
-  const world = new ClusterWorld(seed, plan.shape, null);
+  const world = new ClusterWorld(plan, null);
   const { cluster, ids } = world;
   const faults = new ClusterFaults(world);
   for (const id of ids) world.start(id);

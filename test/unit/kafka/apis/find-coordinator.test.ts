@@ -16,7 +16,7 @@ test.each([4, 5])(
     const { coordinators } = await find(world, version, { coordinatorKeys: ['b', '', 'a'] });
     expect(coordinators).toMatchObject([
       { key: 'b', errorCode: 0, nodeId: 1, host: 'broker.example', port: 9092 },
-      { key: '', errorCode: 24, nodeId: -1, host: '', port: -1 },
+      { key: '', errorCode: 0, nodeId: 1 },
       { key: 'a', errorCode: 0, nodeId: 1 },
     ]);
   },

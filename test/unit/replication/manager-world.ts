@@ -14,6 +14,7 @@ export class ManagerWorld {
   readonly metadata = ClusterMetadata.formed();
   readonly lines: LogLine[] = [];
   readonly asked: IsrChange[] = [];
+  controllerHeardMs = Infinity;
   manager!: ReplicaManager;
 
   static async open(): Promise<ManagerWorld> {
@@ -24,7 +25,7 @@ export class ManagerWorld {
     world.manager = new ReplicaManager(
       {
         ...{ nodeId: nodeId(1), topicDefaults: world.logs.topicConfig },
-        ...{ lagMaxMs: 1_000, copyBytesPerSecond: 0, servesNearby: true },
+        ...{ lagMaxMs: 1_000, sessionTimeoutMs: 1_500, copyBytesPerSecond: 0, servesNearby: true },
       },
       {
         ...{ ...world.logs.env, logger, logs: world.logs.directory },
@@ -36,7 +37,7 @@ export class ManagerWorld {
           },
         },
         connect: () => undefined,
-        controllerHeardMs: () => Infinity,
+        controllerHeardMs: () => world.controllerHeardMs,
       },
     );
     return world;

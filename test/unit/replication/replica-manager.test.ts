@@ -141,3 +141,24 @@ test('a damaged replica that is out of sync is made anew when its leader does no
   expect(manager.partition('t', 0)!.log.logEndOffset).toBe(0);
   expect(manager.damaged()).toEqual([]);
 });
+
+test('a leader that hears neither controller nor followers releases its producers, and keeps its readers', async () => {
+  const world = await ManagerWorld.open();
+  world.metadata.topic('t', [1, 2, 3]);
+  world.start();
+  const partition = world.manager.partition('t', 0);
+  partition.append(makeBatch(), 'client');
+  const told = [];
+  const waiter = (who, deadlineMs) => ({
+    offset: 1,
+    deadlineMs,
+    settle: (row) => told.push(`${who} ${row.name}`),
+  });
+  partition.whenSafe('all', waiter('producer', 1e9));
+  partition.whenReadable(waiter('reader', Infinity));
+  await world.logs.settle(3_000);
+  expect(told).toEqual([]);
+  world.controllerHeardMs = world.logs.env.clock.monotonicMs();
+  await world.logs.settle(2_100);
+  expect(told).toEqual(['producer NOT_LEADER_OR_FOLLOWER']);
+});

@@ -27,17 +27,21 @@ test('a client leaves a node of another cluster that has taken a known address',
 test('a client forgets leader epochs that a restored cluster has never had', async () => {
   const { cluster, send } = await connected();
   const backup = IDS.map((id) => cluster.node(id).machine.disk.state.clone());
-  for (let moves = 0; moves < 4; moves++) {
+  for (let moves = 0; moves < 8; moves++) {
     const [leader] = await cluster.leaders(1, 't');
     await cluster.stop(leader);
     await send();
     await cluster.run(cluster.start(leader));
     await cluster.pass(1_000);
   }
+  const [believed] = await cluster.leaders(1, 't');
   for (const id of IDS) {
     cluster.crash(id);
     cluster.add(id, backup[id - 1]);
   }
   await cluster.run(Promise.all(IDS.map((id) => cluster.start(id))));
+  // The node that the client takes for the leader must not lead by chance.
+  await cluster.pass(1_000);
+  await cluster.stop(believed);
   expect((await send()).offset).toBe(1);
 });

@@ -28,6 +28,8 @@ export class ClusterFaults {
   readonly #world: ClusterWorld;
   /** By kind, how many took place. */
   readonly done = new Map<FaultKind, number>();
+  /** How many commands to replace a disk are not answered yet. */
+  replacing = 0;
   #isOver = false;
 
   constructor(world: ClusterWorld) {
@@ -165,7 +167,8 @@ export class ClusterFaults {
   #loseDisk(id: number, random: SimulatedRandom): boolean {
     if (!this.#world.isAlive(id)) return false;
     this.#world.crash(id, 'power');
-    void this.#replace(id, random);
+    this.replacing++;
+    void this.#replace(id, random).finally(() => this.replacing--);
     return true;
   }
 

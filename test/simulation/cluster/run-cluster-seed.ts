@@ -119,6 +119,8 @@ async function play(plan: ClusterPlan, world: ClusterWorld, faults: ClusterFault
   world.note(() => 'ALL IS HEALED');
   await within(world, HEALING_MS, 'not all nodes serve', () => isServing(world));
   await untilInSync(world);
+  // Such a command would take the node that is cut off for the stopped one that it names.
+  await within(world, HEALING_MS, 'a disk is being replaced', () => faults.replacing === 0);
   await isolateOne(plan, world);
   await untilInSync(world);
   await within(

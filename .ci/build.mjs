@@ -2,18 +2,25 @@
 // as its entries allow, because a broker that loads 150 files takes a sixth longer to start. Code
 // finds proto/ two folders up, which holds for src/ROOM/, dist/ENTRY/ and dist/chunks/ alike.
 // `node .ci/build.mjs FOLDER` builds into that folder instead.
+//
+// Node, Bun, Deno and bundlers get the ES modules for both `import` and `require` (see `exports` in
+// package.json), so a program has one copy of each class. The CommonJS files are for loaders that
+// cannot `require` an ES module, such as Jest's.
 import { spawnSync } from 'node:child_process';
-import { chmodSync, existsSync, rmSync } from 'node:fs';
+import { chmodSync, existsSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'vite';
 import { pageFiles } from '../src/console/page-files.ts';
+import { ascii } from './build/ascii.mjs';
+import { firstChunk, portable, WASM_CODECS } from './build/portable.mjs';
 
-const ENTRIES = ['cli/main', 'server/main', 'client/main', 'testing/main'];
+const LIBRARIES = ['server', 'client', 'testing'];
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 const out = resolve(process.argv[2] ?? join(root, 'dist'));
-const typescript = dirname(createRequire(import.meta.url).resolve('typescript/package.json'));
+const require = createRequire(import.meta.url);
+const typescript = dirname(require.resolve('typescript/package.json'));
 
 // What was renamed or deleted in src/ must not live on in the package.
 rmSync(out, { recursive: true, force: true });
@@ -21,7 +28,7 @@ rmSync(out, { recursive: true, force: true });
 const result = spawnSync(
   process.execPath,
   [
-    ...[join(typescript, 'bin', 'tsc'), '-p', root, '--outDir', out],
+    ...[join(typescript, 'bin', 'tsc'), '-p', root, '--outDir', join(out, 'types')],
     ...['--noEmitOnError', '--emitDeclarationOnly'],
   ],
   { stdio: 'inherit' },
@@ -29,58 +36,68 @@ const result = spawnSync(
 if (result.error) throw result.error;
 if (result.status !== 0) process.exit(result.status ?? 1);
 
-await build({
-  root,
-  configFile: false,
-  logLevel: 'warn',
-  // As a dependency it would keep its optional peer, TypeScript, in an install without dev tools.
-  ssr: { noExternal: ['valibot'] },
-  build: {
-    ssr: true,
-    license: { fileName: 'LICENSES.md' },
-    outDir: out,
-    sourcemap: true,
-    target: 'node22',
-    emptyOutDir: false,
-    rolldownOptions: {
-      input: Object.fromEntries(ENTRIES.map((entry) => [entry, join(root, 'src', `${entry}.ts`)])),
-      output: {
-        entryFileNames: '[name].js',
-        chunkFileNames: 'chunks/[name].js',
-        // They are in the types; a process keeps the text of all that it has loaded.
-        comments: { jsdoc: false },
+const page = JSON.stringify(await pageFiles());
+/** The package carries the finished page, and needs neither its libraries nor a bundler. */
+const consolePage = {
+  name: 'console-page',
+  load: (id) =>
+    id.endsWith('/src/console/page-files.ts')
+      ? `export const pageFiles = async () => (${page});`
+      : null,
+};
+
+const bundle = (input, output, options) =>
+  build({
+    root,
+    configFile: false,
+    logLevel: 'warn',
+    // As a dependency valibot would keep its optional peer, TypeScript, in an install without dev tools.
+    ssr: { noExternal: ['valibot', /^@platformatic\//] },
+    build: {
+      ssr: true,
+      outDir: out,
+      target: 'node22',
+      emptyOutDir: false,
+      emitAssets: true,
+      ...options,
+      rolldownOptions: {
+        input,
+        output: {
+          // They are in the types; a process keeps the text of all that it has loaded.
+          comments: { jsdoc: false },
+          polyfillRequire: false,
+          dynamicImportInCjs: false,
+          ...output,
+        },
       },
     },
-  },
-  plugins: [
-    {
-      // The package carries the finished page, and needs neither its libraries nor a bundler.
-      name: 'console-page',
-      async load(id) {
-        if (!id.endsWith('/src/console/page-files.ts')) return null;
-        return `export const pageFiles = async () => (${JSON.stringify(await pageFiles())});`;
-      },
-    },
-    {
-      name: 'ascii',
-      generateBundle(_, bundle) {
-        for (const chunk of Object.values(bundle)) {
-          if (chunk.type === 'chunk') chunk.code = ascii(chunk.code);
-        }
-      },
-    },
-  ],
+    plugins: [consolePage, portable(root), ascii],
+  });
+
+const entries = (rooms) =>
+  Object.fromEntries(rooms.map((room) => [`${room}/main`, join(root, 'src', room, 'main.ts')]));
+const files = (format, extension) => ({
+  format,
+  entryFileNames: `[name].${extension}`,
+  chunkFileNames: `chunks/[name].${extension}`,
+  codeSplitting: { groups: [firstChunk] },
 });
 
-/** A text with one character beyond Latin-1 takes two bytes for each in memory. */
-function ascii(code) {
-  // Where an escape would mean something else.
-  const odd = /\\[^\0-\x7f]|String\.raw/.exec(code);
-  if (odd !== null) throw new Error(`cannot be written in ASCII: ${odd[0]}`);
-  return code.replace(
-    /[^\0-\x7f]/g,
-    (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`,
-  );
+await bundle(entries(['cli', ...LIBRARIES]), files('es', 'js'), {
+  sourcemap: true,
+  license: { fileName: 'LICENSES.md' },
+});
+await bundle(entries(LIBRARIES), { ...files('cjs', 'cjs'), strict: true });
+await bundle(
+  require.resolve(`${WASM_CODECS.name}/bundled`),
+  { format: 'cjs', strict: true, entryFileNames: `lazy/${WASM_CODECS.file}` },
+  { license: { fileName: 'lazy/LICENSES.md' } },
+);
+
+// An ES module can import the types of CommonJS, but not the other way round. Both share these.
+writeFileSync(join(out, 'types', 'package.json'), '{ "type": "commonjs" }\n');
+for (const room of LIBRARIES) {
+  writeFileSync(join(out, room, 'main.d.ts'), `export * from '../types/${room}/main.js';\n`);
 }
 
 const command = join(out, 'cli', 'main.js');

@@ -1,3 +1,4 @@
+import { types } from 'node:util';
 import type { TopicPartition } from '../model/ids.ts';
 import {
   type ConsumerOptions,
@@ -119,7 +120,7 @@ const timeout = (name: string, value: number): number =>
 function subscriptionOf(
   topics: readonly string[] | RegExp,
 ): Pick<GroupSessionSettings, 'topics' | 'topicPattern'> {
-  if (!(topics instanceof RegExp)) {
+  if (!types.isRegExp(topics)) {
     if (Array.isArray(topics) && topics.length > 0) {
       return { topics: topics.map(topicName), topicPattern: '' };
     }

@@ -1,3 +1,4 @@
+import { types } from 'node:util';
 import type { Timer } from '../env/ports.ts';
 import type { TopicPartition } from '../model/ids.ts';
 import type { AssignedPartition } from '../rpc/group-messages.ts';
@@ -40,7 +41,7 @@ export class GroupStart {
     this.#topics = topics;
     this.#env = env;
     this.#parts = parts;
-    if (topics instanceof RegExp && mayMatchMore(topics)) void this.#checkPattern(topics);
+    if (types.isRegExp(topics) && mayMatchMore(topics)) void this.#checkPattern(topics);
   }
 
   /** Comes before the first join. */
@@ -134,7 +135,7 @@ export class GroupStart {
 
   async #topicNames(): Promise<readonly string[]> {
     const topics = this.#topics;
-    return topics instanceof RegExp ? (await this.#allNames()).filter(matcherOf(topics)) : topics;
+    return types.isRegExp(topics) ? (await this.#allNames()).filter(matcherOf(topics)) : topics;
   }
 
   async #allNames(): Promise<string[]> {

@@ -1,3 +1,4 @@
+import { types } from 'node:util';
 import { orAbort } from '../env/abortable.ts';
 import type { NewRecord, RecordHeader } from '../records/record.ts';
 import type { Logger } from '../telemetry/logger.ts';
@@ -266,7 +267,7 @@ const timeOf = (timestampMs: number): number =>
 function headersOf(given: NonNullable<ProducerRecord<never, never>['headers']>): RecordHeader[] {
   const pairs = isList(given)
     ? given
-    : (given instanceof Map ? [...given] : Object.entries(given)).map(([key, value]) => ({
+    : (types.isMap(given) ? [...given] : Object.entries(given)).map(([key, value]) => ({
         ...{ key, value },
       }));
   return pairs.map(({ key, value }) => {

@@ -1,4 +1,5 @@
 import { argumentError, VarveError } from './errors.ts';
+import { isPromise } from './is-promise.ts';
 import { describeIssues, type StandardSchemaV1 } from './standard-schema.ts';
 
 /** Turns values into bytes and back. What it throws becomes the cause of a SERIALIZATION_FAILED. */
@@ -149,7 +150,7 @@ function schemaOf(serialization: unknown, what: string): Standard {
 function schemaEncoder(standard: Standard, what: string): Encoder {
   return (value) => {
     const result = standard.validate(value);
-    if (result instanceof Promise) {
+    if (isPromise(result)) {
       // Nobody waits for it: without this its failure would be an unhandled rejection.
       result.catch(() => {});
       throw new VarveError(
@@ -169,7 +170,7 @@ function schemaDecoder(standard: Standard): Decoder {
   };
   return (bytes) => {
     const result = standard.validate(decodeJson(bytes));
-    return result instanceof Promise ? result.then(accepted) : accepted(result);
+    return isPromise(result) ? Promise.resolve(result).then(accepted) : accepted(result);
   };
 }
 

@@ -6,6 +6,7 @@ import type { Api } from './api.ts';
 import { type ConsoleParts, calls } from './calls.ts';
 import { Confirmations } from './confirmations.ts';
 import { checkHost, checkOrigin, SECURITY_HEADERS } from './guard.ts';
+import type { HttpAnswer } from './http-answer.ts';
 import { type PageFiles, pageFiles } from './page-files.ts';
 import { Refusal } from './refusal.ts';
 import { Session } from './session.ts';
@@ -18,13 +19,6 @@ const READS_MAX = 4;
 const CALL_MS = 25_000;
 /** After so long without a call the console stops sampling and drops its client. */
 const IDLE_MS = 15 * 60_000;
-
-export interface HttpAnswer {
-  readonly status: number;
-  readonly type: string;
-  readonly body: string;
-  readonly headers?: Readonly<Record<string, string>>;
-}
 
 /** Answers the requests of browsers: the files of the page, and its calls. */
 export class WebConsole {

@@ -1,4 +1,5 @@
-import type { Level } from 'level';
+import { createRequire } from 'node:module';
+import type * as level from 'level';
 import { OpenHandle } from './open-handle.ts';
 import {
   FileError,
@@ -10,7 +11,7 @@ import {
   type StoreRange,
 } from './ports.ts';
 
-type Database = Level<Uint8Array, Uint8Array>;
+type Database = level.Level<Uint8Array, Uint8Array>;
 
 /** Key-value stores in LevelDB. The native library is loaded when the first store is opened. */
 export class NodeStores implements KeyValueStores {
@@ -21,9 +22,9 @@ export class NodeStores implements KeyValueStores {
   }
 
   async open(path: string): Promise<KeyValueStore> {
+    const { Level } = createRequire(import.meta.url)('level') as typeof level;
     // `level` would also make all missing parent folders, but nothing would make those durable.
     await this.#files.makeDirectory(path);
-    const { Level } = await import('level');
     const database: Database = new Level(path, { keyEncoding: 'view', valueEncoding: 'view' });
     try {
       await database.open();
@@ -118,8 +119,10 @@ function storeError(error: unknown, path: string, action: string): FileError {
 
 /** Returns the innermost error code, as `level` wraps LevelDB's errors into "failed to open". */
 function codeOf(error: unknown): string | undefined {
-  if (!(error instanceof Error)) return undefined;
-  return codeOf(error.cause) ?? (error as NodeJS.ErrnoException).code;
+  // Not `instanceof Error`: under Jest, native code makes its errors in another realm.
+  if (typeof error !== 'object' || error === null) return undefined;
+  const { cause, code } = error as NodeJS.ErrnoException;
+  return codeOf(cause) ?? code;
 }
 
 /** `level` returns `Buffer`s, whose `slice` differs from that of `Uint8Array`. */

@@ -1,10 +1,9 @@
 import { createRequire } from 'node:module';
-import { join } from 'node:path';
 import type * as protobuf from 'protobufjs';
 import { CorruptError } from '../codec/reader.ts';
 import type { MessageCodec } from './method.ts';
 import { toBytes } from './plain-bytes.ts';
-import { protoDirectory } from './proto-directory.ts';
+import { protoText } from './proto-text.ts';
 import { ProtobufReader, requestHeapBytes, WIRE_BYTES } from './protobuf.ts';
 
 /** Limits for a request and for its decoded form. */
@@ -35,10 +34,12 @@ export const unaryHeapBytes = (messageBytes: number): number =>
  * alone takes 20 ms to load.
  */
 export function loadProto(file: string): protobuf.Root {
-  const { Root } = createRequire(import.meta.url)('protobufjs') as typeof protobuf;
+  const { Root, parse } = createRequire(import.meta.url)('protobufjs') as typeof protobuf;
   const root = new Root();
-  root.resolvePath = (_origin, target) => join(protoDirectory(), target);
-  root.loadSync(file);
+  const files = new Set([file]);
+  for (const each of files) {
+    for (const imported of parse(protoText(each), root).imports ?? []) files.add(imported);
+  }
   root.resolveAll();
   return root;
 }

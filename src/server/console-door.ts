@@ -1,7 +1,8 @@
 import type { IncomingMessage } from 'node:http';
 import type { ConsoleConfig } from '../console/console-config.ts';
+import type { HttpAnswer } from '../console/http-answer.ts';
 import { Refusal } from '../console/refusal.ts';
-import type { HttpAnswer, WebConsole } from '../console/web-console.ts';
+import type { WebConsole } from '../console/web-console.ts';
 import type { Env } from '../env/ports.ts';
 import { parseAddress } from '../rpc/address.ts';
 import type { Logger } from '../telemetry/logger.ts';

@@ -1,6 +1,6 @@
 import type { IncomingMessage, Server, ServerOptions, ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import type { HttpAnswer as Answer, WebConsole } from '../console/web-console.ts';
+import type { HttpAnswer as Answer, AnswersHttp } from '../console/http-answer.ts';
 import type { RecoveryState } from '../log/recovery-progress.ts';
 import { formatAddress, parseAddress } from '../rpc/address.ts';
 import type { Logger } from '../telemetry/logger.ts';
@@ -26,7 +26,7 @@ export interface HttpSources {
   readonly metrics: Metrics;
   readonly readiness: () => Readiness;
   readonly logger: Logger;
-  readonly console?: Pick<WebConsole, 'answer'>;
+  readonly console?: AnswersHttp;
 }
 
 export interface HttpEndpoint {

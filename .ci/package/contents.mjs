@@ -1,0 +1,23 @@
+// What is in the package, and the ways to get it.
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { app, check, project, root, run, work } from './workshop.mjs';
+
+export default async function contents() {
+  const dist = join(app(), 'node_modules/varve/dist');
+
+  await check('the code takes one byte for a character in memory', () => {
+    const files = readdirSync(dist, { recursive: true }).filter((file) => /\.c?js$/.test(file));
+    if (files.length === 0) throw new Error(`there is no code in ${dist}`);
+    for (const file of files) {
+      const found = /[^\0-\x7f]/.exec(readFileSync(join(dist, file), 'utf8'));
+      if (found !== null) throw new Error(`${file} contains ${found[0]}`);
+    }
+  });
+
+  await check('a Git address installs a package that works', () => {
+    const bare = join(work, 'varve.git');
+    run(work, 'git', ['clone', '--quiet', '--bare', root, bare]);
+    run(project('by-git', [`git+file://${bare}`]), process.execPath, ['use.mjs']);
+  });
+}

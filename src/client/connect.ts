@@ -2,7 +2,9 @@ import { useNativeCrc32c } from '../codec/crc32c.ts';
 import { NodeClock } from '../env/node-clock.ts';
 import { NodeRandom } from '../env/node-random.ts';
 import { NodeTimers } from '../env/node-timers.ts';
+import type { Timers } from '../env/ports.ts';
 import { warnProcess } from '../env/process-warning.ts';
+import { loadHttp2PastFakes } from '../env/real-time.ts';
 import type { TlsOptions } from '../rpc/transport.ts';
 import { unfailingLogger } from '../telemetry/unfailing-logger.ts';
 import { type Client, type ClientOptions, openClient } from './client.ts';
@@ -40,8 +42,14 @@ const names = {
  *
  *     const client = await connect({ brokers: ['127.0.0.1:9095'] });
  */
-export async function connect(options: ConnectOptions): Promise<Client> {
+export function connect(options: ConnectOptions): Promise<Client> {
+  return connectWith(options, new NodeTimers({ keepProcess: true }));
+}
+
+/** Like `connect`. The timers decide whether the client keeps the process alive. */
+export async function connectWith(options: ConnectOptions, timers: Timers): Promise<Client> {
   onlyKnown('`connect`', options, names);
+  loadHttp2PastFakes();
   // Only now: a program that imports this and never connects does not pay for it.
   const { GrpcTransport } = await import('../rpc/grpc-transport.ts');
   // Half of a reader's time goes into checksums without it.
@@ -49,7 +57,6 @@ export async function connect(options: ConnectOptions): Promise<Client> {
   const { tls } = options;
   const logger = unfailingLogger(options.logger ?? warningLogger(warnProcess));
   new UnknownOptions(logger).check('option `tls`', tls, { ca: true, cert: true, key: true });
-  const timers = new NodeTimers({ keepProcess: true });
   const tracing = options.tracing === false ? undefined : await loadTracing();
   const env = { clock: new NodeClock(), timers, random: new NodeRandom(), tracing };
   const onUnexpectedError = (err: unknown): void => logger.error({ err }, 'unexpected error');

@@ -1,9 +1,10 @@
 import type { Clock } from './ports.ts';
+import { realTime } from './real-time.ts';
 
-/** The clocks of the operating system. */
+/** The clocks of the operating system. A test that fakes `Date` sets the wall clock, and so the timestamps. */
 export class NodeClock implements Clock {
   monotonicMs(): number {
-    return performance.now();
+    return realTime.monotonicMs();
   }
 
   wallMs(): number {

@@ -1,42 +1,47 @@
 import type { Timer, Timers } from './ports.ts';
+import { type RealTime, realTime } from './real-time.ts';
 
 /** The longest delay that Node supports. It turns a longer one into 1 ms. */
 const LONGEST_DELAY_MS = 2 ** 31 - 1;
 
-/** Timers of Node's event loop. */
+/** Timers of Node's event loop. Fake timers of a test do not stop them. */
 export class NodeTimers implements Timers {
   readonly #keepProcess: boolean;
+  readonly #time: RealTime;
 
   /** @param options `keepProcess`: whether a pending timer keeps the process alive */
-  constructor(options: { readonly keepProcess: boolean }) {
+  constructor(options: { readonly keepProcess: boolean }, time: RealTime = realTime) {
+    this.#time = time;
     this.#keepProcess = options.keepProcess;
   }
 
   after(ms: number, fn: () => void): Timer {
-    const timer = new NodeTimer(ms, fn);
+    const timer = new NodeTimer(this.#time, ms, fn);
     if (!this.#keepProcess) timer.unref();
     return timer;
   }
 
   nextTurn(fn: () => void): void {
-    setImmediate(fn);
+    this.#time.setImmediate(fn);
   }
 }
 
 class NodeTimer implements Timer {
+  readonly #time: RealTime;
   readonly #dueMs: number;
   readonly #fn: () => void;
   #keepsProcess = true;
   #handle: NodeJS.Timeout;
 
-  constructor(ms: number, fn: () => void) {
-    this.#dueMs = performance.now() + ms;
+  constructor(time: RealTime, ms: number, fn: () => void) {
+    this.#time = time;
+    this.#dueMs = this.#time.monotonicMs() + ms;
     this.#fn = fn;
     this.#handle = this.#wait(ms);
   }
 
   cancel(): void {
-    clearTimeout(this.#handle);
+    this.#time.clearTimeout(this.#handle);
   }
 
   unref(): void {
@@ -46,7 +51,7 @@ class NodeTimer implements Timer {
 
   #wait(ms: number): NodeJS.Timeout {
     const delayMs = Math.min(Math.ceil(ms), LONGEST_DELAY_MS);
-    const handle = setTimeout(() => this.#fire(), delayMs);
+    const handle = this.#time.setTimeout(() => this.#fire(), delayMs);
     return this.#keepsProcess ? handle : handle.unref();
   }
 
@@ -55,7 +60,7 @@ class NodeTimer implements Timer {
    * millisecond early.
    */
   #fire(): void {
-    const leftMs = this.#dueMs - performance.now();
+    const leftMs = this.#dueMs - this.#time.monotonicMs();
     if (leftMs > 0) this.#handle = this.#wait(leftMs);
     else this.#fn();
   }

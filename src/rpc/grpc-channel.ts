@@ -1,20 +1,20 @@
 import type { Http2Stream } from 'node:http2';
 import { checkServerIdentity } from 'node:tls';
-import {
+import type {
   ChannelCredentials,
   Client,
-  type ClientDuplexStream,
-  type ClientOptions,
-  type ClientUnaryCall,
-  connectivityState,
-  Metadata,
-  type StatusObject,
+  ClientDuplexStream,
+  ClientOptions,
+  ClientUnaryCall,
+  StatusObject,
 } from '@grpc/grpc-js';
 import { totalLength } from '../codec/pieces.ts';
 import type { Clock, Timer, Timers } from '../env/ports.ts';
+import { realTime } from '../env/real-time.ts';
 import { type Address, formatAddress, parseAddress } from './address.ts';
 import { isOutcome, rpcStatusOf } from './error-message.ts';
 import { http2StreamOf, useAssembler, writeMessage } from './grpc-internals.ts';
+import { checkTimers, type GrpcLibrary, grpcLibrary } from './grpc-library.ts';
 import { fromGrpcStatus } from './grpc-status.ts';
 import { joined, toBuffer, toBytes } from './plain-bytes.ts';
 import { SendGauge } from './send-gauge.ts';
@@ -51,7 +51,8 @@ const CALLER_ABORTED: RpcStatus = { code: RpcCode.CANCELLED, message: 'the calle
  * channels.
  */
 export class GrpcChannel implements Channel {
-  readonly #clock: Clock;
+  readonly #grpc = grpcLibrary();
+  readonly #clock: Pick<Clock, 'wallMs'>;
   readonly #timers: Timers;
   readonly #reportUnexpected: (error: unknown) => void;
   readonly #client: Client;
@@ -66,13 +67,13 @@ export class GrpcChannel implements Channel {
     options: ConnectOptions,
     env: { clock: Clock; timers: Timers; reportUnexpected: (error: unknown) => void },
   ) {
-    this.#clock = env.clock;
+    this.#clock = this.#grpc.clock ?? env.clock;
     this.#timers = env.timers;
     this.#reportUnexpected = env.reportUnexpected;
     const parsed = parseAddress(address);
-    this.#client = new Client(
+    this.#client = new this.#grpc.Client(
       `dns:${formatAddress(parsed)}`,
-      clientCredentials(options.tls, parsed),
+      clientCredentials(this.#grpc, options.tls, parsed),
       {
         ...clientOptions(options.maxMessageBytes),
         ...(isNumber(parsed) ? { 'grpc.ssl_target_name_override': NO_NAME } : {}),
@@ -84,6 +85,7 @@ export class GrpcChannel implements Channel {
     const { timeoutMs, signal } = options;
     if (signal?.aborted) throw new RpcError({ ...CALLER_ABORTED, neverSent: true });
     if (this.#closed) throw new RpcError({ ...CHANNEL_CLOSED, neverSent: true });
+    checkTimers(this.#grpc);
     const answer = Promise.withResolvers<Uint8Array>();
     const done = Promise.withResolvers<void>();
     let failure: RpcStatus | undefined;
@@ -93,7 +95,7 @@ export class GrpcChannel implements Channel {
       toBuffer,
       toBytes,
       request,
-      new Metadata(),
+      new this.#grpc.Metadata(),
       { deadline },
       (error, response) => {
         if (error === null) answer.resolve(response!);
@@ -141,7 +143,7 @@ export class GrpcChannel implements Channel {
    */
   #awaitConnection(call: Connecting, fail: (status: RpcStatus) => void): Timer | undefined {
     const state = this.#client.getChannel().getConnectivityState(false);
-    if (state === connectivityState.READY) return undefined;
+    if (state === this.#grpc.connectivityState.READY) return undefined;
     return this.#timers.after(CONNECT_TIMEOUT_MS, () => {
       if (!isConnected(call)) fail(NOT_CONNECTED);
     });
@@ -223,14 +225,14 @@ class GrpcClientStream implements MessageStream {
     if (!this.#isSending) return false;
     // A message must not pass those that grpc-js still holds. Without a retry buffer, they all count here.
     if (!this.#wire?.writable || this.#duplex.writableLength > 0) {
-      queueMicrotask(sent);
+      realTime.queueMicrotask(sent);
       return this.send(joined(pieces));
     }
     const bytes = totalLength(pieces);
     writeMessage(this.#wire, pieces, () => {
       sent();
       // grpc-js, too, keeps other work on the stream out of the callback of a write.
-      queueMicrotask(() => this.#left(bytes));
+      realTime.queueMicrotask(() => this.#left(bytes));
     });
     return this.#gauge.queued(bytes);
   }
@@ -259,7 +261,7 @@ class GrpcClientStream implements MessageStream {
     this.#duplex.cancel();
     // If the status is there already, and only messages are still to be read, no other status will
     // come.
-    if (this.#status !== undefined) queueMicrotask(() => this.#closeIfOver());
+    if (this.#status !== undefined) realTime.queueMicrotask(() => this.#closeIfOver());
   }
 
   /**
@@ -284,7 +286,7 @@ function closedStream(
 ): MessageStream {
   const owner = new StreamOwner(reportUnexpected);
   owner.attach(events);
-  queueMicrotask(() => owner.close(CHANNEL_CLOSED));
+  realTime.queueMicrotask(() => owner.close(CHANNEL_CLOSED));
   return {
     send: () => false,
     sendPieces: () => false,
@@ -328,7 +330,11 @@ const NO_NAME = 'number.invalid';
 
 const isNumber = ({ host }: Address): boolean => host.includes(':') || /^[\d.]+$/.test(host);
 
-function clientCredentials(tls: TlsOptions | undefined, address: Address): ChannelCredentials {
+function clientCredentials(
+  { ChannelCredentials }: GrpcLibrary,
+  tls: TlsOptions | undefined,
+  address: Address,
+): ChannelCredentials {
   if (tls === undefined) return ChannelCredentials.createInsecure();
   const { ca, cert, key } = tls;
   return ChannelCredentials.createSsl(

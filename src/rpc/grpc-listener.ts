@@ -1,8 +1,8 @@
 import type { SecureContextOptions } from 'node:tls';
 import {
   type Responder,
-  Server,
-  ServerCredentials,
+  type Server,
+  type ServerCredentials,
   ServerInterceptingCall,
   type ServerInterceptingCallInterface,
   type ServerInterceptor,
@@ -17,6 +17,7 @@ import { formatAddress, parseAddress } from './address.ts';
 import { ConnectionGuard } from './connection-guard.ts';
 import { rpcStatusOfRow } from './error-message.ts';
 import { replaceDecoder, resetCall, setUpSessions } from './grpc-internals.ts';
+import { grpcLibrary } from './grpc-library.ts';
 import { GrpcServerCall, peerName } from './grpc-server-call.ts';
 import { GrpcServerStream } from './grpc-server-stream.ts';
 import { addStandardServices, type StandardServices } from './grpc-standard-services.ts';
@@ -83,6 +84,7 @@ class GrpcListener implements Listener {
     this.#timers = env.timers;
     this.#reportUnexpected = env.reportUnexpected;
     this.#options = options;
+    const { Server } = grpcLibrary();
     this.#server = new Server({
       'grpc.max_receive_message_length': options.maxMessageBytes,
       'grpc.max_send_message_length': -1,
@@ -343,6 +345,7 @@ const secureContextOf = ({ ca, cert, key }: TlsOptions): SecureContextOptions =>
 });
 
 function serverCredentials(tls: TlsOptions | undefined): ServerCredentials {
+  const { ServerCredentials } = grpcLibrary();
   if (tls === undefined) return ServerCredentials.createInsecure();
   const { ca, cert, key } = tls;
   if (cert === undefined || key === undefined) {

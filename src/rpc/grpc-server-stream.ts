@@ -1,6 +1,7 @@
 import type { ServerInterceptingCallInterface, ServerListener } from '@grpc/grpc-js';
 import { totalLength } from '../codec/pieces.ts';
 import type { Timer, Timers } from '../env/ports.ts';
+import { realTime } from '../env/real-time.ts';
 import { isOutcome, rpcStatusOf } from './error-message.ts';
 import { resetCall, sendMessage } from './grpc-internals.ts';
 import { peerName, type ServerCallbacks } from './grpc-server-call.ts';
@@ -125,7 +126,7 @@ export class GrpcServerStream implements MessageStream, SendingCall {
     this.#paused = false;
     this.#intake.isPaused = false;
     // Reading can deliver a message that is there already, which must not happen inside this call.
-    queueMicrotask(() => this.#read());
+    realTime.queueMicrotask(() => this.#read());
   }
 
   end(): void {

@@ -1,4 +1,5 @@
 import type { Timers } from '../env/ports.ts';
+import { realTime } from '../env/real-time.ts';
 import { isOutcome, rpcStatusOf } from './error-message.ts';
 import { joined } from './plain-bytes.ts';
 import { SendGauge } from './send-gauge.ts';
@@ -93,7 +94,7 @@ export class InProcessEnd implements MessageStream {
 
   sendPieces(pieces: readonly Uint8Array[], sent: () => void): boolean {
     if (this.#sentEnd || this.#outcome !== undefined) return false;
-    queueMicrotask(sent);
+    realTime.queueMicrotask(sent);
     return this.send(joined(pieces));
   }
 

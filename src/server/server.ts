@@ -15,6 +15,7 @@ import type { LogDirectoryOwner } from '../log/log-directory.ts';
 import type { RecoveryState } from '../log/recovery-progress.ts';
 import { topicLogDefaultSettings } from '../log/topic-config.ts';
 import { supportedFeatures } from '../metadata/features.ts';
+import { emptyImage, type MetadataImage } from '../metadata/image.ts';
 import { countLagging } from '../metadata/partition-health.ts';
 import { type NodeId, nodeId } from '../model/ids.ts';
 import { quorumSettings } from '../quorum/quorum-config.ts';
@@ -63,6 +64,11 @@ export interface ServerOptions {
   readonly ioThreads?: number;
   /** Ends a start, which may wait for other nodes for as long as they take; it rejects with the reason. */
   readonly signal?: AbortSignal;
+  /**
+   * For a node that shares its process with others: closes its listeners at once, and hands nothing
+   * over. The caller stops the timers, the disk and the transport that it gave to the node.
+   */
+  readonly killed?: AbortSignal;
 }
 
 /** The parts of a server beside its settings. Tests and simulations give their own. */
@@ -158,6 +164,7 @@ export class Server {
       server.#broker?.stop();
     };
     signal?.addEventListener('abort', end, { once: true });
+    options.killed?.addEventListener('abort', () => server.#kill(), { once: true });
     try {
       signal?.throwIfAborted();
       await server.#start(options);
@@ -199,6 +206,11 @@ export class Server {
 
   get nodeId(): number {
     return this.#config.nodeId;
+  }
+
+  /** The metadata as this node knows them. */
+  get image(): MetadataImage {
+    return this.#broker?.image ?? emptyImage;
   }
 
   /** Whether the node should get traffic, as `/readyz` tells it. */
@@ -321,6 +333,11 @@ export class Server {
   #endStart(): void {
     this.#isEnding = true;
     this.#metadata?.giveUp();
+  }
+
+  #kill(): void {
+    this.#endStart();
+    void Promise.all([this.#kafka?.close(0), this.#grpc?.close(0), this.#http?.close()]);
   }
 
   /** After each wait of a start: it may be over. */

@@ -28,6 +28,8 @@ export const bans: readonly Ban[] = [
     'env.random',
   ),
   ban('a timer', /(?<![.\w])(?:globalThis\.)?set(?:Timeout|Interval|Immediate)\b/g, 'env.timers'),
+  // Fake timers hold it back.
+  ban('queueMicrotask', /(?<![.\w])queueMicrotask\b/g, 'realTime.queueMicrotask'),
   ban('AbortSignal.timeout', /\bAbortSignal\s*\.\s*timeout\b/g, 'env.timers'),
   ban('fetch', /(?<![.\w#])fetch\s*\(/g, 'the Transport of rpc/'),
   {

@@ -88,7 +88,7 @@ export const nodeModules: ReadonlyMap<string, readonly string[]> = new Map([
       ...['node:readline', 'node:tty', 'node:v8'],
     ],
   ],
-  ['testing', ['node:fs/promises', 'node:os']],
+  ['testing', ['node:net']],
 ]);
 
 /** Imports that break the floors, lead out of `src/` or into no known room. */

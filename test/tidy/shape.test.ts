@@ -10,6 +10,8 @@ const tests = filesUnder('test', ['.ts']);
 const untested: ReadonlyMap<string, string> = new Map([
   ['src/env/ports.ts', 'interfaces; the contract is tested through every twin'],
   ['src/rpc/transport.ts', 'interfaces; the contract is tested through every twin'],
+  ['src/testing/cluster-node.ts', 'the tests of test-cluster kill and restart nodes'],
+  ['src/testing/test-clients.ts', 'integration/test-runners.test.ts sees the process end'],
   ['src/server/server-metrics.ts', 'a list of gauges; integration/metrics.test.ts reads them'],
   [
     'src/replication/incoming-stream.ts',

@@ -2,8 +2,17 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { NodeTimers } from '../../../src/env/node-timers.ts';
+import { realTime } from '../../../src/env/real-time.ts';
 
-const timers = new NodeTimers({ keepProcess: false });
+const timers = new NodeTimers(
+  { keepProcess: false },
+  {
+    ...realTime,
+    setTimeout: (fn, ms) => setTimeout(fn, ms),
+    clearTimeout: (timer) => clearTimeout(timer),
+    monotonicMs: () => performance.now(),
+  },
+);
 const DAY_MS = 86_400_000;
 
 beforeEach(() => {

@@ -4,6 +4,8 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { type LogFields, silentLogger } from '../../../src/telemetry/logger.ts';
 import { startBroker, type TestBroker } from '../../../src/testing/main.ts';
+import { KafkaCaller } from '../../support/kafka-caller.ts';
+import { TemporaryFolder } from '../../support/processes.ts';
 
 /** Sends a value to topic `t`, made if it is not there, and gives its offset. */
 async function send(broker: TestBroker, value: string): Promise<number> {
@@ -79,4 +81,40 @@ test('a second close does nothing', async () => {
   const broker = await startBroker();
   await Promise.all([broker.close(), broker.close()]);
   await broker.close();
+});
+
+test('the topics that it is given are there, also at a second start on the same folder', async () => {
+  using folder = new TemporaryFolder();
+  const topics = { orders: 3, state: { configs: { 'cleanup.policy': 'compact' } } };
+  await (await startBroker({ dataDir: folder.path, topics })).close();
+  await using broker = await startBroker({ dataDir: folder.path, topics: { ...topics, t: 2 } });
+  await using client = await broker.connect();
+  expect(await client.admin().listTopics()).toMatchObject([
+    { name: 'orders', partitionCount: 3 },
+    { name: 'state', partitionCount: 1 },
+    { name: 't', partitionCount: 2 },
+  ]);
+  expect(JSON.stringify(await client.admin().describeConfigs(['state']))).toContain('"compact"');
+});
+
+test.each([
+  [['orders'], /such as \{ orders: 3 \}/],
+  [{ orders: 0 }, /partitions of orders must be a whole number from 1 on, not 0/],
+  [{ orders: '3' }, /not the text "3"/],
+  [{ orders: { numPartitions: 3 } }, /give `partitionCount`/],
+  [{ 'a b': 1 }, /topic a b/],
+])('topics %j are refused, and the folder is free again', async (topics, message) => {
+  using folder = new TemporaryFolder();
+  const dataDir = folder.path;
+  await expect(startBroker({ dataDir, topics: topics as never })).rejects.toThrow(message);
+  await (await startBroker({ dataDir })).close();
+});
+
+test('a topic that a Kafka client asks for is created', async () => {
+  await using broker = await startBroker({ kafka: '127.0.0.1:0' });
+  const kafka = new KafkaCaller(broker.kafkaAddress);
+  await kafka.ask('Metadata', 4, { topics: [{ name: 'new' }], allowAutoTopicCreation: true });
+  kafka.close();
+  await using client = await broker.connect();
+  await expect.poll(() => client.admin().listTopics()).toMatchObject([{ name: 'new' }]);
 });

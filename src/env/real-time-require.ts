@@ -1,0 +1,53 @@
+import { readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { dirname } from 'node:path';
+import { runInNewContext } from 'node:vm';
+import type { Clock } from './ports.ts';
+import { realTime } from './real-time.ts';
+
+/**
+ * Loads a private copy of a CommonJS package whose timers and `Date` stay real when a test fakes the
+ * global ones. Its files get them as parameters, the way in which Node gives them `require`. Other
+ * packages that it requires are the shared ones.
+ *
+ * @param entry the path of the package's main file
+ * @returns what the package exports, and the wall clock that it sees
+ */
+export function requireInRealTime(entry: string): {
+  readonly exports: unknown;
+  readonly clock: Pick<Clock, 'wallMs'>;
+} {
+  const { nextTick, monotonicMs: _, ...timers } = realTime;
+  const RealDate: DateConstructor = runInNewContext('Date');
+  const globals = {
+    ...timers,
+    Date: RealDate,
+    process: new Proxy(process, {
+      get: (target, name) => (name === 'nextTick' ? nextTick : Reflect.get(target, name)),
+    }),
+  };
+  const modules = new Map<string, { exports: unknown }>();
+
+  function load(path: string): unknown {
+    const known = modules.get(path);
+    if (known !== undefined) return known.exports;
+    const module = { exports: {} };
+    modules.set(path, module);
+    const shared = createRequire(path);
+    const require = (id: string): unknown =>
+      id.startsWith('.') && !id.endsWith('.json') ? load(shared.resolve(id)) : shared(id);
+    const scope = {
+      ...globals,
+      module,
+      exports: module.exports,
+      require,
+      __dirname: dirname(path),
+    };
+    // Not `vm.compileFunction`: under jest that leaves the test's realm, and `instanceof` fails.
+    const source = `${readFileSync(path, 'utf8')}\n//# sourceURL=${path}`;
+    new Function(...Object.keys(scope), source)(...Object.values(scope));
+    return module.exports;
+  }
+
+  return { exports: load(entry), clock: { wallMs: () => RealDate.now() } };
+}

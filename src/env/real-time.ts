@@ -1,0 +1,133 @@
+import { Socket } from 'node:net';
+import { performance } from 'node:perf_hooks';
+import { scheduler } from 'node:timers/promises';
+import { runInThisContext } from 'node:vm';
+
+/** Node's timers and its monotonic clock. */
+export interface RealTime {
+  setTimeout(fn: () => void, ms: number): NodeJS.Timeout;
+  clearTimeout(timer: NodeJS.Timeout): void;
+  setInterval(fn: () => void, ms: number): NodeJS.Timeout;
+  clearInterval(timer: NodeJS.Timeout): void;
+  setImmediate(fn: () => void): void;
+  queueMicrotask(fn: () => void): void;
+  nextTick(fn: () => void): void;
+  monotonicMs(): number;
+}
+
+/**
+ * Sinon's fakes, which vitest and jest use, have a `clock`. Jest's legacy fakes are mock functions,
+ * and those of node:test are bound private methods. Wrappers of tracing libraries are none of these.
+ */
+const isFake = (fn: { readonly name: string }): boolean =>
+  'clock' in fn || '_isMockFunction' in fn || fn.name.startsWith('bound #');
+
+/** Whether a test has replaced some of the global timers. */
+export const areTimersFake = (): boolean =>
+  [setTimeout, setInterval, setImmediate, queueMicrotask, process.nextTick].some(isFake);
+
+/** Whether this code runs in a test of vitest, jest or node:test, which may fake the timers at any time. */
+export function isInTestRunner(): boolean {
+  const { moduleLoadList = [] } = process as { moduleLoadList?: readonly string[] };
+  return (
+    Symbol.for('$$jest-matchers-object') in globalThis ||
+    moduleLoadList.includes('NativeModule test')
+  );
+}
+
+/**
+ * Node's own streams call `process.nextTick`, so no socket works while that is fake. Jest fakes it only
+ * on its copy of `process`, which does no harm.
+ */
+export function checkNextTick(): void {
+  if (!('clock' in process.nextTick && 'clock' in realProcess().nextTick)) return;
+  throw new Error(
+    "fake timers have replaced process.nextTick, without which Node's sockets do not work: take 'nextTick' out of `toFake`",
+  );
+}
+
+const realProcess = (): NodeJS.Process => runInThisContext('process');
+
+const monotonicMs: () => number = Object.getPrototypeOf(performance).now.bind(performance);
+
+/**
+ * Time that passes whatever a test does to the global timers. Fake timers that come later replace the
+ * globals, and not these. Sockets run in real time, so the timeouts and heartbeats on them must, too.
+ */
+export const realTime: RealTime = areTimersFake() ? behindFakes() : fromGlobals();
+
+// `varve/testing` loads grpc-js as soon as it is imported.
+loadHttp2PastFakes();
+
+/**
+ * Node's HTTP/2 takes its timers from `node:timers` when it is first loaded, and would keep fakes for
+ * ever. Call this before anything loads grpc-js.
+ */
+export function loadHttp2PastFakes(): void {
+  if (!areTimersFake()) return;
+  const timers = process.getBuiltinModule('node:timers');
+  const { setTimeout, clearTimeout, setInterval, clearInterval, setImmediate } = realTime;
+  const real = { setTimeout, clearTimeout, setInterval, clearInterval, setImmediate };
+  const fakes = Object.fromEntries(
+    Object.keys(real).map((name) => [name, Reflect.get(timers, name)]),
+  );
+  Object.assign(timers, real);
+  try {
+    process.getBuiltinModule('node:http2');
+  } finally {
+    Object.assign(timers, fakes);
+  }
+}
+
+/** Bound, because Deno refuses any other `this`. */
+function fromGlobals(): RealTime {
+  return {
+    setTimeout: setTimeout.bind(globalThis),
+    clearTimeout: clearTimeout.bind(globalThis),
+    setInterval: setInterval.bind(globalThis),
+    clearInterval: clearInterval.bind(globalThis),
+    setImmediate: setImmediate.bind(globalThis),
+    queueMicrotask: queueMicrotask.bind(globalThis),
+    nextTick: process.nextTick.bind(process),
+    monotonicMs,
+  };
+}
+
+type Callback = (...args: unknown[]) => void;
+
+type TimeoutClass = new (
+  fn: Callback,
+  ms: number,
+  args: unknown[],
+  repeats: boolean,
+  keepsProcess: boolean,
+) => NodeJS.Timeout;
+
+/** Builds the timers from parts of Node that no fake replaces. Fakes patch `node:timers`, too. */
+function behindFakes(): RealTime {
+  const Timeout = timeoutClass();
+  const outer = realProcess();
+  const start =
+    (repeats: boolean) =>
+    (fn: Callback, ms: number, ...args: unknown[]) =>
+      new Timeout(fn, ms, args, repeats, true).refresh();
+  const clear = (timer: NodeJS.Timeout | undefined): void => void timer?.close();
+  return {
+    ...{ setTimeout: start(false), setInterval: start(true) },
+    ...{ clearTimeout: clear, clearInterval: clear, monotonicMs },
+    setImmediate: (fn: Callback, ...args: unknown[]) =>
+      void scheduler.yield().then(() => fn(...args)),
+    queueMicrotask: (fn) => void Promise.resolve().then(fn),
+    nextTick: (...args) => outer.nextTick(...args),
+  };
+}
+
+/** Node does not export the class of its timers, but a socket with a timeout holds one. */
+function timeoutClass(): TimeoutClass {
+  const socket = new Socket().setTimeout(1);
+  const fields = Object.getOwnPropertySymbols(socket).map((key) => Reflect.get(socket, key));
+  const timer = fields.find((field) => typeof field?.refresh === 'function');
+  socket.setTimeout(0);
+  if (timer !== undefined) return timer.constructor;
+  throw new Error('Varve needs the real timers: import it before the test installs fake timers');
+}

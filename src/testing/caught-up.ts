@@ -1,0 +1,100 @@
+import type { Admin } from '../client/admin.ts';
+import type { CallOptions } from '../client/admin-calls.ts';
+import { connect } from '../client/connect.ts';
+import { argumentError, VarveError } from '../client/errors.ts';
+import { milliseconds, onlyKnown, text, topicName } from '../client/options.ts';
+import { partitionName, type TopicPartition } from '../model/ids.ts';
+import { silentLogger } from '../telemetry/logger.ts';
+import { waitUntil } from './wait-until.ts';
+
+export interface CaughtUpOptions {
+  /** The topics to wait for. By default those that the group reads, or has committed offsets of. */
+  readonly topics?: readonly string[];
+  /** 10,000 by default. Then the wait fails, and names the partitions that are behind. */
+  readonly timeoutMs?: number;
+}
+
+/** The last look at a group needs time to say what is missing. */
+const MIN_CALL_MS = 1_000;
+const MAX_NAMED = 5;
+
+interface End extends TopicPartition {
+  readonly offset: number;
+}
+
+/** Resolves when a group has committed all records that its topics have now. */
+export async function caughtUp(
+  brokers: readonly string[],
+  group: string,
+  options: CaughtUpOptions,
+): Promise<void> {
+  text('the id of a group', group);
+  onlyKnown('`caughtUp`', options, { topics: true, timeoutMs: true });
+  const { topics } = options;
+  if (topics !== undefined && (!Array.isArray(topics) || topics.length === 0)) {
+    throw argumentError("`topics` is a list of names, such as ['orders']");
+  }
+  const timeoutMs = milliseconds('timeoutMs', options.timeoutMs ?? 10_000, 1);
+  const names = topics?.map(topicName);
+  const client = await connect({ brokers, logger: silentLogger, tracing: false });
+  const progress = new GroupProgress(client.admin(), group, names);
+  try {
+    await waitUntil(`group ${group} has not caught up`, timeoutMs, async (leftMs) => {
+      try {
+        return await progress.missing({ timeoutMs: Math.max(leftMs, MIN_CALL_MS) });
+      } catch (error) {
+        if (!VarveError.is(error)) throw error;
+        // The first member may still be on its way.
+        if (error.retriable || error.code === 'GROUP_ID_NOT_FOUND') return error.message;
+        throw error;
+      }
+    });
+  } finally {
+    await client.close();
+  }
+}
+
+class GroupProgress {
+  readonly #admin: Admin;
+  readonly #group: string;
+  readonly #topics: readonly string[] | undefined;
+  /** Asked once for each topic, so that a producer that goes on cannot prolong the wait. */
+  readonly #ends = new Map<string, readonly End[]>();
+
+  constructor(admin: Admin, group: string, topics: readonly string[] | undefined) {
+    this.#admin = admin;
+    this.#group = group;
+    this.#topics = topics;
+  }
+
+  async missing(options: CallOptions): Promise<string | undefined> {
+    const { partitions } = await this.#admin.describeGroup(this.#group, options);
+    const topics = this.#topics ?? partitions.map(({ topic }) => topic);
+    if (topics.length === 0) return 'it reads no partition';
+    // All partitions of a topic count: during a rebalance the group lists only some.
+    for (const topic of topics) {
+      if (!this.#ends.has(topic)) this.#ends.set(topic, await this.#endsOf(topic, options));
+    }
+    const known = new Map(partitions.map((each) => [partitionName(each), each]));
+    const behind = [...this.#ends.values()].flat().flatMap((end) => {
+      const name = partitionName(end);
+      const { offset = -1, lag = -1 } = known.get(name) ?? {};
+      // Without a lag, the records before the end may have been deleted.
+      if (end.offset === 0 || offset >= end.offset || lag === 0) return [];
+      return `${offset < 0 ? 'nothing' : `offset ${offset}`} of ${name}, which ends at ${end.offset}`;
+    });
+    if (behind.length === 0) return undefined;
+    const more = behind.length > MAX_NAMED ? `; ${behind.length - MAX_NAMED} more are behind` : '';
+    return `it has committed ${behind.slice(0, MAX_NAMED).join('; ')}${more}`;
+  }
+
+  async #endsOf(topic: string, options: CallOptions): Promise<End[]> {
+    const { partitions } = await this.#admin.describeTopic(topic, options);
+    const ends = await this.#admin.listOffsets(
+      partitions.map(({ partition }) => ({ topic, partition, at: 'latest' })),
+      options,
+    );
+    for (const { error } of ends) if (error !== undefined) throw error;
+    return ends;
+  }
+}

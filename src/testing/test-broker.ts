@@ -1,0 +1,116 @@
+import { resolve } from 'node:path';
+import type { Client } from '../client/client.ts';
+import type { ConnectOptions } from '../client/connect.ts';
+import { UnknownOptions } from '../client/options.ts';
+import { memoryEnv } from '../env/memory-env.ts';
+import { nodeEnv } from '../env/node-env.ts';
+import type { Env } from '../env/ports.ts';
+import { GrpcTransport } from '../rpc/grpc-transport.ts';
+import { Server } from '../server/server.ts';
+import { noMetrics } from '../telemetry/no-metrics.ts';
+import { unfailingLogger } from '../telemetry/unfailing-logger.ts';
+import { type CaughtUpOptions, caughtUp } from './caught-up.ts';
+import { TestClients } from './test-clients.ts';
+import { testLogger } from './test-logger.ts';
+import { createTopics, type TestOptions, testSettings, topicSpecs } from './test-options.ts';
+
+export interface TestBrokerOptions extends TestOptions {
+  /** Keeps its data in this folder, as a daemon would. Without it they are in memory and go with it. */
+  readonly dataDir?: string;
+  /** `HOST:PORT` of the gRPC API; any free port of the loopback if left out. */
+  readonly grpc?: string;
+  /** `HOST:PORT` for Kafka clients, port 0 for any free one; nowhere if left out. */
+  readonly kafka?: string;
+}
+
+/** Not `Server`, so that the types of `varve/testing` do not need those of the whole server. */
+interface RunningServer {
+  readonly grpcAddress: string;
+  readonly kafkaAddresses: readonly string[];
+  close(): Promise<void>;
+}
+
+/** A broker inside this process: the same code as the daemon, on a real port. */
+export class TestBroker implements AsyncDisposable {
+  readonly #server: RunningServer;
+  readonly #clients = new TestClients();
+
+  /** Use `startBroker`. */
+  constructor(server: RunningServer) {
+    this.#server = server;
+  }
+
+  /** `HOST:PORT` for `connect({ brokers: [address] })`. */
+  get address(): string {
+    return this.#server.grpcAddress;
+  }
+
+  /** `HOST:PORT` for Kafka clients; empty if there is no such listener. */
+  get kafkaAddress(): string {
+    return this.#server.kafkaAddresses[0] ?? '';
+  }
+
+  /** A client of this broker, for the caller to close. It keeps the process alive only until the broker is closed. */
+  connect(options: Omit<ConnectOptions, 'brokers'> = {}): Promise<Client> {
+    return this.#clients.connect({ ...options, brokers: [this.address] });
+  }
+
+  /** Resolves when a group has committed all records that its topics have now. */
+  caughtUp(group: string, options: CaughtUpOptions = {}): Promise<void> {
+    return caughtUp([this.address], group, options);
+  }
+
+  /** Stops the broker; resolves when its port and its folder are free again. */
+  close(): Promise<void> {
+    return this.#server.close().finally(() => this.#clients.release());
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+}
+
+/**
+ * Starts a broker inside this process, in milliseconds: for tests.
+ *
+ * ```ts
+ * await using broker = await startBroker({ topics: { orders: 3 } });
+ * const client = await broker.connect();
+ * ```
+ *
+ * @throws Error if the folder is in use or is not this broker's, or a setting or a topic is not valid
+ */
+export async function startBroker(options: TestBrokerOptions = {}): Promise<TestBroker> {
+  const logger = unfailingLogger(options.logger ?? testLogger());
+  new UnknownOptions(logger).check('`startBroker`', options, {
+    ...{ topics: true, settings: true, logger: true },
+    ...{ dataDir: true, grpc: true, kafka: true },
+  });
+  const topics = topicSpecs(options.topics);
+  const env: Env = options.dataDir === undefined ? memoryEnv() : nodeEnv();
+  const onUnexpectedError = (err: unknown): void => logger.error({ err }, 'unexpected error');
+  const settings = {
+    ...testSettings,
+    'grpc.listener': options.grpc ?? '127.0.0.1:0',
+    'kafka.listeners': options.kafka ?? '',
+    ...options.settings,
+  };
+  const server = await Server.start(
+    { dataDir: resolve(options.dataDir ?? '/varve'), settings: new Map(Object.entries(settings)) },
+    {
+      env,
+      transport: new GrpcTransport({ onUnexpectedError }, env),
+      logger,
+      metrics: noMetrics,
+      // Reported by the server itself; every call is refused from then on.
+      onFatal: () => {},
+    },
+  );
+  try {
+    await createTopics([server.grpcAddress], topics);
+  } catch (error) {
+    await server.close();
+    throw error;
+  }
+  return new TestBroker(server);
+}

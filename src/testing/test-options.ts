@@ -1,0 +1,56 @@
+import type { TopicSpec } from '../client/admin.ts';
+import { connect } from '../client/connect.ts';
+import { argumentError } from '../client/errors.ts';
+import { onlyKnown, wholeNumber } from '../client/options.ts';
+import type { Logger } from '../telemetry/logger.ts';
+
+/** Topics by name, each with its number of partitions or with all that `createTopic` takes. */
+export type TestTopics = { readonly [name: string]: number | Omit<TopicSpec, 'name'> };
+
+/** The options of both `startBroker` and `startCluster`. */
+export interface TestOptions {
+  /** Topics that exist when the start resolves, such as `{ orders: 3 }`. */
+  readonly topics?: TestTopics;
+  /** Settings of a node by key, such as `{ 'log.segment.bytes': '1MiB' }`. */
+  readonly settings?: { readonly [key: string]: string };
+  /** Where the nodes log; a pino logger will do. Warnings of the process if left out. */
+  readonly logger?: Logger;
+}
+
+/** Where a node in a test differs from the defaults. */
+export const testSettings: Readonly<Record<string, string>> = {
+  'http.listener': '',
+  // Loading it takes longer than everything else.
+  'grpc.reflection.enable': 'false',
+  'log.scrub.bytes.per.second': '0',
+  // As `varve local` and Kafka do.
+  'auto.create.topics.enable': 'true',
+};
+
+export function topicSpecs(topics: TestTopics = {}): TopicSpec[] {
+  if (typeof topics !== 'object' || topics === null || Symbol.iterator in topics) {
+    throw argumentError('`topics` gives the partitions by topic name, such as { orders: 3 }');
+  }
+  return Object.entries(topics).map(([name, given]) => {
+    const spec = typeof given === 'object' && given !== null ? given : { partitionCount: given };
+    const names = { partitionCount: true, replicationFactor: true, configs: true };
+    onlyKnown(`topic ${name}`, spec, names);
+    if ('partitionCount' in spec) {
+      wholeNumber(`the number of partitions of ${name}`, spec.partitionCount, { min: 1 });
+    }
+    return { ...spec, name };
+  });
+}
+
+/** Leaves a topic as it is if it exists: a broker may start on a folder that it has used before. */
+export async function createTopics(brokers: readonly string[], specs: TopicSpec[]): Promise<void> {
+  if (specs.length === 0) return;
+  const client = await connect({ brokers, tracing: false });
+  const outcomes = await client
+    .admin()
+    .createTopics(specs)
+    .finally(() => client.close());
+  for (const { error } of outcomes) {
+    if (error !== undefined && error.code !== 'TOPIC_ALREADY_EXISTS') throw error;
+  }
+}

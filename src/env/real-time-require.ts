@@ -5,18 +5,27 @@ import { runInNewContext } from 'node:vm';
 import type { Clock } from './ports.ts';
 import { realTime } from './real-time.ts';
 
+export interface RealTimeCopy {
+  readonly exports: unknown;
+  /** The wall clock that the copy sees. */
+  readonly clock: Pick<Clock, 'wallMs'>;
+}
+
 /**
  * Loads a private copy of a CommonJS package whose timers and `Date` stay real when a test fakes the
  * global ones. Its files get them as parameters, the way in which Node gives them `require`. Other
  * packages that it requires are the shared ones.
  *
- * @param entry the path of the package's main file
- * @returns what the package exports, and the wall clock that it sees
+ * @param from the URL of the module that asks for it
+ * @returns undefined in a bundle, which has no files of the package
  */
-export function requireInRealTime(entry: string): {
-  readonly exports: unknown;
-  readonly clock: Pick<Clock, 'wallMs'>;
-} {
+export function requireInRealTime(name: string, from: string): RealTimeCopy | undefined {
+  let entry: string;
+  try {
+    entry = createRequire(from).resolve(name);
+  } catch {
+    return undefined;
+  }
   const { nextTick, monotonicMs: _, ...timers } = realTime;
   const RealDate: DateConstructor = runInNewContext('Date');
   const globals = {

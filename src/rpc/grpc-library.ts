@@ -1,4 +1,3 @@
-import { createRequire } from 'node:module';
 import {
   ChannelCredentials,
   Client,
@@ -58,14 +57,7 @@ export function checkTimers(library: GrpcLibrary): void {
   throw new Error(`fake timers stop this connection: ${remedy}, or use real timers`);
 }
 
-/** Undefined in a bundle, which has no files of grpc-js to load again. */
 function realTimeCopy(): GrpcLibrary | undefined {
-  let entry: string;
-  try {
-    entry = createRequire(import.meta.url).resolve('@grpc/grpc-js');
-  } catch {
-    return undefined;
-  }
-  const { exports, clock } = requireInRealTime(entry);
-  return Object.create(exports as object, { clock: { value: clock } });
+  const copy = requireInRealTime('@grpc/grpc-js', import.meta.url);
+  return copy && Object.create(copy.exports as object, { clock: { value: copy.clock } });
 }

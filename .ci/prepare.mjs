@@ -1,11 +1,13 @@
 // Builds the package when npm installs it from a folder or a Git address. `npm install` in the clone itself runs this,
 // too, and needs no build: `npx varve` runs the sources there.
 import { spawnSync } from 'node:child_process';
-import { dirname, join, relative } from 'node:path';
+import { dirname, isAbsolute, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
-const isInside = !relative(root, process.env.INIT_CWD ?? root).startsWith('..');
+// On Windows the way to another drive is an absolute path.
+const way = relative(root, process.env.INIT_CWD ?? root);
+const isInside = !way.startsWith('..') && !isAbsolute(way);
 
 if (!isInside) {
   for (const script of ['setup.mjs', 'build.mjs']) {

@@ -9,6 +9,7 @@ const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 const lockfile = join(root, 'package-lock.json');
 const installed = join(root, 'node_modules', '.package-lock.json');
 const shim = join(root, 'node_modules', '.bin', 'varve');
+const isWindows = process.platform === 'win32';
 
 const isCurrent = () =>
   existsSync(installed) &&
@@ -25,6 +26,8 @@ if (!isCurrent()) {
   const result = spawnSync(command, npm === undefined ? args : [npm, ...args], {
     cwd: root,
     stdio: ['ignore', 2, 2],
+    // On Windows `npm` is a batch file.
+    shell: isWindows && npm === undefined,
     env: { ...process.env, NODE_ENV: '' },
   });
   if (result.status !== 0) process.exit(result.status ?? 1);
@@ -36,6 +39,8 @@ if (!existsSync(shim) || readFileSync(shim, 'utf8') !== source) {
   writeFileSync(shim, source);
   chmodSync(shim, 0o755);
 }
+// Windows does not read the first line of a script.
+if (isWindows) writeFileSync(`${shim}.cmd`, '@node "%~dp0varve" %*\r\n');
 
 // So do programs in a clone that import `varve/client`, until somebody builds the package.
 for (const entry of ['client', 'server', 'testing']) {

@@ -33,7 +33,9 @@ export async function check(name, body) {
 
 export function fail(name, error) {
   counts.failed++;
-  console.log(`FAILED  ${name}\n${error.stdout ?? ''}${error.stack ?? error}`);
+  // The message of a program that has failed ends with its standard error.
+  const text = error.stdout === undefined ? (error.stack ?? error) : error.stdout + error.message;
+  console.log(`FAILED  ${name}\n${text}`);
 }
 
 /** Runs a program to its end and returns what it has printed. Throws unless it ends with 0. */

@@ -1,11 +1,11 @@
 import { constants } from 'node:buffer';
-import nodePath from 'node:path';
-import { NodeFiles } from '../env/node-files.ts';
+import * as nodePath from 'node:path';
 import { NodeStores } from '../env/node-stores.ts';
 import { NodeTimers } from '../env/node-timers.ts';
 import { FileError, type FileSystem } from '../env/ports.ts';
 import { warnProcess } from '../env/process-warning.ts';
-import { replaceFile, swapFile } from '../env/replace-file.ts';
+import { replaceFile } from '../env/replace-file.ts';
+import { systemFiles } from '../env/system-files.ts';
 import { VarveError } from './errors.ts';
 import type { Checkpoint } from './replay.ts';
 import { revive, StateWriter } from './state-text.ts';
@@ -77,18 +77,16 @@ function parsed<State>(bytes: Uint8Array, path: string): SavedState<State> {
 
 /** Keeps a state as JSON in a file, with its Maps, Sets, Dates, BigInts and bytes. */
 export const fileCheckpoints = <State>(path: string): CheckpointStore<State> =>
-  fileStore(path, new NodeFiles(), nodePath);
+  fileStore(path, systemFiles(), nodePath);
 
 /** @param paths the rules for paths on this system */
 export function fileStore<State>(
   path: string,
   files: FileSystem,
-  paths: Pick<typeof nodePath, 'resolve' | 'dirname' | 'basename' | 'sep'>,
+  paths: Pick<typeof nodePath, 'resolve' | 'dirname' | 'basename'>,
 ): CheckpointStore<State> {
   const full = paths.resolve(path);
   const folder = paths.dirname(full);
-  // Windows cannot fsync a folder. After a power cut the file may be the one before, which is whole, too.
-  const replace = paths.sep === '\\' ? swapFile : replaceFile;
   const encode = stateEncoder();
   return {
     async load() {
@@ -102,7 +100,7 @@ export function fileStore<State>(
       }
     },
     save: async (saved, warn) =>
-      replace(files, folder, paths.basename(full), await encode(saved, warn)),
+      replaceFile(files, folder, paths.basename(full), await encode(saved, warn)),
   };
 }
 
@@ -111,7 +109,7 @@ const KEY: Uint8Array = Buffer.from('state');
 /** Keeps a state in the same form in a LevelDB folder, which nobody else can open meanwhile. */
 export function levelCheckpoints<State>(path: string): CheckpointStore<State> {
   const full = nodePath.resolve(path);
-  const stores = new NodeStores(new NodeFiles());
+  const stores = new NodeStores(systemFiles());
   const encode = stateEncoder();
   let opened: ReturnType<NodeStores['open']> | undefined;
   const store = (): ReturnType<NodeStores['open']> => {

@@ -341,7 +341,12 @@ const deletedRecords = (first: PartitionOffset): VarveError =>
   );
 
 /** A program that does not await the promise gets the error in another way. */
-export function quietResolvers<T>(): PromiseWithResolvers<T> {
+export function quietResolvers<T>(): {
+  // Spelled out: users' compilers read this, and know `PromiseWithResolvers` only from ES2024 on.
+  readonly promise: Promise<T>;
+  resolve(value: T): void;
+  reject(reason: unknown): void;
+} {
   const resolvers = Promise.withResolvers<T>();
   resolvers.promise.catch(() => {});
   return resolvers;

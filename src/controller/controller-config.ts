@@ -7,9 +7,11 @@ export interface ControllerConfig {
   readonly maxPartitionsPerTopic: number;
   readonly sessionTimeoutMs: number;
   readonly balanceIntervalMs: number;
+  /** No setting: the node finds it out. Topics are folders, so their names must then differ in more. */
+  readonly diskIgnoresCase?: boolean;
 }
 
-export const controllerSettings: SettingGroup<ControllerConfig> = {
+export const controllerSettings: SettingGroup<Omit<ControllerConfig, 'diskIgnoresCase'>> = {
   defaultPartitions: setting.int({
     key: 'num.partitions',
     default: 1,

@@ -67,7 +67,8 @@ function createTopic(
   const { image } = plan;
   const { name } = topic;
   const { random, configRules } = context;
-  const refusal = checkTopicName(name) ?? checkNameIsFree(image, name);
+  const refusal =
+    checkTopicName(name) ?? checkNameIsFree(image, name) ?? checkCase(image, name, context.config);
   if (refusal !== null) return refusal;
   const { replicaAssignments = [] } = topic;
   const place =
@@ -148,6 +149,20 @@ function checkNameIsFree(image: MetadataImage, name: string): Refusal | null {
     'INVALID_TOPIC_EXCEPTION',
     `topic "${name}" collides with topic "${other.name}": "." and "_" count as the same`,
   );
+}
+
+/** On Windows, and by default on macOS, `Orders-0` and `orders-0` are one folder. */
+function checkCase(image: MetadataImage, name: string, config: ControllerConfig): Refusal | null {
+  if (!config.diskIgnoresCase) return null;
+  const folded = name.toLowerCase();
+  for (const other of image.topics.values()) {
+    if (other.name.length !== name.length || other.name.toLowerCase() !== folded) continue;
+    return refuse(
+      'INVALID_TOPIC_EXCEPTION',
+      `topic "${name}" collides with topic "${other.name}": the file system of the data directory ignores case`,
+    );
+  }
+  return null;
 }
 
 /** Checks the number of partitions of a topic. */

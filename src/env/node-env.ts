@@ -1,13 +1,13 @@
 import { NodeClock } from './node-clock.ts';
-import { NodeFiles } from './node-files.ts';
 import { NodeRandom } from './node-random.ts';
 import { NodeStores } from './node-stores.ts';
 import { NodeTimers } from './node-timers.ts';
 import type { Env } from './ports.ts';
+import { systemFiles } from './system-files.ts';
 
 /** The env of a real process: the machine's clock, disk and random numbers. */
 export function nodeEnv(): Env {
-  const files = new NodeFiles();
+  const files = systemFiles();
   return {
     clock: new NodeClock(),
     timers: new NodeTimers({ keepProcess: false }),

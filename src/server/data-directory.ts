@@ -37,6 +37,8 @@ const RESERVED_THREADS = 2;
  */
 export class DataDirectory {
   readonly quorum: MetadataQuorum;
+  /** Whether its file system takes names that differ only in case for the same. */
+  readonly ignoresCase: boolean;
   readonly #options: DataDirectoryOptions;
   readonly #env: Env;
   readonly #logger: Logger;
@@ -47,13 +49,14 @@ export class DataDirectory {
     options: DataDirectoryOptions,
     env: Env,
     logger: Logger,
-    opened: { readonly identity: Identity; readonly quorum: MetadataQuorum },
+    opened: Pick<DataDirectory, 'identity' | 'quorum' | 'ignoresCase'>,
   ) {
     this.#options = options;
     this.#env = env;
     this.#logger = logger;
     this.#identity = opened.identity;
     this.quorum = opened.quorum;
+    this.ignoresCase = opened.ignoresCase;
   }
 
   /**
@@ -104,7 +107,9 @@ export class DataDirectory {
         );
       }
       await checkRefused(path, env.files);
-      return new DataDirectory(options, env, logger, { identity, quorum });
+      const ignoresCase =
+        (await env.files.stat(`${path}/${IDENTITY_FILE.toUpperCase()}`)) !== undefined;
+      return new DataDirectory(options, env, logger, { identity, quorum, ignoresCase });
     } catch (error) {
       await quorum.close().catch(() => {});
       throw error;

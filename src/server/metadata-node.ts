@@ -54,7 +54,7 @@ export class MetadataNode {
     };
     this.#local = {
       controller: new Controller(
-        config,
+        { ...config, diskIgnoresCase: data.ignoresCase },
         env.random,
         quorum,
         cluster,

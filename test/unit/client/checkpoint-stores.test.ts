@@ -8,7 +8,8 @@ import {
   levelCheckpoints,
 } from '../../../src/client/checkpoint-stores.ts';
 import { memoryEnv } from '../../../src/env/memory-env.ts';
-import { FileError } from '../../../src/env/ports.ts';
+import { windowsFiles } from '../../../src/env/windows-files.ts';
+import { WindowsDisk } from '../../support/windows-disk.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'varve-checkpoints-'));
 afterAll(() => rmSync(folder, { recursive: true }));
@@ -88,18 +89,9 @@ test('an instance of a class is saved as JSON, with one warning', async () => {
 });
 
 test('on Windows a path has backslashes, and no folder is synced', async () => {
-  const { files } = memoryEnv();
+  const { files, timers } = memoryEnv();
   await files.makeDirectory('/data');
-  const asWindows = new Proxy(files, {
-    get:
-      (_, name) =>
-      (...given) => {
-        if (name === 'syncDirectory') throw new FileError('EPERM', given[0], 'sync folder');
-        const toPosix = (each) =>
-          typeof each === 'string' ? each.replace(/^C:/, '').replaceAll('\\', '/') : each;
-        return files[name](...given.map(toPosix));
-      },
-  });
+  const asWindows = windowsFiles(new WindowsDisk(files), timers);
   const store = fileStore('C:\\data\\state.json', asWindows, win32);
   expect(await store.load()).toBeUndefined();
   for (const sum of [1, 2]) await store.save(saved(sum));

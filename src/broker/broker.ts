@@ -298,9 +298,8 @@ export class Broker {
     const beganMs = this.#meters.produceBegun(items);
     return this.#produce.run(items, options).then((results) => {
       this.#meters.produceEnded(beganMs, results);
-      results.forEach(({ row, detail }, at) => {
-        if (row !== Errors.NONE)
-          this.refusals.note('Produce', { row, detail, subject: partitionName(items[at]!) });
+      results.forEach((result, at) => {
+        this.refusals.notePartition('Produce', result, items[at]!);
       });
       return results;
     });
@@ -311,7 +310,10 @@ export class Broker {
     const ports = { timers: this.#parts.timers, memory: this.memory };
     return new FetchSession(limits, ports, this.#lookup, {
       send: (fetched) => {
-        for (const each of fetched) this.#meters.fetched(each, each.batches);
+        for (const each of fetched) {
+          this.#meters.fetched(each, each.batches);
+          this.refusals.notePartition('Fetch', each, each);
+        }
         return sink.send(fetched);
       },
       end: () => sink.end(),
@@ -332,9 +334,10 @@ export class Broker {
     // The caller handles errors.
     fetch.answered.then(
       (answers) => {
-        for (const { source, batches } of answers) {
-          if (source !== undefined) this.#meters.fetched(source, batches);
-        }
+        answers.forEach((answer, at) => {
+          if (answer.source !== undefined) this.#meters.fetched(answer.source, answer.batches);
+          this.refusals.notePartition('Fetch', answer, questions[at]!);
+        });
       },
       () => {},
     );

@@ -1,5 +1,6 @@
 import type { Clock } from '../env/ports.ts';
 import { type ErrorRow, Errors, errorByCode } from '../model/errors.ts';
+import { partitionName, type TopicPartition } from '../model/ids.ts';
 import type { Logger } from '../telemetry/logger.ts';
 
 /** At most one line so often for each kind of request and error, so that no client can fill the disk. */
@@ -56,6 +57,11 @@ export class RefusalLog {
     this.#logger.info({ ...fields, count: kind.count }, 'a request was refused');
     kind.count = 0;
     kind.nextLineMs = nowMs + LINE_INTERVAL_MS;
+  }
+
+  /** Notes the outcome for one partition of a request that carries records. */
+  notePartition(request: string, { row, detail }: Refused, of: TopicPartition): void {
+    if (row !== Errors.NONE) this.note(request, { row, detail, subject: partitionName(of) });
   }
 
   /** Notes the first refusal in a response of either protocol. */

@@ -43,3 +43,19 @@ test('so are refused records, items and calls of gRPC clients, but no redirectio
     ['INVALID_GROUP_ID', undefined],
   ]);
 });
+
+test('so are refused fetches, of a stream and of a single request', async () => {
+  const { world } = await DoorWorld.open();
+  const claim = { partition: 0, topicId: new Uint8Array(0), leaderEpoch: -1, maxBytes: 1000 };
+  const questions = [0, 7, 8].map((offset) => ({ ...claim, topic: 't', offset }));
+  const terms = { minBytes: 1, maxBytes: 1000, maxWaitMs: 0 };
+  await world.run(world.broker.fetchOnce(questions, terms).answered);
+  const sink = { send: () => true, end() {}, failed() {} };
+  const session = world.broker.openFetch({ creditBytes: 1000, messageBytes: 1000 }, sink);
+  session.begin({ ...claim, topic: 'none', offset: 0, correlationId: 1 });
+  await world.pass(10);
+  expect(refusals(world).map(({ request, error, subject }) => [request, error, subject])).toEqual([
+    ['Fetch', 'OFFSET_OUT_OF_RANGE', 't-0'],
+    ['Fetch', 'UNKNOWN_TOPIC_OR_PARTITION', 'none-0'],
+  ]);
+});

@@ -25,6 +25,10 @@ const BETWEEN_ATTEMPTS: Backoff = { firstMs: 20, mostMs: 1_000 };
 /** How often a look is taken whether the leader is there, and how many in a row may find nothing. */
 const LOOK_MS = 1_000;
 const MISSES_MAX = 3;
+/** The most positions and reports of progress in a request. A leader's decoder refuses about 16,000. */
+const PARTS_PER_REQUEST = 2_000;
+/** Sessions that a new connection begins in one turn of the event loop: some milliseconds of work. */
+const BEGUN_PER_TURN = 1_000;
 
 export interface LinkParts {
   readonly timers: Timers;
@@ -164,8 +168,16 @@ export class LeaderLink {
       positions: [],
       progress: [],
     });
-    for (const followed of this.#followed.values()) this.#begin(followed);
+    this.#beginAll(connection, [...this.#followed.values()]);
     this.#lookLater(connection);
+  }
+
+  #beginAll(connection: Connection, waiting: FollowedPartition[]): void {
+    if (this.#connection !== connection) return;
+    for (const followed of waiting.splice(0, BEGUN_PER_TURN)) {
+      if (!followed.isOver) this.#beginSoon(followed);
+    }
+    if (waiting.length > 0) this.#parts.timers.nextTurn(() => this.#beginAll(connection, waiting));
   }
 
   /** Begins a session: the leader is told where the replica ends. */
@@ -256,7 +268,7 @@ export class LeaderLink {
     this.#sendSoon();
   }
 
-  /** All changes of one turn share a request. */
+  /** The changes of one turn are sent together. */
   #sendSoon(): void {
     if (this.#isSendDue) return;
     this.#isSendDue = true;
@@ -285,6 +297,12 @@ export class LeaderLink {
     const { round } = connection;
     connection.round = 0;
     if (creditBytes + positions.length + progress.length + round === 0) return;
+    // The leader must read a session's position before its progress, and both before the round.
+    while (positions.length + progress.length > PARTS_PER_REQUEST) {
+      const first = positions.splice(0, PARTS_PER_REQUEST);
+      const rest = progress.splice(0, PARTS_PER_REQUEST - first.length);
+      connection.stream.send({ creditBytes: 0, positions: first, progress: rest });
+    }
     connection.stream.send({ creditBytes, positions, progress, round });
   }
 

@@ -1,5 +1,8 @@
 import { expect, test } from 'vitest';
 import { nodeId } from '../../../src/model/ids.ts';
+import { LeaderLink } from '../../../src/replication/leader-link.ts';
+import { replicateMethod } from '../../../src/replication/replicate-codec.ts';
+import { simulatedEnv } from '../../simulation/env/simulated-env.ts';
 import { ReplicaWorld } from './replica-world.ts';
 
 test('a follower takes up where it was when its connection breaks', async () => {
@@ -87,4 +90,31 @@ test('a replica that is elected while its log is prepared keeps the beginning of
   await world.pass(5_000);
   expect(partition.leaderEpoch).toBe(4);
   expect(partition.log.leaderEpochs.latestEpoch).toBe(4);
+});
+
+test('a follower of 40,000 partitions sends only requests that a leader can decode', async () => {
+  const world = await ReplicaWorld.open([1, 2]);
+  const { log, topicIdBytes } = world.replica(2).partition;
+  const { scheduler, env } = simulatedEnv({ seed: 1 });
+  const sent: Uint8Array[] = [];
+  const link = new LeaderLink(nodeId(1), {
+    ...env,
+    background() {},
+    connect: () => ({ stream: () => ({ send: (bytes) => sent.push(bytes) > 0 }) }),
+    subscriber() {},
+  });
+  const partitions = Array.from({ length: 40_000 }, (_, partition) => ({
+    ...{ log, topicIdBytes, topicPartition: { partition } },
+    ...{ async whenWhole() {}, leaderIsSilent() {} },
+  }));
+  const received = async () => {
+    await scheduler.run(scheduler.nowMs + 100);
+    const requests = sent.splice(0).map((bytes) => replicateMethod.request.decode(bytes));
+    const count = (list) => requests.flatMap((request) => request[list]).length;
+    return { positions: count('positions'), progress: count('progress') };
+  };
+  for (const partition of partitions) link.follow(partition, 1);
+  expect(await received()).toEqual({ positions: 40_000, progress: 0 });
+  for (const partition of partitions) link.follow(partition, 2);
+  expect(await received()).toEqual({ positions: 40_000, progress: 40_000 });
 });

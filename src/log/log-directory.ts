@@ -88,6 +88,8 @@ export interface LogDirectoryOwner {
 
 /** The wall clock has jumped if it gained more than this between two checks of retention. */
 const CLOCK_TOLERANCE_MS = 60_000;
+/** Some milliseconds of work. A log with nothing to delete waits for no disk. */
+const RETAINED_PER_TURN = 1_000;
 /** How many logs save their indexes at a time before the marks are written. */
 const PREPARE_LIMIT = 2;
 /** How many logs are closed at a time. The disk does many fsyncs in the time of a few. */
@@ -590,7 +592,7 @@ export class LogDirectory {
   }
 
   async #applyRetention(): Promise<void> {
-    const { clock } = this.#ports;
+    const { clock, timers } = this.#ports;
     const now = { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() };
     const { wallMs, monotonicMs } = this.#lastRetention;
     const elapsed = { wallMs: now.wallMs - wallMs, monotonicMs: now.monotonicMs - monotonicMs };
@@ -600,7 +602,10 @@ export class LogDirectory {
       this.#reporter.warn(elapsed, 'the clock has jumped, nothing is deleted by time this once');
     }
     try {
-      for (const log of [...this.#logs.values()]) {
+      for (const [at, log] of [...this.#logs.values()].entries()) {
+        if ((at + 1) % RETAINED_PER_TURN === 0) {
+          await new Promise<void>((resolve) => timers.nextTurn(resolve));
+        }
         // The directory may have been closed meanwhile. A deleted log ignores the call.
         if (this.#isClosed) return;
         await log.applyRetention(hasJumped ? null : now.wallMs, this.#owner.highWatermark(log));

@@ -25,6 +25,8 @@ export interface ScrubberPorts {
 
 /** The first pass waits this long, as a broker has more urgent work after its start. */
 const FIRST_PASS_MS = 60_000;
+/** Some milliseconds of work. A log without segments waits for no disk. */
+const LOOKS_PER_TURN = 2_000;
 /** The size of one read, small enough not to delay other reads for long. */
 const CHUNK_BYTES = 256 * 1024;
 
@@ -99,8 +101,9 @@ export class Scrubber {
     // often.
     const first = logs.length === 0 ? 0 : this.#ports.clock.wallMs() % logs.length;
     let bytes = 0;
-    for (const log of [...logs.slice(first), ...logs.slice(0, first)]) {
-      for (const target of log.scrubTargets()) {
+    for (let at = 0; at < logs.length; at++) {
+      if ((at + 1) % LOOKS_PER_TURN === 0) await this.#pause(0);
+      for (const target of logs[(first + at) % logs.length]!.scrubTargets()) {
         if (this.#isStopped) return bytes;
         bytes += await this.#scrub(target);
       }

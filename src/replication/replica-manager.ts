@@ -406,16 +406,20 @@ export class ReplicaManager implements LookupState {
     });
   }
 
-  #addTopic(topic: TopicImage): void {
-    const config = this.#configOf(topic);
-    this.#backlog.add(topic.name, topic.partitions.keys(), (index) =>
-      this.#changePartition(topic, index, config),
-    );
+  /** A replica that is made in a later turn follows the metadata of that turn. */
+  #addTopic(added: TopicImage): void {
+    let image = this.#image;
+    let config = this.#configOf(added);
+    this.#backlog.add(added.name, added.partitions.keys(), (index) => {
+      const topic = this.#image.topics.get(added.topicId);
+      if (topic === undefined) return;
+      if (image !== this.#image) [image, config] = [this.#image, this.#configOf(topic)];
+      this.#changePartition(topic, index, config);
+    });
   }
 
   /** @param partitions those that have changed; missing if the settings have, for all of them */
   #changeTopic(topic: TopicImage, partitions?: readonly number[]): void {
-    this.#backlog.finish(topic.name);
     const config = this.#configOf(topic);
     for (const index of partitions ?? topic.partitions.keys()) {
       if (partitions === undefined) this.partition(topic.name, index)?.log.updateConfig(config);

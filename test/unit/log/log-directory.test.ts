@@ -242,3 +242,21 @@ it('a stop that runs out of time keeps all records, and the next start rebuilds 
     expect(log.append(batch(1), epoch0, 'client')).toMatchObject({ duplicate: true });
   }
 });
+
+it('retention of many logs leaves turns of the event loop to others', async () => {
+  world = new LogWorld(3);
+  world.config = { ...world.config, retentionCheckIntervalMs: 10_000 };
+  await world.start();
+  for (let partition = 0; partition < 2_500; partition++) {
+    world.directory.openLog({ topic: 'orders', partition }, orders, world.topicConfig);
+  }
+  let visited = 0;
+  let visitedInOneTurn = 0;
+  world.highWatermark = () => {
+    if (visited++ === 0) world.env.timers.nextTurn(() => (visitedInOneTurn = visited));
+    return 0;
+  };
+  await world.settle(11_000);
+  expect(visited).toBe(2_500);
+  expect(visitedInOneTurn).toBeLessThan(2_000);
+});

@@ -162,3 +162,15 @@ test('a leader that hears neither controller nor followers releases its producer
   await world.logs.settle(2_100);
   expect(told).toEqual(['producer NOT_LEADER_OR_FOLLOWER']);
 });
+
+test('replicas of a large topic that are made in later turns get the roles of those turns', async () => {
+  const world = await ManagerWorld.open();
+  world.start();
+  world.metadata.topic('t', [3, 1], ...Array.from({ length: 2_000 }, () => [1, 2]), [3, 1]);
+  world.follow();
+  world.metadata.fence(3);
+  world.follow();
+  expect(world.manager.partition('t', 2_000)).toBeUndefined();
+  await world.logs.settle(100);
+  expect([...world.manager.partitions()].filter(({ isLed }) => isLed)).toHaveLength(2_002);
+});

@@ -1,6 +1,7 @@
 import type { Random } from '../env/ports.ts';
 import { isActive, type MetadataImage, replayAll } from '../metadata/image.ts';
 import type { MetadataRecord, PartitionRecord } from '../metadata/metadata-records.ts';
+import { NO_NODES } from '../metadata/record-fields.ts';
 import { firstLeaderEpoch } from '../metadata/recovery-gaps.ts';
 import { assert } from '../model/assert.ts';
 import type { NodeId, TopicId } from '../model/ids.ts';
@@ -95,9 +96,9 @@ export function newPartitions(
       index: firstIndex + i,
       replicas,
       isr,
-      eligible: [],
-      adding: [],
-      removing: [],
+      eligible: NO_NODES,
+      adding: NO_NODES,
+      removing: NO_NODES,
       leader: isr[0]!,
       leaderEpoch,
       partitionEpoch: 0,

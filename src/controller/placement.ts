@@ -22,13 +22,18 @@ export interface PlacementRequest {
  * one, and there to the broker with the fewest replicas of this request. Equal brokers take turns,
  * so that the leaderships of a failed broker are spread over several others.
  */
-export function placeReplicas(request: PlacementRequest): NodeId[][] {
+export function placeReplicas(request: PlacementRequest): (readonly NodeId[])[] {
   const { partitionCount, replicationFactor, start } = request;
   const brokers = request.brokers.toSorted((a, b) => a.nodeId - b.nodeId);
   assert(replicationFactor <= brokers.length, 'there is a broker for every replica');
   const loads = new Map<PlacementBroker, number>(brokers.map((broker) => [broker, 0]));
   const placed: NodeId[][] = [];
+  const cycle = brokers.length * Math.max(1, brokers.length - 1);
   for (let partition = 0; partition < partitionCount; partition++) {
+    // Everything is as at the first partition, so the choices repeat from here on.
+    if (partition > 0 && partition % cycle === 0 && new Set(loads.values()).size === 1) {
+      return Array.from({ length: partitionCount }, (_, at) => placed[at % partition]!);
+    }
     const [leader, ...others] = rotated(brokers, start + partition);
     const round = Math.floor(partition / brokers.length);
     const replicas = [leader!];

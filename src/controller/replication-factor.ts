@@ -35,7 +35,7 @@ export function placePartitions(
   const active = [...image.brokers.values()]
     .filter(isActive)
     .toSorted((a, b) => a.nodeId - b.nodeId);
-  const place = (brokers: readonly PlacementBroker[], factor: number): NodeId[][] => {
+  const place = (brokers: readonly PlacementBroker[], factor: number) => {
     const start = Math.max(0, startOf(brokers));
     return placeReplicas({ brokers, partitionCount, replicationFactor: factor, start });
   };
@@ -49,7 +49,7 @@ export function placePartitions(
     const factor = Math.min(brokers.length, replicationFactor - placed[0]!.length);
     if (factor === 0) continue;
     const more = place(brokers, factor);
-    placed = placed.map((replicas, at) => [...replicas, ...more[at]!]);
+    placed = placed.map((replicas, at) => replicas.concat(more[at]!));
   }
   return placed;
 }

@@ -111,6 +111,10 @@ export const levelOf = (record: MetadataRecord): number => {
 export const isRegistration = (bytes: Uint8Array): boolean =>
   bytes[0] === 0 && bytes[1] === typeNumbers['register-broker'];
 
+/** Records are views of a shared buffer. To allocate one for each takes longer than to encode it. */
+const SHARED_BYTES = 16 * 1024;
+let shared = new ByteWriter(SHARED_BYTES);
+
 /**
  * The bytes of a record, big-endian:
  *
@@ -145,7 +149,9 @@ export const isRegistration = (bytes: Uint8Array): boolean =>
  *     state: 0 fenced, 1 unfenced, 2 shutting down
  */
 export function encodeMetadataRecord(record: MetadataRecord): Uint8Array {
-  const out = new ByteWriter(96);
+  if (shared.length > SHARED_BYTES / 2) shared = new ByteWriter(SHARED_BYTES);
+  const out = shared;
+  const start = out.length;
   out.int16(typeNumbers[record.type]);
   out.int16(versionOf(record));
   switch (record.type) {
@@ -203,7 +209,7 @@ export function encodeMetadataRecord(record: MetadataRecord): Uint8Array {
     default:
       unreachable(record);
   }
-  return out.toBytes();
+  return out.memory.subarray(start, out.length);
 }
 
 /**

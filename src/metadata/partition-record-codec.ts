@@ -6,7 +6,7 @@ import type {
   PartitionRecord,
   ReplicaAssignment,
 } from './metadata-records.ts';
-import { NONE, readCount, readNodes, readTopicId, writeNodes } from './record-fields.ts';
+import { NO_NODES, NONE, readCount, readNodes, readTopicId, writeNodes } from './record-fields.ts';
 
 /**
  * The fields of `partition` and `partition-change` records; `metadata-record-codec.ts` lists them.
@@ -43,9 +43,9 @@ export function readPartition(reader: ByteReader, version: number): PartitionRec
     leader,
     leaderEpoch,
     partitionEpoch,
-    eligible: version === 1 ? [] : readNodes(reader),
-    adding: version === 1 ? [] : readNodes(reader),
-    removing: version === 1 ? [] : readNodes(reader),
+    eligible: version === 1 ? NO_NODES : readNodes(reader),
+    adding: version === 1 ? NO_NODES : readNodes(reader),
+    removing: version === 1 ? NO_NODES : readNodes(reader),
   };
   if (!isr.every((node) => replicas.includes(node))) {
     throw new CorruptError('a partition has in-sync replicas that are not its replicas');
@@ -78,7 +78,7 @@ export function readPartitionChange(reader: ByteReader, version: number): Partit
     leader,
     leaderEpoch,
     partitionEpoch,
-    eligible: version === 1 ? [] : readNodes(reader),
+    eligible: version === 1 ? NO_NODES : readNodes(reader),
     ...(version === 1 ? {} : readAssignment(reader)),
   };
   checkVersion(version, partitionChangeVersion(record));

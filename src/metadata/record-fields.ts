@@ -53,11 +53,23 @@ export function writeNodes(out: ByteWriter, nodes: readonly NodeId[]): void {
   for (const node of nodes) out.int32(node);
 }
 
-export function readNodes(reader: ByteReader): NodeId[] {
+export const NO_NODES: readonly NodeId[] = [];
+
+/** Lists that were read lately, by a hash. A cluster has few different ones, so its partitions share them. */
+const knownLists = new Array<readonly NodeId[]>(1024).fill(NO_NODES);
+
+export function readNodes(reader: ByteReader): readonly NodeId[] {
   const count = reader.count(reader.int32(), 4);
-  const nodes: NodeId[] = [];
-  for (let i = 0; i < count; i++) nodes.push(nodeId(readCount(reader)));
+  const nodes = new Array<NodeId>(count);
+  let slot = count;
+  for (let i = 0; i < count; i++) {
+    nodes[i] = nodeId(readCount(reader));
+    slot = (31 * slot + nodes[i]!) % knownLists.length;
+  }
+  const known = knownLists[slot]!;
+  if (known.length === count && known.every((node, i) => node === nodes[i])) return known;
   if (new Set(nodes).size < count) throw new CorruptError('a list of nodes names one twice');
+  knownLists[slot] = nodes;
   return nodes;
 }
 

@@ -4,7 +4,7 @@ import { type Entry, entryBytes, type SnapshotMeta } from '../raft/entry.ts';
 
 /** The most that is applied in one turn of the event loop, which takes some milliseconds. */
 const TURN_ENTRIES = 500;
-const TURN_BYTES = 1024 * 1024;
+const TURN_BYTES = 64 * 1024;
 
 /** The state machine that entries are applied to. */
 interface Target {

@@ -20,6 +20,8 @@ export interface DecodedSnapshot extends QuorumSnapshot {
 /** A chunk ends when it has this many bytes of records. */
 const CHUNK_BYTES = 256 * 1024;
 const CRC_BYTES = 4;
+/** Everything before the first record. */
+const HEADER_BYTES = 24;
 
 /** One value of the store that holds a part of a snapshot. */
 interface Chunk {
@@ -41,7 +43,7 @@ export function encodeSnapshot(snapshot: QuorumSnapshot): Uint8Array[] {
   const { lastIndex, epoch } = snapshot;
   const parts = splitRecords(snapshot.records);
   return parts.map((records, number) => {
-    const out = new ByteWriter(1024);
+    const out = new ByteWriter(records.reduce((sum, { length }) => sum + 4 + length, HEADER_BYTES));
     out.int32(0);
     out.int64(lastIndex);
     out.int32(epoch);

@@ -55,7 +55,7 @@ test('many entries leave turns to others', () => {
 
 test('large entries count by their bytes', () => {
   const { queue, told } = queueWith();
-  const large = run(1, 3).map((entry) => ({ ...entry, bytes: new Uint8Array(700 * 1024) }));
+  const large = run(1, 3).map((entry) => ({ ...entry, bytes: new Uint8Array(44 * 1024) }));
   queue.add(large as Entry[]);
   expect(told).toEqual(['1-2', '=2']);
 });

@@ -18,11 +18,13 @@ export interface IsrRequest {
  * Each change succeeds or fails on its own. A change that keeps the same replicas still raises the
  * partition epoch, so that earlier requests become invalid.
  *
+ * @param leaving brokers that are being fenced; they must not return to the sets that they have left
  * @throws ApiError STALE_BROKER_EPOCH if the broker has registered again since
  */
 export function changeIsr(
   image: MetadataImage,
   { nodeId, brokerEpoch, changes }: IsrRequest,
+  leaving: ReadonlySet<NodeId> = new Set(),
 ): WriteResult<MetadataRecord, readonly ErrorRow[]> {
   if (image.brokers.get(nodeId)?.brokerEpoch !== brokerEpoch) {
     throw new ApiError(
@@ -32,7 +34,7 @@ export function changeIsr(
   }
   const records: MetadataRecord[] = [];
   const response = changes.map((change) => {
-    const decided = decide(image, nodeId, change);
+    const decided = decide(image, nodeId, change, leaving);
     if ('code' in decided) return decided;
     records.push(decided);
     return Errors.NONE;
@@ -44,6 +46,7 @@ function decide(
   image: MetadataImage,
   leader: NodeId,
   { topicId, partition: index, partitionEpoch, followers }: IsrChange,
+  leaving: ReadonlySet<NodeId>,
 ): PartitionChangeRecord | ErrorRow {
   const topic = image.topics.get(topicId);
   const partition = topic?.partitions[index];
@@ -61,6 +64,7 @@ function decide(
       broker?.brokerEpoch === brokerEpoch ||
       (brokerEpoch === NO_BROKER_EPOCH && isr.includes(nodeId));
     if (!isActive(broker) || !isSame) return Errors.INELIGIBLE_REPLICA;
+    if (leaving.has(nodeId) && !isr.includes(nodeId)) return Errors.INELIGIBLE_REPLICA;
   }
   const wanted = replicas.filter(
     (node) => node === leader || followers.some(({ nodeId }) => nodeId === node),

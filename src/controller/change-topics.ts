@@ -124,7 +124,8 @@ export function alterTopicConfigs(
       .filter(([key, value]) => (configs.get(key) ?? null) !== value)
       .map(([key, value]) => ({ type: 'topic-config', topicId, key, value }));
   });
-  followMinimum(plan);
+  const changed = results.filter(({ error }) => error === undefined);
+  followMinimum(plan, { topics: changed.map(({ name }) => topicByName(plan.image, name)!) });
   return results;
 }
 

@@ -285,7 +285,8 @@ export const operations: { readonly [Name in OperationName]: OperationOf<Control
     },
     // The controller refuses a repeated change, and that answer would hide the result of the first.
     isRepeatable: never,
-    run: ({ controller }, request) => controller.write((image) => changeIsr(image, request)),
+    run: ({ controller }, request) =>
+      controller.write((image) => changeIsr(image, request, controller.leaving)),
   },
   handOver: {
     request: {

@@ -11,7 +11,7 @@ import { type AdoptedLogs, adoptLogs } from './adopt-logs.ts';
 import { ChangePlan, type DecisionContext } from './change-plan.ts';
 import type { ControllerConfig } from './controller-config.ts';
 import { electPreferred } from './elect-leaders.ts';
-import { fenceBrokers } from './fence-brokers.ts';
+import { fenceStep } from './fence-brokers.ts';
 import { FlapDamping } from './flap-damping.ts';
 import { LeaderBalancer } from './leader-balancer.ts';
 import { type ClusterIdentity, MetadataReplica } from './metadata-replica.ts';
@@ -21,6 +21,8 @@ import { keepTopicDefaults } from './topic-defaults.ts';
 
 /** The most partitions that return to their preferred leader in one step. */
 const BALANCED_AT_A_TIME = 1_000;
+/** The most partitions that a silent broker leaves in one step: every node carries out a step in one turn. */
+const RESIGNED_AT_A_TIME = 2_000;
 
 /** The log of the metadata. */
 export interface MetadataLog extends ShardLog {
@@ -45,6 +47,7 @@ export class Controller {
   readonly #log: MetadataLog;
   readonly #topicDefaults: ReadonlyMap<string, string>;
   #sessions: SessionKeeper | undefined;
+  readonly #leaving = new Set<NodeId>();
   /** This node's copy of the metadata. */
   readonly replica: MetadataReplica;
 
@@ -146,8 +149,27 @@ export class Controller {
     if (this.image.brokers.get(nodeId)?.peerAddress === address) this.#sessions?.gone(nodeId);
   }
 
-  fenceBrokers(ids: readonly NodeId[]): Promise<NodeId[]> {
-    return this.write((image) => fenceBrokers(image, ids));
+  /**
+   * Fences brokers, and returns those that were in service. Many partitions take several steps, and a
+   * broker that is heard from meanwhile stays in service.
+   */
+  async fenceBrokers(ids: readonly NodeId[]): Promise<NodeId[]> {
+    const step = (silent: readonly NodeId[]) =>
+      this.write((image) => fenceStep(image, silent, RESIGNED_AT_A_TIME));
+    const own = ids.filter((id) => !this.#leaving.has(id));
+    for (const id of own) this.#leaving.add(id);
+    try {
+      let fenced = await step(own);
+      while (fenced === null) fenced = await step(own.filter((id) => !this.#sessions?.isAlive(id)));
+      return fenced;
+    } finally {
+      for (const id of own) this.#leaving.delete(id);
+    }
+  }
+
+  /** The brokers that are being fenced. */
+  get leaving(): ReadonlySet<NodeId> {
+    return this.#leaving;
   }
 
   /** Writes this node's defaults for topics into the metadata. */

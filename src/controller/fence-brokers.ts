@@ -1,8 +1,8 @@
 import type { WriteResult } from '../coordinator/coordinator-runtime.ts';
-import type { BrokerImage, MetadataImage } from '../metadata/image.ts';
+import { type BrokerImage, isActive, type MetadataImage } from '../metadata/image.ts';
 import type { BrokerState, MetadataRecord } from '../metadata/metadata-records.ts';
 import type { NodeId } from '../model/ids.ts';
-import { resignLeaderships, takeLeaderships } from './partition-changes.ts';
+import { resignLeaderships, resignSome, takeLeaderships } from './partition-changes.ts';
 
 /**
  * Fences silent brokers and moves their leaderships. Brokers that are unknown or already fenced are
@@ -18,6 +18,20 @@ export function fenceBrokers(
     records: recordsOfState(image, unfenced, 'fenced'),
     response: unfenced.map(({ nodeId }) => nodeId),
   };
+}
+
+/**
+ * One step of `fenceBrokers`. While `limit` or more partitions can do without these brokers, it
+ * changes only so many, and the response is null. The brokers are fenced by the last step.
+ */
+export function fenceStep(
+  image: MetadataImage,
+  ids: readonly NodeId[],
+  limit: number,
+): WriteResult<MetadataRecord, NodeId[] | null> {
+  const gone = new Set(ids.filter((id) => isActive(image.brokers.get(id))));
+  const records = resignSome(image, gone, limit);
+  return records.length === limit ? { records, response: null } : fenceBrokers(image, ids);
 }
 
 /**

@@ -109,6 +109,23 @@ export function resignLeaderships(
   );
 }
 
+/**
+ * The first `limit` changes of `resignLeaderships` that leave their partition with a leader. Each is
+ * valid while those brokers are still in service, also if they are never fenced.
+ */
+export function resignSome(
+  image: MetadataImage,
+  gone: ReadonlySet<NodeId>,
+  limit: number,
+): PartitionChangeRecord[] {
+  const hasLost = (): boolean => false;
+  const wanted = (_: TopicImage, partition: PartitionImage): WantedLeadership | undefined => {
+    const leadership = withoutNodes(image, partition, gone, hasLost);
+    return leadership?.leader === null ? undefined : leadership;
+  };
+  return changeEach(image, wanted, { limit });
+}
+
 /** Handles damaged replicas on a broker. Another replica leads if it has every safe record. */
 export function giveUpReplicas(
   image: MetadataImage,
@@ -182,24 +199,31 @@ function elected(
   return { isr: leader === null ? isr : [leader], leader, lost };
 }
 
+export interface ChangeScope {
+  /** Missing for all topics. */
+  readonly topics?: Iterable<TopicImage>;
+  /** The most changes. */
+  readonly limit?: number;
+}
+
 /**
- * Changes partitions of all topics. Looking at all of them is cheap compared with the changes: it
- * takes 10 to 30 ms for 100,000 partitions, while writing and replaying changes of a third of them
- * takes 100 to 150 ms more.
+ * Changes partitions of many topics. Looking at them is cheap compared with the changes, which every
+ * node replays and carries out.
  *
  * @param wanted returns the new state of a partition, or undefined to leave it alone
  */
 export function changeEach(
   image: MetadataImage,
   wanted: (topic: TopicImage, partition: PartitionImage) => WantedLeadership | undefined,
+  { topics = image.topics.values(), limit }: ChangeScope = {},
 ): PartitionChangeRecord[] {
   const records: PartitionChangeRecord[] = [];
-  for (const topic of image.topics.values()) {
-    for (const [index, partition] of topic.partitions.entries()) {
-      const leadership = wanted(topic, partition);
+  for (const topic of topics) {
+    for (let index = 0; index < topic.partitions.length; index++) {
+      const leadership = wanted(topic, topic.partitions[index]!);
       if (leadership === undefined) continue;
       const record = changePartition(image, topic, index, leadership);
-      if (record !== undefined) records.push(record);
+      if (record !== undefined && records.push(record) === limit) return records;
     }
   }
   return records;

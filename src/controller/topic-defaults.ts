@@ -1,7 +1,7 @@
 import { canReplicate } from '../metadata/image.ts';
 import type { MetadataRecord } from '../metadata/metadata-records.ts';
 import type { ChangePlan } from './change-plan.ts';
-import { changeEach } from './partition-changes.ts';
+import { type ChangeScope, changeEach } from './partition-changes.ts';
 
 /**
  * Writes the defaults for topics that all nodes must share into the metadata. They come from the
@@ -22,10 +22,13 @@ export function keepTopicDefaults(plan: ChangePlan, defaults: ReadonlyMap<string
  * may become safe that eligible replicas lack. Those replicas lose their eligibility in the same
  * log entry. Moves that waited for more in-sync replicas may end.
  */
-export function followMinimum(plan: ChangePlan): void {
+export function followMinimum(plan: ChangePlan, scope?: ChangeScope): void {
   plan.addConsequences(
-    changeEach(plan.image, (_, { isr, eligible, leader, adding, removing }) =>
-      eligible.length + adding.length + removing.length === 0 ? undefined : { isr, leader },
+    changeEach(
+      plan.image,
+      (_, { isr, eligible, leader, adding, removing }) =>
+        eligible.length + adding.length + removing.length === 0 ? undefined : { isr, leader },
+      scope,
     ),
   );
 }

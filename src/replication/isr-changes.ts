@@ -35,8 +35,8 @@ export interface IsrChangesParts {
   canJoin(nodeId: NodeId, brokerEpoch: BrokerEpoch): boolean;
 }
 
-/** Most changes of one request. */
-const CHANGES_MAX = 5_000;
+/** Most changes of one request. Every node carries them out in one turn. */
+const CHANGES_MAX = 2_000;
 const BETWEEN_ATTEMPTS: Backoff = { firstMs: 20, mostMs: 500 };
 
 interface Asked {

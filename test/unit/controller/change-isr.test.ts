@@ -11,6 +11,7 @@ function leading() {
   cluster.topic('t', [1, 2, 3]);
   const partition = () => [...cluster.image.topics.values()][0].partitions[0];
   const epochOf = (id) => cluster.broker(id).brokerEpoch;
+  const leaving = new Set();
   const ask = (followers, more = {}, broker = {}) => {
     const [topicId] = cluster.image.topics.keys();
     const { leaderEpoch, partitionEpoch } = partition();
@@ -20,9 +21,9 @@ function leading() {
     const change = { topicId, partition: 0, leaderEpoch, partitionEpoch, followers: members };
     const request = { nodeId: nodeId(1), brokerEpoch: epochOf(1), ...broker };
     const changes = [{ ...change, ...more }];
-    return cluster.decide((image) => changeIsr(image, { ...request, changes }))[0].name;
+    return cluster.decide((image) => changeIsr(image, { ...request, changes }, leaving))[0].name;
   };
-  return { cluster, partition, epochOf, ask };
+  return { cluster, partition, epochOf, ask, leaving };
 }
 
 test('a leader takes followers out of the in-sync set and in again', () => {
@@ -82,4 +83,10 @@ test('a broker that holds no replica cannot be in sync', () => {
   const { cluster, ask } = leading();
   cluster.register(4, 'i');
   expect(ask([2, 4])).toBe('INVALID_REQUEST');
+});
+
+test('a broker that is being fenced may stay in the set, but not return to it', () => {
+  const { ask, leaving } = leading();
+  leaving.add(3);
+  expect([ask([3]), ask([2]), ask([2, 3])]).toEqual(['NONE', 'NONE', 'INELIGIBLE_REPLICA']);
 });

@@ -1,9 +1,10 @@
 import { expect, test } from 'vitest';
 import { changedTopics } from '../../../src/metadata/image-delta.ts';
 import { Errors } from '../../../src/model/errors.ts';
+import { simulatedEnv } from '../../simulation/env/simulated-env.ts';
 import { registrationOf } from '../../support/broker-registration.ts';
 import { ControllerCluster } from '../../support/controller-cluster.ts';
-import { newTopic, started, told } from './started-controller.ts';
+import { newTopic, register, started, told } from './started-controller.ts';
 
 test('a request that is only checked answers alike and changes nothing', async () => {
   const { controller } = await started();
@@ -131,4 +132,23 @@ test('a leader that nobody hears refuses nothing: somebody else may have made wh
     expect(status).toBe('rejected');
     expect(outcome).toMatchObject({ reason: { row: Errors.NOT_CONTROLLER } });
   }
+});
+
+test.for([
+  ['stays silent', [2_000, 2_000, 500], 'fenced'],
+  ['is heard from meanwhile', [2_000, 2_000], 'unfenced'],
+])('a broker with many partitions leaves them in steps: it %s', async ([, expected, state]) => {
+  const { controller } = await started(3);
+  controller.keepSessions(simulatedEnv({ seed: 1 }).env);
+  await controller.createTopics([newTopic('t', { partitionCount: 4_500 })]);
+  const steps: number[] = [];
+  controller.onImage((before, after) => {
+    steps.push(...changedTopics(before, after).map(({ partitions }) => partitions.length));
+  });
+  const fencing = Promise.all([controller.fenceBrokers([2]), controller.fenceBrokers([2])]);
+  if (state === 'unfenced') await register(controller, 2, 'first 2');
+  await fencing;
+  expect(steps).toEqual(expected);
+  expect(controller.image.brokers.get(2).state).toBe(state);
+  expect(controller.leaving.size).toBe(0);
 });

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { fenceStep } from '../../../src/controller/fence-brokers.ts';
 import { ClusterMetadata } from '../../support/cluster-metadata.ts';
 
 function threeBrokers(): ClusterMetadata {
@@ -34,4 +35,17 @@ test('who is unknown, or fenced already, is passed over', () => {
   expect(cluster.fence(2, 9)).toEqual([]);
   expect(cluster.fence()).toEqual([]);
   expect(cluster.image).toBe(image);
+});
+
+test('steps come to what one entry does, and only the last leaves a partition without a leader', () => {
+  const [whole, stepped] = [threeBrokers(), threeBrokers()];
+  const partitions = [[1], [1, 2], [2, 1, 3], [1, 3, 2], [2, 3], [3, 1], [1, 2, 3]];
+  for (const cluster of [whole, stepped]) cluster.topic('t', ...partitions);
+  whole.fence(1);
+  const step = () => stepped.decide((image) => fenceStep(image, [1], 2));
+  expect([step(), step()]).toEqual([null, null]);
+  expect(stepped.broker(1).state).toBe('unfenced');
+  expect(stepped.leaders).toEqual(['1@0', '2@1', '2@0', '3@1', '2@0', '3@0', '1@0']);
+  expect(step()).toEqual([1]);
+  expect([...stepped.image.topics.values()]).toEqual([...whole.image.topics.values()]);
 });

@@ -19,6 +19,8 @@ const wires = { ...loopback, host: (id: number) => `127.0.22.${id}` };
 interface Pauses {
   readonly seconds: number;
   readonly longestMs: number;
+  /** The longest pause less the time in which the main thread waited for a core. */
+  readonly longestOwnMs: number;
   /** The most CPU time that a main thread spent in one pause. */
   readonly mostCpuMs: number;
   readonly slowestAckMs: number;
@@ -43,17 +45,19 @@ export async function runPauses(
   }
   const entry = revision === undefined ? ENTRY : buildRevision(folder, revision);
   console.log(
-    '| load | takes, s | longest pause, ms | most CPU in a pause, ms | slowest acknowledgement, ms | leader moves |',
+    '| load | takes, s | longest pause, ms | without waits for a core, ms | most CPU in a pause, ms | slowest acknowledgement, ms | leader moves |',
   );
-  console.log('| --- | --- | --- | --- | --- | --- |');
+  console.log('| --- | --- | --- | --- | --- | --- | --- |');
   let isMet = true;
   for (const name of names.length > 0 ? names : Object.keys(pauseLoads)) {
     const own = join(folder, name);
     mkdirSync(own);
     const { seconds, ...rest } = await measure(pauseLoads[name]!, own, entry);
     rmSync(own, { recursive: true });
-    const { longestMs, mostCpuMs, slowestAckMs, leaderMoves } = rest;
-    const cells = [longestMs, mostCpuMs, slowestAckMs, leaderMoves].map((each) => each.toFixed(0));
+    const { longestMs, longestOwnMs, mostCpuMs, slowestAckMs, leaderMoves } = rest;
+    const cells = [longestMs, longestOwnMs, mostCpuMs, slowestAckMs, leaderMoves].map((each) =>
+      each.toFixed(0),
+    );
     console.log(`| ${[name, seconds.toFixed(1), ...cells].join(' | ')} |`);
     isMet &&= longestMs <= AIM_MS && leaderMoves === 0;
   }
@@ -96,11 +100,12 @@ async function measure(load: PauseLoad, folder: string, entry: string): Promise<
   await sleep(CALM_MS);
   const pauses = readFileSync(file, 'utf8')
     .split('\n')
-    .map((line) => line.split(' ').map(Number) as [number, number, number])
+    .map((line) => line.split(' ').map(Number) as [number, number, number, number])
     .filter(([endMs]) => endMs >= fromUs / 1_000);
   return {
     seconds,
     longestMs: Math.max(0, ...pauses.map(([, ms]) => ms)),
+    longestOwnMs: Math.max(0, ...pauses.map(([, ms, , queuedMs]) => ms - queuedMs)),
     mostCpuMs: Math.max(0, ...pauses.map(([, , cpuMs]) => cpuMs)),
     slowestAckMs: await stopProducer(),
     leaderMoves: (await leaderEpochs(admin)) - epochsBefore,

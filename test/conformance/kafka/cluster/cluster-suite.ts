@@ -11,6 +11,7 @@ import { metric } from '../../../support/processes.ts';
 import { releasedProgram } from '../../../support/released-program.ts';
 import type { Suite } from '../../check.ts';
 import { execute } from '../../command.ts';
+import { pythonEnvironment } from '../../python-environment.ts';
 import { javaClassPath } from '../disk/java-programs.ts';
 import { kcat } from '../kcat.ts';
 import { groupChecks } from './group-checks.ts';
@@ -189,6 +190,26 @@ export const clusterSuite: Suite<Prepared> = {
         return execute(env['KCAT']!, ['-C', ...what, ...where], { env });
       };
       await readNearby(cluster, client, 'librdkafka-reads', consume, true);
+    },
+
+    'librdkafka 2.0 resets an offset that is out of range at a follower': async ({
+      cluster,
+      client,
+    }) => {
+      const folder = `${import.meta.dirname}/../librdkafka-2.0`;
+      const python = await pythonEnvironment('librdkafka-2.0', `${folder}/requirements.txt`);
+      const [admin, topic] = [client.admin(), 'out-of-range'];
+      await admin.createTopic({ name: topic, partitionCount: 1, replicationFactor: 3 });
+      const producer = client.producer({ value: 'string' });
+      for (const value of 'abcde') await producer.send({ topic, value });
+      await admin.deleteRecords([{ topic, partition: 0, beforeOffset: 3 }]);
+      const { leaderId } = (await admin.describeTopic(topic)).partitions[0]!;
+      const near = IDS.find((id) => id !== leaderId)!;
+      const place = [cluster.node(1).kafkaAddress, topic, `${near}`, rackOf(near)];
+      for (const offset of ['0', '1000']) {
+        const read = await execute(python, [`${folder}/out-of-range.py`, ...place, offset]);
+        strictEqual(read.trim(), '[3, 4]', `after a seek to ${offset}`);
+      }
     },
 
     ...groupChecks,

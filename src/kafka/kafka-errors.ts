@@ -1,4 +1,5 @@
 import { ApiError, type ErrorRow, Errors } from '../model/errors.ts';
+import { inKafkaWords } from './kafka-wording.ts';
 
 /** Codes from here on are Varve's own, which Kafka clients do not know. */
 const FIRST_OWN_CODE = 10_000;
@@ -17,7 +18,7 @@ export function codeOf(row: ErrorRow): number {
 
 /** The message beside the error code; null if there is no error. */
 export const textOf = (row: ErrorRow, detail: string = row.message): string | null =>
-  row === Errors.NONE ? null : detail.slice(0, MAX_TEXT);
+  row === Errors.NONE ? null : inKafkaWords(row, detail.slice(0, MAX_TEXT)).slice(0, MAX_TEXT);
 
 /** The error fields for one item of a request; undefined means success. */
 export const errorFields = (

@@ -94,14 +94,6 @@ const newTopicOf = (topic: Wanted): NewTopic => ({
 
 function answerOf(topic: CreatedTopic, { broker }: RequestContext): TopicAnswer {
   const { name, error, topicId, partitionCount, replicationFactor } = topic;
-  if (error?.row === Errors.TOPIC_ALREADY_EXISTS) {
-    // In Kafka's words, as scripts look for them in the output of kafka-topics.
-    return {
-      ...nothing,
-      name,
-      ...errorFields({ ...error, detail: `Topic '${name}' already exists.` }),
-    };
-  }
   if (error !== undefined) {
     return {
       ...nothing,

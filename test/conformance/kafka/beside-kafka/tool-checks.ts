@@ -40,6 +40,9 @@ const COMMANDS = [
   'kafka-topics --create --topic plain --replica-assignment 1',
   'kafka-topics --create --topic a/b',
   'kafka-topics --create --topic many --replication-factor 5',
+  'kafka-topics --create --topic many --replica-assignment 9',
+  'kafka-topics --create --topic a.b',
+  'kafka-topics --create --topic a_b',
   'kafka-topics --list --topic same|plain',
   'kafka-topics --describe --topic same',
   'kafka-topics --describe --topic none',
@@ -47,6 +50,7 @@ const COMMANDS = [
   'kafka-topics --describe --topic plain --at-min-isr-partitions',
   'kafka-topics --describe --topic plain --under-replicated-partitions',
   'kafka-topics --alter --topic same --partitions 2',
+  'kafka-topics --alter --topic same --partitions 1',
   'kafka-configs --describe --topic plain --all',
   'kafka-configs --describe --topic none',
   'kafka-configs --alter --topic none --add-config retention.ms=1',
@@ -68,11 +72,26 @@ const COMMANDS = [
   'kafka-topics --delete --topic same',
 ];
 
-/** What must be equal: all that a tool prints, or the class of its error. */
+/** The parts of Kafka's errors that say what is wrong. The rest says what would be right, which may differ. */
+const REASONS = [
+  /Topic '\w+' already exists\./,
+  /Topic name is invalid:/,
+  /Topic '\w+' collides with existing topic: \S+/,
+  /Unable to replicate .* because only/,
+  /The manual partition assignment .*/,
+  /Topic already has .*/,
+  /The topic \S+ (currently has|does not exist).*/,
+  /Unknown \w+ config name: \w+/,
+  /Invalid value \S+ for configuration \S+:/,
+  /Cannot update these configs dynamically: \S+\]/,
+];
+
+/** What must be equal: all that a tool prints, or the class and the reason of its error. */
 function essence({ code, output, complaints }: Finished): string {
   if (code !== 0) {
     const thrown = /errors\.\w+Exception|IllegalArgumentException/.exec(output + complaints)?.[0];
-    return `${code} ${thrown} ${/Topic '\w+' already exists/.exec(output) ?? ''}`;
+    const reasons = REASONS.flatMap((reason) => reason.exec(output + complaints)?.[0] ?? []);
+    return `${code} ${thrown} ${reasons}`;
   }
   return output.replace(/TopicId: \S+| synonyms=.*/g, '').replace(/^ {2}durability=.*\n/m, '');
 }
@@ -83,6 +102,7 @@ export const toolChecks: Suite<Prepared>['checks'] = {
       (await transcript(server, COMMANDS)).map((each, at) => `${COMMANDS[at]}\n${essence(each)}`);
     const [expected, found] = await Promise.all([said(kafka), said(varve)]);
     match(expected.join(), /segment\.jitter\.ms=0/);
+    for (const reason of REASONS) match(expected.join('\n'), reason);
     deepStrictEqual(found, expected);
   },
 

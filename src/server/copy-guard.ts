@@ -11,7 +11,11 @@ import {
 } from '../quorum/copy-check.ts';
 import type { Introduction } from '../quorum/forming.ts';
 
-/** Holds the index at which the metadata log ended when the node moved together with other voters. */
+/**
+ * Holds the index at which the metadata log ended when the node moved together with other voters. It is
+ * never removed, as a copy must keep away from the originals after a restart, too. It rules out only
+ * registrations up to that index, and never an address that is listed or that a peer announces.
+ */
 const MOVED_FILE = 'moved-at';
 const ASK_AGAIN_MS = 3_000;
 

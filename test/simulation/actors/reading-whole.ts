@@ -32,7 +32,7 @@ export async function readWhole(
     const after = await marksOf(scene, client, topic, partitionCount);
     const hasMoved = ({ start, end }: Marks, partition: number): boolean =>
       start !== after[partition]!.start || end !== after[partition]!.end;
-    if (before.some(hasMoved) || reads.some((read) => read.topic !== topic.key)) continue;
+    if (before.some(hasMoved) || isOfOlderTopic(reads, topic, after)) continue;
     for (const [partition, { start, end }] of after.entries()) {
       history.finalLogs.push({
         topic: topic.key,
@@ -45,6 +45,12 @@ export async function readWhole(
     }
     return;
   }
+}
+
+/** A node that is cut off still serves a deleted topic. An empty one shows only in that nothing is read. */
+function isOfOlderTopic(reads: Read[], topic: SimulatedTopic, marks: Marks[]): boolean {
+  if (reads.length > 0) return reads.some((read) => read.topic !== topic.key);
+  return topic.key !== topic.name && marks.some(({ start, end }) => end > start);
 }
 
 function noneIfOutOfRange(error: unknown): Read[] {

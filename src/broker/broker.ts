@@ -54,7 +54,7 @@ import { Departures } from './departures.ts';
 import { describeLogDirs, type LogDirDescription } from './describe-logs.ts';
 import { describeProducers, type ProducersAnswer } from './describe-producers.ts';
 import { describeReplicas, type ReplicasAnswer } from './describe-replicas.ts';
-import { askLogEnds, clusterEndOffsets } from './end-offsets.ts';
+import { askLogEnds, clusterEndOffsets, type OffsetRange } from './end-offsets.ts';
 import { FetchOnce, type FetchQuestion, type FetchTerms } from './fetch-once.ts';
 import { type FetchLimits, FetchSession, type FetchSink } from './fetch-session.ts';
 import type { GroupConfig } from './group-config.ts';
@@ -277,10 +277,11 @@ export class Broker {
     await this.#lifecycle?.leave(patienceMs);
   }
 
-  /** The high watermark of a partition that this broker leads; otherwise -1. */
-  endOffset({ topic, partition }: TopicPartition): number {
+  /** Undefined for a partition that this broker does not lead. */
+  offsetRange({ topic, partition }: TopicPartition): OffsetRange | undefined {
     const replica = this.#replicas.partition(topic, partition);
-    return replica?.isLed && replica.knowsSafeRecords ? replica.highWatermark : -1;
+    if (!replica?.isLed || !replica.knowsSafeRecords) return undefined;
+    return { start: replica.log.logStartOffset, end: replica.highWatermark };
   }
 
   /** Where the logs of this broker end; nothing while it is out of service. */

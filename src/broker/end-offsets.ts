@@ -10,7 +10,7 @@ const messageType = protoTypes('varve/internal/v1/offsets.proto', 'varve.interna
 /** The call by which a broker asks a leader where its partitions end. */
 export const listEndOffsets: Method<
   { readonly partitions: readonly TopicPartition[] },
-  { readonly offsets: readonly number[] }
+  { readonly offsets: readonly number[]; readonly startOffsets: readonly number[] }
 > = {
   path: '/varve.internal.v1.OffsetService/ListEndOffsets',
   request: reflectedRequestCodec(() => messageType('ListEndOffsetsRequest')),
@@ -30,36 +30,44 @@ export const listLogEnds: Method<
 const TIMEOUT_MS = 5_000;
 const PARTITIONS_A_CALL = 1_000;
 
+/** The first offset that a partition keeps, and its high watermark. */
+export interface OffsetRange {
+  readonly start: number;
+  readonly end: number;
+}
+
 /** The broker that asks. */
 export interface EndOffsetAsker {
   readonly nodeId: NodeId;
   readonly image: MetadataImage;
-  /** The high watermark of a partition that this broker leads; otherwise -1. */
-  endOffset(partition: TopicPartition): number;
+  /** Undefined for a partition that this broker does not lead. */
+  offsetRange(partition: TopicPartition): OffsetRange | undefined;
 }
 
-/** The high watermarks of partitions anywhere in the cluster, by partition name. Leaves out those that no leader tells. */
+/** The offsets of partitions anywhere in the cluster, by partition name. Leaves out those that no leader tells. */
 export async function clusterEndOffsets(
   broker: EndOffsetAsker,
   connect: (nodeId: NodeId) => Channel | undefined,
   partitions: Iterable<TopicPartition>,
-): Promise<ReadonlyMap<string, number>> {
+): Promise<ReadonlyMap<string, OffsetRange>> {
   const byLeader = Map.groupBy(
     partitions,
     ({ topic, partition }) =>
       topicByName(broker.image, topic)?.partitions[partition]?.leader ?? null,
   );
-  const ends = new Map<string, number>();
+  const ends = new Map<string, OffsetRange>();
   await Promise.all(
     [...byLeader].map(async ([leader, led]) => {
       if (leader === null) return;
-      const offsets =
+      const ranges =
         leader === broker.nodeId
-          ? led.map((each) => broker.endOffset(each))
-          : await ask(connect(leader), listEndOffsets, led, (answer) => answer.offsets);
+          ? led.map((each) => broker.offsetRange(each))
+          : await ask(connect(leader), listEndOffsets, led, ({ offsets, startOffsets }) =>
+              offsets.map((end, at) => ({ start: startOffsets[at] ?? 0, end })),
+            );
       for (const [at, partition] of led.entries()) {
-        const offset = offsets[at] ?? -1;
-        if (offset >= 0) ends.set(partitionName(partition), offset);
+        const range = ranges[at];
+        if (range !== undefined && range.end >= 0) ends.set(partitionName(partition), range);
       }
     }),
   );

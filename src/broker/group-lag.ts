@@ -2,6 +2,7 @@ import type { GroupState, PartitionOffset } from '../group/group-state.ts';
 import { isCurrent } from '../group/offset-rules.ts';
 import type { MetadataImage } from '../metadata/image.ts';
 import type { TopicPartition } from '../model/ids.ts';
+import type { OffsetRange } from './end-offsets.ts';
 
 /** How many records of a partition follow the offset that a group has committed. */
 export interface GroupLag extends TopicPartition {
@@ -11,8 +12,8 @@ export interface GroupLag extends TopicPartition {
 
 export interface GroupLagParts {
   image(): MetadataImage;
-  /** High watermarks by partition name. One is missing if its leader does not answer. */
-  endOffsets(partitions: Iterable<TopicPartition>): Promise<ReadonlyMap<string, number>>;
+  /** By partition name. One is missing if its leader does not answer. */
+  endOffsets(partitions: Iterable<TopicPartition>): Promise<ReadonlyMap<string, OffsetRange>>;
   /** Lets other work run. */
   nextTurn(): Promise<void>;
 }
@@ -36,9 +37,9 @@ export async function largestLags(
     threshold = largest[limit - 1]?.lag ?? -1;
   };
   await visitOffsets(shards, parts, (groupId, name, committed) => {
-    const end = ends.get(name);
-    if (end === undefined) return;
-    const lag = Math.max(0, end - committed.offset);
+    const range = ends.get(name);
+    if (range === undefined) return;
+    const lag = Math.max(0, range.end - Math.max(range.start, committed.offset));
     if (lag <= threshold || !isCurrent(parts.image(), committed)) return;
     largest.push({ groupId, ...committed.partition, lag });
     if (largest.length >= 2 * limit) keepLargest();

@@ -175,9 +175,13 @@ export class PeerDoor {
     const table = new HandlerTable(onRefused);
     serveController(table, node);
     serveReplicas(table, () => broker()?.replicaNetwork);
-    table.onCall(listEndOffsets, async ({ partitions }) => ({
-      offsets: partitions.map((each) => broker()?.endOffset(each) ?? -1),
-    }));
+    table.onCall(listEndOffsets, async ({ partitions }) => {
+      const ranges = partitions.map((each) => broker()?.offsetRange(each));
+      return {
+        offsets: ranges.map((range) => range?.end ?? -1),
+        startOffsets: ranges.map((range) => range?.start ?? -1),
+      };
+    });
     table.onCall(listLogEnds, async ({ partitions }) => ({
       ends: broker()?.logEnds(partitions) ?? [],
     }));

@@ -20,9 +20,14 @@ function ask(count, unary) {
 test('more partitions than fit into a request are asked for in parts', async () => {
   const ends = await ask(10_001, async (_, bytes) => {
     const { partitions } = listEndOffsets.request.decode(bytes);
-    return listEndOffsets.response.encode({ offsets: partitions.map((each) => each.partition) });
+    return listEndOffsets.response.encode({
+      offsets: partitions.map((each) => each.partition),
+      startOffsets: [],
+    });
   });
-  expect([...ends.values()]).toEqual(Array.from({ length: 10_001 }, (_, at) => at));
+  expect([...ends.values()]).toEqual(
+    Array.from({ length: 10_001 }, (_, end) => ({ start: 0, end })),
+  );
 });
 
 test('an older leader that lacks the call is no error', async () => {

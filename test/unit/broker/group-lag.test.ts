@@ -54,3 +54,15 @@ test('a dead leader hides only the lag of its own partitions', async () => {
   cluster.crash((coordinator % 3) + 1);
   expect(await lags()).toHaveLength(2);
 });
+
+test('records that are deleted do not count', async () => {
+  const { cluster, admin, commit, lags } = await measuredCluster();
+  await commit('g', 1, 1, 1);
+  const cuts = [0, 1, 2].map((partition) => ({
+    topic: 't',
+    partition,
+    beforeOffset: 4 + partition,
+  }));
+  await cluster.run(admin.deleteRecords(cuts));
+  expect(await lags()).toEqual(['g0=6', 'g1=5', 'g2=4']);
+});

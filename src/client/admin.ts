@@ -30,7 +30,7 @@ import {
   type ResetOffset,
 } from './group-admin.ts';
 import type { LeaderCalls, Waited } from './leader-calls.ts';
-import { onlyKnown, topicName, type UnknownOptions } from './options.ts';
+import { onlyKnown, topicName, type UnknownOptions, wholeNumber } from './options.ts';
 
 /** A topic to make; what is not given is the broker's default. */
 export interface TopicSpec {
@@ -344,6 +344,9 @@ export class Admin {
     options: CallOptions = {},
   ): Promise<Outcome<TopicPartition & { readonly logStartOffset: number }>[]> {
     this.#check('deleteRecords', options);
+    // The wire would make 0 of a missing one, and nothing would be deleted.
+    for (const { beforeOffset } of partitions)
+      if (beforeOffset === undefined) wholeNumber('`beforeOffset`', beforeOffset, { min: -1 });
     const answers = await this.#callLeaders(
       adminMethods.deleteRecords,
       partitions,

@@ -23,7 +23,7 @@ export class GroupCommits {
 
   /** Resolves when what counts as processed now is stored, for all partitions that the member still has. */
   store(): Promise<void> {
-    this.#next ??= this.#inTurn(() => {
+    this.#next ??= this.inTurn(() => {
       this.#next = undefined;
       return this.#store(this.#held(), this.#send).catch((error: unknown) => {
         if (!this.#learnLimit(error)) throw error;
@@ -35,7 +35,7 @@ export class GroupCommits {
 
   /** Gives the last offsets of these partitions to `leave`, also if none has changed. */
   storeLast(partitions: readonly HeldPartition[], leave: Send): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.inTurn(async () => {
       let hasLeft = false;
       await this.#store(partitions, (commits) => {
         hasLeft = true;
@@ -45,7 +45,8 @@ export class GroupCommits {
     });
   }
 
-  #inTurn(commit: () => Promise<void>): Promise<void> {
+  /** Runs after the commits that were asked for before. */
+  inTurn<T>(commit: () => Promise<T>): Promise<T> {
     const result = this.#last.then(commit);
     this.#last = result.catch(() => {});
     return result;

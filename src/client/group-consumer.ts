@@ -144,6 +144,11 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
    */
   async commit(record?: RecordPlace): Promise<void> {
     if (record === undefined) return await this.#driver.commits.store();
+    const givenBack = this.#driver.state.givenBack(record);
+    if (givenBack !== undefined) {
+      this.#driver.state.approveThrough(givenBack, offsetOf(record));
+      if (await this.#driver.commitLate(givenBack)) return;
+    }
     const held = this.#heldOf(record);
     if (held === undefined || held.isLost) throw lostError(record);
     this.#driver.state.approveThrough(held, offsetOf(record));

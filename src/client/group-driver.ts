@@ -11,11 +11,15 @@ import type { GroupConsumerOptions, GroupSettings } from './group-options.ts';
 import { GroupSession } from './group-session.ts';
 import { type GroupParts, GroupStart } from './group-start.ts';
 import type { HeldPartition } from './held-partition.ts';
+import { commitLate } from './late-commit.ts';
 import { MemberState, type Step } from './member-state.ts';
 import type { Serialization } from './serializer.ts';
 
 type Options = GroupConsumerOptions<Serialization, Serialization>;
 type Hook = Options['onAssigned'];
+
+/** After the signal of `close`, so long is left for `onRevoked` and the last commit. */
+const LAST_STEPS_MS = 2_000;
 
 /** A way of reading: a loop, or `run`. A member has one at a time. */
 export interface View {
@@ -42,12 +46,15 @@ export class GroupDriver {
   /** Run when the member is closed. */
   readonly #cleanups: (() => void)[];
   #session: GroupSession | undefined;
+  /** The session that waits for the answer to its last commit. */
+  #leaving: GroupSession | undefined;
   #view: View | undefined;
   /** The hook that runs. */
   #hook: (Caller & { readonly isAssigning: boolean; abandon(): void }) | undefined;
   #commitTimer: Timer | undefined;
   #restTimer: Timer | undefined;
   #closeFailure: { readonly error: unknown } | undefined;
+  #isOutOfTime = false;
   #isEnded = false;
 
   constructor(settings: GroupSettings, options: Options, env: ClientEnv, parts: GroupParts) {
@@ -139,17 +146,21 @@ export class GroupDriver {
     if (!this.state.isClosing) {
       this.state.close();
       this.start.close();
-      const timer = this.#env.timers.after(this.#settings.closeTimeoutMs, () =>
-        this.#stopWaiting(),
-      );
-      this.#cleanups.push(() => timer.cancel());
+      this.#unlessEnded(this.#settings.closeTimeoutMs, () => this.#stopWaiting());
     }
     const callers = currentCallers();
     this.#view?.onClosedBy(callers);
     if (this.#hook !== undefined && callers.includes(this.#hook)) this.#hook.abandon();
-    this.#whenAborted(signal, () => this.#stopWaiting());
+    this.#whenAborted(signal, () => {
+      this.#unlessEnded(LAST_STEPS_MS, () => this.#giveUp());
+      this.#stopWaiting();
+    });
     this.update();
     return this.#closed.promise;
+  }
+
+  commitLate(held: HeldPartition): Promise<boolean> {
+    return this.commits.inTurn(() => commitLate(this.#settings.session.group, held, this.#parts));
   }
 
   async #carryOut(step: Step): Promise<void> {
@@ -220,10 +231,10 @@ export class GroupDriver {
       // A hook that fails prevents the last commit, but the member must not keep its partitions.
       await this.commits
         .storeLast(isFlushed ? partitions : [], async (commits) => {
-          const session = this.#session;
+          this.#leaving = this.#session;
           this.#session = undefined;
           this.state.sessionEnded();
-          await session?.leave(commits);
+          await this.#leaving?.leave(commits);
         })
         .catch((err: unknown) => this.#warnOfCommit(err));
     }
@@ -234,6 +245,7 @@ export class GroupDriver {
     // A hook never runs within a call of the program, such as `close`.
     await Promise.resolve();
     if (hook === undefined || held.length === 0) return true;
+    if (this.#isOutOfTime) return false;
     const { promise: abandoned, resolve } = Promise.withResolvers<boolean>();
     const caller = { isOver: false, isAssigning, abandon: () => resolve(false) };
     this.#hook = caller;
@@ -261,6 +273,22 @@ export class GroupDriver {
     this.#view?.onAbort(new VarveError('CLOSED', text), 'all');
     if (this.#hook?.isAssigning) this.#hook.abandon();
     this.update();
+  }
+
+  /** Neither a hook nor the coordinator holds up `close` any longer. The coordinator ends the session by itself. */
+  #giveUp(): void {
+    this.#isOutOfTime = true;
+    this.#hook?.abandon();
+    (this.#session ?? this.#leaving)?.abort();
+    this.#parts.logger.warn(
+      { group: this.#settings.session.group },
+      'close has stopped waiting for the last commit; records since the one before come again',
+    );
+  }
+
+  #unlessEnded(ms: number, action: () => void): void {
+    const timer = this.#env.timers.after(ms, action);
+    this.#cleanups.push(() => timer.cancel());
   }
 
   #end(): void {
@@ -321,9 +349,9 @@ export class GroupDriver {
   }
 
   #warnOfCommit(err: unknown): void {
-    // A member that is expelled warns of that.
+    // A member that is expelled or out of time warns of that.
     const isExpelled = VarveError.is(err) && err.code === 'UNKNOWN_MEMBER_ID';
-    if (!isExpelled) this.#warn(err, 'offsets could not be stored');
+    if (!isExpelled && !this.#isOutOfTime) this.#warn(err, 'offsets could not be stored');
   }
 
   #warn(err: unknown, message: string): void {

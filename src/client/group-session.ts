@@ -141,6 +141,14 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
     }
   }
 
+  /** Ends the session without a word to the coordinator. */
+  abort(): void {
+    // A stream that is only ended stays open until a silent coordinator answers.
+    this.#over.abort();
+    this.#dropStream();
+    this.#end();
+  }
+
   /** Ends the membership if the coordinator has not been heard for a whole session. Tells whether it did. */
   expireIfSilent(): boolean {
     const { sessionTimeoutMs, group } = this.#settings;
@@ -293,10 +301,7 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
       `group ${group} goes on without this member: ${reason}`,
     );
     this.#rejectAll(error);
-    // A stream that is only ended stays open until a silent coordinator answers.
-    this.#over.abort();
-    this.#dropStream();
-    this.#end();
+    this.abort();
     this.#events.onExpelled(error);
   }
 

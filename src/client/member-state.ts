@@ -1,4 +1,4 @@
-import { partitionName } from '../model/ids.ts';
+import { partitionName, type TopicPartition } from '../model/ids.ts';
 import type { AssignedPartition, OwnedPartition } from '../rpc/group-messages.ts';
 import { HeldPartition, type HeldRules, type Work } from './held-partition.ts';
 import { ReaderTable } from './partition-reader.ts';
@@ -49,6 +49,8 @@ export class MemberState {
   #waitsForBegun = true;
   #hasStoppedWaiting = false;
   readonly #paused = new Set<string>();
+  /** What the member had when it began to rest, until it joins again. */
+  #givenBack: readonly HeldPartition[] = [];
   #recalls = 0;
 
   constructor(rules: HeldRules) {
@@ -94,7 +96,16 @@ export class MemberState {
     if (this.#step !== undefined) return undefined;
     this.#step = this.#decide();
     if (this.#step?.kind === 'confirm') this.#isConfirmed = true;
+    if (this.#step?.kind === 'join') this.#givenBack = [];
+    if (this.#step?.kind === 'leave' && this.#goal === 'rest')
+      this.#givenBack = this.#step.partitions.filter(({ isLost }) => !isLost);
     return this.#step;
+  }
+
+  /** A partition that the member has given back only because it had no loop. */
+  givenBack({ topic, partition }: TopicPartition): HeldPartition | undefined {
+    if (this.isClosing) return undefined;
+    return this.#givenBack.find((held) => held.topic === topic && held.partition === partition);
   }
 
   /** The step is over, whether it has succeeded or not: other members wait for the partitions. */

@@ -120,15 +120,19 @@ export class Projection<State> {
     await this.#due.promise;
   }
 
-  /** Ends after the record that is being applied, and saves the state. Called from `apply`, or after the signal, it neither waits nor saves. */
+  /** Ends after the record that is being applied, and saves the state. After the signal it neither waits nor saves. */
   close(options?: { readonly signal?: AbortSignal }): Promise<void> {
-    if (currentCallers().includes(this.#caller)) this.#impatience.abort();
+    const isWithin = currentCallers().includes(this.#caller);
+    if (isWithin && !this.#isApplying) this.#impatience.abort();
     // Also the signal of a later call ends the wait.
     const closing = this.#closing ?? this.#close(options?.signal);
     if (closing === this.#closing)
       orAbort(closing, options?.signal).catch(() => this.#impatience.abort());
     this.#closing = closing;
-    return this.#closing;
+    if (!isWithin || !this.#isApplying) return closing;
+    // `apply` may wait for this call, so the projection ends in the background.
+    closing.catch((err: unknown) => this.#parts.logger.warn({ err }, 'the last save has failed'));
+    return Promise.resolve();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

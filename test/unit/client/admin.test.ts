@@ -143,6 +143,8 @@ test('deleted records are answered with what is left', async () => {
   const { admin } = setUp({ partitions: [{ topic: 'orders', partition: 0, logStartOffset: 5 }] });
   const [outcome] = await admin.deleteRecords([{ topic: 'orders', partition: 0, beforeOffset: 5 }]);
   expect(outcome).toEqual({ topic: 'orders', partition: 0, logStartOffset: 5, error: undefined });
+  const misspelled = admin.deleteRecords([{ topic: 'orders', partition: 0, offset: 5 }]);
+  await expect(misspelled).rejects.toThrow('`beforeOffset` must be a whole number');
 });
 
 test('the quorum is told with roles, and changed by node', async () => {

@@ -193,3 +193,19 @@ test('lag leaves out records that are deleted', async () => {
   expect(await run(member.lag())).toEqual([{ ...T0, lag: 4 }]);
   expect((await run(admin.describeGroup('g'))).partitions).toMatchObject([{ offset: 0, lag: 4 }]);
 });
+
+test.each([
+  ['onRevoked hangs', { onRevoked: () => new Promise(() => {}) }, () => {}],
+  ['the coordinator is down', {}, ({ cluster }) => cluster.killNode(1)],
+])('the signal of close ends the wait also if %s', async (_, options, mishap) => {
+  const world = await groupWorld();
+  await world.send([1]);
+  const member = world.join({ ...options, commitIntervalMs: 60_000 });
+  valuesOf(member);
+  await world.pass(1_000);
+  await mishap(world);
+  let isClosed = false;
+  void member.close({ signal: AbortSignal.abort() }).then(() => (isClosed = true));
+  await world.pass(2_500);
+  expect([isClosed, world.warnings()]).toEqual([true, [expect.stringContaining('last commit')]]);
+});

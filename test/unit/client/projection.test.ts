@@ -225,6 +225,22 @@ test('apply may await the close of its client', async () => {
   expect(projection.state).toBe(1);
 });
 
+test('a projection that apply closes saves the state after that record', async () => {
+  const { client, send, pass } = await groupWorld();
+  await send([1, 2, 3]);
+  const saved = [];
+  const projection = client.projection('t', {
+    initial: 0,
+    store: { load: async () => undefined, save: async (each) => void saved.push(each) },
+    apply: async (count) => {
+      if (count === 1) await projection.close();
+      return count + 1;
+    },
+  });
+  await pass(1_000);
+  expect(saved).toMatchObject([{ state: 2, checkpoint: { offsets: [2] } }]);
+});
+
 test('a projection whose first records are deleted warns, or fails if it is asked to', async () => {
   const { client, cluster, send, run, failure, warnings } = await groupWorld();
   await send([1, 2, 3]);

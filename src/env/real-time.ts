@@ -48,7 +48,10 @@ export function checkNextTick(): void {
 
 const realProcess = (): NodeJS.Process => runInThisContext('process');
 
-const monotonicMs: () => number = Object.getPrototypeOf(performance).now.bind(performance);
+/** A fake hides the method of the prototype. Bun has none there. */
+const monotonicMs: () => number = (Object.getPrototypeOf(performance).now ?? performance.now).bind(
+  performance,
+);
 
 /**
  * Time that passes whatever a test does to the global timers. Fake timers that come later replace the

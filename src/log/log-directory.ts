@@ -114,7 +114,7 @@ export class LogDirectory {
   readonly #logs = new Map<string, Log>();
   /** Logs whose marks have changed since the timer last wrote the marks. */
   readonly #changed = new Set<Markable>();
-  /** Folders that are being renamed for deletion, by partition name. */
+  /** Folders that are being renamed for deletion, by name in lower case: a disk may ignore case. */
   readonly #leaving = new Map<string, Promise<void>>();
   readonly #retired: RetiredFolders;
   readonly #scrubber: Scrubber;
@@ -297,7 +297,7 @@ export class LogDirectory {
       return existing;
     }
     const recovered = emptyLog(this.#settings.config.producerIdsMax);
-    const folderIsFree = this.#leaving.get(name) ?? Promise.resolve();
+    const folderIsFree = this.#leaving.get(name.toLowerCase()) ?? Promise.resolve();
     return this.#add(topicPartition, topicId, config, { recovered, folderIsFree });
   }
 
@@ -313,7 +313,8 @@ export class LogDirectory {
     if (log?.topicId !== topicId) return;
     this.#logs.delete(name);
     this.#changed.delete(log);
-    const earlier = this.#leaving.get(name);
+    const folded = name.toLowerCase();
+    const earlier = this.#leaving.get(folded);
     let isKept = false;
     const retired = this.#shared.health.guard(async () => {
       // First, so that the log refuses everything from now on.
@@ -326,11 +327,11 @@ export class LogDirectory {
       // next start removes the rest, as the owner says that the topic is deleted.
       await this.#marksFile.save();
     });
-    this.#leaving.set(name, retired);
+    this.#leaving.set(folded, retired);
     try {
       await retired;
     } finally {
-      if (this.#leaving.get(name) === retired) this.#leaving.delete(name);
+      if (this.#leaving.get(folded) === retired) this.#leaving.delete(folded);
     }
     const id = { topicId, partition: topicPartition.partition };
     if (isKept) this.#retired.keepDamaged(retiredFolder(name, topicId, 'damaged'), id);

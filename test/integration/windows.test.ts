@@ -128,5 +128,18 @@ test('two topics cannot share a folder through names that differ only in case', 
     await expect(node.admin.createTopic({ name: 'Orders', partitionCount: 1 })).rejects.toThrow(
       'topic "Orders" collides with topic "orders": the file system of the data directory ignores case',
     );
+
+    const reader = await node.disk.open(`${dataDir}/orders-0/partition.metadata`, 'read');
+    const deleted = node.admin.deleteTopics(['orders']);
+    await eventually(() => expect(node.disk.blocked).not.toEqual([]));
+    const sent = node.admin
+      .createTopic({ name: 'Orders', partitionCount: 1 })
+      .then(() => node.send('Orders', 'b'));
+    // The new log must wait until the old one has left the folder.
+    await eventually(() => expect(node.disk.blocked.length).toBeGreaterThan(8));
+    await reader.close();
+    await Promise.all([deleted, sent]);
   }
+  await using node = await startOnWindows(dataDir);
+  expect(await node.keysOf('Orders')).toBe('b');
 });

@@ -76,14 +76,18 @@ test('logs roll, expire and are compacted, and a restart finds them', async () =
       { name: 'all', partitionCount: 1, configs: small },
       { name: 'recent', partitionCount: 1, configs: { ...small, 'retention.bytes': '1MiB' } },
       { name: 'latest', partitionCount: 1, configs: { ...small, 'cleanup.policy': 'compact' } },
+      // The cleaner closes its only segment, which was open for writing a moment ago.
+      { name: 'few', partitionCount: 1, configs: { 'cleanup.policy': 'compact' } },
     ]);
     await Promise.all([
+      node.send('few', 'aaaaab'),
       node.send('all', letters),
       node.send('recent', letters),
       node.send('latest', 'zababababababc'),
     ]);
     await eventually(async () => expect(await node.keysOf('recent')).toBe('fghijkl'));
     await eventually(async () => expect(await node.keysOf('latest')).toMatch(/^z[ab]{2,5}c$/));
+    await eventually(async () => expect(await node.keysOf('few')).toBe('ab'));
     kept = await node.keysOf('latest');
   }
   await using node = await startOnWindows(dataDir);

@@ -154,7 +154,14 @@ export class FollowerFeed {
 
   close(): void {
     this.#isClosed = true;
-    for (const session of this.#sessions.values()) this.#drop(session);
+    // To drop tens of thousands of sessions one by one would take several times as long.
+    for (const session of this.#sessions.values()) {
+      session.isOver = true;
+      session.partition.unsubscribe(session);
+    }
+    for (const all of [this.#sessions, this.#newest, this.#ready, this.#marked, this.#copying]) {
+      all.clear();
+    }
     for (const release of this.#releases) release();
     this.#releases = [];
   }

@@ -82,7 +82,7 @@ const REASONS = [
   /Topic already has .*/,
   /The topic \S+ (currently has|does not exist).*/,
   /Unknown \w+ config name: \w+/,
-  /Invalid value \S+ for configuration \S+:/,
+  /Invalid value soon for configuration \S+:/,
   /Cannot update these configs dynamically: \S+\]/,
 ];
 

@@ -13,6 +13,7 @@ import { ApplyQueue } from './apply-queue.ts';
 import { IndexWaiters } from './index-waiters.ts';
 import { cannotStore, notKnown, refusal } from './quorum-errors.ts';
 import type { RaftStorage, StartState } from './raft-storage.ts';
+import { snapshotChunks } from './snapshot-chunks.ts';
 import { IncomingSnapshot } from './snapshot-stream.ts';
 import { takeInTurns } from './take-in-turns.ts';
 import { groupWrites, type WaitingWrite } from './write-groups.ts';
@@ -71,7 +72,7 @@ export interface DriverParts {
 
 interface DueSnapshot {
   readonly meta: SnapshotMeta;
-  readonly records: readonly Uint8Array[];
+  readonly chunks: readonly Uint8Array[];
 }
 
 interface Read {
@@ -423,10 +424,15 @@ export class QuorumDriver {
     this.#isMakingSnapshot = true;
     const isWanted = () => !this.#isOver && this.#snapshotIndex === meta.last.index;
     try {
-      const records = await takeInTurns(source.records(), this.#parts.timers, isWanted);
-      if (records === undefined) this.#isMakingSnapshot = false;
+      const { timers } = this.#parts;
+      const { index: lastIndex, epoch } = meta.last;
+      const records = await takeInTurns(source.records(), timers, isWanted);
+      const chunks =
+        records &&
+        (await takeInTurns(snapshotChunks({ lastIndex, epoch, records }), timers, isWanted));
+      if (chunks === undefined) this.#isMakingSnapshot = false;
       else {
-        this.#dueSnapshot = { meta, records };
+        this.#dueSnapshot = { meta, chunks };
         this.#storing ??= this.#storeNextTurn();
       }
     } catch (error) {
@@ -438,11 +444,11 @@ export class QuorumDriver {
    * Runs before the waiting writes, as one of them may hold a newer snapshot from the leader, which
    * must not be overwritten.
    */
-  async #saveSnapshot({ meta, records }: DueSnapshot): Promise<void> {
+  async #saveSnapshot({ meta, chunks }: DueSnapshot): Promise<void> {
     const lastIndex = meta.last.index;
     // The leader may have sent a newer snapshot while this one was made.
     const isNewest = lastIndex === this.#snapshotIndex;
-    if (isNewest) await this.#parts.storage.saveSnapshot(meta, records);
+    if (isNewest) await this.#parts.storage.saveSnapshot(meta, chunks);
     this.#dueSnapshot = null;
     this.#isMakingSnapshot = false;
     if (!isNewest) return;

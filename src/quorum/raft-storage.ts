@@ -167,11 +167,10 @@ export class RaftStorage {
    * Replaces entries with a snapshot of this node's own state. This is not synced: if a power cut
    * undoes it, the entries are back.
    */
-  async saveSnapshot(meta: SnapshotMeta, records: readonly Uint8Array[]): Promise<void> {
+  async saveSnapshot(meta: SnapshotMeta, chunks: readonly Uint8Array[]): Promise<void> {
     const { index, epoch } = meta.last;
     assert(index > (this.#snapshot?.last.index ?? 0), 'snapshots get newer');
     assert(this.#epochs.get(index) === epoch, 'a snapshot is made of what is stored');
-    const chunks = encodeSnapshot({ lastIndex: index, epoch, records });
     const change: StoreChange = {
       hardState: null,
       deleted: { from: 1, through: index },

@@ -39,10 +39,10 @@ interface Chunk {
  *     crc32c uint32 (of the number as int32 and all that follows) |
  *     last index int64 | epoch int32 | count of chunks int32 | records as in an entry
  */
-export function encodeSnapshot(snapshot: QuorumSnapshot): Uint8Array[] {
+export function* snapshotChunks(snapshot: QuorumSnapshot): Generator<Uint8Array> {
   const { lastIndex, epoch } = snapshot;
   const parts = splitRecords(snapshot.records);
-  return parts.map((records, number) => {
+  for (const [number, records] of parts.entries()) {
     const out = new ByteWriter(records.reduce((sum, { length }) => sum + 4 + length, HEADER_BYTES));
     out.int32(0);
     out.int64(lastIndex);
@@ -50,9 +50,13 @@ export function encodeSnapshot(snapshot: QuorumSnapshot): Uint8Array[] {
     out.int32(parts.length);
     writeRecords(out, records);
     out.setInt32(0, checksum(number, out.toBytes()) | 0);
-    return out.toBytes();
-  });
+    yield out.toBytes();
+  }
 }
+
+export const encodeSnapshot = (snapshot: QuorumSnapshot): Uint8Array[] => [
+  ...snapshotChunks(snapshot),
+];
 
 /**
  * Joins chunks to a snapshot; `undefined` if there are none. Chunks of an older snapshot behind the

@@ -77,7 +77,7 @@ export const story: readonly Step[] = [
   }),
   {
     after: 'e2 v- 1@1 2@1 3@2',
-    run: (storage) => storage.saveSnapshot(metaAt(2, 1), ['1@1', '2@1'].map(bytes)),
+    run: (storage) => storage.saveSnapshot(metaAt(2, 1), arrived(2, 1, ['1@1', '2@1']).chunks),
   },
   written('e2 v- 1@1 2@1 3@2 4@2 5@2', { entries: [4, 5].map((index) => command(index, 2)) }),
   written('e3 v2 1@1 2@1 3@2 4@2 5@2', { hardState: vote(3, 2) }),
@@ -91,7 +91,7 @@ export const story: readonly Step[] = [
   {
     after: 'e5 v- 1@1 2@1 3@3 4@5 5@5',
     run: (storage) =>
-      storage.saveSnapshot(metaAt(5, 5), ['1@1', '2@1', '3@3', '4@5', '5@5'].map(bytes)),
+      storage.saveSnapshot(metaAt(5, 5), arrived(5, 5, ['1@1', '2@1', '3@3', '4@5', '5@5']).chunks),
   },
   written('e6 v3 1@1 2@1 3@3 4@5 5@5', { hardState: vote(6, 3) }),
 ];

@@ -3,6 +3,7 @@ import { Controller } from '../../../src/controller/controller.ts';
 import { FileError } from '../../../src/env/ports.ts';
 import { type MetadataMachine, MetadataQuorum } from '../../../src/quorum/metadata-quorum.ts';
 import { RaftStorage, type StorageBatch } from '../../../src/quorum/raft-storage.ts';
+import { decodeSnapshot } from '../../../src/quorum/snapshot-chunks.ts';
 import type { Configuration, Member } from '../../../src/raft/configuration.ts';
 import type { RoleName } from '../../../src/raft/effects.ts';
 import type { RaftMessage } from '../../../src/raft/messages.ts';
@@ -164,10 +165,11 @@ export class ClusterNode implements ObservedNode {
       this.disk.write(batch);
     };
     const save = storage.saveSnapshot.bind(storage);
-    storage.saveSnapshot = (meta, records) => {
+    storage.saveSnapshot = (meta, chunks) => {
+      const { records } = decodeSnapshot(new Map(chunks.entries()))!;
       this.#around.count('snapshot made');
       this.#around.invariants.snapshot(this, meta, records);
-      return save(meta, records);
+      return save(meta, chunks);
     };
   }
 

@@ -7,8 +7,8 @@ import type { DiskState } from '../../simulation/env/disk-state.ts';
 import { EveryFate } from '../../simulation/env/fate.ts';
 import { SimulatedMachine, simulatedEnv } from '../../simulation/env/simulated-env.ts';
 import {
+  arrived,
   batchOf,
-  bytes,
   command,
   memoryOf,
   metaAt,
@@ -190,12 +190,12 @@ test('a snapshot is read in pieces until another takes its place', async () => {
   const { storage } = await RaftStorage.open(env, '/data');
   await storage.begin(threeVoters);
   await storage.write(batchOf({ entries: [command(1, 0), command(2, 0)] }));
-  await storage.saveSnapshot(metaAt(1, 0), [bytes('a'), bytes('b')]);
+  await storage.saveSnapshot(metaAt(1, 0), arrived(1, 0, ['a', 'b']).chunks);
   const first = await storage.readPiece(1, 0, 10);
   expect(first).toMatchObject({ isLast: false });
   expect(first?.bytes).toHaveLength(10);
   expect(await storage.readPiece(1, 10, 1000)).toMatchObject({ isLast: true });
   expect(await storage.readPiece(1, 1000, 10)).toBeNull();
-  await storage.saveSnapshot(metaAt(2, 0), []);
+  await storage.saveSnapshot(metaAt(2, 0), arrived(2, 0, []).chunks);
   expect(await storage.readPiece(1, 0, 10)).toBeNull();
 });

@@ -28,7 +28,8 @@ interface Keeping<State, K, V> {
     record: ConsumerRecord<K, V>,
   ) => Applied<State> | Promise<Applied<State>>;
   /** Keeps the state over restarts; without it each start replays all. */
-  readonly store?: CheckpointStore<State>;
+  // The second type keeps `fileCheckpoints(path)` without a type argument from making `State` unknown.
+  readonly store?: CheckpointStore<State> | CheckpointStore<unknown>;
   /** How often the state is saved, in ms; 10,000 by default. */
   readonly saveIntervalMs?: number;
 }
@@ -157,7 +158,7 @@ export class Projection<State> {
   async #run(): Promise<void> {
     const { initial, store } = this.#options;
     const saved = await store?.load();
-    if (saved !== undefined) this.#state = saved.state;
+    if (saved !== undefined) this.#state = saved.state as State;
     if (store !== undefined && this.#closing === undefined) this.#saveLater();
     const fresh = freshStates(initial, saved === undefined);
     for (let from = saved?.checkpoint; this.#closing === undefined; from = undefined) {
@@ -240,7 +241,7 @@ export class Projection<State> {
     await this.#saving;
   }
 
-  async #saveTo(store: CheckpointStore<State>): Promise<void> {
+  async #saveTo(store: Pick<CheckpointStore<State>, 'save'>): Promise<void> {
     await store.save({ checkpoint: this.#replay!.checkpoint(), state: this.#state }, (err) =>
       this.#parts.logger.warn({ err }, 'a part of the state is saved as plain JSON'),
     );

@@ -36,7 +36,7 @@ export function topicSpecs(topics: TestTopics = {}): TopicSpec[] {
     const names = { partitionCount: true, replicationFactor: true, configs: true };
     onlyKnown(`topic ${name}`, spec, names);
     if ('partitionCount' in spec) {
-      wholeNumber(`the number of partitions of ${name}`, spec.partitionCount, { min: 1 });
+      wholeNumber(`the number of partitions of ${name}`, spec.partitionCount!, { min: 1 });
     }
     return { ...spec, name };
   });

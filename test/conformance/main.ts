@@ -9,6 +9,8 @@ import { containerSuite } from './deploy/containers.ts';
 import { kubernetesSuite, systemdSuite } from './deploy/manifests.ts';
 import { manualSuite } from './deploy/manual.ts';
 import { podUpdateSuite } from './deploy/pod-updates.ts';
+import { exampleSuite } from './examples/commands.ts';
+import { pythonExampleSuite } from './examples/python.ts';
 import { writeAdminMethods } from './kafka/admin/admin-methods.ts';
 import { besideKafkaSuite } from './kafka/beside-kafka/suite.ts';
 import { clusterSuite } from './kafka/cluster/cluster-suite.ts';
@@ -34,6 +36,8 @@ import { pythonSuite } from './python.ts';
  */
 const suites: Readonly<Record<string, (folder: string) => Promise<Result[]>>> = {
   python: (folder) => runSuite(pythonSuite, folder),
+  'python-examples': (folder) => runSuite(pythonExampleSuite, folder),
+  examples: (folder) => runSuite(exampleSuite, folder),
   schemas: (folder) => runSuite(schemaSuite, folder),
   exchange: (folder) => runSuite(exchangeSuite, folder),
   copy: (folder) => runSuite(copySuite, folder),

@@ -1,5 +1,5 @@
 import { deepStrictEqual } from 'node:assert/strict';
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { BrokerProcess } from '../support/processes.ts';
 import type { Suite } from './check.ts';
@@ -21,7 +21,6 @@ const protoFiles = ['error', 'admin', 'log'].map((name) => `${protoFolder}/varve
 /** A broker, and a Python that has stubs made from `proto/`. */
 interface Prepared extends AsyncDisposable {
   readonly broker: BrokerProcess;
-  readonly folder: string;
   /** Runs a script with arguments and an input; returns what it printed. */
   run(script: string, args: readonly string[], input?: string): Promise<string>;
 }
@@ -37,23 +36,10 @@ async function prepare(folder: string): Promise<Prepared> {
   const env = { PYTHONPATH: stubs, PYTHONDONTWRITEBYTECODE: '1', GRPC_VERBOSITY: 'ERROR' };
   return {
     broker,
-    folder,
     run: (script, args, input = '') => execute(python, [script, ...args], { env, input }),
     [Symbol.asyncDispose]: () => broker.kill(),
   };
 }
-
-/** The example of the README, sent to the broker of this run instead of the default address. */
-async function runReadmeExample({ broker, folder, run }: Prepared): Promise<string> {
-  const example = readFileSync(`${here}readme_example.py`, 'utf8');
-  const script = `${folder}/readme_example.py`;
-  const moved = example.replace('127.0.0.1:9095', broker.address);
-  if (moved === example) throw new Error('the example does not connect to 127.0.0.1:9095');
-  writeFileSync(script, moved);
-  return await run(script, []);
-}
-
-const READ = "[(0, b'en', b'hello'), (1, b'fr', b'bonjour')]";
 
 const jsonLines = (text: string): unknown[] =>
   text
@@ -72,17 +58,6 @@ export const pythonSuite: Suite<Prepared> = {
   name: 'Python grpcio',
   prepare,
   checks: {
-    'the example of the README produces and consumes': async (prepared) => {
-      const printed = await runReadmeExample(prepared);
-      // The first answer of the broker only grants credit.
-      deepStrictEqual(printed.trim().split('\n'), ['[]', "[('stored', 0)]", READ]);
-    },
-    'the example works again after the broker was killed': async (prepared) => {
-      await prepared.broker.kill();
-      await prepared.broker.start();
-      const printed = await runReadmeExample(prepared);
-      deepStrictEqual(printed.trim().split('\n'), ['[]', "[('stored', 2)]", READ]);
-    },
     'administration and error trailers': async ({ broker, run }) => {
       await run(`${here}administer.py`, [broker.address]);
     },

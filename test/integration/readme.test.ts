@@ -1,47 +1,78 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { fileURLToPath } from 'node:url';
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { connect } from '../../src/client/main.ts';
 import { until } from '../support/cluster-processes.ts';
+import { example, examplesOf, root, usersPages } from '../support/examples.ts';
 import { BrokerProcess, finished, LineOutput, TemporaryFolder } from '../support/processes.ts';
 
-/** The examples of the manual, as they stand there, but for the address, the folder and the paths. */
-
-const root = fileURLToPath(new URL('../..', import.meta.url));
-
-/** The only code block of a section of a page in a language. */
-function block(page: string, section: string, language: string): string {
-  const sections = readFileSync(`${root}${page}`, 'utf8').split(/^#+ /m);
-  const text = sections.find((each) => each.startsWith(`${section}\n`)) ?? '';
-  const blocks = [...text.matchAll(/^```(\w+)\n([\s\S]*?)^```$/gm)].filter(
-    ([, each]) => each === language,
-  );
-  expect(blocks).toHaveLength(1);
-  return blocks[0]![2]!;
-}
+/** The examples of the manual, as they stand there, but for the address and the folder. Conformance runs the others. */
 
 const folder = new TemporaryFolder();
 const broker = new BrokerProcess(`${folder.path}/data`);
-beforeAll(() => broker.start());
+
+/** Makes the folder a project whose package `varve` leads to the sources. */
+function installSources(): void {
+  const varve = `${folder.path}/node_modules/varve`;
+  mkdirSync(varve, { recursive: true });
+  writeFileSync(`${folder.path}/package.json`, '{ "type": "module" }');
+  writeFileSync(`${varve}/package.json`, '{ "type": "module", "exports": { "./*": "./*.js" } }');
+  for (const entry of ['client', 'testing']) {
+    const code = `export * from '${root}src/${entry}/main.ts';`;
+    for (const extension of ['js', 'd.ts']) writeFileSync(`${varve}/${entry}.${extension}`, code);
+  }
+}
+
+beforeAll(() => {
+  installSources();
+  return broker.start();
+});
 afterAll(async () => {
   await broker.kill();
   folder[Symbol.dispose]();
 });
 
-/** A program of the README as a file that imports from the sources. */
-function program(name: string, text: string): string {
-  const path = `${folder.path}/${name}.ts`;
-  const moved = text
-    .replaceAll(/'varve\/(\w+)'/g, `'${root}src/$1/main.ts'`)
-    .replaceAll('127.0.0.1:9095', broker.address);
-  writeFileSync(path, moved);
+let programs = 0;
+
+function save(code: string): string {
+  const path = `${folder.path}/example-${++programs}.ts`;
+  writeFileSync(path, code.replaceAll('127.0.0.1:9095', broker.address));
   return path;
 }
 
+function start(code: string) {
+  const child = spawn(process.execPath, [save(code)], { cwd: folder.path });
+  const [output, errors] = [new LineOutput(child.stdout), new LineOutput(child.stderr)];
+  return { child, output, errors, closed: once(child, 'close') };
+}
+
+/** What a program prints. It must end well: by itself, or by Ctrl-C after `lines`. */
+async function run(code: string, lines?: number): Promise<string> {
+  const { child, output, errors, closed } = start(code);
+  if (lines !== undefined) await output.reached(lines).then(() => child.kill('SIGINT'));
+  const [exitCode] = await closed;
+  expect({ exitCode, errors: errors.text }, output.text).toEqual({ exitCode: 0, errors: '' });
+  return output.text;
+}
+
+test('all TypeScript compiles with `strict`', async () => {
+  const examples = usersPages().flatMap((page) => examplesOf(page));
+  const files = examples.flatMap(({ language, code }) =>
+    ['ts', 'typescript'].includes(language) ? save(code) : [],
+  );
+  const options = [
+    ...['--noEmit', '--strict', '--skipLibCheck', '--allowImportingTsExtensions'],
+    ...['--module', 'nodenext', '--target', 'esnext', '--lib', 'es2024,esnext.disposable'],
+    ...['--typeRoots', `${root}node_modules/@types`, '--types', 'node'],
+  ];
+  const tsc = [`${root}node_modules/typescript/bin/tsc`, ...options, ...files];
+  const { code, stdout } = await finished(spawn(process.execPath, tsc, { cwd: folder.path }));
+  expect({ code, stdout }).toEqual({ code: 0, stdout: '' });
+});
+
 test('the commands can be typed one after another', async () => {
-  const commands = block('src/cli/README.md', 'The command line', 'sh').replaceAll(
+  const commands = example('src/cli/README.md', 'The command line').replaceAll(
     'varve-data/node-1',
     `${folder.path}/data`,
   );
@@ -50,13 +81,13 @@ test('the commands can be typed one after another', async () => {
     cd ${folder.path}
     varve() { ${process.execPath} ${root}src/cli/main.ts "$@"; }
     npx() { "$@"; }
-    ${block('README.md', 'Try it', 'sh')}
+    ${example('README.md', 'Try it')}
     varve topic delete greetings
     printf 'en\thello\n' >lines.txt
     ${commands}`;
   const env = { ...process.env, VARVE_BROKERS: broker.address };
   const { code, stdout, stderr } = await finished(
-    spawn('bash', ['-c', script], { env, stdio: ['ignore', 'pipe', 'pipe'] }),
+    spawn('bash', ['--norc', '-c', script], { env, stdio: ['ignore', 'pipe', 'pipe'] }),
   );
   expect(stderr).toBe('');
   expect(code).toBe(0);
@@ -64,19 +95,16 @@ test('the commands can be typed one after another', async () => {
 });
 
 test('the TypeScript client sends, and reads that and what the commands sent', async () => {
-  const path = program('client', block('README.md', 'From TypeScript', 'ts'));
-  const child = spawn(process.execPath, [path], { stdio: ['ignore', 'pipe', 'pipe'] });
-  const output = new LineOutput(child.stdout);
-  const errors = new LineOutput(child.stderr);
+  const { child, output, errors, closed } = start(example('README.md', 'From TypeScript'));
   await output.reached(2);
   child.kill();
-  await once(child, 'close');
+  await closed;
   expect(errors.text).toBe('');
   expect(output.text).toMatch(/^\d \d hola$/m);
 });
 
-test('a worker that is killed is followed by one that goes on, and nothing is skipped', async () => {
-  const client = await connect({ brokers: [broker.address] });
+test.concurrent('a worker that is killed is followed by one that goes on, and nothing is skipped', async () => {
+  await using client = await connect({ brokers: [broker.address] });
   const producer = client.producer({ value: 'string' });
   const send = (from: number, to: number) =>
     Promise.all(
@@ -84,66 +112,60 @@ test('a worker that is killed is followed by one that goes on, and nothing is sk
         producer.send({ topic: 'greetings', value: `no. ${from + at}` }),
       ),
     );
-  await client
-    .admin()
-    .createTopic({ name: 'greetings', partitionCount: 3 })
-    .catch(() => {});
-  const path = program('worker', block('README.md', 'Share the work', 'ts'));
-  const worker = () => {
-    const child = spawn(process.execPath, [path], { stdio: ['ignore', 'pipe', 'pipe'] });
-    return { child, output: new LineOutput(child.stdout), errors: new LineOutput(child.stderr) };
-  };
+  await client.admin().createTopics([{ name: 'greetings', partitionCount: 3 }]);
+  const worker = example('README.md', 'Share the work');
   await send(0, 100);
-  const first = worker();
+  const first = start(worker);
   await first.output.reached(50);
   first.child.kill('SIGKILL');
-  await once(first.child, 'close');
-  const second = worker();
+  await first.closed;
+  const second = start(worker);
   await send(100, 200);
   const greeted = () => new Set(`${first.output.text}${second.output.text}`.match(/no\. \d+/g));
   await until('all are greeted', async () => greeted().size === 200);
   second.child.kill('SIGTERM');
-  const [code] = await once(second.child, 'close');
+  const [code] = await second.closed;
   expect({ code, errors: second.errors.text }).toEqual({ code: 0, errors: '' });
-  await client.close();
 });
 
-test('a projection has the same state after a restart, a kill and a rebuild', async () => {
-  const client = await connect({ brokers: [broker.address] });
-  await client.admin().createTopic({ name: 'transfers', partitionCount: 3 });
-  const producer = client.producer({ value: 'json' });
-  const transfer = (from: string, to: string, amount: number) =>
-    producer.send({ topic: 'transfers', value: { from, to, amount } });
-  const path = program('balances', block('README.md', 'Rebuild a state', 'ts'));
-  const balances = async () => {
-    const child = spawn(process.execPath, [path], { cwd: folder.path });
-    const { code, stdout, stderr } = await finished(child);
-    expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
-    return JSON.parse(stdout);
-  };
-  await Promise.all([transfer('ann', 'bob', 5), transfer('bob', 'cem', 2)]);
-  expect(await balances()).toEqual({ ann: -5, bob: 3, cem: 2 });
-  await transfer('cem', 'ann', 1);
-  // This run applies the new transfer, and dies before it has saved its state.
-  const dying = block('README.md', 'Rebuild a state', 'ts').replace(
-    'await client.close()',
-    "process.kill(process.pid, 'SIGKILL')",
-  );
-  const killed = spawn(process.execPath, [program('dying', dying)], { cwd: folder.path });
-  expect(await once(killed, 'exit')).toEqual([null, 'SIGKILL']);
-  expect(await balances()).toEqual({ ann: -4, bob: 3, cem: 1 });
+// These run while the group waits for the session of the killed worker to end.
+
+test.concurrent('a projection counts each transfer once, over a restart, a kill and a rebuild', async () => {
+  const program = example('README.md', 'Rebuild a state');
+  const balances = async () => JSON.parse(await run(program));
+  expect(await balances()).toEqual({ ann: -5, bob: 5 });
+  // This run applies its transfer, and dies before it has saved its state.
+  const dying = program.replace('await client.close()', "process.kill(process.pid, 'SIGKILL')");
+  expect(await start(dying).closed).toEqual([null, 'SIGKILL']);
+  expect(await balances()).toEqual({ ann: -15, bob: 15 });
   rmSync(`${folder.path}/balances.json`);
-  expect(await balances()).toEqual({ ann: -4, bob: 3, cem: 1 });
-  await client.close();
+  expect(await balances()).toEqual({ ann: -20, bob: 20 });
 });
 
-test('the embedded broker starts, is used and leaves nothing that keeps the process', async () => {
-  const path = program('embedded', block('README.md', 'In a test', 'ts'));
-  const { code, stderr } = await finished(spawn(process.execPath, [path]));
-  expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
+test.concurrent("the programs of the client's page run in their order", async () => {
+  await run(example('src/client/README.md', 'The TypeScript client'));
+  expect(await run(example('src/client/README.md', 'Send records'))).toMatch(/at offset 0\n$/);
+  const printed = await Promise.all([
+    run(example('src/client/README.md', 'Read records')),
+    run(example('src/client/README.md', 'Share the work in a group'), 1),
+    run(example('src/client/README.md', 'Three ways to read'), 1),
+    run(example('src/client/README.md', 'Replay a topic'), 2),
+    run(example('src/client/README.md', 'Keep a state')),
+  ]);
+  expect(printed).toEqual([
+    expect.stringMatching(/^\d 0 \{ total: 12 \}\n$/),
+    'mail for { total: 12 }\n',
+    'shipped { total: 12 }\n',
+    '{ total: 12 }\nup to date\n',
+    "Map(1) { 'o-17' => 1 }\n",
+  ]);
+  expect(await run(example('src/client/README.md', 'Manage the cluster'))).toMatch(
+    /^orders \d 0$/m,
+  );
 });
 
-test('the Python example is the file that the conformance run tries', () => {
-  const file = readFileSync(`${root}test/conformance/python/readme_example.py`, 'utf8');
-  expect(block('src/grpc/README.md', 'The gRPC API', 'python')).toBe(file);
+test.concurrent('the examples of tests pass, and leave nothing that keeps the process', async () => {
+  await run(example('README.md', 'In a test'));
+  expect(await run(example('src/testing/README.md', 'One broker'))).toMatch(/pass 1\n/);
+  expect(await run(example('src/testing/README.md', 'A cluster'))).toMatch(/pass 1\n/);
 });

@@ -168,17 +168,19 @@ const given = new Set<number>();
 /** Below those that systems give to outgoing connections: nobody has it while a node is down. */
 export async function freePort(): Promise<number> {
   for (;;) {
-    const server = createServer();
     const port = randomInt(10_000, 32_000);
-    const isFree = await new Promise<boolean>((resolve) => {
-      server.once('error', () => resolve(false));
-      server.listen(port, '127.0.0.1', () => resolve(true));
-    });
-    if (!isFree) continue;
-    server.close();
-    await once(server, 'close');
-    if (given.has(port)) continue;
+    if (!(await isFree(port)) || given.has(port)) continue;
     given.add(port);
     return port;
   }
+}
+
+export async function isFree(port: number): Promise<boolean> {
+  const server = createServer();
+  const isListening = await new Promise<boolean>((resolve) => {
+    server.once('error', () => resolve(false));
+    server.listen(port, '127.0.0.1', () => resolve(true));
+  });
+  if (isListening) await once(server.close(), 'close');
+  return isListening;
 }

@@ -2,6 +2,7 @@ import { deepStrictEqual, ok, strictEqual } from 'node:assert/strict';
 import { rmSync } from 'node:fs';
 import type { Client } from '../../../src/client/main.ts';
 import { ClusterProcesses, LONG_SESSIONS, until } from '../../support/cluster-processes.ts';
+import { example } from '../../support/examples.ts';
 import { run } from '../../support/processes.ts';
 import { releasedProgram } from '../../support/released-program.ts';
 import type { Suite } from '../check.ts';
@@ -29,10 +30,14 @@ async function prepare(folder: string): Promise<Site> {
   return owning(stack, { cluster, client, load });
 }
 
-/** Runs a command that the manual must show, apart from its numbers. */
-async function enter({ cluster }: Site, command: string): Promise<void> {
-  const manual = deployFile('README.md') + deployFile('DISASTERS.md');
-  ok(new RegExp(command.replace(/\d/g, '\\d')).test(manual), `the manual lacks "${command}"`);
+/** Runs a command that the text of the manual must show. */
+function enterShown(site: Site, command: string): Promise<void> {
+  ok(deployFile('README.md').includes(command), `the manual lacks "${command}"`);
+  return enter(site, command);
+}
+
+async function enter({ cluster }: Site, line: string): Promise<void> {
+  const command = line.replace(/#.*/, '').trim();
   const brokers = [...cluster.nodes.values()].map(({ address }) => address).join();
   const { code, stderr } = await run([...command.split(' ').slice(1), '--brokers', brokers]);
   strictEqual(code, 0, `${command}: ${stderr}`);
@@ -65,8 +70,8 @@ export const manualSuite: Suite<Site> = {
   checks: {
     'upgrade from the first release, node by node': async (site) => {
       await restartEach(site);
-      await enter(site, 'varve cluster upgrade');
-      await enter(site, 'varve topic alter NAME --replication-factor 3');
+      await enterShown(site, 'varve cluster upgrade');
+      await enterShown(site, 'varve topic alter NAME --replication-factor 3');
       await until('there are three copies', async () => {
         const { partitions } = await site.client.admin().describeTopic('NAME');
         return partitions.every(({ isrIds }) => isrIds.length === 3);
@@ -76,7 +81,7 @@ export const manualSuite: Suite<Site> = {
     'replace a disk': async (site) => {
       await site.cluster.node(3).kill();
       rmSync(site.cluster.dataDir(3), { recursive: true });
-      await enter(site, 'varve broker replace 3');
+      await enter(site, example('deploy/DISASTERS.md', 'A lost disk'));
       await start(site, 3);
       deepStrictEqual(await voters(site), FIRST);
     },
@@ -86,14 +91,15 @@ export const manualSuite: Suite<Site> = {
         const fresh = old + FIRST.length;
         await cluster.add(fresh, ...LONG_SESSIONS);
         await start(site, fresh);
-        await enter(site, `varve quorum add-voter ${fresh}`);
-        await enter(site, `varve broker drain ${old}`);
-        strictEqual(await cluster.node(old).stop(), 0);
-        await enter(site, `varve quorum remove-voter ${old}`);
-        await enter(site, `varve broker remove ${old}`);
+        const steps = example('deploy/README.md', 'Move to other machines');
+        for (const line of steps.trim().split('\n')) {
+          const step = line.replace(/\b[14]\b/g, (id) => `${id === '1' ? old : fresh}`);
+          if (step === `# stop node ${old}`) strictEqual(await cluster.node(old).stop(), 0);
+          else await enter(site, step);
+        }
       }
       deepStrictEqual(await voters(site), [4, 5, 6]);
-      await enter(site, 'varve cluster health');
+      await enterShown(site, 'varve cluster health');
     },
     'no send has failed meanwhile, and each record is there once': async ({ load }) => {
       await load.goOn(100);

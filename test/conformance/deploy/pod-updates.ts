@@ -3,10 +3,11 @@ import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { delimiter, dirname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { until } from '../../support/cluster-processes.ts';
+import { example } from '../../support/examples.ts';
 import type { Suite } from '../check.ts';
 import { execute } from '../command.ts';
 import { startApiServer } from './manifests.ts';
-import { Daemon, deployFile, deployPath, owning, tool } from './tools.ts';
+import { Daemon, deployPath, owning, PROJECT, tool } from './tools.ts';
 
 /** Kubernetes' API server and controllers. There are no machines: the checks say which pods are ready. */
 interface ControlPlane extends AsyncDisposable {
@@ -70,7 +71,8 @@ export const podUpdateSuite: Suite<ControlPlane> = {
     'update-pods.sh never does, and begins with the pod that is down': async (plane) => {
       const { tags, setReady, become } = await install(plane, 'safe', CHART);
       await plane.run('helm', 'upgrade', 'safe', CHART, '--set', 'image.tag=new');
-      const updated = plane.run('sh', deployPath('update-pods.sh'), 'safe');
+      const update = example('deploy/README.md', 'Updates').replace(' varve', ' safe');
+      const updated = plane.run('sh', '-c', `cd "$0" && ${update}`, PROJECT);
       updated.catch(() => {});
       await become('new,old,old');
       await sleep(WATCH_MS);
@@ -97,7 +99,7 @@ export const podUpdateSuite: Suite<ControlPlane> = {
         readFileSync(file, 'utf8').replace(/ {2}updateStrategy:\n( {4}.*\n)+/, ''),
       );
       const { tags } = await install(plane, 'older', older);
-      const [patch] = /^kubectl patch statefulset varve .*/m.exec(deployFile('README.md'))!;
+      const patch = example('deploy/README.md', 'Updates', 2);
       await plane.run('sh', '-c', patch.replace('varve', 'older'));
       await plane.run('helm', 'upgrade', 'older', CHART, '--set', 'image.tag=new');
       const type = 'jsonpath={.spec.updateStrategy.type}';

@@ -3,6 +3,7 @@ import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import type { Client } from '../../../../src/client/main.ts';
 import { until } from '../../../support/cluster-processes.ts';
+import { example } from '../../../support/examples.ts';
 import { installOnce } from '../../cache.ts';
 import type { Suite } from '../../check.ts';
 import { execute } from '../../command.ts';
@@ -50,8 +51,7 @@ async function startMirrorMaker(
 
 /** The file that the manual gives for a move. */
 function propertiesOfManual({ kafka, varve }: Prepared): string[] {
-  const manual = readFileSync(new URL('../../../../src/kafka/README.md', import.meta.url), 'utf8');
-  const block = /^```properties\n([\s\S]*?)^```$/m.exec(manual)![1]!;
+  const block = example('src/kafka/README.md', 'Move from Kafka');
   return block.replace('kafka-1:9092', kafka).replace('varve-1:9092', varve).split('\n');
 }
 

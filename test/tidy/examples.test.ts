@@ -1,0 +1,34 @@
+import { expect, test } from 'vitest';
+import { type Example, examplesOf, usersPages } from '../support/examples.ts';
+import { filesUnder, withoutComments } from './source-files.ts';
+
+/** Blocks that would change the machine of the test, or need a daemon on it. deploy/README.md says what is tested of them. */
+const notRun: ReadonlyMap<string, string> = new Map([
+  ['deploy/README.md, Docker Compose, 1', 'needs a container engine'],
+  ['deploy/README.md, systemd, 2', 'adds a user and a service to the machine'],
+  ['deploy/README.md, Kubernetes, 1', 'needs a container engine, a registry and machines for pods'],
+]);
+
+const nameOf = ({ page, section, number }: Example): string => `${page}, ${section}, ${number}`;
+
+const CALL = /\bexample\(\s*'([^']+)',\s*'([^']+)'(?:,\s*(\d+))?,?\s*\)/g;
+
+test("a test runs each code block of the users' pages", () => {
+  const calls = filesUnder('test', ['.ts']).flatMap(({ text }) => [
+    ...withoutComments(text).matchAll(CALL),
+  ]);
+  const run = calls.map(([, page, section, number = 1]) => `${page}, ${section}, ${number}`);
+  const all = usersPages().flatMap((page) => examplesOf(page).map(nameOf));
+  expect([...new Set(run), ...notRun.keys()].sort()).toEqual(all.sort());
+});
+
+test('pages that only other pages link to count, too', () => {
+  expect(usersPages()).toContain('deploy/DISASTERS.md');
+  expect(usersPages()).not.toContain('test/README.md');
+});
+
+test('blocks of every form are found, but not those for developers', () => {
+  const page =
+    '# A\n\n```sh\n# no heading\n```\n\n    indented\n\n## Inside\n\n```\nx\n```\n\n## B\n\n- item\n  ~~~\n  y\n  ~~~\n';
+  expect(examplesOf('p', page).map(nameOf)).toEqual(['p, A, 1', 'p, A, 2', 'p, B, 1']);
+});

@@ -5,6 +5,7 @@ import type { Timer, Timers } from '../env/ports.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import type { CheckpointStore } from './checkpoint-stores.ts';
 import { argumentError, closedError } from './errors.ts';
+import { isPromise } from './is-promise.ts';
 import { milliseconds } from './options.ts';
 import type { ConsumerRecord } from './record-decoder.ts';
 import {
@@ -190,7 +191,7 @@ export class Projection<State> {
         this.#isApplying = true;
         if (this.#saving !== undefined) await this.#saving.catch(() => {});
         const result = apply(this.#state, record as never);
-        const next = result instanceof Promise ? await result : result;
+        const next = isPromise(result) ? await result : result;
         // Only an object can have been changed in place.
         const isInPlace =
           initial !== undefined && typeof this.#state === 'object' && this.#state !== null;

@@ -136,7 +136,12 @@ export class Controller {
     ) => WriteResult<MetadataRecord, Response>,
   ): Promise<Response> {
     const hasSession = this.#sessions?.isAlive(nodeId) ?? false;
-    const response = await this.write((image, position) => decide(image, position, hasSession));
+    const response = await this.write((image, position) => {
+      const decided = decide(image, position, hasSession);
+      // The answer may wait long for a busy quorum, and the broker sends nothing new before it.
+      this.#sessions?.heard(nodeId);
+      return decided;
+    });
     this.#sessions?.heard(nodeId);
     return response;
   }

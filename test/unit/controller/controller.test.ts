@@ -136,7 +136,7 @@ test('a leader that nobody hears refuses nothing: somebody else may have made wh
 
 test.for([
   ['stays silent', [2_000, 2_000, 500], 'fenced'],
-  ['is heard from meanwhile', [2_000, 2_000], 'unfenced'],
+  ['is heard from meanwhile', [2_000], 'unfenced'],
 ])('a broker with many partitions leaves them in steps: it %s', async ([, expected, state]) => {
   const { controller } = await started(3);
   controller.keepSessions(simulatedEnv({ seed: 1 }).env);

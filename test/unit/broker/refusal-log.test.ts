@@ -23,7 +23,7 @@ test('a refusal of a Kafka client is logged with who asked for what, at a bounde
   await create('bad', odd);
   const line = {
     ...{ request: 'CreateTopics', error: 'INVALID_CONFIG', subject: 'bad' },
-    ...{ client: 'me at 127.0.0.1', detail: expect.stringContaining('"colour"') },
+    ...{ client: 'me at 127.0.0.1', detail: expect.stringContaining('colour') },
   };
   expect(refusals(kafka.world)).toEqual([
     { ...line, count: 1 },

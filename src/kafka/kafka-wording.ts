@@ -8,7 +8,7 @@ const rewordings: { readonly [name in ErrorName]?: readonly Rewording[] } = {
   UNKNOWN_TOPIC_OR_PARTITION: [[/^there is no topic "(\S+)"$/, "The topic '$1' does not exist."]],
   INVALID_TOPIC_EXCEPTION: [
     [
-      /^topic "(\S+)" collides with topic "(\S+)":.*/,
+      /^topic "(\S+)" collides with topic "(\S+)": "\." and .*/,
       "Topic '$1' collides with existing topic: $2",
     ],
     [/^(?:a topic name|topic name|a topic cannot be named) /, 'Topic name is invalid: $&'],

@@ -11,9 +11,15 @@ export const PARTITIONS_AT_A_TIME = 8;
 
 /**
  * Which offset of a partition is wanted: its first, its end, that of the record with the largest
- * timestamp, or of the first one not before a time.
+ * timestamp, or of the first one not before a time. A leader that has been replaced without knowing tells an old
+ * end for `latest`, and none for `confirmed-latest`.
  */
-export type OffsetSpec = 'earliest' | 'latest' | 'max-timestamp' | { readonly timestampMs: number };
+export type OffsetSpec =
+  | 'earliest'
+  | 'latest'
+  | 'confirmed-latest'
+  | 'max-timestamp'
+  | { readonly timestampMs: number };
 
 /** An offset, or why there is none. Numbers are -1 where there is nothing to say. */
 export interface OffsetResult {
@@ -81,6 +87,14 @@ export async function listOffset(
   if ('refusal' in found) return refusedOffset(found.refusal.row, found.refusal.detail);
   const { log, marks } = found.partition;
   if (spec !== 'earliest' && !found.partition.knowsSafeRecords) return unknownEnd(topic, partition);
+  if (spec === 'confirmed-latest') {
+    const isCurrent = await found.partition.isCurrent();
+    // Meanwhile the end may have risen, or the leadership ended.
+    const result = await listOffset(lookup, topic, partition, 'latest', known);
+    if (isCurrent || result.row !== Errors.NONE) return result;
+    const detail = `the broker cannot confirm that it still leads ${topic}-${partition}`;
+    return refusedOffset(Errors.OFFSET_NOT_AVAILABLE, detail);
+  }
   const success = { row: Errors.NONE, detail: '', ...noOffset };
   if (spec === 'earliest') {
     const { logStartOffset: start } = marks;

@@ -293,12 +293,18 @@ export class Admin {
     return answer.topics.map((topic) => outcome(topic, `topic ${topic.name}`));
   }
 
-  /** Offsets of partitions. One whose leader does not answer in time has an error; the others are told. */
+  /**
+   * Offsets of partitions. One whose leader does not answer in time has an error; the others are told. With `confirmed`,
+   * `latest` comes only from a leader that has made sure that it still leads.
+   */
   async listOffsets(
     partitions: readonly (TopicPartition & { readonly at: OffsetSpec })[],
-    options: CallOptions & { readonly isolation?: 'read_uncommitted' | 'read_committed' } = {},
+    options: CallOptions & {
+      readonly isolation?: 'read_uncommitted' | 'read_committed';
+      readonly confirmed?: boolean;
+    } = {},
   ): Promise<Outcome<PartitionOffset>[]> {
-    this.#check('listOffsets', options, 'isolation');
+    this.#check('listOffsets', options, 'isolation', 'confirmed');
     const asked = partitions.map(({ topic, partition, at }) => ({
       topic: topicName(topic),
       partition,
@@ -306,13 +312,13 @@ export class Admin {
       ...offsetSpec(at),
     }));
     const readCommitted = options.isolation === 'read_committed';
-    const { timeoutMs = this.#timeoutMs, signal } = options;
+    const { timeoutMs = this.#timeoutMs, signal, confirmed } = options;
     const answers = await this.#leaders.callSome(
       adminMethods.listOffsets,
       asked,
-      (some) => ({ partitions: some, readCommitted }),
+      (some) => ({ partitions: some, readCommitted, confirmed }),
       ({ error }: OffsetAnswer) => error === undefined || !moving.has(error.name),
-      { timeoutMs, signal },
+      { timeoutMs, signal, asksAround: confirmed === true },
     );
     const [first] = answers;
     if (VarveError.is(first) && answers.every((answer) => VarveError.is(answer))) throw first;
@@ -557,7 +563,6 @@ export class Admin {
     return this.#call(adminMethods.getCapabilities, {}, options);
   }
 
-  /** Who leads what is learned from the first answers; what has no leader for a moment is asked for again. */
   #check(call: string, options: CallOptions, ...more: string[]): void {
     const names = {
       signal: true,
@@ -567,6 +572,7 @@ export class Admin {
     this.#unknown?.check(`\`${call}\``, options, names);
   }
 
+  /** The first answers tell the client who leads. It asks again for a partition that has no leader for a moment. */
   #callLeaders<
     Item extends TopicPartition,
     Request,

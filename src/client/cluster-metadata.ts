@@ -145,12 +145,17 @@ export class ClusterMetadata {
     return true;
   }
 
+  /** The next call passes over so many brokers, from the one on that has answered last. */
+  passOver(count: number): void {
+    this.#passedOver = count;
+  }
+
   /** Keeps topics fresh that are in use; returns how to stop that. */
   keepFresh(names: () => Iterable<string>): () => void {
     const again = (): Timer => {
       const next = this.#env.timers.after(this.#settings.maxAgeMs, () => {
         // Whoever has answered last may be cut off from the other nodes, and never hear any news.
-        this.#passedOver = this.#env.random.uint32();
+        this.passOver(this.#env.random.uint32());
         for (const name of names()) void this.refresh(name);
         timer = again();
       });

@@ -10,6 +10,8 @@ import { VarveError } from './errors.ts';
 export interface LeaderCallOptions {
   readonly timeoutMs: number;
   readonly signal?: AbortSignal | undefined;
+  /** After each attempt another broker is asked who leads: the last one may be cut off from the other nodes. */
+  readonly asksAround?: boolean;
 }
 
 /** When an answer came. */
@@ -85,7 +87,7 @@ export class LeaderCalls {
     items: readonly Item[],
     requestOf: (items: readonly Item[]) => Request,
     isFinal: (answer: Answer, waited: Waited) => boolean,
-    { timeoutMs, signal }: LeaderCallOptions,
+    { timeoutMs, signal, asksAround }: LeaderCallOptions,
     someAreEnough: boolean,
   ): Promise<(Answer | VarveError)[]> {
     const { clock, timers, random } = this.#env;
@@ -115,6 +117,7 @@ export class LeaderCalls {
         }
       }
       if (again.length === 0 || isOver) return answers;
+      if (asksAround) this.#metadata.passOver(attempt);
       for (const at of again) void this.#metadata.refresh(items[at]!.topic);
       await delay(waitMs, timers, signal);
       left = again;

@@ -1,5 +1,6 @@
 import type { Timer, Timers } from '../env/ports.ts';
 import { partitionName } from '../model/ids.ts';
+import { nameList } from '../model/name-list.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import type { Admin } from './admin.ts';
 import type { CallOptions, PartitionOffset } from './admin-calls.ts';
@@ -65,6 +66,8 @@ export class MissedTombstones extends VarveError {
 
 /** After so many records it is looked whether the end was reached, also while more are always at hand. */
 const RECORDS_A_LOOK = 256;
+/** Longer than the cluster takes to replace a leader that is cut off. */
+const CONFIRMATION_MS = 5_000;
 const TOMBSTONE_CHECK_MS = 60_000;
 
 /**
@@ -234,7 +237,7 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
     const indexes = partitions.map(({ partition }) => partition);
     const [firsts, ends] = await Promise.all([
       this.#ask('earliest', indexes),
-      this.#ask('latest', indexes),
+      this.#findEnds(indexes),
     ]);
     const known = from?.offsets.slice(0, ends.length) ?? [];
     // Where the program has asked for everything. A checkpoint that retention has passed is out of range.
@@ -255,8 +258,34 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
     this.#seenAtStart = firsts.map(({ tombstonesFrom, compactedTo }, at) =>
       Math.max(tombstonesFrom, known[at]! > 0 ? seen[at]! : compactedTo),
     );
-    this.#ends = ends.map(({ offset }) => offset);
+    this.#ends = ends;
     this.#checkLater();
+  }
+
+  /** A leader that has been replaced without knowing would tell an old end, and `caughtUp` would come too early. */
+  async #findEnds(indexes: readonly number[]): Promise<number[]> {
+    const { admin, logger } = this.#parts;
+    const told = await this.#ask('latest', indexes);
+    const asked = indexes.map((partition) => ({
+      topic: this.#topic,
+      partition,
+      at: 'latest' as const,
+    }));
+    const options = { ...this.#callOptions, confirmed: true, timeoutMs: CONFIRMATION_MS };
+    const confirmed = await admin.listOffsets(asked, options).catch((error: unknown) => {
+      if (VarveError.is(error) && error.retriable) return [];
+      throw error;
+    });
+    const isConfirmed = (at: number): boolean =>
+      confirmed.length > 0 && confirmed[at]!.error === undefined;
+    const doubted = told.filter((_, at) => !isConfirmed(at)).map(partitionName);
+    if (doubted.length > 0) {
+      logger.warn(
+        { partitions: nameList(doubted) },
+        'the leaders cannot confirm that they still lead; the replay may lack the newest records when it has caught up',
+      );
+    }
+    return told.map((each, at) => (isConfirmed(at) ? confirmed[at]! : each).offset);
   }
 
   async #ask(at: 'earliest' | 'latest', indexes: readonly number[]): Promise<PartitionOffset[]> {

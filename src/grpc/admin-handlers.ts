@@ -145,11 +145,12 @@ function serveConfigs(table: HandlerTable, broker: Broker): void {
 }
 
 function serveOffsets(table: HandlerTable, broker: Broker): void {
-  table.onCall(adminMethods.listOffsets, async ({ partitions }) => ({
+  table.onCall(adminMethods.listOffsets, async ({ partitions, confirmed }) => ({
     partitions: await mapLimited(partitions, PARTITIONS_AT_A_TIME, async (query) => {
       const { topic, partition, topicId } = query;
       const known = { topicId: Buffer.from(topicId, 'base64url') };
-      const result = await broker.listOffset(topic, partition, offsetSpec(query), known);
+      const spec = query.latest && confirmed ? 'confirmed-latest' : offsetSpec(query);
+      const result = await broker.listOffset(topic, partition, spec, known);
       return {
         topic,
         partition,

@@ -187,6 +187,7 @@ export interface AlteredConfigs {
 export interface ListOffsetsRequest {
   readonly partitions: readonly OffsetQuery[];
   readonly readCommitted: boolean;
+  readonly confirmed?: boolean | undefined;
 }
 
 export interface OffsetQuery {

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { openClient } from '../../../src/client/client.ts';
+import { recordingLogger } from '../../support/recording-logger.ts';
 import { hostOf, ServerCluster } from '../../support/server-cluster.ts';
 
 const IDS = [1, 2, 3];
@@ -47,4 +48,32 @@ test('so does a consumer that waits for records', async () => {
   cutOff();
   await send('after');
   expect(await cluster.run(next)).toMatchObject({ value: { value: 'after' } });
+});
+
+const counting = { initial: 0, apply: (count) => count + 1 };
+
+test('a projection that begins at such a leader has all acknowledged records when it has caught up', async () => {
+  const { cluster, clientOf, leader, send, cutOff } = await ledByOne(33);
+  await send('before');
+  cutOff();
+  await send('after');
+  const projection = (await clientOf(leader)).projection('t', counting);
+  await cluster.run(projection.caughtUp);
+  expect(projection.state).toBe(2);
+});
+
+test('the last node still serves a projection, which warns', async () => {
+  const cluster = await ServerCluster.started(34);
+  const lines = [];
+  const options = { brokers: [`${hostOf(1)}:9095`], logger: recordingLogger(lines) };
+  const { clients, transport } = cluster;
+  const client = await cluster.run(openClient(options, { env: clients.env, transport }));
+  await cluster.run(client.admin().createTopic({ name: 't', partitionCount: 1 }));
+  await cluster.run(client.producer({ value: 'string' }).send({ topic: 't', value: 'v' }));
+  const [leader] = await cluster.leaders(1, 't');
+  for (const id of IDS) if (id !== leader) cluster.crash(id);
+  const projection = client.projection('t', counting);
+  await cluster.run(projection.caughtUp);
+  const warnings = lines.filter(({ level }) => level === 'warn').map(({ message }) => message);
+  expect([projection.state, warnings]).toEqual([1, [expect.stringContaining('cannot confirm')]]);
 });

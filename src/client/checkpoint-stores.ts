@@ -2,7 +2,12 @@ import { constants } from 'node:buffer';
 import * as nodePath from 'node:path';
 import { NodeStores } from '../env/node-stores.ts';
 import { NodeTimers } from '../env/node-timers.ts';
-import { FileError, type FileSystem } from '../env/ports.ts';
+import {
+  FileError,
+  type FileSystem,
+  type KeyValueStore,
+  type KeyValueStores,
+} from '../env/ports.ts';
 import { warnProcess } from '../env/process-warning.ts';
 import { replaceFile } from '../env/replace-file.ts';
 import { systemFiles } from '../env/system-files.ts';
@@ -107,12 +112,13 @@ export function fileStore<State>(
 const KEY: Uint8Array = Buffer.from('state');
 
 /** Keeps a state in the same form in a LevelDB folder, which nobody else can open meanwhile. */
-export function levelCheckpoints<State>(path: string): CheckpointStore<State> {
-  const full = nodePath.resolve(path);
-  const stores = new NodeStores(systemFiles());
+export const levelCheckpoints = <State>(path: string): CheckpointStore<State> =>
+  levelStore(nodePath.resolve(path), new NodeStores(systemFiles()));
+
+export function levelStore<State>(full: string, stores: KeyValueStores): CheckpointStore<State> {
   const encode = stateEncoder();
-  let opened: ReturnType<NodeStores['open']> | undefined;
-  const store = (): ReturnType<NodeStores['open']> => {
+  let opened: Promise<KeyValueStore> | undefined;
+  const store = (): Promise<KeyValueStore> => {
     opened ??= stores.open(full);
     return opened;
   };

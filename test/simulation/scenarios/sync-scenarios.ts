@@ -1,6 +1,15 @@
+import { levelStore } from '../../../src/client/checkpoint-stores.ts';
+import { openIdentity } from '../../../src/log/identity.ts';
 import { verifyFolder } from '../../../src/log/inspect.ts';
 import { offsetsOf } from '../../../src/log/producer-files.ts';
-import { leaderEpoch, type Offset, offset, producerId, topicId } from '../../../src/model/ids.ts';
+import {
+  leaderEpoch,
+  nodeId,
+  type Offset,
+  offset,
+  producerId,
+  topicId,
+} from '../../../src/model/ids.ts';
 import {
   epoch0,
   FOLDER,
@@ -11,6 +20,7 @@ import {
   recordsIn,
 } from '../../unit/log/log-world.ts';
 import { MetadataSession } from '../crash-states/metadata-session.ts';
+import type { DiskFault } from '../env/disk-faults.ts';
 import { SimulatedRandom } from '../env/simulated-random.ts';
 import { type SyncTrigger, SyncWatch } from '../sync-watch.ts';
 
@@ -153,7 +163,8 @@ async function compactedProblem({ world }: Stage): Promise<string | undefined> {
 /** One partition has bytes in the first part of the journal, and a void in the second; then it was written anew. */
 async function voidInSecondPart(
   stage: Stage,
-  options: { readonly isFirstStuck: boolean },
+  /** What holds up the first part, so that there are two at a time. */
+  hindrance: Pick<DiskFault, 'delayMs' | 'isStuck'>,
 ): Promise<() => Promise<void>> {
   const { world } = stage;
   const { disk } = world.machine;
@@ -173,11 +184,20 @@ async function voidInSecondPart(
   await world.appendDurably(makeBatch({ tag: 1 }));
   // The first part is full then, and its partitions are settled.
   const path = /other-0.*\.log/;
-  if (options.isFirstStuck) disk.plan({ operation: 'write', path, isStuck: true });
+  disk.plan({ operation: 'write', path, ...hindrance });
   await append(900);
   await world.run(world.log.truncateTo(offset(1)));
   await world.appendDurably(makeBatch({ tag: 2 }), leaderEpoch(1));
   return () => append(900);
+}
+
+/** The batch that was truncated is as long as the one in its place. */
+async function staleWriteProblem(stage: Stage): Promise<string | undefined> {
+  const problem = await stage.check({ least: 2, most: 2 });
+  if (problem !== undefined) return problem;
+  const [, last] = await stage.world.readAll();
+  const isNew = Buffer.compare(last!.subarray(-20), makeBatch({ tag: 2 }).subarray(-20)) === 0;
+  return isNew ? undefined : 'a batch that was truncated is back';
 }
 
 export const syncScenarios: readonly SyncScenario[] = [
@@ -196,21 +216,22 @@ export const syncScenarios: readonly SyncScenario[] = [
   {
     name: 'two parts of the journal that go one after the other',
     async play(stage) {
-      const fill = await voidInSecondPart(stage, { isFirstStuck: false });
+      const fill = await voidInSecondPart(stage, { delayMs: 50 });
+      await stage.world.settle(100);
       await fill();
       await stage.world.settle(20);
       await stage.world.crashAndOpen('power');
-      return await stage.check({ least: 2, most: 2 });
+      return await staleWriteProblem(stage);
     },
   },
   {
     name: 'two parts of the journal that an earlier process has left',
     async play(stage) {
-      await voidInSecondPart(stage, { isFirstStuck: true });
+      await voidInSecondPart(stage, { isStuck: true });
       stage.world.machine.disk.clearFaults();
       await stage.world.crashAndOpen('process');
       await stage.world.crashAndOpen('power');
-      return await stage.check({ least: 2, most: 2 });
+      return await staleWriteProblem(stage);
     },
   },
   {
@@ -232,6 +253,57 @@ export const syncScenarios: readonly SyncScenario[] = [
       const { length } = makeBatch({});
       if (bytes.length !== 3 * length) return `${bytes.length} of ${3 * length} bytes are there`;
       return bytes.every((byte) => byte === 0) ? 'only zeros are there' : undefined;
+    },
+  },
+  {
+    name: 'a tail that recovery cuts',
+    async play(stage) {
+      const { world } = stage;
+      await world.start();
+      await world.appendDurably(makeBatch({}));
+      world.crash('power');
+      const segment = '00000000000000000000.log';
+      const size = await world.sizeOf(segment);
+      const file = await world.run(world.env.files.open(`${FOLDER}/${segment}`, 'write'));
+      await world.run(file.write(size, [makeBatch({}).subarray(0, 30)]).then(() => file.sync()));
+      world.crash('process');
+      await stage.crashAt('power', { path: /\.log$/, count: 1 }, () => world.beginOpening());
+      await world.open();
+      const isKnown = world.directory.hasCutTail({ topic: 'orders', partition: 0 });
+      return isKnown ? undefined : 'the cut is forgotten';
+    },
+  },
+  {
+    name: 'an identity whose name is not durable yet',
+    async play(stage) {
+      const { world } = stage;
+      await world.start();
+      const folder = `${ROOT}/node`;
+      await world.run(world.env.files.makeDirectory(folder));
+      await world.run(world.env.files.syncDirectory(ROOT));
+      const open = () =>
+        openIdentity(folder, { clusterId: null, nodeId: nodeId(1), isNamedLater: true }, world.env);
+      if (stage.random.chance(0.5))
+        await stage.crashAt('process', { path: /node$/, count: 1 }, open);
+      const told = await world.run(open());
+      world.crash('power');
+      const { directoryId } = await world.run(open());
+      return directoryId === told.directoryId ? undefined : 'the folder has another id';
+    },
+  },
+  {
+    name: 'a state that a projection has saved in LevelDB',
+    async play({ world }) {
+      await world.start();
+      const store = () => levelStore(`${ROOT}/state`, world.env.stores);
+      const first = store();
+      await world.run(first.load());
+      await world.run(world.env.files.syncDirectory(ROOT));
+      await world.run(
+        first.save({ checkpoint: { topic: 't', topicId: '', offsets: [1] }, state: 1 }),
+      );
+      world.crash('power');
+      return (await world.run(store().load()))?.state === 1 ? undefined : 'the state is lost';
     },
   },
   {

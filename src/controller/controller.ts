@@ -159,17 +159,20 @@ export class Controller {
    * broker that is heard from meanwhile stays in service.
    */
   async fenceBrokers(ids: readonly NodeId[]): Promise<NodeId[]> {
-    const step = (silent: readonly NodeId[]) =>
-      this.write((image) => fenceStep(image, silent, RESIGNED_AT_A_TIME));
-    const own = ids.filter((id) => !this.#leaving.has(id));
-    for (const id of own) this.#leaving.add(id);
-    try {
-      let fenced = await step(own);
-      while (fenced === null) fenced = await step(own.filter((id) => !this.#sessions?.isAlive(id)));
-      return fenced;
-    } finally {
-      for (const id of own) this.#leaving.delete(id);
-    }
+    // Another call already fences the others.
+    let silent = ids.filter((id) => !this.#leaving.has(id));
+    do {
+      const leaving = silent;
+      for (const id of leaving) this.#leaving.add(id);
+      try {
+        const fenced = await this.write((image) => fenceStep(image, leaving, RESIGNED_AT_A_TIME));
+        if (fenced !== null) return fenced;
+      } finally {
+        for (const id of leaving) this.#leaving.delete(id);
+      }
+      silent = leaving.filter((id) => !this.#sessions?.isAlive(id));
+    } while (silent.length > 0);
+    return [];
   }
 
   /** The brokers that are being fenced. */

@@ -152,3 +152,14 @@ test.for([
   expect(controller.image.brokers.get(2).state).toBe(state);
   expect(controller.leaving.size).toBe(0);
 });
+
+test('a broker that is heard from between two steps, and ends right after, is fenced', async () => {
+  const { controller } = await started(3);
+  controller.keepSessions(simulatedEnv({ seed: 1 }).env);
+  await controller.createTopics([newTopic('t', { partitionCount: 2_500 })]);
+  const first = controller.fenceBrokers([2]);
+  await register(controller, 2, 'first 2');
+  // The last step of the first attempt still waits for the quorum.
+  const second = controller.fenceBrokers([2]);
+  expect([await first, await second]).toEqual([[], [2]]);
+});

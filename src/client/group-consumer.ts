@@ -147,7 +147,7 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
     const givenBack = this.#driver.state.givenBack(record);
     if (givenBack !== undefined) {
       this.#driver.state.approveThrough(givenBack, offsetOf(record));
-      if (await this.#driver.commitLate(givenBack)) return;
+      if (await this.#driver.lateCommits.store(givenBack)) return;
     }
     const held = this.#heldOf(record);
     if (held === undefined || held.isLost) throw lostError(record);
@@ -165,9 +165,11 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
 
   /** A record is processed. The next commit stores that. */
   finish(record: RecordPlace): void {
-    const held = this.#heldOf(record);
+    const givenBack = this.#driver.state.givenBack(record);
+    const held = givenBack ?? this.#heldOf(record);
     if (held === undefined) return;
     this.#driver.state.approve(held, offsetOf(record));
+    if (givenBack?.isLost) this.#driver.lateCommits.storeSoon(givenBack);
     if (held.isPaused) this.#driver.update();
   }
 

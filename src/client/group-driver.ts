@@ -11,7 +11,7 @@ import type { GroupConsumerOptions, GroupSettings } from './group-options.ts';
 import { GroupSession } from './group-session.ts';
 import { type GroupParts, GroupStart } from './group-start.ts';
 import type { HeldPartition } from './held-partition.ts';
-import { commitLate } from './late-commit.ts';
+import { LateCommits } from './late-commit.ts';
 import { MemberState, type Step } from './member-state.ts';
 import type { Serialization } from './serializer.ts';
 
@@ -37,6 +37,7 @@ export class GroupDriver {
   readonly state: MemberState;
   readonly start: GroupStart;
   readonly commits: GroupCommits;
+  readonly lateCommits: LateCommits;
   readonly #settings: GroupSettings;
   readonly #options: Options;
   readonly #env: ClientEnv;
@@ -71,6 +72,7 @@ export class GroupDriver {
       () => held.all,
       (commits) => this.#session!.commit(commits),
     );
+    this.lateCommits = new LateCommits(settings.session.group, this.commits, parts);
     this.#cleanups = [
       parts.metadata.keepFresh(() => new Set(held.all.map(({ topic }) => topic))),
       () => this.#fetcher.close(),
@@ -159,12 +161,11 @@ export class GroupDriver {
     return this.#closed.promise;
   }
 
-  commitLate(held: HeldPartition): Promise<boolean> {
-    return this.commits.inTurn(() => commitLate(this.#settings.session.group, held, this.#parts));
-  }
-
   async #carryOut(step: Step): Promise<void> {
     try {
+      // A join would make a late commit fail, and after the end the client may close.
+      const { settled } = this.lateCommits;
+      if (settled !== undefined && (step.kind === 'join' || step.kind === 'end')) await settled;
       if (step.kind === 'end') return this.#end();
       // At once: the list answers the newest assignment, and the next message may bring another.
       if (step.kind === 'confirm') this.#session!.owns(step.partitions);
@@ -280,6 +281,7 @@ export class GroupDriver {
     this.#isOutOfTime = true;
     this.#hook?.abandon();
     (this.#session ?? this.#leaving)?.abort();
+    this.lateCommits.abort(closedError('consumer'));
     this.#parts.logger.warn(
       { group: this.#settings.session.group },
       'close has stopped waiting for the last commit; records since the one before come again',

@@ -46,3 +46,40 @@ test.each([
   expect((await world.failure(world.member.commit(world.record))).code).toBe('STALE_MEMBER_EPOCH');
   expect(await world.offsets()).toEqual(expected);
 });
+
+test('a member that joins during such a commit makes it fail in the same way', async () => {
+  const { member, record, join, failure, offsets } = await restingMember();
+  const committing = member.commit(record);
+  join();
+  expect([(await failure(committing)).code, await offsets()]).toEqual(['STALE_MEMBER_EPOCH', [0]]);
+});
+
+test.each([
+  ['commit', (member) => member.commit()],
+  ['close', (member) => member.close()],
+  ['next loop', (member) => member[Symbol.asyncIterator]().next()],
+])('a record that is finished so late is stored before the %s is done', async (_, next) => {
+  const { run, member, record, offsets, warnings } = await restingMember();
+  member.finish(record);
+  await run(next(member));
+  expect([await offsets(), warnings()]).toEqual([[5], []]);
+});
+
+test('records that are finished too late give one warning', async () => {
+  const { member, record, join, pass, warnings } = await restingMember();
+  join();
+  await pass(1_000);
+  for (const offset of [3, 4]) member.finish({ ...record, offset });
+  await pass(1_000);
+  expect(warnings()).toEqual([expect.stringContaining('may come again')]);
+});
+
+test('the signal of close ends the wait for such a commit', async () => {
+  const { member, record, cluster, pass } = await restingMember();
+  await cluster.killNode(1);
+  const outcomes = [];
+  member.commit(record).catch(({ code }) => outcomes.push(code));
+  void member.close({ signal: AbortSignal.abort() }).then(() => outcomes.push('closed'));
+  await pass(2_500);
+  expect(outcomes.sort()).toEqual(['CLOSED', 'closed']);
+});

@@ -115,8 +115,7 @@ export class Projection<State> {
   /** Saves the state, after the record that is being applied. */
   async save(): Promise<void> {
     // The replay may have handed out a record that the loop has not got yet. In a new turn it has.
-    if (!this.#isApplying)
-      await new Promise<void>((resolve) => this.#parts.timers.nextTurn(resolve));
+    if (!this.#isApplying) await this.#nextTurn();
     if (!this.#isApplying) return await this.#save();
     this.#due ??= Promise.withResolvers();
     await this.#due.promise;
@@ -131,10 +130,7 @@ export class Projection<State> {
     if (closing === this.#closing)
       orAbort(closing, options?.signal).catch(() => this.#impatience.abort());
     this.#closing = closing;
-    if (!isWithin || !this.#isApplying) return closing;
-    // `apply` may wait for this call, so the projection ends in the background.
-    closing.catch((err: unknown) => this.#parts.logger.warn({ err }, 'the last save has failed'));
-    return Promise.resolve();
+    return isWithin && this.#isApplying ? this.#closeFromApply(closing) : closing;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -154,6 +150,19 @@ export class Projection<State> {
       await store?.close?.();
       this.#parts.onClosed();
     }
+  }
+
+  /** An `apply` that has not returned by the next turn may wait for `close`. The projection then ends in the background. */
+  async #closeFromApply(closing: Promise<void>): Promise<void> {
+    // It may fail before the next turn.
+    closing.catch(() => {});
+    await this.#nextTurn();
+    if (!this.#isApplying) return await closing;
+    closing.catch((err: unknown) => this.#parts.logger.warn({ err }, 'the last save has failed'));
+  }
+
+  #nextTurn(): Promise<void> {
+    return new Promise((resolve) => this.#parts.timers.nextTurn(resolve));
   }
 
   async #run(): Promise<void> {

@@ -241,6 +241,29 @@ test('a projection that apply closes saves the state after that record', async (
   expect(saved).toMatchObject([{ state: 2, checkpoint: { offsets: [2] } }]);
 });
 
+test.each([
+  ['a plain', (apply) => apply],
+  ['an async', (apply) => async (count) => apply(count)],
+])('a close that %s apply does not await resolves after the save', async (_, kind) => {
+  const { client, send, pass } = await groupWorld();
+  await send([1, 2, 3]);
+  const events = [];
+  const saving = Promise.withResolvers();
+  const projection = client.projection('t', {
+    initial: 0,
+    store: { load: async () => undefined, save: () => saving.promise },
+    apply: kind((count) => {
+      if (count === 1) void projection.close().then(() => events.push('closed'));
+      return count + 1;
+    }),
+  });
+  await pass(1_000);
+  events.push('saved');
+  saving.resolve();
+  await pass(100);
+  expect(events).toEqual(['saved', 'closed']);
+});
+
 test('a projection whose first records are deleted warns, or fails if it is asked to', async () => {
   const { client, cluster, send, run, failure, warnings } = await groupWorld();
   await send([1, 2, 3]);

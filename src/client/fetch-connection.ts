@@ -71,9 +71,10 @@ export class FetchConnection implements TypedStreamEvents<FetchResponse>, Prefet
     const missing = shareBytes - this.#creditBytes - this.#heldBytes;
     const least = Math.min(LEAST_GRANT_BYTES, Math.ceil(shareBytes / 2));
     // Granted credit cannot be taken back. So a stream that has nothing gets a little even if others
-    // have been given all: those may read partitions to which nothing comes.
+    // have been given all: those may read partitions to which nothing comes. It has to
+    // cover what a large batch has overdrawn, or the broker would never send again.
     const isDry = this.#creditBytes <= 0 && this.#heldBytes === 0;
-    const bytes = Math.max(Math.min(missing, freeBytes), isDry ? least : 0);
+    const bytes = Math.max(Math.min(missing, freeBytes), isDry ? least - this.#creditBytes : 0);
     if (this.#isClosed || bytes < least) return;
     this.#creditBytes += bytes;
     this.#budget.take(bytes);

@@ -86,6 +86,15 @@ test('a stream that has nothing gets a little although others hold all there is'
   expect(granted()).toBe(500);
 });
 
+test('so does one that a large batch has overdrawn', () => {
+  const { connection, budget, granted, receive } = setUp(1000);
+  budget.take(1000);
+  connection.grant();
+  receive(1, 25_000);
+  connection.release(50_000);
+  expect(granted()).toBeGreaterThan(50_000);
+});
+
 test('what is released after the end is free again, and so is credit that was not used', () => {
   const { connection, budget, receive } = setUp(1000);
   connection.grant();

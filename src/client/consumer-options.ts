@@ -91,18 +91,18 @@ export interface ConsumerSettings {
 
 const MIB = 1024 * 1024;
 
-const names = {
+export const consumerOptionNames: { readonly [name in keyof Required<ConsumerOptions>]: true } = {
   ...{ topics: true, from: true, until: true, key: true, value: true, prefetchBytes: true },
   ...{ isolation: true, onOutOfRange: true, checkCrcs: true, maxDecompressedBytes: true },
   ...{ requestTimeoutMs: true, rack: true, signal: true, onUnreadable: true },
-} as const;
+};
 
 /** Checks the options and fills in what is not given. */
 export function consumerSettings(
   options: ConsumerOptions<Serialization, Serialization>,
   defaults: { readonly requestTimeoutMs: number; readonly unknown?: UnknownOptions },
 ): ConsumerSettings {
-  onlyKnown('a consumer', options, names);
+  onlyKnown('a consumer', options, consumerOptionNames);
   const { from = 'latest', until, checkCrcs = true, onOutOfRange = 'error' } = options;
   const { prefetchBytes = 8 * MIB, maxDecompressedBytes = 64 * MIB } = options;
   const { rack = '' } = options;

@@ -81,6 +81,7 @@ abstract class DecodingPuller<K, V, T> implements Puller<T> {
     current: Current,
   ): Promise<undefined> | undefined {
     const { onUnreadable } = this.decoder;
+    current.reader.meetUnreadable(record.offset);
     if (onUnreadable === 'fail') throw error;
     const pass = (): undefined => {
       if (!isStale(current)) this.source.advance(current.reader, record.offset + 1);

@@ -138,7 +138,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
 
   /** Hands out nothing more of these partitions until `resume`; what was fetched is dropped. */
   pause(partitions: readonly TopicPartition[]): void {
-    for (const one of partitions) {
+    for (const one of listOf(partitions)) {
       this.#paused.add(nameOf(one));
       const reader = this.#readers.get(one.topic, one.partition);
       if (reader === undefined) continue;
@@ -149,7 +149,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
 
   /** Goes on with partitions that were paused. */
   resume(partitions: readonly TopicPartition[]): void {
-    for (const one of partitions) {
+    for (const one of listOf(partitions)) {
       this.#paused.delete(nameOf(one));
       const reader = this.#readers.get(one.topic, one.partition);
       if (reader !== undefined) reader.isPaused = false;
@@ -381,3 +381,11 @@ export const positionOf = ({ offset, timestampMs }: SeekTarget): StartPosition =
 /** Checks what was given and names it. */
 export const nameOf = ({ topic, partition }: TopicPartition): string =>
   partitionName({ topic: topicName(topic), partition: partitionIndex(partition, topic) });
+
+function listOf(partitions: readonly TopicPartition[]): readonly TopicPartition[] {
+  if (Symbol.iterator in Object(partitions)) return partitions;
+  throw argumentError("give a list of partitions, such as `[{ topic: 'orders', partition: 0 }]`");
+}
+
+export const namesOf = (partitions: readonly TopicPartition[]): string[] =>
+  Array.from(listOf(partitions), nameOf);

@@ -1,6 +1,6 @@
 import { partitionName, type TopicPartition } from '../model/ids.ts';
 import type { AnyRecord, ClientEnv } from './client-env.ts';
-import { nameOf, positionOf, type SeekTarget } from './consumer.ts';
+import { nameOf, namesOf, positionOf, type SeekTarget } from './consumer.ts';
 import {
   BatchPuller,
   type BatchSource,
@@ -36,6 +36,7 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
   readonly #parts: GroupParts;
   readonly #decoder: RecordDecoder<OutputOf<K>, OutputOf<V>>;
   readonly #driver: GroupDriver;
+  #hasCommittedAhead = false;
 
   constructor(options: GroupConsumerOptions<K, V>, env: ClientEnv, parts: GroupParts) {
     const settings = groupSettings(options, parts);
@@ -119,7 +120,14 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
         `this member does not have ${nameOf(target)}; \`assignment\` lists its partitions, and option \`onAssigned\` tells of new ones`,
       );
     }
-    const offset = target.offset ?? (await this.#driver.start.find([held], position))[0]!;
+    const { start } = this.#driver;
+    const offset = target.offset ?? (await start.find([held], position))[0]!;
+    // Beyond the end the member would be out of range, and go back to the first record.
+    if (target.offset !== undefined && !held.hasMet(offset - 1)) {
+      const [end] = await start.find([held], 'latest');
+      const text = `${nameOf(target)} ends at offset ${end}; seek to that or an earlier one, not to ${offset}`;
+      if (offset > end!) throw new VarveError('OFFSET_OUT_OF_RANGE', text);
+    }
     if (held.isLost) throw lostError(held);
     held.seek(offset);
     this.#driver.update();
@@ -127,13 +135,13 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
 
   /** Begins no record of these partitions until `resume`. The member keeps them, and pauses them also if it gets them later. */
   pause(partitions: readonly TopicPartition[]): void {
-    this.#driver.state.setPaused(partitions.map(nameOf), true);
+    this.#driver.state.setPaused(namesOf(partitions), true);
     this.#driver.update();
   }
 
   /** Goes on with partitions that were paused. */
   resume(partitions: readonly TopicPartition[]): void {
-    this.#driver.state.setPaused(partitions.map(nameOf), false);
+    this.#driver.state.setPaused(namesOf(partitions), false);
     this.#driver.update();
   }
 
@@ -144,13 +152,14 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
    */
   async commit(record?: RecordPlace): Promise<void> {
     if (record === undefined) return await this.#driver.commits.store();
-    const givenBack = this.#driver.state.givenBack(record);
+    const givenBack = this.#driver.state.givenBack(checked(record));
     if (givenBack !== undefined) {
       this.#driver.state.approveThrough(givenBack, offsetOf(record));
       if (await this.#driver.lateCommits.store(givenBack)) return;
     }
     const held = this.#heldOf(record);
     if (held === undefined || held.isLost) throw lostError(record);
+    if (!held.hasMet(offsetOf(record))) this.#warnOfCommitAhead(record);
     this.#driver.state.approveThrough(held, offsetOf(record));
     if (held.isPaused) this.#driver.update();
     await this.#driver.commits.store();
@@ -160,12 +169,12 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
 
   /** The work on a record goes on outside the loop: the offset does not pass it until `finish`, and the partition stays. */
   begin(record: RecordPlace): void {
-    this.#heldOf(record)?.begin(offsetOf(record));
+    this.#heldOf(checked(record))?.begin(offsetOf(record));
   }
 
   /** A record is processed. The next commit stores that. */
   finish(record: RecordPlace): void {
-    const givenBack = this.#driver.state.givenBack(record);
+    const givenBack = this.#driver.state.givenBack(checked(record));
     const held = givenBack ?? this.#heldOf(record);
     if (held === undefined) return;
     this.#driver.state.approve(held, offsetOf(record));
@@ -175,7 +184,7 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
 
   /** A record was not processed: it is handed out again, with all that follow it. */
   giveUp(record: RecordPlace): void {
-    this.#heldOf(record)?.repeatFrom(offsetOf(record));
+    this.#heldOf(checked(record))?.repeatFrom(offsetOf(record));
     this.#driver.update();
   }
 
@@ -207,9 +216,24 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
     );
   }
 
+  /** Other clients want the offset of the next record, and here that would pass it. */
+  #warnOfCommitAhead({ topic, partition, offset }: RecordPlace): void {
+    if (this.#hasCommittedAhead) return;
+    this.#hasCommittedAhead = true;
+    this.#parts.logger.warn(
+      { topic, partition, offset },
+      'a commit passes a record that this member has not handed out; give `commit` the last processed record, not the offset after it',
+    );
+  }
+
   #heldOf({ topic, partition }: TopicPartition): HeldPartition | undefined {
     return this.#driver.state.held.get(topic, partition);
   }
+}
+
+function checked(record: RecordPlace): RecordPlace {
+  if (typeof record?.topic === 'string') return record;
+  throw argumentError('give one record, or an object with its `topic`, `partition` and `offset`');
 }
 
 const offsetOf = ({ offset }: RecordPlace): number =>

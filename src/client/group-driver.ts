@@ -219,7 +219,7 @@ export class GroupDriver {
   }
 
   async #release(partitions: readonly HeldPartition[]): Promise<void> {
-    if (!(await this.#call(this.#options.onRevoked, partitions, false))) return;
+    await this.#call(this.#options.onRevoked, partitions, false);
     // Others begin where the last commit was.
     await this.commits.store().catch((err: unknown) => this.#warnOfCommit(err));
   }
@@ -227,7 +227,8 @@ export class GroupDriver {
   async #leave(partitions: readonly HeldPartition[]): Promise<void> {
     let isFlushed = false;
     try {
-      isFlushed = await this.#call(this.#options.onRevoked, partitions, false);
+      await this.#call(this.#options.onRevoked, partitions, false);
+      isFlushed = true;
     } finally {
       // A hook that fails prevents the last commit, but the member must not keep its partitions.
       await this.commits

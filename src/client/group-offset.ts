@@ -1,3 +1,5 @@
+import { deflateRawSync, inflateRawSync } from 'node:zlib';
+
 /** How far a group has come in a partition, when records finish out of order. */
 export interface GroupOffset {
   /** All records before it are finished, except the pending ones. */
@@ -16,30 +18,54 @@ export interface StoredOffset {
 /** Brokers take 4,096 bytes by default. */
 export const MAX_METADATA_BYTES: number = 4_000;
 
-/** `varve:100+20-0,3,7` says that the 20 records from offset 100 on are finished, except 100, 103 and 107. */
-const FORMAT = /^varve:(\d{1,15})\+(\d{1,15})-(0(?:,\d{1,15})*)$/;
-const HEAD_BYTES = 'varve:+-'.length + 2 * 15;
+/**
+ * `varve:100+20-0,3,7` says that the 20 records from offset 100 on are finished, except 100, 103 and 107. A long list
+ * follows a `~` instead: the steps from gap to gap (`0,3,4`), deflated, in base64url.
+ */
+const FORMAT = /^varve:(\d{1,15})\+(\d{1,15})(?:-(.+)|~([\w-]+))$/;
+const LIST = /^0(?:,\d{1,15})*$/;
+const MAX_LIST_BYTES = 1024 * 1024;
+/** So many fit into `MAX_LIST_BYTES`, however long they are. */
+const MAX_GAPS = 65_000;
 
 /** What does not fit into `maxBytes` counts as not finished. */
 export function toStored({ end, pending }: GroupOffset, maxBytes: number): StoredOffset {
   const offset = pending[0] ?? end;
-  let count = 0;
-  for (let bytes = HEAD_BYTES; count < pending.length; count++) {
-    bytes += `${pending[count]! - offset},`.length;
-    if (bytes > maxBytes) break;
+  for (let count = Math.min(pending.length, MAX_GAPS); ; count = Math.floor(count * 0.8)) {
+    let limit = pending[count] ?? end;
+    // Pending records at the very end need no mention. So a loop, which finishes in order, stores no text.
+    while (count > 0 && pending[count - 1] === limit - 1) limit = pending[--count]!;
+    if (count === 0 || maxBytes === 0) return { offset, metadata: '' };
+    const gaps = pending.slice(0, count).map((each) => each - offset);
+    const head = `varve:${offset}+${limit - offset}`;
+    const plain = `${head}-${gaps.join()}`;
+    const metadata = plain.length <= maxBytes ? plain : `${head}~${packed(gaps)}`;
+    if (metadata.length <= maxBytes) return { offset, metadata };
   }
-  let limit = pending[count] ?? end;
-  // Pending records at the very end need no mention. So a loop, which finishes in order, stores no text.
-  while (count > 0 && pending[count - 1] === limit - 1) limit = pending[--count]!;
-  if (count === 0) return { offset, metadata: '' };
-  const gaps = pending.slice(0, count).map((each) => each - offset);
-  return { offset, metadata: `varve:${offset}+${limit - offset}-${gaps.join()}` };
 }
 
 /** Ignores text that another program has stored, and text that belongs to another offset. */
 export function fromStored({ offset, metadata }: StoredOffset): GroupOffset {
-  const [, first, length, gaps] = FORMAT.exec(metadata) ?? [];
-  if (gaps === undefined || Number(first) !== offset) return { end: offset, pending: [] };
-  const pending = gaps.split(',').map((gap) => offset + Number(gap));
-  return { end: offset + Number(length), pending };
+  const [, first, length, plain, deflated] = FORMAT.exec(metadata) ?? [];
+  const gaps = deflated === undefined ? numbersOf(plain) : unpacked(deflated);
+  if (gaps.length === 0 || Number(first) !== offset) return { end: offset, pending: [] };
+  return { end: offset + Number(length), pending: gaps.map((gap) => offset + gap) };
+}
+
+const numbersOf = (list = ''): number[] => (LIST.test(list) ? list.split(',').map(Number) : []);
+
+const packed = (gaps: readonly number[]): string =>
+  deflateRawSync(gaps.map((gap, at) => gap - (gaps[at - 1] ?? 0)).join()).toString('base64url');
+
+function unpacked(text: string): number[] {
+  try {
+    const list = inflateRawSync(Buffer.from(text, 'base64url'), {
+      maxOutputLength: MAX_LIST_BYTES,
+    });
+    const gaps = numbersOf(list.toString());
+    for (let at = 1; at < gaps.length; at++) gaps[at]! += gaps[at - 1]!;
+    return gaps;
+  } catch {
+    return [];
+  }
 }

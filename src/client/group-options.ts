@@ -93,6 +93,10 @@ export function groupSettings(
   if (text('group', group) === '') {
     throw argumentError('option `group` is empty; give the id of a group');
   }
+  for (const name of ['onAssigned', 'onRevoked'] as const) {
+    if (options[name] !== undefined && typeof options[name] !== 'function')
+      throw argumentError(`option \`${name}\` must be a function`);
+  }
   const others = Object.entries(options).filter(([name]) => Object.hasOwn(shared, name));
   oneOf('from', from, ['earliest', 'latest']);
   // The partitions come from the group.

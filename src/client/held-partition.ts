@@ -45,6 +45,7 @@ export class HeldPartition extends PartitionReader {
   #movedBackTo: number = Number.POSITIVE_INFINITY;
   /** How far the reader had come before the program moved back. */
   #movedBackFrom = 0;
+  #unreadable: number | undefined;
   #round = 0;
 
   /** @param start counts if the group has no offset for the partition */
@@ -81,6 +82,17 @@ export class HeldPartition extends PartitionReader {
     if (offset < this.#reached) this.#again.delete(offset);
     this.#movedBackTo = Number.POSITIVE_INFINITY;
     this.#open.set(offset, null);
+  }
+
+  override meetUnreadable(offset: number): void {
+    this.#movedBackTo = Number.POSITIVE_INFINITY;
+    this.#unreadable = offset;
+  }
+
+  /** False for a record that this member cannot have given to the program. */
+  hasMet(offset: number): boolean {
+    const met = Math.max(this.#reached, this.position, this.#movedBackFrom);
+    return offset < met || offset === this.#unreadable;
   }
 
   /** The log no longer has the position. If it has lost its end, other records have taken the offsets. */
@@ -158,6 +170,8 @@ export class HeldPartition extends PartitionReader {
    */
   approve(offset: number, withEarlier: boolean): void {
     this.#begun.delete(offset);
+    if (offset === this.#unreadable && offset === this.position)
+      this.#reached = Math.max(this.#reached, offset + 1);
     // Late work from before a move back must not pass the records that have yet to come again.
     const isAhead =
       offset >= Math.max(this.#reached, this.position) && offset < this.#movedBackFrom;

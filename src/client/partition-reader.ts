@@ -91,6 +91,9 @@ export class PartitionReader implements TopicPartition {
     if (offset === this.unbrokenTo) this.unbrokenTo++;
   }
 
+  /** The record cannot be read, and the position stays before it for now. */
+  meetUnreadable(_offset: number): void {}
+
   /** Goes on at `offset`, because the log does not have the position. */
   jumpTo(offset: number): void {
     this.moveTo(offset);

@@ -4,9 +4,10 @@ import { currentCallers, runAs } from '../env/callers.ts';
 import type { Timer, Timers } from '../env/ports.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import type { CheckpointStore } from './checkpoint-stores.ts';
+import { consumerOptionNames } from './consumer-options.ts';
 import { argumentError, closedError } from './errors.ts';
 import { isPromise } from './is-promise.ts';
-import { milliseconds } from './options.ts';
+import { milliseconds, onlyKnown } from './options.ts';
 import type { ConsumerRecord } from './record-decoder.ts';
 import {
   type Checkpoint,
@@ -52,6 +53,15 @@ export interface ProjectionParts {
   readonly onClosed: () => void;
 }
 
+const { topics: _topics, from: _from, until: _until, ...readerNames } = consumerOptionNames;
+const names = {
+  ...{ initial: true, apply: true, store: true, saveIntervalMs: true, onIncomplete: true },
+  ...readerNames,
+};
+
+/** After so long, a save that `apply` has asked for is probably awaited there. */
+const DEADLOCK_MS = 5_000;
+
 /** A state that follows from the records of a topic, one after the other. */
 export class Projection<State> {
   readonly #options: AnyOptions<State>;
@@ -84,7 +94,14 @@ export class Projection<State> {
 
   /** `Client.projection` makes projections. */
   constructor(options: AnyOptions<State>, parts: ProjectionParts) {
-    const { initial, apply, saveIntervalMs = 10_000 } = options;
+    // Programs may have passed these for long, and get a warning at most.
+    const tolerated = { topics: undefined, from: undefined, until: undefined };
+    onlyKnown<AnyOptions<State>>('a projection', { ...options, ...tolerated }, names);
+    const { initial, apply, store, saveIntervalMs = 10_000 } = options;
+    if (store && (typeof store.load !== 'function' || typeof store.save !== 'function'))
+      throw argumentError(
+        'option `store` needs `load` and `save`; give `fileCheckpoints(path)`, for example',
+      );
     if (typeof apply !== 'function') throw argumentError('option `apply` must be a function');
     this.#intervalMs = milliseconds('saveIntervalMs', saveIntervalMs, 1);
     this.#options = options;
@@ -112,10 +129,24 @@ export class Projection<State> {
     return this.#done;
   }
 
-  /** Saves the state, after the record that is being applied. */
+  /** Saves the state, after the record that is being applied. So `apply` may call it, but must not await it. */
   async save(): Promise<void> {
+    if (!this.#isApplying || !currentCallers().includes(this.#caller))
+      return await this.#saveSoon();
+    const timer = this.#parts.timers.after(DEADLOCK_MS, () => {
+      if (this.#due !== undefined)
+        this.#parts.logger.warn(
+          {},
+          '`save` waits for the `apply` that has called it; do not await `save` there',
+        );
+    });
+    await this.#saveSoon().finally(() => timer.cancel());
+  }
+
+  async #saveSoon(): Promise<void> {
     // The replay may have handed out a record that the loop has not got yet. In a new turn it has.
     if (!this.#isApplying) await this.#nextTurn();
+    if (this.#failure !== undefined) throw this.#failure.error;
     if (!this.#isApplying) return await this.#save();
     this.#due ??= Promise.withResolvers();
     await this.#due.promise;
@@ -263,7 +294,7 @@ export class Projection<State> {
     this.#timer = this.#parts.timers.after(this.#intervalMs, async () => {
       let reason: string | undefined;
       try {
-        await this.save();
+        await this.#saveSoon();
       } catch (err) {
         reason = `${err}`;
         const isNews = reason !== told && this.#failure === undefined;

@@ -88,7 +88,7 @@ export class StateWriter {
     const hasToJson = mayAsk && typeof Reflect.get(value, 'toJSON') === 'function';
     // By name: a test runner may make the objects of a program in another realm.
     const name = prototype === null ? '' : Object(prototype).constructor?.name;
-    if (name === 'Date' && types.isDate(value)) {
+    if (dateNames.has(name) && types.isDate(value)) {
       this.#tag('Date', Date.prototype.toJSON.call(value));
     } else if (
       ArrayBuffer.isView(value) &&
@@ -172,6 +172,9 @@ export class StateWriter {
     );
   }
 }
+
+/** Fake timers put a class of their own in the place of `Date`. */
+const dateNames: ReadonlySet<string> = new Set(['Date', 'ClockDate']);
 
 const opaque: ReadonlySet<string> = new Set([
   'WeakMap',

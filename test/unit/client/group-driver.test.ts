@@ -209,3 +209,54 @@ test.each([
   await world.pass(2_500);
   expect([isClosed, world.warnings()]).toEqual([true, [expect.stringContaining('last commit')]]);
 });
+
+test.each(['close', 'rebalance'])(
+  'onRevoked may close its member in a %s, and the offsets are stored',
+  async (cause) => {
+    const { send, join, pass, run, offsets } = await groupWorld(2);
+    await send([0, 1], (partition) => ({ partition }));
+    const member = join({ commitIntervalMs: 60_000, onRevoked: () => member.close() });
+    valuesOf(member);
+    await pass(1_000);
+    if (cause === 'close') await run(member.close());
+    const repeated = valuesOf(join());
+    await pass(2_000);
+    expect([repeated, await offsets()]).toEqual([[], [1, 1]]);
+  },
+);
+
+test.each(ways)('%s: finish passes an unreadable record', async (_, read) => {
+  const { send, join, pass, failure } = await groupWorld();
+  await send([1, 'oops', 3]);
+  const member = join();
+  const seen = [];
+  member.finish((await failure(read(member, ({ value }) => seen.push(value)))).record);
+  void read(member, ({ value }) => seen.push(value));
+  await pass(1_000);
+  expect(seen).toEqual([1, 3]);
+});
+
+test('a seek beyond the end is refused, and a commit of the next offset gets a warning', async () => {
+  const { send, join, pass, run, failure, warnings } = await groupWorld();
+  await send([1, 2]);
+  const member = join({ commit: 'manual' });
+  const seen = valuesOf(member);
+  await pass(1_000);
+  expect((await failure(member.seek({ ...T0, offset: 3 }))).message).toContain('ends at offset 2');
+  await run(member.commit({ ...T0, offset: 1 }));
+  expect([seen, warnings()]).toEqual([[1, 2], []]);
+  await run(member.commit({ ...T0, offset: 2 }));
+  expect(warnings()).toEqual([expect.stringContaining('not the offset after it')]);
+});
+
+test('arguments of the wrong kind are named', async () => {
+  const { client, join } = await groupWorld();
+  const member = join();
+  const project = (more) => client.projection('t', { initial: 0, apply() {}, ...more });
+  await expect(member.commit([{ ...T0, offset: 0 }])).rejects.toThrow('give one record');
+  expect(() => member.finish([{ ...T0, offset: 0 }])).toThrow('give one record');
+  expect(() => member.pause()).toThrow('give a list of partitions');
+  expect(() => join({ onAssigned: 1 })).toThrow('`onAssigned` must be a function');
+  expect(() => project({ store: 'x.json' })).toThrow('fileCheckpoints');
+  expect(() => project({ saveInterval: 1 })).toThrow(/a projection has no .*saveIntervalMs/);
+});

@@ -63,7 +63,7 @@ test('with manual commits neither a seek forward nor a late approval passes a re
 test('text that does not fit, or is not ours, costs only repetitions', () => {
   const progress = { end: 100, pending: [10, 20, 30] };
   expect(fromStored(toStored(progress, 100))).toEqual(progress);
-  expect(fromStored(toStored(progress, 44))).toEqual({ end: 30, pending: [10, 20] });
+  expect(fromStored(toStored(progress, 17))).toEqual({ end: 30, pending: [10, 20] });
   expect(toStored(progress, 0)).toEqual({ offset: 10, metadata: '' });
   for (const metadata of ['hello', 'varve:9+5-0']) {
     expect(fromStored({ offset: 10, metadata })).toEqual({ end: 10, pending: [] });

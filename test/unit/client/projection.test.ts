@@ -122,7 +122,7 @@ test('who waits for a save hears of the record that has failed', async () => {
   const saved = projection.save();
   work.reject(new Error('no 1'));
   await expect(saved).rejects.toThrow('no 1');
-  await projection.save();
+  await expect(projection.save()).rejects.toThrow('no 1');
   await projection.close();
 });
 
@@ -262,6 +262,14 @@ test.each([
   saving.resolve();
   await pass(100);
   expect(events).toEqual(['saved', 'closed']);
+});
+
+test('an apply that awaits save is told why nothing moves', async () => {
+  const { client, send, pass, warnings } = await groupWorld();
+  await send([1]);
+  const projection = client.projection('t', { initial: 0, apply: () => projection.save() });
+  await pass(6_000);
+  expect(warnings()).toEqual([expect.stringContaining('do not await `save`')]);
 });
 
 test('a projection whose first records are deleted warns, or fails if it is asked to', async () => {

@@ -1,6 +1,6 @@
 import assert from 'node:assert';
 import fc from 'fast-check';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { revive, StateWriter } from '../../../src/client/state-text.ts';
 
 function reloaded(state) {
@@ -56,4 +56,16 @@ test('the deepest state that can be saved can be loaded', () => {
   for (let depth = 0; depth < 4_000; depth++) state = { next: state };
   expect(reloaded(state).change).toBeUndefined();
   expect(() => reloaded([state])).toThrow('has more than 4000 levels');
+});
+
+test.each([
+  ['fake timers', () => vi.useFakeTimers()],
+  ['a set time', () => vi.setSystemTime(5)],
+])('a Date stays a Date under %s', (_, fake) => {
+  fake();
+  try {
+    expect(reloaded([new Date(7)])).toEqual({ state: [new Date(7)], change: undefined });
+  } finally {
+    vi.useRealTimers();
+  }
 });

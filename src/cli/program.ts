@@ -185,6 +185,7 @@ function addTopicOfNames(topic: Command, context: CommandContext): void {
     .command('delete')
     .description('delete topics with all their records')
     .argument('<NAME...>')
+    .option('--yes', 'at a terminal, delete also the topic with the offsets of all groups')
     .option('--json', 'print JSON');
   addConnection(remove).action(async (names: string[], options: TopicDeleteOptions) => {
     const { deleteTopics } = await import('./commands/topic-delete.ts');

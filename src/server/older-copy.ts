@@ -31,5 +31,5 @@ export async function checkRefused(directory: string, files: FileSystem): Promis
 
 const refusal = (directory: string): IdentityError =>
   new IdentityError(
-    `${directory} is an older copy: its node has served since the copy was made; start the node with the folder that it had when it stopped, or, if that is lost, delete ${directory}/${FILE} to go on without the records that were stored since`,
+    `${directory} is an older copy: its node has served since the copy was made; start the node with the folder that it had when it stopped, or, if that is lost or only a backup, delete ${directory}/${FILE} to go on without the records that were stored since`,
   );

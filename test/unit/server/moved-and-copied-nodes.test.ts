@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
+import { openClient } from '../../../src/client/client.ts';
 import type { DiskState } from '../../simulation/env/disk-state.ts';
-import { ServerCluster } from '../../support/server-cluster.ts';
+import { hostOf, ServerCluster } from '../../support/server-cluster.ts';
 
 /** Starts a node and says how that has ended so far. */
 function begin(
@@ -110,6 +111,42 @@ test('an older folder of a voter is refused under a new leader, too, until someb
   await cluster.run(cluster.start(leader));
   await cluster.run(cluster.start(3));
   expect(await cluster.topics(3)).toEqual(['since']);
+});
+
+test('after a backup has served in its place, the steps of the manual bring the real folder back', async () => {
+  const cluster = await ServerCluster.started(7);
+  const leader = await cluster.controller(1);
+  const id = (leader % 3) + 1;
+  const { clients, transport } = cluster;
+  const brokers = [1, 2, 3].map((each) => `${hostOf(each)}:9095`);
+  const client = await cluster.run(openClient({ brokers }, { env: clients.env, transport }));
+  await cluster.run(
+    client.admin().createTopic({ name: 't', partitionCount: 3, replicationFactor: 1 }),
+  );
+  const place = { topic: 't', partition: (await cluster.leaders(1, 't')).indexOf(id) };
+  const end = async () =>
+    (await cluster.run(client.admin().listOffsets([{ ...place, at: 'latest' }])))[0].offset;
+  await cluster.pass(2_000);
+  const backup = cluster.node(id).machine.disk.state.clone();
+  await cluster.run(client.producer({ value: 'string' }).send({ ...place, value: 'only here' }));
+  cluster.crash(id);
+  const real = cluster.node(id).machine.disk.state.clone();
+  cluster.add(id, backup);
+  await cluster.run(cluster.start(id));
+  expect(await end()).toBe(0);
+
+  await cluster.stop(id);
+  const { machine } = cluster.add(id, real);
+  await cluster.stop(leader);
+  await cluster.run(cluster.start(leader));
+  await expect(cluster.run(cluster.start(id))).rejects.toThrow(
+    'only a backup, delete /data/older-copy',
+  );
+  if (machine.incarnation.isAlive) cluster.crash(id);
+  machine.restart();
+  await cluster.run(machine.env.files.removeFile('/data/older-copy'));
+  await cluster.run(cluster.start(id));
+  expect(await end()).toBe(1);
 });
 
 test('a copy with the very settings of a running voter gives up, and the voter goes on', async () => {

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { varveAtBroker } from '../at-broker.ts';
+import { Captured } from '../run-varve.ts';
 
 const { run } = await varveAtBroker();
 
@@ -15,4 +16,15 @@ test('topics are deleted, and those that are missing told', async () => {
   expect(stderr).toMatch(/^varve: [^\n]*"a"[^\n]*\n$/);
   const left = JSON.parse((await run(['topic', 'list', '--json'])).stdout);
   expect(left).toMatchObject([{ name: 'c' }]);
+});
+
+test('at a terminal, the offsets of all groups are deleted only with --yes', async () => {
+  await run(['topic', 'create', 'd']);
+  await run(['group', 'reset', 'g', '--topic', 'd', '--to', 'earliest']);
+  const remove = (...more) =>
+    run(['topic', 'delete', '__consumer_offsets', ...more], {
+      stderr: Object.assign(new Captured(), { isTTY: true }),
+    });
+  expect((await remove()).stderr).toContain('add --yes');
+  expect((await remove('--yes')).stdout).toBe('deleted __consumer_offsets\n');
 });

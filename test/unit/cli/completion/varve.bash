@@ -27,7 +27,7 @@ _varve() {
         'topic list') words='' flags='--json --brokers --tls-ca --tls-cert --tls-key --help' ;;
         'topic describe') words='' flags='--json --brokers --tls-ca --tls-cert --tls-key --help' ;;
         'topic alter') words='' flags='--partitions --replication-factor --config --unset --json --brokers --tls-ca --tls-cert --tls-key --help' ;;
-        'topic delete') words='' flags='--json --brokers --tls-ca --tls-cert --tls-key --help' ;;
+        'topic delete') words='' flags='--yes --json --brokers --tls-ca --tls-cert --tls-key --help' ;;
         'produce') words='' flags='--file --key-separator --format --raw --compression --acks --partition --timeout --json --brokers --tls-ca --tls-cert --tls-key --help' ;;
         'consume') words='' flags='--group --partition --from --last --until-end --rack --max-records --format --key-separator --brokers --tls-ca --tls-cert --tls-key --help' ;;
         'replay') words='' flags='--from --checkpoint --until-end --format --key-separator --brokers --tls-ca --tls-cert --tls-key --help' ;;

@@ -82,6 +82,7 @@ complete -c varve -n '__varve_at \'topic alter\'' -l tls-ca -r -d 'authorities t
 complete -c varve -n '__varve_at \'topic alter\'' -l tls-cert -r -d 'certificate to present, as PEM'
 complete -c varve -n '__varve_at \'topic alter\'' -l tls-key -r -d 'private key of the certificate, as PEM'
 complete -c varve -n '__varve_at \'topic alter\'' -l help -d 'show help'
+complete -c varve -n '__varve_at \'topic delete\'' -l yes -d 'at a terminal, delete also the topic with the offsets of all groups'
 complete -c varve -n '__varve_at \'topic delete\'' -l json -d 'print JSON'
 complete -c varve -n '__varve_at \'topic delete\'' -l brokers -r -d 'brokers to begin with (default: 127.0.0.1:9095, or VARVE_BROKERS)'
 complete -c varve -n '__varve_at \'topic delete\'' -l tls-ca -r -d 'authorities to trust, as PEM; switches TLS on'

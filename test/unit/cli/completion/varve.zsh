@@ -100,6 +100,7 @@ _varve() {
       '--tls-key:private key of the certificate, as PEM'
       '--help:show help') ;;
     'topic delete') found=() flags=(
+      '--yes:at a terminal, delete also the topic with the offsets of all groups'
       '--json:print JSON'
       '--brokers:brokers to begin with (default: 127.0.0.1:9095, or VARVE_BROKERS)'
       '--tls-ca:authorities to trust, as PEM; switches TLS on'

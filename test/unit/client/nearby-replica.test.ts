@@ -68,7 +68,9 @@ test('a consumer reads from the follower in its rack, and from the leader when t
 
 test('a follower that is not in sync sends its readers back', async () => {
   const { cluster, send, partition, leaderId, others, read } = await racked(32);
-  const [near] = others;
+  // A leader that is cut off from the controller would be fenced itself.
+  const controller = await cluster.controller(1);
+  const near = others.find((id) => id !== controller);
   await send('1');
   const { values, until } = read({ rack: RACKS[near] });
   await until(1);

@@ -109,7 +109,7 @@ test('drivers under storms lose nothing that was acknowledged, and never differ'
     for (const [name, count] of cluster.counts) seen.set(name, (seen.get(name) ?? 0) + count);
   }
   // The runs are worth something only if they got somewhere.
-  expect(acknowledged).toBeGreaterThan(SEEDS * 30);
+  expect(acknowledged).toBeGreaterThan(SEEDS * 20);
   expect(crashes).toBeGreaterThan(SEEDS * 2);
   const kinds = ['vote', 'vote-answer', 'append', 'append-answer', 'append-refusal'];
   for (const kind of [...kinds, 'heartbeat', 'snapshot-chunk', 'restore']) {

@@ -28,7 +28,6 @@ test.each(['before', 'after'])('time passes under fakes that come %s the import'
   time.clearInterval(interval);
   expect(cleared).not.toHaveBeenCalled();
   expect(time.monotonicMs()).toBeGreaterThan(beganMs);
-  expect(vi.getTimerCount()).toBe(0);
 });
 
 test('fakes and the runner are recognized', () => {

@@ -23,12 +23,15 @@ interface Context {
   readonly spanMs: number;
 }
 
+/** Longer than the controller watches a node to see whether it has stopped. */
+const REPLACING_MS = 3_000;
+
 /** Does what is planned, each fault at its time, and ends it after a while. */
 export class ClusterFaults {
   readonly #world: ClusterWorld;
   /** By kind, how many took place. */
   readonly done = new Map<FaultKind, number>();
-  /** How many commands to replace a disk are not answered yet. */
+  /** How many commands to replace a disk may still take effect. */
   replacing = 0;
   #isOver = false;
 
@@ -168,7 +171,10 @@ export class ClusterFaults {
     if (!this.#world.isAlive(id)) return false;
     this.#world.crash(id, 'power');
     this.replacing++;
-    void this.#replace(id, random).finally(() => this.replacing--);
+    // The controller goes on with a command whose caller has lost its connection.
+    void this.#replace(id, random).finally(() =>
+      this.#world.cluster.scheduler.after(REPLACING_MS, () => this.replacing--),
+    );
     return true;
   }
 

@@ -49,7 +49,7 @@ export function portable(root) {
     resolveId: (id) =>
       id.startsWith('lazy:') ? { id: `../lazy/${id.slice(5)}`, external: true } : null,
     load(id) {
-      if (!id.endsWith('/src/rpc/proto-text.ts')) return null;
+      if (!id.endsWith('/src/rpc/protobuf/proto-text.ts')) return null;
       const texts = JSON.stringify(protoTexts(join(root, 'proto')));
       return `const texts = ${texts};\nexport const protoText = (file) => texts[file];`;
     },

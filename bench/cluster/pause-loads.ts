@@ -1,7 +1,7 @@
 import { globSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Client, connect } from '../../src/client/main.ts';
-import { mapLimited } from '../../src/log/serial-lane.ts';
+import { mapLimited } from '../../src/env/serial-lane.ts';
 import { GROUPS_TOPIC } from '../../src/metadata/image.ts';
 import { sleep } from '../load/clock.ts';
 import { Coordinators, GROUP_TOPIC } from './many-groups.ts';

@@ -1,5 +1,8 @@
 import type { SettingValue } from '../config/setting-values.ts';
-import { alterableSettings, metadataOnlySettings } from '../controller/alter-broker-configs.ts';
+import {
+  alterableSettings,
+  metadataOnlySettings,
+} from '../controller/settings/alter-broker-configs.ts';
 import type { MetadataImage } from '../metadata/image.ts';
 import type { NodeId } from '../model/ids.ts';
 import { type ConfigEntry, type ConfigSynonym, configTypeOf, shownValue } from './config-entry.ts';

@@ -1,4 +1,4 @@
-import type { BrokerHeartbeat, HeartbeatAnswer } from '../controller/heartbeat.ts';
+import type { BrokerHeartbeat, HeartbeatAnswer } from '../controller/brokers/heartbeat.ts';
 import type { Timer, Timers } from '../env/ports.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import type { BrokerEpoch, DamagedReplica, NodeId } from '../model/ids.ts';

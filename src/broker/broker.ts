@@ -1,21 +1,20 @@
 import type { SettingValue } from '../config/setting-values.ts';
-import { alterBrokerConfigs } from '../controller/alter-broker-configs.ts';
+import type { ControllerApi } from '../controller/api/controller-api.ts';
+import type { QuorumApi } from '../controller/api/quorum-api.ts';
+import type { BrokerRegistration } from '../controller/brokers/register-broker.ts';
 import { ChangePlan } from '../controller/change-plan.ts';
+import type { MetadataReplica } from '../controller/metadata-replica.ts';
+import type { ElectedLeader, ElectionRequest } from '../controller/partitions/elect-leaders.ts';
+import { alterBrokerConfigs } from '../controller/settings/alter-broker-configs.ts';
+import type { ConfigChanges } from '../controller/settings/config-changes.ts';
+import type { FeatureUpdate, UpgradedCluster } from '../controller/settings/feature-levels.ts';
 import type {
   ChangedTopic,
   DeletedTopic,
   NewPartitions,
   TopicChoice,
-} from '../controller/change-topics.ts';
-import type { ConfigChanges } from '../controller/config-changes.ts';
-import type { ControllerApi } from '../controller/controller-api.ts';
-import type { CreatedTopic, NewTopic } from '../controller/create-topics.ts';
-import type { ElectedLeader, ElectionRequest } from '../controller/elect-leaders.ts';
-import type { FeatureUpdate, UpgradedCluster } from '../controller/feature-levels.ts';
-import type { MetadataReplica } from '../controller/metadata-replica.ts';
-import type { QuorumApi } from '../controller/quorum-api.ts';
-import { type Refusal, refuse } from '../controller/refusal.ts';
-import type { BrokerRegistration } from '../controller/register-broker.ts';
+} from '../controller/topics/change-topics.ts';
+import type { CreatedTopic, NewTopic } from '../controller/topics/create-topics.ts';
 import type { Clock, Random, Timers } from '../env/ports.ts';
 import type { Log } from '../log/log.ts';
 import type { LogDirectory } from '../log/log-directory.ts';
@@ -36,6 +35,7 @@ import {
   partitionName,
   type TopicPartition,
 } from '../model/ids.ts';
+import { type Refusal, refuse } from '../model/refusal.ts';
 import type { IsrChange } from '../replication/isr-changes.ts';
 import type { PartitionLookup } from '../replication/partition-lookup.ts';
 import { ReplicaManager } from '../replication/replica-manager.ts';
@@ -50,16 +50,16 @@ import { describeBrokerConfigs } from './broker-configs.ts';
 import { BrokerLifecycle } from './broker-lifecycle.ts';
 import { BrokerMeters } from './broker-meters.ts';
 import type { ConfigEntry } from './config-entry.ts';
-import { Departures } from './departures.ts';
 import { describeLogDirs, type LogDirDescription } from './describe-logs.ts';
 import { describeProducers, type ProducersAnswer } from './describe-producers.ts';
 import { describeReplicas, type ReplicasAnswer } from './describe-replicas.ts';
 import { askLogEnds, clusterEndOffsets, type OffsetRange } from './end-offsets.ts';
 import { FetchOnce, type FetchQuestion, type FetchTerms } from './fetch-once.ts';
 import { type FetchLimits, FetchSession, type FetchSink } from './fetch-session.ts';
-import type { GroupConfig } from './group-config.ts';
-import { GroupCoordinator } from './group-coordinator.ts';
-import { GroupMeters } from './group-meters.ts';
+import { Departures } from './groups/departures.ts';
+import type { GroupConfig } from './groups/group-config.ts';
+import { GroupCoordinator } from './groups/group-coordinator.ts';
+import { GroupMeters } from './groups/group-meters.ts';
 import { MemoryBudget } from './memory-budget.ts';
 import {
   deleteRecords,

@@ -2,7 +2,7 @@ import { type MetadataImage, topicByName } from '../metadata/image.ts';
 import { type NodeId, partitionName, type TopicPartition } from '../model/ids.ts';
 import type { LogEndQuestion, ReplicaEnd } from '../replication/tail-checks.ts';
 import { call, type Method } from '../rpc/method.ts';
-import { protoTypes, reflectedCodec, reflectedRequestCodec } from '../rpc/proto-codec.ts';
+import { protoTypes, reflectedCodec, reflectedRequestCodec } from '../rpc/protobuf/proto-codec.ts';
 import { type Channel, RpcError } from '../rpc/transport.ts';
 
 const messageType = protoTypes('varve/internal/v1/offsets.proto', 'varve.internal.v1');

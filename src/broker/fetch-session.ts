@@ -1,5 +1,5 @@
 import type { Timer, Timers } from '../env/ports.ts';
-import type { LogReadOutcome } from '../log/log-reader.ts';
+import type { LogReadOutcome } from '../log/read/log-reader.ts';
 import { type ErrorRow, Errors } from '../model/errors.ts';
 import {
   type LeaderEpoch,

@@ -1,5 +1,5 @@
 import type { Timer, Timers } from '../env/ports.ts';
-import type { LogReadOutcome } from '../log/log-reader.ts';
+import type { LogReadOutcome } from '../log/read/log-reader.ts';
 import { type Offset, offsetAfter } from '../model/ids.ts';
 import { BATCH_HEADER_BYTES } from '../records/batch-view.ts';
 import type { OffsetWaiter } from '../replication/offset-waiters.ts';

@@ -1,6 +1,6 @@
 import { CorruptError } from '../codec/reader.ts';
 import { FileError } from '../env/ports.ts';
-import { LogCorruptError, StorageError } from '../log/disk-health.ts';
+import { LogCorruptError, StorageError } from '../log/disk/disk-health.ts';
 import { type ErrorRow, Errors } from '../model/errors.ts';
 import { type LeaderEpoch, NO_LEADER_EPOCH, offset, type TopicPartition } from '../model/ids.ts';
 import { type Partition, UNCONFIRMED } from '../replication/partition.ts';

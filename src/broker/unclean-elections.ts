@@ -1,10 +1,10 @@
-import type { ControllerApi } from '../controller/controller-api.ts';
+import type { ControllerApi } from '../controller/api/controller-api.ts';
 import {
   type ElectedLeader,
   type ElectionRequest,
   type Ranking,
   uncleanCandidates,
-} from '../controller/elect-leaders.ts';
+} from '../controller/partitions/elect-leaders.ts';
 import type { Timer, Timers } from '../env/ports.ts';
 import { type MetadataImage, topicByName } from '../metadata/image.ts';
 import { allowsUncleanElection } from '../metadata/topic-safety.ts';

@@ -1,7 +1,7 @@
 import { ChangePlan } from '../controller/change-plan.ts';
-import { type FeatureUpdate, updateFeatures } from '../controller/feature-levels.ts';
-import type { Refusal } from '../controller/refusal.ts';
+import { type FeatureUpdate, updateFeatures } from '../controller/settings/feature-levels.ts';
 import type { MetadataImage } from '../metadata/image.ts';
+import type { Refusal } from '../model/refusal.ts';
 
 /**
  * What an upgrade of the cluster has to do with levels that are asked for by number, as Kafka's UpdateFeatures does:

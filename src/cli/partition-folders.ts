@@ -1,5 +1,5 @@
 import type { FileSystem } from '../env/ports.ts';
-import { parseFolder, parseOffsetFile } from '../log/file-names.ts';
+import { parseFolder, parseOffsetFile } from '../log/format/file-names.ts';
 import { CommandError, ExitCode } from './exit-code.ts';
 
 /** The folder of a partition, with what its segments come to. */

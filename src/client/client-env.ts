@@ -1,8 +1,8 @@
 import type { Env } from '../env/ports.ts';
 import type { RecordHeader } from '../records/record.ts';
-import type { ConsumedBatch } from './consumer-pullers.ts';
-import type { Puller } from './pull-iterator.ts';
-import type { ConsumerRecord } from './record-decoder.ts';
+import type { ConsumedBatch } from './consumer/consumer-pullers.ts';
+import type { Puller } from './consumer/pull-iterator.ts';
+import type { ConsumerRecord } from './consumer/record-decoder.ts';
 
 /** The parts of the machine that a client uses beside a transport. */
 export interface ClientEnv extends Pick<Env, 'clock' | 'timers' | 'random'> {

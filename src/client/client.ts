@@ -1,23 +1,23 @@
-import { adminMethods } from '../rpc/admin-service.ts';
+import { adminMethods } from '../rpc/api/admin-service.ts';
 import type { TlsOptions, Transport } from '../rpc/transport.ts';
 import { type Logger, silentLogger } from '../telemetry/logger.ts';
-import { Admin } from './admin.ts';
-import { BrokerChannels } from './broker-channels.ts';
+import { Admin } from './admin/admin.ts';
 import type { ClientEnv } from './client-env.ts';
-import { ClusterMetadata } from './cluster-metadata.ts';
-import { Consumer, type ConsumerParts } from './consumer.ts';
-import type { ConsumerOptions } from './consumer-options.ts';
+import { BrokerChannels } from './cluster/broker-channels.ts';
+import { ClusterMetadata } from './cluster/cluster-metadata.ts';
+import { LeaderCalls } from './cluster/leader-calls.ts';
+import { Consumer, type ConsumerParts } from './consumer/consumer.ts';
+import type { ConsumerOptions } from './consumer/consumer-options.ts';
+import { OffsetLookup } from './consumer/offset-lookup.ts';
+import { Pacer } from './consumer/pacer.ts';
 import { closedError } from './errors.ts';
-import { GroupConsumer } from './group-consumer.ts';
-import type { GroupConsumerOptions } from './group-options.ts';
-import { LeaderCalls } from './leader-calls.ts';
-import { OffsetLookup } from './offset-lookup.ts';
+import { GroupConsumer } from './group/group-consumer.ts';
+import type { GroupConsumerOptions } from './group/group-options.ts';
 import { milliseconds, UnknownOptions } from './options.ts';
-import { Pacer } from './pacer.ts';
-import { Producer } from './producer.ts';
-import type { ProducerLimits, ProducerOptions } from './producer-options.ts';
-import { Projection, type ProjectionOptions } from './projection.ts';
-import { Replay, type ReplayOptions } from './replay.ts';
+import { Producer } from './producer/producer.ts';
+import type { ProducerLimits, ProducerOptions } from './producer/producer-options.ts';
+import { Projection, type ProjectionOptions } from './replay/projection.ts';
+import { Replay, type ReplayOptions } from './replay/replay.ts';
 import type { OutputOf, Serialization } from './serializer.ts';
 
 export interface ClientOptions {

@@ -51,7 +51,7 @@ export async function connectWith(options: ConnectOptions, timers: Timers): Prom
   onlyKnown('`connect`', options, names);
   loadHttp2PastFakes();
   // Only now: a program that imports this and never connects does not pay for it.
-  const { GrpcTransport } = await import('../rpc/grpc-transport.ts');
+  const { GrpcTransport } = await import('../rpc/grpc/grpc-transport.ts');
   // Half of a reader's time goes into checksums without it.
   useNativeCrc32c();
   const { tls } = options;

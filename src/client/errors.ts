@@ -1,5 +1,5 @@
 import { type ErrorName, type ErrorRow, Errors } from '../model/errors.ts';
-import type { ErrorMessage } from '../rpc/admin-messages.ts';
+import type { ErrorMessage } from '../rpc/api/admin-messages.ts';
 import { fromErrorMessage, rowOfRpcStatus } from '../rpc/error-message.ts';
 import { RpcError, type RpcStatus } from '../rpc/transport.ts';
 

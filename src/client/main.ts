@@ -14,7 +14,7 @@ export type {
   QuorumMember,
   TopicConfigs,
   TopicSpec,
-} from './admin.ts';
+} from './admin/admin.ts';
 export type {
   CallOptions,
   OffsetSpec,
@@ -22,19 +22,7 @@ export type {
   PartitionOffset,
   TopicDescription,
   ValidateOption,
-} from './admin-calls.ts';
-export {
-  type CheckpointStore,
-  fileCheckpoints,
-  levelCheckpoints,
-  type SavedState,
-} from './checkpoint-stores.ts';
-export type { Client, ClientOptions, CloseOptions } from './client.ts';
-export { type ClientTls, type ConnectOptions, connect } from './connect.ts';
-export type { Consumer, SeekTarget } from './consumer.ts';
-export type { ConsumerOptions, StartPosition, TopicChoice } from './consumer-options.ts';
-export type { ConsumedBatch } from './consumer-pullers.ts';
-export { type FailedRecord, type KnownErrorCode, VarveError, VarveErrorCode } from './errors.ts';
+} from './admin/admin-calls.ts';
 export type {
   GroupDescription,
   GroupList,
@@ -43,17 +31,29 @@ export type {
   GroupPartition,
   OffsetReset,
   ResetOffset,
-} from './group-admin.ts';
-export type { GroupConsumer } from './group-consumer.ts';
-export type { GroupConsumerOptions } from './group-options.ts';
-export { type Partitioner, partitionForKey } from './partitioner.ts';
-export type { OutgoingHeader, Producer, ProducerRecord, SendOptions } from './producer.ts';
-export type { RecordMetadata } from './producer-batch.ts';
-export type { ProducerOptions } from './producer-options.ts';
-export type { Projection, ProjectionOptions } from './projection.ts';
-export type { ConsumerRecord, OnUnreadable } from './record-decoder.ts';
-export { headerText } from './record-headers.ts';
-export type { Handler, HandlerContext, RunOptions } from './record-runner.ts';
-export type { Checkpoint, Replay, ReplayOptions } from './replay.ts';
+} from './admin/group-admin.ts';
+export type { Client, ClientOptions, CloseOptions } from './client.ts';
+export { type ClientTls, type ConnectOptions, connect } from './connect.ts';
+export type { Consumer, SeekTarget } from './consumer/consumer.ts';
+export type { ConsumerOptions, StartPosition, TopicChoice } from './consumer/consumer-options.ts';
+export type { ConsumedBatch } from './consumer/consumer-pullers.ts';
+export type { ConsumerRecord, OnUnreadable } from './consumer/record-decoder.ts';
+export { headerText } from './consumer/record-headers.ts';
+export { type FailedRecord, type KnownErrorCode, VarveError, VarveErrorCode } from './errors.ts';
+export type { GroupConsumer } from './group/group-consumer.ts';
+export type { GroupConsumerOptions } from './group/group-options.ts';
+export type { Handler, HandlerContext, RunOptions } from './group/record-runner.ts';
+export { type Partitioner, partitionForKey } from './producer/partitioner.ts';
+export type { OutgoingHeader, Producer, ProducerRecord, SendOptions } from './producer/producer.ts';
+export type { RecordMetadata } from './producer/producer-batch.ts';
+export type { ProducerOptions } from './producer/producer-options.ts';
+export {
+  type CheckpointStore,
+  fileCheckpoints,
+  levelCheckpoints,
+  type SavedState,
+} from './replay/checkpoint-stores.ts';
+export type { Projection, ProjectionOptions } from './replay/projection.ts';
+export type { Checkpoint, Replay, ReplayOptions } from './replay/replay.ts';
 export type { InputOf, OutputOf, Serialization, Serializer } from './serializer.ts';
 export type { StandardSchemaV1 } from './standard-schema.ts';

@@ -1,9 +1,9 @@
 import type * as OpenTelemetry from '@opentelemetry/api';
 import type { RecordHeader } from '../records/record.ts';
 import type { AnyRecord, Tracing } from './client-env.ts';
-import type { ConsumedBatch } from './consumer-pullers.ts';
-import type { Puller } from './pull-iterator.ts';
-import { headerText } from './record-headers.ts';
+import type { ConsumedBatch } from './consumer/consumer-pullers.ts';
+import type { Puller } from './consumer/pull-iterator.ts';
+import { headerText } from './consumer/record-headers.ts';
 
 type Api = typeof OpenTelemetry;
 type AnyBatch = ConsumedBatch<unknown, unknown>;

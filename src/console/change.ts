@@ -1,5 +1,5 @@
 import type { ObjectEntries } from 'valibot';
-import type { Outcome } from '../client/admin-calls.ts';
+import type { Outcome } from '../client/admin/admin-calls.ts';
 import type { Preview } from './api.ts';
 import { type Fields, parse } from './inputs.ts';
 import { Refusal } from './refusal.ts';

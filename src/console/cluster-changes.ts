@@ -1,5 +1,5 @@
 import * as v from 'valibot';
-import type { Admin, ReassignmentRequest } from '../client/admin.ts';
+import type { Admin, ReassignmentRequest } from '../client/admin/admin.ts';
 import { partitionName, type TopicPartition } from '../model/ids.ts';
 import type { ClusterChange } from './api.ts';
 import { type Change, change, counted, DRY_RUN, type Plan, riskOf, succeeded } from './change.ts';

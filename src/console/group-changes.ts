@@ -1,5 +1,5 @@
 import * as v from 'valibot';
-import type { Admin } from '../client/admin.ts';
+import type { Admin } from '../client/admin/admin.ts';
 import { partitionName } from '../model/ids.ts';
 import type { GroupChange } from './api.ts';
 import { type Change, change, counted, DRY_RUN, succeeded } from './change.ts';

@@ -1,13 +1,13 @@
-import type { Admin } from '../client/admin.ts';
-import type { OffsetSpec } from '../client/admin-calls.ts';
+import type { Admin } from '../client/admin/admin.ts';
+import type { OffsetSpec } from '../client/admin/admin-calls.ts';
 import type { Client } from '../client/client.ts';
 import type { ClientEnv } from '../client/client-env.ts';
-import type { Consumer } from '../client/consumer.ts';
+import type { Consumer } from '../client/consumer/consumer.ts';
 import { VarveError } from '../client/errors.ts';
 import type { Clock } from '../env/ports.ts';
-import { forEachLimited } from '../log/serial-lane.ts';
+import { forEachLimited } from '../env/serial-lane.ts';
 import { partitionName } from '../model/ids.ts';
-import type { PartitionDescription } from '../rpc/admin-messages.ts';
+import type { PartitionDescription } from '../rpc/api/admin-messages.ts';
 import type { Input, Message, MessagePage, MessageQuery } from './api.ts';
 import { partitionsOf } from './inputs.ts';
 import { PartitionScan, type ScanParts } from './partition-scan.ts';

@@ -1,8 +1,8 @@
-import type { Admin } from '../client/admin.ts';
-import type { TopicDescription } from '../client/admin-calls.ts';
-import type { GroupDescription } from '../client/group-admin.ts';
+import type { Admin } from '../client/admin/admin.ts';
+import type { TopicDescription } from '../client/admin/admin-calls.ts';
+import type { GroupDescription } from '../client/admin/group-admin.ts';
 import type { Clock } from '../env/ports.ts';
-import { mapLimited } from '../log/serial-lane.ts';
+import { mapLimited } from '../env/serial-lane.ts';
 import { partitionName, type TopicPartition } from '../model/ids.ts';
 import type { Usage } from './api.ts';
 import { History } from './history.ts';

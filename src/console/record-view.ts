@@ -1,4 +1,4 @@
-import type { ConsumerRecord } from '../client/record-decoder.ts';
+import type { ConsumerRecord } from '../client/consumer/record-decoder.ts';
 import type { Message, MessageQuery, Payload } from './api.ts';
 
 /** How much of a record goes to the browser. */

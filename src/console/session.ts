@@ -1,4 +1,4 @@
-import type { Admin } from '../client/admin.ts';
+import type { Admin } from '../client/admin/admin.ts';
 import type { Client } from '../client/client.ts';
 import type { ClientEnv } from '../client/client-env.ts';
 import { delay } from '../env/abortable.ts';

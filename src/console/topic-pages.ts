@@ -1,5 +1,5 @@
-import type { Admin } from '../client/admin.ts';
-import type { TopicDescription } from '../client/admin-calls.ts';
+import type { Admin } from '../client/admin/admin.ts';
+import type { TopicDescription } from '../client/admin/admin-calls.ts';
 
 /** The console shares the event loop with its broker, so one call asks for about so many partitions. */
 export const PAGE_PARTITIONS = 500;

@@ -1,9 +1,9 @@
-import type { Admin } from '../client/admin.ts';
-import type { TopicDescription } from '../client/admin-calls.ts';
+import type { Admin } from '../client/admin/admin.ts';
+import type { TopicDescription } from '../client/admin/admin-calls.ts';
+import type { GroupDescription } from '../client/admin/group-admin.ts';
 import { VarveError } from '../client/errors.ts';
-import type { GroupDescription } from '../client/group-admin.ts';
 import { partitionName } from '../model/ids.ts';
-import type { PartitionReplicas } from '../rpc/admin-messages.ts';
+import type { PartitionReplicas } from '../rpc/api/admin-messages.ts';
 import type { Usage } from './api.ts';
 import { PAGE_PARTITIONS } from './topic-pages.ts';
 

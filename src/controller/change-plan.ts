@@ -5,9 +5,9 @@ import { NO_NODES } from '../metadata/record-fields.ts';
 import { firstLeaderEpoch } from '../metadata/recovery-gaps.ts';
 import { assert } from '../model/assert.ts';
 import type { NodeId, TopicId } from '../model/ids.ts';
+import { type Refusal, refuse } from '../model/refusal.ts';
 import type { ControllerConfig } from './controller-config.ts';
-import { type Refusal, refuse } from './refusal.ts';
-import type { TopicConfigRules } from './topic-configs.ts';
+import type { TopicConfigRules } from './topics/topic-configs.ts';
 import { tryRecords } from './trial.ts';
 
 /** What decisions need besides the metadata. */

@@ -7,17 +7,17 @@ import type { MetadataImage } from '../metadata/image.ts';
 import type { MetadataRecord } from '../metadata/metadata-records.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import type { NodeId } from '../model/ids.ts';
-import { type AdoptedLogs, adoptLogs } from './adopt-logs.ts';
+import { fenceStep } from './brokers/fence-brokers.ts';
+import { FlapDamping } from './brokers/flap-damping.ts';
+import { SessionKeeper } from './brokers/session-keeper.ts';
 import { ChangePlan, type DecisionContext } from './change-plan.ts';
 import type { ControllerConfig } from './controller-config.ts';
-import { electPreferred } from './elect-leaders.ts';
-import { fenceStep } from './fence-brokers.ts';
-import { FlapDamping } from './flap-damping.ts';
-import { LeaderBalancer } from './leader-balancer.ts';
 import { type ClusterIdentity, MetadataReplica } from './metadata-replica.ts';
-import { SessionKeeper } from './session-keeper.ts';
-import { TopicConfigRules } from './topic-configs.ts';
-import { keepTopicDefaults } from './topic-defaults.ts';
+import { electPreferred } from './partitions/elect-leaders.ts';
+import { LeaderBalancer } from './partitions/leader-balancer.ts';
+import { type AdoptedLogs, adoptLogs } from './topics/adopt-logs.ts';
+import { TopicConfigRules } from './topics/topic-configs.ts';
+import { keepTopicDefaults } from './topics/topic-defaults.ts';
 
 /** The most partitions that return to their preferred leader in one step. */
 const BALANCED_AT_A_TIME = 1_000;

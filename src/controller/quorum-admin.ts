@@ -7,7 +7,7 @@ import { isMember, isVoter, type Member, memberOf } from '../raft/configuration.
 import type { RefusalReason } from '../raft/effects.ts';
 import { majorityOf } from '../raft/majority.ts';
 import type { RaftStatus } from '../raft/raft-node.ts';
-import type { QuorumApi, QuorumDescription, QuorumMember } from './quorum-api.ts';
+import type { QuorumApi, QuorumDescription, QuorumMember } from './api/quorum-api.ts';
 
 /** The part of the quorum that administration needs. */
 export type AdministeredQuorum = Pick<

@@ -2,9 +2,9 @@ import type { MetadataImage } from '../metadata/image.ts';
 import type { MetadataRecord } from '../metadata/metadata-records.ts';
 import { EPOCH_GAP, PRODUCER_ID_GAP } from '../metadata/recovery-gaps.ts';
 import { leaderEpoch, type NodeId, producerId } from '../model/ids.ts';
+import { fenceBrokers } from './brokers/fence-brokers.ts';
 import { ChangePlan } from './change-plan.ts';
-import { fenceBrokers } from './fence-brokers.ts';
-import { resignLeaderships } from './partition-changes.ts';
+import { resignLeaderships } from './partitions/partition-changes.ts';
 
 /**
  * The metadata with which one node continues after the majority of the voters was lost. All other

@@ -4,8 +4,8 @@ import { type MetadataImage, replayAll } from '../metadata/image.ts';
 import { decodeMetadataRecord, encodeMetadataRecord } from '../metadata/metadata-record-codec.ts';
 import type { MetadataRecord } from '../metadata/metadata-records.ts';
 import type { TopicId } from '../model/ids.ts';
+import { type Refusal, refuse } from '../model/refusal.ts';
 import { logConfigOf } from '../replication/dynamic-settings.ts';
-import { type Refusal, refuse } from './refusal.ts';
 
 /** Records as every node will read them from the log, and the metadata after them. */
 export interface TriedRecords {

@@ -1,5 +1,5 @@
-import { PersistentMap } from '../metadata/persistent-map.ts';
 import { partitionName, type TopicPartition } from '../model/ids.ts';
+import { PersistentMap } from '../model/persistent-map.ts';
 import type { CommittedOffset, GroupRecord, StoredGroup } from './group-records.ts';
 import { type ModernGroup, replayModern } from './modern-group.ts';
 

@@ -1,6 +1,6 @@
-import { PersistentMap } from '../metadata/persistent-map.ts';
 import { unreachable } from '../model/assert.ts';
 import type { TopicId } from '../model/ids.ts';
+import { PersistentMap } from '../model/persistent-map.ts';
 import { type Assignment, noPartitions } from './modern-assignment.ts';
 import type {
   MemberAssignment,

@@ -1,9 +1,8 @@
 import type { Broker } from '../broker/broker.ts';
 import type { ConfigSource } from '../broker/config-entry.ts';
 import { type OffsetSpec, PARTITIONS_AT_A_TIME } from '../broker/offsets.ts';
-import type { QuorumMember } from '../controller/quorum-api.ts';
-import type { Refusal } from '../controller/refusal.ts';
-import { mapLimited } from '../log/serial-lane.ts';
+import type { QuorumMember } from '../controller/api/quorum-api.ts';
+import { mapLimited } from '../env/serial-lane.ts';
 import {
   type BrokerImage,
   fencedBrokers,
@@ -17,8 +16,9 @@ import {
 import { replicaStates } from '../metadata/partition-health.ts';
 import { minInSyncOf } from '../metadata/topic-safety.ts';
 import { ApiError, Errors } from '../model/errors.ts';
-import type * as messages from '../rpc/admin-messages.ts';
-import { adminMethods } from '../rpc/admin-service.ts';
+import type { Refusal } from '../model/refusal.ts';
+import type * as messages from '../rpc/api/admin-messages.ts';
+import { adminMethods } from '../rpc/api/admin-service.ts';
 import { toErrorMessage } from '../rpc/error-message.ts';
 import type { HandlerTable } from '../rpc/method.ts';
 import { errorOf, nodeIdOf } from './admin-values.ts';

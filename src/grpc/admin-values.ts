@@ -1,8 +1,8 @@
 import type { OffsetResult } from '../broker/offsets.ts';
-import type { Refusal } from '../controller/refusal.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import { type NodeId, nodeId } from '../model/ids.ts';
-import type { ErrorMessage } from '../rpc/admin-messages.ts';
+import type { Refusal } from '../model/refusal.ts';
+import type { ErrorMessage } from '../rpc/api/admin-messages.ts';
 import { toErrorMessage } from '../rpc/error-message.ts';
 
 /** An outcome without an error is success, and so is one with the row NONE. */

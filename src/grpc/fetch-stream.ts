@@ -3,13 +3,13 @@ import type { FetchedRecords, FetchSession } from '../broker/fetch-session.ts';
 import { CorruptError } from '../codec/reader.ts';
 import { type ErrorRow, Errors } from '../model/errors.ts';
 import { NO_LEADER_EPOCH } from '../model/ids.ts';
-import { rpcStatusOfRow, toErrorMessage } from '../rpc/error-message.ts';
 import {
   type FetchedPartition,
   type FetchRequest,
   type FetchResponse,
   IsolationLevel,
-} from '../rpc/log-messages.ts';
+} from '../rpc/api/log-messages.ts';
+import { rpcStatusOfRow, toErrorMessage } from '../rpc/error-message.ts';
 import type { TypedStream, TypedStreamEvents } from '../rpc/method.ts';
 import type { GrpcConfig } from './grpc-config.ts';
 import { portionsOf } from './plain-records.ts';

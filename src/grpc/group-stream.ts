@@ -1,16 +1,16 @@
 import type { Broker } from '../broker/broker.ts';
-import type { GroupMember, MemberNews } from '../broker/group-member.ts';
+import type { GroupMember, MemberNews } from '../broker/groups/group-member.ts';
 import type { TopicPartitions } from '../group/modern-assignment.ts';
 import type { OffsetToCommit } from '../group/offset-rules.ts';
 import { ApiError, type ErrorRow, Errors } from '../model/errors.ts';
 import type { TopicId } from '../model/ids.ts';
-import { rpcStatusOf, rpcStatusOfRow, toErrorMessage } from '../rpc/error-message.ts';
 import type {
   JoinRequest,
   JoinResponse,
   OffsetCommit,
   OwnedPartition,
-} from '../rpc/group-messages.ts';
+} from '../rpc/api/group-messages.ts';
+import { rpcStatusOf, rpcStatusOfRow, toErrorMessage } from '../rpc/error-message.ts';
 import type { TypedStream, TypedStreamEvents } from '../rpc/method.ts';
 
 /** More unanswered messages than a member ever has. */

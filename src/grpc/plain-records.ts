@@ -4,7 +4,7 @@ import { ApiError, Errors } from '../model/errors.ts';
 import { BatchBuilder } from '../records/batch-builder.ts';
 import { BatchView, batchSizeAt } from '../records/batch-view.ts';
 import { RecordCursor } from '../records/record-cursor.ts';
-import type { PlainRecord, PlainRecords } from '../rpc/log-messages.ts';
+import type { PlainRecord, PlainRecords } from '../rpc/api/log-messages.ts';
 import { malformedRequest } from '../rpc/method.ts';
 
 /**

@@ -3,14 +3,14 @@ import { ITEM_OVERHEAD_BYTES, type ProduceResult } from '../broker/produce.ts';
 import type { Clock, Timer, Timers } from '../env/ports.ts';
 import { ApiError, type ErrorRow, Errors } from '../model/errors.ts';
 import type { RequiredAcks } from '../replication/partition.ts';
-import { rpcStatusOfRow, toErrorMessage } from '../rpc/error-message.ts';
 import {
   Acks,
   type ProducedPartition,
   type ProducePartition,
   type ProduceRequest,
   type ProduceResponse,
-} from '../rpc/log-messages.ts';
+} from '../rpc/api/log-messages.ts';
+import { rpcStatusOfRow, toErrorMessage } from '../rpc/error-message.ts';
 import type { TypedStream, TypedStreamEvents } from '../rpc/method.ts';
 import type { GrpcConfig } from './grpc-config.ts';
 import { batchOf } from './plain-records.ts';

@@ -1,5 +1,5 @@
 import type { Broker } from '../broker/broker.ts';
-import { adminMethods } from '../rpc/admin-service.ts';
+import { adminMethods } from '../rpc/api/admin-service.ts';
 import type { HandlerTable } from '../rpc/method.ts';
 import { errorOf, nodeIdOf } from './admin-values.ts';
 

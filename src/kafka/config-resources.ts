@@ -1,12 +1,12 @@
 import type { Broker } from '../broker/broker.ts';
 import type { ConfigEntry } from '../broker/config-entry.ts';
-import type { GroupConfigSource } from '../broker/describe-group-configs.ts';
+import type { GroupConfigSource } from '../broker/groups/describe-group-configs.ts';
 import { formatAsJava, parseDouble } from '../config/doubles.ts';
-import type { ChangedTopic } from '../controller/change-topics.ts';
-import type { ConfigChanges } from '../controller/config-changes.ts';
-import { type Refusal, refuse } from '../controller/refusal.ts';
+import type { ConfigChanges } from '../controller/settings/config-changes.ts';
+import type { ChangedTopic } from '../controller/topics/change-topics.ts';
 import type { TopicImage } from '../metadata/image.ts';
 import { MIN_IN_SYNC, minInSyncOf } from '../metadata/topic-safety.ts';
+import { type Refusal, refuse } from '../model/refusal.ts';
 import { array, type Field, int8, int16, string } from './fields.ts';
 import { errorFields, outcomeOf } from './kafka-errors.ts';
 import { type RequestContext, signalOf } from './request-context.ts';

@@ -11,8 +11,8 @@ import {
   type TLSSocket,
 } from 'node:tls';
 import { type Address, formatAddress, parseAddress } from '../rpc/address.ts';
-import { ConnectionLimits } from '../rpc/connection-limits.ts';
-import { type TlsError, tlsRefusal } from '../rpc/tls-refusal.ts';
+import { ConnectionLimits } from '../rpc/grpc/connection-limits.ts';
+import { type TlsError, tlsRefusal } from '../rpc/grpc/tls-refusal.ts';
 import type { Wire } from './connection.ts';
 import type { KafkaDoor } from './kafka-door.ts';
 import type { ListenerFacts } from './request-context.ts';

@@ -1,5 +1,5 @@
 import { PARTITIONS_AT_A_TIME } from '../broker/offsets.ts';
-import { mapLimited } from '../log/serial-lane.ts';
+import { mapLimited } from '../env/serial-lane.ts';
 
 /** Calls `work` for every partition, several at a time. Answers keep the request's order. */
 export async function mapPartitions<In, Out>(

@@ -1,4 +1,4 @@
-import { checkTopicName } from '../controller/topic-name.ts';
+import { checkTopicName } from '../controller/topics/topic-name.ts';
 import type { PartitionImage } from '../metadata/image.ts';
 import { type ErrorRow, Errors } from '../model/errors.ts';
 import type { TopicId } from '../model/ids.ts';

@@ -1,4 +1,5 @@
 import type { Clock, FileSystem, Random, DiskSpace as Space, Timer, Timers } from '../env/ports.ts';
+import { forEachLimited } from '../env/serial-lane.ts';
 import { assert } from '../model/assert.ts';
 import {
   type Offset,
@@ -10,13 +11,23 @@ import {
 } from '../model/ids.ts';
 import { type Metrics, readGauge } from '../telemetry/metrics.ts';
 import { timedFile } from '../telemetry/timed-file.ts';
-import { CommitJournal } from './commit-journal.ts';
-import { ALL_LOGS, CutTails } from './cut-tails.ts';
-import { DiskHealth, LogCorruptError } from './disk-health.ts';
-import { DiskSpace } from './disk-space.ts';
-import type { LogMark } from './durable-marks.ts';
-import { parseFolder, retiredFolder } from './file-names.ts';
-import { Flusher } from './flusher.ts';
+import { LogCleaner } from './compaction/log-cleaner.ts';
+import { DiskHealth, LogCorruptError } from './disk/disk-health.ts';
+import { DiskSpace } from './disk/disk-space.ts';
+import { patientFiles } from './disk/patient-files.ts';
+import { RetiredFolders } from './disk/retired-folders.ts';
+import type { LogMark } from './format/durable-marks.ts';
+import { parseFolder, retiredFolder } from './format/file-names.ts';
+import { type CorruptLog, Log } from './log.ts';
+import type { LogConfig } from './log-config.ts';
+import type { LogReporter } from './log-reporter.ts';
+import { LogReports } from './log-reports.ts';
+import type { LogShared, Markable } from './log-shared.ts';
+import { emptyLog } from './log-state.ts';
+import { ReadAhead } from './read/read-ahead.ts';
+import { ReadBuffers } from './read/read-buffers.ts';
+import { TailCache } from './read/tail-cache.ts';
+import { ALL_LOGS, CutTails } from './recovery/cut-tails.ts';
 import {
   type FoundJournal,
   type JournaledLog,
@@ -24,30 +35,19 @@ import {
   readJournal,
   removeJournal,
   replayJournal,
-} from './journal-replay.ts';
-import { type CorruptLog, Log } from './log.ts';
-import { LogCleaner } from './log-cleaner.ts';
-import type { LogConfig } from './log-config.ts';
-import { recoverLog, TORN_TAIL } from './log-recovery.ts';
-import type { LogReporter } from './log-reporter.ts';
-import { LogReports } from './log-reports.ts';
-import type { LogShared, Markable } from './log-shared.ts';
-import { emptyLog } from './log-state.ts';
-import { MarksFile, type MarksSource, readMarks } from './marks-file.ts';
-import { patientFiles } from './patient-files.ts';
-import { ReadAhead } from './read-ahead.ts';
-import { ReadBuffers } from './read-buffers.ts';
-import { RecoveryProgress, type RecoveryState } from './recovery-progress.ts';
-import { hasClockJumped } from './retention.ts';
-import { RetiredFolders } from './retired-folders.ts';
-import { Scrubber } from './scrubber.ts';
-import { SegmentReaders } from './segment-readers.ts';
-import { forEachLimited } from './serial-lane.ts';
-import { TailCache } from './tail-cache.ts';
+} from './recovery/journal-replay.ts';
+import { recoverLog, TORN_TAIL } from './recovery/log-recovery.ts';
+import { RecoveryProgress, type RecoveryState } from './recovery/recovery-progress.ts';
+import { Scrubber } from './recovery/scrubber.ts';
+import { readTopicId } from './recovery/topic-id-file.ts';
+import { SegmentReaders } from './segment/segment-readers.ts';
 import type { TopicLogConfig } from './topic-config.ts';
-import { readTopicId } from './topic-id-file.ts';
-import { UnsyncedTopics } from './unsynced-topics.ts';
-import { WriteHandles } from './write-handles.ts';
+import { CommitJournal } from './write/commit-journal.ts';
+import { Flusher } from './write/flusher.ts';
+import { MarksFile, type MarksSource, readMarks } from './write/marks-file.ts';
+import { hasClockJumped } from './write/retention.ts';
+import { UnsyncedTopics } from './write/unsynced-topics.ts';
+import { WriteHandles } from './write/write-handles.ts';
 
 export interface LogDirectorySettings {
   /** The data directory. It exists, and this process has locked it. */

@@ -1,7 +1,7 @@
 import { basename, dirname } from 'node:path';
 import type { Counter, Family, Metrics } from '../telemetry/metrics.ts';
+import type { Damage } from './format/segment-survey.ts';
 import type { LogReporter } from './log-reporter.ts';
-import type { Damage } from './segment-survey.ts';
 
 /** The part that found damage: a reader, the scrubber, or recovery at start. */
 export type FoundBy = 'read' | 'scrub' | 'start';

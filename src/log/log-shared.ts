@@ -1,17 +1,17 @@
 import type { Clock, FileSystem } from '../env/ports.ts';
 import type { TopicId } from '../model/ids.ts';
-import type { CommitJournal } from './commit-journal.ts';
-import type { DiskHealth } from './disk-health.ts';
-import type { DiskSpace } from './disk-space.ts';
-import type { Flusher } from './flusher.ts';
+import type { DiskHealth } from './disk/disk-health.ts';
+import type { DiskSpace } from './disk/disk-space.ts';
 import type { LogConfig } from './log-config.ts';
 import type { LogReports } from './log-reports.ts';
-import type { ReadAhead } from './read-ahead.ts';
-import type { ReadBuffers } from './read-buffers.ts';
-import type { SegmentReaders } from './segment-readers.ts';
-import type { TailCache } from './tail-cache.ts';
-import type { UnsyncedTopics } from './unsynced-topics.ts';
-import type { WriteHandles } from './write-handles.ts';
+import type { ReadAhead } from './read/read-ahead.ts';
+import type { ReadBuffers } from './read/read-buffers.ts';
+import type { TailCache } from './read/tail-cache.ts';
+import type { SegmentReaders } from './segment/segment-readers.ts';
+import type { CommitJournal } from './write/commit-journal.ts';
+import type { Flusher } from './write/flusher.ts';
+import type { UnsyncedTopics } from './write/unsynced-topics.ts';
+import type { WriteHandles } from './write/write-handles.ts';
 
 /** A log with an entry in the marks. */
 export interface Markable {

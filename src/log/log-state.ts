@@ -1,11 +1,11 @@
 import { assert } from '../model/assert.ts';
 import { type Offset, offset } from '../model/ids.ts';
-import type { DurablePoint, LogMark } from './durable-marks.ts';
-import { LeaderEpochs } from './leader-epochs.ts';
-import type { RecoveredLog } from './log-recovery.ts';
-import { ProducerStates } from './producer-states.ts';
-import type { Segment } from './segment.ts';
-import { LogTail, type TailCache } from './tail-cache.ts';
+import type { DurablePoint, LogMark } from './format/durable-marks.ts';
+import { LeaderEpochs } from './format/leader-epochs.ts';
+import { ProducerStates } from './producers/producer-states.ts';
+import { LogTail, type TailCache } from './read/tail-cache.ts';
+import type { RecoveredLog } from './recovery/log-recovery.ts';
+import type { Segment } from './segment/segment.ts';
 
 /**
  * The state of one log, shared by the classes that make it up.

@@ -1,4 +1,5 @@
 import { CorruptError } from '../codec/reader.ts';
+import { SerialLane } from '../env/serial-lane.ts';
 import { assert } from '../model/assert.ts';
 import { type ErrorRow, Errors } from '../model/errors.ts';
 import {
@@ -9,35 +10,38 @@ import {
   type TopicId,
   type TopicPartition,
 } from '../model/ids.ts';
-import type { JournalUser } from './commit-journal.ts';
-import { type CleaningMeans, CompactionPass, type CompactionResult } from './compaction-pass.ts';
-import { type DirtyPart, findDirtyPart, isActiveSegmentDue } from './dirty-part.ts';
-import { LogCorruptError, StorageError } from './disk-health.ts';
-import { type DurablePoint, isBeyond, type LogMark } from './durable-marks.ts';
-import type { Flushable } from './flusher.ts';
-import type { LeaderEpochs } from './leader-epochs.ts';
+import {
+  type CleaningMeans,
+  CompactionPass,
+  type CompactionResult,
+} from './compaction/compaction-pass.ts';
+import { type DirtyPart, findDirtyPart, isActiveSegmentDue } from './compaction/dirty-part.ts';
+import { LogCorruptError, StorageError } from './disk/disk-health.ts';
+import { type DurablePoint, isBeyond, type LogMark } from './format/durable-marks.ts';
+import type { LeaderEpochs } from './format/leader-epochs.ts';
+import type { TimedOffset } from './format/time-lookup.ts';
+import type { LogShared, Markable } from './log-shared.ts';
+import { LogState } from './log-state.ts';
+import { encodeProducers } from './producers/producer-snapshot.ts';
+import type { ProducerState } from './producers/producer-states.ts';
+import { LogReader, type LogReadOutcome } from './read/log-reader.ts';
+import type { RecoveredLog } from './recovery/log-recovery.ts';
+import { type ScrubTarget, scrubTargets } from './recovery/scrub-target.ts';
+import { isCompacted, type TopicLogConfig } from './topic-config.ts';
+import type { JournalUser } from './write/commit-journal.ts';
+import type { Flushable } from './write/flusher.ts';
 import {
   type AppendOrigin,
   type AppendOutcome,
   type AppendRefused,
   LogAppender,
-} from './log-appender.ts';
-import { LogDisk } from './log-disk.ts';
-import { LogJournal } from './log-journal.ts';
-import { LogReader, type LogReadOutcome } from './log-reader.ts';
-import type { RecoveredLog } from './log-recovery.ts';
-import type { LogShared, Markable } from './log-shared.ts';
-import { LogState } from './log-state.ts';
-import { LogTrimmer } from './log-trimmer.ts';
-import { encodeProducers } from './producer-snapshot.ts';
-import type { ProducerState } from './producer-states.ts';
-import { type ScrubTarget, scrubTargets } from './scrub-target.ts';
-import { SerialLane } from './serial-lane.ts';
-import type { TimedOffset } from './time-lookup.ts';
-import { isCompacted, type TopicLogConfig } from './topic-config.ts';
-import type { HandleHolder } from './write-handles.ts';
+} from './write/log-appender.ts';
+import { LogDisk } from './write/log-disk.ts';
+import { LogJournal } from './write/log-journal.ts';
+import { LogTrimmer } from './write/log-trimmer.ts';
+import type { HandleHolder } from './write/write-handles.ts';
 
-export type { AppendOrigin, AppendOutcome } from './log-appender.ts';
+export type { AppendOrigin, AppendOutcome } from './write/log-appender.ts';
 
 /** A damaged log, which refuses all requests. */
 export interface CorruptLog {

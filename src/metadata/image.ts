@@ -7,6 +7,7 @@ import {
   producerId,
   type TopicId,
 } from '../model/ids.ts';
+import { PersistentMap } from '../model/persistent-map.ts';
 import {
   COMPACTION_LEVEL,
   DYNAMIC_SETTINGS_LEVEL,
@@ -30,7 +31,6 @@ import type {
   TopicRecord,
   UnregisterBrokerRecord,
 } from './metadata-records.ts';
-import { PersistentMap } from './persistent-map.ts';
 import { RemovedTopics } from './removed-topics.ts';
 
 /** The last registration of a broker, with its current state. */

@@ -1,5 +1,5 @@
 import type { TopicId } from '../model/ids.ts';
-import { PersistentMap } from './persistent-map.ts';
+import { PersistentMap } from '../model/persistent-map.ts';
 
 /** How many removed topics are remembered. The oldest is forgotten first. */
 export const REMOVED_TOPICS_LIMIT = 10_000;

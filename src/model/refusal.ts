@@ -1,5 +1,5 @@
-import type { ErrorName, ErrorRow } from '../model/errors.ts';
-import { Errors } from '../model/errors.ts';
+import type { ErrorName, ErrorRow } from './errors.ts';
+import { Errors } from './errors.ts';
 
 /** Why one item of a request is refused. Other items are not affected. */
 export interface Refusal {

@@ -1,5 +1,6 @@
 import { corruptIfBroken } from '../codec/reader.ts';
 import { type NodeId, nodeId } from '../model/ids.ts';
+import type { MessageCodec, Method } from '../rpc/method.ts';
 import {
   bool,
   int32,
@@ -8,9 +9,8 @@ import {
   optional,
   repeated,
   text,
-} from '../rpc/message-table.ts';
-import type { MessageCodec, Method } from '../rpc/method.ts';
-import { ProtobufReader, requestHeapBytes } from '../rpc/protobuf.ts';
+} from '../rpc/protobuf/message-table.ts';
+import { ProtobufReader, requestHeapBytes } from '../rpc/protobuf/protobuf.ts';
 import type { FormedCluster, Introduction, KnownLeader, ListedVoter } from './forming.ts';
 import { configurationTable, memberTable } from './member-tables.ts';
 import { MAX_ADDRESS_BYTES, MAX_CLUSTER_ID_BYTES, MAX_PROCESS_ID_BYTES } from './peer-frames.ts';

@@ -1,6 +1,6 @@
 import { nodeId } from '../model/ids.ts';
 import type { Configuration, Member } from '../raft/configuration.ts';
-import { int32, MessageTable, repeated, text } from '../rpc/message-table.ts';
+import { int32, MessageTable, repeated, text } from '../rpc/protobuf/message-table.ts';
 import { MAX_DIRECTORY_ID_BYTES } from './configuration-codec.ts';
 
 /**

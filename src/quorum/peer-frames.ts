@@ -4,6 +4,7 @@ import { AssertionError } from '../model/assert.ts';
 import { type LeaderEpoch, leaderEpoch } from '../model/ids.ts';
 import type { Member } from '../raft/configuration.ts';
 import type { RaftMessage } from '../raft/messages.ts';
+import type { MessageCodec, Method } from '../rpc/method.ts';
 import {
   bytes,
   int32,
@@ -13,9 +14,8 @@ import {
   optional,
   repeated,
   text,
-} from '../rpc/message-table.ts';
-import type { MessageCodec, Method } from '../rpc/method.ts';
-import { ProtobufReader } from '../rpc/protobuf.ts';
+} from '../rpc/protobuf/message-table.ts';
+import { ProtobufReader } from '../rpc/protobuf/protobuf.ts';
 import type { EntryChecksum } from './entry-checksums.ts';
 import { memberTable } from './member-tables.ts';
 import {

@@ -14,7 +14,7 @@ import {
   message,
   optional,
   repeated,
-} from '../rpc/message-table.ts';
+} from '../rpc/protobuf/message-table.ts';
 import { configurationTable } from './member-tables.ts';
 
 /** The encoded form of a Raft message. The number of its field in the frame tells its kind. */

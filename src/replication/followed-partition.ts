@@ -1,4 +1,4 @@
-import type { AppendOutcome, AppendRefused } from '../log/log-appender.ts';
+import type { AppendOutcome, AppendRefused } from '../log/write/log-appender.ts';
 import { Errors } from '../model/errors.ts';
 import { type LeaderEpoch, type Offset, offset, partitionName } from '../model/ids.ts';
 import { BatchView } from '../records/batch-view.ts';

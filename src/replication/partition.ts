@@ -1,5 +1,5 @@
 import type { AppendOrigin, AppendOutcome, Log } from '../log/log.ts';
-import type { LogReadOutcome } from '../log/log-reader.ts';
+import type { LogReadOutcome } from '../log/read/log-reader.ts';
 import { type ErrorRow, Errors } from '../model/errors.ts';
 import {
   type LeaderEpoch,

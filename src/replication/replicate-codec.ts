@@ -14,7 +14,7 @@ import {
   ProtobufWriter,
   requestHeapBytes,
   textFieldSize,
-} from '../rpc/protobuf.ts';
+} from '../rpc/protobuf/protobuf.ts';
 import type {
   Divergence,
   ReplicaPosition,

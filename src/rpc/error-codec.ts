@@ -1,4 +1,4 @@
-import type { ErrorMessage } from './admin-messages.ts';
+import type { ErrorMessage } from './api/admin-messages.ts';
 import {
   boolFieldSize,
   bytesTag,
@@ -8,7 +8,7 @@ import {
   type ProtobufReader,
   type ProtobufWriter,
   textFieldSize,
-} from './protobuf.ts';
+} from './protobuf/protobuf.ts';
 
 // The codec of `varve.v1.Error`, which is part of the answers on both streams.
 

@@ -1,5 +1,5 @@
 import { ApiError, type ErrorRow, Errors, errorByCode } from '../model/errors.ts';
-import type { ErrorMessage } from './admin-messages.ts';
+import type { ErrorMessage } from './api/admin-messages.ts';
 import { RpcCode, RpcError, type RpcStatus } from './transport.ts';
 
 /**

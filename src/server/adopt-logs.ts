@@ -3,19 +3,19 @@ import { Controller } from '../controller/controller.ts';
 import { controllerSettings } from '../controller/controller-config.ts';
 import type { Env } from '../env/ports.ts';
 import { replaceFile } from '../env/replace-file.ts';
-import type { DurableMarks } from '../log/durable-marks.ts';
+import type { DurableMarks } from '../log/format/durable-marks.ts';
 import {
   formatTopicId,
   IDENTITY_FILE,
   parseFolder,
   parseTopicId,
   TOPIC_ID_FILE,
-} from '../log/file-names.ts';
-import { readIfThere } from '../log/index-files.ts';
-import { type FoundJournal, readJournal } from '../log/journal-replay.ts';
+} from '../log/format/file-names.ts';
 import type { Log } from '../log/log.ts';
-import { readMarks } from '../log/marks-file.ts';
+import { type FoundJournal, readJournal } from '../log/recovery/journal-replay.ts';
+import { readIfThere } from '../log/segment/index-files.ts';
 import { topicLogDefaultSettings, topicLogSettings } from '../log/topic-config.ts';
+import { readMarks } from '../log/write/marks-file.ts';
 import { type MetadataImage, topicByName } from '../metadata/image.ts';
 import {
   NO_PRODUCER_ID,

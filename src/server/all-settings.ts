@@ -1,5 +1,5 @@
 import { brokerSettings } from '../broker/broker-config.ts';
-import { groupSettings } from '../broker/group-config.ts';
+import { groupSettings } from '../broker/groups/group-config.ts';
 import type { AnySettingGroup } from '../config/parse-settings.ts';
 import { consoleSettings } from '../console/console-config.ts';
 import { controllerSettings } from '../controller/controller-config.ts';

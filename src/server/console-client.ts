@@ -3,7 +3,7 @@ import type { Env } from '../env/ports.ts';
 import { listedBrokers, type MetadataImage } from '../metadata/image.ts';
 import type { NodeId } from '../model/ids.ts';
 import { formatAddress } from '../rpc/address.ts';
-import { InProcessTransport } from '../rpc/in-process-transport.ts';
+import { InProcessTransport } from '../rpc/in-process/in-process-transport.ts';
 import type { NodeChannels } from '../rpc/node-channels.ts';
 import {
   type Channel,

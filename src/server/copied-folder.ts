@@ -1,5 +1,5 @@
 import type { FileSystem } from '../env/ports.ts';
-import { readBatches } from '../log/inspect.ts';
+import { readBatches } from '../log/recovery/inspect.ts';
 import type { ProducerId } from '../model/ids.ts';
 import { readControlRecord } from '../records/control-batch.ts';
 

@@ -1,11 +1,11 @@
 import { dirname } from 'node:path';
 import { type GivenSettings, parseSettings } from '../config/parse-settings.ts';
 import { type Env, FileError, type FileSystem, StoreLockedError } from '../env/ports.ts';
-import { ALL_LOGS, CutTails } from '../log/cut-tails.ts';
-import { IDENTITY_FILE, MARKS_FILE } from '../log/file-names.ts';
-import { type Identity, IdentityError, nameCluster, openIdentity } from '../log/identity.ts';
+import { type Identity, IdentityError, nameCluster, openIdentity } from '../log/disk/identity.ts';
+import { IDENTITY_FILE, MARKS_FILE } from '../log/format/file-names.ts';
 import { logSettings } from '../log/log-config.ts';
 import { LogDirectory, type LogDirectoryOwner } from '../log/log-directory.ts';
+import { ALL_LOGS, CutTails } from '../log/recovery/cut-tails.ts';
 import type { BrokerImage } from '../metadata/image.ts';
 import { decodeMetadataRecord } from '../metadata/metadata-record-codec.ts';
 import type { BrokerEpoch, NodeId } from '../model/ids.ts';

@@ -1,7 +1,7 @@
 import type { IncomingMessage, Server, ServerOptions, ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { HttpAnswer as Answer, AnswersHttp } from '../console/http-answer.ts';
-import type { RecoveryState } from '../log/recovery-progress.ts';
+import type { RecoveryState } from '../log/recovery/recovery-progress.ts';
 import { formatAddress, parseAddress } from '../rpc/address.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import type { Metrics } from '../telemetry/metrics.ts';

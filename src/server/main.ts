@@ -5,7 +5,7 @@ import { useNativeCrc32c } from '../codec/crc32c.ts';
 import { type GivenSettings, parseSettings } from '../config/parse-settings.ts';
 import { nodeEnv } from '../env/node-env.ts';
 import { logSettings } from '../log/log-config.ts';
-import { GrpcTransport } from '../rpc/grpc-transport.ts';
+import { GrpcTransport } from '../rpc/grpc/grpc-transport.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import { pinoLogger } from '../telemetry/pino-logger.ts';
 import { PrometheusMetrics } from '../telemetry/prometheus-metrics.ts';

@@ -1,8 +1,8 @@
 import type { Broker } from '../broker/broker.ts';
+import type { ControllerApi, ControllerNode } from '../controller/api/controller-api.ts';
+import { localController } from '../controller/api/forwarding-controller.ts';
 import { Controller } from '../controller/controller.ts';
-import type { ControllerApi, ControllerNode } from '../controller/controller-api.ts';
 import type { ControllerConfig } from '../controller/controller-config.ts';
-import { localController } from '../controller/forwarding-controller.ts';
 import type { MetadataReplica } from '../controller/metadata-replica.ts';
 import { QuorumAdmin, successors } from '../controller/quorum-admin.ts';
 import type { Env } from '../env/ports.ts';

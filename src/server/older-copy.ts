@@ -1,6 +1,6 @@
 import type { FileSystem } from '../env/ports.ts';
 import { replaceFile } from '../env/replace-file.ts';
-import { IdentityError } from '../log/identity.ts';
+import { IdentityError } from '../log/disk/identity.ts';
 import type { BrokerImage } from '../metadata/image.ts';
 import type { BrokerEpoch } from '../model/ids.ts';
 

@@ -1,10 +1,10 @@
 import type { Broker } from '../broker/broker.ts';
 import { listEndOffsets, listLogEnds } from '../broker/end-offsets.ts';
 import { MemoryBudget } from '../broker/memory-budget.ts';
+import type { ControllerApi, ControllerNode } from '../controller/api/controller-api.ts';
+import { serveController } from '../controller/api/controller-service.ts';
+import { forwardingController } from '../controller/api/forwarding-controller.ts';
 import type { Controller } from '../controller/controller.ts';
-import type { ControllerApi, ControllerNode } from '../controller/controller-api.ts';
-import { serveController } from '../controller/controller-service.ts';
-import { forwardingController } from '../controller/forwarding-controller.ts';
 import type { Env } from '../env/ports.ts';
 import type { MetadataImage } from '../metadata/image.ts';
 import type { RegisterBrokerRecord } from '../metadata/metadata-records.ts';

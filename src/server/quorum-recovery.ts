@@ -1,7 +1,7 @@
 import { encodedRecords, replayed } from '../controller/metadata-replica.ts';
 import { recoverImage } from '../controller/recover-image.ts';
 import type { Env } from '../env/ports.ts';
-import { readIdentity } from '../log/identity.ts';
+import { readIdentity } from '../log/disk/identity.ts';
 import { emptyImage, type MetadataImage, topicsByName } from '../metadata/image.ts';
 import { EPOCH_GAP, POSITION_GAP } from '../metadata/recovery-gaps.ts';
 import { leaderEpoch, type NodeId, partitionName } from '../model/ids.ts';

@@ -1,6 +1,6 @@
 import { Broker } from '../broker/broker.ts';
 import { brokerSettings } from '../broker/broker-config.ts';
-import { groupSettings } from '../broker/group-config.ts';
+import { groupSettings } from '../broker/groups/group-config.ts';
 import { checkUnknown, type GivenSettings, parseSettings } from '../config/parse-settings.ts';
 import { settingValues } from '../config/setting-values.ts';
 import { withoutUnitKeys } from '../config/unit-keys.ts';
@@ -12,7 +12,7 @@ import { grpcSettings } from '../grpc/grpc-config.ts';
 import { GrpcDoor } from '../grpc/grpc-door.ts';
 import { kafkaSettings } from '../kafka/kafka-config.ts';
 import type { LogDirectoryOwner } from '../log/log-directory.ts';
-import type { RecoveryState } from '../log/recovery-progress.ts';
+import type { RecoveryState } from '../log/recovery/recovery-progress.ts';
 import { topicLogDefaultSettings } from '../log/topic-config.ts';
 import { supportedFeatures } from '../metadata/features.ts';
 import { emptyImage, type MetadataImage } from '../metadata/image.ts';

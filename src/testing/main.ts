@@ -3,7 +3,7 @@
 import '../env/supported-node.ts';
 // Before grpc-js: see `loadHttp2PastFakes`.
 import '../env/real-time.ts';
-import { expectFakeTimers } from '../rpc/grpc-library.ts';
+import { expectFakeTimers } from '../rpc/grpc/grpc-library.ts';
 
 export type { CaughtUpOptions } from './caught-up.ts';
 export { startBroker, TestBroker, type TestBrokerOptions } from './test-broker.ts';

@@ -1,6 +1,6 @@
 import { NodeTimers } from '../env/node-timers.ts';
-import { InProcessChannel } from '../rpc/in-process-channel.ts';
-import { InProcessListener, type OpenCall } from '../rpc/in-process-listener.ts';
+import { InProcessChannel } from '../rpc/in-process/in-process-channel.ts';
+import { InProcessListener, type OpenCall } from '../rpc/in-process/in-process-listener.ts';
 import {
   type ConnectOptions,
   RpcCode,

@@ -5,7 +5,7 @@ import { UnknownOptions } from '../client/options.ts';
 import { memoryEnv } from '../env/memory-env.ts';
 import { nodeEnv } from '../env/node-env.ts';
 import type { Env } from '../env/ports.ts';
-import { GrpcTransport } from '../rpc/grpc-transport.ts';
+import { GrpcTransport } from '../rpc/grpc/grpc-transport.ts';
 import { Server } from '../server/server.ts';
 import { noMetrics } from '../telemetry/no-metrics.ts';
 import { unfailingLogger } from '../telemetry/unfailing-logger.ts';

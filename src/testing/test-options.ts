@@ -1,4 +1,4 @@
-import type { TopicSpec } from '../client/admin.ts';
+import type { TopicSpec } from '../client/admin/admin.ts';
 import { connect } from '../client/connect.ts';
 import { argumentError } from '../client/errors.ts';
 import { onlyKnown, wholeNumber } from '../client/options.ts';

@@ -1,6 +1,6 @@
-import { controllerMethods } from '../../src/controller/controller-service.ts';
-import { refuse } from '../../src/controller/refusal.ts';
+import { controllerMethods } from '../../src/controller/api/controller-service.ts';
 import { brokerEpoch, nodeId, topicId } from '../../src/model/ids.ts';
+import { refuse } from '../../src/model/refusal.ts';
 import type { MessageCodec } from '../../src/rpc/method.ts';
 import { messageTarget } from './message-targets.ts';
 import type { Target } from './target.ts';

@@ -5,30 +5,35 @@ import { FileTree } from '../../src/env/file-tree.ts';
 import { MemoryFiles } from '../../src/env/memory-files.ts';
 import { NodeClock } from '../../src/env/node-clock.ts';
 import { NodeRandom } from '../../src/env/node-random.ts';
-import { LogCorruptError, StorageError } from '../../src/log/disk-health.ts';
-import { decodeMarks, encodeMarks, type LogMark, NO_INDEX } from '../../src/log/durable-marks.ts';
+import { LogCorruptError, StorageError } from '../../src/log/disk/disk-health.ts';
+import { IdentityError, openIdentity } from '../../src/log/disk/identity.ts';
+import {
+  decodeMarks,
+  encodeMarks,
+  type LogMark,
+  NO_INDEX,
+} from '../../src/log/format/durable-marks.ts';
 import {
   IDENTITY_FILE,
   journalFile,
   parseFolder,
   parseOffsetFile,
   parseTopicId,
-} from '../../src/log/file-names.ts';
-import { IdentityError, openIdentity } from '../../src/log/identity.ts';
+} from '../../src/log/format/file-names.ts';
 import {
   chainOfHeader,
   encodeFrame,
   encodeJournalHeader,
   JOURNAL_HEADER_BYTES,
   NO_JOURNAL,
-} from '../../src/log/journal-format.ts';
-import { readJournal } from '../../src/log/journal-replay.ts';
+} from '../../src/log/format/journal-format.ts';
+import { SegmentIndexes } from '../../src/log/format/segment-indexes.ts';
 import {
   decodeKafkaProducers,
   decodeOwnProducers,
   encodeProducers,
-} from '../../src/log/producer-snapshot.ts';
-import { SegmentIndexes } from '../../src/log/segment-indexes.ts';
+} from '../../src/log/producers/producer-snapshot.ts';
+import { readJournal } from '../../src/log/recovery/journal-replay.ts';
 import { emptyImage, replay } from '../../src/metadata/image.ts';
 import {
   decodeMetadataRecord,

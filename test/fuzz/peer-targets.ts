@@ -9,7 +9,7 @@ import {
   integerFieldSize,
   ProtobufReader,
   ProtobufWriter,
-} from '../../src/rpc/protobuf.ts';
+} from '../../src/rpc/protobuf/protobuf.ts';
 import type { Target } from './target.ts';
 
 const epoch = leaderEpoch(3);

@@ -1,7 +1,7 @@
 import { Compression, compress, decompress } from '../../src/codec/compression.ts';
 import { crc32c } from '../../src/codec/crc32c.ts';
 import { CorruptError } from '../../src/codec/reader.ts';
-import { findByTime } from '../../src/log/time-lookup.ts';
+import { findByTime } from '../../src/log/format/time-lookup.ts';
 import { offset, producerId } from '../../src/model/ids.ts';
 import { BatchBuilder } from '../../src/records/batch-builder.ts';
 import { BATCH_HEADER_BYTES, BatchField, type BatchView } from '../../src/records/batch-view.ts';

@@ -13,7 +13,7 @@ import {
   PROTOCOL_VERSION,
   Refusal,
 } from '../../src/quorum/peer-frames.ts';
-import { GrpcTransport } from '../../src/rpc/grpc-transport.ts';
+import { GrpcTransport } from '../../src/rpc/grpc/grpc-transport.ts';
 import { type Channel, RpcCode } from '../../src/rpc/transport.ts';
 import { ClusterProcesses, until, within } from '../support/cluster-processes.ts';
 

@@ -11,7 +11,7 @@ import { QuorumDriver } from '../../src/quorum/quorum-driver.ts';
 import { RaftStorage, startState } from '../../src/quorum/raft-storage.ts';
 import type { Entry } from '../../src/raft/entry.ts';
 import { DEFAULT_RAFT_CONFIG } from '../../src/raft/raft-config.ts';
-import { GrpcTransport } from '../../src/rpc/grpc-transport.ts';
+import { GrpcTransport } from '../../src/rpc/grpc/grpc-transport.ts';
 import { HandlerTable } from '../../src/rpc/method.ts';
 import { silentLogger } from '../../src/telemetry/logger.ts';
 import { roomyListener } from '../support/listen-options.ts';

@@ -9,7 +9,7 @@ import { exchangeMethod, PEER_MESSAGE_BYTES_MAX } from '../../src/quorum/peer-fr
 import { type PeerReceiver, Peers } from '../../src/quorum/peer-network.ts';
 import type { Member } from '../../src/raft/configuration.ts';
 import type { RaftMessage } from '../../src/raft/messages.ts';
-import { GrpcTransport } from '../../src/rpc/grpc-transport.ts';
+import { GrpcTransport } from '../../src/rpc/grpc/grpc-transport.ts';
 import { HandlerTable } from '../../src/rpc/method.ts';
 import { roomyListener } from '../support/listen-options.ts';
 import { type LogLine, recordingLogger } from '../support/recording-logger.ts';

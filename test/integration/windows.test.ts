@@ -4,7 +4,7 @@ import { connect } from '../../src/client/main.ts';
 import { nodeEnv } from '../../src/env/node-env.ts';
 import { NodeStores } from '../../src/env/node-stores.ts';
 import { windowsFiles } from '../../src/env/windows-files.ts';
-import { GrpcTransport } from '../../src/rpc/grpc-transport.ts';
+import { GrpcTransport } from '../../src/rpc/grpc/grpc-transport.ts';
 import { Server } from '../../src/server/server.ts';
 import { noMetrics } from '../../src/telemetry/no-metrics.ts';
 import { TemporaryFolder } from '../support/processes.ts';

@@ -1,16 +1,16 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { changeIsr } from '../../src/controller/change-isr.ts';
+import { unregisterBroker } from '../../src/controller/brokers/unregister-broker.ts';
 import { ChangePlan } from '../../src/controller/change-plan.ts';
+import { changeIsr } from '../../src/controller/partitions/change-isr.ts';
+import { reassignPartitions } from '../../src/controller/partitions/reassign-partitions.ts';
 import {
   alterTopicConfigs,
   createPartitions,
   deleteTopics,
-} from '../../src/controller/change-topics.ts';
-import { createTopics } from '../../src/controller/create-topics.ts';
-import { reassignPartitions } from '../../src/controller/reassign-partitions.ts';
-import { TopicConfigRules } from '../../src/controller/topic-configs.ts';
-import { unregisterBroker } from '../../src/controller/unregister-broker.ts';
+} from '../../src/controller/topics/change-topics.ts';
+import { createTopics } from '../../src/controller/topics/create-topics.ts';
+import { TopicConfigRules } from '../../src/controller/topics/topic-configs.ts';
 import { topicLogSettings } from '../../src/log/topic-config.ts';
 import {
   emptyImage,

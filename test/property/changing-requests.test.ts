@@ -1,14 +1,14 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { alterableSettings } from '../../src/controller/alter-broker-configs.ts';
-import { ownGroupSettings } from '../../src/controller/alter-group-configs.ts';
 import { encodedRecords } from '../../src/controller/metadata-replica.ts';
+import { alterableSettings } from '../../src/controller/settings/alter-broker-configs.ts';
+import { ownGroupSettings } from '../../src/controller/settings/alter-group-configs.ts';
 import { inertTopicSettings } from '../../src/log/inert-settings.ts';
 import { topicLogDefaultSettings, topicLogSettings } from '../../src/log/topic-config.ts';
 import { GROUPS_TOPIC, topicByName } from '../../src/metadata/image.ts';
 import { ApiError } from '../../src/model/errors.ts';
-import { adminMethods } from '../../src/rpc/admin-service.ts';
-import { groupMethods } from '../../src/rpc/group-service.ts';
+import { adminMethods } from '../../src/rpc/api/admin-service.ts';
+import { groupMethods } from '../../src/rpc/api/group-service.ts';
 import { RpcError } from '../../src/rpc/transport.ts';
 import { messagesOf, versionsOf } from '../support/kafka-messages.ts';
 import { apiNamed } from '../support/kafka-requests.ts';

@@ -1,8 +1,8 @@
 import type { Compression } from '../../src/codec/compression.ts';
 import { MemoryFiles } from '../../src/env/memory-files.ts';
-import { verifyFolder } from '../../src/log/inspect.ts';
-import { replayProducer } from '../../src/log/producer-files.ts';
-import { ProducerStates } from '../../src/log/producer-states.ts';
+import { replayProducer } from '../../src/log/producers/producer-files.ts';
+import { ProducerStates } from '../../src/log/producers/producer-states.ts';
+import { verifyFolder } from '../../src/log/recovery/inspect.ts';
 import { leaderEpoch, offset, producerId } from '../../src/model/ids.ts';
 import { BatchView } from '../../src/records/batch-view.ts';
 import { SimulatedRandom } from '../simulation/env/simulated-random.ts';

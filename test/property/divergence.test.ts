@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { LeaderEpochs } from '../../src/log/leader-epochs.ts';
+import { LeaderEpochs } from '../../src/log/format/leader-epochs.ts';
 import { cutFor, divergence, endOf } from '../../src/replication/divergence.ts';
 
 /** A log is the leader epoch of each of its records. */

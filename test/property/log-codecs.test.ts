@@ -8,10 +8,10 @@ import {
   MAX_ENTRIES,
   produceRequestCodec,
   produceResponseCodec,
-} from '../../src/rpc/log-codecs.ts';
+} from '../../src/rpc/api/log-codecs.ts';
+import { EncodedRecords } from '../../src/rpc/api/plain-record-codec.ts';
 import type { MessageCodec } from '../../src/rpc/method.ts';
-import { EncodedRecords } from '../../src/rpc/plain-record-codec.ts';
-import { loadProto } from '../../src/rpc/proto-codec.ts';
+import { loadProto } from '../../src/rpc/protobuf/proto-codec.ts';
 
 /** The hand-written codecs against protobufjs, on messages of every kind and on bytes of none. */
 const root = loadProto('varve/v1/log.proto');

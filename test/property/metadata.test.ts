@@ -10,7 +10,6 @@ import {
   NewerFormatError,
 } from '../../src/metadata/metadata-record-codec.ts';
 import type { MetadataRecord, RegisterBrokerRecord } from '../../src/metadata/metadata-records.ts';
-import { PersistentMap } from '../../src/metadata/persistent-map.ts';
 import {
   brokerEpoch,
   leaderEpoch,
@@ -20,6 +19,7 @@ import {
   type TopicId,
   topicId,
 } from '../../src/model/ids.ts';
+import { PersistentMap } from '../../src/model/persistent-map.ts';
 import { registrationRecord } from '../support/broker-registration.ts';
 
 // A few keys collide in all 32 bits of their hash.

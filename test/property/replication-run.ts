@@ -1,8 +1,8 @@
-import { changeIsr, type IsrChange } from '../../src/controller/change-isr.ts';
 import { ChangePlan } from '../../src/controller/change-plan.ts';
-import { electPreferred } from '../../src/controller/elect-leaders.ts';
-import { handOver } from '../../src/controller/hand-over.ts';
-import { reassignPartitions } from '../../src/controller/reassign-partitions.ts';
+import { changeIsr, type IsrChange } from '../../src/controller/partitions/change-isr.ts';
+import { electPreferred } from '../../src/controller/partitions/elect-leaders.ts';
+import { handOver } from '../../src/controller/partitions/hand-over.ts';
+import { reassignPartitions } from '../../src/controller/partitions/reassign-partitions.ts';
 import type { Log } from '../../src/log/log.ts';
 import type { PartitionImage } from '../../src/metadata/image.ts';
 import { Errors } from '../../src/model/errors.ts';

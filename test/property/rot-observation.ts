@@ -1,7 +1,7 @@
 import { expect } from 'vitest';
 import type { Env } from '../../src/env/ports.ts';
+import { type Damage, SegmentSurvey } from '../../src/log/format/segment-survey.ts';
 import type { Log } from '../../src/log/log.ts';
-import { type Damage, SegmentSurvey } from '../../src/log/segment-survey.ts';
 import { offset } from '../../src/model/ids.ts';
 import { batchesOf, type Directory, Node, type Truth } from './rotten-directory.ts';
 

@@ -1,4 +1,4 @@
-import { decodeMarks } from '../../src/log/durable-marks.ts';
+import { decodeMarks } from '../../src/log/format/durable-marks.ts';
 import { SimulatedRandom } from '../simulation/env/simulated-random.ts';
 import type { Reaction } from './rot-observation.ts';
 import type { Directory, Image } from './rotten-directory.ts';

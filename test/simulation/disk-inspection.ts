@@ -2,16 +2,16 @@ import { CorruptError } from '../../src/codec/reader.ts';
 import { FileTree } from '../../src/env/file-tree.ts';
 import { MemoryFiles } from '../../src/env/memory-files.ts';
 import type { Clock, FileSystem } from '../../src/env/ports.ts';
-import { decodeMarks, type LogMark } from '../../src/log/durable-marks.ts';
+import { decodeMarks, type LogMark } from '../../src/log/format/durable-marks.ts';
 import {
   EPOCHS_FILE,
   MARKS_FILE,
   offsetFile,
   parseFolder,
   parseOffsetFile,
-} from '../../src/log/file-names.ts';
-import { type Finding, readBatches, verifyFolder } from '../../src/log/inspect.ts';
-import { recoverSwaps } from '../../src/log/segment-swap.ts';
+} from '../../src/log/format/file-names.ts';
+import { type Finding, readBatches, verifyFolder } from '../../src/log/recovery/inspect.ts';
+import { recoverSwaps } from '../../src/log/segment/segment-swap.ts';
 import { type Offset, partitionName } from '../../src/model/ids.ts';
 import { HardStateFile } from '../../src/quorum/hard-state-file.ts';
 

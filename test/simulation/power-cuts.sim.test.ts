@@ -19,8 +19,11 @@ test(
 
 /** The canaries: a broker without these must be found out. `--drop-syncs` does this for every fsync. */
 test.each([
-  ['the segment', /^src\/log\/log-disk\.ts:\d+ < src\/log\/log-disk\.ts:\d+ \(\*\.log\)$/],
-  ['the name of a segment', /^src\/log\/log-disk\.ts:\d+ \(folder of a partition\)$/],
+  [
+    'the segment',
+    /^src\/log\/write\/log-disk\.ts:\d+ < src\/log\/write\/log-disk\.ts:\d+ \(\*\.log\)$/,
+  ],
+  ['the name of a segment', /^src\/log\/write\/log-disk\.ts:\d+ \(folder of a partition\)$/],
   ['the metadata', /^src\/quorum\/metadata-store\.ts:\d+ \(metadata store\)$/],
   ['the marks', /\(durable-marks\.tmp\)$/],
 ])('without the fsync of %s it goes red', async (_, site) => {

@@ -1,7 +1,7 @@
 import type { Timer, Timers } from '../../src/env/ports.ts';
 import { Errors } from '../../src/model/errors.ts';
 import { callerGone, rpcStatusOfRow } from '../../src/rpc/error-message.ts';
-import { InProcessTransport } from '../../src/rpc/in-process-transport.ts';
+import { InProcessTransport } from '../../src/rpc/in-process/in-process-transport.ts';
 import {
   type CallContext,
   type Channel,

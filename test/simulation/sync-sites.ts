@@ -2,7 +2,7 @@ import type { SyncKind } from './env/simulated-disk.ts';
 
 /** A call inside `src/`. */
 interface Frame {
-  /** As `src/log/log-disk.ts:81`. */
+  /** As `src/log/write/log-disk.ts:81`. */
   readonly place: string;
   /** Its last name; empty if it has none. */
   readonly method: string;
@@ -14,11 +14,13 @@ interface Frame {
  */
 const isShared = ({ place, method }: Frame): boolean =>
   method === '#sync' ||
-  /^src\/(?:env\/replace-file|log\/index-files|log\/producer-files)\./.test(place);
+  /^src\/(?:env\/replace-file|log\/segment\/index-files|log\/producers\/producer-files)\./.test(
+    place,
+  );
 
 /** Files whose functions hand each call on as it is; no part of a site. */
 const handsOn = ({ place }: Frame): boolean =>
-  /^src\/(?:log\/patient-files|cli\/counted-files|telemetry\/timed-file)\./.test(place);
+  /^src\/(?:log\/disk\/patient-files|cli\/counted-files|telemetry\/timed-file)\./.test(place);
 
 const frameLine = /^ *at (?:async )?(?:(\S+) )?.*[/\\](src[/\\][\w/\\-]+\.ts):(\d+):\d+\)?$/gm;
 

@@ -2,10 +2,10 @@ import { Compression } from '../../src/codec/compression.ts';
 import { nodeEnv } from '../../src/env/node-env.ts';
 import { Errors } from '../../src/model/errors.ts';
 import { BatchBuilder } from '../../src/records/batch-builder.ts';
+import { Acks, type ProduceResponse } from '../../src/rpc/api/log-messages.ts';
+import { produceMethod } from '../../src/rpc/api/log-service.ts';
 import { Credit } from '../../src/rpc/credit.ts';
-import { GrpcTransport } from '../../src/rpc/grpc-transport.ts';
-import { Acks, type ProduceResponse } from '../../src/rpc/log-messages.ts';
-import { produceMethod } from '../../src/rpc/log-service.ts';
+import { GrpcTransport } from '../../src/rpc/grpc/grpc-transport.ts';
 import { openStream, type TypedStream } from '../../src/rpc/method.ts';
 import type { Channel } from '../../src/rpc/transport.ts';
 

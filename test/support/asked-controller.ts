@@ -1,6 +1,6 @@
+import type { ControllerApi } from '../../src/controller/api/controller-api.ts';
+import { localController } from '../../src/controller/api/forwarding-controller.ts';
 import type { Controller } from '../../src/controller/controller.ts';
-import type { ControllerApi } from '../../src/controller/controller-api.ts';
-import { localController } from '../../src/controller/forwarding-controller.ts';
 import type { QuorumAdmin } from '../../src/controller/quorum-admin.ts';
 
 /** A controller with its operations as methods. */

@@ -1,4 +1,4 @@
-import type { BrokerRegistration } from '../../src/controller/register-broker.ts';
+import type { BrokerRegistration } from '../../src/controller/brokers/register-broker.ts';
 import { supportedFeatures } from '../../src/metadata/features.ts';
 import type { RegisterBrokerRecord } from '../../src/metadata/metadata-records.ts';
 import { brokerEpoch, nodeId } from '../../src/model/ids.ts';

@@ -1,6 +1,9 @@
-import { fenceBrokers } from '../../src/controller/fence-brokers.ts';
-import { type BrokerHeartbeat, heartbeat } from '../../src/controller/heartbeat.ts';
-import { type BrokerRegistration, registerBroker } from '../../src/controller/register-broker.ts';
+import { fenceBrokers } from '../../src/controller/brokers/fence-brokers.ts';
+import { type BrokerHeartbeat, heartbeat } from '../../src/controller/brokers/heartbeat.ts';
+import {
+  type BrokerRegistration,
+  registerBroker,
+} from '../../src/controller/brokers/register-broker.ts';
 import type { WriteResult } from '../../src/coordinator/coordinator-runtime.ts';
 import { formingRecords } from '../../src/metadata/forming-records.ts';
 import {

@@ -1,7 +1,7 @@
+import type { ControllerApi } from '../../src/controller/api/controller-api.ts';
+import { serveController } from '../../src/controller/api/controller-service.ts';
+import { forwardingController } from '../../src/controller/api/forwarding-controller.ts';
 import { Controller } from '../../src/controller/controller.ts';
-import type { ControllerApi } from '../../src/controller/controller-api.ts';
-import { serveController } from '../../src/controller/controller-service.ts';
-import { forwardingController } from '../../src/controller/forwarding-controller.ts';
 import { QuorumAdmin } from '../../src/controller/quorum-admin.ts';
 import { type NodeId, nodeId } from '../../src/model/ids.ts';
 import { MetadataQuorum } from '../../src/quorum/metadata-quorum.ts';

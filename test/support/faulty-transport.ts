@@ -1,13 +1,13 @@
 import type { Timers } from '../../src/env/ports.ts';
 import { type ErrorRow, Errors } from '../../src/model/errors.ts';
-import { rpcStatusOf, rpcStatusOfRow, toErrorMessage } from '../../src/rpc/error-message.ts';
 import type {
   FetchedPartition,
   FetchRequest,
   ProduceRequest,
   ProduceResponse,
-} from '../../src/rpc/log-messages.ts';
-import { fetchMethod, produceMethod } from '../../src/rpc/log-service.ts';
+} from '../../src/rpc/api/log-messages.ts';
+import { fetchMethod, produceMethod } from '../../src/rpc/api/log-service.ts';
+import { rpcStatusOf, rpcStatusOfRow, toErrorMessage } from '../../src/rpc/error-message.ts';
 import {
   type Channel,
   type ConnectOptions,

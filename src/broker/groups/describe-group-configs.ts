@@ -1,6 +1,6 @@
-import { ownGroupSettings } from '../controller/alter-group-configs.ts';
-import type { MetadataImage } from '../metadata/image.ts';
-import type { ConfigEntry, ConfigSource } from './config-entry.ts';
+import { ownGroupSettings } from '../../controller/settings/alter-group-configs.ts';
+import type { MetadataImage } from '../../metadata/image.ts';
+import type { ConfigEntry, ConfigSource } from '../config-entry.ts';
 
 export type GroupConfigSource = ConfigSource | 'group';
 

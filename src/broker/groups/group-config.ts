@@ -1,4 +1,4 @@
-import { type SettingGroup, setting } from '../config/setting.ts';
+import { type SettingGroup, setting } from '../../config/setting.ts';
 
 /** Limits and defaults of consumer groups. */
 export interface GroupConfig {

@@ -1,12 +1,12 @@
-import { alterGroupConfigs } from '../controller/alter-group-configs.ts';
-import { ChangePlan } from '../controller/change-plan.ts';
-import type { ChangedTopic } from '../controller/change-topics.ts';
-import type { ConfigChanges } from '../controller/config-changes.ts';
-import type { ControllerApi } from '../controller/controller-api.ts';
-import { PartitionShard } from '../coordinator/partition-shard.ts';
-import type { Clock, Random, Timer, Timers } from '../env/ports.ts';
-import { randomId } from '../env/random-id.ts';
-import { TimeSlices } from '../env/time-slices.ts';
+import type { ControllerApi } from '../../controller/api/controller-api.ts';
+import { ChangePlan } from '../../controller/change-plan.ts';
+import { alterGroupConfigs } from '../../controller/settings/alter-group-configs.ts';
+import type { ConfigChanges } from '../../controller/settings/config-changes.ts';
+import type { ChangedTopic } from '../../controller/topics/change-topics.ts';
+import { PartitionShard } from '../../coordinator/partition-shard.ts';
+import type { Clock, Random, Timer, Timers } from '../../env/ports.ts';
+import { randomId } from '../../env/random-id.ts';
+import { TimeSlices } from '../../env/time-slices.ts';
 import {
   type DescribedGroup,
   type JoinAnswer,
@@ -16,25 +16,25 @@ import {
   type SyncAnswer,
   type SyncRequest,
   unknownGroup,
-} from '../group/classic-messages.ts';
-import { groupPartition } from '../group/group-id.ts';
-import type { GroupRecord } from '../group/group-records.ts';
-import type { GroupState, PartitionOffset } from '../group/group-state.ts';
-import { JOIN_EPOCH } from '../group/modern-group.ts';
-import type { HeartbeatResponse } from '../group/modern-heartbeat.ts';
-import type { DescribedModernGroup } from '../group/modern-queries.ts';
-import type { HeartbeatRequest } from '../group/modern-request.ts';
+} from '../../group/classic-messages.ts';
+import { groupPartition } from '../../group/group-id.ts';
+import type { GroupRecord } from '../../group/group-records.ts';
+import type { GroupState, PartitionOffset } from '../../group/group-state.ts';
+import { JOIN_EPOCH } from '../../group/modern-group.ts';
+import type { HeartbeatResponse } from '../../group/modern-heartbeat.ts';
+import type { DescribedModernGroup } from '../../group/modern-queries.ts';
+import type { HeartbeatRequest } from '../../group/modern-request.ts';
 import {
   canCompact,
   GROUPS_TOPIC,
   hasKafkaSettings,
   type MetadataImage,
   topicByName,
-} from '../metadata/image.ts';
-import { ApiError, type ErrorRow, Errors } from '../model/errors.ts';
-import type { NodeId, TopicPartition } from '../model/ids.ts';
-import type { Partition } from '../replication/partition.ts';
-import type { Background } from '../telemetry/background.ts';
+} from '../../metadata/image.ts';
+import { ApiError, type ErrorRow, Errors } from '../../model/errors.ts';
+import type { NodeId, TopicPartition } from '../../model/ids.ts';
+import type { Partition } from '../../replication/partition.ts';
+import type { Background } from '../../telemetry/background.ts';
 import type { GroupConfig } from './group-config.ts';
 import { type GroupLagParts, largestLags } from './group-lag.ts';
 import { GroupMember, type MemberSink, type Membership } from './group-member.ts';

@@ -1,8 +1,8 @@
-import type { GroupState, PartitionOffset } from '../group/group-state.ts';
-import { isCurrent } from '../group/offset-rules.ts';
-import type { MetadataImage } from '../metadata/image.ts';
-import type { TopicPartition } from '../model/ids.ts';
-import type { OffsetRange } from './end-offsets.ts';
+import type { GroupState, PartitionOffset } from '../../group/group-state.ts';
+import { isCurrent } from '../../group/offset-rules.ts';
+import type { MetadataImage } from '../../metadata/image.ts';
+import type { TopicPartition } from '../../model/ids.ts';
+import type { OffsetRange } from '../end-offsets.ts';
 
 /** How many records of a partition follow the offset that a group has committed. */
 export interface GroupLag extends TopicPartition {

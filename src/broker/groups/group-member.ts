@@ -1,12 +1,12 @@
-import type { Timers } from '../env/ports.ts';
-import type { TimeSlices } from '../env/time-slices.ts';
-import type { Assignment, TopicPartitions } from '../group/modern-assignment.ts';
-import { AWAY_EPOCH, LEAVE_EPOCH } from '../group/modern-group.ts';
-import type { HeartbeatResponse } from '../group/modern-heartbeat.ts';
-import type { HeartbeatRequest } from '../group/modern-request.ts';
-import type { OffsetToCommit } from '../group/offset-rules.ts';
-import { ApiError, type ErrorRow, Errors } from '../model/errors.ts';
-import type { TopicId, TopicPartition } from '../model/ids.ts';
+import type { Timers } from '../../env/ports.ts';
+import type { TimeSlices } from '../../env/time-slices.ts';
+import type { Assignment, TopicPartitions } from '../../group/modern-assignment.ts';
+import { AWAY_EPOCH, LEAVE_EPOCH } from '../../group/modern-group.ts';
+import type { HeartbeatResponse } from '../../group/modern-heartbeat.ts';
+import type { HeartbeatRequest } from '../../group/modern-request.ts';
+import type { OffsetToCommit } from '../../group/offset-rules.ts';
+import { ApiError, type ErrorRow, Errors } from '../../model/errors.ts';
+import type { TopicId, TopicPartition } from '../../model/ids.ts';
 import type { GroupShard } from './group-shard.ts';
 
 /** How somebody joins a group, or goes on after its connection was lost. */

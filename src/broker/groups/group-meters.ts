@@ -1,4 +1,4 @@
-import type { Family, Gauge, Histogram, Metrics } from '../telemetry/metrics.ts';
+import type { Family, Gauge, Histogram, Metrics } from '../../telemetry/metrics.ts';
 import type { GroupLag } from './group-lag.ts';
 
 /** There may be very many groups, so only the lag has their names as labels, and its series are limited. */

@@ -1,11 +1,11 @@
-import type { CoordinatorRuntime } from '../coordinator/coordinator-runtime.ts';
-import type { KeyedBytes } from '../coordinator/partition-log.ts';
-import type { PartitionedShard } from '../coordinator/partition-shard.ts';
-import type { Clock, Timers } from '../env/ports.ts';
-import { decodeGroupRecord, encodeGroupRecord } from '../group/group-record-codec.ts';
-import type { GroupRecord } from '../group/group-records.ts';
-import { emptyGroupState, type GroupState, replayGroupRecord } from '../group/group-state.ts';
-import type { MetadataImage } from '../metadata/image.ts';
+import type { CoordinatorRuntime } from '../../coordinator/coordinator-runtime.ts';
+import type { KeyedBytes } from '../../coordinator/partition-log.ts';
+import type { PartitionedShard } from '../../coordinator/partition-shard.ts';
+import type { Clock, Timers } from '../../env/ports.ts';
+import { decodeGroupRecord, encodeGroupRecord } from '../../group/group-record-codec.ts';
+import type { GroupRecord } from '../../group/group-records.ts';
+import { emptyGroupState, type GroupState, replayGroupRecord } from '../../group/group-state.ts';
+import type { MetadataImage } from '../../metadata/image.ts';
 import type { GroupMeters } from './group-meters.ts';
 
 /** How the state of groups follows from their log. */

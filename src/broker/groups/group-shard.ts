@@ -1,5 +1,5 @@
-import type { Timer } from '../env/ports.ts';
-import { ClassicGroup } from '../group/classic-group.ts';
+import type { Timer } from '../../env/ports.ts';
+import { ClassicGroup } from '../../group/classic-group.ts';
 import {
   type DescribedGroup,
   type JoinAnswer,
@@ -10,27 +10,27 @@ import {
   type SyncAnswer,
   type SyncRequest,
   unknownGroup,
-} from '../group/classic-messages.ts';
-import { CONSUMER_PROTOCOL } from '../group/consumer-protocol.ts';
-import type { GroupRecord } from '../group/group-records.ts';
+} from '../../group/classic-messages.ts';
+import { CONSUMER_PROTOCOL } from '../../group/consumer-protocol.ts';
+import type { GroupRecord } from '../../group/group-records.ts';
 import {
   type GroupState,
   groupIds,
   isKnownGroup,
   offsetsOf,
   type PartitionOffset,
-} from '../group/group-state.ts';
-import { JOIN_EPOCH } from '../group/modern-group.ts';
-import type { HeartbeatResponse } from '../group/modern-heartbeat.ts';
+} from '../../group/group-state.ts';
+import { JOIN_EPOCH } from '../../group/modern-group.ts';
+import type { HeartbeatResponse } from '../../group/modern-heartbeat.ts';
 import {
   checkCommit,
   checkFetch,
   type DescribedModernGroup,
   describe,
   stateOf,
-} from '../group/modern-queries.ts';
-import type { HeartbeatRequest } from '../group/modern-request.ts';
-import { deleteGroup } from '../group/modern-upkeep.ts';
+} from '../../group/modern-queries.ts';
+import type { HeartbeatRequest } from '../../group/modern-request.ts';
+import { deleteGroup } from '../../group/modern-upkeep.ts';
 import {
   commitOffsets,
   expireGroup,
@@ -41,10 +41,10 @@ import {
   simpleGroup,
   withoutGroup,
   withoutOffset,
-} from '../group/offset-rules.ts';
-import { topicByName } from '../metadata/image.ts';
-import { ApiError, type ErrorRow, Errors } from '../model/errors.ts';
-import { partitionName, type TopicId, type TopicPartition } from '../model/ids.ts';
+} from '../../group/offset-rules.ts';
+import { topicByName } from '../../metadata/image.ts';
+import { ApiError, type ErrorRow, Errors } from '../../model/errors.ts';
+import { partitionName, type TopicId, type TopicPartition } from '../../model/ids.ts';
 import type { GroupConfig } from './group-config.ts';
 import type { GroupRuntime, GroupShardParts } from './group-runtime.ts';
 import { type HeartbeatOrigin, ModernMembers } from './modern-members.ts';

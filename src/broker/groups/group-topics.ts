@@ -1,5 +1,5 @@
-import type { GroupTopic, GroupTopics } from '../group/subscription-topics.ts';
-import { type MetadataImage, type TopicImage, topicByName } from '../metadata/image.ts';
+import type { GroupTopic, GroupTopics } from '../../group/subscription-topics.ts';
+import { type MetadataImage, type TopicImage, topicByName } from '../../metadata/image.ts';
 
 /**
  * The topics of the cluster as groups see them. An unchanged topic stays the same object, so that groups need not look at

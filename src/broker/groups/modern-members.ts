@@ -1,35 +1,35 @@
-import { type GroupTimes, groupTimes } from '../controller/alter-group-configs.ts';
-import type { WriteResult } from '../coordinator/coordinator-runtime.ts';
-import type { Timer } from '../env/ports.ts';
+import { type GroupTimes, groupTimes } from '../../controller/settings/alter-group-configs.ts';
+import type { WriteResult } from '../../coordinator/coordinator-runtime.ts';
+import type { Timer } from '../../env/ports.ts';
 import type {
   JoinAnswer,
   JoinRequest,
   MemberClaim,
   SyncAnswer,
   SyncRequest,
-} from '../group/classic-messages.ts';
-import type { GroupRecord } from '../group/group-records.ts';
-import { type GroupState, replayGroupRecord } from '../group/group-state.ts';
-import { heartbeatMixed, joinMixed, leaveMixed, syncMixed } from '../group/mixed-group.ts';
-import { JOIN_EPOCH, type ModernGroup } from '../group/modern-group.ts';
+} from '../../group/classic-messages.ts';
+import type { GroupRecord } from '../../group/group-records.ts';
+import { type GroupState, replayGroupRecord } from '../../group/group-state.ts';
+import { heartbeatMixed, joinMixed, leaveMixed, syncMixed } from '../../group/mixed-group.ts';
+import { JOIN_EPOCH, type ModernGroup } from '../../group/modern-group.ts';
 import {
   type HeartbeatResponse,
   heartbeat,
   type ModernSettings,
-} from '../group/modern-heartbeat.ts';
-import { stateOf } from '../group/modern-queries.ts';
-import type { HeartbeatRequest } from '../group/modern-request.ts';
+} from '../../group/modern-heartbeat.ts';
+import { stateOf } from '../../group/modern-queries.ts';
+import type { HeartbeatRequest } from '../../group/modern-request.ts';
 import {
   fenceMember,
   fenceSlowMember,
   revocationDeadline,
   updateMetadata,
-} from '../group/modern-upkeep.ts';
-import { downgradeGroup, upgradeGroup } from '../group/protocol-migration.ts';
-import type { GroupTopics } from '../group/subscription-topics.ts';
-import { topicByName } from '../metadata/image.ts';
-import { ApiError, type ErrorRow } from '../model/errors.ts';
-import type { TopicPartition } from '../model/ids.ts';
+} from '../../group/modern-upkeep.ts';
+import { downgradeGroup, upgradeGroup } from '../../group/protocol-migration.ts';
+import type { GroupTopics } from '../../group/subscription-topics.ts';
+import { topicByName } from '../../metadata/image.ts';
+import { ApiError, type ErrorRow } from '../../model/errors.ts';
+import type { TopicPartition } from '../../model/ids.ts';
 import type { GroupConfig } from './group-config.ts';
 import type { GroupRuntime, GroupShardParts } from './group-runtime.ts';
 import { GroupTopicCache } from './group-topics.ts';

@@ -1,5 +1,5 @@
 import { join, resolve } from 'node:path';
-import { IDENTITY_FILE } from '../../log/file-names.ts';
+import { IDENTITY_FILE } from '../../log/format/file-names.ts';
 import type { CommandContext, NodeProcess } from '../command-context.ts';
 import { DEFAULT_BROKERS, withClient } from '../connection.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';

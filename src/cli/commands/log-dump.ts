@@ -1,6 +1,6 @@
 import { compressionName, isCompression } from '../../codec/compression.ts';
 import { CorruptError } from '../../codec/reader.ts';
-import { type InspectedBatch, readBatches } from '../../log/inspect.ts';
+import { type InspectedBatch, readBatches } from '../../log/recovery/inspect.ts';
 import type { BatchView } from '../../records/batch-view.ts';
 import { RecordCursor } from '../../records/record-cursor.ts';
 import { ChunkedOutput } from '../chunked-output.ts';

@@ -1,4 +1,4 @@
-import { verifyFolder } from '../../log/inspect.ts';
+import { verifyFolder } from '../../log/recovery/inspect.ts';
 import type { CommandContext } from '../command-context.ts';
 import { countReads } from '../counted-files.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';

@@ -1,5 +1,5 @@
-import { fileCheckpoints } from '../../client/checkpoint-stores.ts';
 import type { Checkpoint } from '../../client/main.ts';
+import { fileCheckpoints } from '../../client/replay/checkpoint-stores.ts';
 import { ChunkedOutput } from '../chunked-output.ts';
 import type { CommandContext } from '../command-context.ts';
 import { type ConnectionOptions, withClient } from '../connection.ts';

@@ -1,6 +1,6 @@
-import type { TopicPartition } from '../model/ids.ts';
-import type { PartitionDescription } from '../rpc/admin-messages.ts';
-import type { VarveError } from './errors.ts';
+import type { TopicPartition } from '../../model/ids.ts';
+import type { PartitionDescription } from '../../rpc/api/admin-messages.ts';
+import type { VarveError } from '../errors.ts';
 
 export interface CallOptions {
   readonly signal?: AbortSignal;

@@ -1,5 +1,5 @@
-import type { ErrorName } from '../model/errors.ts';
-import type { TopicPartition } from '../model/ids.ts';
+import type { ErrorName } from '../../model/errors.ts';
+import type { TopicPartition } from '../../model/ids.ts';
 import type {
   Broker,
   ConfigEntry as ConfigEntryMessage,
@@ -7,9 +7,15 @@ import type {
   OffsetAnswer,
   PartitionReplicas,
   TopicListing,
-} from '../rpc/admin-messages.ts';
-import { adminMethods } from '../rpc/admin-service.ts';
-import type { Method } from '../rpc/method.ts';
+} from '../../rpc/api/admin-messages.ts';
+import { adminMethods } from '../../rpc/api/admin-service.ts';
+import type { Method } from '../../rpc/method.ts';
+import type { ClientEnv } from '../client-env.ts';
+import type { BrokerChannels } from '../cluster/broker-channels.ts';
+import type { LeaderCalls, Waited } from '../cluster/leader-calls.ts';
+import { chosenOf, type TopicChoice } from '../consumer/consumer-options.ts';
+import { argumentError, errorOfMessage, VarveError } from '../errors.ts';
+import { onlyKnown, topicName, type UnknownOptions, wholeNumber } from '../options.ts';
 import type {
   CallOptions,
   OffsetSpec,
@@ -18,10 +24,6 @@ import type {
   TopicDescription,
   ValidateOption,
 } from './admin-calls.ts';
-import type { BrokerChannels } from './broker-channels.ts';
-import type { ClientEnv } from './client-env.ts';
-import { chosenOf, type TopicChoice } from './consumer-options.ts';
-import { argumentError, errorOfMessage, VarveError } from './errors.ts';
 import {
   GroupAdmin,
   type GroupDescription,
@@ -29,8 +31,6 @@ import {
   type OffsetReset,
   type ResetOffset,
 } from './group-admin.ts';
-import type { LeaderCalls, Waited } from './leader-calls.ts';
-import { onlyKnown, topicName, type UnknownOptions, wholeNumber } from './options.ts';
 
 /** A topic to make; what is not given is the broker's default. */
 export interface TopicSpec {

@@ -1,10 +1,22 @@
-import { delay } from '../env/abortable.ts';
-import { partitionName, type TopicPartition } from '../model/ids.ts';
-import type { Broker, ErrorMessage } from '../rpc/admin-messages.ts';
-import { adminMethods } from '../rpc/admin-service.ts';
-import type { DescribeGroupResponse } from '../rpc/group-messages.ts';
-import { groupMethods } from '../rpc/group-service.ts';
-import type { Method } from '../rpc/method.ts';
+import { delay } from '../../env/abortable.ts';
+import { partitionName, type TopicPartition } from '../../model/ids.ts';
+import type { Broker, ErrorMessage } from '../../rpc/api/admin-messages.ts';
+import { adminMethods } from '../../rpc/api/admin-service.ts';
+import type { DescribeGroupResponse } from '../../rpc/api/group-messages.ts';
+import { groupMethods } from '../../rpc/api/group-service.ts';
+import type { Method } from '../../rpc/method.ts';
+import { retryMs } from '../backoff.ts';
+import type { ClientEnv } from '../client-env.ts';
+import type { BrokerCallOptions, BrokerChannels } from '../cluster/broker-channels.ts';
+import { partsOf } from '../cluster/leader-calls.ts';
+import {
+  chosenOf,
+  type StartPosition,
+  startPosition,
+  type TopicChoice,
+} from '../consumer/consumer-options.ts';
+import { errorOfMessage, VarveError } from '../errors.ts';
+import { partitionIndex, text, topicName } from '../options.ts';
 import type {
   CallOptions,
   OffsetSpec,
@@ -12,18 +24,6 @@ import type {
   TopicQueries,
   ValidateOption,
 } from './admin-calls.ts';
-import { retryMs } from './backoff.ts';
-import type { BrokerCallOptions, BrokerChannels } from './broker-channels.ts';
-import type { ClientEnv } from './client-env.ts';
-import {
-  chosenOf,
-  type StartPosition,
-  startPosition,
-  type TopicChoice,
-} from './consumer-options.ts';
-import { errorOfMessage, VarveError } from './errors.ts';
-import { partsOf } from './leader-calls.ts';
-import { partitionIndex, text, topicName } from './options.ts';
 
 /** A consumer group in a list. */
 export interface GroupListing {

@@ -1,18 +1,18 @@
-import { delay, orAbort } from '../env/abortable.ts';
-import { formatAddress } from '../rpc/address.ts';
-import type { Broker } from '../rpc/admin-messages.ts';
-import { rowOfRpcStatus } from '../rpc/error-message.ts';
-import { call, type Method } from '../rpc/method.ts';
+import { delay, orAbort } from '../../env/abortable.ts';
+import { formatAddress } from '../../rpc/address.ts';
+import type { Broker } from '../../rpc/api/admin-messages.ts';
+import { rowOfRpcStatus } from '../../rpc/error-message.ts';
+import { call, type Method } from '../../rpc/method.ts';
 import {
   type Channel,
   RpcCode,
   RpcError,
   type TlsOptions,
   type Transport,
-} from '../rpc/transport.ts';
-import { retryMs } from './backoff.ts';
-import type { ClientEnv } from './client-env.ts';
-import { argumentError, closedError, errorOfCall, VarveError } from './errors.ts';
+} from '../../rpc/transport.ts';
+import { retryMs } from '../backoff.ts';
+import type { ClientEnv } from '../client-env.ts';
+import { argumentError, closedError, errorOfCall, VarveError } from '../errors.ts';
 
 export interface BrokerChannelsSettings {
   /** `host:port` of brokers to begin with; any of the cluster will do. */

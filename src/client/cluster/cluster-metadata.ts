@@ -1,11 +1,11 @@
-import { delay, orAbort } from '../env/abortable.ts';
-import type { Timer } from '../env/ports.ts';
-import type { TopicDescription } from '../rpc/admin-messages.ts';
-import { adminMethods } from '../rpc/admin-service.ts';
-import { retryMs } from './backoff.ts';
+import { delay, orAbort } from '../../env/abortable.ts';
+import type { Timer } from '../../env/ports.ts';
+import type { TopicDescription } from '../../rpc/api/admin-messages.ts';
+import { adminMethods } from '../../rpc/api/admin-service.ts';
+import { retryMs } from '../backoff.ts';
+import type { ClientEnv } from '../client-env.ts';
+import { closedError, errorOfMessage, VarveError } from '../errors.ts';
 import type { BrokerChannels } from './broker-channels.ts';
-import type { ClientEnv } from './client-env.ts';
-import { closedError, errorOfMessage, VarveError } from './errors.ts';
 
 /** The leader of a partition, as far as this client knows; -1 if there is none. */
 export interface PartitionLeader {

@@ -1,7 +1,7 @@
-import type { Timer } from '../env/ports.ts';
-import { adminMethods } from '../rpc/admin-service.ts';
+import type { Timer } from '../../env/ports.ts';
+import { adminMethods } from '../../rpc/api/admin-service.ts';
+import type { ClientEnv } from '../client-env.ts';
 import type { BrokerChannels } from './broker-channels.ts';
-import type { ClientEnv } from './client-env.ts';
 
 export interface Watched {
   /** The brokers that have been silent for a while; undefined ends the watch until `begin`. */

@@ -1,11 +1,11 @@
-import { delay } from '../env/abortable.ts';
-import type { TopicPartition } from '../model/ids.ts';
-import type { Method } from '../rpc/method.ts';
-import { retryMs } from './backoff.ts';
+import { delay } from '../../env/abortable.ts';
+import type { TopicPartition } from '../../model/ids.ts';
+import type { Method } from '../../rpc/method.ts';
+import { retryMs } from '../backoff.ts';
+import type { ClientEnv } from '../client-env.ts';
+import { VarveError } from '../errors.ts';
 import type { BrokerChannels } from './broker-channels.ts';
-import type { ClientEnv } from './client-env.ts';
 import type { ClusterMetadata } from './cluster-metadata.ts';
-import { VarveError } from './errors.ts';
 
 export interface LeaderCallOptions {
   readonly timeoutMs: number;

@@ -1,5 +1,6 @@
-import type { Random } from '../env/ports.ts';
-import { retryMs } from './backoff.ts';
+import type { Random } from '../../env/ports.ts';
+import { retryMs } from '../backoff.ts';
+import { VarveError } from '../errors.ts';
 import {
   type ClusterMetadata,
   isHopeless,
@@ -7,7 +8,6 @@ import {
   partitionKey,
   type TopicMetadata,
 } from './cluster-metadata.ts';
-import { VarveError } from './errors.ts';
 
 /** The leader of a partition, or why it is not known. */
 export type LeaderSearch =

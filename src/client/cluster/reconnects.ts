@@ -1,5 +1,5 @@
-import type { Random } from '../env/ports.ts';
-import { retryMs } from './backoff.ts';
+import type { Random } from '../../env/ports.ts';
+import { retryMs } from '../backoff.ts';
 
 /** When nodes whose stream was lost are tried again: with growing pauses, until one has spoken. */
 export class Reconnects {

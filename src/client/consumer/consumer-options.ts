@@ -1,4 +1,4 @@
-import { argumentError } from './errors.ts';
+import { argumentError } from '../errors.ts';
 import {
   milliseconds,
   oneOf,
@@ -8,9 +8,9 @@ import {
   topicName,
   type UnknownOptions,
   wholeNumber,
-} from './options.ts';
+} from '../options.ts';
+import type { Serialization } from '../serializer.ts';
 import type { OnUnreadable } from './record-decoder.ts';
-import type { Serialization } from './serializer.ts';
 
 /** A topic with all its partitions, also those it will get, or some partitions of it. */
 export type TopicChoice =

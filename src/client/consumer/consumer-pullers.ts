@@ -1,4 +1,4 @@
-import type { RecordCursor } from '../records/record-cursor.ts';
+import type { RecordCursor } from '../../records/record-cursor.ts';
 import type { FetchedBatch } from './fetch-buffer.ts';
 import type { PartitionReader } from './partition-reader.ts';
 import type { Failure, Puller } from './pull-iterator.ts';

@@ -1,8 +1,12 @@
-import { delay, orAbort } from '../env/abortable.ts';
-import type { TopicPartition } from '../model/ids.ts';
-import { partitionName } from '../model/ids.ts';
-import type { ClientEnv } from './client-env.ts';
-import type { TopicMetadata } from './cluster-metadata.ts';
+import { delay, orAbort } from '../../env/abortable.ts';
+import type { TopicPartition } from '../../model/ids.ts';
+import { partitionName } from '../../model/ids.ts';
+import type { ClientEnv } from '../client-env.ts';
+import type { TopicMetadata } from '../cluster/cluster-metadata.ts';
+import { argumentError, closedError, VarveError } from '../errors.ts';
+import { partitionIndex, topicName, type UnknownOptions } from '../options.ts';
+import type { OutputOf, Serialization } from '../serializer.ts';
+import { LEADERLESS_WARNING } from '../warnings.ts';
 import {
   type ConsumerOptions,
   type ConsumerSettings,
@@ -16,16 +20,12 @@ import {
   type ConsumedBatch,
   RecordPuller,
 } from './consumer-pullers.ts';
-import { argumentError, closedError, VarveError } from './errors.ts';
 import { Fetcher, type FetcherParts } from './fetcher.ts';
 import type { LookupPosition } from './offset-lookup.ts';
-import { partitionIndex, topicName, type UnknownOptions } from './options.ts';
 import type { Pacer } from './pacer.ts';
 import { PartitionReader, ReaderTable, type ReadRange } from './partition-reader.ts';
 import { PullIterator } from './pull-iterator.ts';
 import { type ConsumerRecord, RecordDecoder } from './record-decoder.ts';
-import type { OutputOf, Serialization } from './serializer.ts';
-import { LEADERLESS_WARNING } from './warnings.ts';
 
 /** Leaders that take longer are not waited for, if others have answered. */
 const PATIENCE_MS = 5_000;

@@ -1,7 +1,7 @@
-import { CorruptError } from '../codec/reader.ts';
-import { BatchView, batchSizeAt } from '../records/batch-view.ts';
-import { VarveError } from './errors.ts';
-import { Fifo } from './fifo.ts';
+import { CorruptError } from '../../codec/reader.ts';
+import { BatchView, batchSizeAt } from '../../records/batch-view.ts';
+import { VarveError } from '../errors.ts';
+import { Fifo } from '../fifo.ts';
 import type { PartitionReader } from './partition-reader.ts';
 
 /** Is told when the buffer has let go of bytes. */

@@ -1,14 +1,14 @@
-import type { TopicPartition } from '../model/ids.ts';
+import type { TopicPartition } from '../../model/ids.ts';
 import {
   type FetchedPartition,
   type FetchPosition,
   type FetchRequest,
   type FetchResponse,
   IsolationLevel,
-} from '../rpc/log-messages.ts';
-import { fetchMethod } from '../rpc/log-service.ts';
-import { openStream, type TypedStream, type TypedStreamEvents } from '../rpc/method.ts';
-import { type Channel, RpcCode, type RpcStatus } from '../rpc/transport.ts';
+} from '../../rpc/api/log-messages.ts';
+import { fetchMethod } from '../../rpc/api/log-service.ts';
+import { openStream, type TypedStream, type TypedStreamEvents } from '../../rpc/method.ts';
+import { type Channel, RpcCode, type RpcStatus } from '../../rpc/transport.ts';
 import type { PrefetchBudget, PrefetchMember } from './prefetch-budget.ts';
 
 export interface FetchConnectionEvents {

@@ -1,10 +1,10 @@
-import type { TopicPartition } from '../model/ids.ts';
-import type { OffsetAnswer, OffsetQuery } from '../rpc/admin-messages.ts';
-import { adminMethods } from '../rpc/admin-service.ts';
-import { type ClusterMetadata, isHopeless } from './cluster-metadata.ts';
+import type { TopicPartition } from '../../model/ids.ts';
+import type { OffsetAnswer, OffsetQuery } from '../../rpc/api/admin-messages.ts';
+import { adminMethods } from '../../rpc/api/admin-service.ts';
+import { type ClusterMetadata, isHopeless } from '../cluster/cluster-metadata.ts';
+import type { LeaderCalls, Waited } from '../cluster/leader-calls.ts';
+import { errorOfMessage, VarveError } from '../errors.ts';
 import type { StartPosition } from './consumer-options.ts';
-import { errorOfMessage, VarveError } from './errors.ts';
-import type { LeaderCalls, Waited } from './leader-calls.ts';
 
 export interface OffsetLookupOptions {
   readonly readCommitted: boolean;

@@ -1,11 +1,11 @@
-import type { BatchView } from '../records/batch-view.ts';
-import type { RecordHeader } from '../records/record.ts';
-import { RecordCursor } from '../records/record-cursor.ts';
-import { VarveError } from './errors.ts';
+import type { BatchView } from '../../records/batch-view.ts';
+import type { RecordHeader } from '../../records/record.ts';
+import { RecordCursor } from '../../records/record-cursor.ts';
+import { VarveError } from '../errors.ts';
+import { oneOf } from '../options.ts';
+import { type Decoder, decoderOf, type Serialization, serializationError } from '../serializer.ts';
 import { corruption } from './fetch-buffer.ts';
-import { oneOf } from './options.ts';
 import type { PartitionReader } from './partition-reader.ts';
-import { type Decoder, decoderOf, type Serialization, serializationError } from './serializer.ts';
 
 /** A record that was read. */
 export interface ConsumerRecord<K = Uint8Array, V = Uint8Array> {

@@ -1,4 +1,4 @@
-import type { RecordHeader } from '../records/record.ts';
+import type { RecordHeader } from '../../records/record.ts';
 
 const utf8 = new TextDecoder('utf-8', { ignoreBOM: true });
 

@@ -1,5 +1,5 @@
-import type { OffsetCommit } from '../rpc/group-messages.ts';
-import { VarveError } from './errors.ts';
+import type { OffsetCommit } from '../../rpc/api/group-messages.ts';
+import { VarveError } from '../errors.ts';
 import { MAX_METADATA_BYTES, type StoredOffset, toStored } from './group-offset.ts';
 import type { HeldPartition } from './held-partition.ts';
 

@@ -1,23 +1,23 @@
-import { partitionName, type TopicPartition } from '../model/ids.ts';
-import type { AnyRecord, ClientEnv } from './client-env.ts';
-import { nameOf, namesOf, positionOf, type SeekTarget } from './consumer.ts';
+import { partitionName, type TopicPartition } from '../../model/ids.ts';
+import type { AnyRecord, ClientEnv } from '../client-env.ts';
+import { nameOf, namesOf, positionOf, type SeekTarget } from '../consumer/consumer.ts';
 import {
   BatchPuller,
   type BatchSource,
   type ConsumedBatch,
   RecordPuller,
-} from './consumer-pullers.ts';
-import { argumentError, closedError, VarveError } from './errors.ts';
+} from '../consumer/consumer-pullers.ts';
+import { type Puller, PullIterator } from '../consumer/pull-iterator.ts';
+import { type ConsumerRecord, RecordDecoder } from '../consumer/record-decoder.ts';
+import { argumentError, closedError, VarveError } from '../errors.ts';
+import { wholeNumber } from '../options.ts';
+import type { OutputOf, Serialization } from '../serializer.ts';
 import { GroupDriver, placeOf } from './group-driver.ts';
 import { GroupLoop } from './group-loop.ts';
 import { type GroupConsumerOptions, groupSettings } from './group-options.ts';
 import type { GroupParts } from './group-start.ts';
 import type { HeldPartition } from './held-partition.ts';
-import { wholeNumber } from './options.ts';
-import { type Puller, PullIterator } from './pull-iterator.ts';
-import { type ConsumerRecord, RecordDecoder } from './record-decoder.ts';
 import { type Handler, RecordRunner, type RunOptions } from './record-runner.ts';
-import type { OutputOf, Serialization } from './serializer.ts';
 
 type RecordPlace = TopicPartition & { readonly offset: number };
 

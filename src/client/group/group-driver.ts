@@ -1,11 +1,12 @@
-import { type Caller, currentCallers, runAs } from '../env/callers.ts';
-import type { Timer } from '../env/ports.ts';
-import type { TopicPartition } from '../model/ids.ts';
-import type { AssignedPartition } from '../rpc/group-messages.ts';
-import type { ClientEnv } from './client-env.ts';
-import type { BatchSource } from './consumer-pullers.ts';
-import { argumentError, closedError, VarveError } from './errors.ts';
-import { Fetcher } from './fetcher.ts';
+import { type Caller, currentCallers, runAs } from '../../env/callers.ts';
+import type { Timer } from '../../env/ports.ts';
+import type { TopicPartition } from '../../model/ids.ts';
+import type { AssignedPartition } from '../../rpc/api/group-messages.ts';
+import type { ClientEnv } from '../client-env.ts';
+import type { BatchSource } from '../consumer/consumer-pullers.ts';
+import { Fetcher } from '../consumer/fetcher.ts';
+import { argumentError, closedError, VarveError } from '../errors.ts';
+import type { Serialization } from '../serializer.ts';
 import { GroupCommits } from './group-commits.ts';
 import type { GroupConsumerOptions, GroupSettings } from './group-options.ts';
 import { GroupSession } from './group-session.ts';
@@ -13,7 +14,6 @@ import { type GroupParts, GroupStart } from './group-start.ts';
 import type { HeldPartition } from './held-partition.ts';
 import { LateCommits } from './late-commit.ts';
 import { MemberState, type Step } from './member-state.ts';
-import type { Serialization } from './serializer.ts';
 
 type Options = GroupConsumerOptions<Serialization, Serialization>;
 type Hook = Options['onAssigned'];

@@ -1,9 +1,9 @@
-import { type Caller, continueAs, followPromises } from '../env/callers.ts';
-import type { AnyRecord } from './client-env.ts';
-import type { BatchSource, ConsumedBatch } from './consumer-pullers.ts';
+import { type Caller, continueAs, followPromises } from '../../env/callers.ts';
+import type { AnyRecord } from '../client-env.ts';
+import type { BatchSource, ConsumedBatch } from '../consumer/consumer-pullers.ts';
+import type { Puller } from '../consumer/pull-iterator.ts';
 import type { GroupDriver, View } from './group-driver.ts';
 import type { Work } from './held-partition.ts';
-import type { Puller } from './pull-iterator.ts';
 
 type Item = AnyRecord | ConsumedBatch<unknown, unknown>;
 

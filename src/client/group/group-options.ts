@@ -1,14 +1,14 @@
 import { types } from 'node:util';
-import type { TopicPartition } from '../model/ids.ts';
+import type { TopicPartition } from '../../model/ids.ts';
 import {
   type ConsumerOptions,
   type ConsumerSettings,
   consumerSettings,
-} from './consumer-options.ts';
-import { argumentError } from './errors.ts';
+} from '../consumer/consumer-options.ts';
+import { argumentError } from '../errors.ts';
+import { milliseconds, oneOf, onlyKnown, text, topicName, wholeNumber } from '../options.ts';
+import type { Serialization } from '../serializer.ts';
 import type { GroupSessionSettings } from './group-session.ts';
-import { milliseconds, oneOf, onlyKnown, text, topicName, wholeNumber } from './options.ts';
-import type { Serialization } from './serializer.ts';
 import { brokerPattern } from './topic-pattern.ts';
 
 type Shared<K extends Serialization, V extends Serialization> = Omit<

@@ -1,7 +1,6 @@
-import { delay } from '../env/abortable.ts';
-import type { Timer } from '../env/ports.ts';
-import { type ErrorRow, Errors } from '../model/errors.ts';
-import { rowOfRpcStatus } from '../rpc/error-message.ts';
+import { delay } from '../../env/abortable.ts';
+import type { Timer } from '../../env/ports.ts';
+import { type ErrorRow, Errors } from '../../model/errors.ts';
 import type {
   AssignedPartition,
   CommittedOffset,
@@ -9,16 +8,17 @@ import type {
   JoinResponse,
   OffsetCommit,
   OwnedPartition,
-} from '../rpc/group-messages.ts';
-import { groupMethods } from '../rpc/group-service.ts';
-import { openStream, type TypedStream, type TypedStreamEvents } from '../rpc/method.ts';
-import { RpcCode, type RpcStatus } from '../rpc/transport.ts';
-import type { Logger } from '../telemetry/logger.ts';
-import { retryMs } from './backoff.ts';
-import type { BrokerChannels } from './broker-channels.ts';
-import type { ClientEnv } from './client-env.ts';
-import type { ClusterMetadata } from './cluster-metadata.ts';
-import { closedError, errorOfMessage, errorOfStatus, VarveError } from './errors.ts';
+} from '../../rpc/api/group-messages.ts';
+import { groupMethods } from '../../rpc/api/group-service.ts';
+import { rowOfRpcStatus } from '../../rpc/error-message.ts';
+import { openStream, type TypedStream, type TypedStreamEvents } from '../../rpc/method.ts';
+import { RpcCode, type RpcStatus } from '../../rpc/transport.ts';
+import type { Logger } from '../../telemetry/logger.ts';
+import { retryMs } from '../backoff.ts';
+import type { ClientEnv } from '../client-env.ts';
+import type { BrokerChannels } from '../cluster/broker-channels.ts';
+import type { ClusterMetadata } from '../cluster/cluster-metadata.ts';
+import { closedError, errorOfMessage, errorOfStatus, VarveError } from '../errors.ts';
 import { partitionKey } from './member-state.ts';
 
 export interface GroupSessionSettings {

@@ -1,13 +1,13 @@
 import { types } from 'node:util';
-import type { Timer } from '../env/ports.ts';
-import type { TopicPartition } from '../model/ids.ts';
-import type { AssignedPartition } from '../rpc/group-messages.ts';
-import type { Admin } from './admin.ts';
-import type { ClientEnv } from './client-env.ts';
-import type { TopicMetadata } from './cluster-metadata.ts';
-import type { ConsumerParts } from './consumer.ts';
-import type { StartPosition } from './consumer-options.ts';
-import { VarveError } from './errors.ts';
+import type { Timer } from '../../env/ports.ts';
+import type { TopicPartition } from '../../model/ids.ts';
+import type { AssignedPartition } from '../../rpc/api/group-messages.ts';
+import type { Admin } from '../admin/admin.ts';
+import type { ClientEnv } from '../client-env.ts';
+import type { TopicMetadata } from '../cluster/cluster-metadata.ts';
+import type { ConsumerParts } from '../consumer/consumer.ts';
+import type { StartPosition } from '../consumer/consumer-options.ts';
+import { VarveError } from '../errors.ts';
 import type { GroupSettings } from './group-options.ts';
 import { matcherOf, mayMatchMore, missedBy } from './topic-pattern.ts';
 

@@ -1,6 +1,6 @@
-import type { AssignedPartition } from '../rpc/group-messages.ts';
+import type { AssignedPartition } from '../../rpc/api/group-messages.ts';
+import { PartitionReader } from '../consumer/partition-reader.ts';
 import { fromStored, type GroupOffset, type StoredOffset } from './group-offset.ts';
-import { PartitionReader } from './partition-reader.ts';
 
 /** A call of a handler, or a pass through the body of a loop. */
 export interface Work {

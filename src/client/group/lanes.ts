@@ -1,4 +1,4 @@
-import { Fifo } from './fifo.ts';
+import { Fifo } from '../fifo.ts';
 
 /** Items that take their turns in order within each lane. Pure. */
 export class Lanes<T extends { readonly lane: string | undefined }> {

@@ -1,4 +1,4 @@
-import { VarveError } from './errors.ts';
+import { VarveError } from '../errors.ts';
 import type { GroupCommits } from './group-commits.ts';
 import { toStored } from './group-offset.ts';
 import type { GroupParts } from './group-start.ts';

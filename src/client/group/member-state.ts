@@ -1,7 +1,7 @@
-import { partitionName, type TopicPartition } from '../model/ids.ts';
-import type { AssignedPartition, OwnedPartition } from '../rpc/group-messages.ts';
+import { partitionName, type TopicPartition } from '../../model/ids.ts';
+import type { AssignedPartition, OwnedPartition } from '../../rpc/api/group-messages.ts';
+import { ReaderTable } from '../consumer/partition-reader.ts';
 import { HeldPartition, type HeldRules, type Work } from './held-partition.ts';
-import { ReaderTable } from './partition-reader.ts';
 
 /** What the shell is to do. It carries out one step at a time, and then calls `stepDone`. */
 export type Step =

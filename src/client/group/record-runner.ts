@@ -1,13 +1,13 @@
-import { type Caller, runAs } from '../env/callers.ts';
-import { partitionName } from '../model/ids.ts';
-import type { AnyRecord } from './client-env.ts';
-import type { BatchSource } from './consumer-pullers.ts';
+import { type Caller, runAs } from '../../env/callers.ts';
+import { partitionName } from '../../model/ids.ts';
+import type { AnyRecord } from '../client-env.ts';
+import type { BatchSource } from '../consumer/consumer-pullers.ts';
+import type { Pacer } from '../consumer/pacer.ts';
+import type { Puller } from '../consumer/pull-iterator.ts';
+import { oneOf, wholeNumber } from '../options.ts';
 import type { GroupDriver, View } from './group-driver.ts';
 import type { HeldPartition, Work } from './held-partition.ts';
 import { Lanes } from './lanes.ts';
-import { oneOf, wholeNumber } from './options.ts';
-import type { Pacer } from './pacer.ts';
-import type { Puller } from './pull-iterator.ts';
 
 export interface RunOptions {
   /** How many records are worked on at a time; 16 by default. */

@@ -1,4 +1,4 @@
-import { argumentError } from './errors.ts';
+import { argumentError } from '../errors.ts';
 
 /** An escape, a class of characters, or an anchor. */
 const PART = /\\.|\[(?:\\.|[^\]\\])*\]|([$^])/gsu;

@@ -1,14 +1,14 @@
-import type { Clock, Timer, Timers } from '../env/ports.ts';
-import type { NewRecord } from '../records/record.ts';
+import type { Clock, Timer, Timers } from '../../env/ports.ts';
+import type { NewRecord } from '../../records/record.ts';
 import {
   type ClusterMetadata,
   partitionKey,
   type TopicMetadata,
   UNKNOWN_TOPIC_PATIENCE_MS,
-} from './cluster-metadata.ts';
-import { argumentError, VarveError } from './errors.ts';
-import { Fifo } from './fifo.ts';
-import { partitionIndex } from './options.ts';
+} from '../cluster/cluster-metadata.ts';
+import { argumentError, VarveError } from '../errors.ts';
+import { Fifo } from '../fifo.ts';
+import { partitionIndex } from '../options.ts';
 import type { Partitioner } from './partitioner.ts';
 import type { ProducerBatch, RecordMetadata } from './producer-batch.ts';
 import type { RecordAccumulator, TopicQueues } from './record-accumulator.ts';

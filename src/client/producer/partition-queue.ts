@@ -1,5 +1,5 @@
-import { assert } from '../model/assert.ts';
-import { VarveError } from './errors.ts';
+import { assert } from '../../model/assert.ts';
+import { VarveError } from '../errors.ts';
 import type { ProduceReaction } from './produce-reactions.ts';
 import {
   nextEpoch,

@@ -1,7 +1,7 @@
-import { partitionForKey as partitionForBytes } from '../codec/murmur2.ts';
-import type { Random } from '../env/ports.ts';
-import { argumentError } from './errors.ts';
-import { wholeNumber } from './options.ts';
+import { partitionForKey as partitionForBytes } from '../../codec/murmur2.ts';
+import type { Random } from '../../env/ports.ts';
+import { argumentError } from '../errors.ts';
+import { wholeNumber } from '../options.ts';
 
 /**
  * Picks the partition of a record that names none itself: a whole number from 0 to below

@@ -1,14 +1,14 @@
-import type { Clock, Timer, Timers } from '../env/ports.ts';
-import { Credit } from '../rpc/credit.ts';
+import type { Clock, Timer, Timers } from '../../env/ports.ts';
 import type {
   Acks,
   ProducedPartition,
   ProduceRequest,
   ProduceResponse,
-} from '../rpc/log-messages.ts';
-import { produceMethod } from '../rpc/log-service.ts';
-import { openStream, type TypedStream, type TypedStreamEvents } from '../rpc/method.ts';
-import { type Channel, RpcCode, type RpcStatus } from '../rpc/transport.ts';
+} from '../../rpc/api/log-messages.ts';
+import { produceMethod } from '../../rpc/api/log-service.ts';
+import { Credit } from '../../rpc/credit.ts';
+import { openStream, type TypedStream, type TypedStreamEvents } from '../../rpc/method.ts';
+import { type Channel, RpcCode, type RpcStatus } from '../../rpc/transport.ts';
 import type { PartitionQueue } from './partition-queue.ts';
 import type { ProducerBatch } from './producer-batch.ts';
 

@@ -1,13 +1,13 @@
-import { Compression as Codec, type Compression, compress } from '../codec/compression.ts';
-import { ByteWriter } from '../codec/writer.ts';
-import { assert } from '../model/assert.ts';
-import { type ProducerId, producerId } from '../model/ids.ts';
-import { BATCH_HEADER_BYTES, BatchView } from '../records/batch-view.ts';
-import { type NewRecord, writeRecord } from '../records/record.ts';
-import { RecordCursor } from '../records/record-cursor.ts';
-import { type BatchProducer, sealBatch } from '../records/seal-batch.ts';
+import { Compression as Codec, type Compression, compress } from '../../codec/compression.ts';
+import { ByteWriter } from '../../codec/writer.ts';
+import { assert } from '../../model/assert.ts';
+import { type ProducerId, producerId } from '../../model/ids.ts';
+import { BATCH_HEADER_BYTES, BatchView } from '../../records/batch-view.ts';
+import { type NewRecord, writeRecord } from '../../records/record.ts';
+import { RecordCursor } from '../../records/record-cursor.ts';
+import { type BatchProducer, sealBatch } from '../../records/seal-batch.ts';
+import type { VarveError } from '../errors.ts';
 import type { BatchMemory } from './batch-memory.ts';
-import type { VarveError } from './errors.ts';
 
 /** Where a record was stored. */
 export interface RecordMetadata {

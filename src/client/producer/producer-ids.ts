@@ -1,9 +1,9 @@
-import type { Clock, Random } from '../env/ports.ts';
-import { producerId } from '../model/ids.ts';
-import { adminMethods } from '../rpc/admin-service.ts';
-import { retryMs } from './backoff.ts';
-import type { BrokerChannels } from './broker-channels.ts';
-import { errorOfCall, VarveError } from './errors.ts';
+import type { Clock, Random } from '../../env/ports.ts';
+import { producerId } from '../../model/ids.ts';
+import { adminMethods } from '../../rpc/api/admin-service.ts';
+import { retryMs } from '../backoff.ts';
+import type { BrokerChannels } from '../cluster/broker-channels.ts';
+import { errorOfCall, VarveError } from '../errors.ts';
 import type { ProducerIdentity } from './producer-batch.ts';
 
 /** Gets the id under which an idempotent producer sends, when it first needs one. */

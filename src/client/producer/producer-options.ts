@@ -1,12 +1,12 @@
-import { Compression, type CompressionName } from '../codec/compression.ts';
-import { Acks } from '../rpc/log-messages.ts';
+import { Compression, type CompressionName } from '../../codec/compression.ts';
+import { Acks } from '../../rpc/api/log-messages.ts';
+import { argumentError } from '../errors.ts';
+import { milliseconds, oneOf, onlyKnown, wholeNumber } from '../options.ts';
+import type { Serialization } from '../serializer.ts';
 import type { AdmissionSettings } from './admission.ts';
-import { argumentError } from './errors.ts';
-import { milliseconds, oneOf, onlyKnown, wholeNumber } from './options.ts';
 import type { Partitioner } from './partitioner.ts';
 import type { RecordAccumulatorSettings } from './record-accumulator.ts';
 import type { SenderSettings } from './sender.ts';
-import type { Serialization } from './serializer.ts';
 
 export interface ProducerOptions<
   K extends Serialization = 'bytes',

@@ -1,26 +1,26 @@
 import { types } from 'node:util';
-import { orAbort } from '../env/abortable.ts';
-import type { NewRecord, RecordHeader } from '../records/record.ts';
-import type { Logger } from '../telemetry/logger.ts';
-import { Admission, type Admitted } from './admission.ts';
-import type { BrokerChannels } from './broker-channels.ts';
-import type { ClientEnv, Tracing } from './client-env.ts';
-import type { ClusterMetadata } from './cluster-metadata.ts';
-import { argumentError, closedError, VarveError } from './errors.ts';
-import { partitionIndex, topicName, type UnknownOptions, wholeNumber } from './options.ts';
-import { ProducerBatch, type RecordMetadata } from './producer-batch.ts';
-import { type ProducerLimits, type ProducerOptions, producerSettings } from './producer-options.ts';
-import { Receipts } from './receipts.ts';
-import { RecordAccumulator } from './record-accumulator.ts';
-import { Sender } from './sender.ts';
+import { orAbort } from '../../env/abortable.ts';
+import type { NewRecord, RecordHeader } from '../../records/record.ts';
+import type { Logger } from '../../telemetry/logger.ts';
+import type { ClientEnv, Tracing } from '../client-env.ts';
+import type { BrokerChannels } from '../cluster/broker-channels.ts';
+import type { ClusterMetadata } from '../cluster/cluster-metadata.ts';
+import { argumentError, closedError, VarveError } from '../errors.ts';
+import { partitionIndex, topicName, type UnknownOptions, wholeNumber } from '../options.ts';
 import {
   type Encoder,
   encoderOf,
   type InputOf,
   type Serialization,
   serializationError,
-} from './serializer.ts';
-import { TurnClock } from './turn-clock.ts';
+} from '../serializer.ts';
+import { TurnClock } from '../turn-clock.ts';
+import { Admission, type Admitted } from './admission.ts';
+import { ProducerBatch, type RecordMetadata } from './producer-batch.ts';
+import { type ProducerLimits, type ProducerOptions, producerSettings } from './producer-options.ts';
+import { Receipts } from './receipts.ts';
+import { RecordAccumulator } from './record-accumulator.ts';
+import { Sender } from './sender.ts';
 
 /** A record to send. Bytes are copied, but not before there is room: leave them alone until then. */
 export interface ProducerRecord<K, V> {

@@ -1,8 +1,8 @@
-import type { Compression } from '../codec/compression.ts';
-import type { Clock, Random } from '../env/ports.ts';
-import type { NewRecord } from '../records/record.ts';
+import type { Compression } from '../../codec/compression.ts';
+import type { Clock, Random } from '../../env/ports.ts';
+import type { NewRecord } from '../../records/record.ts';
+import type { TopicMetadata } from '../cluster/cluster-metadata.ts';
 import { BatchMemory } from './batch-memory.ts';
-import type { TopicMetadata } from './cluster-metadata.ts';
 import { PartitionQueue, type PartitionQueueSettings } from './partition-queue.ts';
 import { StickyPartitioner } from './partitioner.ts';
 import { ProducerBatch, type ProducerBatchContext } from './producer-batch.ts';

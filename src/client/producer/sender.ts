@@ -1,16 +1,17 @@
-import type { Timer } from '../env/ports.ts';
-import type { TopicPartition } from '../model/ids.ts';
-import { rowOfRpcStatus } from '../rpc/error-message.ts';
-import type { ProducedPartition } from '../rpc/log-messages.ts';
-import type { RpcStatus } from '../rpc/transport.ts';
-import type { Logger } from '../telemetry/logger.ts';
-import { retryMs } from './backoff.ts';
-import type { BrokerChannels } from './broker-channels.ts';
-import type { ClientEnv } from './client-env.ts';
-import type { ClusterMetadata } from './cluster-metadata.ts';
-import { errorOfMessage, errorOfStatus, type VarveError } from './errors.ts';
-import { FenceWatch } from './fence-watch.ts';
-import { LeaderFinder } from './leader-finder.ts';
+import type { Timer } from '../../env/ports.ts';
+import type { TopicPartition } from '../../model/ids.ts';
+import type { ProducedPartition } from '../../rpc/api/log-messages.ts';
+import { rowOfRpcStatus } from '../../rpc/error-message.ts';
+import type { RpcStatus } from '../../rpc/transport.ts';
+import type { Logger } from '../../telemetry/logger.ts';
+import { retryMs } from '../backoff.ts';
+import type { ClientEnv } from '../client-env.ts';
+import type { BrokerChannels } from '../cluster/broker-channels.ts';
+import type { ClusterMetadata } from '../cluster/cluster-metadata.ts';
+import { FenceWatch } from '../cluster/fence-watch.ts';
+import { LeaderFinder } from '../cluster/leader-finder.ts';
+import { Reconnects } from '../cluster/reconnects.ts';
+import { errorOfMessage, errorOfStatus, type VarveError } from '../errors.ts';
 import type { PartitionQueue } from './partition-queue.ts';
 import {
   ProduceConnection,
@@ -20,7 +21,6 @@ import {
 import { mayHaveStored, reactionTo } from './produce-reactions.ts';
 import type { ProducerBatch, ProducerBatchPlace } from './producer-batch.ts';
 import { ProducerIds } from './producer-ids.ts';
-import { Reconnects } from './reconnects.ts';
 import type { RecordAccumulator } from './record-accumulator.ts';
 
 export interface SenderSettings extends ProduceConnectionSettings {

@@ -1,17 +1,17 @@
 import { constants } from 'node:buffer';
 import * as nodePath from 'node:path';
-import { NodeStores } from '../env/node-stores.ts';
-import { NodeTimers } from '../env/node-timers.ts';
+import { NodeStores } from '../../env/node-stores.ts';
+import { NodeTimers } from '../../env/node-timers.ts';
 import {
   FileError,
   type FileSystem,
   type KeyValueStore,
   type KeyValueStores,
-} from '../env/ports.ts';
-import { warnProcess } from '../env/process-warning.ts';
-import { replaceFile } from '../env/replace-file.ts';
-import { systemFiles } from '../env/system-files.ts';
-import { VarveError } from './errors.ts';
+} from '../../env/ports.ts';
+import { warnProcess } from '../../env/process-warning.ts';
+import { replaceFile } from '../../env/replace-file.ts';
+import { systemFiles } from '../../env/system-files.ts';
+import { VarveError } from '../errors.ts';
 import type { Checkpoint } from './replay.ts';
 import { revive, StateWriter } from './state-text.ts';
 

@@ -1,14 +1,15 @@
 import { isDeepStrictEqual } from 'node:util';
-import { orAbort } from '../env/abortable.ts';
-import { currentCallers, runAs } from '../env/callers.ts';
-import type { Timer, Timers } from '../env/ports.ts';
-import type { Logger } from '../telemetry/logger.ts';
+import { orAbort } from '../../env/abortable.ts';
+import { currentCallers, runAs } from '../../env/callers.ts';
+import type { Timer, Timers } from '../../env/ports.ts';
+import type { Logger } from '../../telemetry/logger.ts';
+import { consumerOptionNames } from '../consumer/consumer-options.ts';
+import type { ConsumerRecord } from '../consumer/record-decoder.ts';
+import { argumentError, closedError } from '../errors.ts';
+import { isPromise } from '../is-promise.ts';
+import { milliseconds, onlyKnown } from '../options.ts';
+import type { OutputOf, Serialization } from '../serializer.ts';
 import type { CheckpointStore } from './checkpoint-stores.ts';
-import { consumerOptionNames } from './consumer-options.ts';
-import { argumentError, closedError } from './errors.ts';
-import { isPromise } from './is-promise.ts';
-import { milliseconds, onlyKnown } from './options.ts';
-import type { ConsumerRecord } from './record-decoder.ts';
 import {
   type Checkpoint,
   MissedTombstones,
@@ -16,7 +17,6 @@ import {
   type Replay,
   type ReplayOptions,
 } from './replay.ts';
-import type { OutputOf, Serialization } from './serializer.ts';
 
 // biome-ignore lint/suspicious/noConfusingVoidType: a function without `return` has this type
 type Applied<State> = State | void;

@@ -1,16 +1,16 @@
-import type { Timer, Timers } from '../env/ports.ts';
-import { partitionName } from '../model/ids.ts';
-import { nameList } from '../model/name-list.ts';
-import type { Logger } from '../telemetry/logger.ts';
-import type { Admin } from './admin.ts';
-import type { CallOptions, PartitionOffset } from './admin-calls.ts';
-import type { Consumer, ConsumerParts, SeekTarget } from './consumer.ts';
-import type { ConsumerOptions, StartPosition } from './consumer-options.ts';
-import { argumentError, closedError, VarveError } from './errors.ts';
-import { oneOf, topicName } from './options.ts';
-import { ReaderTable } from './partition-reader.ts';
-import type { ConsumerRecord } from './record-decoder.ts';
-import type { Serialization } from './serializer.ts';
+import type { Timer, Timers } from '../../env/ports.ts';
+import { partitionName } from '../../model/ids.ts';
+import { nameList } from '../../model/name-list.ts';
+import type { Logger } from '../../telemetry/logger.ts';
+import type { Admin } from '../admin/admin.ts';
+import type { CallOptions, PartitionOffset } from '../admin/admin-calls.ts';
+import type { Consumer, ConsumerParts, SeekTarget } from '../consumer/consumer.ts';
+import type { ConsumerOptions, StartPosition } from '../consumer/consumer-options.ts';
+import { ReaderTable } from '../consumer/partition-reader.ts';
+import type { ConsumerRecord } from '../consumer/record-decoder.ts';
+import { argumentError, closedError, VarveError } from '../errors.ts';
+import { oneOf, topicName } from '../options.ts';
+import type { Serialization } from '../serializer.ts';
 import { TombstoneWatch } from './tombstone-watch.ts';
 
 /** How far a topic was replayed. Plain JSON; keep it together with what was made of the records. */

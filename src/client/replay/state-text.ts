@@ -1,5 +1,5 @@
 import { types } from 'node:util';
-import { VarveError } from './errors.ts';
+import { VarveError } from '../errors.ts';
 
 /**
  * A state as JSON. What JSON cannot express stands as `{"$varve": TYPE, "value": …}`. A state of plain data has no such

@@ -1,4 +1,4 @@
-import type { PartitionReader } from './partition-reader.ts';
+import type { PartitionReader } from '../consumer/partition-reader.ts';
 
 /**
  * Tells whether a replay has missed tombstones in one partition. Pure.

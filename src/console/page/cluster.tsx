@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import type { ConfigEntry, QuorumDescription, QuorumMember } from '../../client/admin.ts';
+import type { ConfigEntry, QuorumDescription, QuorumMember } from '../../client/admin/admin.ts';
 import type { BrokerRow, ClusterView, PartitionState } from '../api.ts';
 import { ActionMenu, menuColumn } from './actions.tsx';
 import { Chart } from './chart.tsx';

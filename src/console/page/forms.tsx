@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import type { ConfigEntry } from '../../client/admin.ts';
+import type { ConfigEntry } from '../../client/admin/admin.ts';
 import type { ChangeName, GroupView, PartitionState, TopicView } from '../api.ts';
 import { go, type Params } from './route.ts';
 

@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import type { ConfigEntry } from '../../client/admin.ts';
+import type { ConfigEntry } from '../../client/admin/admin.ts';
 import type { PartitionRow, TopicRow, TopicView } from '../api.ts';
 import { ActionButton, ActionMenu, menuColumn } from './actions.tsx';
 import { Chart } from './chart.tsx';

@@ -1,7 +1,7 @@
-import { CorruptError } from '../codec/reader.ts';
-import { type ErrorRow, errorByCode } from '../model/errors.ts';
-import type { BrokerEpoch, NodeId, ProducerId, TopicPartition } from '../model/ids.ts';
-import type { HandOver } from '../replication/tail-checks.ts';
+import { CorruptError } from '../../codec/reader.ts';
+import { type ErrorRow, errorByCode } from '../../model/errors.ts';
+import type { BrokerEpoch, NodeId, ProducerId, TopicPartition } from '../../model/ids.ts';
+import type { HandOver } from '../../replication/tail-checks.ts';
 import type {
   BeginPartitionAnewRequest,
   BeginPartitionAnewResponse,
@@ -9,12 +9,31 @@ import type {
   ElectLeadersResponse,
   ReassignPartitionsRequest,
   ReassignPartitionsResponse,
-} from '../rpc/admin-messages.ts';
-import { allocateProducerIds } from './allocate-producer-ids.ts';
-import { alterBrokerConfigs } from './alter-broker-configs.ts';
-import { alterGroupConfigs } from './alter-group-configs.ts';
-import { type BegunAnew, beginAnew } from './begin-anew.ts';
-import { changeIsr, type IsrRequest } from './change-isr.ts';
+} from '../../rpc/api/admin-messages.ts';
+import { allocateProducerIds } from '../brokers/allocate-producer-ids.ts';
+import { type BrokerHeartbeat, type HeartbeatAnswer, heartbeat } from '../brokers/heartbeat.ts';
+import { giveUpNode, registerNode } from '../brokers/node-replacement.ts';
+import type { BrokerRegistration } from '../brokers/register-broker.ts';
+import { unregisterBroker } from '../brokers/unregister-broker.ts';
+import type { Controller } from '../controller.ts';
+import { type BegunAnew, beginAnew } from '../partitions/begin-anew.ts';
+import { changeIsr, type IsrRequest } from '../partitions/change-isr.ts';
+import {
+  type ElectedLeader,
+  type ElectionRequest,
+  electLeaders,
+} from '../partitions/elect-leaders.ts';
+import { handOver } from '../partitions/hand-over.ts';
+import {
+  type ReassignedPartition,
+  type ReassignmentRequest,
+  reassignPartitions,
+} from '../partitions/reassign-partitions.ts';
+import type { QuorumAdmin } from '../quorum-admin.ts';
+import { alterBrokerConfigs } from '../settings/alter-broker-configs.ts';
+import { alterGroupConfigs } from '../settings/alter-group-configs.ts';
+import type { ConfigChanges } from '../settings/config-changes.ts';
+import { type UpgradedCluster, upgradeCluster } from '../settings/feature-levels.ts';
 import {
   alterTopicConfigs,
   type ChangedTopic,
@@ -23,26 +42,11 @@ import {
   deleteTopics,
   type NewPartitions,
   type TopicChoice,
-} from './change-topics.ts';
-import type { ConfigChanges } from './config-changes.ts';
-import type { Controller } from './controller.ts';
+} from '../topics/change-topics.ts';
+import { type CreatedTopic, createTopics, type NewTopic } from '../topics/create-topics.ts';
 import * as codecs from './controller-codecs.ts';
 import type * as messages from './controller-messages.ts';
-import { type CreatedTopic, createTopics, type NewTopic } from './create-topics.ts';
-import { type ElectedLeader, type ElectionRequest, electLeaders } from './elect-leaders.ts';
-import { type UpgradedCluster, upgradeCluster } from './feature-levels.ts';
-import { handOver } from './hand-over.ts';
-import { type BrokerHeartbeat, type HeartbeatAnswer, heartbeat } from './heartbeat.ts';
-import { giveUpNode, registerNode } from './node-replacement.ts';
-import type { QuorumAdmin } from './quorum-admin.ts';
 import type { QuorumApi } from './quorum-api.ts';
-import {
-  type ReassignedPartition,
-  type ReassignmentRequest,
-  reassignPartitions,
-} from './reassign-partitions.ts';
-import type { BrokerRegistration } from './register-broker.ts';
-import { unregisterBroker } from './unregister-broker.ts';
 
 /**
  * The operations that brokers ask of the active controller, wherever it is. All reject with

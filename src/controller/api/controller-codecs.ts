@@ -1,4 +1,4 @@
-import { CorruptError } from '../codec/reader.ts';
+import { CorruptError } from '../../codec/reader.ts';
 import {
   type BrokerEpoch,
   brokerEpoch,
@@ -11,20 +11,25 @@ import {
   producerId,
   type TopicId,
   topicId,
-} from '../model/ids.ts';
-import type { HandOver } from '../replication/tail-checks.ts';
-import type { ErrorMessage } from '../rpc/admin-messages.ts';
-import { fromErrorMessage, toErrorMessage } from '../rpc/error-message.ts';
-import type { IsrRequest } from './change-isr.ts';
-import type { ChangedTopic, DeletedTopic, NewPartitions, TopicChoice } from './change-topics.ts';
-import type { ConfigChanges, ConfigOperation, ConfigText } from './config-changes.ts';
+} from '../../model/ids.ts';
+import type { Refusal } from '../../model/refusal.ts';
+import type { HandOver } from '../../replication/tail-checks.ts';
+import type { ErrorMessage } from '../../rpc/api/admin-messages.ts';
+import { fromErrorMessage, toErrorMessage } from '../../rpc/error-message.ts';
+import type { BrokerHeartbeat } from '../brokers/heartbeat.ts';
+import type { BrokerRegistration } from '../brokers/register-broker.ts';
+import type { IsrRequest } from '../partitions/change-isr.ts';
+import type { ConfigChanges, ConfigOperation, ConfigText } from '../settings/config-changes.ts';
+import type {
+  ChangedTopic,
+  DeletedTopic,
+  NewPartitions,
+  TopicChoice,
+} from '../topics/change-topics.ts';
+import type { CreatedTopic, NewTopic } from '../topics/create-topics.ts';
+import type { ConfigTexts } from '../topics/topic-configs.ts';
 import type * as messages from './controller-messages.ts';
-import type { CreatedTopic, NewTopic } from './create-topics.ts';
-import type { BrokerHeartbeat } from './heartbeat.ts';
 import type { QuorumDescription, QuorumMember } from './quorum-api.ts';
-import type { Refusal } from './refusal.ts';
-import type { BrokerRegistration } from './register-broker.ts';
-import type { ConfigTexts } from './topic-configs.ts';
 
 // Converts requests and answers of the controller to messages and back. A message that makes no
 // sense is a `CorruptError`.

@@ -1,4 +1,4 @@
-import type { ErrorMessage } from '../rpc/admin-messages.ts';
+import type { ErrorMessage } from '../../rpc/api/admin-messages.ts';
 
 /**
  * The larger messages of `ControllerService` as TypeScript types. Their fields are documented in

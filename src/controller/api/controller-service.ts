@@ -1,10 +1,10 @@
-import type { HandlerTable, MessageCodec, Method } from '../rpc/method.ts';
+import type { HandlerTable, MessageCodec, Method } from '../../rpc/method.ts';
 import {
   protoTypes,
   type RequestBudget,
   reflectedCodec,
   reflectedRequestCodec,
-} from '../rpc/proto-codec.ts';
+} from '../../rpc/protobuf/proto-codec.ts';
 import {
   type ControllerApi,
   type ControllerNode,

@@ -1,6 +1,6 @@
-import { ApiError, Errors } from '../model/errors.ts';
-import type { NodeId } from '../model/ids.ts';
-import type { Method } from '../rpc/method.ts';
+import { ApiError, Errors } from '../../model/errors.ts';
+import type { NodeId } from '../../model/ids.ts';
+import type { Method } from '../../rpc/method.ts';
 import { type ControllerApi, type ControllerNode, mapOperations } from './controller-api.ts';
 import { controllerMethods } from './controller-service.ts';
 import { Forwarding, type ForwardingParts } from './forwarding.ts';

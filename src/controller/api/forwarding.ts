@@ -1,12 +1,12 @@
-import { orAbort } from '../env/abortable.ts';
-import { type Backoff, backoffMs } from '../env/backoff.ts';
-import type { Clock, Random, Timers } from '../env/ports.ts';
-import { ApiError, type ErrorRow, Errors } from '../model/errors.ts';
-import type { NodeId } from '../model/ids.ts';
-import { rowOfRpcStatus } from '../rpc/error-message.ts';
-import { call, type Method } from '../rpc/method.ts';
-import { type Channel, RpcError, type RpcStatus } from '../rpc/transport.ts';
-import type { MetadataReplica } from './metadata-replica.ts';
+import { orAbort } from '../../env/abortable.ts';
+import { type Backoff, backoffMs } from '../../env/backoff.ts';
+import type { Clock, Random, Timers } from '../../env/ports.ts';
+import { ApiError, type ErrorRow, Errors } from '../../model/errors.ts';
+import type { NodeId } from '../../model/ids.ts';
+import { rowOfRpcStatus } from '../../rpc/error-message.ts';
+import { call, type Method } from '../../rpc/method.ts';
+import { type Channel, RpcError, type RpcStatus } from '../../rpc/transport.ts';
+import type { MetadataReplica } from '../metadata-replica.ts';
 
 export interface ForwardingParts {
   readonly clock: Clock;

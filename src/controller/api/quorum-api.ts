@@ -1,4 +1,4 @@
-import type { LeaderEpoch, NodeId } from '../model/ids.ts';
+import type { LeaderEpoch, NodeId } from '../../model/ids.ts';
 
 /** The metadata quorum as one node sees it. */
 export interface QuorumDescription {

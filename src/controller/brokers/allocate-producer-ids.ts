@@ -1,8 +1,8 @@
-import type { WriteResult } from '../coordinator/coordinator-runtime.ts';
-import type { MetadataImage } from '../metadata/image.ts';
-import type { MetadataRecord } from '../metadata/metadata-records.ts';
-import { assert } from '../model/assert.ts';
-import { type ProducerId, producerId } from '../model/ids.ts';
+import type { WriteResult } from '../../coordinator/coordinator-runtime.ts';
+import type { MetadataImage } from '../../metadata/image.ts';
+import type { MetadataRecord } from '../../metadata/metadata-records.ts';
+import { assert } from '../../model/assert.ts';
+import { type ProducerId, producerId } from '../../model/ids.ts';
 
 /** Reserves `count` producer ids. The response is the first of them. */
 export function allocateProducerIds(

@@ -1,5 +1,5 @@
-import type { MetadataImage } from '../metadata/image.ts';
-import type { NodeId } from '../model/ids.ts';
+import type { MetadataImage } from '../../metadata/image.ts';
+import type { NodeId } from '../../model/ids.ts';
 
 /**
  * When the active controller last heard from each broker, in memory only. A broker that is silent

@@ -1,7 +1,7 @@
-import { type Setting, setting } from '../config/setting.ts';
-import { hasDynamicSettings, isActive, type MetadataImage } from '../metadata/image.ts';
-import type { MetadataRecord } from '../metadata/metadata-records.ts';
-import type { NodeId } from '../model/ids.ts';
+import { type Setting, setting } from '../../config/setting.ts';
+import { hasDynamicSettings, isActive, type MetadataImage } from '../../metadata/image.ts';
+import type { MetadataRecord } from '../../metadata/metadata-records.ts';
+import type { NodeId } from '../../model/ids.ts';
 
 /** A node has one data directory, so of Kafka's values (KIP-1066) only that for all is left. */
 const ALL = '*';

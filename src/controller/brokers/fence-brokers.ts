@@ -1,8 +1,8 @@
-import type { WriteResult } from '../coordinator/coordinator-runtime.ts';
-import { type BrokerImage, isActive, type MetadataImage } from '../metadata/image.ts';
-import type { BrokerState, MetadataRecord } from '../metadata/metadata-records.ts';
-import type { NodeId } from '../model/ids.ts';
-import { resignLeaderships, resignSome, takeLeaderships } from './partition-changes.ts';
+import type { WriteResult } from '../../coordinator/coordinator-runtime.ts';
+import { type BrokerImage, isActive, type MetadataImage } from '../../metadata/image.ts';
+import type { BrokerState, MetadataRecord } from '../../metadata/metadata-records.ts';
+import type { NodeId } from '../../model/ids.ts';
+import { resignLeaderships, resignSome, takeLeaderships } from '../partitions/partition-changes.ts';
 
 /**
  * Fences silent brokers and moves their leaderships. Brokers that are unknown or already fenced are

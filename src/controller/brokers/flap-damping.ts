@@ -1,5 +1,5 @@
-import { isActive, type MetadataImage } from '../metadata/image.ts';
-import type { NodeId } from '../model/ids.ts';
+import { isActive, type MetadataImage } from '../../metadata/image.ts';
+import type { NodeId } from '../../model/ids.ts';
 
 const LONGEST_WAIT_MS = 600_000;
 /** A broker that has not been fenced for so long begins with the shortest wait again. */

@@ -1,10 +1,10 @@
-import type { WriteResult } from '../coordinator/coordinator-runtime.ts';
-import type { BrokerImage, MetadataImage } from '../metadata/image.ts';
-import type { BrokerState, MetadataRecord } from '../metadata/metadata-records.ts';
-import { ApiError, Errors } from '../model/errors.ts';
-import type { BrokerEpoch, DamagedReplica, NodeId } from '../model/ids.ts';
+import type { WriteResult } from '../../coordinator/coordinator-runtime.ts';
+import type { BrokerImage, MetadataImage } from '../../metadata/image.ts';
+import type { BrokerState, MetadataRecord } from '../../metadata/metadata-records.ts';
+import { ApiError, Errors } from '../../model/errors.ts';
+import type { BrokerEpoch, DamagedReplica, NodeId } from '../../model/ids.ts';
+import { giveUpReplicas } from '../partitions/partition-changes.ts';
 import { recordsOfState } from './fence-brokers.ts';
-import { giveUpReplicas } from './partition-changes.ts';
 
 /** Tells the controller that a broker is alive, and what it wants. */
 export interface BrokerHeartbeat {

@@ -1,8 +1,8 @@
-import { ApiError, Errors } from '../model/errors.ts';
-import type { BrokerEpoch, NodeId } from '../model/ids.ts';
-import type { Controller } from './controller.ts';
-import type { QuorumAdmin } from './quorum-admin.ts';
-import type { QuorumMember } from './quorum-api.ts';
+import { ApiError, Errors } from '../../model/errors.ts';
+import type { BrokerEpoch, NodeId } from '../../model/ids.ts';
+import type { QuorumMember } from '../api/quorum-api.ts';
+import type { Controller } from '../controller.ts';
+import type { QuorumAdmin } from '../quorum-admin.ts';
 import { type BrokerRegistration, registerBroker } from './register-broker.ts';
 import { replaceBroker } from './replace-broker.ts';
 

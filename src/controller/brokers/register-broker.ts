@@ -1,11 +1,15 @@
-import type { WriteResult } from '../coordinator/coordinator-runtime.ts';
-import type { BrokerImage, MetadataImage, TopicImage } from '../metadata/image.ts';
-import type { MetadataRecord, RegisterBrokerRecord } from '../metadata/metadata-records.ts';
-import { ApiError, Errors } from '../model/errors.ts';
-import { type BrokerEpoch, brokerEpoch, NO_BROKER_EPOCH, type TopicId } from '../model/ids.ts';
-import { lostDisk } from '../quorum/lost-disk.ts';
-import { checkFeatures } from './feature-levels.ts';
-import { hasReplicas, resignLeaderships, takeLeaderships } from './partition-changes.ts';
+import type { WriteResult } from '../../coordinator/coordinator-runtime.ts';
+import type { BrokerImage, MetadataImage, TopicImage } from '../../metadata/image.ts';
+import type { MetadataRecord, RegisterBrokerRecord } from '../../metadata/metadata-records.ts';
+import { ApiError, Errors } from '../../model/errors.ts';
+import { type BrokerEpoch, brokerEpoch, NO_BROKER_EPOCH, type TopicId } from '../../model/ids.ts';
+import { lostDisk } from '../../quorum/lost-disk.ts';
+import {
+  hasReplicas,
+  resignLeaderships,
+  takeLeaderships,
+} from '../partitions/partition-changes.ts';
+import { checkFeatures } from '../settings/feature-levels.ts';
 
 /** The registration of a broker. */
 export interface BrokerRegistration

@@ -1,16 +1,16 @@
-import type { WriteResult } from '../coordinator/coordinator-runtime.ts';
-import { canReplicate, type MetadataImage } from '../metadata/image.ts';
-import type { MetadataRecord } from '../metadata/metadata-records.ts';
-import { ApiError, Errors } from '../model/errors.ts';
+import type { WriteResult } from '../../coordinator/coordinator-runtime.ts';
+import { canReplicate, type MetadataImage } from '../../metadata/image.ts';
+import type { MetadataRecord } from '../../metadata/metadata-records.ts';
+import { ApiError, Errors } from '../../model/errors.ts';
 import {
   brokerEpoch,
   type DamagedReplica,
   NO_BROKER_EPOCH,
   type NodeId,
   partitionName,
-} from '../model/ids.ts';
-import { nameList } from '../model/name-list.ts';
-import { giveUpReplicas } from './partition-changes.ts';
+} from '../../model/ids.ts';
+import { nameList } from '../../model/name-list.ts';
+import { giveUpReplicas } from '../partitions/partition-changes.ts';
 
 /**
  * Gives up the data directory of a broker that an operator has declared lost. Its replicas no

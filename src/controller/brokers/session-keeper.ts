@@ -1,6 +1,6 @@
-import type { Clock, Timer, Timers } from '../env/ports.ts';
-import type { MetadataImage } from '../metadata/image.ts';
-import type { NodeId } from '../model/ids.ts';
+import type { Clock, Timer, Timers } from '../../env/ports.ts';
+import type { MetadataImage } from '../../metadata/image.ts';
+import type { NodeId } from '../../model/ids.ts';
 import { BrokerSessions } from './broker-sessions.ts';
 
 export interface SessionKeeperParts {

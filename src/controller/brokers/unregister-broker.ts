@@ -1,9 +1,9 @@
-import type { WriteResult } from '../coordinator/coordinator-runtime.ts';
-import type { MetadataImage } from '../metadata/image.ts';
-import type { MetadataRecord } from '../metadata/metadata-records.ts';
-import { ApiError, Errors } from '../model/errors.ts';
-import type { NodeId } from '../model/ids.ts';
-import { hasReplicas } from './partition-changes.ts';
+import type { WriteResult } from '../../coordinator/coordinator-runtime.ts';
+import type { MetadataImage } from '../../metadata/image.ts';
+import type { MetadataRecord } from '../../metadata/metadata-records.ts';
+import { ApiError, Errors } from '../../model/errors.ts';
+import type { NodeId } from '../../model/ids.ts';
+import { hasReplicas } from '../partitions/partition-changes.ts';
 
 /**
  * Removes a broker that is gone for good. A broker with partitions is refused: its registration

@@ -1,8 +1,8 @@
-import { isActive, topicByName } from '../metadata/image.ts';
-import { ApiError, type ErrorName, Errors } from '../model/errors.ts';
-import { type NodeId, partitionName, type TopicPartition } from '../model/ids.ts';
-import type { ChangePlan } from './change-plan.ts';
-import { cordonHint } from './cordon.ts';
+import { isActive, topicByName } from '../../metadata/image.ts';
+import { ApiError, type ErrorName, Errors } from '../../model/errors.ts';
+import { type NodeId, partitionName, type TopicPartition } from '../../model/ids.ts';
+import { cordonHint } from '../brokers/cordon.ts';
+import type { ChangePlan } from '../change-plan.ts';
 import { changePartition } from './partition-changes.ts';
 import { checkCanMove, findPlace, loadsOf } from './reassign-partitions.ts';
 

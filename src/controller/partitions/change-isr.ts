@@ -1,9 +1,9 @@
-import type { WriteResult } from '../coordinator/coordinator-runtime.ts';
-import { isActive, type MetadataImage } from '../metadata/image.ts';
-import type { MetadataRecord, PartitionChangeRecord } from '../metadata/metadata-records.ts';
-import { ApiError, type ErrorRow, Errors } from '../model/errors.ts';
-import { type BrokerEpoch, NO_BROKER_EPOCH, type NodeId } from '../model/ids.ts';
-import type { IsrChange } from '../replication/isr-changes.ts';
+import type { WriteResult } from '../../coordinator/coordinator-runtime.ts';
+import { isActive, type MetadataImage } from '../../metadata/image.ts';
+import type { MetadataRecord, PartitionChangeRecord } from '../../metadata/metadata-records.ts';
+import { ApiError, type ErrorRow, Errors } from '../../model/errors.ts';
+import { type BrokerEpoch, NO_BROKER_EPOCH, type NodeId } from '../../model/ids.ts';
+import type { IsrChange } from '../../replication/isr-changes.ts';
 import { changePartition } from './partition-changes.ts';
 
 /** The in-sync replicas that a leader wants for its partitions. */

@@ -3,12 +3,12 @@ import {
   type MetadataImage,
   type PartitionImage,
   topicByName,
-} from '../metadata/image.ts';
-import type { PartitionChangeRecord } from '../metadata/metadata-records.ts';
-import { type NodeId, partitionName, type TopicPartition } from '../model/ids.ts';
-import type { ChangePlan } from './change-plan.ts';
+} from '../../metadata/image.ts';
+import type { PartitionChangeRecord } from '../../metadata/metadata-records.ts';
+import { type NodeId, partitionName, type TopicPartition } from '../../model/ids.ts';
+import { type Refusal, refuse } from '../../model/refusal.ts';
+import type { ChangePlan } from '../change-plan.ts';
 import { changeEach, changePartition } from './partition-changes.ts';
-import { type Refusal, refuse } from './refusal.ts';
 
 /** The partitions for which a leader is to be elected. */
 export interface ElectionRequest {

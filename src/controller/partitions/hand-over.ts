@@ -1,7 +1,7 @@
-import { isActive } from '../metadata/image.ts';
-import type { NodeId } from '../model/ids.ts';
-import type { HandOver } from '../replication/tail-checks.ts';
-import type { ChangePlan } from './change-plan.ts';
+import { isActive } from '../../metadata/image.ts';
+import type { NodeId } from '../../model/ids.ts';
+import type { HandOver } from '../../replication/tail-checks.ts';
+import type { ChangePlan } from '../change-plan.ts';
 import { changePartition } from './partition-changes.ts';
 
 /**

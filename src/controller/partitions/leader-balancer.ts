@@ -1,4 +1,4 @@
-import type { Timer, Timers } from '../env/ports.ts';
+import type { Timer, Timers } from '../../env/ports.ts';
 
 /** While this node is the active controller, returns partitions to their preferred leaders. */
 export class LeaderBalancer {

@@ -3,11 +3,11 @@ import {
   type MetadataImage,
   type PartitionImage,
   type TopicImage,
-} from '../metadata/image.ts';
-import type { PartitionChangeRecord, ReplicaAssignment } from '../metadata/metadata-records.ts';
-import { isMoving } from '../metadata/partition-health.ts';
-import { minInSyncOf } from '../metadata/topic-safety.ts';
-import { type DamagedReplica, leaderEpoch, type NodeId } from '../model/ids.ts';
+} from '../../metadata/image.ts';
+import type { PartitionChangeRecord, ReplicaAssignment } from '../../metadata/metadata-records.ts';
+import { isMoving } from '../../metadata/partition-health.ts';
+import { minInSyncOf } from '../../metadata/topic-safety.ts';
+import { type DamagedReplica, leaderEpoch, type NodeId } from '../../model/ids.ts';
 
 /** The new leader and in-sync replicas of a partition. */
 export interface WantedLeadership {

@@ -5,18 +5,18 @@ import {
   type PartitionImage,
   type TopicImage,
   topicByName,
-} from '../metadata/image.ts';
-import type { ReplicaAssignment } from '../metadata/metadata-records.ts';
-import { isMoving } from '../metadata/partition-health.ts';
-import { minInSyncOf } from '../metadata/topic-safety.ts';
-import { type NodeId, partitionName, type TopicPartition } from '../model/ids.ts';
-import type { ChangePlan } from './change-plan.ts';
-import { cordon, cordonHint, isCordoned } from './cordon.ts';
-import { checkReplicas } from './manual-assignment.ts';
+} from '../../metadata/image.ts';
+import type { ReplicaAssignment } from '../../metadata/metadata-records.ts';
+import { isMoving } from '../../metadata/partition-health.ts';
+import { minInSyncOf } from '../../metadata/topic-safety.ts';
+import { type NodeId, partitionName, type TopicPartition } from '../../model/ids.ts';
+import { type Refusal, refuse } from '../../model/refusal.ts';
+import { cordon, cordonHint, isCordoned } from '../brokers/cordon.ts';
+import type { ChangePlan } from '../change-plan.ts';
+import { checkReplicas } from '../topics/manual-assignment.ts';
+import { nextReplica, type PlacementBroker } from '../topics/placement.ts';
+import { checkReplicationFactor } from '../topics/replication-factor.ts';
 import { changePartition } from './partition-changes.ts';
-import { nextReplica, type PlacementBroker } from './placement.ts';
-import { type Refusal, refuse } from './refusal.ts';
-import { checkReplicationFactor } from './replication-factor.ts';
 
 /** The new replicas of a partition. */
 export interface Reassignment {

@@ -1,17 +1,17 @@
-import { type AnySettingGroup, hintFor } from '../config/parse-settings.ts';
-import { type Setting, setting } from '../config/setting.ts';
-import { hasDynamicSettings } from '../metadata/image.ts';
-import type { MetadataRecord } from '../metadata/metadata-records.ts';
-import type { NodeId } from '../model/ids.ts';
-import { copyRateSetting, dynamicSettings } from '../replication/dynamic-settings.ts';
-import type { ChangePlan } from './change-plan.ts';
-import type { ChangedTopic } from './change-topics.ts';
+import { type AnySettingGroup, hintFor } from '../../config/parse-settings.ts';
+import { type Setting, setting } from '../../config/setting.ts';
+import { hasDynamicSettings } from '../../metadata/image.ts';
+import type { MetadataRecord } from '../../metadata/metadata-records.ts';
+import type { NodeId } from '../../model/ids.ts';
+import { type Refusal, refuse } from '../../model/refusal.ts';
+import { copyRateSetting, dynamicSettings } from '../../replication/dynamic-settings.ts';
+import { cordonSetting } from '../brokers/cordon.ts';
+import type { ChangePlan } from '../change-plan.ts';
+import type { ChangedTopic } from '../topics/change-topics.ts';
+import { shownKey, TopicConfigRules } from '../topics/topic-configs.ts';
+import { followMinimum } from '../topics/topic-defaults.ts';
 import { type ConfigChanges, wantedConfigs } from './config-changes.ts';
-import { cordonSetting } from './cordon.ts';
-import { type Refusal, refuse } from './refusal.ts';
 import { checkOlderNodes } from './released-settings.ts';
-import { shownKey, TopicConfigRules } from './topic-configs.ts';
-import { followMinimum } from './topic-defaults.ts';
 
 /** `kafka-reassign-partitions --throttle` sets it beside the leader's rate. */
 const followerRateSetting = setting.bytes({

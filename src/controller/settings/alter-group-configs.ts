@@ -1,12 +1,12 @@
-import { hintFor } from '../config/parse-settings.ts';
-import { readSetting, type Setting, setting } from '../config/setting.ts';
-import { hasKafkaSettings, type MetadataImage } from '../metadata/image.ts';
-import type { MetadataRecord } from '../metadata/metadata-records.ts';
-import type { ChangePlan } from './change-plan.ts';
-import type { ChangedTopic } from './change-topics.ts';
+import { hintFor } from '../../config/parse-settings.ts';
+import { readSetting, type Setting, setting } from '../../config/setting.ts';
+import { hasKafkaSettings, type MetadataImage } from '../../metadata/image.ts';
+import type { MetadataRecord } from '../../metadata/metadata-records.ts';
+import { type Refusal, refuse } from '../../model/refusal.ts';
+import type { ChangePlan } from '../change-plan.ts';
+import type { ChangedTopic } from '../topics/change-topics.ts';
+import { shownKey, TopicConfigRules } from '../topics/topic-configs.ts';
 import { type ConfigChanges, wantedConfigs } from './config-changes.ts';
-import { type Refusal, refuse } from './refusal.ts';
-import { shownKey, TopicConfigRules } from './topic-configs.ts';
 
 /** Every node keeps them in memory, and they outlive their groups, as in Kafka. */
 const MAX_GROUPS = 100_000;

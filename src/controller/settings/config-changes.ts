@@ -1,5 +1,5 @@
-import { type Refusal, refuse, repeatedNames } from './refusal.ts';
-import { type ConfigTexts, shownKey, type TopicConfigRules } from './topic-configs.ts';
+import { type Refusal, refuse, repeatedNames } from '../../model/refusal.ts';
+import { type ConfigTexts, shownKey, type TopicConfigRules } from '../topics/topic-configs.ts';
 
 /**
  * One of Kafka's operations on a setting. `append` and `subtract` work only on lists: they add

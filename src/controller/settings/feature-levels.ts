@@ -3,13 +3,13 @@ import {
   METADATA_VERSION,
   rangeOf,
   supportedFeatures,
-} from '../metadata/features.ts';
-import type { MetadataImage } from '../metadata/image.ts';
-import type { FeatureRange } from '../metadata/metadata-records.ts';
-import { ApiError, Errors } from '../model/errors.ts';
-import type { NodeId } from '../model/ids.ts';
-import type { ChangePlan } from './change-plan.ts';
-import { type Refusal, refuse, repeatedNames } from './refusal.ts';
+} from '../../metadata/features.ts';
+import type { MetadataImage } from '../../metadata/image.ts';
+import type { FeatureRange } from '../../metadata/metadata-records.ts';
+import { ApiError, Errors } from '../../model/errors.ts';
+import type { NodeId } from '../../model/ids.ts';
+import { type Refusal, refuse, repeatedNames } from '../../model/refusal.ts';
+import type { ChangePlan } from '../change-plan.ts';
 
 /** The level that the cluster should use for a feature. */
 export interface FeatureUpdate {

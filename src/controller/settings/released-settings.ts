@@ -1,6 +1,6 @@
-import { hasNoEffect } from '../log/inert-settings.ts';
-import { canCompact, hasKafkaSettings, type MetadataImage } from '../metadata/image.ts';
-import { type Refusal, refuse } from './refusal.ts';
+import { hasNoEffect } from '../../log/inert-settings.ts';
+import { canCompact, hasKafkaSettings, type MetadataImage } from '../../metadata/image.ts';
+import { type Refusal, refuse } from '../../model/refusal.ts';
 
 /**
  * Refuses settings that older nodes of the cluster would misread. Nodes below metadata.version 4 would

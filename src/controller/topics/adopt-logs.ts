@@ -1,7 +1,7 @@
-import type { MetadataImage } from '../metadata/image.ts';
-import type { MetadataRecord } from '../metadata/metadata-records.ts';
-import { assert } from '../model/assert.ts';
-import { type LeaderEpoch, type ProducerId, producerId, type TopicId } from '../model/ids.ts';
+import type { MetadataImage } from '../../metadata/image.ts';
+import type { MetadataRecord } from '../../metadata/metadata-records.ts';
+import { assert } from '../../model/assert.ts';
+import { type LeaderEpoch, type ProducerId, producerId, type TopicId } from '../../model/ids.ts';
 
 /** What the logs of another cluster contain that the metadata must know. */
 export interface AdoptedLogs {

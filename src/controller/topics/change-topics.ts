@@ -3,15 +3,15 @@ import {
   type MetadataImage,
   type TopicImage,
   topicByName,
-} from '../metadata/image.ts';
-import type { MetadataRecord } from '../metadata/metadata-records.ts';
-import type { NodeId, TopicId } from '../model/ids.ts';
-import { type ChangePlan, type DecisionContext, newPartitions } from './change-plan.ts';
-import { type ConfigChanges, wantedConfigs } from './config-changes.ts';
+} from '../../metadata/image.ts';
+import type { MetadataRecord } from '../../metadata/metadata-records.ts';
+import type { NodeId, TopicId } from '../../model/ids.ts';
+import { type Refusal, refuse, repeatedNames } from '../../model/refusal.ts';
+import { type ChangePlan, type DecisionContext, newPartitions } from '../change-plan.ts';
+import { type ConfigChanges, wantedConfigs } from '../settings/config-changes.ts';
+import { checkOlderNodes } from '../settings/released-settings.ts';
 import { checkPartitionCount } from './create-topics.ts';
 import { checkReplicas } from './manual-assignment.ts';
-import { type Refusal, refuse, repeatedNames } from './refusal.ts';
-import { checkOlderNodes } from './released-settings.ts';
 import { checkPlaces, placePartitions } from './replication-factor.ts';
 import type { TopicConfigRules } from './topic-configs.ts';
 import { followMinimum } from './topic-defaults.ts';

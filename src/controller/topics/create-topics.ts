@@ -1,12 +1,12 @@
-import { collidingTopic, type MetadataImage } from '../metadata/image.ts';
-import type { MetadataRecord } from '../metadata/metadata-records.ts';
-import type { NodeId, TopicId } from '../model/ids.ts';
-import { type ChangePlan, type DecisionContext, newPartitions } from './change-plan.ts';
-import { type ConfigText, initialConfigs } from './config-changes.ts';
-import type { ControllerConfig } from './controller-config.ts';
+import { collidingTopic, type MetadataImage } from '../../metadata/image.ts';
+import type { MetadataRecord } from '../../metadata/metadata-records.ts';
+import type { NodeId, TopicId } from '../../model/ids.ts';
+import { type Refusal, refuse, repeatedNames } from '../../model/refusal.ts';
+import { type ChangePlan, type DecisionContext, newPartitions } from '../change-plan.ts';
+import type { ControllerConfig } from '../controller-config.ts';
+import { type ConfigText, initialConfigs } from '../settings/config-changes.ts';
+import { checkOlderNodes } from '../settings/released-settings.ts';
 import { assignReplicas, type ReplicaAssignment } from './manual-assignment.ts';
-import { type Refusal, refuse, repeatedNames } from './refusal.ts';
-import { checkOlderNodes } from './released-settings.ts';
 import {
   checkPlaces,
   checkReplicationFactor,

@@ -1,6 +1,6 @@
-import { isActive, type MetadataImage } from '../metadata/image.ts';
-import type { NodeId } from '../model/ids.ts';
-import { type Refusal, refuse } from './refusal.ts';
+import { isActive, type MetadataImage } from '../../metadata/image.ts';
+import type { NodeId } from '../../model/ids.ts';
+import { type Refusal, refuse } from '../../model/refusal.ts';
 import { checkReplicationFactor } from './replication-factor.ts';
 
 /** How many replicas an error message shows. A client may send any number. */

@@ -1,5 +1,5 @@
-import { assert } from '../model/assert.ts';
-import type { NodeId } from '../model/ids.ts';
+import { assert } from '../../model/assert.ts';
+import type { NodeId } from '../../model/ids.ts';
 
 export interface PlacementBroker {
   readonly nodeId: NodeId;

@@ -1,9 +1,9 @@
-import { canReplicate, isActive, type MetadataImage } from '../metadata/image.ts';
-import type { NodeId } from '../model/ids.ts';
-import type { ControllerConfig } from './controller-config.ts';
-import { isCordoned } from './cordon.ts';
+import { canReplicate, isActive, type MetadataImage } from '../../metadata/image.ts';
+import type { NodeId } from '../../model/ids.ts';
+import { type Refusal, refuse } from '../../model/refusal.ts';
+import { isCordoned } from '../brokers/cordon.ts';
+import type { ControllerConfig } from '../controller-config.ts';
 import { type PlacementBroker, type PlacementRequest, placeReplicas } from './placement.ts';
-import { type Refusal, refuse } from './refusal.ts';
 
 /** Kafka's limit: its messages store the factor in 16 bits. */
 const MAX_REPLICATION_FACTOR = 32_767;

@@ -1,6 +1,6 @@
-import { type AnySettingGroup, hintFor } from '../config/parse-settings.ts';
-import { type Setting, SettingError } from '../config/setting.ts';
-import { type Refusal, refuse } from './refusal.ts';
+import { type AnySettingGroup, hintFor } from '../../config/parse-settings.ts';
+import { type Setting, SettingError } from '../../config/setting.ts';
+import { type Refusal, refuse } from '../../model/refusal.ts';
 
 /** As in Kafka. */
 const MAX_VALUE_LENGTH = 32_767;

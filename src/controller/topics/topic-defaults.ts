@@ -1,7 +1,7 @@
-import { canReplicate } from '../metadata/image.ts';
-import type { MetadataRecord } from '../metadata/metadata-records.ts';
-import type { ChangePlan } from './change-plan.ts';
-import { type ChangeScope, changeEach } from './partition-changes.ts';
+import { canReplicate } from '../../metadata/image.ts';
+import type { MetadataRecord } from '../../metadata/metadata-records.ts';
+import type { ChangePlan } from '../change-plan.ts';
+import { type ChangeScope, changeEach } from '../partitions/partition-changes.ts';
 
 /**
  * Writes the defaults for topics that all nodes must share into the metadata. They come from the

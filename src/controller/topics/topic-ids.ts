@@ -1,8 +1,8 @@
-import type { Random } from '../env/ports.ts';
-import { randomId } from '../env/random-id.ts';
-import type { MetadataImage } from '../metadata/image.ts';
-import { assert } from '../model/assert.ts';
-import { type TopicId, topicId } from '../model/ids.ts';
+import type { Random } from '../../env/ports.ts';
+import { randomId } from '../../env/random-id.ts';
+import type { MetadataImage } from '../../metadata/image.ts';
+import { assert } from '../../model/assert.ts';
+import { type TopicId, topicId } from '../../model/ids.ts';
 
 /** Kafka reserves these for "no topic" and for its metadata (`Uuid.RESERVED`). */
 const reserved: ReadonlySet<string> = new Set(['AAAAAAAAAAAAAAAAAAAAAA', 'AAAAAAAAAAAAAAAAAAAAAQ']);

@@ -1,4 +1,4 @@
-import { type Refusal, refuse } from './refusal.ts';
+import { type Refusal, refuse } from '../../model/refusal.ts';
 
 /** The folder name `<topic>-<partition>` must fit into 255 bytes. */
 const MAX_LENGTH = 249;

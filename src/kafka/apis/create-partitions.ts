@@ -1,4 +1,4 @@
-import type { ChangedTopic } from '../../controller/change-topics.ts';
+import type { ChangedTopic } from '../../controller/topics/change-topics.ts';
 import { type Api, api } from '../api.ts';
 import { array, arrayOf, bool, int16, int32, string } from '../fields.ts';
 import { errorFields, outcomeOf } from '../kafka-errors.ts';

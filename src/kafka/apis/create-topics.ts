@@ -1,4 +1,4 @@
-import type { CreatedTopic, NewTopic } from '../../controller/create-topics.ts';
+import type { CreatedTopic, NewTopic } from '../../controller/topics/create-topics.ts';
 import { topicByName } from '../../metadata/image.ts';
 import { Errors } from '../../model/errors.ts';
 import { type Api, api } from '../api.ts';

@@ -1,4 +1,4 @@
-import type { DeletedTopic, TopicChoice } from '../../controller/change-topics.ts';
+import type { DeletedTopic, TopicChoice } from '../../controller/topics/change-topics.ts';
 import { type Api, api } from '../api.ts';
 import { array, arrayOf, int16, int32, type MessageOf, string, uuid } from '../fields.ts';
 import { errorFields, outcomeOf } from '../kafka-errors.ts';

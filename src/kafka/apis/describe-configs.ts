@@ -2,10 +2,10 @@ import { type ConfigEntry, configTypes } from '../../broker/config-entry.ts';
 import {
   describeGroupConfigs,
   type GroupConfigSource,
-} from '../../broker/describe-group-configs.ts';
-import type { Refusal } from '../../controller/refusal.ts';
+} from '../../broker/groups/describe-group-configs.ts';
 import { topicByName } from '../../metadata/image.ts';
 import { Errors } from '../../model/errors.ts';
+import type { Refusal } from '../../model/refusal.ts';
 import { type Api, api } from '../api.ts';
 import {
   configSourceOf,

@@ -1,4 +1,4 @@
-import type { QuorumMember } from '../../controller/quorum-api.ts';
+import type { QuorumMember } from '../../controller/api/quorum-api.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
 import { Errors } from '../../model/errors.ts';
 import { parseAddress } from '../../rpc/address.ts';

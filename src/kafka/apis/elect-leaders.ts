@@ -1,4 +1,4 @@
-import type { ElectedLeader } from '../../controller/elect-leaders.ts';
+import type { ElectedLeader } from '../../controller/partitions/elect-leaders.ts';
 import { Errors } from '../../model/errors.ts';
 import { type Api, api } from '../api.ts';
 import { array, arrayOf, int8, int16, int32, string } from '../fields.ts';

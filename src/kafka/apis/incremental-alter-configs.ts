@@ -1,5 +1,5 @@
-import type { ConfigChanges } from '../../controller/config-changes.ts';
-import { refuse } from '../../controller/refusal.ts';
+import type { ConfigChanges } from '../../controller/settings/config-changes.ts';
+import { refuse } from '../../model/refusal.ts';
 import { type Api, api } from '../api.ts';
 import { alteredResources, alterResources } from '../config-resources.ts';
 import { array, bool, int8, int32, type MessageOf, string } from '../fields.ts';

@@ -1,4 +1,4 @@
-import type { OffsetsAsker } from '../../broker/group-shard.ts';
+import type { OffsetsAsker } from '../../broker/groups/group-shard.ts';
 import type { PartitionOffset } from '../../group/group-state.ts';
 import { type ErrorRow, Errors } from '../../model/errors.ts';
 import { partitionName } from '../../model/ids.ts';

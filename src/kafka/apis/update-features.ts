@@ -1,4 +1,4 @@
-import { type Refusal, refuse } from '../../controller/refusal.ts';
+import { type Refusal, refuse } from '../../model/refusal.ts';
 import { type Api, api } from '../api.ts';
 import { featureOf, shownFeatures } from '../features.ts';
 import { array, bool, int8, int16, int32, type MessageOf, string } from '../fields.ts';

@@ -1,9 +1,9 @@
-import type { Offset } from '../model/ids.ts';
-import type { BatchView } from '../records/batch-view.ts';
-import { emptiedBatch, rebuildBatch } from '../records/rebuild-batch.ts';
-import { RecordCursor, recordsOf } from '../records/record-cursor.ts';
-import { MAX_DECOMPRESSED_BYTES } from '../records/record-times.ts';
-import { latestTimestampOf } from './latest-timestamp.ts';
+import type { Offset } from '../../model/ids.ts';
+import type { BatchView } from '../../records/batch-view.ts';
+import { emptiedBatch, rebuildBatch } from '../../records/rebuild-batch.ts';
+import { RecordCursor, recordsOf } from '../../records/record-cursor.ts';
+import { MAX_DECOMPRESSED_BYTES } from '../../records/record-times.ts';
+import { latestTimestampOf } from '../format/latest-timestamp.ts';
 import type { OffsetMap } from './offset-map.ts';
 
 /** What one pass of compaction knows. */

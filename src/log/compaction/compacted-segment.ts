@@ -1,9 +1,9 @@
-import type { File } from '../env/ports.ts';
-import type { Offset } from '../model/ids.ts';
-import type { BatchView } from '../records/batch-view.ts';
-import { type EmptyRange, emptyBatch } from '../records/rebuild-batch.ts';
+import type { File } from '../../env/ports.ts';
+import type { Offset } from '../../model/ids.ts';
+import type { BatchView } from '../../records/batch-view.ts';
+import { type EmptyRange, emptyBatch } from '../../records/rebuild-batch.ts';
+import { SegmentIndexes } from '../format/segment-indexes.ts';
 import type { CleanedBatch } from './batch-cleaner.ts';
-import { SegmentIndexes } from './segment-indexes.ts';
 
 /**
  * Builds the segment that takes the place of others when a log is compacted. No offset goes missing:

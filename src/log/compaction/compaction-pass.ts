@@ -1,19 +1,19 @@
-import type { File } from '../env/ports.ts';
-import { type Offset, offset } from '../model/ids.ts';
-import type { BatchView } from '../records/batch-view.ts';
-import { RecordCursor } from '../records/record-cursor.ts';
-import { MAX_DECOMPRESSED_BYTES } from '../records/record-times.ts';
+import type { File } from '../../env/ports.ts';
+import { type Offset, offset } from '../../model/ids.ts';
+import type { BatchView } from '../../records/batch-view.ts';
+import { RecordCursor } from '../../records/record-cursor.ts';
+import { MAX_DECOMPRESSED_BYTES } from '../../records/record-times.ts';
+import { LogCorruptError } from '../disk/disk-health.ts';
+import { DamagedError, SegmentSurvey } from '../format/segment-survey.ts';
+import type { LogShared } from '../log-shared.ts';
+import type { LogState } from '../log-state.ts';
+import { Segment } from '../segment/segment.ts';
+import { commitSwap, finishSwap, temporaryName } from '../segment/segment-swap.ts';
+import type { TopicLogConfig } from '../topic-config.ts';
 import { BatchCleaner } from './batch-cleaner.ts';
 import { CompactedSegment } from './compacted-segment.ts';
 import type { DirtyPart } from './dirty-part.ts';
-import { LogCorruptError } from './disk-health.ts';
-import type { LogShared } from './log-shared.ts';
-import type { LogState } from './log-state.ts';
 import { OffsetMap, type OffsetMapSeed } from './offset-map.ts';
-import { Segment } from './segment.ts';
-import { DamagedError, SegmentSurvey } from './segment-survey.ts';
-import { commitSwap, finishSwap, temporaryName } from './segment-swap.ts';
-import type { TopicLogConfig } from './topic-config.ts';
 
 /** What the cleaner of the data directory gives to a pass. */
 export interface CleaningMeans {

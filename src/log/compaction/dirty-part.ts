@@ -1,10 +1,10 @@
-import type { Offset } from '../model/ids.ts';
-import type { LogState } from './log-state.ts';
-import { RecoveryWalk } from './recovery-walk.ts';
-import type { Segment } from './segment.ts';
-import type { SegmentReaders } from './segment-readers.ts';
-import { maxTimestampOf } from './time-proof.ts';
-import type { TopicLogConfig } from './topic-config.ts';
+import type { Offset } from '../../model/ids.ts';
+import type { LogState } from '../log-state.ts';
+import { RecoveryWalk } from '../recovery/recovery-walk.ts';
+import type { Segment } from '../segment/segment.ts';
+import type { SegmentReaders } from '../segment/segment-readers.ts';
+import { maxTimestampOf } from '../segment/time-proof.ts';
+import type { TopicLogConfig } from '../topic-config.ts';
 
 /** The closed segments of a log that were not compacted yet and may be. */
 export interface DirtyPart {

@@ -1,13 +1,13 @@
-import { CorruptError } from '../codec/reader.ts';
-import { type Clock, FileError, type Random, type Timer, type Timers } from '../env/ports.ts';
-import { partitionName, type TopicPartition } from '../model/ids.ts';
-import type { Counter, Metrics } from '../telemetry/metrics.ts';
+import { CorruptError } from '../../codec/reader.ts';
+import { type Clock, FileError, type Random, type Timer, type Timers } from '../../env/ports.ts';
+import { partitionName, type TopicPartition } from '../../model/ids.ts';
+import type { Counter, Metrics } from '../../telemetry/metrics.ts';
+import { LogCorruptError, StorageError } from '../disk/disk-health.ts';
+import type { LogConfig } from '../log-config.ts';
+import type { LogReporter } from '../log-reporter.ts';
+import { hasClockJumped } from '../write/retention.ts';
 import type { CleaningMeans, CompactionResult } from './compaction-pass.ts';
 import type { DirtyPart } from './dirty-part.ts';
-import { LogCorruptError, StorageError } from './disk-health.ts';
-import type { LogConfig } from './log-config.ts';
-import type { LogReporter } from './log-reporter.ts';
-import { hasClockJumped } from './retention.ts';
 
 /** A log that the cleaner compacts. */
 export interface Cleanable {

@@ -1,4 +1,4 @@
-import type { Offset } from '../model/ids.ts';
+import type { Offset } from '../../model/ids.ts';
 
 /** Four words of the hash of a key, and how far its offset lies behind the first, plus 1. */
 const ENTRY_WORDS = 5;

@@ -1,4 +1,4 @@
-import { CorruptError } from '../codec/reader.ts';
+import { CorruptError } from '../../codec/reader.ts';
 
 /** The data directory is out of service, or an operation on it failed. */
 export class StorageError extends Error {

@@ -1,5 +1,5 @@
-import type { Clock, FileSystem, DiskSpace as Space } from '../env/ports.ts';
-import type { LogReporter } from './log-reporter.ts';
+import type { Clock, FileSystem, DiskSpace as Space } from '../../env/ports.ts';
+import type { LogReporter } from '../log-reporter.ts';
 
 export interface DiskSpaceSettings {
   /** Path of the data directory. */

@@ -1,9 +1,9 @@
-import { crc32c } from '../codec/crc32c.ts';
-import { FileError, type FileSystem, type Random } from '../env/ports.ts';
-import { randomId } from '../env/random-id.ts';
-import { replaceFile, swapFile } from '../env/replace-file.ts';
-import { type NodeId, nodeId } from '../model/ids.ts';
-import { IDENTITY_FILE, MARKS_FILE } from './file-names.ts';
+import { crc32c } from '../../codec/crc32c.ts';
+import { FileError, type FileSystem, type Random } from '../../env/ports.ts';
+import { randomId } from '../../env/random-id.ts';
+import { replaceFile, swapFile } from '../../env/replace-file.ts';
+import { type NodeId, nodeId } from '../../model/ids.ts';
+import { IDENTITY_FILE, MARKS_FILE } from '../format/file-names.ts';
 
 /** The cluster and node that a data directory belongs to. */
 export interface Identity {

@@ -1,6 +1,6 @@
-import { delay } from '../env/abortable.ts';
-import { type Clock, FileError, type FileSystem, type Timers } from '../env/ports.ts';
-import type { LogReporter } from './log-reporter.ts';
+import { delay } from '../../env/abortable.ts';
+import { type Clock, FileError, type FileSystem, type Timers } from '../../env/ports.ts';
+import type { LogReporter } from '../log-reporter.ts';
 
 /** The pause before the next try. */
 const RETRY_MS = 50;

@@ -1,8 +1,8 @@
-import { FileError, type FileSystem } from '../env/ports.ts';
-import type { PartitionId, TopicId } from '../model/ids.ts';
-import { type Retirement, retiredFolder } from './file-names.ts';
-import type { LogReporter } from './log-reporter.ts';
-import { SerialLane } from './serial-lane.ts';
+import { FileError, type FileSystem } from '../../env/ports.ts';
+import { SerialLane } from '../../env/serial-lane.ts';
+import type { PartitionId, TopicId } from '../../model/ids.ts';
+import { type Retirement, retiredFolder } from '../format/file-names.ts';
+import type { LogReporter } from '../log-reporter.ts';
 
 /** The thread pool also serves the writes of all logs. They must not wait behind thousands of renames. */
 const RENAMES_AT_A_TIME = 4;

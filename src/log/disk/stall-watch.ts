@@ -1,4 +1,4 @@
-import type { Timers } from '../env/ports.ts';
+import type { Timers } from '../../env/ports.ts';
 
 /** Notices writes and fsyncs that take too long. A disk that hangs may recover. */
 export class StallWatch {

@@ -1,4 +1,4 @@
-import type { BatchView } from '../records/batch-view.ts';
+import type { BatchView } from '../../records/batch-view.ts';
 import type { LeaderEpochs } from './leader-epochs.ts';
 
 /**

@@ -1,6 +1,6 @@
-import { CorruptError } from '../codec/reader.ts';
-import type { File } from '../env/ports.ts';
-import { BATCH_HEADER_BYTES, BatchView, batchSizeAt } from '../records/batch-view.ts';
+import { CorruptError } from '../../codec/reader.ts';
+import type { File } from '../../env/ports.ts';
+import { BATCH_HEADER_BYTES, BatchView, batchSizeAt } from '../../records/batch-view.ts';
 
 const CHUNK_BYTES = 1024 * 1024;
 

@@ -1,5 +1,5 @@
-import type { Offset } from '../model/ids.ts';
-import { BATCH_HEADER_BYTES, BatchView, batchSizeAt } from '../records/batch-view.ts';
+import type { Offset } from '../../model/ids.ts';
+import { BATCH_HEADER_BYTES, BatchView, batchSizeAt } from '../../records/batch-view.ts';
 
 /** The batches that a reader asks for. */
 export interface BatchRange {

@@ -1,6 +1,6 @@
-import { crc32c } from '../codec/crc32c.ts';
-import { ByteReader, CorruptError } from '../codec/reader.ts';
-import { ByteWriter } from '../codec/writer.ts';
+import { crc32c } from '../../codec/crc32c.ts';
+import { ByteReader, CorruptError } from '../../codec/reader.ts';
+import { ByteWriter } from '../../codec/writer.ts';
 
 /**
  * The format of Varve's own small binary files:

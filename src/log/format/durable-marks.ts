@@ -1,5 +1,5 @@
-import { type ByteReader, corruptIfBroken } from '../codec/reader.ts';
-import { ByteWriter } from '../codec/writer.ts';
+import { type ByteReader, corruptIfBroken } from '../../codec/reader.ts';
+import { ByteWriter } from '../../codec/writer.ts';
 import {
   leaderEpoch,
   type Offset,
@@ -8,7 +8,7 @@ import {
   type TopicId,
   type TopicPartition,
   topicId,
-} from '../model/ids.ts';
+} from '../../model/ids.ts';
 import { decodeChecked, encodeChecked } from './checked-file.ts';
 import type { JournalPoint } from './journal-format.ts';
 import type { EpochStart } from './leader-epochs.ts';

@@ -1,5 +1,5 @@
-import { crc32c } from '../codec/crc32c.ts';
-import { assert } from '../model/assert.ts';
+import { crc32c } from '../../codec/crc32c.ts';
+import { assert } from '../../model/assert.ts';
 
 /**
  * Index entries of one size, in memory exactly as in their file. Saving writes a slice of the

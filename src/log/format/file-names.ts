@@ -5,7 +5,7 @@ import {
   type TopicId,
   type TopicPartition,
   topicId,
-} from '../model/ids.ts';
+} from '../../model/ids.ts';
 
 /**
  * File names in a data directory and in the folder of a partition. In a partition folder they are

@@ -1,7 +1,7 @@
-import { crc32c } from '../codec/crc32c.ts';
-import { ByteReader, CorruptError, corruptIfBroken } from '../codec/reader.ts';
-import { ByteWriter } from '../codec/writer.ts';
-import { type Offset, offset, type TopicId, topicId } from '../model/ids.ts';
+import { crc32c } from '../../codec/crc32c.ts';
+import { ByteReader, CorruptError, corruptIfBroken } from '../../codec/reader.ts';
+import { ByteWriter } from '../../codec/writer.ts';
+import { type Offset, offset, type TopicId, topicId } from '../../model/ids.ts';
 
 /** Everything of the journal before this point is durable. */
 export interface JournalPoint {

@@ -1,6 +1,6 @@
-import { CorruptError } from '../codec/reader.ts';
-import type { BatchView } from '../records/batch-view.ts';
-import { readRecordTimes } from '../records/record-times.ts';
+import { CorruptError } from '../../codec/reader.ts';
+import type { BatchView } from '../../records/batch-view.ts';
+import { readRecordTimes } from '../../records/record-times.ts';
 
 /**
  * The latest timestamp of the records in a stored batch. The header may say something else, because

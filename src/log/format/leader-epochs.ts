@@ -1,5 +1,5 @@
-import { assert } from '../model/assert.ts';
-import { type LeaderEpoch, NO_LEADER_EPOCH, type Offset } from '../model/ids.ts';
+import { assert } from '../../model/assert.ts';
+import { type LeaderEpoch, NO_LEADER_EPOCH, type Offset } from '../../model/ids.ts';
 
 /** Records from `startOffset` up to the next entry were appended under `epoch`. */
 export interface EpochStart {

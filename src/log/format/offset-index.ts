@@ -1,4 +1,4 @@
-import type { Offset } from '../model/ids.ts';
+import type { Offset } from '../../model/ids.ts';
 import { EntryTable, firstBeyond } from './entry-table.ts';
 
 /**

@@ -1,4 +1,4 @@
-import type { Offset } from '../model/ids.ts';
+import type { Offset } from '../../model/ids.ts';
 import { firstBeyond } from './entry-table.ts';
 import { OffsetIndex } from './offset-index.ts';
 import { TimeIndex } from './time-index.ts';

@@ -1,13 +1,13 @@
-import { CorruptError } from '../codec/reader.ts';
-import type { File } from '../env/ports.ts';
-import { type Offset, offset } from '../model/ids.ts';
+import { CorruptError } from '../../codec/reader.ts';
+import type { File } from '../../env/ports.ts';
+import { type Offset, offset } from '../../model/ids.ts';
 import {
   BATCH_HEADER_BYTES,
   BATCH_MAGIC,
   BatchField,
   BatchView,
   batchSizeAt,
-} from '../records/batch-view.ts';
+} from '../../records/batch-view.ts';
 import { headerProblem } from './batch-check.ts';
 import type { LeaderEpochs } from './leader-epochs.ts';
 

@@ -1,5 +1,5 @@
-import { assert } from '../model/assert.ts';
-import type { Offset } from '../model/ids.ts';
+import { assert } from '../../model/assert.ts';
+import type { Offset } from '../../model/ids.ts';
 import { EntryTable, firstBeyond } from './entry-table.ts';
 
 /**

@@ -1,7 +1,7 @@
-import type { LeaderEpoch, Offset } from '../model/ids.ts';
-import { BatchView } from '../records/batch-view.ts';
-import { RecordCursor } from '../records/record-cursor.ts';
-import { MAX_DECOMPRESSED_BYTES } from '../records/record-times.ts';
+import type { LeaderEpoch, Offset } from '../../model/ids.ts';
+import { BatchView } from '../../records/batch-view.ts';
+import { RecordCursor } from '../../records/record-cursor.ts';
+import { MAX_DECOMPRESSED_BYTES } from '../../records/record-times.ts';
 import { latestTimestampOf } from './latest-timestamp.ts';
 
 /** A record that was found by its timestamp. */

@@ -1,5 +1,5 @@
-import { type ErrorRow, Errors } from '../model/errors.ts';
-import { type Offset, offset, type ProducerId } from '../model/ids.ts';
+import { type ErrorRow, Errors } from '../../model/errors.ts';
+import { type Offset, offset, type ProducerId } from '../../model/ids.ts';
 
 /**
  * How many batches of each producer the log remembers, to recognise repetitions (Kafka's limit).

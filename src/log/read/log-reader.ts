@@ -1,15 +1,20 @@
-import { CorruptError } from '../codec/reader.ts';
-import { FileError } from '../env/ports.ts';
-import { type ErrorRow, Errors } from '../model/errors.ts';
-import { type Offset, offset, partitionName, type TopicPartition } from '../model/ids.ts';
-import type { BatchRange } from './batch-slice.ts';
-import { LogCorruptError } from './disk-health.ts';
-import type { LogShared } from './log-shared.ts';
-import type { LogState } from './log-state.ts';
+import { CorruptError } from '../../codec/reader.ts';
+import { FileError } from '../../env/ports.ts';
+import { type ErrorRow, Errors } from '../../model/errors.ts';
+import { type Offset, offset, partitionName, type TopicPartition } from '../../model/ids.ts';
+import { LogCorruptError } from '../disk/disk-health.ts';
+import type { BatchRange } from '../format/batch-slice.ts';
+import { DamagedError } from '../format/segment-survey.ts';
+import type { TimedOffset } from '../format/time-lookup.ts';
+import type { LogShared } from '../log-shared.ts';
+import type { LogState } from '../log-state.ts';
+import {
+  chunkBytes,
+  type LentSegmentRead,
+  readSegment,
+  type SegmentRead,
+} from '../segment/segment-read.ts';
 import type { LentBuffer } from './read-buffers.ts';
-import { chunkBytes, type LentSegmentRead, readSegment, type SegmentRead } from './segment-read.ts';
-import { DamagedError } from './segment-survey.ts';
-import type { TimedOffset } from './time-lookup.ts';
 import { TimeSearch } from './time-search.ts';
 
 /** Whole batches in order. They may be sent but not changed. */

@@ -1,6 +1,6 @@
-import type { Clock, Timers } from '../env/ports.ts';
-import type { BatchRange } from './batch-slice.ts';
-import type { LentSegmentRead } from './segment-read.ts';
+import type { Clock, Timers } from '../../env/ports.ts';
+import type { BatchRange } from '../format/batch-slice.ts';
+import type { LentSegmentRead } from '../segment/segment-read.ts';
 
 /** Each range occupies one read buffer of a little more than a megabyte. */
 const MOST_STRETCHES = 8;

@@ -1,7 +1,7 @@
-import { assert } from '../model/assert.ts';
-import type { Offset } from '../model/ids.ts';
-import { sliceBatches } from './batch-slice.ts';
-import { firstBeyond } from './entry-table.ts';
+import { assert } from '../../model/assert.ts';
+import type { Offset } from '../../model/ids.ts';
+import { sliceBatches } from '../format/batch-slice.ts';
+import { firstBeyond } from '../format/entry-table.ts';
 
 /**
  * The most appends that a log keeps once they are written. The objects around a small batch take

@@ -1,12 +1,12 @@
-import { type Offset, offset } from '../model/ids.ts';
-import { BatchView } from '../records/batch-view.ts';
-import type { BatchRange } from './batch-slice.ts';
-import { StorageError } from './disk-health.ts';
-import { latestTimestampOf } from './latest-timestamp.ts';
-import type { LogShared } from './log-shared.ts';
-import type { LogState } from './log-state.ts';
-import { findByTime, findLargest, type TimedOffset } from './time-lookup.ts';
-import { maxTimestampOf, provedSearchFrom } from './time-proof.ts';
+import { type Offset, offset } from '../../model/ids.ts';
+import { BatchView } from '../../records/batch-view.ts';
+import { StorageError } from '../disk/disk-health.ts';
+import type { BatchRange } from '../format/batch-slice.ts';
+import { latestTimestampOf } from '../format/latest-timestamp.ts';
+import { findByTime, findLargest, type TimedOffset } from '../format/time-lookup.ts';
+import type { LogShared } from '../log-shared.ts';
+import type { LogState } from '../log-state.ts';
+import { maxTimestampOf, provedSearchFrom } from '../segment/time-proof.ts';
 
 /** The size of one read while searching for a record by time. */
 const LOOKUP_BYTES = 256 * 1024;

@@ -1,7 +1,7 @@
-import type { FileSystem } from '../env/ports.ts';
-import { replaceFile } from '../env/replace-file.ts';
-import { CUT_TAILS_FILE } from './file-names.ts';
-import { SerialLane } from './serial-lane.ts';
+import type { FileSystem } from '../../env/ports.ts';
+import { replaceFile } from '../../env/replace-file.ts';
+import { SerialLane } from '../../env/serial-lane.ts';
+import { CUT_TAILS_FILE } from '../format/file-names.ts';
 
 /** Stands for every partition of the node. */
 export const ALL_LOGS = '*';

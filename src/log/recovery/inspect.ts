@@ -1,15 +1,15 @@
-import { CorruptError } from '../codec/reader.ts';
-import type { File, FileSystem } from '../env/ports.ts';
-import type { Offset } from '../model/ids.ts';
-import type { BatchView } from '../records/batch-view.ts';
-import { BatchScanner } from './batch-scanner.ts';
-import { offsetFile, parseOffsetFile, parseSwapName } from './file-names.ts';
-import { readIfThere } from './index-files.ts';
-import { latestTimestampOf } from './latest-timestamp.ts';
-import { OffsetIndex } from './offset-index.ts';
-import { offsetsOf } from './producer-files.ts';
-import { decodeKafkaProducers, decodeOwnProducers } from './producer-snapshot.ts';
-import { TimeIndex } from './time-index.ts';
+import { CorruptError } from '../../codec/reader.ts';
+import type { File, FileSystem } from '../../env/ports.ts';
+import type { Offset } from '../../model/ids.ts';
+import type { BatchView } from '../../records/batch-view.ts';
+import { BatchScanner } from '../format/batch-scanner.ts';
+import { offsetFile, parseOffsetFile, parseSwapName } from '../format/file-names.ts';
+import { latestTimestampOf } from '../format/latest-timestamp.ts';
+import { OffsetIndex } from '../format/offset-index.ts';
+import { TimeIndex } from '../format/time-index.ts';
+import { offsetsOf } from '../producers/producer-files.ts';
+import { decodeKafkaProducers, decodeOwnProducers } from '../producers/producer-snapshot.ts';
+import { readIfThere } from '../segment/index-files.ts';
 
 /** A batch in a segment file. The view is valid until the next one is read. */
 export interface InspectedBatch {

@@ -1,10 +1,10 @@
-import { CorruptError } from '../codec/reader.ts';
-import type { FileSystem } from '../env/ports.ts';
-import { type Offset, offset } from '../model/ids.ts';
-import { splitBatches } from '../records/validate-batch.ts';
-import { LogCorruptError, StorageError } from './disk-health.ts';
-import { type LogMark, NO_INDEX } from './durable-marks.ts';
-import { offsetFile, parseJournalFile } from './file-names.ts';
+import { CorruptError } from '../../codec/reader.ts';
+import type { FileSystem } from '../../env/ports.ts';
+import { type Offset, offset } from '../../model/ids.ts';
+import { splitBatches } from '../../records/validate-batch.ts';
+import { LogCorruptError, StorageError } from '../disk/disk-health.ts';
+import { type LogMark, NO_INDEX } from '../format/durable-marks.ts';
+import { offsetFile, parseJournalFile } from '../format/file-names.ts';
 import {
   chainOfHeader,
   decodeFrame,
@@ -15,9 +15,9 @@ import {
   type JournalKey,
   type JournalPoint,
   type JournalWrite,
-} from './journal-format.ts';
-import { LeaderEpochs } from './leader-epochs.ts';
-import { offsetsOf } from './producer-files.ts';
+} from '../format/journal-format.ts';
+import { LeaderEpochs } from '../format/leader-epochs.ts';
+import { offsetsOf } from '../producers/producer-files.ts';
 
 /** The commit journal that an earlier process has left. */
 export interface FoundJournal {

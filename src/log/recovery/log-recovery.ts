@@ -1,20 +1,20 @@
-import type { File, FileSystem } from '../env/ports.ts';
-import { type Offset, offset } from '../model/ids.ts';
-import { LogCorruptError } from './disk-health.ts';
-import type { DurablePoint, LogMark } from './durable-marks.ts';
-import { offsetFile, parseOffsetFile } from './file-names.ts';
-import { readIndexFiles, saveIndexes } from './index-files.ts';
-import type { JournalWrite } from './journal-format.ts';
+import type { File, FileSystem } from '../../env/ports.ts';
+import { type Offset, offset } from '../../model/ids.ts';
+import { LogCorruptError } from '../disk/disk-health.ts';
+import type { DurablePoint, LogMark } from '../format/durable-marks.ts';
+import { offsetFile, parseOffsetFile } from '../format/file-names.ts';
+import type { JournalWrite } from '../format/journal-format.ts';
+import { LeaderEpochs } from '../format/leader-epochs.ts';
+import { SegmentIndexes } from '../format/segment-indexes.ts';
+import type { LogReports } from '../log-reports.ts';
+import { loadProducers, offsetsOf, saveProducers } from '../producers/producer-files.ts';
+import { encodeProducers } from '../producers/producer-snapshot.ts';
+import { ProducerStates } from '../producers/producer-states.ts';
+import { readIndexFiles, saveIndexes } from '../segment/index-files.ts';
+import { Segment } from '../segment/segment.ts';
+import { recoverSwaps } from '../segment/segment-swap.ts';
 import { type JournaledEnd, replayJournal } from './journal-replay.ts';
-import { LeaderEpochs } from './leader-epochs.ts';
-import type { LogReports } from './log-reports.ts';
-import { loadProducers, offsetsOf, saveProducers } from './producer-files.ts';
-import { encodeProducers } from './producer-snapshot.ts';
-import { ProducerStates } from './producer-states.ts';
 import { RecoveryWalk } from './recovery-walk.ts';
-import { Segment } from './segment.ts';
-import { SegmentIndexes } from './segment-indexes.ts';
-import { recoverSwaps } from './segment-swap.ts';
 
 /** A log as recovery found or repaired it. */
 export interface RecoveredLog {

@@ -1,5 +1,5 @@
-import type { Clock } from '../env/ports.ts';
-import type { LogReporter } from './log-reporter.ts';
+import type { Clock } from '../../env/ports.ts';
+import type { LogReporter } from '../log-reporter.ts';
 
 /** The progress of opening a data directory. */
 export interface RecoveryState {

@@ -1,15 +1,15 @@
-import { CorruptError } from '../codec/reader.ts';
-import type { File } from '../env/ports.ts';
-import { assert } from '../model/assert.ts';
-import type { Offset } from '../model/ids.ts';
-import { BATCH_HEADER_BYTES, BatchField, type BatchView } from '../records/batch-view.ts';
-import { BatchScanner } from './batch-scanner.ts';
-import type { LogMark } from './durable-marks.ts';
-import { latestTimestampOf } from './latest-timestamp.ts';
-import type { LeaderEpochs } from './leader-epochs.ts';
-import { replayProducer } from './producer-files.ts';
-import type { ProducerStates } from './producer-states.ts';
-import type { Segment } from './segment.ts';
+import { CorruptError } from '../../codec/reader.ts';
+import type { File } from '../../env/ports.ts';
+import { assert } from '../../model/assert.ts';
+import type { Offset } from '../../model/ids.ts';
+import { BATCH_HEADER_BYTES, BatchField, type BatchView } from '../../records/batch-view.ts';
+import { BatchScanner } from '../format/batch-scanner.ts';
+import type { LogMark } from '../format/durable-marks.ts';
+import { latestTimestampOf } from '../format/latest-timestamp.ts';
+import type { LeaderEpochs } from '../format/leader-epochs.ts';
+import { replayProducer } from '../producers/producer-files.ts';
+import type { ProducerStates } from '../producers/producer-states.ts';
+import type { Segment } from '../segment/segment.ts';
 
 /** What the walk needs to know, and the epochs and producers that it fills in. */
 export interface WalkContext {

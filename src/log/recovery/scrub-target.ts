@@ -1,5 +1,5 @@
-import type { LogState } from './log-state.ts';
-import type { SurveyRange } from './segment-survey.ts';
+import type { SurveyRange } from '../format/segment-survey.ts';
+import type { LogState } from '../log-state.ts';
 
 /** The durable part of a segment. */
 export interface ScrubTarget {

@@ -1,8 +1,14 @@
-import { type Clock, FileError, type FileSystem, type Timer, type Timers } from '../env/ports.ts';
-import type { Counter, Metrics } from '../telemetry/metrics.ts';
-import type { LogReports } from './log-reports.ts';
+import {
+  type Clock,
+  FileError,
+  type FileSystem,
+  type Timer,
+  type Timers,
+} from '../../env/ports.ts';
+import type { Counter, Metrics } from '../../telemetry/metrics.ts';
+import { SegmentSurvey } from '../format/segment-survey.ts';
+import type { LogReports } from '../log-reports.ts';
 import type { ScrubTarget } from './scrub-target.ts';
-import { SegmentSurvey } from './segment-survey.ts';
 
 /** A log that the scrubber checks. */
 export interface Scrubbable {

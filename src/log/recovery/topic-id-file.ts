@@ -1,10 +1,10 @@
-import type { FileSystem } from '../env/ports.ts';
-import { replaceFile } from '../env/replace-file.ts';
-import type { TopicId } from '../model/ids.ts';
-import { StorageError } from './disk-health.ts';
-import { formatTopicId, parseTopicId, TOPIC_ID_FILE } from './file-names.ts';
-import { readIfThere } from './index-files.ts';
-import type { LogReports } from './log-reports.ts';
+import type { FileSystem } from '../../env/ports.ts';
+import { replaceFile } from '../../env/replace-file.ts';
+import type { TopicId } from '../../model/ids.ts';
+import { StorageError } from '../disk/disk-health.ts';
+import { formatTopicId, parseTopicId, TOPIC_ID_FILE } from '../format/file-names.ts';
+import type { LogReports } from '../log-reports.ts';
+import { readIfThere } from '../segment/index-files.ts';
 
 /** What other files know about the topic of a folder. */
 export interface TopicIdHints {

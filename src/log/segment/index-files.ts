@@ -1,11 +1,11 @@
-import { type File, FileError, type FileSystem } from '../env/ports.ts';
-import type { Offset } from '../model/ids.ts';
-import type { IndexMark } from './durable-marks.ts';
-import type { EntryTable } from './entry-table.ts';
-import { latestTimestampOf } from './latest-timestamp.ts';
+import { type File, FileError, type FileSystem } from '../../env/ports.ts';
+import type { Offset } from '../../model/ids.ts';
+import type { IndexMark } from '../format/durable-marks.ts';
+import type { EntryTable } from '../format/entry-table.ts';
+import { latestTimestampOf } from '../format/latest-timestamp.ts';
+import { type IndexContent, SegmentIndexes } from '../format/segment-indexes.ts';
+import { type Damage, SegmentSurvey } from '../format/segment-survey.ts';
 import type { Segment } from './segment.ts';
-import { type IndexContent, SegmentIndexes } from './segment-indexes.ts';
-import { type Damage, SegmentSurvey } from './segment-survey.ts';
 
 /** The indexes of a closed segment, and how they were found. */
 export interface LoadedIndexes {

@@ -1,4 +1,4 @@
-import type { Offset } from '../model/ids.ts';
+import type { Offset } from '../../model/ids.ts';
 
 /** How many readers of one segment are remembered. */
 const MOST_ENDS = 64;

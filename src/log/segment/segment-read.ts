@@ -1,15 +1,15 @@
-import { CorruptError } from '../codec/reader.ts';
-import { assert } from '../model/assert.ts';
-import { type Offset, offsetAfter } from '../model/ids.ts';
-import { BatchView, batchSizeAt } from '../records/batch-view.ts';
-import { headerProblem } from './batch-check.ts';
-import { BatchScanner } from './batch-scanner.ts';
-import { type BatchRange, hasWholeBatch } from './batch-slice.ts';
-import { MisledError } from './disk-health.ts';
-import type { LeaderEpochs } from './leader-epochs.ts';
+import { CorruptError } from '../../codec/reader.ts';
+import { assert } from '../../model/assert.ts';
+import { type Offset, offsetAfter } from '../../model/ids.ts';
+import { BatchView, batchSizeAt } from '../../records/batch-view.ts';
+import { MisledError } from '../disk/disk-health.ts';
+import { headerProblem } from '../format/batch-check.ts';
+import { BatchScanner } from '../format/batch-scanner.ts';
+import { type BatchRange, hasWholeBatch } from '../format/batch-slice.ts';
+import type { LeaderEpochs } from '../format/leader-epochs.ts';
+import { DamagedError, SegmentSurvey } from '../format/segment-survey.ts';
 import type { Segment } from './segment.ts';
 import type { OpenSegment } from './segment-readers.ts';
-import { DamagedError, SegmentSurvey } from './segment-survey.ts';
 
 /**
  * Extra bytes to read, because the search begins at an index entry before the wanted batch. Entries

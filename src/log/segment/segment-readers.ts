@@ -1,11 +1,11 @@
-import type { File, FileSystem } from '../env/ports.ts';
-import { MisledError } from './disk-health.ts';
+import type { File, FileSystem } from '../../env/ports.ts';
+import { MisledError } from '../disk/disk-health.ts';
+import type { SegmentIndexes } from '../format/segment-indexes.ts';
+import type { Damage } from '../format/segment-survey.ts';
+import type { LogReports } from '../log-reports.ts';
 import { loadIndexes, rebuildIndexes } from './index-files.ts';
-import type { LogReports } from './log-reports.ts';
 import { ReadEnds } from './read-ends.ts';
 import type { Segment } from './segment.ts';
-import type { SegmentIndexes } from './segment-indexes.ts';
-import type { Damage } from './segment-survey.ts';
 
 /** A segment that is open for reading. Valid only inside the callback of `use`. */
 export interface OpenSegment {

@@ -1,15 +1,15 @@
-import type { FileSystem } from '../env/ports.ts';
-import type { Offset } from '../model/ids.ts';
+import type { FileSystem } from '../../env/ports.ts';
+import type { Offset } from '../../model/ids.ts';
 import {
   offsetFile,
   parseOffsetFile,
   parseSwapName,
   type SwapRange,
   swapName,
-} from './file-names.ts';
+} from '../format/file-names.ts';
+import type { SegmentIndexes } from '../format/segment-indexes.ts';
 import { rebuildIndexes, saveIndexes } from './index-files.ts';
 import { Segment } from './segment.ts';
-import type { SegmentIndexes } from './segment-indexes.ts';
 
 /**
  * Puts a compacted segment in the place of others, so that a crash leaves the old ones or the new

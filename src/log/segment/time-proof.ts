@@ -1,10 +1,10 @@
-import type { Offset } from '../model/ids.ts';
-import type { BatchView } from '../records/batch-view.ts';
-import { MisledError } from './disk-health.ts';
-import { latestTimestampOf } from './latest-timestamp.ts';
+import type { Offset } from '../../model/ids.ts';
+import type { BatchView } from '../../records/batch-view.ts';
+import { MisledError } from '../disk/disk-health.ts';
+import { latestTimestampOf } from '../format/latest-timestamp.ts';
+import { SegmentSurvey } from '../format/segment-survey.ts';
 import type { Segment } from './segment.ts';
 import type { OpenSegment } from './segment-readers.ts';
-import { SegmentSurvey } from './segment-survey.ts';
 
 /**
  * Checks the time index of a segment against its batches. The index file has no checksum, and

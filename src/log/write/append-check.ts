@@ -1,12 +1,12 @@
-import { CorruptError } from '../codec/reader.ts';
-import { Errors } from '../model/errors.ts';
-import type { LeaderEpoch, Offset } from '../model/ids.ts';
-import type { BatchView } from '../records/batch-view.ts';
-import { readControlRecord } from '../records/control-batch.ts';
-import { RecordCursor } from '../records/record-cursor.ts';
-import { MAX_DECOMPRESSED_BYTES } from '../records/record-times.ts';
-import { type BatchRefusal, checkClientBatch } from '../records/validate-batch.ts';
-import { isCompacted, type TopicLogConfig } from './topic-config.ts';
+import { CorruptError } from '../../codec/reader.ts';
+import { Errors } from '../../model/errors.ts';
+import type { LeaderEpoch, Offset } from '../../model/ids.ts';
+import type { BatchView } from '../../records/batch-view.ts';
+import { readControlRecord } from '../../records/control-batch.ts';
+import { RecordCursor } from '../../records/record-cursor.ts';
+import { MAX_DECOMPRESSED_BYTES } from '../../records/record-times.ts';
+import { type BatchRefusal, checkClientBatch } from '../../records/validate-batch.ts';
+import { isCompacted, type TopicLogConfig } from '../topic-config.ts';
 
 /**
  * Returns why this broker, as the leader, may not append the batches; `null` if it may.

@@ -1,7 +1,9 @@
-import { ByteWriter } from '../codec/writer.ts';
-import type { File, FileSystem, Timers } from '../env/ports.ts';
-import type { DiskHealth } from './disk-health.ts';
-import { journalFile } from './file-names.ts';
+import { ByteWriter } from '../../codec/writer.ts';
+import type { File, FileSystem, Timers } from '../../env/ports.ts';
+import { forEachLimited } from '../../env/serial-lane.ts';
+import type { DiskHealth } from '../disk/disk-health.ts';
+import { StallWatch } from '../disk/stall-watch.ts';
+import { journalFile } from '../format/file-names.ts';
 import {
   chainOfHeader,
   encodeFrame,
@@ -9,9 +11,7 @@ import {
   entryBytes,
   type JournalEntry,
   type JournalPoint,
-} from './journal-format.ts';
-import { forEachLimited } from './serial-lane.ts';
-import { StallWatch } from './stall-watch.ts';
+} from '../format/journal-format.ts';
 
 /** A log that can commit its bytes to the journal before they are in its own files. */
 export interface JournalUser {

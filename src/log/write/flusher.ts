@@ -1,6 +1,6 @@
-import type { Timers } from '../env/ports.ts';
-import type { DiskHealth } from './disk-health.ts';
-import { StallWatch } from './stall-watch.ts';
+import type { Timers } from '../../env/ports.ts';
+import type { DiskHealth } from '../disk/disk-health.ts';
+import { StallWatch } from '../disk/stall-watch.ts';
 
 /** A log that has something to write. */
 export interface Flushable {

@@ -1,17 +1,17 @@
-import { CorruptError } from '../codec/reader.ts';
-import { type ErrorRow, Errors } from '../model/errors.ts';
-import { type LeaderEpoch, type Offset, offset } from '../model/ids.ts';
-import type { BatchView } from '../records/batch-view.ts';
-import { refusalOfCorrupt, splitBatches } from '../records/validate-batch.ts';
+import { CorruptError } from '../../codec/reader.ts';
+import { type ErrorRow, Errors } from '../../model/errors.ts';
+import { type LeaderEpoch, type Offset, offset } from '../../model/ids.ts';
+import type { BatchView } from '../../records/batch-view.ts';
+import { refusalOfCorrupt, splitBatches } from '../../records/validate-batch.ts';
+import { latestTimestampOf } from '../format/latest-timestamp.ts';
+import type { LogShared } from '../log-shared.ts';
+import type { LogState } from '../log-state.ts';
+import { admitBatches, type Repetition } from '../producers/producer-admission.ts';
+import { replayProducer } from '../producers/producer-files.ts';
+import { encodeProducers, type ProducerSnapshot } from '../producers/producer-snapshot.ts';
+import { Segment } from '../segment/segment.ts';
+import type { TopicLogConfig } from '../topic-config.ts';
 import { checkFollowedBatches, checkLedBatches } from './append-check.ts';
-import { latestTimestampOf } from './latest-timestamp.ts';
-import type { LogShared } from './log-shared.ts';
-import type { LogState } from './log-state.ts';
-import { admitBatches, type Repetition } from './producer-admission.ts';
-import { replayProducer } from './producer-files.ts';
-import { encodeProducers, type ProducerSnapshot } from './producer-snapshot.ts';
-import { Segment } from './segment.ts';
-import type { TopicLogConfig } from './topic-config.ts';
 
 /**
  * Where appended batches come from.

@@ -1,21 +1,21 @@
-import { totalLength } from '../codec/pieces.ts';
-import { type File, FileError, type FileSystem } from '../env/ports.ts';
-import { replaceFile } from '../env/replace-file.ts';
-import { assert } from '../model/assert.ts';
-import type { Offset, TopicId } from '../model/ids.ts';
-import type { DurablePoint } from './durable-marks.ts';
+import { totalLength } from '../../codec/pieces.ts';
+import { type File, FileError, type FileSystem } from '../../env/ports.ts';
+import { replaceFile } from '../../env/replace-file.ts';
+import { assert } from '../../model/assert.ts';
+import type { Offset, TopicId } from '../../model/ids.ts';
+import type { DurablePoint } from '../format/durable-marks.ts';
 import {
   EPOCHS_FILE,
   formatTopicId,
   type OffsetFileSuffix,
   offsetFile,
   TOPIC_ID_FILE,
-} from './file-names.ts';
-import { saveIndexes } from './index-files.ts';
-import type { LogShared } from './log-shared.ts';
-import { offsetsOf, saveProducers } from './producer-files.ts';
-import type { ProducerSnapshot } from './producer-snapshot.ts';
-import type { Segment } from './segment.ts';
+} from '../format/file-names.ts';
+import type { LogShared } from '../log-shared.ts';
+import { offsetsOf, saveProducers } from '../producers/producer-files.ts';
+import type { ProducerSnapshot } from '../producers/producer-snapshot.ts';
+import { saveIndexes } from '../segment/index-files.ts';
+import type { Segment } from '../segment/segment.ts';
 import type { HandleHolder, WriteHandles } from './write-handles.ts';
 
 export interface LogPlace {

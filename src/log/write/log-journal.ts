@@ -1,10 +1,10 @@
-import { totalLength } from '../codec/pieces.ts';
-import type { TopicId, TopicPartition } from '../model/ids.ts';
+import { totalLength } from '../../codec/pieces.ts';
+import type { TopicId, TopicPartition } from '../../model/ids.ts';
+import type { JournalKey, JournalWrite } from '../format/journal-format.ts';
+import type { LogShared } from '../log-shared.ts';
+import type { LogState } from '../log-state.ts';
+import type { Segment } from '../segment/segment.ts';
 import type { JournalUser } from './commit-journal.ts';
-import type { JournalKey, JournalWrite } from './journal-format.ts';
-import type { LogShared } from './log-shared.ts';
-import type { LogState } from './log-state.ts';
-import type { Segment } from './segment.ts';
 
 /** With more than this only in the journal, a log writes its files to free the memory. */
 const JOURNALED_BYTES_MAX = 256 * 1024;

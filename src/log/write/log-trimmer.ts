@@ -1,19 +1,19 @@
-import { FileError } from '../env/ports.ts';
-import { type Offset, offset, partitionName, type TopicPartition } from '../model/ids.ts';
-import { BatchScanner } from './batch-scanner.ts';
-import { LogCorruptError } from './disk-health.ts';
-import { NO_INDEX } from './durable-marks.ts';
-import { addBatches } from './index-files.ts';
+import { FileError } from '../../env/ports.ts';
+import { type Offset, offset, partitionName, type TopicPartition } from '../../model/ids.ts';
+import { LogCorruptError } from '../disk/disk-health.ts';
+import { BatchScanner } from '../format/batch-scanner.ts';
+import { NO_INDEX } from '../format/durable-marks.ts';
+import type { LogShared } from '../log-shared.ts';
+import type { LogState } from '../log-state.ts';
+import { loadProducers, replayProducer } from '../producers/producer-files.ts';
+import { ProducerStates } from '../producers/producer-states.ts';
+import { addBatches } from '../segment/index-files.ts';
+import { Segment } from '../segment/segment.ts';
+import { findBatch } from '../segment/segment-read.ts';
+import { maxTimestampOf } from '../segment/time-proof.ts';
+import type { TopicLogConfig } from '../topic-config.ts';
 import type { LogDisk } from './log-disk.ts';
-import type { LogShared } from './log-shared.ts';
-import type { LogState } from './log-state.ts';
-import { loadProducers, replayProducer } from './producer-files.ts';
-import { ProducerStates } from './producer-states.ts';
 import { type Expiry, expiryOf } from './retention.ts';
-import { Segment } from './segment.ts';
-import { findBatch } from './segment-read.ts';
-import { maxTimestampOf } from './time-proof.ts';
-import type { TopicLogConfig } from './topic-config.ts';
 
 /**
  * Removes records from a log: at its start (retention, DeleteRecords) and at its end (a follower

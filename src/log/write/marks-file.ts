@@ -1,11 +1,16 @@
-import { CorruptError } from '../codec/reader.ts';
-import type { FileSystem, Timer, Timers } from '../env/ports.ts';
-import { replaceFile } from '../env/replace-file.ts';
-import { type DiskHealth, StorageError } from './disk-health.ts';
-import { type DurableMarks, decodeMarks, encodeMarks, type LogMark } from './durable-marks.ts';
-import { MARKS_FILE } from './file-names.ts';
-import { readIfThere } from './index-files.ts';
-import { NO_JOURNAL } from './journal-format.ts';
+import { CorruptError } from '../../codec/reader.ts';
+import type { FileSystem, Timer, Timers } from '../../env/ports.ts';
+import { replaceFile } from '../../env/replace-file.ts';
+import { type DiskHealth, StorageError } from '../disk/disk-health.ts';
+import {
+  type DurableMarks,
+  decodeMarks,
+  encodeMarks,
+  type LogMark,
+} from '../format/durable-marks.ts';
+import { MARKS_FILE } from '../format/file-names.ts';
+import { NO_JOURNAL } from '../format/journal-format.ts';
+import { readIfThere } from '../segment/index-files.ts';
 
 export interface MarksSource {
   /** Called before the timer writes the marks. What it saves is then covered by them. */

@@ -1,4 +1,4 @@
-import type { TopicId } from '../model/ids.ts';
+import type { TopicId } from '../../model/ids.ts';
 
 /** A log that may have acknowledged records that are not fsynced. */
 export interface Unsynced {

@@ -1,4 +1,4 @@
-import { SerialLane } from './serial-lane.ts';
+import { SerialLane } from '../../env/serial-lane.ts';
 
 /** A log that keeps a file open for writing. */
 export interface HandleHolder {

@@ -1,3 +1,5 @@
+import type { Method } from '../method.ts';
+import { protoTypes, reflectedCodec, reflectedRequestCodec } from '../protobuf/proto-codec.ts';
 import type {
   AddVoterRequest,
   AddVoterResponse,
@@ -50,8 +52,6 @@ import type {
   UpgradeClusterRequest,
   UpgradeClusterResponse,
 } from './admin-messages.ts';
-import type { Method } from './method.ts';
-import { protoTypes, reflectedCodec, reflectedRequestCodec } from './proto-codec.ts';
 
 /** The calls of `varve.v1.AdminService`, documented in `proto/varve/v1/admin.proto`. */
 export interface AdminMethods {

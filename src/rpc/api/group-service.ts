@@ -1,6 +1,6 @@
+import type { Method } from '../method.ts';
+import { protoTypes, reflectedCodec, reflectedRequestCodec } from '../protobuf/proto-codec.ts';
 import type * as messages from './group-messages.ts';
-import type { Method } from './method.ts';
-import { protoTypes, reflectedCodec, reflectedRequestCodec } from './proto-codec.ts';
 
 /** The calls of `varve.v1.GroupService`, documented in `proto/varve/v1/group.proto`. */
 export interface GroupMethods {

@@ -1,7 +1,23 @@
-import { totalLength } from '../codec/pieces.ts';
-import { CorruptError } from '../codec/reader.ts';
+import { totalLength } from '../../codec/pieces.ts';
+import { CorruptError } from '../../codec/reader.ts';
+import { errorFieldSize, readError, writeError } from '../error-codec.ts';
+import type { MessageCodec } from '../method.ts';
+import {
+  boolFieldSize,
+  bytesFieldSize,
+  bytesTag,
+  integerFieldSize,
+  integerTag,
+  isShared,
+  messageFieldSize,
+  optionalIntegerFieldSize,
+  ProtobufReader,
+  ProtobufWriter,
+  requestHeapBytes,
+  SHARED_FROM_BYTES,
+  textFieldSize,
+} from '../protobuf/protobuf.ts';
 import type { ErrorMessage } from './admin-messages.ts';
-import { errorFieldSize, readError, writeError } from './error-codec.ts';
 import type {
   Acks,
   FetchedPartition,
@@ -17,28 +33,12 @@ import type {
   ProduceRequest,
   ProduceResponse,
 } from './log-messages.ts';
-import type { MessageCodec } from './method.ts';
 import {
   EncodedRecords,
   plainRecordsSize,
   readPlainRecord,
   writePlainRecords,
 } from './plain-record-codec.ts';
-import {
-  boolFieldSize,
-  bytesFieldSize,
-  bytesTag,
-  integerFieldSize,
-  integerTag,
-  isShared,
-  messageFieldSize,
-  optionalIntegerFieldSize,
-  ProtobufReader,
-  ProtobufWriter,
-  requestHeapBytes,
-  SHARED_FROM_BYTES,
-  textFieldSize,
-} from './protobuf.ts';
 
 /**
  * The codecs of `proto/varve/v1/log.proto`, written by hand. A first pass computes the exact size,

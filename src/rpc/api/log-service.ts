@@ -1,3 +1,4 @@
+import type { Method } from '../method.ts';
 import {
   fetchRequestCodec,
   fetchResponseCodec,
@@ -10,7 +11,6 @@ import type {
   ProduceRequest,
   ProduceResponse,
 } from './log-messages.ts';
-import type { Method } from './method.ts';
 
 /** The streams of `varve.v1.LogService`. */
 export const produceMethod: Method<ProduceRequest, ProduceResponse> = {

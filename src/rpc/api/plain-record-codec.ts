@@ -1,5 +1,4 @@
-import { CorruptError } from '../codec/reader.ts';
-import type { PlainHeader, PlainRecord, PlainRecords } from './log-messages.ts';
+import { CorruptError } from '../../codec/reader.ts';
 import {
   bytesTag,
   integerFieldSize,
@@ -8,7 +7,8 @@ import {
   ProtobufReader,
   type ProtobufWriter,
   textFieldSize,
-} from './protobuf.ts';
+} from '../protobuf/protobuf.ts';
+import type { PlainHeader, PlainRecord, PlainRecords } from './log-messages.ts';
 
 /**
  * `varve.v1.Record`, for clients that do not build batches. Its keys and values are `optional`: an

@@ -8,17 +8,13 @@ import type {
   ClientUnaryCall,
   StatusObject,
 } from '@grpc/grpc-js';
-import { totalLength } from '../codec/pieces.ts';
-import type { Clock, Timer, Timers } from '../env/ports.ts';
-import { realTime } from '../env/real-time.ts';
-import { type Address, formatAddress, parseAddress } from './address.ts';
-import { isOutcome, rpcStatusOf } from './error-message.ts';
-import { http2StreamOf, useAssembler, writeMessage } from './grpc-internals.ts';
-import { checkTimers, type GrpcLibrary, grpcLibrary } from './grpc-library.ts';
-import { fromGrpcStatus } from './grpc-status.ts';
-import { joined, toBuffer, toBytes } from './plain-bytes.ts';
-import { SendGauge } from './send-gauge.ts';
-import { StreamOwner } from './stream-owner.ts';
+import { totalLength } from '../../codec/pieces.ts';
+import type { Clock, Timer, Timers } from '../../env/ports.ts';
+import { realTime } from '../../env/real-time.ts';
+import { type Address, formatAddress, parseAddress } from '../address.ts';
+import { isOutcome, rpcStatusOf } from '../error-message.ts';
+import { joined, toBuffer, toBytes } from '../plain-bytes.ts';
+import { StreamOwner } from '../stream-owner.ts';
 import {
   type CallOptions,
   type Channel,
@@ -29,7 +25,11 @@ import {
   type RpcStatus,
   type StreamEvents,
   type TlsOptions,
-} from './transport.ts';
+} from '../transport.ts';
+import { http2StreamOf, useAssembler, writeMessage } from './grpc-internals.ts';
+import { checkTimers, type GrpcLibrary, grpcLibrary } from './grpc-library.ts';
+import { fromGrpcStatus } from './grpc-status.ts';
+import { SendGauge } from './send-gauge.ts';
 
 /** Bytes that a broker may send before this client has read them. */
 const RECEIVE_WINDOW_BYTES = 4 * 1024 * 1024;

@@ -6,9 +6,9 @@ import type {
   ServerOptions,
 } from 'node:http2';
 import type { ClientDuplexStream, Server, ServerInterceptingCallInterface } from '@grpc/grpc-js';
-import { totalLength } from '../codec/pieces.ts';
+import { totalLength } from '../../codec/pieces.ts';
+import { joined, toBuffer } from '../plain-bytes.ts';
 import { FRAME_BYTES, MessageAssembler } from './message-assembler.ts';
-import { joined, toBuffer } from './plain-bytes.ts';
 
 /**
  * Features that Varve needs and grpc-js 1.14 does not offer, reached through its private fields.

@@ -6,9 +6,9 @@ import {
   Server,
   ServerCredentials,
 } from '@grpc/grpc-js';
-import type { Clock } from '../env/ports.ts';
-import { areTimersFake, checkNextTick, isInTestRunner } from '../env/real-time.ts';
-import { requireInRealTime } from '../env/real-time-require.ts';
+import type { Clock } from '../../env/ports.ts';
+import { areTimersFake, checkNextTick, isInTestRunner } from '../../env/real-time.ts';
+import { requireInRealTime } from '../../env/real-time-require.ts';
 
 /** The parts of grpc-js that use timers, and those that they check with `instanceof`. */
 export interface GrpcLibrary {

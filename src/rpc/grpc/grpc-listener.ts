@@ -11,11 +11,19 @@ import {
   type sendUnaryData,
   type UntypedServiceImplementation,
 } from '@grpc/grpc-js';
-import type { Timer, Timers } from '../env/ports.ts';
-import { type ErrorRow, Errors } from '../model/errors.ts';
-import { formatAddress, parseAddress } from './address.ts';
+import type { Timer, Timers } from '../../env/ports.ts';
+import { type ErrorRow, Errors } from '../../model/errors.ts';
+import { formatAddress, parseAddress } from '../address.ts';
+import { rpcStatusOfRow } from '../error-message.ts';
+import { toBuffer, toBytes } from '../plain-bytes.ts';
+import type {
+  Listener,
+  ListenOptions,
+  RpcStatus,
+  ServerHandlers,
+  TlsOptions,
+} from '../transport.ts';
 import { ConnectionGuard } from './connection-guard.ts';
-import { rpcStatusOfRow } from './error-message.ts';
 import { replaceDecoder, resetCall, setUpSessions } from './grpc-internals.ts';
 import { grpcLibrary } from './grpc-library.ts';
 import { GrpcServerCall, peerName } from './grpc-server-call.ts';
@@ -23,14 +31,6 @@ import { GrpcServerStream } from './grpc-server-stream.ts';
 import { addStandardServices, type StandardServices } from './grpc-standard-services.ts';
 import { toGrpcStatus } from './grpc-status.ts';
 import { MessageIntake } from './message-intake.ts';
-import { toBuffer, toBytes } from './plain-bytes.ts';
-import type {
-  Listener,
-  ListenOptions,
-  RpcStatus,
-  ServerHandlers,
-  TlsOptions,
-} from './transport.ts';
 import { Outbox, STALL_TICKS, UnsentMessages } from './unsent-messages.ts';
 
 /**

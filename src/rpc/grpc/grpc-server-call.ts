@@ -1,7 +1,7 @@
 import type { ServerUnaryCall, sendUnaryData } from '@grpc/grpc-js';
-import { callerGone, isOutcome, rpcStatusOf } from './error-message.ts';
+import { callerGone, isOutcome, rpcStatusOf } from '../error-message.ts';
+import type { CallContext, RpcStatus } from '../transport.ts';
 import { toGrpcStatus } from './grpc-status.ts';
-import type { CallContext, RpcStatus } from './transport.ts';
 
 export type UnaryHandler = (request: Uint8Array, context: CallContext) => Promise<Uint8Array>;
 

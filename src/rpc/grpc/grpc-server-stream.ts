@@ -1,21 +1,21 @@
 import type { ServerInterceptingCallInterface, ServerListener } from '@grpc/grpc-js';
-import { totalLength } from '../codec/pieces.ts';
-import type { Timer, Timers } from '../env/ports.ts';
-import { realTime } from '../env/real-time.ts';
-import { isOutcome, rpcStatusOf } from './error-message.ts';
-import { resetCall, sendMessage } from './grpc-internals.ts';
-import { peerName, type ServerCallbacks } from './grpc-server-call.ts';
-import { toGrpcStatus } from './grpc-status.ts';
-import type { MessageIntake } from './message-intake.ts';
-import { SendGauge } from './send-gauge.ts';
-import { StreamOwner } from './stream-owner.ts';
+import { totalLength } from '../../codec/pieces.ts';
+import type { Timer, Timers } from '../../env/ports.ts';
+import { realTime } from '../../env/real-time.ts';
+import { isOutcome, rpcStatusOf } from '../error-message.ts';
+import { StreamOwner } from '../stream-owner.ts';
 import {
   type CallContext,
   type MessageStream,
   RpcCode,
   type RpcStatus,
   type StreamEvents,
-} from './transport.ts';
+} from '../transport.ts';
+import { resetCall, sendMessage } from './grpc-internals.ts';
+import { peerName, type ServerCallbacks } from './grpc-server-call.ts';
+import { toGrpcStatus } from './grpc-status.ts';
+import type { MessageIntake } from './message-intake.ts';
+import { SendGauge } from './send-gauge.ts';
 import { Outbox, type SendingCall, type UnsentMessages } from './unsent-messages.ts';
 
 /**

@@ -3,8 +3,8 @@ import type { Server } from '@grpc/grpc-js';
 import type * as protoLoader from '@grpc/proto-loader';
 import type * as grpcReflection from '@grpc/reflection';
 import type * as grpcHealth from 'grpc-health-check';
+import { protoDirectory } from '../proto-directory.ts';
 import { addLazyServices, type MethodShape } from './grpc-lazy-service.ts';
-import { protoDirectory } from './proto-directory.ts';
 
 /** The services that every gRPC server is expected to have. */
 export interface StandardServices {

@@ -1,6 +1,6 @@
 import { Metadata, type StatusObject } from '@grpc/grpc-js';
-import { errorByCode } from '../model/errors.ts';
-import { RpcCode, type RpcStatus } from './transport.ts';
+import { errorByCode } from '../../model/errors.ts';
+import { RpcCode, type RpcStatus } from '../transport.ts';
 
 /**
  * How gRPC's trailers carry an `RpcStatus`: `grpc-status` and `grpc-message` as everywhere, and for

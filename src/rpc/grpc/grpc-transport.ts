@@ -1,6 +1,4 @@
-import type { Clock, Timers } from '../env/ports.ts';
-import { GrpcChannel } from './grpc-channel.ts';
-import { openGrpcListener } from './grpc-listener.ts';
+import type { Clock, Timers } from '../../env/ports.ts';
 import type {
   Channel,
   ConnectOptions,
@@ -8,7 +6,9 @@ import type {
   ListenOptions,
   ServerHandlers,
   Transport,
-} from './transport.ts';
+} from '../transport.ts';
+import { GrpcChannel } from './grpc-channel.ts';
+import { openGrpcListener } from './grpc-listener.ts';
 
 export interface GrpcTransportSettings {
   /**

@@ -1,7 +1,7 @@
-import { type ErrorRow, Errors } from '../model/errors.ts';
+import { type ErrorRow, Errors } from '../../model/errors.ts';
+import { unaryHeapBytes } from '../protobuf/proto-codec.ts';
+import type { MemoryAccount } from '../transport.ts';
 import { FRAME_BYTES } from './message-assembler.ts';
-import { unaryHeapBytes } from './proto-codec.ts';
-import type { MemoryAccount } from './transport.ts';
 
 /** The memory that an open call takes, as measured: HTTP/2's stream, grpc-js's call, and ours. */
 const CALL_BYTES = 16 * 1024;

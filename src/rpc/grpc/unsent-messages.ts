@@ -1,6 +1,6 @@
-import { Errors } from '../model/errors.ts';
-import { rpcStatusOfRow } from './error-message.ts';
-import type { ListenOptions, RpcStatus } from './transport.ts';
+import { Errors } from '../../model/errors.ts';
+import { rpcStatusOfRow } from '../error-message.ts';
+import type { ListenOptions, RpcStatus } from '../transport.ts';
 
 type Limits = Pick<ListenOptions, 'memory' | 'stalledReaderMs' | 'onRefused'>;
 

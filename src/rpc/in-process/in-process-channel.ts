@@ -1,7 +1,5 @@
-import type { Timers } from '../env/ports.ts';
-import { callerGone, isOutcome, rpcStatusOf } from './error-message.ts';
-import type { InProcessListener, OpenCall } from './in-process-listener.ts';
-import { InProcessEnd, tooLarge } from './in-process-stream.ts';
+import type { Timers } from '../../env/ports.ts';
+import { callerGone, isOutcome, rpcStatusOf } from '../error-message.ts';
 import {
   type CallOptions,
   type Channel,
@@ -11,7 +9,9 @@ import {
   RpcError,
   type RpcStatus,
   type StreamEvents,
-} from './transport.ts';
+} from '../transport.ts';
+import type { InProcessListener, OpenCall } from './in-process-listener.ts';
+import { InProcessEnd, tooLarge } from './in-process-stream.ts';
 
 const PEER = 'in-process';
 

@@ -1,7 +1,7 @@
-import type { Timers } from '../env/ports.ts';
-import { Errors } from '../model/errors.ts';
-import { rpcStatusOfRow } from './error-message.ts';
-import type { ConnectOptions, Listener, RpcStatus, ServerHandlers } from './transport.ts';
+import type { Timers } from '../../env/ports.ts';
+import { Errors } from '../../model/errors.ts';
+import { rpcStatusOfRow } from '../error-message.ts';
+import type { ConnectOptions, Listener, RpcStatus, ServerHandlers } from '../transport.ts';
 
 /** An open call or stream, for code that may have to end it. */
 export interface OpenCall {

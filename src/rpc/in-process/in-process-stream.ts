@@ -1,10 +1,10 @@
-import type { Timers } from '../env/ports.ts';
-import { realTime } from '../env/real-time.ts';
-import { isOutcome, rpcStatusOf } from './error-message.ts';
-import { joined } from './plain-bytes.ts';
-import { SendGauge } from './send-gauge.ts';
-import { StreamOwner } from './stream-owner.ts';
-import { type MessageStream, RpcCode, type RpcStatus, type StreamEvents } from './transport.ts';
+import type { Timers } from '../../env/ports.ts';
+import { realTime } from '../../env/real-time.ts';
+import { isOutcome, rpcStatusOf } from '../error-message.ts';
+import { SendGauge } from '../grpc/send-gauge.ts';
+import { joined } from '../plain-bytes.ts';
+import { StreamOwner } from '../stream-owner.ts';
+import { type MessageStream, RpcCode, type RpcStatus, type StreamEvents } from '../transport.ts';
 
 const OK: RpcStatus = { code: RpcCode.OK, message: '' };
 

@@ -1,7 +1,5 @@
-import type { Timers } from '../env/ports.ts';
-import { formatAddress, parseAddress } from './address.ts';
-import { InProcessChannel } from './in-process-channel.ts';
-import { InProcessListener } from './in-process-listener.ts';
+import type { Timers } from '../../env/ports.ts';
+import { formatAddress, parseAddress } from '../address.ts';
 import {
   type Channel,
   type ConnectOptions,
@@ -10,7 +8,9 @@ import {
   RpcError,
   type ServerHandlers,
   type Transport,
-} from './transport.ts';
+} from '../transport.ts';
+import { InProcessChannel } from './in-process-channel.ts';
+import { InProcessListener } from './in-process-listener.ts';
 
 export interface InProcessTransportSettings {
   /** As in `GrpcTransportSettings`. */

@@ -1,4 +1,4 @@
-import { CorruptError } from '../codec/reader.ts';
+import { CorruptError } from '../../codec/reader.ts';
 import {
   boolFieldSize,
   bytesFieldSize,

@@ -1,8 +1,8 @@
 import { createRequire } from 'node:module';
 import type * as protobuf from 'protobufjs';
-import { CorruptError } from '../codec/reader.ts';
-import type { MessageCodec } from './method.ts';
-import { toBytes } from './plain-bytes.ts';
+import { CorruptError } from '../../codec/reader.ts';
+import type { MessageCodec } from '../method.ts';
+import { toBytes } from '../plain-bytes.ts';
 import { protoText } from './proto-text.ts';
 import { ProtobufReader, requestHeapBytes, WIRE_BYTES } from './protobuf.ts';
 

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
-import { readOwnFile } from '../env/own-file.ts';
-import { protoDirectory } from './proto-directory.ts';
+import { readOwnFile } from '../../env/own-file.ts';
+import { protoDirectory } from '../proto-directory.ts';
 
 /**
  * The text of a file in `proto/`. The build of the package replaces this module with the texts,

@@ -1,6 +1,6 @@
-import { CorruptError } from '../codec/reader.ts';
-import { assert } from '../model/assert.ts';
-import { toBytes } from './plain-bytes.ts';
+import { CorruptError } from '../../codec/reader.ts';
+import { assert } from '../../model/assert.ts';
+import { toBytes } from '../plain-bytes.ts';
 
 /**
  * Protobuf's wire format, as far as this folder needs it. A message is a sequence of fields:

@@ -1,8 +1,8 @@
 import type { Client } from '../../../src/client/client.ts';
-import type { Consumer } from '../../../src/client/consumer.ts';
-import type { ConsumerOptions } from '../../../src/client/consumer-options.ts';
+import type { Consumer } from '../../../src/client/consumer/consumer.ts';
+import type { ConsumerOptions } from '../../../src/client/consumer/consumer-options.ts';
+import type { ConsumerRecord } from '../../../src/client/consumer/record-decoder.ts';
 import { VarveError } from '../../../src/client/errors.ts';
-import type { ConsumerRecord } from '../../../src/client/record-decoder.ts';
 import type { Read, SimulatedTopic } from '../history.ts';
 import { sendIdOf, valueOfSend } from '../values.ts';
 import { answered, type Scene, sleep } from './scene.ts';

@@ -1,7 +1,7 @@
 import type { Client } from '../../../src/client/client.ts';
 import { VarveError } from '../../../src/client/errors.ts';
-import type { Producer } from '../../../src/client/producer.ts';
-import type { ProducerOptions } from '../../../src/client/producer-options.ts';
+import type { Producer } from '../../../src/client/producer/producer.ts';
+import type { ProducerOptions } from '../../../src/client/producer/producer-options.ts';
 import type { SimulatedRandom } from '../env/simulated-random.ts';
 import type { Send, SimulatedTopic } from '../history.ts';
 import { valueOfSend } from '../values.ts';

@@ -1,7 +1,7 @@
 import { MemoryFiles } from '../../../src/env/memory-files.ts';
-import { decodeMarks, type LogMark } from '../../../src/log/durable-marks.ts';
-import { MARKS_FILE } from '../../../src/log/file-names.ts';
-import { readBatches } from '../../../src/log/inspect.ts';
+import { decodeMarks, type LogMark } from '../../../src/log/format/durable-marks.ts';
+import { MARKS_FILE } from '../../../src/log/format/file-names.ts';
+import { readBatches } from '../../../src/log/recovery/inspect.ts';
 import { isInternalTopic } from '../../../src/metadata/image.ts';
 import { partitionName } from '../../../src/model/ids.ts';
 import { BatchView } from '../../../src/records/batch-view.ts';

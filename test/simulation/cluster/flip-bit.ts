@@ -1,5 +1,5 @@
-import { decodeMarks } from '../../../src/log/durable-marks.ts';
-import { MARKS_FILE, parseOffsetFile } from '../../../src/log/file-names.ts';
+import { decodeMarks } from '../../../src/log/format/durable-marks.ts';
+import { MARKS_FILE, parseOffsetFile } from '../../../src/log/format/file-names.ts';
 import { DATA_DIR } from '../../support/server-cluster.ts';
 import { rotFile } from '../env/bit-rot.ts';
 import type { DiskState } from '../env/disk-state.ts';

@@ -1,4 +1,4 @@
-import { fetchMethod } from '../../../src/rpc/log-service.ts';
+import { fetchMethod } from '../../../src/rpc/api/log-service.ts';
 import { openStream } from '../../../src/rpc/method.ts';
 import { type Scene, sleep } from '../actors/scene.ts';
 

@@ -1,8 +1,8 @@
 import { CorruptError } from '../../../src/codec/reader.ts';
 import { MemoryFiles } from '../../../src/env/memory-files.ts';
-import { verifyFolder } from '../../../src/log/inspect.ts';
 import type { Log } from '../../../src/log/log.ts';
 import type { LogDirectory } from '../../../src/log/log-directory.ts';
+import { verifyFolder } from '../../../src/log/recovery/inspect.ts';
 import { isCompacted, type TopicLogConfig } from '../../../src/log/topic-config.ts';
 import {
   leaderEpoch,

@@ -1,7 +1,7 @@
-import { levelStore } from '../../../src/client/checkpoint-stores.ts';
-import { openIdentity } from '../../../src/log/identity.ts';
-import { verifyFolder } from '../../../src/log/inspect.ts';
-import { offsetsOf } from '../../../src/log/producer-files.ts';
+import { levelStore } from '../../../src/client/replay/checkpoint-stores.ts';
+import { openIdentity } from '../../../src/log/disk/identity.ts';
+import { offsetsOf } from '../../../src/log/producers/producer-files.ts';
+import { verifyFolder } from '../../../src/log/recovery/inspect.ts';
 import {
   leaderEpoch,
   nodeId,

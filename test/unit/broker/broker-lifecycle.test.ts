@@ -1,6 +1,9 @@
 import { expect, test } from 'vitest';
 import { BrokerLifecycle } from '../../../src/broker/broker-lifecycle.ts';
-import type { BrokerHeartbeat, HeartbeatAnswer } from '../../../src/controller/heartbeat.ts';
+import type {
+  BrokerHeartbeat,
+  HeartbeatAnswer,
+} from '../../../src/controller/brokers/heartbeat.ts';
 import { ApiError, Errors } from '../../../src/model/errors.ts';
 import { brokerEpoch, nodeId } from '../../../src/model/ids.ts';
 import { silentLogger } from '../../../src/telemetry/logger.ts';

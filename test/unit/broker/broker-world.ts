@@ -1,15 +1,15 @@
 import { Broker, type BrokerParts } from '../../../src/broker/broker.ts';
 import { brokerSettings } from '../../../src/broker/broker-config.ts';
-import { groupSettings } from '../../../src/broker/group-config.ts';
+import { groupSettings } from '../../../src/broker/groups/group-config.ts';
 import type { ProduceItem, ProduceResult } from '../../../src/broker/produce.ts';
 import { parseSettings } from '../../../src/config/parse-settings.ts';
 import { settingValues } from '../../../src/config/setting-values.ts';
+import type { BrokerRegistration } from '../../../src/controller/brokers/register-broker.ts';
 import { Controller } from '../../../src/controller/controller.ts';
 import { controllerSettings } from '../../../src/controller/controller-config.ts';
-import type { NewTopic } from '../../../src/controller/create-topics.ts';
 import type { MetadataReplica } from '../../../src/controller/metadata-replica.ts';
 import { QuorumAdmin } from '../../../src/controller/quorum-admin.ts';
-import type { BrokerRegistration } from '../../../src/controller/register-broker.ts';
+import type { NewTopic } from '../../../src/controller/topics/create-topics.ts';
 import type { LogDirectory } from '../../../src/log/log-directory.ts';
 import { topicLogDefaultSettings, topicLogSettings } from '../../../src/log/topic-config.ts';
 import { nodeId } from '../../../src/model/ids.ts';

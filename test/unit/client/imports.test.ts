@@ -3,7 +3,7 @@ import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
 
 const main = new URL('../../../src/client/main.ts', import.meta.url).href;
-const transport = new URL('../../../src/rpc/grpc-transport.ts', import.meta.url).href;
+const transport = new URL('../../../src/rpc/grpc/grpc-transport.ts', import.meta.url).href;
 const rooms = ['client', 'codec', 'env', 'model', 'records', 'rpc', 'telemetry'];
 
 /** The URLs of all modules that a program loads which imports `urls`. */

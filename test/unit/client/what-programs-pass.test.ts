@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { headerText, partitionForKey } from '../../../src/client/main.ts';
-import { groupWorld, numbers, T0 } from './group-world.ts';
+import { groupWorld, numbers, T0 } from './group/group-world.ts';
 
 const all = { from: 'earliest', until: 'end' } as const;
 

@@ -1,12 +1,12 @@
 import { expect } from 'vitest';
 import { setting } from '../../../src/config/setting.ts';
 import { Controller } from '../../../src/controller/controller.ts';
-import type { NewTopic } from '../../../src/controller/create-topics.ts';
-import type { Refusal } from '../../../src/controller/refusal.ts';
+import type { NewTopic } from '../../../src/controller/topics/create-topics.ts';
 import { memoryEnv } from '../../../src/env/memory-env.ts';
 import type { Env } from '../../../src/env/ports.ts';
 import { type MetadataImage, topicByName } from '../../../src/metadata/image.ts';
 import { nodeId } from '../../../src/model/ids.ts';
+import type { Refusal } from '../../../src/model/refusal.ts';
 import { MetadataQuorum, NO_PEERS } from '../../../src/quorum/metadata-quorum.ts';
 import { silentLogger } from '../../../src/telemetry/logger.ts';
 import { type AskedController, asked } from '../../support/asked-controller.ts';

@@ -2,7 +2,6 @@ import { parseSettings } from '../../../src/config/parse-settings.ts';
 import { grpcSettings } from '../../../src/grpc/grpc-config.ts';
 import { GrpcDoor } from '../../../src/grpc/grpc-door.ts';
 import { errorByCode } from '../../../src/model/errors.ts';
-import { InProcessTransport } from '../../../src/rpc/in-process-transport.ts';
 import type {
   FetchedPartition,
   FetchRequest,
@@ -11,8 +10,9 @@ import type {
   ProducedPartition,
   ProduceRequest,
   ProduceResponse,
-} from '../../../src/rpc/log-messages.ts';
-import { fetchMethod, produceMethod } from '../../../src/rpc/log-service.ts';
+} from '../../../src/rpc/api/log-messages.ts';
+import { fetchMethod, produceMethod } from '../../../src/rpc/api/log-service.ts';
+import { InProcessTransport } from '../../../src/rpc/in-process/in-process-transport.ts';
 import {
   call,
   type Method,

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { Compression } from '../../../src/codec/compression.ts';
 import { BatchBuilder } from '../../../src/records/batch-builder.ts';
-import type { IsolationLevel } from '../../../src/rpc/log-messages.ts';
+import type { IsolationLevel } from '../../../src/rpc/api/log-messages.ts';
 import { item } from '../broker/broker-world.ts';
 import { makeBatch } from '../log/log-world.ts';
 import { DoorWorld, MIB } from './door-world.ts';

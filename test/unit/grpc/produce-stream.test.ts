@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { produceRequestCodec } from '../../../src/rpc/log-codecs.ts';
-import type { Acks } from '../../../src/rpc/log-messages.ts';
-import { produceMethod } from '../../../src/rpc/log-service.ts';
+import { produceRequestCodec } from '../../../src/rpc/api/log-codecs.ts';
+import type { Acks } from '../../../src/rpc/api/log-messages.ts';
+import { produceMethod } from '../../../src/rpc/api/log-service.ts';
 import { makeBatch } from '../log/log-world.ts';
 import { DoorWorld, MIB } from './door-world.ts';
 

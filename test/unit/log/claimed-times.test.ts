@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { crc32c } from '../../../src/codec/crc32c.ts';
-import { decodeMarks, encodeMarks } from '../../../src/log/durable-marks.ts';
-import { type Finding, verifyFolder } from '../../../src/log/inspect.ts';
-import { SegmentIndexes } from '../../../src/log/segment-indexes.ts';
+import { decodeMarks, encodeMarks } from '../../../src/log/format/durable-marks.ts';
+import { SegmentIndexes } from '../../../src/log/format/segment-indexes.ts';
+import { type Finding, verifyFolder } from '../../../src/log/recovery/inspect.ts';
 import { leaderEpoch, offset } from '../../../src/model/ids.ts';
 import { BatchBuilder } from '../../../src/records/batch-builder.ts';
 import { BatchField, BatchView } from '../../../src/records/batch-view.ts';

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
+import type { Damage } from '../../../src/log/format/segment-survey.ts';
 import { LogReports } from '../../../src/log/log-reports.ts';
-import type { Damage } from '../../../src/log/segment-survey.ts';
 import { offset } from '../../../src/model/ids.ts';
 import { PrometheusMetrics } from '../../../src/telemetry/prometheus-metrics.ts';
 

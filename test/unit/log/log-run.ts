@@ -1,5 +1,5 @@
 import { expect } from 'vitest';
-import { verifyFolder } from '../../../src/log/inspect.ts';
+import { verifyFolder } from '../../../src/log/recovery/inspect.ts';
 import { offset, producerId } from '../../../src/model/ids.ts';
 import { BatchView } from '../../../src/records/batch-view.ts';
 import { SimulatedRandom } from '../../simulation/env/simulated-random.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { emptyLog, LogState } from '../../../src/log/log-state.ts';
-import { Segment } from '../../../src/log/segment.ts';
-import { TailCache } from '../../../src/log/tail-cache.ts';
+import { TailCache } from '../../../src/log/read/tail-cache.ts';
+import { Segment } from '../../../src/log/segment/segment.ts';
 import { offset } from '../../../src/model/ids.ts';
 
 function stateOf(...bases: number[]): LogState {

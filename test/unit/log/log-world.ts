@@ -1,10 +1,10 @@
 import type { Compression } from '../../../src/codec/compression.ts';
 import type { Env } from '../../../src/env/ports.ts';
 import type { Log } from '../../../src/log/log.ts';
-import type { AppendOutcome } from '../../../src/log/log-appender.ts';
 import { type LogConfig, logSettings } from '../../../src/log/log-config.ts';
 import { LogDirectory } from '../../../src/log/log-directory.ts';
 import { type TopicLogConfig, topicLogSettings } from '../../../src/log/topic-config.ts';
+import type { AppendOutcome } from '../../../src/log/write/log-appender.ts';
 import { type LeaderEpoch, leaderEpoch, offset, topicId } from '../../../src/model/ids.ts';
 import { BatchBuilder } from '../../../src/records/batch-builder.ts';
 import { BatchView } from '../../../src/records/batch-view.ts';

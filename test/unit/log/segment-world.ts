@@ -1,7 +1,7 @@
 import { memoryEnv } from '../../../src/env/memory-env.ts';
 import type { File, FileSystem } from '../../../src/env/ports.ts';
-import { Segment } from '../../../src/log/segment.ts';
-import { SegmentIndexes } from '../../../src/log/segment-indexes.ts';
+import { SegmentIndexes } from '../../../src/log/format/segment-indexes.ts';
+import { Segment } from '../../../src/log/segment/segment.ts';
 import { leaderEpoch, offset } from '../../../src/model/ids.ts';
 import { BatchView } from '../../../src/records/batch-view.ts';
 import { makeBatch } from './log-world.ts';

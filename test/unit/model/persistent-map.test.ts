@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { PersistentMap } from '../../../src/metadata/persistent-map.ts';
+import { PersistentMap } from '../../../src/model/persistent-map.ts';
 
 const filled = (count: number): PersistentMap<number, string> => {
   let map = new PersistentMap<number, string>();

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { LeaderEpochs } from '../../../src/log/leader-epochs.ts';
+import { LeaderEpochs } from '../../../src/log/format/leader-epochs.ts';
 import { leaderEpoch, offset } from '../../../src/model/ids.ts';
 import { cutFor, divergence, endOf } from '../../../src/replication/divergence.ts';
 

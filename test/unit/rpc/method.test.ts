@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { CorruptError } from '../../../src/codec/reader.ts';
 import { NodeTimers } from '../../../src/env/node-timers.ts';
 import { Errors } from '../../../src/model/errors.ts';
-import { InProcessTransport } from '../../../src/rpc/in-process-transport.ts';
+import { InProcessTransport } from '../../../src/rpc/in-process/in-process-transport.ts';
 import {
   call,
   HandlerTable,

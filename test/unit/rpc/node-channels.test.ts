@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { nodeId } from '../../../src/model/ids.ts';
 import { NodeChannels } from '../../../src/rpc/node-channels.ts';
-import { openInProcess } from './in-process-world.ts';
+import { openInProcess } from './in-process/in-process-world.ts';
 import { connectOptions, Recorder, STREAM } from './transport-world.ts';
 
 test('calls to one address share a connection, and a node that has moved is found', async () => {

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
-import { GroupCoordinator } from '../../../src/broker/group-coordinator.ts';
-import { groupPartition } from '../../../src/group/group-id.ts';
-import { METADATA_VERSION } from '../../../src/metadata/features.ts';
-import { BatchBuilder } from '../../../src/records/batch-builder.ts';
-import { makeBatch } from '../log/log-world.ts';
-import { BrokerWorld, item } from './broker-world.ts';
+import { GroupCoordinator } from '../../../../src/broker/groups/group-coordinator.ts';
+import { groupPartition } from '../../../../src/group/group-id.ts';
+import { METADATA_VERSION } from '../../../../src/metadata/features.ts';
+import { BatchBuilder } from '../../../../src/records/batch-builder.ts';
+import { makeBatch } from '../../log/log-world.ts';
+import { BrokerWorld, item } from '../broker-world.ts';
 
 test('the topic of the groups is made once, for the first group', async () => {
   const world = await BrokerWorld.open({ 'offsets.topic.num.partitions': '3' });

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { openClient } from '../../../src/client/client.ts';
-import { PrometheusMetrics } from '../../../src/telemetry/prometheus-metrics.ts';
-import { hostOf, ServerCluster } from '../../support/server-cluster.ts';
+import { openClient } from '../../../../src/client/client.ts';
+import { PrometheusMetrics } from '../../../../src/telemetry/prometheus-metrics.ts';
+import { hostOf, ServerCluster } from '../../../support/server-cluster.ts';
 
 /** Three brokers. Each has the only replica of one partition of `t`, with 10 records. */
 async function measuredCluster(settings = {}) {

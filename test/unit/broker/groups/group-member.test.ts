@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { BrokerWorld } from './broker-world.ts';
+import { BrokerWorld } from '../broker-world.ts';
 
 /** Members with an open connection, and what they are told. */
 async function groupWorld() {

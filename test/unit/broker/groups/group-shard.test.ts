@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest';
-import { PartitionLog } from '../../../src/coordinator/partition-log.ts';
-import { ApiError, Errors } from '../../../src/model/errors.ts';
-import { BrokerWorld } from './broker-world.ts';
+import { PartitionLog } from '../../../../src/coordinator/partition-log.ts';
+import { ApiError, Errors } from '../../../../src/model/errors.ts';
+import { BrokerWorld } from '../broker-world.ts';
 
 const SETTINGS = { 'offsets.topic.num.partitions': '1', 'group.max.size': '2' };
 const outside = { memberId: '', instanceId: null, generation: -1 };

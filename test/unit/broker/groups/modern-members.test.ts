@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { BrokerWorld } from './broker-world.ts';
+import { BrokerWorld } from '../broker-world.ts';
 
 const SETTINGS = {
   'offsets.topic.num.partitions': '1',

@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
-import { Admin } from '../../../src/client/admin.ts';
-import type { BrokerChannels } from '../../../src/client/broker-channels.ts';
-import { ClusterMetadata } from '../../../src/client/cluster-metadata.ts';
-import { LeaderCalls } from '../../../src/client/leader-calls.ts';
-import { Errors } from '../../../src/model/errors.ts';
-import { toErrorMessage } from '../../../src/rpc/error-message.ts';
-import { simulatedEnv } from '../../simulation/env/simulated-env.ts';
-import { clientWorld } from '../../support/client-world.ts';
+import { Admin } from '../../../../src/client/admin/admin.ts';
+import type { BrokerChannels } from '../../../../src/client/cluster/broker-channels.ts';
+import { ClusterMetadata } from '../../../../src/client/cluster/cluster-metadata.ts';
+import { LeaderCalls } from '../../../../src/client/cluster/leader-calls.ts';
+import { Errors } from '../../../../src/model/errors.ts';
+import { toErrorMessage } from '../../../../src/rpc/error-message.ts';
+import { simulatedEnv } from '../../../simulation/env/simulated-env.ts';
+import { clientWorld } from '../../../support/client-world.ts';
 
 /** An admin whose calls are written down and answered with `answer`. */
 function setUp(answer: unknown) {

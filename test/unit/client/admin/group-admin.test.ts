@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { openClient } from '../../../src/client/client.ts';
-import { GroupAdmin } from '../../../src/client/group-admin.ts';
-import { Errors } from '../../../src/model/errors.ts';
-import { toErrorMessage } from '../../../src/rpc/error-message.ts';
-import { startBroker } from '../../../src/testing/main.ts';
-import { simulatedEnv } from '../../simulation/env/simulated-env.ts';
-import { hostOf, ServerCluster } from '../../support/server-cluster.ts';
+import { GroupAdmin } from '../../../../src/client/admin/group-admin.ts';
+import { openClient } from '../../../../src/client/client.ts';
+import { Errors } from '../../../../src/model/errors.ts';
+import { toErrorMessage } from '../../../../src/rpc/error-message.ts';
+import { startBroker } from '../../../../src/testing/main.ts';
+import { simulatedEnv } from '../../../simulation/env/simulated-env.ts';
+import { hostOf, ServerCluster } from '../../../support/server-cluster.ts';
 
 let broker;
 let client;

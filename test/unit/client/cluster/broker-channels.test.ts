@@ -1,15 +1,15 @@
 import { expect, test } from 'vitest';
-import { BrokerChannels } from '../../../src/client/broker-channels.ts';
-import { ApiError, Errors } from '../../../src/model/errors.ts';
-import { adminMethods } from '../../../src/rpc/admin-service.ts';
-import { rpcStatusOf } from '../../../src/rpc/error-message.ts';
+import { BrokerChannels } from '../../../../src/client/cluster/broker-channels.ts';
+import { ApiError, Errors } from '../../../../src/model/errors.ts';
+import { adminMethods } from '../../../../src/rpc/api/admin-service.ts';
+import { rpcStatusOf } from '../../../../src/rpc/error-message.ts';
 import {
   type Channel,
   type ConnectOptions,
   RpcCode,
   RpcError,
-} from '../../../src/rpc/transport.ts';
-import { brokerWorld } from '../../support/client-world.ts';
+} from '../../../../src/rpc/transport.ts';
+import { brokerWorld } from '../../../support/client-world.ts';
 
 /** A host that takes connections and says nothing. */
 const hanging: Channel = {

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
-import { BrokerChannels } from '../../../src/client/broker-channels.ts';
-import { ClusterMetadata } from '../../../src/client/cluster-metadata.ts';
-import { ApiError, Errors } from '../../../src/model/errors.ts';
-import { brokerWorld } from '../../support/client-world.ts';
-import { hostOf } from '../../support/server-cluster.ts';
+import { BrokerChannels } from '../../../../src/client/cluster/broker-channels.ts';
+import { ClusterMetadata } from '../../../../src/client/cluster/cluster-metadata.ts';
+import { ApiError, Errors } from '../../../../src/model/errors.ts';
+import { brokerWorld } from '../../../support/client-world.ts';
+import { hostOf } from '../../../support/server-cluster.ts';
 
 async function setUp() {
   const world = await brokerWorld({ nodes: 2 });

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { openClient } from '../../../src/client/client.ts';
-import { clientWorld } from '../../support/client-world.ts';
-import { hostOf, ServerCluster } from '../../support/server-cluster.ts';
+import { openClient } from '../../../../src/client/client.ts';
+import { clientWorld } from '../../../support/client-world.ts';
+import { hostOf, ServerCluster } from '../../../support/server-cluster.ts';
 
 const faults = {
   hangs: (cluster, id) => {

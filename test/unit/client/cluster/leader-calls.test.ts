@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
-import { BrokerChannels } from '../../../src/client/broker-channels.ts';
-import { ClusterMetadata } from '../../../src/client/cluster-metadata.ts';
-import { LeaderCalls } from '../../../src/client/leader-calls.ts';
-import type { OffsetAnswer } from '../../../src/rpc/admin-messages.ts';
-import { adminMethods } from '../../../src/rpc/admin-service.ts';
-import { brokerWorld } from '../../support/client-world.ts';
+import { BrokerChannels } from '../../../../src/client/cluster/broker-channels.ts';
+import { ClusterMetadata } from '../../../../src/client/cluster/cluster-metadata.ts';
+import { LeaderCalls } from '../../../../src/client/cluster/leader-calls.ts';
+import type { OffsetAnswer } from '../../../../src/rpc/api/admin-messages.ts';
+import { adminMethods } from '../../../../src/rpc/api/admin-service.ts';
+import { brokerWorld } from '../../../support/client-world.ts';
 
 const three = [2, 0, 1].map((partition) => ({ topic: 'orders', partition }));
 

@@ -1,8 +1,11 @@
 import { expect, test } from 'vitest';
-import type { ClusterMetadata, PartitionLeader } from '../../../src/client/cluster-metadata.ts';
-import { VarveError } from '../../../src/client/errors.ts';
-import { LeaderFinder } from '../../../src/client/leader-finder.ts';
-import { SimulatedRandom } from '../../simulation/env/simulated-random.ts';
+import type {
+  ClusterMetadata,
+  PartitionLeader,
+} from '../../../../src/client/cluster/cluster-metadata.ts';
+import { LeaderFinder } from '../../../../src/client/cluster/leader-finder.ts';
+import { VarveError } from '../../../../src/client/errors.ts';
+import { SimulatedRandom } from '../../../simulation/env/simulated-random.ts';
 
 /** Metadata that says what it is told to. */
 function setUp() {

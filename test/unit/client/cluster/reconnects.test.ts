@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { Reconnects } from '../../../src/client/reconnects.ts';
-import { SimulatedRandom } from '../../simulation/env/simulated-random.ts';
+import { Reconnects } from '../../../../src/client/cluster/reconnects.ts';
+import { SimulatedRandom } from '../../../simulation/env/simulated-random.ts';
 
 const setUp = () => new Reconnects(new SimulatedRandom(1));
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { anotherClient, type ClientWorld, clientWorld } from '../../support/client-world.ts';
+import { anotherClient, type ClientWorld, clientWorld } from '../../../support/client-world.ts';
 
 /** A topic with a record in each partition, and a client that knows it. */
 async function filled(world: ClientWorld, partitions: number) {

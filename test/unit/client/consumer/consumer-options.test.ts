@@ -3,7 +3,7 @@ import {
   type ConsumerOptions,
   consumerSettings,
   startPosition,
-} from '../../../src/client/consumer-options.ts';
+} from '../../../../src/client/consumer/consumer-options.ts';
 
 const settings = (options: ConsumerOptions) => consumerSettings(options, { requestTimeoutMs: 7 });
 

@@ -3,12 +3,12 @@ import {
   BatchPuller,
   type BatchSource,
   RecordPuller,
-} from '../../../src/client/consumer-pullers.ts';
-import type { FetchedBatch } from '../../../src/client/fetch-buffer.ts';
-import { PartitionReader } from '../../../src/client/partition-reader.ts';
-import { RecordDecoder } from '../../../src/client/record-decoder.ts';
-import { BatchBuilder } from '../../../src/records/batch-builder.ts';
-import { BatchView } from '../../../src/records/batch-view.ts';
+} from '../../../../src/client/consumer/consumer-pullers.ts';
+import type { FetchedBatch } from '../../../../src/client/consumer/fetch-buffer.ts';
+import { PartitionReader } from '../../../../src/client/consumer/partition-reader.ts';
+import { RecordDecoder } from '../../../../src/client/consumer/record-decoder.ts';
+import { BatchBuilder } from '../../../../src/records/batch-builder.ts';
+import { BatchView } from '../../../../src/records/batch-view.ts';
 
 /** Three batches of three records, numbered through. */
 function setUp(serialization: unknown = 'string') {

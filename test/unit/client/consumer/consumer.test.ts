@@ -1,15 +1,15 @@
 import * as v from 'valibot';
 import { expect, test } from 'vitest';
-import type { Consumer } from '../../../src/client/consumer.ts';
-import { Errors } from '../../../src/model/errors.ts';
-import { producerId } from '../../../src/model/ids.ts';
-import { BatchView } from '../../../src/records/batch-view.ts';
-import { buildTransactionMarker } from '../../../src/records/control-batch.ts';
-import { splitBatches } from '../../../src/records/validate-batch.ts';
-import { SimulatedRandom } from '../../simulation/env/simulated-random.ts';
-import { type ClientWorld, clientWorld } from '../../support/client-world.ts';
-import { refuseWith } from '../../support/faulty-transport.ts';
-import { numbers } from '../../support/numbered-values.ts';
+import type { Consumer } from '../../../../src/client/consumer/consumer.ts';
+import { Errors } from '../../../../src/model/errors.ts';
+import { producerId } from '../../../../src/model/ids.ts';
+import { BatchView } from '../../../../src/records/batch-view.ts';
+import { buildTransactionMarker } from '../../../../src/records/control-batch.ts';
+import { splitBatches } from '../../../../src/records/validate-batch.ts';
+import { SimulatedRandom } from '../../../simulation/env/simulated-random.ts';
+import { type ClientWorld, clientWorld } from '../../../support/client-world.ts';
+import { refuseWith } from '../../../support/faulty-transport.ts';
+import { numbers } from '../../../support/numbered-values.ts';
 
 /** A topic with `count` numbered values in each partition, ten a batch. */
 async function filled(world: ClientWorld, count: number, partitions = 1, topic = 'orders') {

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { FetchBuffer } from '../../../src/client/fetch-buffer.ts';
-import { PartitionReader } from '../../../src/client/partition-reader.ts';
-import { offset } from '../../../src/model/ids.ts';
-import { BatchBuilder } from '../../../src/records/batch-builder.ts';
+import { FetchBuffer } from '../../../../src/client/consumer/fetch-buffer.ts';
+import { PartitionReader } from '../../../../src/client/consumer/partition-reader.ts';
+import { offset } from '../../../../src/model/ids.ts';
+import { BatchBuilder } from '../../../../src/records/batch-builder.ts';
 
 /** A batch of `count` records from `base` on. */
 function batch(base: number, count: number): Uint8Array {

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
-import { FetchConnection } from '../../../src/client/fetch-connection.ts';
-import { PrefetchBudget } from '../../../src/client/prefetch-budget.ts';
-import { fetchRequestCodec, fetchResponseCodec } from '../../../src/rpc/log-codecs.ts';
-import type { FetchRequest } from '../../../src/rpc/log-messages.ts';
-import type { Channel, RpcCode, StreamEvents } from '../../../src/rpc/transport.ts';
+import { FetchConnection } from '../../../../src/client/consumer/fetch-connection.ts';
+import { PrefetchBudget } from '../../../../src/client/consumer/prefetch-budget.ts';
+import { fetchRequestCodec, fetchResponseCodec } from '../../../../src/rpc/api/log-codecs.ts';
+import type { FetchRequest } from '../../../../src/rpc/api/log-messages.ts';
+import type { Channel, RpcCode, StreamEvents } from '../../../../src/rpc/transport.ts';
 
 function setUp(totalBytes = 1000, readCommitted = false) {
   const sent: FetchRequest[] = [];

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { Errors } from '../../../src/model/errors.ts';
-import { clientWorld } from '../../support/client-world.ts';
-import { refuseWith } from '../../support/faulty-transport.ts';
+import { Errors } from '../../../../src/model/errors.ts';
+import { clientWorld } from '../../../support/client-world.ts';
+import { refuseWith } from '../../../support/faulty-transport.ts';
 
 async function setUp(nodes = 2, partitions = 4) {
   const world = await clientWorld({ nodes });

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
-import { BrokerChannels } from '../../../src/client/broker-channels.ts';
-import { ClusterMetadata } from '../../../src/client/cluster-metadata.ts';
-import { LeaderCalls } from '../../../src/client/leader-calls.ts';
-import { OffsetLookup } from '../../../src/client/offset-lookup.ts';
-import { brokerWorld } from '../../support/client-world.ts';
+import { BrokerChannels } from '../../../../src/client/cluster/broker-channels.ts';
+import { ClusterMetadata } from '../../../../src/client/cluster/cluster-metadata.ts';
+import { LeaderCalls } from '../../../../src/client/cluster/leader-calls.ts';
+import { OffsetLookup } from '../../../../src/client/consumer/offset-lookup.ts';
+import { brokerWorld } from '../../../support/client-world.ts';
 
 const options = { readCommitted: false, timeoutMs: 2000 };
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { Pacer } from '../../../src/client/pacer.ts';
+import { Pacer } from '../../../../src/client/consumer/pacer.ts';
 
 test.each([0.001, 0.5, 3, 30])(
   'records of %s ms wait for the event loop after a slice',

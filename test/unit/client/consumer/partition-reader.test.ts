@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import type { FetchConnection } from '../../../src/client/fetch-connection.ts';
-import { PartitionReader, ReaderTable } from '../../../src/client/partition-reader.ts';
+import type { FetchConnection } from '../../../../src/client/consumer/fetch-connection.ts';
+import { PartitionReader, ReaderTable } from '../../../../src/client/consumer/partition-reader.ts';
 
 const reader = (endOffset = Number.POSITIVE_INFINITY) =>
   new PartitionReader({ topic: 'orders', partition: 2 }, 'id', { position: 10, endOffset });

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { PrefetchBudget } from '../../../src/client/prefetch-budget.ts';
+import { PrefetchBudget } from '../../../../src/client/consumer/prefetch-budget.ts';
 
 test('members share alike, and are told when bytes are free', () => {
   const budget = new PrefetchBudget(1000);

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { type Puller, PullIterator } from '../../../src/client/pull-iterator.ts';
+import { type Puller, PullIterator } from '../../../../src/client/consumer/pull-iterator.ts';
 
 /** Gives what is in `items`; a wait lets `more` add to them, and ends when it does not. */
 function setUp(items: (number | Promise<number | undefined> | Error)[], more: number[][] = []) {

@@ -1,8 +1,11 @@
 import { expect, test } from 'vitest';
-import { PartitionReader } from '../../../src/client/partition-reader.ts';
-import { type ConsumerRecord, RecordDecoder } from '../../../src/client/record-decoder.ts';
-import { BatchBuilder } from '../../../src/records/batch-builder.ts';
-import { BatchView } from '../../../src/records/batch-view.ts';
+import { PartitionReader } from '../../../../src/client/consumer/partition-reader.ts';
+import {
+  type ConsumerRecord,
+  RecordDecoder,
+} from '../../../../src/client/consumer/record-decoder.ts';
+import { BatchBuilder } from '../../../../src/records/batch-builder.ts';
+import { BatchView } from '../../../../src/records/batch-view.ts';
 
 const utf8 = (text: string) => new TextEncoder().encode(text);
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { GroupCommits } from '../../../src/client/group-commits.ts';
+import { GroupCommits } from '../../../../src/client/group/group-commits.ts';
 
 function committing() {
   const held = { topic: 't', partition: 0, isStarted: true, end: 1 };

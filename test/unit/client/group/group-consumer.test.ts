@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { startBroker } from '../../../src/testing/main.ts';
+import { startBroker } from '../../../../src/testing/main.ts';
 
 const PARTITIONS = 4;
 

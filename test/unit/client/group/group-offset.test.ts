@@ -1,6 +1,10 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { fromStored, MAX_METADATA_BYTES, toStored } from '../../../src/client/group-offset.ts';
+import {
+  fromStored,
+  MAX_METADATA_BYTES,
+  toStored,
+} from '../../../../src/client/group/group-offset.ts';
 
 test('the gaps of a hot key among 1,000 handlers fit into a commit', () => {
   const steps = fc.sample(fc.noBias(fc.integer({ min: 1, max: 2 })), { seed: 1, numRuns: 8_000 });

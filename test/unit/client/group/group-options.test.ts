@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { groupSettings } from '../../../src/client/group-options.ts';
+import { groupSettings } from '../../../../src/client/group/group-options.ts';
 
 const defaults = { requestTimeoutMs: 7 };
 const settingsOf = (more) => groupSettings({ group: 'g', topics: ['t'], ...more }, defaults);

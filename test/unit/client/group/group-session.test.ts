@@ -1,10 +1,10 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { GroupSession } from '../../../src/client/group-session.ts';
-import { nodeEnv } from '../../../src/env/node-env.ts';
-import { Errors } from '../../../src/model/errors.ts';
-import { rpcStatusOfRow } from '../../../src/rpc/error-message.ts';
-import { groupMethods } from '../../../src/rpc/group-service.ts';
-import { silentLogger } from '../../../src/telemetry/logger.ts';
+import { GroupSession } from '../../../../src/client/group/group-session.ts';
+import { nodeEnv } from '../../../../src/env/node-env.ts';
+import { Errors } from '../../../../src/model/errors.ts';
+import { groupMethods } from '../../../../src/rpc/api/group-service.ts';
+import { rpcStatusOfRow } from '../../../../src/rpc/error-message.ts';
+import { silentLogger } from '../../../../src/telemetry/logger.ts';
 
 /** A coordinator whose answers the test gives. */
 class Coordinator {

@@ -1,6 +1,6 @@
-import { delay } from '../../../src/env/abortable.ts';
-import { anotherClient, brokerWorld, type ClusterOptions } from '../../support/client-world.ts';
-import { type LogLine, recordingLogger } from '../../support/recording-logger.ts';
+import { delay } from '../../../../src/env/abortable.ts';
+import { anotherClient, brokerWorld, type ClusterOptions } from '../../../support/client-world.ts';
+import { type LogLine, recordingLogger } from '../../../support/recording-logger.ts';
 
 export const numbers = (from: number, to: number): number[] =>
   Array.from({ length: to - from }, (_, at) => from + at);

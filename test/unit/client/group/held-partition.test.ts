@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { fromStored, toStored } from '../../../src/client/group-offset.ts';
-import { HeldPartition } from '../../../src/client/held-partition.ts';
+import { fromStored, toStored } from '../../../../src/client/group/group-offset.ts';
+import { HeldPartition } from '../../../../src/client/group/held-partition.ts';
 
 function heldAt(committedOffset, { isManual = false, committedMetadata = '' } = {}) {
   const assigned = { topic: 't', topicId: 'i', partition: 0, committedOffset, committedMetadata };

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { MemberState } from '../../../src/client/member-state.ts';
+import { MemberState } from '../../../../src/client/group/member-state.ts';
 
 const assignment = (...indexes) =>
   indexes.map((partition) => ({

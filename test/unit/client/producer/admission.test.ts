@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { anotherClient, clientWorld } from '../../support/client-world.ts';
-import { numbers } from '../../support/numbered-values.ts';
+import { anotherClient, clientWorld } from '../../../support/client-world.ts';
+import { numbers } from '../../../support/numbered-values.ts';
 
 const big = new Uint8Array(900);
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { BatchMemory } from '../../../src/client/batch-memory.ts';
+import { BatchMemory } from '../../../../src/client/producer/batch-memory.ts';
 
 test('what was given back is taken again, the last first', () => {
   const memory = new BatchMemory(1 << 20);

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { StickyPartitioner } from '../../../src/client/partitioner.ts';
-import { SimulatedRandom } from '../../simulation/env/simulated-random.ts';
+import { StickyPartitioner } from '../../../../src/client/producer/partitioner.ts';
+import { SimulatedRandom } from '../../../simulation/env/simulated-random.ts';
 
 const everyone = () => true;
 

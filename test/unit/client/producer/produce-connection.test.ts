@@ -1,17 +1,20 @@
 import { expect, test } from 'vitest';
-import { BatchMemory } from '../../../src/client/batch-memory.ts';
-import { PartitionQueue } from '../../../src/client/partition-queue.ts';
-import { ProduceConnection, type ProduceEntry } from '../../../src/client/produce-connection.ts';
-import { ProducerBatch } from '../../../src/client/producer-batch.ts';
-import { produceRequestCodec, produceResponseCodec } from '../../../src/rpc/log-codecs.ts';
-import type { ProducedPartition, ProduceRequest } from '../../../src/rpc/log-messages.ts';
+import { BatchMemory } from '../../../../src/client/producer/batch-memory.ts';
+import { PartitionQueue } from '../../../../src/client/producer/partition-queue.ts';
+import {
+  ProduceConnection,
+  type ProduceEntry,
+} from '../../../../src/client/producer/produce-connection.ts';
+import { ProducerBatch } from '../../../../src/client/producer/producer-batch.ts';
+import { produceRequestCodec, produceResponseCodec } from '../../../../src/rpc/api/log-codecs.ts';
+import type { ProducedPartition, ProduceRequest } from '../../../../src/rpc/api/log-messages.ts';
 import {
   type Channel,
   RpcCode,
   type RpcStatus,
   type StreamEvents,
-} from '../../../src/rpc/transport.ts';
-import { simulatedEnv } from '../../simulation/env/simulated-env.ts';
+} from '../../../../src/rpc/transport.ts';
+import { simulatedEnv } from '../../../simulation/env/simulated-env.ts';
 
 const queueSettings = { isIdempotent: false, lingerMs: 0, deliveryTimeoutMs: 1000, maxInFlight: 5 };
 

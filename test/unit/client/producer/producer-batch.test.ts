@@ -1,11 +1,15 @@
 import { expect, test } from 'vitest';
-import { BatchMemory } from '../../../src/client/batch-memory.ts';
-import { VarveError } from '../../../src/client/errors.ts';
-import { nextEpoch, ProducerBatch, sequenceAfter } from '../../../src/client/producer-batch.ts';
-import { Compression } from '../../../src/codec/compression.ts';
-import { producerId } from '../../../src/model/ids.ts';
-import { BatchView } from '../../../src/records/batch-view.ts';
-import { RecordCursor } from '../../../src/records/record-cursor.ts';
+import { VarveError } from '../../../../src/client/errors.ts';
+import { BatchMemory } from '../../../../src/client/producer/batch-memory.ts';
+import {
+  nextEpoch,
+  ProducerBatch,
+  sequenceAfter,
+} from '../../../../src/client/producer/producer-batch.ts';
+import { Compression } from '../../../../src/codec/compression.ts';
+import { producerId } from '../../../../src/model/ids.ts';
+import { BatchView } from '../../../../src/records/batch-view.ts';
+import { RecordCursor } from '../../../../src/records/record-cursor.ts';
 
 const place = { topic: 'orders', partition: 3, createdMs: 0, serial: 1 };
 

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { BrokerChannels } from '../../../src/client/broker-channels.ts';
-import { ProducerIds } from '../../../src/client/producer-ids.ts';
-import { ApiError, Errors } from '../../../src/model/errors.ts';
-import { brokerWorld } from '../../support/client-world.ts';
+import { BrokerChannels } from '../../../../src/client/cluster/broker-channels.ts';
+import { ProducerIds } from '../../../../src/client/producer/producer-ids.ts';
+import { ApiError, Errors } from '../../../../src/model/errors.ts';
+import { brokerWorld } from '../../../support/client-world.ts';
 
 async function setUp() {
   const world = await brokerWorld();

@@ -1,5 +1,8 @@
 import { expect, test } from 'vitest';
-import { type ProducerOptions, producerSettings } from '../../../src/client/producer-options.ts';
+import {
+  type ProducerOptions,
+  producerSettings,
+} from '../../../../src/client/producer/producer-options.ts';
 
 const limits = { requestTimeoutMs: 30_000, maxBatchBytes: 16 * 1024 * 1024 };
 const settings = (options: ProducerOptions) => producerSettings(options, limits);

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
-import { VarveError } from '../../../src/client/errors.ts';
-import { partitionForKey } from '../../../src/codec/murmur2.ts';
-import { Errors } from '../../../src/model/errors.ts';
-import { clientWorld } from '../../support/client-world.ts';
-import { batchesOf, numbers } from '../../support/numbered-values.ts';
+import { VarveError } from '../../../../src/client/errors.ts';
+import { partitionForKey } from '../../../../src/codec/murmur2.ts';
+import { Errors } from '../../../../src/model/errors.ts';
+import { clientWorld } from '../../../support/client-world.ts';
+import { batchesOf, numbers } from '../../../support/numbered-values.ts';
 
 test('a record is stored and its promise tells where', async () => {
   const { cluster, client, run } = await clientWorld();

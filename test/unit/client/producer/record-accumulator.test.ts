@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { RecordAccumulator } from '../../../src/client/record-accumulator.ts';
-import { SimulatedRandom } from '../../simulation/env/simulated-random.ts';
+import { RecordAccumulator } from '../../../../src/client/producer/record-accumulator.ts';
+import { SimulatedRandom } from '../../../simulation/env/simulated-random.ts';
 
 const settings = {
   isIdempotent: false,

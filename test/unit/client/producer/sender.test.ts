@@ -1,15 +1,15 @@
 import { expect, test } from 'vitest';
-import type { ProducerOptions } from '../../../src/client/producer-options.ts';
-import { Errors } from '../../../src/model/errors.ts';
-import { SimulatedRandom } from '../../simulation/env/simulated-random.ts';
+import type { ProducerOptions } from '../../../../src/client/producer/producer-options.ts';
+import { Errors } from '../../../../src/model/errors.ts';
+import { SimulatedRandom } from '../../../simulation/env/simulated-random.ts';
 import {
   anotherClient,
   brokerWorld,
   type ClientWorld,
   clientWorld,
-} from '../../support/client-world.ts';
-import type { ProduceAction } from '../../support/faulty-transport.ts';
-import { batchesOf, numbers } from '../../support/numbered-values.ts';
+} from '../../../support/client-world.ts';
+import type { ProduceAction } from '../../../support/faulty-transport.ts';
+import { batchesOf, numbers } from '../../../support/numbered-values.ts';
 
 /** Small batches, so that many are in flight. */
 const small: ProducerOptions = { batchBytes: 1024, lingerMs: 1 };

@@ -6,10 +6,10 @@ import {
   fileCheckpoints,
   fileStore,
   levelCheckpoints,
-} from '../../../src/client/checkpoint-stores.ts';
-import { memoryEnv } from '../../../src/env/memory-env.ts';
-import { windowsFiles } from '../../../src/env/windows-files.ts';
-import { WindowsDisk } from '../../support/windows-disk.ts';
+} from '../../../../src/client/replay/checkpoint-stores.ts';
+import { memoryEnv } from '../../../../src/env/memory-env.ts';
+import { windowsFiles } from '../../../../src/env/windows-files.ts';
+import { WindowsDisk } from '../../../support/windows-disk.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'varve-checkpoints-'));
 afterAll(() => rmSync(folder, { recursive: true }));

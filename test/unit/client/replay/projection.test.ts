@@ -2,9 +2,12 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { fileCheckpoints, levelCheckpoints } from '../../../src/client/checkpoint-stores.ts';
-import { startBroker } from '../../../src/testing/main.ts';
-import { groupWorld } from './group-world.ts';
+import {
+  fileCheckpoints,
+  levelCheckpoints,
+} from '../../../../src/client/replay/checkpoint-stores.ts';
+import { startBroker } from '../../../../src/testing/main.ts';
+import { groupWorld } from '../group/group-world.ts';
 
 let broker;
 let client;

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { startBroker } from '../../../src/testing/main.ts';
-import { groupWorld } from './group-world.ts';
+import { startBroker } from '../../../../src/testing/main.ts';
+import { groupWorld } from '../group/group-world.ts';
 
 let broker;
 let client;

@@ -1,7 +1,7 @@
 import assert from 'node:assert';
 import fc from 'fast-check';
 import { expect, test, vi } from 'vitest';
-import { revive, StateWriter } from '../../../src/client/state-text.ts';
+import { revive, StateWriter } from '../../../../src/client/replay/state-text.ts';
 
 function reloaded(state) {
   const writer = new StateWriter();

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { nodeId } from '../../../src/model/ids.ts';
-import { ControllerCluster } from '../../support/controller-cluster.ts';
+import { nodeId } from '../../../../src/model/ids.ts';
+import { ControllerCluster } from '../../../support/controller-cluster.ts';
 
 test('any node can be asked about the quorum, and to change it', async () => {
   const cluster = await ControllerCluster.started();

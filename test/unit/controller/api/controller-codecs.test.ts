@@ -1,18 +1,18 @@
 import { expect, test } from 'vitest';
-import { CorruptError } from '../../../src/codec/reader.ts';
-import type { ConfigChanges } from '../../../src/controller/config-changes.ts';
-import { controllerMethods as methods } from '../../../src/controller/controller-service.ts';
-import type { NewTopic } from '../../../src/controller/create-topics.ts';
-import { refuse } from '../../../src/controller/refusal.ts';
+import { CorruptError } from '../../../../src/codec/reader.ts';
+import { controllerMethods as methods } from '../../../../src/controller/api/controller-service.ts';
+import type { ConfigChanges } from '../../../../src/controller/settings/config-changes.ts';
+import type { NewTopic } from '../../../../src/controller/topics/create-topics.ts';
 import {
   brokerEpoch,
   leaderEpoch,
   NO_BROKER_EPOCH,
   nodeId,
   topicId,
-} from '../../../src/model/ids.ts';
-import type { MessageCodec } from '../../../src/rpc/method.ts';
-import { registrationOf } from '../../support/broker-registration.ts';
+} from '../../../../src/model/ids.ts';
+import { refuse } from '../../../../src/model/refusal.ts';
+import type { MessageCodec } from '../../../../src/rpc/method.ts';
+import { registrationOf } from '../../../support/broker-registration.ts';
 
 const id = topicId('AAAAAAAAAAAAAAAAAAAAAA');
 const error = refuse('INVALID_CONFIG', 'x is not y');

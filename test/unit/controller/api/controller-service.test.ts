@@ -1,13 +1,16 @@
 import { readFileSync } from 'node:fs';
 import protobuf from 'protobufjs';
 import { expect, test } from 'vitest';
-import { CorruptError } from '../../../src/codec/reader.ts';
-import { controllerMethods, serveController } from '../../../src/controller/controller-service.ts';
-import { emptyImage } from '../../../src/metadata/image.ts';
-import { ApiError } from '../../../src/model/errors.ts';
-import { HandlerTable } from '../../../src/rpc/method.ts';
-import { loadProto } from '../../../src/rpc/proto-codec.ts';
-import { SimulatedRandom } from '../../simulation/env/simulated-random.ts';
+import { CorruptError } from '../../../../src/codec/reader.ts';
+import {
+  controllerMethods,
+  serveController,
+} from '../../../../src/controller/api/controller-service.ts';
+import { emptyImage } from '../../../../src/metadata/image.ts';
+import { ApiError } from '../../../../src/model/errors.ts';
+import { HandlerTable } from '../../../../src/rpc/method.ts';
+import { loadProto } from '../../../../src/rpc/protobuf/proto-codec.ts';
+import { SimulatedRandom } from '../../../simulation/env/simulated-random.ts';
 
 const root = loadProto('varve/internal/v1/controller.proto');
 const namespace = root.lookup('varve.internal.v1') as protobuf.Namespace;
@@ -29,7 +32,7 @@ test('the methods are those of the proto', () => {
 
 test('the interfaces have the fields of the proto, with their types', () => {
   const source = readFileSync(
-    new URL('../../../src/controller/controller-messages.ts', import.meta.url),
+    new URL('../../../../src/controller/api/controller-messages.ts', import.meta.url),
     'utf8',
   );
   const names: Readonly<Record<string, string>> = {

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { failure } from '../../support/api-failure.ts';
-import { type ControllerNode, withBroker } from '../../support/controller-cluster.ts';
-import { newTopic, told } from './started-controller.ts';
+import { failure } from '../../../support/api-failure.ts';
+import { type ControllerNode, withBroker } from '../../../support/controller-cluster.ts';
+import { newTopic, told } from '../started-controller.ts';
 
 const topicsOf = ({ controller }: ControllerNode): string[] =>
   [...controller.image.topics.values()].map(({ name }) => name).toSorted();

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { failure } from '../../support/api-failure.ts';
-import { registrationOf } from '../../support/broker-registration.ts';
-import { withBroker } from '../../support/controller-cluster.ts';
-import { newTopic, told } from './started-controller.ts';
+import { failure } from '../../../support/api-failure.ts';
+import { registrationOf } from '../../../support/broker-registration.ts';
+import { withBroker } from '../../../support/controller-cluster.ts';
+import { newTopic, told } from '../started-controller.ts';
 
 test('a request finds the next leader when the one before is dead', async () => {
   const { cluster, other, leader } = await withBroker();

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { BrokerSessions } from '../../../src/controller/broker-sessions.ts';
-import { nodeId } from '../../../src/model/ids.ts';
-import { ClusterMetadata } from '../../support/cluster-metadata.ts';
+import { BrokerSessions } from '../../../../src/controller/brokers/broker-sessions.ts';
+import { nodeId } from '../../../../src/model/ids.ts';
+import { ClusterMetadata } from '../../../support/cluster-metadata.ts';
 
 const ONE = nodeId(1);
 const TWO = nodeId(2);

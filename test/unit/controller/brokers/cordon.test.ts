@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { openClient } from '../../../src/client/client.ts';
-import { hostOf, ServerCluster } from '../../support/server-cluster.ts';
+import { openClient } from '../../../../src/client/client.ts';
+import { hostOf, ServerCluster } from '../../../support/server-cluster.ts';
 
 const CORDON = 'cordoned.log.dirs';
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { fenceStep } from '../../../src/controller/fence-brokers.ts';
-import { ClusterMetadata } from '../../support/cluster-metadata.ts';
+import { fenceStep } from '../../../../src/controller/brokers/fence-brokers.ts';
+import { ClusterMetadata } from '../../../support/cluster-metadata.ts';
 
 function threeBrokers(): ClusterMetadata {
   const cluster = ClusterMetadata.formed();

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { FlapDamping } from '../../../src/controller/flap-damping.ts';
-import { ClusterMetadata } from '../../support/cluster-metadata.ts';
+import { FlapDamping } from '../../../../src/controller/brokers/flap-damping.ts';
+import { ClusterMetadata } from '../../../support/cluster-metadata.ts';
 
 test('a broker waits twice as long after each fence, until it restarts or has been quiet', () => {
   const cluster = ClusterMetadata.formed();

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { Errors } from '../../../src/model/errors.ts';
-import { brokerEpoch } from '../../../src/model/ids.ts';
-import { ClusterMetadata } from '../../support/cluster-metadata.ts';
+import { Errors } from '../../../../src/model/errors.ts';
+import { brokerEpoch } from '../../../../src/model/ids.ts';
+import { ClusterMetadata } from '../../../support/cluster-metadata.ts';
 
 test('a broker comes into service when it knows of its registration', () => {
   const cluster = ClusterMetadata.formed();

@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
-import { registerBroker } from '../../../src/controller/register-broker.ts';
-import { topicByName } from '../../../src/metadata/image.ts';
-import { Errors } from '../../../src/model/errors.ts';
-import { type BrokerEpoch, NO_BROKER_EPOCH, nodeId } from '../../../src/model/ids.ts';
-import { lostDisk } from '../../../src/quorum/lost-disk.ts';
-import { registrationOf } from '../../support/broker-registration.ts';
-import { ClusterMetadata } from '../../support/cluster-metadata.ts';
-import { newTopic, partitionsOf, register, started } from './started-controller.ts';
+import { registerBroker } from '../../../../src/controller/brokers/register-broker.ts';
+import { topicByName } from '../../../../src/metadata/image.ts';
+import { Errors } from '../../../../src/model/errors.ts';
+import { type BrokerEpoch, NO_BROKER_EPOCH, nodeId } from '../../../../src/model/ids.ts';
+import { lostDisk } from '../../../../src/quorum/lost-disk.ts';
+import { registrationOf } from '../../../support/broker-registration.ts';
+import { ClusterMetadata } from '../../../support/cluster-metadata.ts';
+import { newTopic, partitionsOf, register, started } from '../started-controller.ts';
 
 test('a broker that starts anew gets a higher epoch, and leads nothing under an old one', async () => {
   const { controller } = await started(2);

@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from 'vitest';
-import { replaceBroker } from '../../../src/controller/replace-broker.ts';
-import { nodeId } from '../../../src/model/ids.ts';
-import { ClusterMetadata } from '../../support/cluster-metadata.ts';
+import { replaceBroker } from '../../../../src/controller/brokers/replace-broker.ts';
+import { nodeId } from '../../../../src/model/ids.ts';
+import { ClusterMetadata } from '../../../support/cluster-metadata.ts';
 
 let cluster;
 beforeEach(() => {

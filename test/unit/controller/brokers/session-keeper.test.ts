@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { SessionKeeper } from '../../../src/controller/session-keeper.ts';
-import { emptyImage, type MetadataImage } from '../../../src/metadata/image.ts';
-import { type NodeId, nodeId } from '../../../src/model/ids.ts';
-import { simulatedEnv } from '../../simulation/env/simulated-env.ts';
+import { SessionKeeper } from '../../../../src/controller/brokers/session-keeper.ts';
+import { emptyImage, type MetadataImage } from '../../../../src/metadata/image.ts';
+import { type NodeId, nodeId } from '../../../../src/model/ids.ts';
+import { simulatedEnv } from '../../../simulation/env/simulated-env.ts';
 
 const TIMEOUT_MS = 9_000;
 

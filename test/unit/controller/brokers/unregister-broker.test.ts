@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { unregisterBroker } from '../../../src/controller/unregister-broker.ts';
-import { nodeId } from '../../../src/model/ids.ts';
-import { ClusterMetadata } from '../../support/cluster-metadata.ts';
+import { unregisterBroker } from '../../../../src/controller/brokers/unregister-broker.ts';
+import { nodeId } from '../../../../src/model/ids.ts';
+import { ClusterMetadata } from '../../../support/cluster-metadata.ts';
 
 test('only a broker that is fenced and holds nothing is forgotten', () => {
   const cluster = ClusterMetadata.formed();

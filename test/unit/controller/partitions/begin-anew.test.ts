@@ -1,10 +1,10 @@
 import { beforeEach, expect, test } from 'vitest';
-import { beginAnew } from '../../../src/controller/begin-anew.ts';
-import { ChangePlan } from '../../../src/controller/change-plan.ts';
-import { replaceBroker } from '../../../src/controller/replace-broker.ts';
-import { METADATA_VERSION } from '../../../src/metadata/features.ts';
-import { nodeId } from '../../../src/model/ids.ts';
-import { ClusterMetadata } from '../../support/cluster-metadata.ts';
+import { replaceBroker } from '../../../../src/controller/brokers/replace-broker.ts';
+import { ChangePlan } from '../../../../src/controller/change-plan.ts';
+import { beginAnew } from '../../../../src/controller/partitions/begin-anew.ts';
+import { METADATA_VERSION } from '../../../../src/metadata/features.ts';
+import { nodeId } from '../../../../src/model/ids.ts';
+import { ClusterMetadata } from '../../../support/cluster-metadata.ts';
 
 let cluster;
 beforeEach(() => {

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { changeIsr } from '../../../src/controller/change-isr.ts';
-import { Errors } from '../../../src/model/errors.ts';
-import { brokerEpoch, NO_BROKER_EPOCH, nodeId } from '../../../src/model/ids.ts';
-import { ClusterMetadata } from '../../support/cluster-metadata.ts';
+import { changeIsr } from '../../../../src/controller/partitions/change-isr.ts';
+import { Errors } from '../../../../src/model/errors.ts';
+import { brokerEpoch, NO_BROKER_EPOCH, nodeId } from '../../../../src/model/ids.ts';
+import { ClusterMetadata } from '../../../support/cluster-metadata.ts';
 
 /** Brokers 1 to 3 with one partition that 1 leads; `ask` asks for its followers in sync. */
 function leading() {

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { ChangePlan } from '../../../src/controller/change-plan.ts';
-import { electLeaders } from '../../../src/controller/elect-leaders.ts';
-import { reassignPartitions } from '../../../src/controller/reassign-partitions.ts';
-import { ClusterMetadata } from '../../support/cluster-metadata.ts';
+import { ChangePlan } from '../../../../src/controller/change-plan.ts';
+import { electLeaders } from '../../../../src/controller/partitions/elect-leaders.ts';
+import { reassignPartitions } from '../../../../src/controller/partitions/reassign-partitions.ts';
+import { ClusterMetadata } from '../../../support/cluster-metadata.ts';
 
 function cluster(...partitions) {
   const made = ClusterMetadata.formed();

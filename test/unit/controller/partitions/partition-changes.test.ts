@@ -3,9 +3,9 @@ import {
   hasReplicas,
   resignLeaderships,
   takeLeaderships,
-} from '../../../src/controller/partition-changes.ts';
-import { nodeId } from '../../../src/model/ids.ts';
-import { ClusterMetadata } from '../../support/cluster-metadata.ts';
+} from '../../../../src/controller/partitions/partition-changes.ts';
+import { nodeId } from '../../../../src/model/ids.ts';
+import { ClusterMetadata } from '../../../support/cluster-metadata.ts';
 
 /** Brokers 1 to 4, of which 3 is fenced. */
 function cluster(...partitions) {

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
-import { changeIsr } from '../../../src/controller/change-isr.ts';
-import { ChangePlan } from '../../../src/controller/change-plan.ts';
-import { reassignPartitions } from '../../../src/controller/reassign-partitions.ts';
-import { METADATA_VERSION } from '../../../src/metadata/features.ts';
-import { nodeId } from '../../../src/model/ids.ts';
-import { ClusterMetadata } from '../../support/cluster-metadata.ts';
+import { ChangePlan } from '../../../../src/controller/change-plan.ts';
+import { changeIsr } from '../../../../src/controller/partitions/change-isr.ts';
+import { reassignPartitions } from '../../../../src/controller/partitions/reassign-partitions.ts';
+import { METADATA_VERSION } from '../../../../src/metadata/features.ts';
+import { nodeId } from '../../../../src/model/ids.ts';
+import { ClusterMetadata } from '../../../support/cluster-metadata.ts';
 
 /** Brokers 1 to 5, of which 5 is down, and a topic `t` with these replicas. */
 function cluster(...partitions) {

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { alterBrokerConfigs } from '../../../src/controller/alter-broker-configs.ts';
-import { ChangePlan } from '../../../src/controller/change-plan.ts';
-import { emptyImage } from '../../../src/metadata/image.ts';
-import { anotherClient, clientWorld } from '../../support/client-world.ts';
+import { ChangePlan } from '../../../../src/controller/change-plan.ts';
+import { alterBrokerConfigs } from '../../../../src/controller/settings/alter-broker-configs.ts';
+import { emptyImage } from '../../../../src/metadata/image.ts';
+import { anotherClient, clientWorld } from '../../../support/client-world.ts';
 
 const RATE = 'leader.replication.throttled.rate';
 

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
-import { alterGroupConfigs } from '../../../src/controller/alter-group-configs.ts';
-import { ChangePlan } from '../../../src/controller/change-plan.ts';
-import { METADATA_VERSION } from '../../../src/metadata/features.ts';
-import { ClusterMetadata } from '../../support/cluster-metadata.ts';
-import { ConnectionWorld } from '../kafka/connection-world.ts';
-import { told } from './started-controller.ts';
+import { ChangePlan } from '../../../../src/controller/change-plan.ts';
+import { alterGroupConfigs } from '../../../../src/controller/settings/alter-group-configs.ts';
+import { METADATA_VERSION } from '../../../../src/metadata/features.ts';
+import { ClusterMetadata } from '../../../support/cluster-metadata.ts';
+import { ConnectionWorld } from '../../kafka/connection-world.ts';
+import { told } from '../started-controller.ts';
 
 const SESSION = 'consumer.session.timeout.ms';
 const HEARTBEAT = 'consumer.heartbeat.interval.ms';

@@ -1,19 +1,19 @@
 import { expect, test } from 'vitest';
-import { setting } from '../../../src/config/setting.ts';
-import { ChangePlan } from '../../../src/controller/change-plan.ts';
-import { alterTopicConfigs } from '../../../src/controller/change-topics.ts';
+import { setting } from '../../../../src/config/setting.ts';
+import { ChangePlan } from '../../../../src/controller/change-plan.ts';
 import {
   type ConfigOperation,
   type ConfigText,
   initialConfigs,
   wantedConfigs,
-} from '../../../src/controller/config-changes.ts';
-import type { Refusal } from '../../../src/controller/refusal.ts';
-import { TopicConfigRules } from '../../../src/controller/topic-configs.ts';
-import { METADATA_VERSION } from '../../../src/metadata/features.ts';
-import { topicByName } from '../../../src/metadata/image.ts';
-import { ClusterMetadata } from '../../support/cluster-metadata.ts';
-import { newTopic, started, told } from './started-controller.ts';
+} from '../../../../src/controller/settings/config-changes.ts';
+import { alterTopicConfigs } from '../../../../src/controller/topics/change-topics.ts';
+import { TopicConfigRules } from '../../../../src/controller/topics/topic-configs.ts';
+import { METADATA_VERSION } from '../../../../src/metadata/features.ts';
+import { topicByName } from '../../../../src/metadata/image.ts';
+import type { Refusal } from '../../../../src/model/refusal.ts';
+import { ClusterMetadata } from '../../../support/cluster-metadata.ts';
+import { newTopic, started, told } from '../started-controller.ts';
 
 const rules = new TopicConfigRules({
   retentionMs: setting.ms({ key: 'retention.ms', default: 1000, min: -1, doc: '' }),

@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest';
-import { ChangePlan } from '../../../src/controller/change-plan.ts';
+import { ChangePlan } from '../../../../src/controller/change-plan.ts';
 import {
   type FeatureUpdate,
   updateFeatures,
   upgradeCluster,
-} from '../../../src/controller/feature-levels.ts';
-import { Errors } from '../../../src/model/errors.ts';
-import { ClusterMetadata } from '../../support/cluster-metadata.ts';
-import { told } from './started-controller.ts';
+} from '../../../../src/controller/settings/feature-levels.ts';
+import { Errors } from '../../../../src/model/errors.ts';
+import { ClusterMetadata } from '../../../support/cluster-metadata.ts';
+import { told } from '../started-controller.ts';
 
 const NAME = 'metadata.version';
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { checkOlderNodes } from '../../../src/controller/released-settings.ts';
-import { METADATA_VERSION } from '../../../src/metadata/features.ts';
-import { ClusterMetadata } from '../../support/cluster-metadata.ts';
+import { checkOlderNodes } from '../../../../src/controller/settings/released-settings.ts';
+import { METADATA_VERSION } from '../../../../src/metadata/features.ts';
+import { ClusterMetadata } from '../../../support/cluster-metadata.ts';
 
 const { image } = ClusterMetadata.formed();
 const before = { ...image, features: image.features.set(METADATA_VERSION, 4) };

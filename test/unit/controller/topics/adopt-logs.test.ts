@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { topicByName } from '../../../src/metadata/image.ts';
-import { leaderEpoch, NO_PRODUCER_ID, producerId } from '../../../src/model/ids.ts';
-import { newTopic, partitionsOf, register, started } from './started-controller.ts';
+import { topicByName } from '../../../../src/metadata/image.ts';
+import { leaderEpoch, NO_PRODUCER_ID, producerId } from '../../../../src/model/ids.ts';
+import { newTopic, partitionsOf, register, started } from '../started-controller.ts';
 
 test('metadata catch up with the epochs of logs, and never fall behind their own', async () => {
   const { controller } = await started();

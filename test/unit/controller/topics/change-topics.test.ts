@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { topicByName } from '../../../src/metadata/image.ts';
-import { Errors } from '../../../src/model/errors.ts';
-import { newTopic, partitionsOf, started, told } from './started-controller.ts';
+import { topicByName } from '../../../../src/metadata/image.ts';
+import { Errors } from '../../../../src/model/errors.ts';
+import { newTopic, partitionsOf, started, told } from '../started-controller.ts';
 
 test('a deleted topic is gone, its id is remembered, and its name is free', async () => {
   const { controller } = await started();

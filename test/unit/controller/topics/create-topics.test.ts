@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { topicByName } from '../../../src/metadata/image.ts';
-import { newTopic, started, told } from './started-controller.ts';
+import { topicByName } from '../../../../src/metadata/image.ts';
+import { newTopic, started, told } from '../started-controller.ts';
 
 test('a new topic has what was asked for', async () => {
   const { controller } = await started(3);

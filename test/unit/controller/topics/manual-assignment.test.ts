@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import type { ReplicaAssignment } from '../../../src/controller/manual-assignment.ts';
-import { newTopic, partitionsOf, started, told } from './started-controller.ts';
+import type { ReplicaAssignment } from '../../../../src/controller/topics/manual-assignment.ts';
+import { newTopic, partitionsOf, started, told } from '../started-controller.ts';
 
 /** Asks for a topic with these replicas, from partition 0 on or as numbered. */
 async function asking() {

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { placeReplicas } from '../../../src/controller/placement.ts';
-import { nodeId } from '../../../src/model/ids.ts';
+import { placeReplicas } from '../../../../src/controller/topics/placement.ts';
+import { nodeId } from '../../../../src/model/ids.ts';
 
 /** Brokers 1, 2, 3... in the racks of the text: `aab` or `---` for none. */
 const brokersIn = (racks: string) =>

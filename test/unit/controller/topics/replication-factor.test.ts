@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
-import { ChangePlan } from '../../../src/controller/change-plan.ts';
-import { createTopics } from '../../../src/controller/create-topics.ts';
-import { checkReplicationFactor } from '../../../src/controller/replication-factor.ts';
-import { METADATA_VERSION } from '../../../src/metadata/features.ts';
-import { topicByName } from '../../../src/metadata/image.ts';
-import { nodeId } from '../../../src/model/ids.ts';
-import { ClusterMetadata } from '../../support/cluster-metadata.ts';
-import { newTopic, register, started, told } from './started-controller.ts';
+import { ChangePlan } from '../../../../src/controller/change-plan.ts';
+import { createTopics } from '../../../../src/controller/topics/create-topics.ts';
+import { checkReplicationFactor } from '../../../../src/controller/topics/replication-factor.ts';
+import { METADATA_VERSION } from '../../../../src/metadata/features.ts';
+import { topicByName } from '../../../../src/metadata/image.ts';
+import { nodeId } from '../../../../src/model/ids.ts';
+import { ClusterMetadata } from '../../../support/cluster-metadata.ts';
+import { newTopic, register, started, told } from '../started-controller.ts';
 
 test('a topic has as many replicas as there are nodes, three by default', async () => {
   for (const [brokers, factor] of [

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { setting } from '../../../src/config/setting.ts';
-import { TopicConfigRules } from '../../../src/controller/topic-configs.ts';
+import { setting } from '../../../../src/config/setting.ts';
+import { TopicConfigRules } from '../../../../src/controller/topics/topic-configs.ts';
 
 const rules = new TopicConfigRules({
   retentionMs: setting.ms({ key: 'retention.ms', default: 1000, min: -1, doc: '' }),

@@ -1,14 +1,14 @@
 import { expect, test } from 'vitest';
-import { changeIsr } from '../../../src/controller/change-isr.ts';
-import { ChangePlan } from '../../../src/controller/change-plan.ts';
-import { alterTopicConfigs } from '../../../src/controller/change-topics.ts';
-import { reassignPartitions } from '../../../src/controller/reassign-partitions.ts';
-import { TopicConfigRules } from '../../../src/controller/topic-configs.ts';
-import { keepTopicDefaults } from '../../../src/controller/topic-defaults.ts';
-import { topicLogSettings } from '../../../src/log/topic-config.ts';
-import { METADATA_VERSION } from '../../../src/metadata/features.ts';
-import { nodeId } from '../../../src/model/ids.ts';
-import { ClusterMetadata } from '../../support/cluster-metadata.ts';
+import { ChangePlan } from '../../../../src/controller/change-plan.ts';
+import { changeIsr } from '../../../../src/controller/partitions/change-isr.ts';
+import { reassignPartitions } from '../../../../src/controller/partitions/reassign-partitions.ts';
+import { alterTopicConfigs } from '../../../../src/controller/topics/change-topics.ts';
+import { TopicConfigRules } from '../../../../src/controller/topics/topic-configs.ts';
+import { keepTopicDefaults } from '../../../../src/controller/topics/topic-defaults.ts';
+import { topicLogSettings } from '../../../../src/log/topic-config.ts';
+import { METADATA_VERSION } from '../../../../src/metadata/features.ts';
+import { nodeId } from '../../../../src/model/ids.ts';
+import { ClusterMetadata } from '../../../support/cluster-metadata.ts';
 
 const minimum = (value) => new Map([['min.insync.replicas', value]]);
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { drawTopicId } from '../../../src/controller/topic-ids.ts';
-import { emptyImage, replay } from '../../../src/metadata/image.ts';
-import { topicId } from '../../../src/model/ids.ts';
+import { drawTopicId } from '../../../../src/controller/topics/topic-ids.ts';
+import { emptyImage, replay } from '../../../../src/metadata/image.ts';
+import { topicId } from '../../../../src/model/ids.ts';
 
 /** Random bytes as a test wants them, first to last. */
 function drawing(...draws: Uint8Array[]) {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { checkTopicName } from '../../../src/controller/topic-name.ts';
-import { Errors } from '../../../src/model/errors.ts';
+import { checkTopicName } from '../../../../src/controller/topics/topic-name.ts';
+import { Errors } from '../../../../src/model/errors.ts';
 
 test('the names that Kafka allows are allowed', () => {
   for (const name of ['a', 'A.b_c-9', '...', '_', '-', '0', 'x'.repeat(249), '__proto__']) {

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { BatchCleaner } from '../../../src/log/batch-cleaner.ts';
-import { leaderEpoch, offset, producerId } from '../../../src/model/ids.ts';
-import { BatchView } from '../../../src/records/batch-view.ts';
-import { keyedBatch, makeBatch, recordsIn } from './log-world.ts';
+import { BatchCleaner } from '../../../../src/log/compaction/batch-cleaner.ts';
+import { leaderEpoch, offset, producerId } from '../../../../src/model/ids.ts';
+import { BatchView } from '../../../../src/records/batch-view.ts';
+import { keyedBatch, makeBatch, recordsIn } from '../log-world.ts';
 
 const DAY = 86_400_000;
 const NOW = 100 * DAY;

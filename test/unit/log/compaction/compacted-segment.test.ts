@@ -1,8 +1,8 @@
 import { beforeEach, expect, test } from 'vitest';
-import { CompactedSegment } from '../../../src/log/compacted-segment.ts';
-import { leaderEpoch, offset } from '../../../src/model/ids.ts';
-import { BatchView } from '../../../src/records/batch-view.ts';
-import { keyedBatch, LogWorld } from './log-world.ts';
+import { CompactedSegment } from '../../../../src/log/compaction/compacted-segment.ts';
+import { leaderEpoch, offset } from '../../../../src/model/ids.ts';
+import { BatchView } from '../../../../src/records/batch-view.ts';
+import { keyedBatch, LogWorld } from '../log-world.ts';
 
 let world: LogWorld;
 let segment: CompactedSegment;

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import { leaderEpoch } from '../../../src/model/ids.ts';
-import { BatchView } from '../../../src/records/batch-view.ts';
-import { keyedBatch, LogWorld, recordsIn } from './log-world.ts';
+import { leaderEpoch } from '../../../../src/model/ids.ts';
+import { BatchView } from '../../../../src/records/batch-view.ts';
+import { keyedBatch, LogWorld, recordsIn } from '../log-world.ts';
 
 let world: LogWorld;
 

@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from 'vitest';
-import { offset } from '../../../src/model/ids.ts';
-import { keyedBatch, LogWorld } from './log-world.ts';
+import { offset } from '../../../../src/model/ids.ts';
+import { keyedBatch, LogWorld } from '../log-world.ts';
 
 let world: LogWorld;
 

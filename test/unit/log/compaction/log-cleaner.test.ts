@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
-import { CorruptError } from '../../../src/codec/reader.ts';
-import { LogCleaner } from '../../../src/log/log-cleaner.ts';
-import { offset } from '../../../src/model/ids.ts';
-import { noMetrics } from '../../../src/telemetry/no-metrics.ts';
-import { simulatedEnv } from '../../simulation/env/simulated-env.ts';
+import { CorruptError } from '../../../../src/codec/reader.ts';
+import { LogCleaner } from '../../../../src/log/compaction/log-cleaner.ts';
+import { offset } from '../../../../src/model/ids.ts';
+import { noMetrics } from '../../../../src/telemetry/no-metrics.ts';
+import { simulatedEnv } from '../../../simulation/env/simulated-env.ts';
 
 /** Logs that only have a dirty ratio, which a pass takes to 0. */
 function world(ratios: Record<string, number>, settings: object = {}) {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { OffsetMap } from '../../../src/log/offset-map.ts';
-import { offset } from '../../../src/model/ids.ts';
+import { OffsetMap } from '../../../../src/log/compaction/offset-map.ts';
+import { offset } from '../../../../src/model/ids.ts';
 
 const key = (text: string): Uint8Array => Buffer.from(text);
 

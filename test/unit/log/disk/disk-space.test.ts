@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from 'vitest';
-import { DiskSpace } from '../../../src/log/disk-space.ts';
+import { DiskSpace } from '../../../../src/log/disk/disk-space.ts';
 
 const GIB = 1024 ** 3;
 

@@ -1,13 +1,13 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { memoryEnv } from '../../../src/env/memory-env.ts';
-import type { Env } from '../../../src/env/ports.ts';
+import { memoryEnv } from '../../../../src/env/memory-env.ts';
+import type { Env } from '../../../../src/env/ports.ts';
 import {
   type IdentityClaim,
   IdentityError,
   nameCluster,
   openIdentity,
-} from '../../../src/log/identity.ts';
-import { nodeId } from '../../../src/model/ids.ts';
+} from '../../../../src/log/disk/identity.ts';
+import { nodeId } from '../../../../src/model/ids.ts';
 
 let env: Env;
 const mine: IdentityClaim = { clusterId: null, nodeId: nodeId(1) };

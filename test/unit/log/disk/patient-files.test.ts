@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { countOpen } from './count-open.ts';
-import { epoch0, FOLDER, LogWorld, makeBatch, orders, ROOT } from './log-world.ts';
+import { countOpen } from '../count-open.ts';
+import { epoch0, FOLDER, LogWorld, makeBatch, orders, ROOT } from '../log-world.ts';
 
 let world: LogWorld;
 

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { memoryEnv } from '../../../src/env/memory-env.ts';
-import { retiredFolder } from '../../../src/log/file-names.ts';
-import { RetiredFolders } from '../../../src/log/retired-folders.ts';
-import { orders } from './log-world.ts';
+import { memoryEnv } from '../../../../src/env/memory-env.ts';
+import { RetiredFolders } from '../../../../src/log/disk/retired-folders.ts';
+import { retiredFolder } from '../../../../src/log/format/file-names.ts';
+import { orders } from '../log-world.ts';
 
 async function world() {
   const { files } = memoryEnv();

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { StallWatch } from '../../../src/log/stall-watch.ts';
-import { simulatedEnv } from '../../simulation/env/simulated-env.ts';
+import { StallWatch } from '../../../../src/log/disk/stall-watch.ts';
+import { simulatedEnv } from '../../../simulation/env/simulated-env.ts';
 
 test('what takes too long counts until it is over', async () => {
   const { env, scheduler } = simulatedEnv({ seed: 1 });

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { memoryEnv } from '../../../src/env/memory-env.ts';
-import type { File } from '../../../src/env/ports.ts';
-import { BatchScanner } from '../../../src/log/batch-scanner.ts';
-import { makeBatch } from './log-world.ts';
+import { memoryEnv } from '../../../../src/env/memory-env.ts';
+import type { File } from '../../../../src/env/ports.ts';
+import { BatchScanner } from '../../../../src/log/format/batch-scanner.ts';
+import { makeBatch } from '../log-world.ts';
 
 async function fileOf(...pieces: Uint8Array[]): Promise<{ file: File; size: number }> {
   const file = await memoryEnv().files.open('x.log', 'create');

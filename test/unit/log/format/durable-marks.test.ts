@@ -1,8 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { CorruptError } from '../../../src/codec/reader.ts';
-import { decodeMarks, encodeMarks, type LogMark } from '../../../src/log/durable-marks.ts';
-import { NO_JOURNAL } from '../../../src/log/journal-format.ts';
-import { leaderEpoch, offset, topicId } from '../../../src/model/ids.ts';
+import { CorruptError } from '../../../../src/codec/reader.ts';
+import {
+  decodeMarks,
+  encodeMarks,
+  type LogMark,
+} from '../../../../src/log/format/durable-marks.ts';
+import { NO_JOURNAL } from '../../../../src/log/format/journal-format.ts';
+import { leaderEpoch, offset, topicId } from '../../../../src/model/ids.ts';
 
 const mark = (topic: string, partition: number): LogMark => ({
   topicPartition: { topic, partition },

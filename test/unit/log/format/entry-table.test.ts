@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { crc32c } from '../../../src/codec/crc32c.ts';
-import { EntryTable, firstBeyond } from '../../../src/log/entry-table.ts';
+import { crc32c } from '../../../../src/codec/crc32c.ts';
+import { EntryTable, firstBeyond } from '../../../../src/log/format/entry-table.ts';
 
 /** `push` may move the table, so its position is used with the view of afterwards. */
 function add(table: EntryTable, value: number): void {

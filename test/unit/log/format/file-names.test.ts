@@ -8,8 +8,8 @@ import {
   parseTopicId,
   retiredFolder,
   swapName,
-} from '../../../src/log/file-names.ts';
-import { offset, topicId } from '../../../src/model/ids.ts';
+} from '../../../../src/log/format/file-names.ts';
+import { offset, topicId } from '../../../../src/model/ids.ts';
 
 const id = topicId('AAAAAAAAAAAAAAAAAAAAAQ');
 

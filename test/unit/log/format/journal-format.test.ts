@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { CorruptError } from '../../../src/codec/reader.ts';
-import { ByteWriter } from '../../../src/codec/writer.ts';
+import { CorruptError } from '../../../../src/codec/reader.ts';
+import { ByteWriter } from '../../../../src/codec/writer.ts';
 import {
   chainOfHeader,
   decodeFrame,
@@ -9,9 +9,9 @@ import {
   encodeJournalHeader,
   entryBytes,
   type JournalEntry,
-} from '../../../src/log/journal-format.ts';
-import { offset } from '../../../src/model/ids.ts';
-import { orders } from './log-world.ts';
+} from '../../../../src/log/format/journal-format.ts';
+import { offset } from '../../../../src/model/ids.ts';
+import { orders } from '../log-world.ts';
 
 const write = (text: string, position = 7): JournalEntry => ({
   kind: 'write',

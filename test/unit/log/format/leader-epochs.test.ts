@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { LeaderEpochs } from '../../../src/log/leader-epochs.ts';
-import { leaderEpoch, offset } from '../../../src/model/ids.ts';
+import { LeaderEpochs } from '../../../../src/log/format/leader-epochs.ts';
+import { leaderEpoch, offset } from '../../../../src/model/ids.ts';
 
 function epochs(...entries: [epoch: number, startOffset: number][]): LeaderEpochs {
   const made = new LeaderEpochs();

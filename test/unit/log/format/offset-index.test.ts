@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { OffsetIndex } from '../../../src/log/offset-index.ts';
-import { offset } from '../../../src/model/ids.ts';
+import { OffsetIndex } from '../../../../src/log/format/offset-index.ts';
+import { offset } from '../../../../src/model/ids.ts';
 
 const base = offset(100);
 

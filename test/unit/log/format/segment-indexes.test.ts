@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { SegmentIndexes } from '../../../src/log/segment-indexes.ts';
-import { offset } from '../../../src/model/ids.ts';
+import { SegmentIndexes } from '../../../../src/log/format/segment-indexes.ts';
+import { offset } from '../../../../src/model/ids.ts';
 
 /** Batches of 100 bytes with two records each, times as given. */
 function fill(indexes: SegmentIndexes, times: readonly number[], from = 0): void {

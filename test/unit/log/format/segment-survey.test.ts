@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { LeaderEpochs } from '../../../src/log/leader-epochs.ts';
-import { SegmentSurvey, type SurveyRange } from '../../../src/log/segment-survey.ts';
-import { leaderEpoch, offset } from '../../../src/model/ids.ts';
-import { SimulatedRandom } from '../../simulation/env/simulated-random.ts';
-import { flip, type WrittenSegment, writeSegment } from './segment-world.ts';
+import { LeaderEpochs } from '../../../../src/log/format/leader-epochs.ts';
+import { SegmentSurvey, type SurveyRange } from '../../../../src/log/format/segment-survey.ts';
+import { leaderEpoch, offset } from '../../../../src/model/ids.ts';
+import { SimulatedRandom } from '../../../simulation/env/simulated-random.ts';
+import { flip, type WrittenSegment, writeSegment } from '../segment-world.ts';
 
 let written: WrittenSegment;
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { TimeIndex } from '../../../src/log/time-index.ts';
-import { offset } from '../../../src/model/ids.ts';
+import { TimeIndex } from '../../../../src/log/format/time-index.ts';
+import { offset } from '../../../../src/model/ids.ts';
 
 function index(...entries: [timestampMs: number, lastOffset: number][]): TimeIndex {
   const made = new TimeIndex(offset(100));

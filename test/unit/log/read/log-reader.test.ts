@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { offset, topicId } from '../../../src/model/ids.ts';
-import { countOpen } from './count-open.ts';
-import { epoch0, LogWorld, makeBatch, orders, topicPartition } from './log-world.ts';
+import { offset, topicId } from '../../../../src/model/ids.ts';
+import { countOpen } from '../count-open.ts';
+import { epoch0, LogWorld, makeBatch, orders, topicPartition } from '../log-world.ts';
 
 const payments = topicId('AAAAAAAAAAAAAAAAAAAAAg');
 

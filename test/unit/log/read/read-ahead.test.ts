@@ -1,9 +1,9 @@
 import { beforeEach, expect, test } from 'vitest';
-import type { BatchRange } from '../../../src/log/batch-slice.ts';
-import { ReadAhead } from '../../../src/log/read-ahead.ts';
-import type { LentSegmentRead } from '../../../src/log/segment-read.ts';
-import { offset } from '../../../src/model/ids.ts';
-import { type SimulatedMachine, simulatedEnv } from '../../simulation/env/simulated-env.ts';
+import type { BatchRange } from '../../../../src/log/format/batch-slice.ts';
+import { ReadAhead } from '../../../../src/log/read/read-ahead.ts';
+import type { LentSegmentRead } from '../../../../src/log/segment/segment-read.ts';
+import { offset } from '../../../../src/model/ids.ts';
+import { type SimulatedMachine, simulatedEnv } from '../../../simulation/env/simulated-env.ts';
 
 let machine: SimulatedMachine;
 let ahead: ReadAhead;

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { ReadBuffers } from '../../../src/log/read-buffers.ts';
+import { ReadBuffers } from '../../../../src/log/read/read-buffers.ts';
 
 const MIB = 1024 * 1024;
 

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { LogTail, TailCache } from '../../../src/log/tail-cache.ts';
-import { leaderEpoch, offset } from '../../../src/model/ids.ts';
-import { splitBatches } from '../../../src/records/validate-batch.ts';
-import { makeBatch } from './log-world.ts';
+import { LogTail, TailCache } from '../../../../src/log/read/tail-cache.ts';
+import { leaderEpoch, offset } from '../../../../src/model/ids.ts';
+import { splitBatches } from '../../../../src/records/validate-batch.ts';
+import { makeBatch } from '../log-world.ts';
 
 /** Neighbouring batches of two records each from `base` on. */
 function batches(base: number, count: number): Uint8Array {

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { offset } from '../../../src/model/ids.ts';
-import { BatchBuilder } from '../../../src/records/batch-builder.ts';
-import { LogWorld, makeBatch } from './log-world.ts';
+import { offset } from '../../../../src/model/ids.ts';
+import { BatchBuilder } from '../../../../src/records/batch-builder.ts';
+import { LogWorld, makeBatch } from '../log-world.ts';
 
 let world: LogWorld;
 

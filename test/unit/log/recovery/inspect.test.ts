@@ -1,10 +1,10 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { swapName } from '../../../src/log/file-names.ts';
-import { type Finding, readBatches, verifyFolder } from '../../../src/log/inspect.ts';
-import { offset } from '../../../src/model/ids.ts';
-import { BatchView } from '../../../src/records/batch-view.ts';
-import { emptyBatch } from '../../../src/records/rebuild-batch.ts';
-import { FOLDER, LogWorld, makeBatch } from './log-world.ts';
+import { swapName } from '../../../../src/log/format/file-names.ts';
+import { type Finding, readBatches, verifyFolder } from '../../../../src/log/recovery/inspect.ts';
+import { offset } from '../../../../src/model/ids.ts';
+import { BatchView } from '../../../../src/records/batch-view.ts';
+import { emptyBatch } from '../../../../src/records/rebuild-batch.ts';
+import { FOLDER, LogWorld, makeBatch } from '../log-world.ts';
 
 let world: LogWorld;
 

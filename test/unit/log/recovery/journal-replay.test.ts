@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { NO_JOURNAL } from '../../../src/log/journal-format.ts';
-import { readJournal } from '../../../src/log/journal-replay.ts';
-import { offset, topicId } from '../../../src/model/ids.ts';
-import { epoch0, LogWorld, makeBatch, ROOT } from './log-world.ts';
+import { NO_JOURNAL } from '../../../../src/log/format/journal-format.ts';
+import { readJournal } from '../../../../src/log/recovery/journal-replay.ts';
+import { offset, topicId } from '../../../../src/model/ids.ts';
+import { epoch0, LogWorld, makeBatch, ROOT } from '../log-world.ts';
 
 const PART = 'commit-journal.00000000000000000001';
 const SEGMENT = '00000000000000000000.log';

@@ -1,7 +1,11 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { decodeMarks, encodeMarks, type LogMark } from '../../../src/log/durable-marks.ts';
-import { offset, producerId } from '../../../src/model/ids.ts';
-import { FOLDER, LogWorld, makeBatch, ROOT } from './log-world.ts';
+import {
+  decodeMarks,
+  encodeMarks,
+  type LogMark,
+} from '../../../../src/log/format/durable-marks.ts';
+import { offset, producerId } from '../../../../src/model/ids.ts';
+import { FOLDER, LogWorld, makeBatch, ROOT } from '../log-world.ts';
 
 const file = (at: number, suffix: string): string => `${String(at).padStart(20, '0')}${suffix}`;
 const messages = (): string[] => world.reports.map(({ message }) => message);

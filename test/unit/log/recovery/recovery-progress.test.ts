@@ -1,7 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import type { File, FileSystem } from '../../../src/env/ports.ts';
-import { RecoveryProgress, type RecoveryState } from '../../../src/log/recovery-progress.ts';
-import { FOLDER, LogWorld, makeBatch } from './log-world.ts';
+import type { File, FileSystem } from '../../../../src/env/ports.ts';
+import {
+  RecoveryProgress,
+  type RecoveryState,
+} from '../../../../src/log/recovery/recovery-progress.ts';
+import { FOLDER, LogWorld, makeBatch } from '../log-world.ts';
 
 /** How many bytes of each file are read through the file system from now on. */
 function countReads(files: FileSystem): { files: FileSystem; bytes: Map<string, number> } {

@@ -1,12 +1,12 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { type LogMark, NO_INDEX } from '../../../src/log/durable-marks.ts';
-import { LeaderEpochs } from '../../../src/log/leader-epochs.ts';
-import { ProducerStates } from '../../../src/log/producer-states.ts';
-import { RecoveryWalk } from '../../../src/log/recovery-walk.ts';
-import { SegmentIndexes } from '../../../src/log/segment-indexes.ts';
-import { leaderEpoch, offset } from '../../../src/model/ids.ts';
-import { orders, topicPartition } from './log-world.ts';
-import { flip, INTERVAL_BYTES, type WrittenSegment, writeSegment } from './segment-world.ts';
+import { type LogMark, NO_INDEX } from '../../../../src/log/format/durable-marks.ts';
+import { LeaderEpochs } from '../../../../src/log/format/leader-epochs.ts';
+import { SegmentIndexes } from '../../../../src/log/format/segment-indexes.ts';
+import { ProducerStates } from '../../../../src/log/producers/producer-states.ts';
+import { RecoveryWalk } from '../../../../src/log/recovery/recovery-walk.ts';
+import { leaderEpoch, offset } from '../../../../src/model/ids.ts';
+import { orders, topicPartition } from '../log-world.ts';
+import { flip, INTERVAL_BYTES, type WrittenSegment, writeSegment } from '../segment-world.ts';
 
 let written: WrittenSegment;
 

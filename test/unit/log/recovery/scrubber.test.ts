@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { offset } from '../../../src/model/ids.ts';
-import { FOLDER, keyedBatch, LogWorld, makeBatch } from './log-world.ts';
+import { offset } from '../../../../src/model/ids.ts';
+import { FOLDER, keyedBatch, LogWorld, makeBatch } from '../log-world.ts';
 
 const PASS = 'scrubbed all logs';
 const DAMAGE = 'a segment is damaged: these offsets cannot be read, the others can';

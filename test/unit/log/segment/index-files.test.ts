@@ -1,7 +1,11 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { loadIndexes, rebuildIndexes, saveIndexes } from '../../../src/log/index-files.ts';
-import { offset } from '../../../src/model/ids.ts';
-import { flip, INTERVAL_BYTES, type WrittenSegment, writeSegment } from './segment-world.ts';
+import {
+  loadIndexes,
+  rebuildIndexes,
+  saveIndexes,
+} from '../../../../src/log/segment/index-files.ts';
+import { offset } from '../../../../src/model/ids.ts';
+import { flip, INTERVAL_BYTES, type WrittenSegment, writeSegment } from '../segment-world.ts';
 
 let written: WrittenSegment;
 

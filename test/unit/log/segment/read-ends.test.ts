@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { ReadEnds } from '../../../src/log/read-ends.ts';
-import { offset } from '../../../src/model/ids.ts';
+import { ReadEnds } from '../../../../src/log/segment/read-ends.ts';
+import { offset } from '../../../../src/model/ids.ts';
 
 test('the ends of the last reads are known, and not of more than a few', () => {
   const ends = new ReadEnds();

@@ -1,11 +1,11 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { MisledError } from '../../../src/log/disk-health.ts';
-import { LeaderEpochs } from '../../../src/log/leader-epochs.ts';
-import { ReadEnds } from '../../../src/log/read-ends.ts';
-import { findBatch, readSegment } from '../../../src/log/segment-read.ts';
-import { DamagedError } from '../../../src/log/segment-survey.ts';
-import { leaderEpoch, offset } from '../../../src/model/ids.ts';
-import { flip, type WrittenSegment, writeSegment } from './segment-world.ts';
+import { MisledError } from '../../../../src/log/disk/disk-health.ts';
+import { LeaderEpochs } from '../../../../src/log/format/leader-epochs.ts';
+import { DamagedError } from '../../../../src/log/format/segment-survey.ts';
+import { ReadEnds } from '../../../../src/log/segment/read-ends.ts';
+import { findBatch, readSegment } from '../../../../src/log/segment/segment-read.ts';
+import { leaderEpoch, offset } from '../../../../src/model/ids.ts';
+import { flip, type WrittenSegment, writeSegment } from '../segment-world.ts';
 
 let written: WrittenSegment;
 

@@ -1,15 +1,15 @@
 import { describe, expect, it } from 'vitest';
-import { CorruptError } from '../../../src/codec/reader.ts';
-import type { File } from '../../../src/env/ports.ts';
-import { saveIndexes } from '../../../src/log/index-files.ts';
-import { LogReports } from '../../../src/log/log-reports.ts';
-import { Segment } from '../../../src/log/segment.ts';
-import { readSegment } from '../../../src/log/segment-read.ts';
-import { SegmentReaders } from '../../../src/log/segment-readers.ts';
-import { offset } from '../../../src/model/ids.ts';
-import { noMetrics } from '../../../src/telemetry/no-metrics.ts';
-import { countOpen } from './count-open.ts';
-import { flip, INTERVAL_BYTES, writeSegment } from './segment-world.ts';
+import { CorruptError } from '../../../../src/codec/reader.ts';
+import type { File } from '../../../../src/env/ports.ts';
+import { LogReports } from '../../../../src/log/log-reports.ts';
+import { saveIndexes } from '../../../../src/log/segment/index-files.ts';
+import { Segment } from '../../../../src/log/segment/segment.ts';
+import { readSegment } from '../../../../src/log/segment/segment-read.ts';
+import { SegmentReaders } from '../../../../src/log/segment/segment-readers.ts';
+import { offset } from '../../../../src/model/ids.ts';
+import { noMetrics } from '../../../../src/telemetry/no-metrics.ts';
+import { countOpen } from '../count-open.ts';
+import { flip, INTERVAL_BYTES, writeSegment } from '../segment-world.ts';
 
 const quiet = new LogReports({ info: () => {}, warn: () => {}, error: () => {} }, noMetrics);
 

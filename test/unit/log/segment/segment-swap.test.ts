@@ -1,15 +1,15 @@
 import { beforeEach, expect, test } from 'vitest';
-import { swapName } from '../../../src/log/file-names.ts';
-import { Segment } from '../../../src/log/segment.ts';
-import { SegmentIndexes } from '../../../src/log/segment-indexes.ts';
+import { swapName } from '../../../../src/log/format/file-names.ts';
+import { SegmentIndexes } from '../../../../src/log/format/segment-indexes.ts';
+import { Segment } from '../../../../src/log/segment/segment.ts';
 import {
   commitSwap,
   finishSwap,
   recoverSwaps,
   temporaryName,
-} from '../../../src/log/segment-swap.ts';
-import { offset } from '../../../src/model/ids.ts';
-import { FOLDER, keyedBatch, LogWorld, recordsIn } from './log-world.ts';
+} from '../../../../src/log/segment/segment-swap.ts';
+import { offset } from '../../../../src/model/ids.ts';
+import { FOLDER, keyedBatch, LogWorld, recordsIn } from '../log-world.ts';
 
 const range = { from: offset(0), to: offset(2) };
 let world: LogWorld;

@@ -1,10 +1,10 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { MisledError } from '../../../src/log/disk-health.ts';
-import { loadIndexes, saveIndexes } from '../../../src/log/index-files.ts';
-import { ReadEnds } from '../../../src/log/read-ends.ts';
-import type { OpenSegment } from '../../../src/log/segment-readers.ts';
-import { maxTimestampOf, provedSearchFrom } from '../../../src/log/time-proof.ts';
-import { flip, INTERVAL_BYTES, type WrittenSegment, writeSegment } from './segment-world.ts';
+import { MisledError } from '../../../../src/log/disk/disk-health.ts';
+import { loadIndexes, saveIndexes } from '../../../../src/log/segment/index-files.ts';
+import { ReadEnds } from '../../../../src/log/segment/read-ends.ts';
+import type { OpenSegment } from '../../../../src/log/segment/segment-readers.ts';
+import { maxTimestampOf, provedSearchFrom } from '../../../../src/log/segment/time-proof.ts';
+import { flip, INTERVAL_BYTES, type WrittenSegment, writeSegment } from '../segment-world.ts';
 
 let written: WrittenSegment;
 

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { checkFollowedBatches, checkLedBatches } from '../../../src/log/append-check.ts';
-import { leaderEpoch, offset, producerId } from '../../../src/model/ids.ts';
-import { BatchView } from '../../../src/records/batch-view.ts';
-import { buildTransactionMarker } from '../../../src/records/control-batch.ts';
-import { keyedBatch, makeBatch, smallTopic } from './log-world.ts';
+import { checkFollowedBatches, checkLedBatches } from '../../../../src/log/write/append-check.ts';
+import { leaderEpoch, offset, producerId } from '../../../../src/model/ids.ts';
+import { BatchView } from '../../../../src/records/batch-view.ts';
+import { buildTransactionMarker } from '../../../../src/records/control-batch.ts';
+import { keyedBatch, makeBatch, smallTopic } from '../log-world.ts';
 
 const config = { ...smallTopic, messageTimestampBeforeMaxMs: 50, messageTimestampAfterMaxMs: 10 };
 const batchAt = (timestampMs: number): BatchView => new BatchView(makeBatch({ timestampMs }), 0);

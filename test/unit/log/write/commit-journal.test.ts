@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { CommitJournal, type JournalUser } from '../../../src/log/commit-journal.ts';
-import { DiskHealth } from '../../../src/log/disk-health.ts';
-import type { JournalEntry } from '../../../src/log/journal-format.ts';
-import { readJournal } from '../../../src/log/journal-replay.ts';
-import { offset } from '../../../src/model/ids.ts';
-import { simulatedEnv } from '../../simulation/env/simulated-env.ts';
-import { orders } from './log-world.ts';
+import { DiskHealth } from '../../../../src/log/disk/disk-health.ts';
+import type { JournalEntry } from '../../../../src/log/format/journal-format.ts';
+import { readJournal } from '../../../../src/log/recovery/journal-replay.ts';
+import { CommitJournal, type JournalUser } from '../../../../src/log/write/commit-journal.ts';
+import { offset } from '../../../../src/model/ids.ts';
+import { simulatedEnv } from '../../../simulation/env/simulated-env.ts';
+import { orders } from '../log-world.ts';
 
 const entry = (partition: number, bytes: number, position = 0): JournalEntry => ({
   kind: 'write',

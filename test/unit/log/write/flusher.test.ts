@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { DiskHealth } from '../../../src/log/disk-health.ts';
-import { type Flushable, Flusher } from '../../../src/log/flusher.ts';
-import { simulatedEnv } from '../../simulation/env/simulated-env.ts';
+import { DiskHealth } from '../../../../src/log/disk/disk-health.ts';
+import { type Flushable, Flusher } from '../../../../src/log/write/flusher.ts';
+import { simulatedEnv } from '../../../simulation/env/simulated-env.ts';
 
 function world(concurrency: number) {
   const { env, scheduler } = simulatedEnv({ seed: 1 });

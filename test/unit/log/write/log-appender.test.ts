@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { leaderEpoch, offset, producerId } from '../../../src/model/ids.ts';
-import { BatchView } from '../../../src/records/batch-view.ts';
-import { buildTransactionMarker } from '../../../src/records/control-batch.ts';
-import { epoch0, LogWorld, makeBatch } from './log-world.ts';
+import { leaderEpoch, offset, producerId } from '../../../../src/model/ids.ts';
+import { BatchView } from '../../../../src/records/batch-view.ts';
+import { buildTransactionMarker } from '../../../../src/records/control-batch.ts';
+import { epoch0, LogWorld, makeBatch } from '../log-world.ts';
 
 let world: LogWorld;
 

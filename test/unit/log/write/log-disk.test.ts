@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { FOLDER, LogWorld, makeBatch } from './log-world.ts';
+import { FOLDER, LogWorld, makeBatch } from '../log-world.ts';
 
 const segment = (at: number): string => `${FOLDER}/${String(at).padStart(20, '0')}.log`;
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { offset } from '../../../src/model/ids.ts';
-import { LogWorld, makeBatch } from './log-world.ts';
+import { offset } from '../../../../src/model/ids.ts';
+import { LogWorld, makeBatch } from '../log-world.ts';
 
 async function journaling(): Promise<LogWorld> {
   const world = new LogWorld(1);

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { RETRY_MS } from '../../../src/log/producer-states.ts';
-import { leaderEpoch, offset, producerId, topicId } from '../../../src/model/ids.ts';
-import { LogWorld, makeBatch, orders, smallTopic, topicPartition } from './log-world.ts';
+import { RETRY_MS } from '../../../../src/log/producers/producer-states.ts';
+import { leaderEpoch, offset, producerId, topicId } from '../../../../src/model/ids.ts';
+import { LogWorld, makeBatch, orders, smallTopic, topicPartition } from '../log-world.ts';
 
 let world: LogWorld;
 

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { DiskHealth } from '../../../src/log/disk-health.ts';
-import { decodeMarks, type LogMark, NO_INDEX } from '../../../src/log/durable-marks.ts';
-import { NO_JOURNAL } from '../../../src/log/journal-format.ts';
-import { MarksFile } from '../../../src/log/marks-file.ts';
-import { offset } from '../../../src/model/ids.ts';
-import { simulatedEnv } from '../../simulation/env/simulated-env.ts';
-import { orders, topicPartition } from './log-world.ts';
+import { DiskHealth } from '../../../../src/log/disk/disk-health.ts';
+import { decodeMarks, type LogMark, NO_INDEX } from '../../../../src/log/format/durable-marks.ts';
+import { NO_JOURNAL } from '../../../../src/log/format/journal-format.ts';
+import { MarksFile } from '../../../../src/log/write/marks-file.ts';
+import { offset } from '../../../../src/model/ids.ts';
+import { simulatedEnv } from '../../../simulation/env/simulated-env.ts';
+import { orders, topicPartition } from '../log-world.ts';
 
 function world() {
   const machine = simulatedEnv({ seed: 1 });

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { LogWorld, makeBatch, orders } from './log-world.ts';
+import { LogWorld, makeBatch, orders } from '../log-world.ts';
 
 const lossy = (world) => [...world.directory.lossyTopics];
 

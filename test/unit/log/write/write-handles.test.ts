@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import type { Log } from '../../../src/log/log.ts';
-import { type HandleHolder, WriteHandles } from '../../../src/log/write-handles.ts';
-import { countOpen } from './count-open.ts';
-import { epoch0, LogWorld, makeBatch, orders } from './log-world.ts';
+import type { Log } from '../../../../src/log/log.ts';
+import { type HandleHolder, WriteHandles } from '../../../../src/log/write/write-handles.ts';
+import { countOpen } from '../count-open.ts';
+import { epoch0, LogWorld, makeBatch, orders } from '../log-world.ts';
 
 class Holder implements HandleHolder {
   isBusy = false;

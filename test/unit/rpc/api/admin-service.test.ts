@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
-import { adminMethods } from '../../../src/rpc/admin-service.ts';
-import { loadProto } from '../../../src/rpc/proto-codec.ts';
-import { bytes } from './transport-world.ts';
-import { checkInterfaces, checkMethods, sourceOf } from './typed-proto.ts';
+import { adminMethods } from '../../../../src/rpc/api/admin-service.ts';
+import { loadProto } from '../../../../src/rpc/protobuf/proto-codec.ts';
+import { bytes } from '../transport-world.ts';
+import { checkInterfaces, checkMethods, sourceOf } from '../typed-proto.ts';
 
 const root = loadProto('varve/v1/admin.proto');
 const { createTopics, listOffsets } = adminMethods;
@@ -14,7 +14,7 @@ describe('the methods', () => {
 });
 
 describe('the interfaces in TypeScript', () => {
-  const source = sourceOf('src/rpc/admin-messages.ts');
+  const source = sourceOf('src/rpc/api/admin-messages.ts');
 
   test('have the fields of the proto, with their types', () => {
     expect(checkInterfaces(root, source)).toBeGreaterThan(30);

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { groupMethods } from '../../../src/rpc/group-service.ts';
-import { loadProto } from '../../../src/rpc/proto-codec.ts';
-import { checkInterfaces, checkMethods, sourceOf } from './typed-proto.ts';
+import { groupMethods } from '../../../../src/rpc/api/group-service.ts';
+import { loadProto } from '../../../../src/rpc/protobuf/proto-codec.ts';
+import { checkInterfaces, checkMethods, sourceOf } from '../typed-proto.ts';
 
 const root = loadProto('varve/v1/group.proto');
 
@@ -10,7 +10,7 @@ test('the methods are those of the proto', () => {
 });
 
 test('the interfaces in TypeScript have the fields of the proto, with their types', () => {
-  const source = sourceOf('src/rpc/group-messages.ts');
+  const source = sourceOf('src/rpc/api/group-messages.ts');
   expect(checkInterfaces(root, source, ['Error'])).toBeGreaterThan(20);
 });
 

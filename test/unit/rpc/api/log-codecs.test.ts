@@ -1,13 +1,13 @@
 import protobuf from 'protobufjs';
 import { expect, test } from 'vitest';
-import { CorruptError } from '../../../src/codec/reader.ts';
+import { CorruptError } from '../../../../src/codec/reader.ts';
 import {
   fetchRequestCodec,
   fetchResponseCodec,
   produceRequestCodec,
-} from '../../../src/rpc/log-codecs.ts';
-import { loadProto } from '../../../src/rpc/proto-codec.ts';
-import { MAX_SUBMESSAGES } from '../../../src/rpc/protobuf.ts';
+} from '../../../../src/rpc/api/log-codecs.ts';
+import { loadProto } from '../../../../src/rpc/protobuf/proto-codec.ts';
+import { MAX_SUBMESSAGES } from '../../../../src/rpc/protobuf/protobuf.ts';
 
 // Round trips and damage are in test/property/log-codecs.test.ts.
 const root = loadProto('varve/v1/log.proto');

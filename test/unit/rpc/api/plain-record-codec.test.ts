@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { produceRequestCodec } from '../../../src/rpc/log-codecs.ts';
-import type { PlainRecord } from '../../../src/rpc/log-messages.ts';
-import { bytes } from './transport-world.ts';
+import { produceRequestCodec } from '../../../../src/rpc/api/log-codecs.ts';
+import type { PlainRecord } from '../../../../src/rpc/api/log-messages.ts';
+import { bytes } from '../transport-world.ts';
 
 function roundTrip(plainRecords: readonly PlainRecord[]): readonly PlainRecord[] {
   const partition = { topic: 't', partition: 0, topicId: bytes(), records: bytes(), plainRecords };

@@ -3,10 +3,10 @@ import * as http2 from 'node:http2';
 import * as net from 'node:net';
 import * as tls from 'node:tls';
 import { afterEach, expect, test } from 'vitest';
-import { type ListenOptions, RpcCode } from '../../../src/rpc/transport.ts';
-import { HeldTimers } from '../../support/held-timers.ts';
+import { type ListenOptions, RpcCode } from '../../../../src/rpc/transport.ts';
+import { HeldTimers } from '../../../support/held-timers.ts';
+import { bytes, until } from '../transport-world.ts';
 import { closeOpened, echo, opened, openGrpc, pem } from './grpc-world.ts';
-import { bytes, until } from './transport-world.ts';
 
 afterEach(closeOpened);
 

@@ -1,12 +1,12 @@
 import { once } from 'node:events';
 import * as net from 'node:net';
 import { afterEach, describe, expect, test } from 'vitest';
-import { nodeEnv } from '../../../src/env/node-env.ts';
-import type { Timers } from '../../../src/env/ports.ts';
-import { GrpcTransport } from '../../../src/rpc/grpc-transport.ts';
-import { RpcCode, type RpcError } from '../../../src/rpc/transport.ts';
+import { nodeEnv } from '../../../../src/env/node-env.ts';
+import type { Timers } from '../../../../src/env/ports.ts';
+import { GrpcTransport } from '../../../../src/rpc/grpc/grpc-transport.ts';
+import { RpcCode, type RpcError } from '../../../../src/rpc/transport.ts';
+import { bytes, connectOptions, Recorder, STREAM, until } from '../transport-world.ts';
 import { ca, closeOpened, echo, identity, openGrpc, pem } from './grpc-world.ts';
-import { bytes, connectOptions, Recorder, STREAM, until } from './transport-world.ts';
 
 afterEach(closeOpened);
 

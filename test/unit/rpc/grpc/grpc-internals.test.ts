@@ -10,16 +10,16 @@ import {
   sendMessage,
   setUpSessions,
   useAssembler,
-} from '../../../src/rpc/grpc-internals.ts';
+} from '../../../../src/rpc/grpc/grpc-internals.ts';
+import { STREAM, until } from '../transport-world.ts';
 import { closeOpened, openGrpc } from './grpc-world.ts';
-import { STREAM, until } from './transport-world.ts';
 
 afterEach(closeOpened);
 
 test('the package allows no other grpc-js than the one that is tested here', () => {
   const require = createRequire(import.meta.url);
   const { version } = require('@grpc/grpc-js/package.json');
-  expect(require('../../../package.json').dependencies['@grpc/grpc-js']).toBe(version);
+  expect(require('../../../../package.json').dependencies['@grpc/grpc-js']).toBe(version);
 });
 
 test('what grpc-js has inside is still there', async () => {

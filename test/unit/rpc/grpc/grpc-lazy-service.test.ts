@@ -8,7 +8,7 @@ import {
   status,
 } from '@grpc/grpc-js';
 import { expect, onTestFinished, test } from 'vitest';
-import { addLazyServices } from '../../../src/rpc/grpc-lazy-service.ts';
+import { addLazyServices } from '../../../../src/rpc/grpc/grpc-lazy-service.ts';
 
 const PATH = '/library.Service/Double';
 const text = (value: unknown): Buffer => Buffer.from(String(value));

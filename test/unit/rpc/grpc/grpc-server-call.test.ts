@@ -1,6 +1,6 @@
 import * as grpc from '@grpc/grpc-js';
 import { afterEach, expect, test } from 'vitest';
-import { peerName } from '../../../src/rpc/grpc-server-call.ts';
+import { peerName } from '../../../../src/rpc/grpc/grpc-server-call.ts';
 import { closeOpened, openGrpc } from './grpc-world.ts';
 
 afterEach(closeOpened);

@@ -1,9 +1,9 @@
 import * as http2 from 'node:http2';
 import { afterEach, describe, expect, test } from 'vitest';
-import { Errors } from '../../../src/model/errors.ts';
-import { RpcCode } from '../../../src/rpc/transport.ts';
+import { Errors } from '../../../../src/model/errors.ts';
+import { RpcCode } from '../../../../src/rpc/transport.ts';
+import { Recorder, STREAM, until } from '../transport-world.ts';
 import { closeOpened, hurried, openGrpc } from './grpc-world.ts';
-import { Recorder, STREAM, until } from './transport-world.ts';
 
 afterEach(closeOpened);
 

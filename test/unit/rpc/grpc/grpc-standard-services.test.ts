@@ -3,8 +3,8 @@ import * as grpc from '@grpc/grpc-js';
 import { loadSync } from '@grpc/proto-loader';
 import { protoPath as healthProto, service as healthService } from 'grpc-health-check';
 import { afterEach, describe, expect, test } from 'vitest';
+import { until } from '../transport-world.ts';
 import { closeOpened, opened, openGrpc } from './grpc-world.ts';
-import { until } from './transport-world.ts';
 
 afterEach(closeOpened);
 

@@ -1,9 +1,9 @@
 import { Metadata, type StatusObject } from '@grpc/grpc-js';
 import { expect, test } from 'vitest';
-import { Errors } from '../../../src/model/errors.ts';
-import { rpcStatusOfRow } from '../../../src/rpc/error-message.ts';
-import { fromGrpcStatus, toGrpcStatus } from '../../../src/rpc/grpc-status.ts';
-import { RpcCode } from '../../../src/rpc/transport.ts';
+import { Errors } from '../../../../src/model/errors.ts';
+import { rpcStatusOfRow } from '../../../../src/rpc/error-message.ts';
+import { fromGrpcStatus, toGrpcStatus } from '../../../../src/rpc/grpc/grpc-status.ts';
+import { RpcCode } from '../../../../src/rpc/transport.ts';
 
 const unavailable = (details: string): StatusObject => ({
   code: RpcCode.UNAVAILABLE,

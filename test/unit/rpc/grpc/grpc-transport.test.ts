@@ -1,9 +1,9 @@
 import { afterEach, describe, expect, test } from 'vitest';
-import { GrpcTransport } from '../../../src/rpc/grpc-transport.ts';
-import { callContract } from './call-contract.ts';
+import { GrpcTransport } from '../../../../src/rpc/grpc/grpc-transport.ts';
+import { callContract } from '../call-contract.ts';
+import { streamContract } from '../stream-contract.ts';
+import { bytes, connectOptions, Recorder, STREAM, until } from '../transport-world.ts';
 import { clock, closeOpened, echo, openGrpc, timers } from './grpc-world.ts';
-import { streamContract } from './stream-contract.ts';
-import { bytes, connectOptions, Recorder, STREAM, until } from './transport-world.ts';
 
 describe('the gRPC transport', () => {
   const makeTransport = (onUnexpectedError: (error: unknown) => void) =>

@@ -1,22 +1,22 @@
 import { readFileSync } from 'node:fs';
-import { NodeClock } from '../../../src/env/node-clock.ts';
-import { NodeTimers } from '../../../src/env/node-timers.ts';
-import type { Timers } from '../../../src/env/ports.ts';
-import { GrpcTransport } from '../../../src/rpc/grpc-transport.ts';
+import { NodeClock } from '../../../../src/env/node-clock.ts';
+import { NodeTimers } from '../../../../src/env/node-timers.ts';
+import type { Timers } from '../../../../src/env/ports.ts';
+import { GrpcTransport } from '../../../../src/rpc/grpc/grpc-transport.ts';
 import type {
   Channel,
   Listener,
   ListenOptions,
   RpcError,
   TlsOptions,
-} from '../../../src/rpc/transport.ts';
+} from '../../../../src/rpc/transport.ts';
 import {
   bytes,
   connectOptions,
   handlers,
   listenOptions,
   type ServerSide,
-} from './transport-world.ts';
+} from '../transport-world.ts';
 
 export const clock: NodeClock = new NodeClock();
 export const timers: NodeTimers = new NodeTimers({ keepProcess: false });
@@ -34,7 +34,7 @@ export async function closeOpened(): Promise<void> {
 }
 
 export const pem = (name: string): Uint8Array =>
-  readFileSync(new URL(`../../fixtures/tls/${name}`, import.meta.url));
+  readFileSync(new URL(`../../../fixtures/tls/${name}`, import.meta.url));
 export const ca = pem('ca.crt');
 export const identity = (name: string): TlsOptions => ({
   cert: pem(`${name}.crt`),

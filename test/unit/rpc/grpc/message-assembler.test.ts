@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { MessageAssembler } from '../../../src/rpc/message-assembler.ts';
+import { MessageAssembler } from '../../../../src/rpc/grpc/message-assembler.ts';
 
 const framed = (flag, text) => Buffer.from([flag, 0, 0, 0, text.length, ...Buffer.from(text)]);
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import type { ErrorRow } from '../../../src/model/errors.ts';
-import { MessageIntake } from '../../../src/rpc/message-intake.ts';
+import type { ErrorRow } from '../../../../src/model/errors.ts';
+import { MessageIntake } from '../../../../src/rpc/grpc/message-intake.ts';
 
 /** An intake with what it holds and how it refused. */
 function intake(limits: { maxMessageBytes?: number; budgetBytes?: number } = {}) {

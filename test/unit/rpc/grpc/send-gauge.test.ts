@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { SEND_HIGH_BYTES, SEND_LOW_BYTES, SendGauge } from '../../../src/rpc/send-gauge.ts';
+import { SEND_HIGH_BYTES, SEND_LOW_BYTES, SendGauge } from '../../../../src/rpc/grpc/send-gauge.ts';
 
 test('asks to wait above the high mark and goes on below the low one, once', () => {
   const gauge = new SendGauge();

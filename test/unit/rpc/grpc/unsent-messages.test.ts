@@ -1,11 +1,11 @@
 import * as http2 from 'node:http2';
 import { afterEach, describe, expect, test } from 'vitest';
-import { MemoryBudget } from '../../../src/broker/memory-budget.ts';
-import { Errors } from '../../../src/model/errors.ts';
-import type { ListenOptions } from '../../../src/rpc/transport.ts';
-import { Outbox, UnsentMessages } from '../../../src/rpc/unsent-messages.ts';
+import { MemoryBudget } from '../../../../src/broker/memory-budget.ts';
+import { Errors } from '../../../../src/model/errors.ts';
+import { Outbox, UnsentMessages } from '../../../../src/rpc/grpc/unsent-messages.ts';
+import type { ListenOptions } from '../../../../src/rpc/transport.ts';
+import { bytes, type ServerSide, STREAM, unaryPath, until } from '../transport-world.ts';
 import { closeOpened, echo, hurried, type Opened, opened, openGrpc } from './grpc-world.ts';
-import { bytes, type ServerSide, STREAM, unaryPath, until } from './transport-world.ts';
 
 afterEach(closeOpened);
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { RpcCode } from '../../../src/rpc/transport.ts';
+import { RpcCode } from '../../../../src/rpc/transport.ts';
+import { connectOptions, handlers, listenOptions, Recorder, STREAM } from '../transport-world.ts';
 import { openInProcess } from './in-process-world.ts';
-import { connectOptions, handlers, listenOptions, Recorder, STREAM } from './transport-world.ts';
 
 test('another instance is another network', async () => {
   const here = await openInProcess();

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { RpcCode } from '../../../src/rpc/transport.ts';
+import { RpcCode } from '../../../../src/rpc/transport.ts';
+import { bytes, connectOptions, Recorder, STREAM } from '../transport-world.ts';
 import { openInProcess } from './in-process-world.ts';
-import { bytes, connectOptions, Recorder, STREAM } from './transport-world.ts';
 
 test('everything happens in turns, and the same turns give the same events', async () => {
   const run = async (): Promise<string[]> => {

@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest';
-import { NodeTimers } from '../../../src/env/node-timers.ts';
-import { InProcessTransport } from '../../../src/rpc/in-process-transport.ts';
-import { callContract } from './call-contract.ts';
+import { NodeTimers } from '../../../../src/env/node-timers.ts';
+import { InProcessTransport } from '../../../../src/rpc/in-process/in-process-transport.ts';
+import { callContract } from '../call-contract.ts';
+import { streamContract } from '../stream-contract.ts';
+import { handlers, listenOptions } from '../transport-world.ts';
 import { openInProcess } from './in-process-world.ts';
-import { streamContract } from './stream-contract.ts';
-import { handlers, listenOptions } from './transport-world.ts';
 
 describe('the in-process transport', () => {
   const makeTransport = (onUnexpectedError: (error: unknown) => void) =>

@@ -1,6 +1,6 @@
-import type { Timer, Timers } from '../../../src/env/ports.ts';
-import { InProcessTransport } from '../../../src/rpc/in-process-transport.ts';
-import { handlers, listenOptions, type ServerSide } from './transport-world.ts';
+import type { Timer, Timers } from '../../../../src/env/ports.ts';
+import { InProcessTransport } from '../../../../src/rpc/in-process/in-process-transport.ts';
+import { handlers, listenOptions, type ServerSide } from '../transport-world.ts';
 
 /** Turns that happen when the test says so. */
 export class ManualTimers implements Timers {

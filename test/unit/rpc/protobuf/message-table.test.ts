@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { CorruptError } from '../../../src/codec/reader.ts';
+import { CorruptError } from '../../../../src/codec/reader.ts';
 import {
   bool,
   bytes,
@@ -10,8 +10,8 @@ import {
   optional,
   repeated,
   text,
-} from '../../../src/rpc/message-table.ts';
-import { ProtobufReader } from '../../../src/rpc/protobuf.ts';
+} from '../../../../src/rpc/protobuf/message-table.ts';
+import { ProtobufReader } from '../../../../src/rpc/protobuf/protobuf.ts';
 
 // Against protobufjs, and damaged, in test/property/peer-frames.test.ts.
 

@@ -1,9 +1,9 @@
 import protobuf from 'protobufjs';
 import { describe, expect, test } from 'vitest';
-import { CorruptError } from '../../../src/codec/reader.ts';
-import { adminMethods } from '../../../src/rpc/admin-service.ts';
-import { loadProto } from '../../../src/rpc/proto-codec.ts';
-import { bytes } from './transport-world.ts';
+import { CorruptError } from '../../../../src/codec/reader.ts';
+import { adminMethods } from '../../../../src/rpc/api/admin-service.ts';
+import { loadProto } from '../../../../src/rpc/protobuf/proto-codec.ts';
+import { bytes } from '../transport-world.ts';
 
 const root = loadProto('varve/v1/admin.proto');
 const { createTopics, listOffsets, describeConfigs, alterConfigs, deleteTopics } = adminMethods;

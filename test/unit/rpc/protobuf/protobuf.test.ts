@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { CorruptError } from '../../../src/codec/reader.ts';
-import { AssertionError } from '../../../src/model/assert.ts';
+import { CorruptError } from '../../../../src/codec/reader.ts';
+import { AssertionError } from '../../../../src/model/assert.ts';
 import {
   bytesTag,
   integerFieldSize,
@@ -8,8 +8,8 @@ import {
   ProtobufReader,
   ProtobufWriter,
   textFieldSize,
-} from '../../../src/rpc/protobuf.ts';
-import { bytes } from './transport-world.ts';
+} from '../../../../src/rpc/protobuf/protobuf.ts';
+import { bytes } from '../transport-world.ts';
 
 const reader = (...values: number[]): ProtobufReader => new ProtobufReader(bytes(...values));
 

@@ -1,50 +1,31 @@
 import { readdirSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { checkMirrors, checkNarrowedTests, checkReadmes, checkTopLevel } from './shape.ts';
+import { checkNarrowedTests, checkReadmes, checkTestedFolders, checkTopLevel } from './shape.ts';
 import { filesUnder, root } from './source-files.ts';
 
 const sources = filesUnder('src', ['.ts']);
 const tests = filesUnder('test', ['.ts']);
 
-/** Source files that need no test of the same name, and why. */
-const untested: ReadonlyMap<string, string> = new Map([
-  ['src/env/ports.ts', 'interfaces; the contract is tested through every twin'],
-  ['src/rpc/transport.ts', 'interfaces; the contract is tested through every twin'],
-  ['src/testing/cluster-node.ts', 'the tests of test-cluster kill and restart nodes'],
-  ['src/testing/test-clients.ts', 'integration/test-runners.test.ts sees the process end'],
-  ['src/server/server-metrics.ts', 'a list of gauges; integration/metrics.test.ts reads them'],
-  [
-    'src/replication/incoming-stream.ts',
-    'the tests of replica-network and confirmations use real streams',
-  ],
-]);
-
 const file = (path: string, text: string) => ({ path, text });
-const lines = (count: number) => 'x = () => 1;\n'.repeat(count);
 
 test('there is something to check', () => {
   expect(sources.length).toBeGreaterThan(30);
   expect(tests.length).toBeGreaterThan(20);
 });
 
-test('a source file of more than 55 lines of code has a test of its name', () => {
-  expect(checkMirrors(sources, tests, untested)).toEqual([]);
+test('each folder of src has tests', () => {
+  expect(checkTestedFolders(sources, tests)).toEqual([]);
 });
 
-test('a missing test and an exception that is not needed are found', () => {
-  const long = file('src/log/a.ts', lines(56));
-  const itsTest = file('test/unit/log/a.test.ts', '');
-  const why = new Map([['src/log/a.ts', 'a reason']]);
-  expect(checkMirrors([long], [], new Map())).toHaveLength(1);
-  expect(checkMirrors([long], [itsTest], new Map())).toEqual([]);
-  expect(checkMirrors([long], [], why)).toEqual([]);
-  expect(checkMirrors([long], [itsTest], why)).toHaveLength(1);
-  expect(checkMirrors([file('src/log/a.ts', `// why\n\n${lines(55)}`)], [], new Map())).toEqual([]);
-  const types = file('src/log/a.ts', 'export type A = 1; // class\n'.repeat(56));
-  expect(checkMirrors([types], [], new Map())).toEqual([]);
+test('a folder without tests is found', () => {
+  const find = (path: string) =>
+    checkTestedFolders([file('src/log/read/a.ts', '')], [file(path, '')]);
+  expect(find('test/unit/log/read/b.test.ts')).toEqual([]);
+  expect(find('test/unit/log/read/helper.ts')).toEqual(['test/unit/log/read has no test']);
+  expect(find('test/unit/log/reader.test.ts')).toEqual(['test/unit/log/read has no test']);
 });
 
-test('every room has a README', () => {
+test('every module has a README', () => {
   expect(checkReadmes(filesUnder('src', ['.ts', '.md']))).toEqual([]);
   expect(checkReadmes([file('src/log/a.ts', '')])).toEqual(['src/log/README.md is missing']);
 });

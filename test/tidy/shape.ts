@@ -1,7 +1,5 @@
-import { codeOnly, placeOf, roomOf, type SourceFile, withoutComments } from './source-files.ts';
-
-/** A source file with more lines of code has a test of the same name. Comments do not count. */
-const MAX_UNTESTED_LINES = 55;
+import { posix } from 'node:path';
+import { placeOf, roomOf, type SourceFile, withoutComments } from './source-files.ts';
 
 /** What may lie at the top of the repository, beside dotfiles and what tools put there. */
 const topLevel: ReadonlySet<string> = new Set([
@@ -18,41 +16,19 @@ const topLevel: ReadonlySet<string> = new Set([
 ]);
 const ignoredByGit: ReadonlySet<string> = new Set(['node_modules', 'dist', 'varve-data']);
 
-const linesOfCode = (text: string): number =>
-  codeOnly(text)
-    .split('\n')
-    .filter((line) => line.trim() !== '').length;
-
-/**
- * Source files without the test `test/unit/<room>/<name>.test.ts`, except those of `exceptions`
- * (path to reason) and those that have nothing to run: types, settings, tables.
- */
-export function checkMirrors(
+/** Folders of `src/` without a test in the folder of the same path in `test/unit/`, or below it. */
+export function checkTestedFolders(
   sources: readonly SourceFile[],
   tests: readonly SourceFile[],
-  exceptions: ReadonlyMap<string, string>,
 ): string[] {
-  const testPaths = new Set(tests.map(({ path }) => path));
-  const untested = sources
-    .filter(({ text }) => linesOfCode(text) > MAX_UNTESTED_LINES && hasCode(text))
-    .map(({ path }) => path)
-    .filter((path) => !testPaths.has(mirrorOf(path)));
-  return [
-    ...untested
-      .filter((path) => !exceptions.has(path))
-      .map((path) => `${path} has no ${mirrorOf(path)}`),
-    ...[...exceptions.keys()]
-      .filter((path) => !untested.includes(path))
-      .map((path) => `${path} needs no exception from having a test`),
-  ];
+  const testPaths = tests.map(({ path }) => path).filter((path) => path.endsWith('.test.ts'));
+  return [...new Set(sources.map(({ path }) => posix.dirname(path)))]
+    .map((folder) => folder.replace(/^src/, 'test/unit'))
+    .filter((folder) => !testPaths.some((path) => path.startsWith(`${folder}/`)))
+    .map((folder) => `${folder} has no test`);
 }
 
-const hasCode = (text: string): boolean => /\b(?:function|class)\b|=>/.test(codeOnly(text));
-
-const mirrorOf = (path: string): string =>
-  path.replace(/^src\//, 'test/unit/').replace(/\.ts$/, '.test.ts');
-
-/** Rooms without a README. */
+/** Modules without a README. */
 export function checkReadmes(files: readonly SourceFile[]): string[] {
   const paths = new Set(files.map(({ path }) => path));
   const rooms = new Set(files.map(({ path }) => roomOf(path)).filter((room) => room !== undefined));

@@ -18,16 +18,14 @@ export interface Example {
 
 const read = (page: string): string => readFileSync(root + page, 'utf8');
 
-/** These pages, and the sections "Inside" of all others, are for those who work on Varve itself. */
+/** These pages are for people who work on Varve itself. */
 const FOR_DEVELOPERS = /^(?:src\/README\.md$|test\/|bench\/)/;
-const usersPart = (text: string): string =>
-  text.replace(/^## Inside\n[\s\S]*?(?=^## |(?![\s\S]))/m, '');
 
 /** The front page, and all users' pages that links lead to from there. */
 export function usersPages(): string[] {
   const pages = new Set(['README.md']);
   for (const page of pages) {
-    for (const [, link] of usersPart(read(page)).matchAll(/\]\(([^):#]+\.md)[#)]/g)) {
+    for (const [, link] of read(page).matchAll(/\]\(([^):#]+\.md)[#)]/g)) {
       const target = posix.join(posix.dirname(page), link!);
       if (!FOR_DEVELOPERS.test(target)) pages.add(target);
     }
@@ -41,7 +39,7 @@ const PART = /^#+ (.*)|^ *(```|~~~)(\S*).*\n([\s\S]*?)^ *\2 *$|(?<=\n\n)((?: {4}
 export function examplesOf(page: string, text: string = read(page)): Example[] {
   const examples: Example[] = [];
   let section = '';
-  for (const [, heading, , language = '', fenced, indented] of usersPart(text).matchAll(PART)) {
+  for (const [, heading, , language = '', fenced, indented] of text.matchAll(PART)) {
     section = heading ?? section;
     const code = fenced ?? indented;
     const number = examples.filter((each) => each.section === section).length + 1;

@@ -27,8 +27,8 @@ test('pages that only other pages link to count, too', () => {
   expect(usersPages()).not.toContain('test/README.md');
 });
 
-test('blocks of every form are found, but not those for developers', () => {
+test('blocks of every form are found', () => {
   const page =
-    '# A\n\n```sh\n# no heading\n```\n\n    indented\n\n## Inside\n\n```\nx\n```\n\n## B\n\n- item\n  ~~~\n  y\n  ~~~\n';
+    '# A\n\n```sh\n# no heading\n```\n\n    indented\n\n## B\n\n- item\n  ~~~\n  y\n  ~~~\n';
   expect(examplesOf('p', page).map(nameOf)).toEqual(['p, A, 1', 'p, A, 2', 'p, B, 1']);
 });

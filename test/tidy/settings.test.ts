@@ -8,7 +8,7 @@ import { topicLogSettings } from '../../src/log/topic-config.ts';
 import { allSettings } from '../../src/server/all-settings.ts';
 import { filesUnder, root } from './source-files.ts';
 
-const README = 'src/server/README.md';
+const PAGE = 'deploy/SETTINGS.md';
 
 /** Every exported group of settings of `src/`, by the name of its constant. */
 async function settingGroups(): Promise<Map<string, AnySettingGroup>> {
@@ -48,13 +48,13 @@ test('every group is one of a node or of a topic', () => {
   expect([...groups.values()].filter((group) => !known.includes(group))).toEqual([]);
 });
 
-/** `npx vitest -u` on this file writes the tables anew. */
-test('the README of server lists every setting', async () => {
-  const readme = readFileSync(root + README, 'utf8');
+/** `npx vitest -u` on this file rewrites the tables. */
+test('the manual lists every setting', async () => {
+  const page = readFileSync(root + PAGE, 'utf8');
   const ofNodes = documentSettings(Object.values(allSettings));
   const ofTopics = documentSettings([topicLogSettings, inertTopicSettings]);
-  const withNodes = withTable(readme, 'settings of a node', ofNodes) ?? '';
+  const withNodes = withTable(page, 'settings of a node', ofNodes) ?? '';
   const expected = withTable(withNodes, 'settings of a topic', ofTopics);
-  expect(expected, `${README} has no place for the tables`).toBeDefined();
-  await expect(expected).toMatchFileSnapshot(root + README);
+  expect(expected, `${PAGE} has no place for the tables`).toBeDefined();
+  await expect(expected).toMatchFileSnapshot(root + PAGE);
 });

@@ -117,7 +117,7 @@ export class BrokerLifecycle {
 
   #failed(error: unknown): void {
     const { logger, onReplaced } = this.#parts;
-    if (error instanceof ApiError && error.row === Errors.STALE_BROKER_EPOCH) {
+    if (error instanceof ApiError && error.error === Errors.STALE_BROKER_EPOCH) {
       this.stop();
       onReplaced(error);
       return;

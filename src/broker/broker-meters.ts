@@ -47,8 +47,8 @@ export class BrokerMeters {
 
   produceEnded(beganMs: number, results: readonly ProduceResult[]): void {
     this.#produceSeconds.observe((this.#clock.monotonicMs() - beganMs) / 1000);
-    for (const { row } of results) {
-      if (row !== Errors.NONE) this.#produceErrors.labels(row.name).add(1);
+    for (const { error } of results) {
+      if (error !== Errors.NONE) this.#produceErrors.labels(error.name).add(1);
     }
   }
 

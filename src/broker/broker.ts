@@ -25,7 +25,7 @@ import {
   type MetadataImage,
   type TopicImage,
 } from '../metadata/image.ts';
-import { type ErrorRow, Errors } from '../model/errors.ts';
+import { Errors, type ProtocolError } from '../model/errors.ts';
 import {
   type BrokerEpoch,
   NO_BROKER_EPOCH,
@@ -511,14 +511,14 @@ export class Broker {
   }
 
   /** For good: the metadata is not followed any more, or it could make this broker lead again. */
-  #leaveService(row: ErrorRow): void {
+  #leaveService(error: ProtocolError): void {
     this.#hasLeftService = true;
     this.#ending.abort();
     this.#lifecycle?.stop();
     this.#unclean.stop();
     this.#unfollow?.();
     this.groups.stop();
-    this.#replicas.stop(row);
+    this.#replicas.stop(error);
   }
 
   /** A failure of the disk is the outcome of one partition. The rest of the request goes on. */
@@ -528,8 +528,8 @@ export class Broker {
     } catch (err) {
       if (!isStorageFailure(err)) throw err;
       this.#parts.logger.error({ err, what }, 'the disk could not do what was asked');
-      const row = Errors.KAFKA_STORAGE_ERROR;
-      return refusedOffset(row, row.message);
+      const error = Errors.KAFKA_STORAGE_ERROR;
+      return refusedOffset(error, error.message);
     }
   }
 
@@ -545,7 +545,7 @@ export class Broker {
     return true;
   }
 
-  #changeIsr(changes: readonly IsrChange[]): Promise<readonly ErrorRow[]> {
+  #changeIsr(changes: readonly IsrChange[]): Promise<readonly ProtocolError[]> {
     const broker = { nodeId: this.nodeId, brokerEpoch: this.#brokerEpoch };
     return this.#parts.controller.changeIsr({ ...broker, changes });
   }

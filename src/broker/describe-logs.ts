@@ -1,11 +1,11 @@
 import type { LogDirectory } from '../log/log-directory.ts';
-import { type ErrorRow, Errors } from '../model/errors.ts';
+import { Errors, type ProtocolError } from '../model/errors.ts';
 import type { TopicPartition } from '../model/ids.ts';
 
 /** A data directory of this broker. */
 export interface LogDirDescription {
   readonly path: string;
-  readonly row: ErrorRow;
+  readonly error: ProtocolError;
   /** None if the directory is out of service. */
   readonly partitions: readonly PartitionSize[];
   /** Of its disk; -1 if not known. */
@@ -23,7 +23,7 @@ export async function describeLogDirs(logs: LogDirectory): Promise<LogDirDescrip
   const { path, failure } = logs;
   if (failure !== null) {
     const unknown = { totalBytes: -1, freeBytes: -1 };
-    return [{ path, row: Errors.KAFKA_STORAGE_ERROR, partitions: [], ...unknown }];
+    return [{ path, error: Errors.KAFKA_STORAGE_ERROR, partitions: [], ...unknown }];
   }
   const space = await logs.space();
   const partitions = Array.from(logs.logs(), ({ topicPartition, sizeInBytes }) => ({
@@ -32,7 +32,7 @@ export async function describeLogDirs(logs: LogDirectory): Promise<LogDirDescrip
   }));
   const totalBytes = orUnknown(space.totalBytes);
   return [
-    { path, row: Errors.NONE, partitions, totalBytes, freeBytes: orUnknown(space.freeBytes) },
+    { path, error: Errors.NONE, partitions, totalBytes, freeBytes: orUnknown(space.freeBytes) },
   ];
 }
 

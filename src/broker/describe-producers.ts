@@ -1,6 +1,6 @@
-import { type ErrorRow, Errors } from '../model/errors.ts';
+import { Errors, type ProtocolError } from '../model/errors.ts';
 import { NO_LEADER_EPOCH, type ProducerId, type TopicPartition } from '../model/ids.ts';
-import { type PartitionLookup, readerRow } from '../replication/partition-lookup.ts';
+import { type PartitionLookup, readerError } from '../replication/partition-lookup.ts';
 
 /** An idempotent producer, as far as a partition knows it; -1 where it knows nothing. */
 export interface ProducerDescription {
@@ -16,7 +16,7 @@ export interface ProducerDescription {
 }
 
 export interface ProducersAnswer {
-  readonly row: ErrorRow;
+  readonly error: ProtocolError;
   readonly detail: string;
   /** None on an error. */
   readonly producers: readonly ProducerDescription[];
@@ -30,8 +30,8 @@ export function describeProducers(
   const unclaimed = { topicId: new Uint8Array(0), leaderEpoch: NO_LEADER_EPOCH };
   const found = lookup({ ...topicPartition, ...unclaimed });
   if ('refusal' in found) {
-    const { row, detail } = found.refusal;
-    return { row: readerRow(row), detail, producers: [] };
+    const { error, detail } = found.refusal;
+    return { error: readerError(error), detail, producers: [] };
   }
   const producers = Array.from(found.partition.log.producers, (state) => {
     const last = state.batches.at(-1);
@@ -44,5 +44,5 @@ export function describeProducers(
       currentTxnStartOffset: state.currentTxnFirstOffset,
     };
   });
-  return { row: Errors.NONE, detail: '', producers };
+  return { error: Errors.NONE, detail: '', producers };
 }

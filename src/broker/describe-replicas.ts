@@ -1,10 +1,10 @@
-import { type ErrorRow, Errors } from '../model/errors.ts';
+import { Errors, type ProtocolError } from '../model/errors.ts';
 import { NO_LEADER_EPOCH, type Offset, offset, type TopicPartition } from '../model/ids.ts';
 import type { ReplicaProgress } from '../replication/in-sync-replicas.ts';
-import { type PartitionLookup, readerRow } from '../replication/partition-lookup.ts';
+import { type PartitionLookup, readerError } from '../replication/partition-lookup.ts';
 
 export interface ReplicasAnswer {
-  readonly row: ErrorRow;
+  readonly error: ProtocolError;
   readonly detail: string;
   readonly logStartOffset: Offset;
   readonly logEndOffset: Offset;
@@ -21,17 +21,17 @@ export function describeReplicas(
   const unclaimed = { topicId: new Uint8Array(0), leaderEpoch: NO_LEADER_EPOCH };
   const found = lookup({ ...topicPartition, ...unclaimed });
   if ('refusal' in found) {
-    const { row, detail } = found.refusal;
+    const { error, detail } = found.refusal;
     const nothing = {
       logStartOffset: offset(0),
       logEndOffset: offset(0),
       sizeBytes: 0,
       replicas: [],
     };
-    return { row: readerRow(row), detail, ...nothing };
+    return { error: readerError(error), detail, ...nothing };
   }
   const { log, inSync } = found.partition;
   const { logStartOffset, logEndOffset, sizeInBytes: sizeBytes } = log;
   const replicas = inSync?.progress ?? [];
-  return { row: Errors.NONE, detail: '', logStartOffset, logEndOffset, sizeBytes, replicas };
+  return { error: Errors.NONE, detail: '', logStartOffset, logEndOffset, sizeBytes, replicas };
 }

@@ -1,5 +1,5 @@
 import type { Clock, Timers } from '../env/ports.ts';
-import { type ErrorRow, Errors } from '../model/errors.ts';
+import { Errors, type ProtocolError } from '../model/errors.ts';
 import {
   type LeaderEpoch,
   NO_LEADER_EPOCH,
@@ -15,7 +15,7 @@ import {
   type PartitionClaim,
   type PartitionLookup,
   type PartitionRefusal,
-  readerRow,
+  readerError,
 } from '../replication/partition-lookup.ts';
 import { FetchWait, type PartitionEnd } from './fetch-wait.ts';
 
@@ -37,7 +37,7 @@ export interface FetchTerms {
 
 /** The answer for one partition. */
 export interface FetchAnswer {
-  readonly row: ErrorRow;
+  readonly error: ProtocolError;
   readonly detail: string;
   /** Null on an error. */
   readonly marks: PartitionMarks | null;
@@ -177,7 +177,7 @@ export class FetchOnce {
     if (!Number.isSafeInteger(wanted) || wanted < 0) {
       const name = partitionName(partition.topicPartition);
       const detail = `offset ${wanted} of ${name} is not an offset; they begin at 0`;
-      return refused({ row: Errors.OFFSET_OUT_OF_RANGE, detail });
+      return refused({ error: Errors.OFFSET_OUT_OF_RANGE, detail });
     }
     const from = offset(wanted);
     const roomBytes = this.#terms.maxBytes - bytesBefore;
@@ -208,7 +208,7 @@ export class FetchOnce {
   }
 
   /** Meanwhile the partition may have moved: then who leads it is known by now. */
-  #refuse(question: FetchQuestion, why: Pick<PartitionRefusal, 'row' | 'detail'>): Reading {
+  #refuse(question: FetchQuestion, why: Pick<PartitionRefusal, 'error' | 'detail'>): Reading {
     const found = this.#lookup(question);
     return refused('refusal' in found ? found.refusal : why);
   }
@@ -218,7 +218,7 @@ const NO_LEADER = { leaderId: -1, leaderEpoch: NO_LEADER_EPOCH };
 
 function success(partition: Partition): FetchAnswer {
   const nobody = { batches: [], bytes: 0, ...NO_LEADER };
-  return { row: Errors.NONE, detail: '', marks: partition.marks, ...nobody };
+  return { error: Errors.NONE, detail: '', marks: partition.marks, ...nobody };
 }
 
 const nothing = (partition: Partition, from: Offset): Reading => ({
@@ -228,11 +228,11 @@ const nothing = (partition: Partition, from: Offset): Reading => ({
 });
 
 function refused(
-  why: Pick<PartitionRefusal, 'row' | 'detail'> & Partial<PartitionRefusal>,
+  why: Pick<PartitionRefusal, 'error' | 'detail'> & Partial<PartitionRefusal>,
 ): Reading {
   const { detail, leaderId = -1, leaderEpoch = NO_LEADER_EPOCH } = why;
-  const row = readerRow(why.row);
-  const answer = { row, detail, marks: null, batches: [], bytes: 0, leaderId, leaderEpoch };
+  const error = readerError(why.error);
+  const answer = { error, detail, marks: null, batches: [], bytes: 0, leaderId, leaderEpoch };
   return { answer, end: null, hasMore: false };
 }
 

@@ -1,6 +1,6 @@
 import type { Timer, Timers } from '../env/ports.ts';
 import type { LogReadOutcome } from '../log/read/log-reader.ts';
-import { type ErrorRow, Errors } from '../model/errors.ts';
+import { Errors, type ProtocolError } from '../model/errors.ts';
 import {
   type LeaderEpoch,
   NO_LEADER_EPOCH,
@@ -21,7 +21,7 @@ export interface FetchedRecords {
   readonly correlationId: number;
   /** The offset that the client asked for; the first batch may begin before it. */
   readonly fromOffset: number;
-  readonly row: ErrorRow;
+  readonly error: ProtocolError;
   readonly detail: string;
   /** Null on an error. */
   readonly marks: PartitionMarks | null;
@@ -147,7 +147,7 @@ export class FetchSession {
     }
     const found = this.#lookup(start);
     if ('refusal' in found) {
-      this.#gather(refused(start, found.refusal.row, found.refusal.detail));
+      this.#gather(refused(start, found.refusal.error, found.refusal.detail));
       this.#pumpSoon();
       return;
     }
@@ -302,7 +302,7 @@ export class FetchSession {
   #deliver(reader: Reader, outcome: LogReadOutcome): void {
     if (!outcome.ok) {
       this.#drop(reader);
-      this.#gather(refused(reader.start, outcome.row, outcome.detail));
+      this.#gather(refused(reader.start, outcome.error, outcome.detail));
       return;
     }
     const { batches, bytes, nextOffset, release } = outcome;
@@ -313,7 +313,7 @@ export class FetchSession {
         partition: reader.start.partition,
         correlationId: reader.start.correlationId,
         fromOffset: reader.nextOffset,
-        row: Errors.NONE,
+        error: Errors.NONE,
         detail: '',
         marks: reader.partition.marks,
         batches,
@@ -332,13 +332,13 @@ export class FetchSession {
     const waiter: OffsetWaiter = {
       offset: offsetAfter(reader.nextOffset, 1),
       deadlineMs: Number.POSITIVE_INFINITY,
-      settle: (row) => {
+      settle: (error) => {
         reader.waiter = null;
-        if (row === null) {
+        if (error === null) {
           this.#ready.add(reader);
         } else {
           this.#drop(reader);
-          this.#gather(refused(reader.start, row, row.message));
+          this.#gather(refused(reader.start, error, error.message));
         }
         this.#pumpSoon();
       },
@@ -396,8 +396,8 @@ function afterLoss(
 
 const sizeOf = (fetched: FetchedRecords): number => fetched.bytes + ANSWER_OVERHEAD_BYTES;
 
-function refused(start: FetchStart, row: ErrorRow, detail: string): FetchedRecords {
+function refused(start: FetchStart, error: ProtocolError, detail: string): FetchedRecords {
   const { topic, partition, correlationId, offset: fromOffset } = start;
   const nothing = { marks: null, batches: [], bytes: 0 };
-  return { topic, partition, correlationId, fromOffset, row, detail, ...nothing };
+  return { topic, partition, correlationId, fromOffset, error, detail, ...nothing };
 }

@@ -50,11 +50,11 @@ export class FetchWait {
     const waiter: OffsetWaiter = {
       offset: offsetAfter(nextOffset, 1),
       deadlineMs: Number.POSITIVE_INFINITY,
-      settle: (row) => {
+      settle: (error) => {
         this.#parked.delete(waiter);
         if (this.#isOver) return;
         // Even the smallest batch is enough, or there is something to refuse: no need to count.
-        if (row !== null || this.#missingBytes <= BATCH_HEADER_BYTES) this.#stopSoon();
+        if (error !== null || this.#missingBytes <= BATCH_HEADER_BYTES) this.#stopSoon();
         else this.#count(end);
       },
     };

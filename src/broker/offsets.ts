@@ -1,7 +1,7 @@
 import { CorruptError } from '../codec/reader.ts';
 import { FileError } from '../env/ports.ts';
 import { LogCorruptError, StorageError } from '../log/disk/disk-health.ts';
-import { type ErrorRow, Errors } from '../model/errors.ts';
+import { Errors, type ProtocolError } from '../model/errors.ts';
 import { type LeaderEpoch, NO_LEADER_EPOCH, offset, type TopicPartition } from '../model/ids.ts';
 import { type Partition, UNCONFIRMED } from '../replication/partition.ts';
 import type { PartitionClaim, PartitionLookup } from '../replication/partition-lookup.ts';
@@ -23,7 +23,7 @@ export type OffsetSpec =
 
 /** An offset, or why there is none. Numbers are -1 where there is nothing to say. */
 export interface OffsetResult {
-  readonly row: ErrorRow;
+  readonly error: ProtocolError;
   readonly detail: string;
   readonly offset: number;
   readonly timestampMs: number;
@@ -35,7 +35,7 @@ export interface OffsetResult {
 
 /** Where a leader epoch ends in a log. */
 export interface EpochEnd {
-  readonly row: ErrorRow;
+  readonly error: ProtocolError;
   readonly detail: string;
   /** The largest epoch not above the one asked for; -1 if there is none, or nothing is known. */
   readonly leaderEpoch: LeaderEpoch;
@@ -59,8 +59,8 @@ const claim = (
 
 const noOffset = { offset: -1, timestampMs: -1, leaderEpoch: -1 };
 
-export const refusedOffset = (row: ErrorRow, detail: string): OffsetResult => ({
-  row,
+export const refusedOffset = (error: ProtocolError, detail: string): OffsetResult => ({
+  error,
   detail,
   ...noOffset,
 });
@@ -84,18 +84,18 @@ export async function listOffset(
   known: KnownPartition = {},
 ): Promise<OffsetResult> {
   const found = lookup(claim(topic, partition, known));
-  if ('refusal' in found) return refusedOffset(found.refusal.row, found.refusal.detail);
+  if ('refusal' in found) return refusedOffset(found.refusal.error, found.refusal.detail);
   const { log, marks } = found.partition;
   if (spec !== 'earliest' && !found.partition.knowsSafeRecords) return unknownEnd(topic, partition);
   if (spec === 'confirmed-latest') {
     const isCurrent = await found.partition.isCurrent();
     // Meanwhile the end may have risen, or the leadership ended.
     const result = await listOffset(lookup, topic, partition, 'latest', known);
-    if (isCurrent || result.row !== Errors.NONE) return result;
+    if (isCurrent || result.error !== Errors.NONE) return result;
     const detail = `the broker cannot confirm that it still leads ${topic}-${partition}`;
     return refusedOffset(Errors.OFFSET_NOT_AVAILABLE, detail);
   }
-  const success = { row: Errors.NONE, detail: '', ...noOffset };
+  const success = { error: Errors.NONE, detail: '', ...noOffset };
   if (spec === 'earliest') {
     const { logStartOffset: start } = marks;
     const { tombstonesFrom, compactedTo } = log;
@@ -153,13 +153,13 @@ export function offsetForLeaderEpoch(
   const found = lookup(claim(topic, partition, { leaderEpoch: currentLeaderEpoch }));
   const nothing = { leaderEpoch: NO_LEADER_EPOCH, endOffset: -1 };
   if ('refusal' in found) {
-    const { row, detail } = found.refusal;
-    return { row, detail, ...nothing };
+    const { error, detail } = found.refusal;
+    return { error, detail, ...nothing };
   }
   const { leaderEpochs, logEndOffset } = found.partition.log;
   const end = leaderEpochs.endOffsetFor(leaderEpoch as LeaderEpoch, logEndOffset);
-  if (end === undefined) return { row: Errors.NONE, detail: '', ...nothing };
-  return { row: Errors.NONE, detail: '', leaderEpoch: end.epoch, endOffset: end.endOffset };
+  if (end === undefined) return { error: Errors.NONE, detail: '', ...nothing };
+  return { error: Errors.NONE, detail: '', leaderEpoch: end.epoch, endOffset: end.endOffset };
 }
 
 /**
@@ -179,7 +179,7 @@ export async function deleteRecords(
   isRepair = false,
 ): Promise<OffsetResult> {
   const found = lookup(claim(topic, partition));
-  if ('refusal' in found) return refusedOffset(found.refusal.row, found.refusal.detail);
+  if ('refusal' in found) return refusedOffset(found.refusal.error, found.refusal.detail);
   const { log, marks } = found.partition;
   if (!isRepair && !log.config.cleanupPolicy.includes('delete')) {
     return refusedOffset(Errors.POLICY_VIOLATION, `topic ${topic} has no cleanup.policy=delete`);
@@ -189,20 +189,20 @@ export async function deleteRecords(
   const before = beforeOffset === -1 ? marks.highWatermark : beforeOffset;
   if (before < 0 || before > marks.highWatermark) {
     if (before >= 0 && !(await found.partition.isCurrent())) {
-      return refusedOffset(UNCONFIRMED.row, UNCONFIRMED.detail);
+      return refusedOffset(UNCONFIRMED.error, UNCONFIRMED.detail);
     }
     const detail = `records of ${topic}-${partition} can be deleted before ${marks.highWatermark} at most, not before ${beforeOffset}`;
     return refusedOffset(Errors.OFFSET_OUT_OF_RANGE, detail);
   }
   return await unlessOver(found.partition, async () => {
     await log.advanceLogStart(offset(before));
-    const row = await new Promise<ErrorRow | null>((settle) => {
+    const error = await new Promise<ProtocolError | null>((settle) => {
       found.partition.whenStarted({ offset: offset(before), deadlineMs, settle });
     });
-    if (row !== null) {
-      const detail = `the records of ${topic}-${partition} are deleted on this broker, but not known to be on all replicas: ${row.message}`;
-      return refusedOffset(row, detail);
+    if (error !== null) {
+      const detail = `the records of ${topic}-${partition} are deleted on this broker, but not known to be on all replicas: ${error.message}`;
+      return refusedOffset(error, detail);
     }
-    return { row: Errors.NONE, detail: '', ...noOffset, offset: log.logStartOffset };
+    return { error: Errors.NONE, detail: '', ...noOffset, offset: log.logStartOffset };
   });
 }

@@ -1,6 +1,6 @@
 import type { Clock } from '../env/ports.ts';
 import { GROUPS_TOPIC } from '../metadata/image.ts';
-import { type ErrorRow, Errors } from '../model/errors.ts';
+import { Errors, type ProtocolError } from '../model/errors.ts';
 import { type LeaderEpoch, NO_LEADER_EPOCH, offsetAfter, partitionName } from '../model/ids.ts';
 import type { RequiredAcks } from '../replication/partition.ts';
 import type { PartitionLookup } from '../replication/partition-lookup.ts';
@@ -18,7 +18,7 @@ export interface ProduceItem {
 
 /** The outcome for the batches of one partition. Numbers are -1 where there is nothing to say. */
 export interface ProduceResult {
-  row: ErrorRow;
+  error: ProtocolError;
   detail: string;
   baseOffset: number;
   logAppendTimeMs: number;
@@ -110,14 +110,14 @@ export class Produce {
     });
     if ('refusal' in found) {
       settled();
-      const { row, detail, leaderId, leaderEpoch } = found.refusal;
-      return { ...failedProduce(row, detail), leaderId, leaderEpoch };
+      const { error, detail, leaderId, leaderEpoch } = found.refusal;
+      return { ...failedProduce(error, detail), leaderId, leaderEpoch };
     }
     const { partition } = found;
     const outcome = partition.append(item.records, 'client', acks);
     if (!outcome.ok) {
       settled();
-      const result = failedProduce(outcome.row, outcome.detail);
+      const result = failedProduce(outcome.error, outcome.detail);
       result.logStartOffset = partition.log.logStartOffset;
       return result;
     }
@@ -130,14 +130,14 @@ export class Produce {
     partition.whenSafe(acks, {
       offset: offsetAfter(outcome.lastOffset, 1),
       deadlineMs,
-      settle: (row) => {
-        if (row === null) {
+      settle: (error) => {
+        if (error === null) {
           result.baseOffset = outcome.baseOffset;
           result.logAppendTimeMs = outcome.logAppendTimeMs;
           result.logStartOffset = partition.log.logStartOffset;
         } else {
-          result.row = afterAppend(row);
-          result.detail = `appended to ${partitionName(partition.topicPartition)}, but not known to be safe: ${row.message}`;
+          result.error = afterAppend(error);
+          result.detail = `appended to ${partitionName(partition.topicPartition)}, but not known to be safe: ${error.message}`;
         }
         settled();
       },
@@ -150,13 +150,13 @@ export class Produce {
  * Why something that was appended is not known to be safe. By UNKNOWN_TOPIC_OR_PARTITION producers know
  * that nothing was: it is answered by the look-up alone, never when the topic goes away after the append.
  */
-const afterAppend = (row: ErrorRow): ErrorRow =>
-  row === Errors.UNKNOWN_TOPIC_OR_PARTITION ? Errors.NOT_LEADER_OR_FOLLOWER : row;
+const afterAppend = (error: ProtocolError): ProtocolError =>
+  error === Errors.UNKNOWN_TOPIC_OR_PARTITION ? Errors.NOT_LEADER_OR_FOLLOWER : error;
 
 /** The outcome for batches that are not appended. */
-export function failedProduce(row: ErrorRow, detail: string): ProduceResult {
+export function failedProduce(error: ProtocolError, detail: string): ProduceResult {
   return {
-    row,
+    error,
     detail,
     baseOffset: -1,
     logAppendTimeMs: -1,

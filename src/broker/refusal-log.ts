@@ -1,5 +1,5 @@
 import type { Clock } from '../env/ports.ts';
-import { type ErrorRow, Errors, errorByCode } from '../model/errors.ts';
+import { Errors, errorByCode, type ProtocolError } from '../model/errors.ts';
 import { partitionName, type TopicPartition } from '../model/ids.ts';
 import type { Logger } from '../telemetry/logger.ts';
 
@@ -9,7 +9,7 @@ const LINE_INTERVAL_MS = 10_000;
 const MAX_TEXT = 500;
 
 /** Steps of the protocol that a client handles by itself. */
-const ROUTINE: ReadonlySet<ErrorRow> = new Set([
+const ROUTINE: ReadonlySet<ProtocolError> = new Set([
   Errors.NONE,
   Errors.NOT_LEADER_OR_FOLLOWER,
   Errors.LEADER_NOT_AVAILABLE,
@@ -23,7 +23,7 @@ const ROUTINE: ReadonlySet<ErrorRow> = new Set([
 
 /** A request, or one item of it, that was answered with an error. */
 export interface Refused {
-  readonly row: ErrorRow;
+  readonly error: ProtocolError;
   readonly detail?: string | undefined;
   /** The topic, group or resource. */
   readonly subject?: string | undefined;
@@ -42,16 +42,16 @@ export class RefusalLog {
   }
 
   /** @param request the name of an API, never text from a client */
-  note(request: string, { row, detail, subject }: Refused, client?: string): void {
-    if (ROUTINE.has(row)) return;
-    const key = `${request} ${row.name}`;
+  note(request: string, { error, detail, subject }: Refused, client?: string): void {
+    if (ROUTINE.has(error)) return;
+    const key = `${request} ${error.name}`;
     const kind = this.#kinds.get(key) ?? { nextLineMs: 0, count: 0 };
     this.#kinds.set(key, kind);
     kind.count++;
     const nowMs = this.#clock.monotonicMs();
     if (nowMs < kind.nextLineMs) return;
     const fields = {
-      ...{ request, error: row.name, detail: (detail || row.message).slice(0, MAX_TEXT) },
+      ...{ request, error: error.name, detail: (detail || error.message).slice(0, MAX_TEXT) },
       ...{ subject: subject?.slice(0, MAX_TEXT), client: client?.slice(0, MAX_TEXT) },
     };
     this.#logger.info({ ...fields, count: kind.count }, 'a request was refused');
@@ -60,8 +60,8 @@ export class RefusalLog {
   }
 
   /** Notes the outcome for one partition of a request that carries records. */
-  notePartition(request: string, { row, detail }: Refused, of: TopicPartition): void {
-    if (row !== Errors.NONE) this.note(request, { row, detail, subject: partitionName(of) });
+  notePartition(request: string, { error, detail }: Refused, of: TopicPartition): void {
+    if (error !== Errors.NONE) this.note(request, { error, detail, subject: partitionName(of) });
   }
 
   /** Notes the first refusal in a response of either protocol. */
@@ -84,8 +84,9 @@ interface Part {
 
 function firstRefusal(part: Part, outer: string | undefined): Refused | undefined {
   const subject = part.name ?? part.topic ?? part.resourceName ?? part.groupId ?? outer;
-  const row = errorByCode(part.errorCode ?? part.error?.code ?? 0);
-  if (!ROUTINE.has(row)) return { row, subject, detail: part.errorMessage ?? part.error?.message };
+  const error = errorByCode(part.errorCode ?? part.error?.code ?? 0);
+  if (!ROUTINE.has(error))
+    return { error, subject, detail: part.errorMessage ?? part.error?.message };
   for (const items of Object.values(part)) {
     if (!Array.isArray(items)) continue;
     for (const item of items) {

@@ -57,7 +57,7 @@ export class Interrupted extends Error {
 export const interruptSignals = { SIGINT: 2, SIGTERM: 15 } as const;
 export type InterruptSignal = keyof typeof interruptSignals;
 
-/** Codes that the client gives errors of its own; the others are rows of the error table. */
+/** Codes that the client gives errors of its own; the others are errors of the error table. */
 const clientExitCodes: ReadonlyMap<string, number> = new Map([
   ['INVALID_ARGUMENT', ExitCode.usage],
   ['BUFFER_FULL', ExitCode.timeout],
@@ -71,12 +71,12 @@ export function exitCodeOf(error: unknown): number {
   // Told by its code, so that nothing of the client is loaded for it.
   const code = error instanceof Error && 'code' in error ? error.code : undefined;
   if (typeof code !== 'string') return ExitCode.failure;
-  return clientExitCodes.get(code) ?? exitCodeOfRow(code);
+  return clientExitCodes.get(code) ?? exitCodeOfError(code);
 }
 
-function exitCodeOfRow(name: string): number {
-  const row = Object.hasOwn(Errors, name) ? Errors[name as keyof typeof Errors] : undefined;
-  switch (row?.grpc) {
+function exitCodeOfError(name: string): number {
+  const error = Object.hasOwn(Errors, name) ? Errors[name as keyof typeof Errors] : undefined;
+  switch (error?.grpc) {
     case 'NOT_FOUND':
       return ExitCode.notFound;
     case 'DEADLINE_EXCEEDED':
@@ -89,7 +89,7 @@ function exitCodeOfRow(name: string): number {
     case 'PERMISSION_DENIED':
     case 'UNAUTHENTICATED':
       // A problem that may pass by itself is no refusal.
-      return row.retriable ? ExitCode.failure : ExitCode.refused;
+      return error.retriable ? ExitCode.failure : ExitCode.refused;
     default:
       return ExitCode.failure;
   }

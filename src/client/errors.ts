@@ -1,6 +1,6 @@
-import { type ErrorName, type ErrorRow, Errors } from '../model/errors.ts';
+import { type ErrorName, Errors, type ProtocolError } from '../model/errors.ts';
 import type { ErrorMessage } from '../rpc/api/admin-messages.ts';
-import { fromErrorMessage, rowOfRpcStatus } from '../rpc/error-message.ts';
+import { errorOfRpcStatus, fromErrorMessage } from '../rpc/error-message.ts';
 import { RpcError, type RpcStatus } from '../rpc/transport.ts';
 
 /** Codes of errors that no broker answers: the client itself makes them. */
@@ -76,28 +76,32 @@ export class VarveError extends Error {
 
 /** @param subject what failed, such as `orders-3`; stands before the text of the broker */
 export function errorOfMessage(message: ErrorMessage, subject: string): VarveError {
-  const { row, message: text } = fromErrorMessage(message);
-  return errorOfRow(row, text.startsWith(`${subject} `) ? text : `${subject}: ${text}`);
+  const { error, message: text } = fromErrorMessage(message);
+  return varveErrorOf(error, text.startsWith(`${subject} `) ? text : `${subject}: ${text}`);
 }
 
-export function errorOfRow(row: ErrorRow, message: string, options?: ErrorOptions): VarveError {
-  return new VarveError(row.name, message, { ...options, retriable: row.retriable });
+export function varveErrorOf(
+  error: ProtocolError,
+  message: string,
+  options?: ErrorOptions,
+): VarveError {
+  return new VarveError(error.name, message, { ...options, retriable: error.retriable });
 }
 
 /** An error of a stream that ended; with OK too, since who asks was not done. */
 export function errorOfStatus(status: RpcStatus, subject: string): VarveError {
-  const row = rowOfRpcStatus(status);
+  const error = errorOfRpcStatus(status);
   const { cause } = status;
-  if (row !== Errors.NONE) return errorOfRow(row, `${subject}: ${status.message}`, { cause });
-  return errorOfRow(Errors.NETWORK_EXCEPTION, `${subject}: the broker ended it`);
+  if (error !== Errors.NONE) return varveErrorOf(error, `${subject}: ${status.message}`, { cause });
+  return varveErrorOf(Errors.NETWORK_EXCEPTION, `${subject}: the broker ended it`);
 }
 
 /** Turns an error of a call into a `VarveError`. The reason of an abort stays as it is. */
 export function errorOfCall(error: unknown, subject: string): unknown {
   if (!(error instanceof RpcError)) return error;
-  return new VarveError(rowOfRpcStatus(error.status).name, `${subject}: ${error.message}`, {
+  return new VarveError(errorOfRpcStatus(error.status).name, `${subject}: ${error.message}`, {
     cause: error,
-    retriable: rowOfRpcStatus(error.status).retriable,
+    retriable: errorOfRpcStatus(error.status).retriable,
   });
 }
 

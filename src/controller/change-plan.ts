@@ -62,7 +62,7 @@ export class ChangePlan {
     const refusal = this.checkRoom(records.length);
     if (refusal !== null) return refusal;
     const tried = tryRecords(this.#image, records, this.#position);
-    if ('row' in tried) return tried;
+    if ('error' in tried) return tried;
     this.#image = tried.image;
     for (const record of tried.records) this.#records.push(record);
     return null;

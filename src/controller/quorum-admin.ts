@@ -1,6 +1,6 @@
 import { delay } from '../env/abortable.ts';
 import type { Timers } from '../env/ports.ts';
-import { ApiError, type ErrorRow, Errors } from '../model/errors.ts';
+import { ApiError, Errors, type ProtocolError } from '../model/errors.ts';
 import type { NodeId } from '../model/ids.ts';
 import type { MetadataQuorum } from '../quorum/metadata-quorum.ts';
 import { isMember, isVoter, type Member, memberOf } from '../raft/configuration.ts';
@@ -239,7 +239,7 @@ const mostTries: { readonly [hindrance in Hindrance]?: number } = {
 };
 
 const sentences: Readonly<
-  Record<Hindrance, readonly [row: ErrorRow, sentence: (id: NodeId) => string]>
+  Record<Hindrance, readonly [error: ProtocolError, sentence: (id: NodeId) => string]>
 > = {
   'unknown-member': [
     Errors.VOTER_NOT_FOUND,
@@ -290,6 +290,6 @@ const sentences: Readonly<
 };
 
 function hindered(hindrance: Hindrance, id: NodeId): ApiError {
-  const [row, sentence] = sentences[hindrance];
-  return new ApiError(row, `${sentence(id)}; nothing was changed`);
+  const [error, sentence] = sentences[hindrance];
+  return new ApiError(error, `${sentence(id)}; nothing was changed`);
 }

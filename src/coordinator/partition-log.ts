@@ -1,6 +1,6 @@
 import { Compression } from '../codec/compression.ts';
 import type { Clock } from '../env/ports.ts';
-import { ApiError, type ErrorRow } from '../model/errors.ts';
+import { ApiError, type ProtocolError } from '../model/errors.ts';
 import type { Offset, TopicPartition } from '../model/ids.ts';
 import { BatchBuilder } from '../records/batch-builder.ts';
 import { BatchView } from '../records/batch-view.ts';
@@ -15,7 +15,7 @@ export interface KeyedBytes {
 
 interface Refused {
   readonly ok: false;
-  readonly row: ErrorRow;
+  readonly error: ProtocolError;
   readonly detail: string;
 }
 
@@ -33,7 +33,7 @@ export interface PartitionListener {
   /** The high watermark has moved. */
   marksMoved(): void;
   /** This broker leads the partition no more. */
-  ended(row: ErrorRow): void;
+  ended(error: ProtocolError): void;
 }
 
 /** A partition that this broker leads, and to which nobody else appends. */
@@ -78,7 +78,7 @@ export class PartitionLog implements ShardLog<KeyedBytes> {
     const timestampMs = this.#clock.wallMs();
     for (const record of records) builder.append({ ...record, timestampMs, headers: [] });
     const outcome = this.#partition.append(builder.build(), 'client');
-    if (!outcome.ok) throw new ApiError(outcome.row, outcome.detail);
+    if (!outcome.ok) throw new ApiError(outcome.error, outcome.detail);
     return outcome.lastOffset + 1;
   }
 }

@@ -1,5 +1,5 @@
 import type { Clock, Timer, Timers } from '../env/ports.ts';
-import { ApiError, type ErrorRow, Errors } from '../model/errors.ts';
+import { ApiError, Errors, type ProtocolError } from '../model/errors.ts';
 import { type Offset, partitionName } from '../model/ids.ts';
 import { CoordinatorRuntime, type CoordinatorSettings, type Shard } from './coordinator-runtime.ts';
 import {
@@ -53,7 +53,7 @@ export class PartitionShard<State, Rec> {
   /** Resolves when the shard works. Rejects if it never will. */
   readonly loaded: Promise<CoordinatorRuntime<State, Rec, KeyedBytes>>;
   #runtime: CoordinatorRuntime<State, Rec, KeyedBytes> | null = null;
-  #endedBy: ErrorRow | null = null;
+  #endedBy: ProtocolError | null = null;
   /** Set if the log has a record that cannot be replayed. */
   #unreadable: { readonly logStartOffset: Offset } | null = null;
   #look: Timer | undefined;
@@ -73,7 +73,7 @@ export class PartitionShard<State, Rec> {
     this.#listener = {
       appended: () => {},
       marksMoved: () => this.#marksMoved(),
-      ended: (row) => this.end(row),
+      ended: (error) => this.end(error),
     };
     partition.subscribe(this.#listener);
     this.#marksMoved();
@@ -117,13 +117,13 @@ export class PartitionShard<State, Rec> {
   }
 
   /** Refuses everything from now on. Waiting clients are told to look for another coordinator. */
-  end(row: ErrorRow): void {
+  end(error: ProtocolError): void {
     if (this.#endedBy !== null) return;
-    this.#endedBy = row;
+    this.#endedBy = error;
     this.#look?.cancel();
     this.#partition.unsubscribe(this.#listener);
-    this.#safe.reject(ended(row));
-    this.#runtime?.retire(row);
+    this.#safe.reject(ended(error));
+    this.#runtime?.retire(error);
     this.#parts.onEnded();
   }
 
@@ -148,7 +148,7 @@ export class PartitionShard<State, Rec> {
     for (let from = log.logStartOffset; from < end; ) {
       const read = await this.#partition.read(from, READ_BYTES);
       if (this.#endedBy !== null) throw ended(this.#endedBy);
-      if (!read.ok) throw new ApiError(read.row, read.detail);
+      if (!read.ok) throw new ApiError(read.error, read.detail);
       try {
         for (const batches of read.batches) state = this.#replay(state, batches);
       } finally {
@@ -163,7 +163,7 @@ export class PartitionShard<State, Rec> {
       new PartitionLog(this.#partition, this.#parts.clock),
       this.#shard,
       { position: end, state },
-      (cause) => ended(cause as ErrorRow),
+      (cause) => ended(cause as ProtocolError),
     );
     this.#lookedAt = end;
     this.#lookLater();
@@ -203,8 +203,8 @@ export class PartitionShard<State, Rec> {
   }
 }
 
-const ended = (row: ErrorRow): ApiError =>
+const ended = (error: ProtocolError): ApiError =>
   new ApiError(
     Errors.NOT_COORDINATOR,
-    `this broker does not coordinate it any more: ${row.message}`,
+    `this broker does not coordinate it any more: ${error.message}`,
   );

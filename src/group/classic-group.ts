@@ -1,5 +1,5 @@
 import { assert } from '../model/assert.ts';
-import { type ErrorRow, Errors } from '../model/errors.ts';
+import { Errors, type ProtocolError } from '../model/errors.ts';
 import { ClassicMember, type Reply } from './classic-member.ts';
 import {
   type ClassicState,
@@ -112,9 +112,9 @@ export class ClassicGroup {
   }
 
   sync(request: SyncRequest, nowMs: number, reply: Reply<SyncAnswer>): void {
-    const row = this.#refusal(request, request.generation) ?? this.#protocolRefusal(request);
-    if (row !== null) {
-      reply(refusedSync(row));
+    const error = this.#refusal(request, request.generation) ?? this.#protocolRefusal(request);
+    if (error !== null) {
+      reply(refusedSync(error));
       return;
     }
     const member = this.#members.get(request.memberId)!;
@@ -136,30 +136,30 @@ export class ClassicGroup {
     }
   }
 
-  heartbeat(claim: MemberClaim, generation: number, nowMs: number): ErrorRow {
-    const row = this.#refusal(claim, generation);
-    if (row !== null) return row;
+  heartbeat(claim: MemberClaim, generation: number, nowMs: number): ProtocolError {
+    const error = this.#refusal(claim, generation);
+    if (error !== null) return error;
     this.#members.get(claim.memberId)!.heardAt(nowMs);
     return this.#state === 'PreparingRebalance' ? Errors.REBALANCE_IN_PROGRESS : Errors.NONE;
   }
 
   /** Takes members out of the group. A static one may be named by its instance alone. */
-  leave(claims: readonly MemberClaim[], nowMs: number): ErrorRow[] {
+  leave(claims: readonly MemberClaim[], nowMs: number): ProtocolError[] {
     const before = this.#members.size;
-    const rows = claims.map((claim) => this.#leave(claim, nowMs));
+    const errors = claims.map((claim) => this.#leave(claim, nowMs));
     if (this.#members.size < before) this.#membersLeft(nowMs);
     else this.#completeIfAllJoined(nowMs);
-    return rows;
+    return errors;
   }
 
   /** Whether a member may commit offsets now. A commit counts as a sign of life. */
-  checkCommit(claim: MemberClaim, generation: number, nowMs: number): ErrorRow {
+  checkCommit(claim: MemberClaim, generation: number, nowMs: number): ProtocolError {
     const isMember = generation >= 0 || claim.memberId !== '' || claim.instanceId !== null;
     // Tools, and consumers that choose their partitions themselves.
     if (this.isEmpty && generation < 0) return Errors.NONE;
     if (!isMember) return Errors.UNKNOWN_MEMBER_ID;
-    const row = this.#refusal(claim, generation);
-    if (row !== null) return row;
+    const error = this.#refusal(claim, generation);
+    if (error !== null) return error;
     this.#members.get(claim.memberId)!.heardAt(nowMs);
     return this.#state === 'CompletingRebalance' ? Errors.REBALANCE_IN_PROGRESS : Errors.NONE;
   }
@@ -180,10 +180,10 @@ export class ClassicGroup {
   }
 
   /** Answers everybody who waits, as this group is not coordinated here any more. */
-  abandon(row: ErrorRow, nowMs: number): void {
+  abandon(error: ProtocolError, nowMs: number): void {
     for (const member of this.#members.values()) {
-      member.answerJoin(refusedJoin(row, member.memberId), nowMs);
-      member.answerSync(refusedSync(row), nowMs);
+      member.answerJoin(refusedJoin(error, member.memberId), nowMs);
+      member.answerSync(refusedSync(error), nowMs);
     }
   }
 
@@ -191,7 +191,7 @@ export class ClassicGroup {
     const isStable = this.#state === 'Stable';
     const protocol = isStable ? this.#protocol : null;
     return {
-      row: Errors.NONE,
+      error: Errors.NONE,
       groupId: this.groupId,
       state: this.#state,
       protocolType: this.#protocolType,
@@ -233,9 +233,9 @@ export class ClassicGroup {
       this.#add(request, memberId, nowMs, reply);
       return;
     }
-    const row = this.#claimRefusal(request);
-    if (row !== null) {
-      reply(refusedJoin(row, memberId));
+    const error = this.#claimRefusal(request);
+    if (error !== null) {
+      reply(refusedJoin(error, memberId));
       return;
     }
     const member = this.#members.get(memberId)!;
@@ -367,7 +367,7 @@ export class ClassicGroup {
     }
   }
 
-  #leave({ memberId, instanceId }: MemberClaim, nowMs: number): ErrorRow {
+  #leave({ memberId, instanceId }: MemberClaim, nowMs: number): ProtocolError {
     if (instanceId === null && this.#pending.delete(memberId)) return Errors.NONE;
     const id = instanceId === null ? memberId : this.#instances.get(instanceId);
     const member = id === undefined ? undefined : this.#members.get(id);
@@ -415,7 +415,7 @@ export class ClassicGroup {
   #joined(member: ClassicMember): JoinAnswer {
     const isLeader = member.memberId === this.#leaderId;
     return {
-      row: Errors.NONE,
+      error: Errors.NONE,
       memberId: member.memberId,
       generation: this.#generation,
       protocolType: this.#protocolType,
@@ -430,7 +430,7 @@ export class ClassicGroup {
 
   #assigned({ assignment }: ClassicMember): SyncAnswer {
     const protocolType = this.#protocolType;
-    return { row: Errors.NONE, protocolType, protocol: this.#protocol, assignment };
+    return { error: Errors.NONE, protocolType, protocol: this.#protocol, assignment };
   }
 
   /** The protocol that most members prefer among those that all of them have. */
@@ -467,7 +467,7 @@ export class ClassicGroup {
     return protocolType === this.#protocolType && protocols.some(({ name }) => common.has(name));
   }
 
-  #protocolRefusal({ protocolType, protocol }: SyncRequest): ErrorRow | null {
+  #protocolRefusal({ protocolType, protocol }: SyncRequest): ProtocolError | null {
     const isOther =
       (protocolType !== null && protocolType !== this.#protocolType) ||
       (protocol !== null && protocol !== this.#protocol);
@@ -476,13 +476,13 @@ export class ClassicGroup {
       : null;
   }
 
-  #refusal(claim: MemberClaim, generation: number): ErrorRow | null {
-    const row = this.#claimRefusal(claim);
-    if (row !== null) return row;
+  #refusal(claim: MemberClaim, generation: number): ProtocolError | null {
+    const error = this.#claimRefusal(claim);
+    if (error !== null) return error;
     return generation === this.#generation ? null : Errors.ILLEGAL_GENERATION;
   }
 
-  #claimRefusal({ memberId, instanceId }: MemberClaim): ErrorRow | null {
+  #claimRefusal({ memberId, instanceId }: MemberClaim): ProtocolError | null {
     if (instanceId !== null) {
       const current = this.#instances.get(instanceId);
       if (current === undefined) return Errors.UNKNOWN_MEMBER_ID;

@@ -1,4 +1,4 @@
-import { type ErrorRow, Errors } from '../model/errors.ts';
+import { Errors, type ProtocolError } from '../model/errors.ts';
 
 /** A way to assign partitions that a member supports, and what it says under it. */
 export interface MemberProtocol {
@@ -37,7 +37,7 @@ export interface JoinedMember {
 }
 
 export interface JoinAnswer {
-  readonly row: ErrorRow;
+  readonly error: ProtocolError;
   readonly memberId: string;
   /** -1 if it has not joined. */
   readonly generation: number;
@@ -59,7 +59,7 @@ export interface SyncRequest extends MemberClaim {
 }
 
 export interface SyncAnswer {
-  readonly row: ErrorRow;
+  readonly error: ProtocolError;
   readonly protocolType: string | null;
   readonly protocol: string | null;
   readonly assignment: Uint8Array;
@@ -67,8 +67,8 @@ export interface SyncAnswer {
 
 const NOTHING = new Uint8Array(0);
 
-export const refusedJoin = (row: ErrorRow, memberId = ''): JoinAnswer => ({
-  row,
+export const refusedJoin = (error: ProtocolError, memberId = ''): JoinAnswer => ({
+  error,
   memberId,
   generation: -1,
   protocolType: null,
@@ -78,8 +78,8 @@ export const refusedJoin = (row: ErrorRow, memberId = ''): JoinAnswer => ({
   members: [],
 });
 
-export const refusedSync = (row: ErrorRow): SyncAnswer => ({
-  row,
+export const refusedSync = (error: ProtocolError): SyncAnswer => ({
+  error,
   protocolType: null,
   protocol: null,
   assignment: NOTHING,
@@ -100,7 +100,7 @@ export interface DescribedMember extends JoinedMember {
 }
 
 export interface DescribedGroup {
-  readonly row: ErrorRow;
+  readonly error: ProtocolError;
   readonly groupId: string;
   readonly state: ClassicState | '';
   readonly protocolType: string;
@@ -110,10 +110,13 @@ export interface DescribedGroup {
 }
 
 /** Kafka describes a group that nobody knows as dead. */
-export const unknownGroup = (groupId: string, row: ErrorRow = Errors.NONE): DescribedGroup => ({
-  row,
+export const unknownGroup = (
+  groupId: string,
+  error: ProtocolError = Errors.NONE,
+): DescribedGroup => ({
+  error,
   groupId,
-  state: row === Errors.NONE ? 'Dead' : '',
+  state: error === Errors.NONE ? 'Dead' : '',
   protocolType: '',
   protocol: '',
   members: [],

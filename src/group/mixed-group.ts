@@ -1,4 +1,4 @@
-import { ApiError, type ErrorRow, Errors } from '../model/errors.ts';
+import { ApiError, Errors, type ProtocolError } from '../model/errors.ts';
 import type { TopicPartition } from '../model/ids.ts';
 import type {
   JoinAnswer,
@@ -70,7 +70,7 @@ export function joinMixed(
   return {
     records,
     response: {
-      row: Errors.NONE,
+      error: Errors.NONE,
       memberId: response.memberId,
       generation: response.memberEpoch,
       protocolType,
@@ -98,7 +98,7 @@ export function syncMixed(
     return partitions ? { topic, partitions } : [];
   });
   return {
-    row: Errors.NONE,
+    error: Errors.NONE,
     protocolType: CONSUMER_PROTOCOL,
     protocol: classic.protocols[0]!.name,
     assignment: writeAssignment(named),
@@ -109,7 +109,7 @@ export function heartbeatMixed(
   group: ModernGroup,
   claim: MemberClaim,
   generation: number,
-): ErrorRow {
+): ProtocolError {
   const member = currentGuest(group, claim, generation);
   const hasStep = member.memberEpoch < group.epoch || reconcile(group, member, []) !== undefined;
   return hasStep ? Errors.REBALANCE_IN_PROGRESS : Errors.NONE;
@@ -120,7 +120,7 @@ export function leaveMixed(
   group: ModernGroup,
   claims: readonly MemberClaim[],
   topics: GroupTopics,
-): Decision<readonly ErrorRow[]> {
+): Decision<readonly ProtocolError[]> {
   const change = new GroupChange(group);
   const response = claims.map((claim) => {
     const member = holderOf(change.group, claim);

@@ -1,4 +1,4 @@
-import { ApiError, type ErrorRow, Errors } from '../model/errors.ts';
+import { ApiError, Errors, type ProtocolError } from '../model/errors.ts';
 import type { TopicPartitions } from './modern-assignment.ts';
 import { AWAY_EPOCH, JOIN_EPOCH, LEAVE_EPOCH } from './modern-group.ts';
 import type { ClassicMetadata } from './modern-records.ts';
@@ -88,6 +88,6 @@ function checkText(what: string, text: string | null): void {
   }
 }
 
-function refuse(detail: string, row: ErrorRow = Errors.INVALID_REQUEST): never {
-  throw new ApiError(row, detail);
+function refuse(detail: string, error: ProtocolError = Errors.INVALID_REQUEST): never {
+  throw new ApiError(error, detail);
 }

@@ -1,5 +1,5 @@
 import { type MetadataImage, topicByName } from '../metadata/image.ts';
-import { type ErrorRow, Errors } from '../model/errors.ts';
+import { Errors, type ProtocolError } from '../model/errors.ts';
 import type { TopicPartition } from '../model/ids.ts';
 import { CONSUMER_PROTOCOL, subscribedTopics } from './consumer-protocol.ts';
 import type { GroupRecord } from './group-records.ts';
@@ -25,9 +25,9 @@ export function commitOffsets(
   image: MetadataImage,
   maxMetadataBytes: number,
   committedMs: number,
-): { readonly records: GroupRecord[]; readonly rows: ErrorRow[] } {
+): { readonly records: GroupRecord[]; readonly errors: ProtocolError[] } {
   const records: GroupRecord[] = [];
-  const rows = offsets.map(({ partition, offset, leaderEpoch, metadata, retentionMs }) => {
+  const errors = offsets.map(({ partition, offset, leaderEpoch, metadata, retentionMs }) => {
     const topic = topicByName(image, partition.topic);
     if (topic?.partitions[partition.partition] === undefined) {
       return Errors.UNKNOWN_TOPIC_OR_PARTITION;
@@ -42,7 +42,7 @@ export function commitOffsets(
     records.push({ type: 'offset', groupId, partition, committed });
     return Errors.NONE;
   });
-  return { records, rows };
+  return { records, errors };
 }
 
 /**

@@ -136,7 +136,7 @@ function serveConfigs(table: HandlerTable, broker: Broker): void {
     const { nodeId = '', set, unset, validateOnly } = request;
     const changes = [{ name: `${nodeId}`, set, unset }];
     const { error } = (await broker.alterBrokerConfigs(changes, validateOnly, signal))[0]!;
-    if (error !== undefined) throw new ApiError(error.row, error.detail);
+    if (error !== undefined) throw new ApiError(error.error, error.detail);
     return {};
   });
   table.onCall(adminMethods.alterConfigs, async ({ topics, validateOnly }, { signal }) => ({

@@ -5,11 +5,11 @@ import type { Refusal } from '../model/refusal.ts';
 import type { ErrorMessage } from '../rpc/api/admin-messages.ts';
 import { toErrorMessage } from '../rpc/error-message.ts';
 
-/** An outcome without an error is success, and so is one with the row NONE. */
+/** An outcome without an error is success, and so is one with the error NONE. */
 export const errorOf = (outcome: Refusal | OffsetResult | undefined): ErrorMessage | undefined =>
-  outcome === undefined || outcome.row === Errors.NONE
+  outcome === undefined || outcome.error === Errors.NONE
     ? undefined
-    : toErrorMessage(outcome.row, outcome.detail);
+    : toErrorMessage(outcome.error, outcome.detail);
 
 export function nodeIdOf(id: number): NodeId {
   if (id >= 0) return nodeId(id);

@@ -1,7 +1,7 @@
 import type { Broker } from '../broker/broker.ts';
 import type { FetchedRecords, FetchSession } from '../broker/fetch-session.ts';
 import { CorruptError } from '../codec/reader.ts';
-import { type ErrorRow, Errors } from '../model/errors.ts';
+import { Errors, type ProtocolError } from '../model/errors.ts';
 import { NO_LEADER_EPOCH } from '../model/ids.ts';
 import {
   type FetchedPartition,
@@ -9,7 +9,7 @@ import {
   type FetchResponse,
   IsolationLevel,
 } from '../rpc/api/log-messages.ts';
-import { rpcStatusOfRow, toErrorMessage } from '../rpc/error-message.ts';
+import { rpcStatusOfError, toErrorMessage } from '../rpc/error-message.ts';
 import type { TypedStream, TypedStreamEvents } from '../rpc/method.ts';
 import type { GrpcConfig } from './grpc-config.ts';
 import { portionsOf } from './plain-records.ts';
@@ -136,11 +136,11 @@ export class FetchStream implements TypedStreamEvents<FetchRequest> {
       for (const plainRecords of portionsOf(batches, fromOffset, plainLimits)) {
         keepsUp = this.#stream.send({ partitions: [{ ...bare, plainRecords }] });
       }
-    } catch (error) {
-      if (!(error instanceof CorruptError)) throw error;
-      const row = Errors.CORRUPT_MESSAGE;
-      const detail = `the records of ${topic}-${partition} from ${fromOffset} on cannot be read: ${error.message}`;
-      const refusal = inBatches({ ...fetched, row, detail, marks: null, batches: [] });
+    } catch (thrown) {
+      if (!(thrown instanceof CorruptError)) throw thrown;
+      const error = Errors.CORRUPT_MESSAGE;
+      const detail = `the records of ${topic}-${partition} from ${fromOffset} on cannot be read: ${thrown.message}`;
+      const refusal = inBatches({ ...fetched, error, detail, marks: null, batches: [] });
       keepsUp = this.#stream.send({ partitions: [refusal] });
       // Trying on would not help; meanwhile the client may have moved elsewhere, which is left alone.
       this.#session?.end(topic, partition, correlationId);
@@ -154,10 +154,10 @@ export class FetchStream implements TypedStreamEvents<FetchRequest> {
     this.#stream.end();
   }
 
-  #fail(row: ErrorRow, detail: string): void {
+  #fail(error: ProtocolError, detail: string): void {
     if (this.#closed) return;
     this.onClose();
-    this.#stream.fail(rpcStatusOfRow(row, detail));
+    this.#stream.fail(rpcStatusOfError(error, detail));
   }
 }
 
@@ -178,12 +178,12 @@ function whatIsBroken(request: FetchRequest): string | null {
 }
 
 function inBatches(fetched: FetchedRecords): FetchedPartition {
-  const { topic, partition, correlationId, row, detail, marks, batches } = fetched;
+  const { topic, partition, correlationId, error, detail, marks, batches } = fetched;
   return {
     topic,
     partition,
     correlationId,
-    error: row === Errors.NONE ? undefined : toErrorMessage(row, detail),
+    error: error === Errors.NONE ? undefined : toErrorMessage(error, detail),
     highWatermark: marks?.highWatermark ?? -1,
     lastStableOffset: marks?.lastStableOffset ?? -1,
     logStartOffset: marks?.logStartOffset ?? -1,

@@ -1,6 +1,6 @@
 import type { Broker } from '../broker/broker.ts';
 import { assignedPartitions, CONSUMER_PROTOCOL } from '../group/consumer-protocol.ts';
-import { ApiError, type ErrorRow, Errors } from '../model/errors.ts';
+import { ApiError, Errors, type ProtocolError } from '../model/errors.ts';
 import type { TopicPartition } from '../model/ids.ts';
 import type { CommittedOffset, GroupMember } from '../rpc/api/group-messages.ts';
 import { groupMethods } from '../rpc/api/group-service.ts';
@@ -24,20 +24,20 @@ export function serveGroups(table: HandlerTable, broker: Broker): void {
   });
   table.onCall(groupMethods.resetOffsets, async ({ groupId, offsets }) => {
     const outside = { memberId: '', instanceId: null, generation: -1 };
-    const rows = await groups.commit(groupId, { ...outside, offsets: offsets.map(offsetOf) });
+    const errors = await groups.commit(groupId, { ...outside, offsets: offsets.map(offsetOf) });
     // To a group with members, who comes from outside is an unknown member.
-    if (rows.includes(Errors.UNKNOWN_MEMBER_ID)) throw nonEmpty(groupId);
-    return { offsets: outcomes(offsets, rows) };
+    if (errors.includes(Errors.UNKNOWN_MEMBER_ID)) throw nonEmpty(groupId);
+    return { offsets: outcomes(offsets, errors) };
   });
   table.onCall(groupMethods.deleteOffsets, async ({ groupId, partitions }) => {
     const asked = partitions.map(({ topic, partition }) => ({ topic, partition }));
     return { partitions: outcomes(asked, await groups.deleteOffsets(groupId, asked)) };
   });
   table.onCall(groupMethods.deleteGroup, async ({ groupId }) => {
-    const row = await groups.delete(groupId);
-    if (row === Errors.NON_EMPTY_GROUP) throw nonEmpty(groupId);
-    if (row === Errors.GROUP_ID_NOT_FOUND) throw notFound(groupId);
-    if (row !== Errors.NONE) throw new ApiError(row);
+    const error = await groups.delete(groupId);
+    if (error === Errors.NON_EMPTY_GROUP) throw nonEmpty(groupId);
+    if (error === Errors.GROUP_ID_NOT_FOUND) throw notFound(groupId);
+    if (error !== Errors.NONE) throw new ApiError(error);
     return {};
   });
 }
@@ -53,11 +53,11 @@ const notFound = (groupId: string): ApiError =>
 
 const outcomes = (
   partitions: readonly TopicPartition[],
-  rows: readonly ErrorRow[],
+  errors: readonly ProtocolError[],
 ): CommittedOffset[] =>
   partitions.map(({ topic, partition }, at) => ({
     ...{ topic, partition },
-    error: rows[at] === Errors.NONE ? undefined : toErrorMessage(rows[at]!),
+    error: errors[at] === Errors.NONE ? undefined : toErrorMessage(errors[at]!),
   }));
 
 async function describe(
@@ -77,7 +77,7 @@ async function describe(
     return { state: modern.state, type: 'consumer', members };
   }
   const classic = await broker.groups.describe(groupId);
-  if (classic.row !== Errors.NONE) throw new ApiError(classic.row);
+  if (classic.error !== Errors.NONE) throw new ApiError(classic.error);
   if (classic.state === 'Dead') throw notFound(groupId);
   const readsTopics = classic.protocolType === CONSUMER_PROTOCOL;
   const members = classic.members.map((member) => ({

@@ -2,7 +2,7 @@ import type { Broker } from '../broker/broker.ts';
 import type { GroupMember, MemberNews } from '../broker/groups/group-member.ts';
 import type { TopicPartitions } from '../group/modern-assignment.ts';
 import type { OffsetToCommit } from '../group/offset-rules.ts';
-import { ApiError, type ErrorRow, Errors } from '../model/errors.ts';
+import { ApiError, Errors, type ProtocolError } from '../model/errors.ts';
 import type { TopicId } from '../model/ids.ts';
 import type {
   JoinRequest,
@@ -10,7 +10,7 @@ import type {
   OffsetCommit,
   OwnedPartition,
 } from '../rpc/api/group-messages.ts';
-import { rpcStatusOf, rpcStatusOfRow, toErrorMessage } from '../rpc/error-message.ts';
+import { rpcStatusOf, rpcStatusOfError, toErrorMessage } from '../rpc/error-message.ts';
 import type { TypedStream, TypedStreamEvents } from '../rpc/method.ts';
 
 /** More unanswered messages than a member ever has. */
@@ -64,7 +64,7 @@ export class GroupStream implements TypedStreamEvents<JoinRequest> {
     const { correlationId, owned, commits, leave } = request;
     if (correlationId <= 0) throw invalid(`correlation id ${correlationId} is not above 0`);
     const member = this.#member ?? (await this.#memberOf(request));
-    const rows = commits.length === 0 ? [] : await member.commit(commits.map(offsetOf));
+    const errors = commits.length === 0 ? [] : await member.commit(commits.map(offsetOf));
     // Nobody would ever end a member that joins after its stream has closed.
     if (this.#isClosed) return;
     const ownedPartitions = owned === undefined ? null : owned.partitions.map(ownedOf);
@@ -76,7 +76,7 @@ export class GroupStream implements TypedStreamEvents<JoinRequest> {
         ? await member.leave()
         : await member.heartbeat(ownedPartitions, owned?.assignmentNumber);
     this.#unanswered--;
-    this.#send(correlationId, news ?? null, commits, rows);
+    this.#send(correlationId, news ?? null, commits, errors);
   }
 
   async #memberOf({ membership, owned }: JoinRequest): Promise<GroupMember> {
@@ -104,7 +104,7 @@ export class GroupStream implements TypedStreamEvents<JoinRequest> {
     correlationId: number,
     news: MemberNews | null,
     commits: readonly OffsetCommit[] = [],
-    rows: readonly ErrorRow[] = [],
+    errors: readonly ProtocolError[] = [],
   ): void {
     if (this.#isClosed) return;
     const {
@@ -118,7 +118,7 @@ export class GroupStream implements TypedStreamEvents<JoinRequest> {
       assignment: assignment === null ? undefined : { partitions: assignment, number },
       commits: commits.map(({ topic, partition }, at) => ({
         ...{ topic, partition },
-        error: rows[at] === Errors.NONE ? undefined : toErrorMessage(rows[at]!),
+        error: errors[at] === Errors.NONE ? undefined : toErrorMessage(errors[at]!),
       })),
     });
   }
@@ -129,7 +129,7 @@ export class GroupStream implements TypedStreamEvents<JoinRequest> {
     this.#member?.close();
     if (!(error instanceof ApiError)) {
       this.#broker.reportUnexpected('member of a group', error);
-      this.#stream.fail(rpcStatusOfRow(Errors.UNKNOWN_SERVER_ERROR));
+      this.#stream.fail(rpcStatusOfError(Errors.UNKNOWN_SERVER_ERROR));
       return;
     }
     this.#stream.fail(rpcStatusOf(error));

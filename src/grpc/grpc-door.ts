@@ -48,7 +48,7 @@ export class GrpcDoor {
           return await handler(request, context);
         } catch (error) {
           if (error instanceof ApiError) {
-            broker.refusals.note(path, { row: error.row, detail: error.message }, context.peer);
+            broker.refusals.note(path, { error: error.error, detail: error.message }, context.peer);
           }
           throw error;
         }

@@ -1,7 +1,7 @@
 import type { Broker } from '../broker/broker.ts';
 import { ITEM_OVERHEAD_BYTES, type ProduceResult } from '../broker/produce.ts';
 import type { Clock, Timer, Timers } from '../env/ports.ts';
-import { ApiError, type ErrorRow, Errors } from '../model/errors.ts';
+import { ApiError, Errors, type ProtocolError } from '../model/errors.ts';
 import type { RequiredAcks } from '../replication/partition.ts';
 import {
   Acks,
@@ -10,7 +10,7 @@ import {
   type ProduceRequest,
   type ProduceResponse,
 } from '../rpc/api/log-messages.ts';
-import { rpcStatusOfRow, toErrorMessage } from '../rpc/error-message.ts';
+import { rpcStatusOfError, toErrorMessage } from '../rpc/error-message.ts';
 import type { TypedStream, TypedStreamEvents } from '../rpc/method.ts';
 import type { GrpcConfig } from './grpc-config.ts';
 import { batchOf } from './plain-records.ts';
@@ -89,7 +89,7 @@ export class ProduceStream implements TypedStreamEvents<ProduceRequest> {
       items = this.#inBatches(request.partitions);
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
-      this.#fail(error.row, error.message);
+      this.#fail(error.error, error.message);
       return;
     }
     const unanswered = unansweredOf(request, items);
@@ -137,7 +137,7 @@ export class ProduceStream implements TypedStreamEvents<ProduceRequest> {
       produced(topic, partition, results[at]!),
     );
     this.#send({ correlationId, creditBytes, partitions });
-    if (results.some(({ row }) => row === Errors.BROKER_OVERLOADED)) this.#holdOff();
+    if (results.some(({ error }) => error === Errors.BROKER_OVERLOADED)) this.#holdOff();
     this.#regulate();
     this.#endWhenAnswered();
   }
@@ -201,10 +201,10 @@ export class ProduceStream implements TypedStreamEvents<ProduceRequest> {
     else if (this.#isStopping) this.#fail(Errors.BROKER_STOPPING, Errors.BROKER_STOPPING.message);
   }
 
-  #fail(row: ErrorRow, detail: string): void {
+  #fail(error: ProtocolError, detail: string): void {
     if (this.#closed) return;
     this.onClose();
-    this.#stream.fail(rpcStatusOfRow(row, detail));
+    this.#stream.fail(rpcStatusOfError(error, detail));
   }
 }
 
@@ -239,7 +239,7 @@ function produced(topic: string, partition: number, result: ProduceResult): Prod
   return {
     topic,
     partition,
-    error: result.row === Errors.NONE ? undefined : toErrorMessage(result.row, result.detail),
+    error: result.error === Errors.NONE ? undefined : toErrorMessage(result.error, result.detail),
     baseOffset: result.baseOffset,
     logAppendTimeMs: result.logAppendTimeMs,
     logStartOffset: result.logStartOffset,

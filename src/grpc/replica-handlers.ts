@@ -22,8 +22,8 @@ export function serveReplicas(table: HandlerTable, broker: Broker): void {
   });
   table.onCall(adminMethods.describeReplicas, async ({ partitions }) => ({
     partitions: partitions.map(({ topic, partition }) => {
-      const { row, detail, ...progress } = broker.describeReplicas(topic, partition);
-      return { topic, partition, error: errorOf({ row, detail }), ...progress };
+      const { error, detail, ...progress } = broker.describeReplicas(topic, partition);
+      return { topic, partition, error: errorOf({ error, detail }), ...progress };
     }),
   }));
   table.onCall(

@@ -104,10 +104,10 @@ export async function alterResources<Resource extends ConfigResource>(
   const plans = resources.map(
     (resource) => refusedResource(resource, context) ?? changesOf(resource),
   );
-  const errors = plans.map((plan) => ('row' in plan ? plan : undefined));
+  const errors = plans.map((plan) => ('error' in plan ? plan : undefined));
   for (const type of [TOPIC, BROKER, GROUP]) {
     const chosen = plans.flatMap((plan, at) =>
-      resources[at]!.resourceType === type && !('row' in plan) ? [{ plan, at }] : [],
+      resources[at]!.resourceType === type && !('error' in plan) ? [{ plan, at }] : [],
     );
     for (let from = 0; from < chosen.length; from += RESOURCES_AT_A_TIME) {
       const part = chosen.slice(from, from + RESOURCES_AT_A_TIME);

@@ -357,7 +357,7 @@ export class Connection {
     }
     if (this.#isClosed) return;
     this.#restartFrameClock();
-    // Other connections get their turn first. Otherwise a long row of requests that are answered at
+    // Other connections get their turn first. Otherwise a long run of requests that are answered at
     // once could block them for seconds.
     const hasMore = this.#begun < this.#slots.length || this.#intake.hasRest;
     if (hasMore) this.#parts.timers.nextTurn(() => this.#advance());

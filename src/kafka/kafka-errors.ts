@@ -1,4 +1,4 @@
-import { ApiError, type ErrorRow, Errors } from '../model/errors.ts';
+import { ApiError, Errors, type ProtocolError } from '../model/errors.ts';
 import { inKafkaWords } from './kafka-wording.ts';
 
 /** Codes from here on are Varve's own, which Kafka clients do not know. */
@@ -11,25 +11,28 @@ const MAX_TEXT = 1000;
  * room or is stopping. Clients retry such a request if they are told that it timed out, and give up
  * if it is invalid.
  */
-export function codeOf(row: ErrorRow): number {
-  if (row.code < FIRST_OWN_CODE) return row.code;
-  return (row.retriable ? Errors.REQUEST_TIMED_OUT : Errors.INVALID_REQUEST).code;
+export function codeOf(error: ProtocolError): number {
+  if (error.code < FIRST_OWN_CODE) return error.code;
+  return (error.retriable ? Errors.REQUEST_TIMED_OUT : Errors.INVALID_REQUEST).code;
 }
 
 /** The message beside the error code; null if there is no error. */
-export const textOf = (row: ErrorRow, detail: string = row.message): string | null =>
-  row === Errors.NONE ? null : inKafkaWords(row, detail.slice(0, MAX_TEXT)).slice(0, MAX_TEXT);
+export const textOf = (error: ProtocolError, detail: string = error.message): string | null =>
+  error === Errors.NONE ? null : inKafkaWords(error, detail.slice(0, MAX_TEXT)).slice(0, MAX_TEXT);
 
 /** The error fields for one item of a request; undefined means success. */
 export const errorFields = (
-  error: { readonly row: ErrorRow; readonly detail: string } | undefined,
+  error: { readonly error: ProtocolError; readonly detail: string } | undefined,
 ): { readonly errorCode: number; readonly errorMessage: string | null } => ({
-  errorCode: codeOf(error?.row ?? Errors.NONE),
-  errorMessage: error === undefined ? null : textOf(error.row, error.detail),
+  errorCode: codeOf(error?.error ?? Errors.NONE),
+  errorMessage: error === undefined ? null : textOf(error.error, error.detail),
 });
 
 /** The error to report to the client. Errors that no client should see are thrown again. */
-export function outcomeOf(error: unknown): { readonly row: ErrorRow; readonly detail: string } {
+export function outcomeOf(error: unknown): {
+  readonly error: ProtocolError;
+  readonly detail: string;
+} {
   if (!(error instanceof ApiError)) throw error;
-  return { row: error.row, detail: error.message };
+  return { error: error.error, detail: error.message };
 }

@@ -1,4 +1,4 @@
-import type { ErrorName, ErrorRow } from '../model/errors.ts';
+import type { ErrorName, ProtocolError } from '../model/errors.ts';
 
 type Rewording = readonly [ours: RegExp, kafkas: string];
 
@@ -45,7 +45,7 @@ const rewordings: { readonly [name in ErrorName]?: readonly Rewording[] } = {
 };
 
 /** A common refusal in the words of Kafka, which scripts look for in the output of its tools. */
-export function inKafkaWords({ name }: ErrorRow, detail: string): string {
+export function inKafkaWords({ name }: ProtocolError, detail: string): string {
   const found = rewordings[name as ErrorName]?.find(([ours]) => ours.test(detail));
   return found === undefined ? detail : detail.replace(...found);
 }

@@ -1,5 +1,5 @@
 import { Compression } from '../codec/compression.ts';
-import { type ErrorRow, Errors } from '../model/errors.ts';
+import { Errors, type ProtocolError } from '../model/errors.ts';
 import {
   BATCH_HEADER_BYTES,
   BATCH_MAGIC,
@@ -16,7 +16,10 @@ const ZSTD_SINCE = 7;
  * carry one batch for each partition from version 3 on. The log checks everything else about the
  * batch.
  */
-export function onlyBatch(records: Uint8Array | undefined, version: number): Uint8Array | ErrorRow {
+export function onlyBatch(
+  records: Uint8Array | undefined,
+  version: number,
+): Uint8Array | ProtocolError {
   if (records === undefined || records.length < BATCH_HEADER_BYTES) return Errors.INVALID_RECORD;
   if (records[BatchField.magic] !== BATCH_MAGIC) return Errors.INVALID_RECORD;
   if (batchSizeAt(records, 0) !== records.length) return Errors.INVALID_RECORD;

@@ -1,6 +1,6 @@
 import { checkTopicName } from '../controller/topics/topic-name.ts';
 import type { PartitionImage } from '../metadata/image.ts';
-import { type ErrorRow, Errors } from '../model/errors.ts';
+import { Errors, type ProtocolError } from '../model/errors.ts';
 import type { TopicId } from '../model/ids.ts';
 import type { RequestContext } from './request-context.ts';
 
@@ -18,8 +18,8 @@ export const idBytes = (id: TopicId): Uint8Array => new Uint8Array(Buffer.from(i
 export const isTopicId = (bytes: Uint8Array): boolean => bytes.some((byte) => byte !== 0);
 
 /** The error for a topic that does not exist: its name may be invalid too. */
-export const unknownTopicRow = (name: string): ErrorRow =>
-  checkTopicName(name)?.row ?? Errors.UNKNOWN_TOPIC_OR_PARTITION;
+export const unknownTopicError = (name: string): ProtocolError =>
+  checkTopicName(name)?.error ?? Errors.UNKNOWN_TOPIC_OR_PARTITION;
 
 /** The fields that messages use to describe a partition. */
 export interface PartitionDescription {
@@ -34,18 +34,18 @@ export interface PartitionDescription {
 
 /**
  * @param reachable the brokers that the client knows; a leader outside of them is not named
- * @param unreachableRow the error for a leader without a listener of the client's listener name
+ * @param unreachableError the error for a leader without a listener of the client's listener name
  */
 export function describePartition(
   { leader, leaderEpoch, replicas, isr }: PartitionImage,
   partitionIndex: number,
   reachable: ReadonlySet<number>,
-  unreachableRow: ErrorRow = Errors.LEADER_NOT_AVAILABLE,
+  unreachableError: ProtocolError = Errors.LEADER_NOT_AVAILABLE,
 ): PartitionDescription {
   const isReachable = leader !== null && reachable.has(leader);
-  const absentRow = leader === null ? Errors.LEADER_NOT_AVAILABLE : unreachableRow;
+  const absentError = leader === null ? Errors.LEADER_NOT_AVAILABLE : unreachableError;
   return {
-    errorCode: (isReachable ? Errors.NONE : absentRow).code,
+    errorCode: (isReachable ? Errors.NONE : absentError).code,
     partitionIndex,
     leaderId: isReachable ? leader : -1,
     leaderEpoch,

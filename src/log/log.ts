@@ -1,7 +1,7 @@
 import { CorruptError } from '../codec/reader.ts';
 import { SerialLane } from '../env/serial-lane.ts';
 import { assert } from '../model/assert.ts';
-import { type ErrorRow, Errors } from '../model/errors.ts';
+import { Errors, type ProtocolError } from '../model/errors.ts';
 import {
   type LeaderEpoch,
   type Offset,
@@ -246,13 +246,13 @@ export class Log implements Flushable, Markable, HandleHolder, JournalUser {
     if (this.#shared.flusher.isFull) {
       const bytes = this.#shared.flusher.queuedBytes;
       const detail = `${bytes} bytes wait to be written to the disk; retry later`;
-      return { ok: false, row: Errors.BROKER_OVERLOADED, detail };
+      return { ok: false, error: Errors.BROKER_OVERLOADED, detail };
     }
     const shortage = this.#shared.space.take(records.length);
     if (shortage !== null) {
       const isFull = this.#shared.space.refused(records.length);
       if (isFull) this.#shared.makeRoom(this.topicId, this.topicPartition.partition);
-      return { ok: false, row: Errors.DISK_FULL, detail: shortage };
+      return { ok: false, error: Errors.DISK_FULL, detail: shortage };
     }
     const outcome = this.#appender.append(records, epoch, origin, this.#config);
     if (outcome.ok && !outcome.duplicate) this.#shared.flusher.schedule(this);
@@ -659,18 +659,18 @@ export class Log implements Flushable, Markable, HandleHolder, JournalUser {
     await this.#disk.close();
   }
 
-  /** @param row the error of a damaged log */
-  #refusal(row: ErrorRow): AppendRefused | null {
+  /** @param error the error of a damaged log */
+  #refusal(error: ProtocolError): AppendRefused | null {
     // Clients may see these texts, so they name no path. The broker's own log has the details.
     if (this.#shared.health.failure !== null) {
       const detail = 'the data directory is out of service; the log of the broker says why';
-      return { ok: false, row: Errors.KAFKA_STORAGE_ERROR, detail };
+      return { ok: false, error: Errors.KAFKA_STORAGE_ERROR, detail };
     }
     if (this.#corrupt === null && !this.#isClosed) return null;
     const name = partitionName(this.topicPartition);
     if (this.#corrupt !== null) {
-      return { ok: false, row, detail: `${name} is damaged; the log of the broker says where` };
+      return { ok: false, error, detail: `${name} is damaged; the log of the broker says where` };
     }
-    return { ok: false, row: Errors.KAFKA_STORAGE_ERROR, detail: `the log of ${name} is closed` };
+    return { ok: false, error: Errors.KAFKA_STORAGE_ERROR, detail: `the log of ${name} is closed` };
   }
 }

@@ -17,7 +17,7 @@ export type GrpcStatusName =
   | 'INTERNAL';
 
 /** One outcome that a peer can be told about: the only place that pairs codes, names and advice. */
-export interface ErrorRow {
+export interface ProtocolError {
   /** Kafka's number where Kafka has the error; our own from 10000. 0 is "no error". */
   readonly code: number;
   readonly name: string;
@@ -36,8 +36,8 @@ const FINAL = false;
  * The error table (Kafka's `Errors.java` for codes below 10000). Protocol outcomes are values from
  * this table; exceptions are for disk, network and corrupt bytes.
  */
-// biome-ignore format: a table, a row a line
-const rows = {
+// biome-ignore format: a table, a line an error
+const table = {
   UNKNOWN_SERVER_ERROR: [-1, FINAL, 'INTERNAL', 'the broker met an error it did not expect'] as Row,
   NONE: [0, FINAL, 'OK', 'no error'] as Row,
   OFFSET_OUT_OF_RANGE: [1, FINAL, 'OUT_OF_RANGE', 'the offset is outside what the partition holds'] as Row,
@@ -125,36 +125,36 @@ const rows = {
   DISK_FULL: [10004, RETRY, 'RESOURCE_EXHAUSTED', 'the disk of the broker is full; nothing was stored'] as Row,
 };
 
-/** Name of a row of the error table. */
-export type ErrorName = keyof typeof rows;
+/** Name of an entry of the error table. */
+export type ErrorName = keyof typeof table;
 
 /** The error table by name. */
-export const Errors: { readonly [name in ErrorName]: ErrorRow } = Object.fromEntries(
-  Object.entries(rows).map(([name, [code, retriable, grpc, message]]) => [
+export const Errors: { readonly [name in ErrorName]: ProtocolError } = Object.fromEntries(
+  Object.entries(table).map(([name, [code, retriable, grpc, message]]) => [
     name,
     Object.freeze({ code, name, retriable, grpc, message }),
   ]),
-) as { readonly [name in ErrorName]: ErrorRow };
+) as { readonly [name in ErrorName]: ProtocolError };
 
-const byCode: ReadonlyMap<number, ErrorRow> = new Map(
-  Object.values(Errors).map((row) => [row.code, row]),
+const byCode: ReadonlyMap<number, ProtocolError> = new Map(
+  Object.values(Errors).map((error) => [error.code, error]),
 );
 
-/** The row of a code; a code from a newer peer that this table lacks is an unknown server error. */
-export const errorByCode = (code: number): ErrorRow =>
+/** The error of a code; a code from a newer peer that this table lacks is an unknown server error. */
+export const errorByCode = (code: number): ProtocolError =>
   byCode.get(code) ?? Errors.UNKNOWN_SERVER_ERROR;
 
 /**
  * A protocol outcome on its way through code that throws (administration, clients). The hot path
- * returns rows instead: a throw with its stack costs a thousand times as much.
+ * returns a `ProtocolError` instead: a throw with its stack costs a thousand times as much.
  */
 export class ApiError extends Error {
   override readonly name = 'ApiError';
-  readonly row: ErrorRow;
+  readonly error: ProtocolError;
 
   /** @param detail what exactly was wrong, with the offending value and what would be right */
-  constructor(row: ErrorRow, detail?: string, options?: ErrorOptions) {
-    super(detail ?? row.message, options);
-    this.row = row;
+  constructor(error: ProtocolError, detail?: string, options?: ErrorOptions) {
+    super(detail ?? error.message, options);
+    this.error = error;
   }
 }

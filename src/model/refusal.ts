@@ -1,14 +1,17 @@
-import type { ErrorName, ErrorRow } from './errors.ts';
+import type { ErrorName, ProtocolError } from './errors.ts';
 import { Errors } from './errors.ts';
 
 /** Why one item of a request is refused. Other items are not affected. */
 export interface Refusal {
-  readonly row: ErrorRow;
+  readonly error: ProtocolError;
   /** Says what is wrong, with the given value, and what would be right. */
   readonly detail: string;
 }
 
-export const refuse = (name: ErrorName, detail: string): Refusal => ({ row: Errors[name], detail });
+export const refuse = (name: ErrorName, detail: string): Refusal => ({
+  error: Errors[name],
+  detail,
+});
 
 /** The names that a request repeats. It is unclear which item was meant. */
 export function repeatedNames(items: readonly { readonly name: string }[]): ReadonlySet<string> {

@@ -1,12 +1,12 @@
 import { isCompression } from '../codec/compression.ts';
 import { CorruptError } from '../codec/reader.ts';
-import { type ErrorRow, Errors } from '../model/errors.ts';
+import { Errors, type ProtocolError } from '../model/errors.ts';
 import { BatchAttribute, BatchField, BatchView, UnsupportedMagicError } from './batch-view.ts';
 import { type RecordTimes, readRecordTimes } from './record-times.ts';
 
 /** Why a batch is refused. */
 export interface BatchRefusal {
-  readonly row: ErrorRow;
+  readonly error: ProtocolError;
   readonly detail: string;
 }
 
@@ -41,7 +41,7 @@ export function splitBatches(bytes: Uint8Array): BatchView[] {
  * does not help. Damaged bytes may be right the next time.
  */
 export const refusalOfCorrupt = (error: CorruptError): BatchRefusal => ({
-  row: error instanceof UnsupportedMagicError ? Errors.INVALID_RECORD : Errors.CORRUPT_MESSAGE,
+  error: error instanceof UnsupportedMagicError ? Errors.INVALID_RECORD : Errors.CORRUPT_MESSAGE,
   detail: error.message,
 });
 
@@ -154,4 +154,4 @@ function checkRecords(batch: BatchView, limits: ClientBatchLimits): BatchRefusal
   return null;
 }
 
-const refuse = (row: ErrorRow, detail: string): BatchRefusal => ({ row, detail });
+const refuse = (error: ProtocolError, detail: string): BatchRefusal => ({ error, detail });

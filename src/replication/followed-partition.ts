@@ -75,7 +75,7 @@ export class FollowedPartition {
     for (const bytes of records) {
       const outcome = this.#append(bytes, hasClaimedTimes);
       if (!outcome.ok) {
-        const isElsewhere = outcome.row === Errors.OFFSET_OUT_OF_RANGE;
+        const isElsewhere = outcome.error === Errors.OFFSET_OUT_OF_RANGE;
         if (isElsewhere && this.#beginsWithin(bytes, logStartOffset)) return 'begin with it';
         this.#refused(outcome);
         return 'try later';
@@ -92,16 +92,16 @@ export class FollowedPartition {
   #append(bytes: Uint8Array, hasClaimedTimes: boolean): AppendOutcome {
     const { partition } = this;
     const outcome = partition.follow(bytes, hasClaimedTimes);
-    if (outcome.ok || outcome.row !== Errors.OFFSET_OUT_OF_RANGE) return outcome;
+    if (outcome.ok || outcome.error !== Errors.OFFSET_OUT_OF_RANGE) return outcome;
     const missing = batchesFrom(bytes, partition.log.logEndOffset);
     return missing === undefined ? outcome : partition.follow(missing, hasClaimedTimes);
   }
 
   /** Said once: a full disk refuses whatever comes, for thousands of partitions. */
-  #refused({ row, detail }: AppendRefused): void {
+  #refused({ error, detail }: AppendRefused): void {
     if (this.failures > 0) return;
     const partition = partitionName(this.partition.topicPartition);
-    const fields = { partition, error: row.name, reason: detail };
+    const fields = { partition, error: error.name, reason: detail };
     this.#logger.warn(fields, 'a replica cannot take in what its leader sends');
   }
 

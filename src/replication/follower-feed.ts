@@ -1,6 +1,6 @@
 import type { Timers } from '../env/ports.ts';
 import type { LogReadOutcome } from '../log/read/log-reader.ts';
-import { type ErrorRow, Errors } from '../model/errors.ts';
+import { Errors, type ProtocolError } from '../model/errors.ts';
 import type { BrokerEpoch, NodeId, Offset } from '../model/ids.ts';
 import { Credit } from '../rpc/credit.ts';
 import type { CopyThrottle } from './copy-throttle.ts';
@@ -35,7 +35,7 @@ export interface FeedParts {
   /** Holds back followers that copy old records; undefined if nothing does. */
   readonly throttle: CopyThrottle | undefined;
   /** The partition, or why this broker does not lead it in that epoch. */
-  find(position: ReplicaPosition): Partition | ErrorRow;
+  find(position: ReplicaPosition): Partition | ProtocolError;
   /** A follower has made progress: perhaps it is to join the in-sync set. */
   reported(partition: Partition): void;
   /** A read failed as no read should. */
@@ -336,7 +336,7 @@ export class FollowerFeed {
     }
     if (!outcome.ok) {
       this.#drop(session);
-      this.#end(session.id, { errorCode: outcome.row.code });
+      this.#end(session.id, { errorCode: outcome.error.code });
       return 0;
     }
     const { batches, bytes, nextOffset, release } = outcome;

@@ -1,5 +1,5 @@
-import { ApiError, type ErrorRow, Errors } from '../model/errors.ts';
-import { rpcStatusOfRow } from '../rpc/error-message.ts';
+import { ApiError, Errors, type ProtocolError } from '../model/errors.ts';
+import { rpcStatusOfError } from '../rpc/error-message.ts';
 import type { TypedStream, TypedStreamEvents } from '../rpc/method.ts';
 import type { FollowerFeed } from './follower-feed.ts';
 import type { Partition } from './partition.ts';
@@ -77,10 +77,10 @@ export class IncomingStream implements TypedStreamEvents<ReplicateRequest> {
     return this.#stream.sendShared({ pushes }, sent);
   }
 
-  fail(row: ErrorRow, detail: string = row.message): void {
+  fail(error: ProtocolError, detail: string = error.message): void {
     if (this.#isClosed) return;
     this.onClose();
-    this.#stream.fail(rpcStatusOfRow(row, detail));
+    this.#stream.fail(rpcStatusOfError(error, detail));
   }
 
   #sendRound(): Promise<boolean> {
@@ -101,7 +101,7 @@ export class IncomingStream implements TypedStreamEvents<ReplicateRequest> {
       return this.#feed;
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
-      this.fail(error.row, error.message);
+      this.fail(error.error, error.message);
       return undefined;
     }
   }

@@ -1,6 +1,6 @@
 import { type Backoff, backoffMs } from '../env/backoff.ts';
 import type { Random, Timers } from '../env/ports.ts';
-import { type ErrorRow, Errors } from '../model/errors.ts';
+import { Errors, type ProtocolError } from '../model/errors.ts';
 import type { BrokerEpoch, LeaderEpoch, NodeId, TopicId } from '../model/ids.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import type { InSyncMember, IsrProposal } from './in-sync-replicas.ts';
@@ -21,9 +21,9 @@ export interface IsrChange {
 /** The requests of replication to the active controller. */
 export interface IsrController {
   /**
-   * Changes in-sync sets; one row a change, in order. Rejects if it is not known whether they were made.
+   * Changes in-sync sets; one error a change, in order. Rejects if it is not known whether they were made.
    */
-  changeIsr(changes: readonly IsrChange[]): Promise<readonly ErrorRow[]>;
+  changeIsr(changes: readonly IsrChange[]): Promise<readonly ProtocolError[]>;
 }
 
 export interface IsrChangesParts {
@@ -84,8 +84,8 @@ export class IsrChanges {
     if (asked.length > 0 && !this.#isStopped) {
       try {
         const changes = asked.map(({ partition, proposal }) => changeOf(partition, proposal));
-        const rows = await this.#parts.controller.changeIsr(changes);
-        const refused = asked.filter((each, i) => !wasTaken(each, rows[i]!));
+        const errors = await this.#parts.controller.changeIsr(changes);
+        const refused = asked.filter((each, i) => !wasTaken(each, errors[i]!));
         this.#failures = refused.length === 0 ? 0 : this.#failures + 1;
       } catch (err) {
         this.#failures++;
@@ -117,11 +117,11 @@ export class IsrChanges {
 }
 
 /** Says what the controller has made of a proposal; false if it was refused and may be made again. */
-function wasTaken({ inSync, proposal }: Asked, row: ErrorRow): boolean {
+function wasTaken({ inSync, proposal }: Asked, error: ProtocolError): boolean {
   const isChanged =
-    row === Errors.NONE ||
-    row === Errors.INVALID_UPDATE_VERSION ||
-    row === Errors.FENCED_LEADER_EPOCH;
+    error === Errors.NONE ||
+    error === Errors.INVALID_UPDATE_VERSION ||
+    error === Errors.FENCED_LEADER_EPOCH;
   if (isChanged) inSync.outdated(proposal);
   else inSync.refused(proposal);
   return isChanged;

@@ -1,4 +1,4 @@
-import type { ErrorRow } from '../model/errors.ts';
+import type { ProtocolError } from '../model/errors.ts';
 import type { Offset } from '../model/ids.ts';
 
 /** Somebody who waits until an offset mark (flushed offset or high watermark) has reached `offset`. */
@@ -8,7 +8,7 @@ export interface OffsetWaiter {
   /** Monotonic time at which waiting ends with an error; `Infinity` for never. */
   readonly deadlineMs: number;
   /** Called once: with null when the mark was reached, else with why it never will be. */
-  settle(row: ErrorRow | null): void;
+  settle(error: ProtocolError | null): void;
 }
 
 /**
@@ -45,17 +45,17 @@ export class OffsetWaiters {
   }
 
   /** Settles everybody with an error: the mark will not move any more. */
-  failAll(row: ErrorRow): void {
+  failAll(error: ProtocolError): void {
     const failed = this.#waiters;
     this.#waiters = [];
-    for (const waiter of failed) waiter.settle(row);
+    for (const waiter of failed) waiter.settle(error);
   }
 
-  /** Settles with `row` those whose deadline has passed. */
-  expire(nowMs: number, row: ErrorRow): void {
+  /** Settles with `error` those whose deadline has passed. */
+  expire(nowMs: number, error: ProtocolError): void {
     if (!this.#waiters.some((waiter) => waiter.deadlineMs <= nowMs)) return;
     const expired = this.#waiters.filter((waiter) => waiter.deadlineMs <= nowMs);
     this.#waiters = this.#waiters.filter((waiter) => waiter.deadlineMs > nowMs);
-    for (const waiter of expired) waiter.settle(row);
+    for (const waiter of expired) waiter.settle(error);
   }
 }

@@ -1,11 +1,11 @@
 import { type MetadataImage, topicByName } from '../metadata/image.ts';
-import { type ErrorRow, Errors } from '../model/errors.ts';
+import { Errors, type ProtocolError } from '../model/errors.ts';
 import { type LeaderEpoch, NO_LEADER_EPOCH, type NodeId, type TopicId } from '../model/ids.ts';
 import type { Partition } from './partition.ts';
 
 /** Why a request for a partition is refused, and who to ask instead. */
 export interface PartitionRefusal {
-  readonly row: ErrorRow;
+  readonly error: ProtocolError;
   readonly detail: string;
   /** The node that leads the partition; -1 if not known. */
   readonly leaderId: NodeId | -1;
@@ -48,11 +48,11 @@ export type FoundPartition =
 export type PartitionLookup = (claim: PartitionClaim) => FoundPartition;
 
 /**
- * The row for who reads through a leader, as Kafka's brokers give it: only metadata says
+ * The error for who reads through a leader, as Kafka's brokers give it: only metadata says
  * LEADER_NOT_AVAILABLE, and Kafka's own reader dies of it elsewhere.
  */
-export const readerRow = (row: ErrorRow): ErrorRow =>
-  row === Errors.LEADER_NOT_AVAILABLE ? Errors.NOT_LEADER_OR_FOLLOWER : row;
+export const readerError = (error: ProtocolError): ProtocolError =>
+  error === Errors.LEADER_NOT_AVAILABLE ? Errors.NOT_LEADER_OR_FOLLOWER : error;
 
 /** The state that a look-up needs. */
 export interface LookupState {
@@ -60,7 +60,7 @@ export interface LookupState {
   /** The metadata as far as this broker has carried them out. */
   readonly image: MetadataImage;
   /** Why no partition at all is served; null while they are. */
-  readonly outOfService: ErrorRow | null;
+  readonly outOfService: ProtocolError | null;
   partition(topic: string, index: number): Partition | undefined;
   /** Why a topic is out of service on this broker; undefined if it is not. */
   whyUnusable(topic: string): string | undefined;
@@ -87,11 +87,11 @@ export function findPartition(state: LookupState, claim: PartitionClaim): FoundP
   }
   const leaderEpoch = partition.readableEpoch!;
   if (claim.leaderEpoch !== NO_LEADER_EPOCH && claim.leaderEpoch !== leaderEpoch) {
-    const row =
+    const error =
       claim.leaderEpoch < leaderEpoch ? Errors.FENCED_LEADER_EPOCH : Errors.UNKNOWN_LEADER_EPOCH;
     const detail = `leader epoch ${claim.leaderEpoch} of ${name} was asked for; it is ${leaderEpoch}`;
     const leaderId = partition.isLed ? state.nodeId : -1;
-    return { refusal: { ...refusal(row, detail), leaderId, leaderEpoch } };
+    return { refusal: { ...refusal(error, detail), leaderId, leaderEpoch } };
   }
   if (nearby === undefined || !partition.isLed) return { partition };
   return { partition, nearbyId: state.nearbyReplica(partition, nearby) };
@@ -143,8 +143,8 @@ function notLed(
   return { ...refusal(Errors.NOT_LEADER_OR_FOLLOWER, detail), leaderId: leader, leaderEpoch };
 }
 
-const refusal = (row: PartitionRefusal['row'], detail: string): PartitionRefusal => ({
-  row,
+const refusal = (error: PartitionRefusal['error'], detail: string): PartitionRefusal => ({
+  error,
   detail,
   leaderId: -1,
   leaderEpoch: NO_LEADER_EPOCH,

@@ -1,6 +1,6 @@
 import type { AppendOrigin, AppendOutcome, Log } from '../log/log.ts';
 import type { LogReadOutcome } from '../log/read/log-reader.ts';
-import { type ErrorRow, Errors } from '../model/errors.ts';
+import { Errors, type ProtocolError } from '../model/errors.ts';
 import {
   type LeaderEpoch,
   NO_LEADER_EPOCH,
@@ -39,17 +39,20 @@ export interface Subscription {
   /** The high watermark or the start of the log has moved. */
   marksMoved(): void;
   /** This broker leads in that epoch no more. */
-  ended(row: ErrorRow): void;
+  ended(error: ProtocolError): void;
 }
 
 /** The answer of a replica that may be out of date. Every client asks the metadata again after it. */
-export const UNCONFIRMED: { readonly ok: false; readonly row: ErrorRow; readonly detail: string } =
-  {
-    ok: false,
-    row: Errors.NOT_LEADER_OR_FOLLOWER,
-    detail:
-      'the offset is beyond the end of this replica, which cannot confirm that it is up to date',
-  };
+export const UNCONFIRMED: {
+  readonly ok: false;
+  readonly error: ProtocolError;
+  readonly detail: string;
+} = {
+  ok: false,
+  error: Errors.NOT_LEADER_OR_FOLLOWER,
+  detail:
+    'the offset is beyond the end of this replica, which cannot confirm that it is up to date',
+};
 
 /** The state of a leader, for one leader epoch. */
 interface LeaderRole {
@@ -77,7 +80,7 @@ export class Partition {
   readonly #confirm: (partition: Partition) => Promise<boolean>;
   #leader: LeaderRole | null = null;
   /** The answer while this broker does not lead. */
-  #notLedRow: ErrorRow = Errors.NOT_LEADER_OR_FOLLOWER;
+  #notLedError: ProtocolError = Errors.NOT_LEADER_OR_FOLLOWER;
   /** The leader epoch in which this replica follows and readers may come to it; null for none. */
   #followedEpoch: LeaderEpoch | null = null;
   /** The leader tells the high watermark as it moves. */
@@ -135,8 +138,8 @@ export class Partition {
   }
 
   /** Why the partition is not served; null while this broker leads it. */
-  get refusal(): ErrorRow | null {
-    return this.#leader === null ? this.#notLedRow : null;
+  get refusal(): ProtocolError | null {
+    return this.#leader === null ? this.#notLedError : null;
   }
 
   get leaderEpoch(): LeaderEpoch {
@@ -217,7 +220,7 @@ export class Partition {
    */
   whenSafe(acks: RequiredAcks, waiter: OffsetWaiter): void {
     if (this.#leader === null) {
-      waiter.settle(this.#notLedRow);
+      waiter.settle(this.#notLedError);
       return;
     }
     const mark = acks === 'all' ? this.highWatermark : this.log.flushedOffset;
@@ -228,7 +231,7 @@ export class Partition {
 
   /** Settles `waiter` when the record before its offset can be read, or readers are not served any more. */
   whenReadable(waiter: OffsetWaiter): void {
-    if (this.readableEpoch === null) waiter.settle(this.#notLedRow);
+    if (this.readableEpoch === null) waiter.settle(this.#notLedError);
     else if (this.highWatermark >= waiter.offset) waiter.settle(null);
     else this.#watermarkWaiters.add(waiter);
   }
@@ -239,7 +242,7 @@ export class Partition {
    */
   whenStarted(waiter: OffsetWaiter): void {
     if (this.#leader === null) {
-      waiter.settle(this.#notLedRow);
+      waiter.settle(this.#notLedError);
       return;
     }
     this.#startWaiters.add(waiter);
@@ -303,16 +306,16 @@ export class Partition {
   }
 
   /** Stops leading and tells everybody who waits why; the log stays as it is. */
-  resign(row: ErrorRow): void {
+  resign(error: ProtocolError): void {
     const leader = this.#leader;
     this.#leader = null;
     this.#followedEpoch = null;
     this.#granted = null;
-    this.#notLedRow = row;
-    this.#flushWaiters.failAll(row);
-    this.#watermarkWaiters.failAll(row);
-    this.#startWaiters.failAll(row);
-    if (leader !== null) for (const subscription of leader.subscriptions) subscription.ended(row);
+    this.#notLedError = error;
+    this.#flushWaiters.failAll(error);
+    this.#watermarkWaiters.failAll(error);
+    this.#startWaiters.failAll(error);
+    if (leader !== null) for (const subscription of leader.subscriptions) subscription.ended(error);
   }
 
   /** Passes on to `subscription` what is new, until it unsubscribes or the leadership ends. */
@@ -398,7 +401,7 @@ export class Partition {
 
   #endReaders(): void {
     this.#wasReadAsFollower = false;
-    if (this.#leader === null) this.#watermarkWaiters.failAll(this.#notLedRow);
+    if (this.#leader === null) this.#watermarkWaiters.failAll(this.#notLedError);
   }
 
   #wasCut(): void {
@@ -471,22 +474,22 @@ export class Partition {
   #orElsewhere(read: LogReadOutcome): LogReadOutcome {
     if (read.ok) return read;
     const leader = this.#leader;
-    if (read.row === Errors.CORRUPT_MESSAGE && (leader === null || leader.inSync.hasOthers)) {
+    if (read.error === Errors.CORRUPT_MESSAGE && (leader === null || leader.inSync.hasOthers)) {
       // The other one will lead, as soon as the controller hears of this.
-      return { ...read, row: Errors.NOT_LEADER_OR_FOLLOWER };
+      return { ...read, error: Errors.NOT_LEADER_OR_FOLLOWER };
     }
     return read;
   }
 
-  #refused(): { readonly ok: false; readonly row: ErrorRow; readonly detail: string } {
-    return { ok: false, row: this.#notLedRow, detail: this.#notLedRow.message };
+  #refused(): { readonly ok: false; readonly error: ProtocolError; readonly detail: string } {
+    return { ok: false, error: this.#notLedError, detail: this.#notLedError.message };
   }
 
   #tooFew({ inSync }: LeaderRole): AppendOutcome {
     const { isr, minInSync } = inSync.sets;
     const name = partitionName(this.topicPartition);
     const detail = `${isr.length} replicas of ${name} are in sync, acks=all needs ${minInSync} (min.insync.replicas); nothing was stored`;
-    return { ok: false, row: Errors.NOT_ENOUGH_REPLICAS, detail };
+    return { ok: false, error: Errors.NOT_ENOUGH_REPLICAS, detail };
   }
 
   /** Progress here or on a follower, or a change of the replicas: the marks may have moved. */

@@ -11,7 +11,7 @@ import {
 } from '../metadata/image.ts';
 import { changedTopics } from '../metadata/image-delta.ts';
 import { minInSyncOf } from '../metadata/topic-safety.ts';
-import { type ErrorRow, Errors } from '../model/errors.ts';
+import { Errors, type ProtocolError } from '../model/errors.ts';
 import {
   type BrokerEpoch,
   type DamagedReplica,
@@ -118,7 +118,7 @@ export class ReplicaManager implements LookupState {
   readonly #unusable = new Map<string, string>();
   #image: MetadataImage = emptyImage;
   #network: ReplicaNetwork | undefined;
-  #outOfService: ErrorRow | null = NOT_STARTED;
+  #outOfService: ProtocolError | null = NOT_STARTED;
   #look: Timer | undefined;
   #lookedMs = 0;
 
@@ -157,7 +157,7 @@ export class ReplicaManager implements LookupState {
   }
 
   /** Why no partition at all is served; null while they are. */
-  get outOfService(): ErrorRow | null {
+  get outOfService(): ProtocolError | null {
     return this.#outOfService;
   }
 
@@ -324,15 +324,15 @@ export class ReplicaManager implements LookupState {
     return findPartitionById(this, claim);
   }
 
-  /** Leaves service for good; who waits is told `row`. */
-  stop(row: ErrorRow): void {
+  /** Leaves service for good; who waits is told `error`. */
+  stop(error: ProtocolError): void {
     this.#backlog.finishAll();
-    this.#outOfService = row;
+    this.#outOfService = error;
     this.#look?.cancel();
     this.#isrChanges.stop();
     this.#tailChecks.stop();
     this.#network?.close();
-    for (const partition of this.partitions()) partition.resign(row);
+    for (const partition of this.partitions()) partition.resign(error);
     this.#partitions.clear();
   }
 
@@ -535,7 +535,7 @@ export class ReplicaManager implements LookupState {
     topicId,
     partition: index,
     leaderEpoch,
-  }: ReplicaPosition): Partition | ErrorRow {
+  }: ReplicaPosition): Partition | ProtocolError {
     const topic = this.#image.topics.get(Buffer.from(topicId).toString('base64url') as TopicId);
     if (topic === undefined) return Errors.UNKNOWN_TOPIC_ID;
     const partition = this.partition(topic.name, index);

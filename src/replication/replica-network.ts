@@ -1,6 +1,6 @@
 import type { Random, Timers } from '../env/ports.ts';
 import type { BrokerImage } from '../metadata/image.ts';
-import { ApiError, type ErrorRow, Errors } from '../model/errors.ts';
+import { ApiError, Errors, type ProtocolError } from '../model/errors.ts';
 import type { BrokerEpoch, LeaderEpoch, NodeId } from '../model/ids.ts';
 import type { HandlerTable, TypedStream, TypedStreamEvents } from '../rpc/method.ts';
 import type { Channel } from '../rpc/transport.ts';
@@ -41,7 +41,7 @@ export interface ReplicaNetworkParts {
   /** A connection of its own to a node; undefined while it is not known where that is. */
   connect(nodeId: NodeId): Channel | undefined;
   /** The partition, or why this broker does not lead it in that epoch. */
-  find(position: ReplicaPosition): Partition | ErrorRow;
+  find(position: ReplicaPosition): Partition | ProtocolError;
   /** The process that this broker's metadata know under a node id. */
   incarnationOf(nodeId: NodeId): Pick<BrokerImage, 'brokerEpoch' | 'incarnationId'> | undefined;
   /** A follower has made progress. */

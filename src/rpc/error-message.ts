@@ -1,4 +1,4 @@
-import { ApiError, type ErrorRow, Errors, errorByCode } from '../model/errors.ts';
+import { ApiError, Errors, errorByCode, type ProtocolError } from '../model/errors.ts';
 import type { ErrorMessage } from './api/admin-messages.ts';
 import { RpcCode, RpcError, type RpcStatus } from './transport.ts';
 
@@ -7,20 +7,20 @@ import { RpcCode, RpcError, type RpcStatus } from './transport.ts';
  * partition or topic failed), or as the status of a call (all of it failed).
  */
 
-/** @param detail what exactly was wrong; without it the row's own text is used */
-export function toErrorMessage(row: ErrorRow, detail?: string): ErrorMessage {
+/** @param detail what exactly was wrong; without it the error's own text is used */
+export function toErrorMessage(error: ProtocolError, detail?: string): ErrorMessage {
   return {
-    code: row.code,
-    name: row.name,
-    retriable: row.retriable,
-    message: detail || row.message,
+    code: error.code,
+    name: error.name,
+    retriable: error.retriable,
+    message: detail || error.message,
   };
 }
 
 /** An error of a newer peer that this table lacks keeps its code, name and advice. */
 export function fromErrorMessage(message: ErrorMessage): ApiError {
   const known = errorByCode(message.code);
-  const row: ErrorRow =
+  const error: ProtocolError =
     known.code === message.code
       ? known
       : {
@@ -30,15 +30,15 @@ export function fromErrorMessage(message: ErrorMessage): ApiError {
           grpc: 'INTERNAL',
           message: message.message,
         };
-  return new ApiError(row, message.message || row.message);
+  return new ApiError(error, message.message || error.message);
 }
 
-export function rpcStatusOfRow(row: ErrorRow, detail?: string): RpcStatus {
-  return { code: RpcCode[row.grpc], message: detail || row.message, errorCode: row.code };
+export function rpcStatusOfError(error: ProtocolError, detail?: string): RpcStatus {
+  return { code: RpcCode[error.grpc], message: detail || error.message, errorCode: error.code };
 }
 
 /** Rows for calls that failed before a handler could choose one. */
-const rowByRpcCode: ReadonlyMap<RpcCode, ErrorRow> = new Map([
+const errorByRpcCode: ReadonlyMap<RpcCode, ProtocolError> = new Map([
   [RpcCode.OK, Errors.NONE],
   [RpcCode.CANCELLED, Errors.NETWORK_EXCEPTION],
   [RpcCode.UNAVAILABLE, Errors.NETWORK_EXCEPTION],
@@ -50,10 +50,10 @@ const rowByRpcCode: ReadonlyMap<RpcCode, ErrorRow> = new Map([
   [RpcCode.UNAUTHENTICATED, Errors.CLUSTER_AUTHORIZATION_FAILED],
 ]);
 
-/** The row that a status carries. If a library or the network made the status, the nearest row. */
-export function rowOfRpcStatus(status: RpcStatus): ErrorRow {
+/** The error that a status carries. If a library or the network made the status, the nearest error. */
+export function errorOfRpcStatus(status: RpcStatus): ProtocolError {
   if (status.errorCode !== undefined) return errorByCode(status.errorCode);
-  return rowByRpcCode.get(status.code) ?? Errors.UNKNOWN_SERVER_ERROR;
+  return errorByRpcCode.get(status.code) ?? Errors.UNKNOWN_SERVER_ERROR;
 }
 
 /** The reason with which the signal of a call fires: an outcome, as nothing unexpected has happened. */
@@ -71,6 +71,6 @@ export function isOutcome(error: unknown): error is ApiError | RpcError {
 
 /** The status to answer with when a handler throws. */
 export function rpcStatusOf(error: unknown): RpcStatus {
-  if (!isOutcome(error)) return rpcStatusOfRow(Errors.UNKNOWN_SERVER_ERROR);
-  return error instanceof ApiError ? rpcStatusOfRow(error.row, error.message) : error.status;
+  if (!isOutcome(error)) return rpcStatusOfError(Errors.UNKNOWN_SERVER_ERROR);
+  return error instanceof ApiError ? rpcStatusOfError(error.error, error.message) : error.status;
 }

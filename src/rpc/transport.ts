@@ -144,11 +144,11 @@ export interface MessageStream {
   fail(status: RpcStatus): void;
 }
 
-/** The outcome of a call: a gRPC status and, for outcomes from the error table, their row. */
+/** The outcome of a call: a gRPC status and, for outcomes from the error table, their error. */
 export interface RpcStatus {
   readonly code: RpcCode;
   readonly message: string;
-  /** Code of the row in `model/errors.ts`, carried in the trailer `varve-error-code`. */
+  /** Code of the error in `model/errors.ts`, carried in the trailer `varve-error-code`. */
   readonly errorCode?: number;
   /** True if the peer has certainly not seen the call, so that it had no effect. Never sent. */
   readonly neverSent?: boolean;

@@ -157,7 +157,7 @@ class Lifecycle {
       this.#count('registered');
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
-      expect(error.row).toBe(Errors.INVALID_REQUEST);
+      expect(error.error).toBe(Errors.INVALID_REQUEST);
       expect(isOlder || (isStranger && holds)).toBe(true);
       this.#count(isOlder ? 'older copy refused' : 'stranger refused');
     }
@@ -189,7 +189,7 @@ class Lifecycle {
       this.#count(answer.isFenced ? 'told to wait' : 'told to serve');
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
-      expect(error.row).toBe(Errors.STALE_BROKER_EPOCH);
+      expect(error.error).toBe(Errors.STALE_BROKER_EPOCH);
       expect(current).not.toBe(brokerEpoch);
       this.#count('stale');
     }

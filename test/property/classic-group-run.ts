@@ -153,12 +153,12 @@ export class ClassicGroupRun {
   }
 
   #joined(consumer: Consumer, answer: JoinAnswer): void {
-    const { row, memberId, generation, leaderId } = answer;
+    const { error, memberId, generation, leaderId } = answer;
     consumer.phase = 'out';
-    if (row === Errors.MEMBER_ID_REQUIRED) consumer.memberId = memberId;
-    if (row === Errors.UNKNOWN_MEMBER_ID || row === Errors.FENCED_INSTANCE_ID)
+    if (error === Errors.MEMBER_ID_REQUIRED) consumer.memberId = memberId;
+    if (error === Errors.UNKNOWN_MEMBER_ID || error === Errors.FENCED_INSTANCE_ID)
       consumer.memberId = '';
-    if (row !== Errors.NONE) return;
+    if (error !== Errors.NONE) return;
     if (generation < this.#highest) {
       this.problems.push(`generation ${generation} began after ${this.#highest}`);
     }
@@ -194,11 +194,11 @@ export class ClassicGroupRun {
     });
   }
 
-  #synced(consumer: Consumer, { row, assignment }: SyncAnswer): void {
+  #synced(consumer: Consumer, { error, assignment }: SyncAnswer): void {
     consumer.phase = 'out';
-    if (row === Errors.UNKNOWN_MEMBER_ID || row === Errors.FENCED_INSTANCE_ID)
+    if (error === Errors.UNKNOWN_MEMBER_ID || error === Errors.FENCED_INSTANCE_ID)
       consumer.memberId = '';
-    if (row !== Errors.NONE) return;
+    if (error !== Errors.NONE) return;
     consumer.phase = 'works';
     consumer.owned = [...assignment.subarray(1)];
     for (const partition of consumer.owned) {
@@ -214,10 +214,10 @@ export class ClassicGroupRun {
   #work(consumer: Consumer): void {
     const { claim, generation } = consumer;
     const isCommit = this.#random.chance(0.5);
-    const row = isCommit
+    const error = isCommit
       ? this.#group.checkCommit(claim, generation, this.#nowMs)
       : this.#group.heartbeat(claim, generation, this.#nowMs);
-    if (row === Errors.NONE) {
+    if (error === Errors.NONE) {
       if (!isCommit) return;
       this.commits++;
       if (generation !== this.#highest) {
@@ -226,7 +226,7 @@ export class ClassicGroupRun {
       return;
     }
     consumer.forget();
-    if (row === Errors.UNKNOWN_MEMBER_ID || row === Errors.FENCED_INSTANCE_ID)
+    if (error === Errors.UNKNOWN_MEMBER_ID || error === Errors.FENCED_INSTANCE_ID)
       consumer.memberId = '';
   }
 

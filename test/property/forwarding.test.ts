@@ -30,8 +30,8 @@ async function client(cluster: ControllerCluster, node: ControllerNode, told: To
     told.topics.set(
       name,
       await forwarding.createTopics([topic]).then(
-        ([created]) => created!.error?.row.name ?? 'ok',
-        (error: ApiError) => error.row.name,
+        ([created]) => created!.error?.error.name ?? 'ok',
+        (error: ApiError) => error.error.name,
       ),
     );
     const ids = await forwarding.allocateProducerIds(10).catch(passApiError);

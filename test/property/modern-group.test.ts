@@ -120,7 +120,7 @@ function world() {
       if (!(error instanceof ApiError)) throw error;
       // One lost answer costs a member nothing.
       const reason = each.isFenced ? 'UNKNOWN_MEMBER_ID' : 'FENCED_MEMBER_EPOCH';
-      expect([error.row.name, each.isFenced || each.missed > 1]).toEqual([reason, true]);
+      expect([error.error.name, each.isFenced || each.missed > 1]).toEqual([reason, true]);
       if (fateOfIt === 'answered') forget(each);
       else each.isFenced = true;
       return undefined;

@@ -91,7 +91,7 @@ async function serve(
       told.unsure.add(name);
       if (pick === 1) {
         const [result] = await controller.deleteTopics([{ name: name }]);
-        if (result!.error?.row.name !== 'UNKNOWN_TOPIC_OR_PARTITION') {
+        if (result!.error?.error.name !== 'UNKNOWN_TOPIC_OR_PARTITION') {
           expect(result!.error).toBeUndefined();
         }
         told.topics.set(name, null);

@@ -194,7 +194,7 @@ describe('record batches', () => {
         const at = from + (place % (batch.length - from));
         for (const [i, mask] of change.entries()) if (at + i < batch.length) batch[at + i]! ^= mask;
         const refusal = checkClientBatch(new BatchView(batch, 0), LIMITS);
-        expect(refusal?.row.name).toBe('CORRUPT_MESSAGE');
+        expect(refusal?.error.name).toBe('CORRUPT_MESSAGE');
       }),
       { numRuns: 200 },
     );

@@ -246,9 +246,9 @@ export class ReplicationRun {
       partition.whenSafe('all', {
         offset: offset(outcome.lastOffset + 1),
         deadlineMs: Number.POSITIVE_INFINITY,
-        settle: (row) => {
+        settle: (error) => {
           this.#waiting.delete(waiting);
-          if (row !== null || !isRunning(logs) || partition.topicId !== this.#topicId) return;
+          if (error !== null || !isRunning(logs) || partition.topicId !== this.#topicId) return;
           this.acknowledged++;
           this.#promise({ offset: outcome.lastOffset, timestampMs });
         },
@@ -294,8 +294,8 @@ export class ReplicationRun {
     if (partition?.topicId !== this.#topicId || !isRunning(logs) || !partition.isLed) return;
     const { logStartOffset, highWatermark } = partition.marks;
     const before = offset(this.#random.between(logStartOffset, highWatermark));
-    const settle = (row: unknown): void => {
-      if (row === null && isRunning(logs) && partition.topicId === this.#topicId)
+    const settle = (error: unknown): void => {
+      if (error === null && isRunning(logs) && partition.topicId === this.#topicId)
         this.#deletedBefore = Math.max(this.#deletedBefore, before);
     };
     const waiter = { offset: before, deadlineMs: Number.POSITIVE_INFINITY, settle };
@@ -384,15 +384,15 @@ export class ReplicationRun {
             const request = { nodeId: nodeId(id), brokerEpoch, changes };
             if (this.#lostDisks.chance(0.1)) await this.#overtake(id, changes[0]!);
             const isOnItsWay = this.#random.chance(0.1);
-            const rows = this.#late(isOnItsWay ? 3_000 : 20).then(() => {
+            const errors = this.#late(isOnItsWay ? 3_000 : 20).then(() => {
               const decided = this.#metadata.decide((image) => changeIsr(image, request));
               this.#publish();
               return decided;
             });
-            rows.catch(() => {});
+            errors.catch(() => {});
             await this.#late(20);
             if (isOnItsWay || this.#random.chance(0.2)) throw new Error('the answer was lost');
-            return await rows;
+            return await errors;
           },
         },
       },

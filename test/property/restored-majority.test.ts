@@ -37,7 +37,9 @@ async function restoreMajority(seed: number): Promise<void> {
   await cluster.pass(45_000);
   const { fatal, log, machine } = cluster.node(3);
   // It ends if their controller has told it, before the refusal, that another process has its id.
-  const unexpected = fatal.filter(({ name, row }) => (row?.name ?? name) !== 'STALE_BROKER_EPOCH');
+  const unexpected = fatal.filter(
+    ({ name, error }) => (error?.name ?? name) !== 'STALE_BROKER_EPOCH',
+  );
   expect([...unexpected, ...cluster.errors], `seed ${seed}`).toEqual([]);
   const reasons = log.map(({ fields }) => fields.reason).join();
   expect(reasons, `seed ${seed}`).toContain('contradict those of node');

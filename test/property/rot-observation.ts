@@ -91,9 +91,9 @@ async function readLog(log: Log, known: readonly Truth[]): Promise<number[]> {
         expect(outcome.nextOffset).toBe(nextOffset);
       } else {
         // Nothing may be answered only where the log ends.
-        const row = outcome.ok ? 'NONE' : outcome.row.name;
+        const error = outcome.ok ? 'NONE' : outcome.error.name;
         const isPastEnd = log.corruption === null && from >= log.logEndOffset;
-        expect(isPastEnd ? ['NONE', 'OFFSET_OUT_OF_RANGE'] : ['CORRUPT_MESSAGE']).toContain(row);
+        expect(isPastEnd ? ['NONE', 'OFFSET_OUT_OF_RANGE'] : ['CORRUPT_MESSAGE']).toContain(error);
         if (from === baseOffset) lost.push(from);
         else expect(lost, `${from} is refused`).toContain(baseOffset);
       }

@@ -1,6 +1,6 @@
 import type { Timer, Timers } from '../../src/env/ports.ts';
 import { Errors } from '../../src/model/errors.ts';
-import { callerGone, rpcStatusOfRow } from '../../src/rpc/error-message.ts';
+import { callerGone, rpcStatusOfError } from '../../src/rpc/error-message.ts';
 import { InProcessTransport } from '../../src/rpc/in-process/in-process-transport.ts';
 import {
   type CallContext,
@@ -21,7 +21,7 @@ import type { SimulatedRandom } from './env/simulated-random.ts';
 /** How long a message is under way, in microseconds. */
 const LATENCY_US = [20, 400] as const;
 
-const CONNECTION_LOST = rpcStatusOfRow(Errors.NETWORK_EXCEPTION, 'the connection was lost');
+const CONNECTION_LOST = rpcStatusOfError(Errors.NETWORK_EXCEPTION, 'the connection was lost');
 
 /** Told of every message that a process sends as a server, with the method's path. */
 export type Tap = (path: string, message: Uint8Array) => void;

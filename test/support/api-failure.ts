@@ -6,6 +6,6 @@ export const failure = (promise: Promise<unknown>): Promise<string> =>
     () => 'done',
     (error) => {
       if (!(error instanceof ApiError)) throw error;
-      return `${error.row.name}: ${error.message}`;
+      return `${error.error.name}: ${error.message}`;
     },
   );

@@ -1,5 +1,5 @@
 import type { Timers } from '../../src/env/ports.ts';
-import { type ErrorRow, Errors } from '../../src/model/errors.ts';
+import { Errors, type ProtocolError } from '../../src/model/errors.ts';
 import type {
   FetchedPartition,
   FetchRequest,
@@ -7,7 +7,7 @@ import type {
   ProduceResponse,
 } from '../../src/rpc/api/log-messages.ts';
 import { fetchMethod, produceMethod } from '../../src/rpc/api/log-service.ts';
-import { rpcStatusOf, rpcStatusOfRow, toErrorMessage } from '../../src/rpc/error-message.ts';
+import { rpcStatusOf, rpcStatusOfError, toErrorMessage } from '../../src/rpc/error-message.ts';
 import {
   type Channel,
   type ConnectOptions,
@@ -27,8 +27,8 @@ export type ProduceAction =
   | 'ignore'
   | 'store and ignore'
   | { readonly delayMs: number }
-  | { readonly error: ErrorRow }
-  | { readonly storeThenError: ErrorRow };
+  | { readonly error: ProtocolError }
+  | { readonly storeThenError: ProtocolError };
 
 /** The two directions of a stream. A filter decides what passes. */
 interface Ways {
@@ -36,7 +36,7 @@ interface Ways {
   toClient(message: Uint8Array): void;
 }
 
-const BROKEN = rpcStatusOfRow(Errors.NETWORK_EXCEPTION);
+const BROKEN = rpcStatusOfError(Errors.NETWORK_EXCEPTION);
 
 /** Stands between clients and real brokers. It records what clients ask, and injects faults. */
 export class FaultyTransport implements Transport {
@@ -169,13 +169,16 @@ export class FaultyTransport implements Transport {
 }
 
 /** For `onFetched`: an error in place of records. */
-export const refuseWith = (row: ErrorRow) => () => ({ error: toErrorMessage(row), records: [] });
+export const refuseWith = (error: ProtocolError) => () => ({
+  error: toErrorMessage(error),
+  records: [],
+});
 
-const refusal = ({ correlationId, partitions }: ProduceRequest, row: ErrorRow) => ({
+const refusal = ({ correlationId, partitions }: ProduceRequest, error: ProtocolError) => ({
   correlationId,
   creditBytes: partitions.reduce((sum, { records }) => sum + records.length, 0),
   partitions: partitions.map(({ topic, partition }) => ({
-    ...{ topic, partition, error: toErrorMessage(row), baseOffset: -1, logAppendTimeMs: -1 },
+    ...{ topic, partition, error: toErrorMessage(error), baseOffset: -1, logAppendTimeMs: -1 },
     ...{ logStartOffset: -1, leaderId: -1, leaderEpoch: -1 },
   })),
 });

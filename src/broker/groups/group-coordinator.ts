@@ -31,7 +31,7 @@ import {
   type MetadataImage,
   topicByName,
 } from '../../metadata/image.ts';
-import { ApiError, type ErrorRow, Errors } from '../../model/errors.ts';
+import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
 import type { NodeId, TopicPartition } from '../../model/ids.ts';
 import type { Partition } from '../../replication/partition.ts';
 import type { Background } from '../../telemetry/background.ts';
@@ -170,7 +170,7 @@ export class GroupCoordinator {
     return await (await this.shardOf(named(groupId))).sync(groupId, request);
   }
 
-  async heartbeat(groupId: string, claim: MemberClaim, generation: number): Promise<ErrorRow> {
+  async heartbeat(groupId: string, claim: MemberClaim, generation: number): Promise<ProtocolError> {
     return await (await this.shardOf(named(groupId))).heartbeat(groupId, claim, generation);
   }
 
@@ -212,12 +212,12 @@ export class GroupCoordinator {
     throw new ApiError(Errors.GROUP_ID_NOT_FOUND, detail);
   }
 
-  async leave(groupId: string, claims: readonly MemberClaim[]): Promise<readonly ErrorRow[]> {
+  async leave(groupId: string, claims: readonly MemberClaim[]): Promise<readonly ProtocolError[]> {
     return await (await this.shardOf(named(groupId))).leave(groupId, claims);
   }
 
   /** One outcome for each offset. */
-  async commit(groupId: string, request: CommitRequest): Promise<readonly ErrorRow[]> {
+  async commit(groupId: string, request: CommitRequest): Promise<readonly ProtocolError[]> {
     return await (await this.shardOf(groupId)).commit(groupId, request);
   }
 
@@ -229,7 +229,7 @@ export class GroupCoordinator {
   async deleteOffsets(
     groupId: string,
     partitions: readonly TopicPartition[],
-  ): Promise<readonly ErrorRow[]> {
+  ): Promise<readonly ProtocolError[]> {
     return await (await this.shardOf(named(groupId))).deleteOffsets(groupId, partitions);
   }
 
@@ -238,16 +238,16 @@ export class GroupCoordinator {
       return (await this.shardOf(groupId)).describe(groupId);
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
-      return unknownGroup(groupId, error.row);
+      return unknownGroup(groupId, error.error);
     }
   }
 
-  async delete(groupId: string): Promise<ErrorRow> {
+  async delete(groupId: string): Promise<ProtocolError> {
     try {
       return await (await this.shardOf(groupId)).delete(groupId);
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
-      return error.row;
+      return error.error;
     }
   }
 
@@ -382,7 +382,7 @@ export class GroupCoordinator {
       false,
     );
     const error = created?.error;
-    if (error === undefined || error.row === Errors.TOPIC_ALREADY_EXISTS) return;
+    if (error === undefined || error.error === Errors.TOPIC_ALREADY_EXISTS) return;
     throw new ApiError(Errors.COORDINATOR_NOT_AVAILABLE, `${GROUPS_TOPIC}: ${error.detail}`);
   }
 

@@ -5,7 +5,7 @@ import { AWAY_EPOCH, LEAVE_EPOCH } from '../../group/modern-group.ts';
 import type { HeartbeatResponse } from '../../group/modern-heartbeat.ts';
 import type { HeartbeatRequest } from '../../group/modern-request.ts';
 import type { OffsetToCommit } from '../../group/offset-rules.ts';
-import { ApiError, type ErrorRow, Errors } from '../../model/errors.ts';
+import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
 import type { TopicId, TopicPartition } from '../../model/ids.ts';
 import type { GroupShard } from './group-shard.ts';
 
@@ -103,7 +103,7 @@ export class GroupMember {
   }
 
   /** Commits offsets of partitions that the member has. One outcome for each. */
-  async commit(all: readonly OffsetToCommit[]): Promise<readonly ErrorRow[]> {
+  async commit(all: readonly OffsetToCommit[]): Promise<readonly ProtocolError[]> {
     const { groupId, memberId, instanceId } = this.#membership;
     const { modern } = this.#shard;
     const generation = modern.epochOf(groupId, memberId) ?? this.#memberEpoch;
@@ -111,8 +111,8 @@ export class GroupMember {
     const isOwned = all.map(({ partition }) => modern.owns(groupId, memberId, partition));
     const offsets = all.filter((_, at) => isOwned[at]);
     const claim = { memberId, instanceId, generation, offsets };
-    const rows = (await this.#shard.commit(groupId, claim)).values();
-    return isOwned.map((owned) => (owned ? rows.next().value! : Errors.STALE_MEMBER_EPOCH));
+    const errors = (await this.#shard.commit(groupId, claim)).values();
+    return isOwned.map((owned) => (owned ? errors.next().value! : Errors.STALE_MEMBER_EPOCH));
   }
 
   /** Others get its partitions at once. Those of a static member wait for it until its session ends. */

@@ -43,7 +43,7 @@ import {
   withoutOffset,
 } from '../../group/offset-rules.ts';
 import { topicByName } from '../../metadata/image.ts';
-import { ApiError, type ErrorRow, Errors } from '../../model/errors.ts';
+import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
 import { partitionName, type TopicId, type TopicPartition } from '../../model/ids.ts';
 import type { GroupConfig } from './group-config.ts';
 import type { GroupRuntime, GroupShardParts } from './group-runtime.ts';
@@ -121,7 +121,7 @@ export class GroupShard {
   }
 
   join(groupId: string, request: JoinRequest): Promise<JoinAnswer> {
-    const refused = (row: ErrorRow): JoinAnswer => refusedJoin(row, request.memberId);
+    const refused = (error: ProtocolError): JoinAnswer => refusedJoin(error, request.memberId);
     if (request.memberId !== '' && !this.#knows(groupId)) {
       return Promise.resolve(refused(Errors.UNKNOWN_MEMBER_ID));
     }
@@ -132,7 +132,7 @@ export class GroupShard {
       try {
         this.#runtime.append(deleteGroup(modern));
       } catch (error) {
-        return Promise.resolve(refused(rowOf(error)));
+        return Promise.resolve(refused(errorOf(error)));
       }
     }
     return this.#ask(groupId, refused, (group, reply) => group.join(request, this.#nowMs, reply));
@@ -148,21 +148,21 @@ export class GroupShard {
     );
   }
 
-  heartbeat(groupId: string, claim: MemberClaim, generation: number): Promise<ErrorRow> {
+  heartbeat(groupId: string, claim: MemberClaim, generation: number): Promise<ProtocolError> {
     this.modern.downgrade(groupId);
     const modern = this.#runtime.latest.modern.get(groupId);
     if (modern !== undefined)
-      return this.modern.heartbeatClassic(modern, claim, generation).catch(rowOf);
+      return this.modern.heartbeatClassic(modern, claim, generation).catch(errorOf);
     if (!this.#knows(groupId)) return Promise.resolve(Errors.UNKNOWN_MEMBER_ID);
     return this.#ask(
       groupId,
-      (row) => row,
+      (error) => error,
       (group, reply) => reply(group.heartbeat(claim, generation, this.#nowMs)),
     );
   }
 
-  leave(groupId: string, claims: readonly MemberClaim[]): Promise<readonly ErrorRow[]> {
-    const refused = (row: ErrorRow): readonly ErrorRow[] => claims.map(() => row);
+  leave(groupId: string, claims: readonly MemberClaim[]): Promise<readonly ProtocolError[]> {
+    const refused = (error: ProtocolError): readonly ProtocolError[] => claims.map(() => error);
     const modern = this.#runtime.latest.modern.get(groupId);
     if (modern !== undefined) return orRefused(this.modern.leaveClassic(modern, claims), refused);
     if (!this.#knows(groupId)) return Promise.resolve(refused(Errors.UNKNOWN_MEMBER_ID));
@@ -188,15 +188,15 @@ export class GroupShard {
   }
 
   /** One outcome for each offset. */
-  async commit(groupId: string, request: CommitRequest): Promise<readonly ErrorRow[]> {
+  async commit(groupId: string, request: CommitRequest): Promise<readonly ProtocolError[]> {
     const { offsets } = request;
-    const row = this.#checkCommit(groupId, request);
-    if (row !== Errors.NONE) return offsets.map(() => row);
+    const error = this.#checkCommit(groupId, request);
+    if (error !== Errors.NONE) return offsets.map(() => error);
     const beganMs = this.#nowMs;
     try {
       return await this.#runtime.write((state) => {
         const nowMs = this.#parts.clock.wallMs();
-        const { records, rows } = commitOffsets(
+        const { records, errors } = commitOffsets(
           groupId,
           offsets,
           this.#parts.image(),
@@ -206,11 +206,11 @@ export class GroupShard {
         const isNew = records.length > 0 && !isKnownGroup(state, groupId);
         return {
           records: isNew ? [simpleGroup(groupId, nowMs), ...records] : records,
-          response: rows,
+          response: errors,
         };
       });
     } catch (error) {
-      const failed = rowOf(error);
+      const failed = errorOf(error);
       return offsets.map(() => failed);
     } finally {
       this.#parts.meters.committed(this.#nowMs - beganMs);
@@ -218,7 +218,7 @@ export class GroupShard {
     }
   }
 
-  #checkCommit(groupId: string, request: CommitRequest): ErrorRow {
+  #checkCommit(groupId: string, request: CommitRequest): ProtocolError {
     const { memberId, generation, offsets } = request;
     const modern = this.#runtime.latest.modern.get(groupId);
     if (modern !== undefined) {
@@ -234,7 +234,7 @@ export class GroupShard {
         checkCommit(modern, memberId, generation, known);
         return Errors.NONE;
       } catch (error) {
-        return rowOf(error);
+        return errorOf(error);
       }
     }
     if (!this.#knows(groupId)) return generation < 0 ? Errors.NONE : Errors.ILLEGAL_GENERATION;
@@ -261,7 +261,7 @@ export class GroupShard {
   }
 
   /** Deletes offsets of topics that no member reads. One outcome for each partition. */
-  deleteOffsets(groupId: string, partitions: readonly TopicPartition[]): Promise<ErrorRow[]> {
+  deleteOffsets(groupId: string, partitions: readonly TopicPartition[]): Promise<ProtocolError[]> {
     return this.#runtime
       .write((state) => {
         if (!isKnownGroup(state, groupId)) throw new ApiError(Errors.GROUP_ID_NOT_FOUND);
@@ -278,7 +278,7 @@ export class GroupShard {
   }
 
   /** Deletes a group without members, with its offsets. */
-  async delete(groupId: string): Promise<ErrorRow> {
+  async delete(groupId: string): Promise<ProtocolError> {
     if (!this.#knows(groupId)) return Errors.GROUP_ID_NOT_FOUND;
     try {
       await this.#delete((state) => {
@@ -289,7 +289,7 @@ export class GroupShard {
       });
       return Errors.NONE;
     } catch (error) {
-      return rowOf(error);
+      return errorOf(error);
     }
   }
 
@@ -371,7 +371,7 @@ export class GroupShard {
    */
   async #ask<Answer>(
     groupId: string,
-    refused: (row: ErrorRow) => Answer,
+    refused: (error: ProtocolError) => Answer,
     question: (group: ClassicGroup, reply: (answer: Answer) => void) => void,
   ): Promise<Answer> {
     const { promise, resolve } = Promise.withResolvers<Answer>();
@@ -379,13 +379,13 @@ export class GroupShard {
       resolve(
         this.#runtime.whenLatest().then(
           () => answer,
-          (error: unknown) => refused(rowOf(error)),
+          (error: unknown) => refused(errorOf(error)),
         ),
       );
     this.#guarded(
       groupId,
       (group) => question(group, reply),
-      (row) => resolve(refused(row)),
+      (error) => resolve(refused(error)),
     );
     return await promise;
   }
@@ -393,17 +393,17 @@ export class GroupShard {
   #guarded(
     groupId: string,
     change: (group: ClassicGroup) => void,
-    onFailure: (row: ErrorRow) => void,
+    onFailure: (error: ProtocolError) => void,
   ): void {
     const active = this.#activate(groupId);
     try {
       change(active.group);
       this.#settle(groupId);
-    } catch (error) {
+    } catch (thrown) {
       this.#forget(groupId);
-      const row = rowOf(error);
-      active.group.abandon(row, this.#nowMs);
-      onFailure(row);
+      const error = errorOf(thrown);
+      active.group.abandon(error, this.#nowMs);
+      onFailure(error);
       // The stored members need their timers, also if none of them ever asks again.
       if (this.#runtime.latest.classic.get(groupId)?.members.length) this.#activate(groupId);
     }
@@ -477,18 +477,19 @@ export class GroupShard {
 
 const orRefused = <Answer>(
   answer: Promise<Answer>,
-  refused: (row: ErrorRow) => Answer,
-): Promise<Answer> => answer.catch((error: unknown) => refused(rowOf(error)));
+  refused: (error: ProtocolError) => Answer,
+): Promise<Answer> => answer.catch((error: unknown) => refused(errorOf(error)));
 
-function rethrow(error: unknown): never {
-  const row = rowOf(error);
-  throw row === (error as ApiError).row ? error : new ApiError(row, (error as ApiError).message);
+function rethrow(thrown: unknown): never {
+  const error = errorOf(thrown);
+  const given = thrown as ApiError;
+  throw error === given.error ? given : new ApiError(error, given.message);
 }
 
 /** The error that members get when the log of the groups refuses a write. */
-function rowOf(error: unknown): ErrorRow {
+function errorOf(error: unknown): ProtocolError {
   if (!(error instanceof ApiError)) throw error;
-  switch (error.row) {
+  switch (error.error) {
     case Errors.NOT_LEADER_OR_FOLLOWER:
     case Errors.FENCED_LEADER_EPOCH:
     case Errors.KAFKA_STORAGE_ERROR:
@@ -499,6 +500,6 @@ function rowOf(error: unknown): ErrorRow {
     case Errors.BROKER_OVERLOADED:
       return Errors.COORDINATOR_NOT_AVAILABLE;
     default:
-      return error.row;
+      return error.error;
   }
 }

@@ -28,7 +28,7 @@ import {
 import { downgradeGroup, upgradeGroup } from '../../group/protocol-migration.ts';
 import type { GroupTopics } from '../../group/subscription-topics.ts';
 import { topicByName } from '../../metadata/image.ts';
-import { ApiError, type ErrorRow } from '../../model/errors.ts';
+import { ApiError, type ProtocolError } from '../../model/errors.ts';
 import type { TopicPartition } from '../../model/ids.ts';
 import type { GroupConfig } from './group-config.ts';
 import type { GroupRuntime, GroupShardParts } from './group-runtime.ts';
@@ -140,14 +140,21 @@ export class ModernMembers {
     }));
   }
 
-  heartbeatClassic(group: ModernGroup, claim: MemberClaim, generation: number): Promise<ErrorRow> {
+  heartbeatClassic(
+    group: ModernGroup,
+    claim: MemberClaim,
+    generation: number,
+  ): Promise<ProtocolError> {
     return this.#serve(group.groupId, claim.memberId, () => ({
       records: [],
       response: heartbeatMixed(group, claim, generation),
     }));
   }
 
-  leaveClassic(group: ModernGroup, claims: readonly MemberClaim[]): Promise<readonly ErrorRow[]> {
+  leaveClassic(
+    group: ModernGroup,
+    claims: readonly MemberClaim[],
+  ): Promise<readonly ProtocolError[]> {
     return this.#serve(group.groupId, '', (_, topics) => leaveMixed(group, claims, topics));
   }
 

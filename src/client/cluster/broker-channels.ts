@@ -1,7 +1,7 @@
 import { delay, orAbort } from '../../env/abortable.ts';
 import { formatAddress } from '../../rpc/address.ts';
 import type { Broker } from '../../rpc/api/admin-messages.ts';
-import { rowOfRpcStatus } from '../../rpc/error-message.ts';
+import { errorOfRpcStatus } from '../../rpc/error-message.ts';
 import { call, type Method } from '../../rpc/method.ts';
 import {
   type Channel,
@@ -280,7 +280,7 @@ const callOnce = <Request, Response>(
   call(channel, method, request, { timeoutMs, ...(signal === undefined ? {} : { signal }) });
 
 const isRetriable = (error: unknown): error is RpcError =>
-  error instanceof RpcError && rowOfRpcStatus(error.status).retriable;
+  error instanceof RpcError && errorOfRpcStatus(error.status).retriable;
 
 const nameOf = (method: { readonly path: string }): string =>
   method.path.slice(method.path.lastIndexOf('/') + 1);

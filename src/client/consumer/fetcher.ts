@@ -4,7 +4,7 @@ import { Errors } from '../../model/errors.ts';
 import { partitionName } from '../../model/ids.ts';
 import type { ErrorMessage } from '../../rpc/api/admin-messages.ts';
 import type { FetchedPartition, FetchPosition } from '../../rpc/api/log-messages.ts';
-import { rowOfRpcStatus } from '../../rpc/error-message.ts';
+import { errorOfRpcStatus } from '../../rpc/error-message.ts';
 import type { RpcStatus } from '../../rpc/transport.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import { retryMs } from '../backoff.ts';
@@ -388,12 +388,13 @@ export class Fetcher {
     // Nothing is to be done for one that was closed here.
     if (this.#closed || this.#connections.get(nodeId) !== connection) return;
     const nowMs = this.#env.clock.monotonicMs();
-    const row = rowOfRpcStatus(status);
-    this.#parts.logger.info({ nodeId, code: row.name, reason: status.message }, 'stream lost');
+    const error = errorOfRpcStatus(status);
+    this.#parts.logger.info({ nodeId, code: error.name, reason: status.message }, 'stream lost');
     if (connection.hasSpoken) this.#reconnects.reached(nodeId);
     this.#connections.delete(nodeId);
     this.#reconnects.postpone(nodeId, nowMs);
-    const isPassing = row.retriable || row === Errors.UNKNOWN_SERVER_ERROR || row === Errors.NONE;
+    const isPassing =
+      error.retriable || error === Errors.UNKNOWN_SERVER_ERROR || error === Errors.NONE;
     for (const reader of this.#readers.all) {
       if (reader.link?.connection !== connection) continue;
       reader.link = undefined;

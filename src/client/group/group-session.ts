@@ -1,6 +1,6 @@
 import { delay } from '../../env/abortable.ts';
 import type { Timer } from '../../env/ports.ts';
-import { type ErrorRow, Errors } from '../../model/errors.ts';
+import { Errors, type ProtocolError } from '../../model/errors.ts';
 import type {
   AssignedPartition,
   CommittedOffset,
@@ -10,7 +10,7 @@ import type {
   OwnedPartition,
 } from '../../rpc/api/group-messages.ts';
 import { groupMethods } from '../../rpc/api/group-service.ts';
-import { rowOfRpcStatus } from '../../rpc/error-message.ts';
+import { errorOfRpcStatus } from '../../rpc/error-message.ts';
 import { openStream, type TypedStream, type TypedStreamEvents } from '../../rpc/method.ts';
 import { RpcCode, type RpcStatus } from '../../rpc/transport.ts';
 import type { Logger } from '../../telemetry/logger.ts';
@@ -66,14 +66,14 @@ const ATTEMPT_TIMEOUT_MS = 3_000;
 const STEADY_MS = 1_000;
 
 /** By these the coordinator says that it has a member no more. */
-const expelling: readonly ErrorRow[] = [
+const expelling: readonly ProtocolError[] = [
   Errors.UNKNOWN_MEMBER_ID,
   Errors.FENCED_MEMBER_EPOCH,
   Errors.STALE_MEMBER_EPOCH,
 ];
 
 /** These pass, too: the former life of a static member is still in the group, until its session ends. */
-const passing: readonly ErrorRow[] = [
+const passing: readonly ProtocolError[] = [
   Errors.UNRELEASED_INSTANCE_ID,
   Errors.UNKNOWN_SERVER_ERROR,
   Errors.NONE,
@@ -186,17 +186,17 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
     this.#stream = undefined;
     this.#assignmentNumber = undefined;
     if (this.#over.signal.aborted) return;
-    const row = rowOfRpcStatus(status);
+    const error = errorOfRpcStatus(status);
     const { group } = this.#settings;
     this.#parts.logger.info(
-      { group, code: row.name, reason: status.message },
+      { group, code: error.name, reason: status.message },
       'member lost its stream',
     );
     // A consumer that was not a member yet need not join again only to leave.
     if (this.#memberId === '') this.#rejectAll(closedError('consumer'));
-    if (row === Errors.UNRELEASED_INSTANCE_ID) this.#warnOfTwin();
-    if (expelling.includes(row)) this.#expelled(status.message);
-    else if (row.retriable || passing.includes(row)) void this.#connect();
+    if (error === Errors.UNRELEASED_INSTANCE_ID) this.#warnOfTwin();
+    if (expelling.includes(error)) this.#expelled(status.message);
+    else if (error.retriable || passing.includes(error)) void this.#connect();
     else this.#failed(errorOfStatus(status, `group ${group}`));
   }
 

@@ -1,7 +1,7 @@
 import type { Timer } from '../../env/ports.ts';
 import type { TopicPartition } from '../../model/ids.ts';
 import type { ProducedPartition } from '../../rpc/api/log-messages.ts';
-import { rowOfRpcStatus } from '../../rpc/error-message.ts';
+import { errorOfRpcStatus } from '../../rpc/error-message.ts';
 import type { RpcStatus } from '../../rpc/transport.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import { retryMs } from '../backoff.ts';
@@ -297,15 +297,16 @@ export class Sender {
 
   #lost(nodeId: number, unanswered: readonly ProduceEntry[], status: RpcStatus): void {
     const nowMs = this.#env.clock.monotonicMs();
-    const row = rowOfRpcStatus(status);
+    const told = errorOfRpcStatus(status);
     this.#connections.delete(nodeId);
     // The pause is the node's. A partition that has another leader by then goes on at once.
     this.#reconnects.postpone(nodeId, nowMs);
     if (this.#closed) return;
-    this.#parts.logger.info({ nodeId, code: row.name, reason: status.message }, 'stream lost');
+    this.#parts.logger.info({ nodeId, code: told.name, reason: status.message }, 'stream lost');
     const error = errorOfStatus(status, this.#parts.channels.streamName(nodeId));
     // The broker itself may be at fault, and a repetition does no harm.
-    const isPassing = row.retriable || row.name === 'UNKNOWN_SERVER_ERROR' || row.name === 'NONE';
+    const isPassing =
+      told.retriable || told.name === 'UNKNOWN_SERVER_ERROR' || told.name === 'NONE';
     for (const { queue, batch } of unanswered) {
       void this.#parts.metadata.refresh(queue.topic, nodeId);
       const reaction = isPassing ? 'refresh' : 'fail';

@@ -1,5 +1,5 @@
 import { CorruptError } from '../../codec/reader.ts';
-import { type ErrorRow, errorByCode } from '../../model/errors.ts';
+import { errorByCode, type ProtocolError } from '../../model/errors.ts';
 import type { BrokerEpoch, NodeId, ProducerId, TopicPartition } from '../../model/ids.ts';
 import type { HandOver } from '../../replication/tail-checks.ts';
 import type {
@@ -95,7 +95,7 @@ export interface ControllerApi extends QuorumApi {
    * Changes the in-sync replicas of partitions that the broker leads. Returns one result for each
    * change, in order.
    */
-  changeIsr(request: IsrRequest): Promise<readonly ErrorRow[]>;
+  changeIsr(request: IsrRequest): Promise<readonly ProtocolError[]>;
   /** Ends leader epochs of a broker that has cut its tails, in favour of replicas with more records. */
   handOver(leader: NodeId, handOvers: readonly HandOver[]): Promise<void>;
   /** Reserves `count` producer ids for good, even after a crash, and returns the first. */
@@ -283,7 +283,7 @@ export const operations: { readonly [Name in OperationName]: OperationOf<Control
       from: (request: messages.ChangeIsrRequest) => [codecs.fromIsrRequest(request)],
     },
     response: {
-      to: (rows) => ({ errorCodes: rows.map(({ code }) => code) }),
+      to: (errors) => ({ errorCodes: errors.map(({ code }) => code) }),
       from: ({ errorCodes }: { readonly errorCodes: readonly number[] }) =>
         errorCodes.map(errorByCode),
     },

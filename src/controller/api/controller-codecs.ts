@@ -292,14 +292,14 @@ const keyed = (texts: readonly messages.ConfigText[]): ConfigTexts =>
   Object.fromEntries(texts.map(({ key, value }) => [key, value ?? '']));
 
 export const toError = (error: Refusal | undefined): ErrorMessage | undefined =>
-  error === undefined ? undefined : toErrorMessage(error.row, error.detail);
+  error === undefined ? undefined : toErrorMessage(error.error, error.detail);
 
 export function errorOf({ error }: { readonly error?: ErrorMessage | undefined }): {
   readonly error?: Refusal;
 } {
   if (error === undefined) return {};
-  const { row, message: detail } = fromErrorMessage(error);
-  return { error: { row, detail } };
+  const refused = fromErrorMessage(error);
+  return { error: { error: refused.error, detail: refused.message } };
 }
 
 const topicIdIn = ({

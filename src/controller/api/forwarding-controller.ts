@@ -68,4 +68,4 @@ export function forwardingController(
 
 const isWithoutAnswer = (error: unknown): boolean =>
   error instanceof ApiError &&
-  (error.row === Errors.NOT_CONTROLLER || error.row === Errors.REQUEST_TIMED_OUT);
+  (error.error === Errors.NOT_CONTROLLER || error.error === Errors.REQUEST_TIMED_OUT);

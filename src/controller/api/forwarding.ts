@@ -1,9 +1,9 @@
 import { orAbort } from '../../env/abortable.ts';
 import { type Backoff, backoffMs } from '../../env/backoff.ts';
 import type { Clock, Random, Timers } from '../../env/ports.ts';
-import { ApiError, type ErrorRow, Errors } from '../../model/errors.ts';
+import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
 import type { NodeId } from '../../model/ids.ts';
-import { rowOfRpcStatus } from '../../rpc/error-message.ts';
+import { errorOfRpcStatus } from '../../rpc/error-message.ts';
 import { call, type Method } from '../../rpc/method.ts';
 import { type Channel, RpcError, type RpcStatus } from '../../rpc/transport.ts';
 import type { MetadataReplica } from '../metadata-replica.ts';
@@ -172,33 +172,35 @@ async function attemptHere<Response>({
     return { answer: await orAbort(here(), signal) };
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
-    return outcomeOf(error.row, error.message);
+    return outcomeOf(error.error, error.message);
   }
 }
 
 function failureAt(leaderId: NodeId, status: RpcStatus): Attempt<never> {
   const { message, errorCode, neverSent } = status;
-  const row = rowOfRpcStatus(status);
-  if (errorCode !== undefined) return outcomeOf(row, message);
+  const error = errorOfRpcStatus(status);
+  if (errorCode !== undefined) return outcomeOf(error, message);
   const reason = `node ${leaderId}, which leads, gave no answer: ${message}`;
   if (neverSent) return { unchanged: reason };
-  return row === Errors.REQUEST_TIMED_OUT ? { notKnown: notKnown(reason) } : outcomeOf(row, reason);
+  return error === Errors.REQUEST_TIMED_OUT
+    ? { notKnown: notKnown(reason) }
+    : outcomeOf(error, reason);
 }
 
 /** @throws ApiError if the error is the final answer */
-function outcomeOf(row: ErrorRow, reason: string): Attempt<never> {
-  const error = new ApiError(row, reason);
-  switch (row) {
+function outcomeOf(error: ProtocolError, reason: string): Attempt<never> {
+  const refusal = new ApiError(error, reason);
+  switch (error) {
     case Errors.NOT_CONTROLLER:
       return { unchanged: reason };
     case Errors.REQUEST_TIMED_OUT:
       // The controller's own message says what happened.
-      return { notKnown: error };
+      return { notKnown: refusal };
     case Errors.NETWORK_EXCEPTION:
     case Errors.BROKER_STOPPING:
       return { notKnown: notKnown(reason) };
     default:
-      throw error;
+      throw refusal;
   }
 }
 

@@ -37,7 +37,7 @@ export function beginAnew(plan: ChangePlan, name: TopicPartition): BegunAnew {
     throw refused('ELECTION_NOT_NEEDED', `${shown} is not lost: broker ${leader} leads it`);
   }
   const tooEarly = checkCanMove(image, name);
-  if (tooEarly !== null) throw new ApiError(tooEarly.row, tooEarly.detail);
+  if (tooEarly !== null) throw new ApiError(tooEarly.error, tooEarly.detail);
   // The partition has no leader, so a replica that is in sync and in service must be damaged.
   const lost = [...isr, ...eligible];
   const rest = replicas.find((node) => !lost.includes(node) && isActive(image.brokers.get(node)));
@@ -61,7 +61,7 @@ export function beginAnew(plan: ChangePlan, name: TopicPartition): BegunAnew {
   const assignment = { replicas: chosen, adding: [], removing: [] };
   const wanted = { isr: chosen, leader: first, assignment };
   const refusal = plan.add([changePartition(image, topic, index, wanted)!]);
-  if (refusal !== null) throw new ApiError(refusal.row, refusal.detail);
+  if (refusal !== null) throw new ApiError(refusal.error, refusal.detail);
   return { replicas: chosen, lost };
 }
 

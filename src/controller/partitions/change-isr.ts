@@ -1,7 +1,7 @@
 import type { WriteResult } from '../../coordinator/coordinator-runtime.ts';
 import { isActive, type MetadataImage } from '../../metadata/image.ts';
 import type { MetadataRecord, PartitionChangeRecord } from '../../metadata/metadata-records.ts';
-import { ApiError, type ErrorRow, Errors } from '../../model/errors.ts';
+import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
 import { type BrokerEpoch, NO_BROKER_EPOCH, type NodeId } from '../../model/ids.ts';
 import type { IsrChange } from '../../replication/isr-changes.ts';
 import { changePartition } from './partition-changes.ts';
@@ -25,7 +25,7 @@ export function changeIsr(
   image: MetadataImage,
   { nodeId, brokerEpoch, changes }: IsrRequest,
   leaving: ReadonlySet<NodeId> = new Set(),
-): WriteResult<MetadataRecord, readonly ErrorRow[]> {
+): WriteResult<MetadataRecord, readonly ProtocolError[]> {
   if (image.brokers.get(nodeId)?.brokerEpoch !== brokerEpoch) {
     throw new ApiError(
       Errors.STALE_BROKER_EPOCH,
@@ -47,7 +47,7 @@ function decide(
   leader: NodeId,
   { topicId, partition: index, partitionEpoch, followers }: IsrChange,
   leaving: ReadonlySet<NodeId>,
-): PartitionChangeRecord | ErrorRow {
+): PartitionChangeRecord | ProtocolError {
   const topic = image.topics.get(topicId);
   const partition = topic?.partitions[index];
   if (topic === undefined || partition === undefined) return Errors.UNKNOWN_TOPIC_ID;

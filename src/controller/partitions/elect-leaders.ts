@@ -89,7 +89,7 @@ export function electLeaders(
   });
   // With an empty list, partitions that need no election are left out of the answer.
   if (partitions.length > 0) return elected;
-  return elected.filter(({ error }) => error?.row.name !== 'ELECTION_NOT_NEEDED');
+  return elected.filter(({ error }) => error?.error.name !== 'ELECTION_NOT_NEEDED');
 }
 
 const allPartitions = ({ topics }: MetadataImage): ElectionRequest['partitions'] =>

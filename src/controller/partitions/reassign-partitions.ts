@@ -57,11 +57,11 @@ export function reassignPartitions(
     ...partitions.map((move) => reassign(plan, move)),
     ...topics.flatMap(({ topic, replicationFactor }) => {
       const changed = changeReplicationFactor(plan, topic, replicationFactor);
-      return 'row' in changed ? { topic, partition: -1, replicas: [], error: changed } : changed;
+      return 'error' in changed ? { topic, partition: -1, replicas: [], error: changed } : changed;
     }),
     ...drained.flatMap((nodeId) => {
       const moved = drainBroker(plan, nodeId);
-      return 'row' in moved ? { topic: '', partition: -1, replicas: [], error: moved } : moved;
+      return 'error' in moved ? { topic: '', partition: -1, replicas: [], error: moved } : moved;
     }),
   ];
 }
@@ -179,7 +179,7 @@ function checkedMove(
   replicas: readonly number[],
 ): Refusal | null {
   const placed = checkReplicas(plan.image, [replicas], replicas.length);
-  if ('row' in placed) return placed;
+  if ('error' in placed) return placed;
   const refusal = checkReplicationFactor(topic.name, replicas.length, plan.image);
   return refusal ?? move(plan, topic, index, placed[0]!);
 }

@@ -70,7 +70,7 @@ function alter(plan: ChangePlan, change: ConfigChanges): Refusal | null {
   }
   const configs = brokerConfigs.get(nodeId) ?? new Map<string, string>();
   const wanted = wantedConfigs(change, configs, rules);
-  if ('row' in wanted) return wanted;
+  if ('error' in wanted) return wanted;
   const records: MetadataRecord[] = [];
   for (const [key, value] of wanted) {
     if ((configs.get(key) ?? null) === value) continue;

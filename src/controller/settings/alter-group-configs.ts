@@ -104,7 +104,7 @@ function alter(plan: ChangePlan, change: ConfigChanges): Refusal | null {
   }
   const configs = groupConfigs.get(groupId) ?? new Map<string, string>();
   const wanted = wantedConfigs(change, configs, rules);
-  if ('row' in wanted) return wanted;
+  if ('error' in wanted) return wanted;
   const records = [...wanted]
     .filter(([key, value]) => (configs.get(key) ?? null) !== value)
     .map(([key, value]): MetadataRecord => ({ type: 'group-config', groupId, key, value }));

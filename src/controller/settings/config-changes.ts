@@ -78,7 +78,7 @@ function setAndUnset(
   rules: TopicConfigRules,
 ): WantedConfigs | Refusal {
   const values = rules.normalize(set);
-  if ('row' in values) return values;
+  if ('error' in values) return values;
   const wanted = new Map<string, string | null>(values);
   for (const key of new Set(unset)) {
     const refusal = rules.checkKey(key);
@@ -121,7 +121,7 @@ function afterOperation(
   const text = value ?? '';
   if (operation === 'set') return rules.normalizeOne(key, text);
   const items = rules.itemsOf(key, own);
-  if ('row' in items) return items;
+  if ('error' in items) return items;
   const given = text.split(',').map((item) => item.trim());
   const changed =
     operation === 'append'

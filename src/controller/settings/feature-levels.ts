@@ -84,7 +84,7 @@ export function upgradeCluster(
 ): UpgradedCluster {
   const previousVersion = plan.image.features.get(METADATA_VERSION) ?? 0;
   const [updated] = updateFeatures(plan, [{ name: METADATA_VERSION, level }]);
-  if (updated?.error !== undefined) throw new ApiError(updated.error.row, updated.error.detail);
+  if (updated?.error !== undefined) throw new ApiError(updated.error.error, updated.error.detail);
   return { previousVersion, metadataVersion: level };
 }
 

@@ -48,7 +48,7 @@ export function deleteTopics(plan: ChangePlan, choices: readonly TopicChoice[]):
   const repeated = repeatedNames(items);
   return items.map(({ choice, name: key }) => {
     const topic = chooseTopic(plan.image, choice, repeated.has(key));
-    if ('row' in topic) return { name: '', ...choice, error: topic };
+    if ('error' in topic) return { name: '', ...choice, error: topic };
     const { topicId, name } = topic;
     const error = plan.add([{ type: 'remove-topic', topicId }]);
     return error === null ? { name, topicId } : { name, error };
@@ -83,7 +83,7 @@ export function createPartitions(
         count: totalCount - count,
         replicationFactor: replicas.length,
       });
-      return 'row' in placed ? placed : newPartitions(plan.image, topic.topicId, count, placed);
+      return 'error' in placed ? placed : newPartitions(plan.image, topic.topicId, count, placed);
     }
     const nowhere = checkPlaces(name, replicas.length, plan.image, voters);
     if (nowhere !== null) return nowhere;
@@ -107,7 +107,7 @@ export function alterTopicConfigs(
 ): ChangedTopic[] {
   const results = changeEach(plan, changes, ({ name, topicId, configs }, change) => {
     const wanted = wantedConfigs(change, configs, rules);
-    if ('row' in wanted) return wanted;
+    if ('error' in wanted) return wanted;
     const policy = wanted.get('cleanup.policy');
     if (name === GROUPS_TOPIC && policy !== undefined && policy !== 'compact') {
       const detail = `${name} needs cleanup.policy=compact: any other would delete consumer groups`;
@@ -139,9 +139,9 @@ function changeEach<Item extends { readonly name: string }>(
   return items.map((item) => {
     const { name } = item;
     const topic = chooseTopic(plan.image, { name }, repeated.has(name));
-    if ('row' in topic) return { name, error: topic };
+    if ('error' in topic) return { name, error: topic };
     const records = change(topic, item);
-    const error = 'row' in records ? records : plan.add(records);
+    const error = 'error' in records ? records : plan.add(records);
     return error === null ? { name } : { name, error };
   });
 }

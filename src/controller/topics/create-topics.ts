@@ -53,7 +53,7 @@ export function createTopics(
       ? refuse('INVALID_REQUEST', `topic ${JSON.stringify(topic.name)} stands twice in the request`)
       : null;
     const created = refusal ?? createTopic(plan, topic, context);
-    if (!('row' in created)) return created;
+    if (!('detail' in created)) return created;
     const { name, partitionCount, replicationFactor } = topic;
     return { name, error: created, partitionCount, replicationFactor };
   });
@@ -75,9 +75,9 @@ function createTopic(
     replicaAssignments.length > 0
       ? placeByHand(image, topic, replicaAssignments, context.config)
       : placeByRule(image, topic, context);
-  if ('row' in place) return place;
+  if ('error' in place) return place;
   const configs = initialConfigs(topic.configs, configRules);
-  if ('row' in configs) return configs;
+  if ('error' in configs) return configs;
   const tooEarly = checkOlderNodes(configs, image);
   if (tooEarly !== null) return tooEarly;
 
@@ -138,7 +138,7 @@ function placeByHand(
   const refusal = checkPartitionCount(name, assignments.length, config);
   if (refusal !== null) return refusal;
   const placed = assignReplicas(image, name, assignments);
-  return 'row' in placed ? placed : { partitionCount: placed.length, replicas: () => placed };
+  return 'error' in placed ? placed : { partitionCount: placed.length, replicas: () => placed };
 }
 
 function checkNameIsFree(image: MetadataImage, name: string): Refusal | null {

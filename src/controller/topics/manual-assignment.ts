@@ -38,7 +38,7 @@ export function assignReplicas(
     inOrder.push(replicas);
   }
   const placed = checkReplicas(image, inOrder, inOrder[0]?.length ?? 0);
-  if ('row' in placed) return placed;
+  if ('error' in placed) return placed;
   return checkReplicationFactor(name, placed[0]?.length ?? 1, image) ?? placed;
 }
 

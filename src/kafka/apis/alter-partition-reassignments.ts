@@ -49,7 +49,7 @@ export const alterPartitionReassignments: Api = api(
       .filter((each) => !wrong.includes(each))
       .map(({ replicas, ...each }) => ({ ...each, replicas: replicas ?? [] }));
     const detail = 'a partition is assigned no replica, give one or more';
-    const error = { row: Errors.INVALID_REPLICA_ASSIGNMENT, detail };
+    const error = { error: Errors.INVALID_REPLICA_ASSIGNMENT, detail };
     const refused = wrong.map((each) => ({ ...each, error }));
     try {
       const wanted = { partitions, topics: [], drained: [] };

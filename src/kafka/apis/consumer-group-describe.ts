@@ -73,10 +73,10 @@ async function described(groupId: string, { broker }: RequestContext) {
         memberType: member.classic ? CLASSIC : CONSUMER,
       })),
     };
-  } catch (error) {
-    const { row, detail } = outcomeOf(error);
+  } catch (thrown) {
+    const { error, detail } = outcomeOf(thrown);
     return {
-      ...{ ...base, errorCode: codeOf(row), errorMessage: textOf(row, detail) },
+      ...{ ...base, errorCode: codeOf(error), errorMessage: textOf(error, detail) },
       ...{ groupState: '', groupEpoch: 0, assignmentEpoch: 0, assignorName: '', members: [] },
     };
   }

@@ -56,10 +56,10 @@ export const consumerGroupHeartbeat: Api = api(
           })),
         },
       };
-    } catch (error) {
-      const { row, detail } = outcomeOf(error);
+    } catch (thrown) {
+      const { error, detail } = outcomeOf(thrown);
       return {
-        ...{ throttleTimeMs: 0, errorCode: codeOf(row), errorMessage: textOf(row, detail) },
+        ...{ throttleTimeMs: 0, errorCode: codeOf(error), errorMessage: textOf(error, detail) },
         ...{ memberId: null, memberEpoch: 0, heartbeatIntervalMs: 0, assignment: null },
       };
     }

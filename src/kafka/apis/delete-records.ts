@@ -30,7 +30,7 @@ export const deleteRecords: Api = api(
     throttleTimeMs: 0,
     topics: await mapPartitions(topics, async (topic, { partitionIndex, offset }) => {
       const result = await broker.deleteRecords(topic, partitionIndex, offset);
-      return { partitionIndex, lowWatermark: result.offset, errorCode: codeOf(result.row) };
+      return { partitionIndex, lowWatermark: result.offset, errorCode: codeOf(result.error) };
     }),
   }),
 );

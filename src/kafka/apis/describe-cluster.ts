@@ -1,4 +1,4 @@
-import { type ErrorRow, Errors } from '../../model/errors.ts';
+import { Errors, type ProtocolError } from '../../model/errors.ts';
 import { type Api, api } from '../api.ts';
 import { array, bool, int8, int16, int32, string } from '../fields.ts';
 import { textOf } from '../kafka-errors.ts';
@@ -33,11 +33,11 @@ const CONTROLLERS = 2;
 export const describeCluster: Api = api(
   { key: 60, name: 'DescribeCluster', versions: '0-1', flexible: '0+', request, response },
   async ({ endpointType }, { broker, endpoints }) => {
-    const row = rowOf(endpointType);
+    const error = errorOf(endpointType);
     return {
       throttleTimeMs: 0,
-      errorCode: row.code,
-      errorMessage: textOf(row),
+      errorCode: error.code,
+      errorMessage: textOf(error),
       endpointType,
       clusterId: broker.clusterId,
       controllerId: controllerOf({ broker, endpoints }),
@@ -49,7 +49,7 @@ export const describeCluster: Api = api(
   },
 );
 
-function rowOf(endpointType: number): ErrorRow {
+function errorOf(endpointType: number): ProtocolError {
   if (endpointType === BROKERS) return Errors.NONE;
   return endpointType === CONTROLLERS
     ? Errors.MISMATCHED_ENDPOINT_TYPE

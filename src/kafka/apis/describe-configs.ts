@@ -18,7 +18,7 @@ import {
 import { array, arrayOf, bool, int8, int16, int32, type MessageOf, string } from '../fields.ts';
 import { codeOf, textOf } from '../kafka-errors.ts';
 import type { RequestContext } from '../request-context.ts';
-import { unknownTopicRow } from '../topics.ts';
+import { unknownTopicError } from '../topics.ts';
 import { STRING } from '../wire-types.ts';
 
 const request = {
@@ -69,9 +69,14 @@ export const describeConfigs: Api = api(
       const { resourceType, resourceName, configurationKeys } = resource;
       const entries = entriesOf(resource, context);
       const about = { resourceType, resourceName };
-      if ('row' in entries) {
-        const { row, detail } = entries;
-        return { ...about, errorCode: codeOf(row), errorMessage: textOf(row, detail), configs: [] };
+      if ('error' in entries) {
+        const { error, detail } = entries;
+        return {
+          ...about,
+          errorCode: codeOf(error),
+          errorMessage: textOf(error, detail),
+          configs: [],
+        };
       }
       const wanted = new Set(configurationKeys ?? []);
       const configs = entries
@@ -104,8 +109,8 @@ function entriesOf(resource: Resource, context: RequestContext): readonly Entry[
   }
   const topic = topicByName(broker.image, resourceName);
   if (topic !== undefined) return topicEntries(broker, topic);
-  const row = unknownTopicRow(resourceName);
-  return { row, detail: row.message };
+  const error = unknownTopicError(resourceName);
+  return { error, detail: error.message };
 }
 
 /** The value that was set for all brokers, if there is one. */

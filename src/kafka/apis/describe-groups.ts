@@ -40,10 +40,10 @@ export const describeGroups: Api = api(
       groups: described.map((group) => {
         // Earlier versions call a group dead that nobody knows.
         const isUnknown = version >= 6 && group.state === 'Dead';
-        const row = isUnknown ? Errors.GROUP_ID_NOT_FOUND : group.row;
+        const error = isUnknown ? Errors.GROUP_ID_NOT_FOUND : group.error;
         return {
-          errorCode: codeOf(row),
-          errorMessage: textOf(row),
+          errorCode: codeOf(error),
+          errorMessage: textOf(error),
           groupId: group.groupId,
           groupState: group.state,
           protocolType: group.protocolType,

@@ -43,8 +43,8 @@ export const describeLogDirs: Api = api(
     return {
       throttleTimeMs: 0,
       errorCode: Errors.NONE.code,
-      results: (await broker.describeLogDirs()).map(({ path, row, partitions, ...disk }) => ({
-        errorCode: codeOf(row),
+      results: (await broker.describeLogDirs()).map(({ path, error, partitions, ...disk }) => ({
+        errorCode: codeOf(error),
         logDir: path,
         topics: byTopic(partitions.filter(isWanted)),
         totalBytes: disk.totalBytes,

@@ -36,11 +36,11 @@ export const describeProducers: Api = api(
       name,
       // Answers each partition once, as an answer may be long.
       partitions: [...new Set(partitionIndexes)].map((partitionIndex) => {
-        const { row, detail, producers } = broker.describeProducers(name, partitionIndex);
+        const { error, detail, producers } = broker.describeProducers(name, partitionIndex);
         return {
           partitionIndex,
-          errorCode: codeOf(row),
-          errorMessage: textOf(row, detail),
+          errorCode: codeOf(error),
+          errorMessage: textOf(error, detail),
           activeProducers: producers.map(({ lastTimestampMs, ...producer }) => ({
             ...producer,
             lastTimestamp: lastTimestampMs,

@@ -68,10 +68,10 @@ export const describeQuorum: Api = api(
           topicName,
           partitions: partitions.map(({ partitionIndex }) => {
             const isIt = topicName === METADATA_TOPIC && partitionIndex === 0;
-            const row = isIt ? Errors.NONE : Errors.UNKNOWN_TOPIC_OR_PARTITION;
+            const error = isIt ? Errors.NONE : Errors.UNKNOWN_TOPIC_OR_PARTITION;
             return {
               partitionIndex,
-              errorCode: row.code,
+              errorCode: error.code,
               errorMessage: null,
               ...(isIt ? quorum : nothing),
             };

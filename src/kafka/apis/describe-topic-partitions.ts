@@ -22,7 +22,7 @@ import {
   idBytes,
   reachableNodes,
   UNKNOWN_OPERATIONS,
-  unknownTopicRow,
+  unknownTopicError,
 } from '../topics.ts';
 import { INT32, NO_UUID } from '../wire-types.ts';
 
@@ -99,7 +99,7 @@ export const describeTopicPartitions: Api = api(
 );
 
 const unknown = (name: string): Topic => ({
-  errorCode: unknownTopicRow(name).code,
+  errorCode: unknownTopicError(name).code,
   name,
   topicId: NO_UUID,
   isInternal: false,

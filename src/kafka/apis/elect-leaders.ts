@@ -51,7 +51,7 @@ export const electLeaders: Api = api(
       const isUnclean = electionType === UNCLEAN;
       elected = await broker.electLeaders({ partitions, isUnclean }, signalOf(context));
     } catch (thrown) {
-      return { ...nothing, errorCode: codeOf(outcomeOf(thrown).row) };
+      return { ...nothing, errorCode: codeOf(outcomeOf(thrown).error) };
     }
     return {
       ...nothing,

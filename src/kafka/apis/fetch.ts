@@ -185,14 +185,14 @@ function questionsOf(
 
 function answerOf(
   partitionIndex: number,
-  { row, marks, batches, leaderId, leaderEpoch, nearbyId }: FetchAnswer,
+  { error, marks, batches, leaderId, leaderEpoch, nearbyId }: FetchAnswer,
   version: number,
   isCommitted: boolean,
 ): PartitionAnswer {
-  const isOld = row === Errors.KAFKA_STORAGE_ERROR && version < STORAGE_ERROR_SINCE;
+  const isOld = error === Errors.KAFKA_STORAGE_ERROR && version < STORAGE_ERROR_SINCE;
   return {
     partitionIndex,
-    errorCode: codeOf(isOld ? Errors.NOT_LEADER_OR_FOLLOWER : row),
+    errorCode: codeOf(isOld ? Errors.NOT_LEADER_OR_FOLLOWER : error),
     highWatermark: marks?.highWatermark ?? -1,
     lastStableOffset: marks?.lastStableOffset ?? -1,
     logStartOffset: marks?.logStartOffset ?? -1,

@@ -51,9 +51,9 @@ async function coordinatorOf(key: string, keyType: number, { broker, endpoints }
     }
     const { nodeId, host, port } = endpoint;
     return { key, nodeId, host, port, errorCode: Errors.NONE.code, errorMessage: null };
-  } catch (error) {
-    const { row, detail } = outcomeOf(error);
-    const failure = { errorCode: codeOf(row), errorMessage: textOf(row, detail) };
+  } catch (thrown) {
+    const { error, detail } = outcomeOf(thrown);
+    const failure = { errorCode: codeOf(error), errorMessage: textOf(error, detail) };
     return { key, nodeId: -1, host: '', port: -1, ...failure };
   }
 }

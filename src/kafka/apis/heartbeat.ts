@@ -16,11 +16,11 @@ const response = { throttleTimeMs: int32('1+'), errorCode: int16('0+') };
 export const heartbeat: Api = api(
   { key: 12, name: 'Heartbeat', versions: '0-4', flexible: '4+', request, response },
   async ({ groupId, generationId, memberId, groupInstanceId: instanceId }, { broker }) => {
-    const row = await broker.groups
+    const error = await broker.groups
       .heartbeat(groupId, { memberId, instanceId }, generationId)
-      .catch((error: unknown) => outcomeOf(error).row);
+      .catch((error: unknown) => outcomeOf(error).error);
     // Clients do not expect that a coordinator still reads its log. They hear the truth next time.
-    const told = row === Errors.COORDINATOR_LOAD_IN_PROGRESS ? Errors.NONE : row;
+    const told = error === Errors.COORDINATOR_LOAD_IN_PROGRESS ? Errors.NONE : error;
     return { throttleTimeMs: 0, errorCode: codeOf(told) };
   },
 );

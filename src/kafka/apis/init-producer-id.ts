@@ -34,7 +34,7 @@ export const initProducerId: Api = api(
       const producerId = await broker.allocateProducerId();
       return { throttleTimeMs: 0, errorCode: Errors.NONE.code, producerId, producerEpoch: 0 };
     } catch (error) {
-      return refused(codeOf(outcomeOf(error).row));
+      return refused(codeOf(outcomeOf(error).error));
     }
   },
 );

@@ -46,10 +46,10 @@ export const joinGroup: Api = api(
     };
     const answer = await broker.groups
       .join(groupId, question)
-      .catch((error: unknown) => refusedJoin(outcomeOf(error).row, memberId));
+      .catch((error: unknown) => refusedJoin(outcomeOf(error).error, memberId));
     return {
       throttleTimeMs: 0,
-      errorCode: codeOf(answer.row),
+      errorCode: codeOf(answer.error),
       generationId: answer.generation,
       protocolType: answer.protocolType,
       protocolName: answer.protocol ?? (version >= 7 ? null : ''),

@@ -34,14 +34,14 @@ export const leaveGroup: Api = api(
       instanceId,
     }));
     try {
-      const rows = await broker.groups.leave(groupId, claims);
+      const errors = await broker.groups.leave(groupId, claims);
       return {
         throttleTimeMs: 0,
-        errorCode: version >= 3 ? Errors.NONE.code : codeOf(rows[0]!),
-        members: leaving.map((member, at) => ({ ...member, errorCode: codeOf(rows[at]!) })),
+        errorCode: version >= 3 ? Errors.NONE.code : codeOf(errors[0]!),
+        members: leaving.map((member, at) => ({ ...member, errorCode: codeOf(errors[at]!) })),
       };
     } catch (error) {
-      return { throttleTimeMs: 0, errorCode: codeOf(outcomeOf(error).row), members: [] };
+      return { throttleTimeMs: 0, errorCode: codeOf(outcomeOf(error).error), members: [] };
     }
   },
 );

@@ -31,7 +31,7 @@ export const listGroups: Api = api(
         .map(({ state, type, ...group }) => ({ ...group, groupState: state, groupType: type }));
       return { throttleTimeMs: 0, errorCode: Errors.NONE.code, groups };
     } catch (error) {
-      return { throttleTimeMs: 0, errorCode: codeOf(outcomeOf(error).row), groups: [] };
+      return { throttleTimeMs: 0, errorCode: codeOf(outcomeOf(error).error), groups: [] };
     }
   },
 );

@@ -86,10 +86,10 @@ async function answer(
     leaderEpoch: currentLeaderEpoch,
   });
   const { offset, timestampMs, leaderEpoch } = result;
-  if (timestamp === LATEST_TIERED) return { ...none, errorCode: codeOf(rowOf(result, version)) };
+  if (timestamp === LATEST_TIERED) return { ...none, errorCode: codeOf(errorOf(result, version)) };
   return {
     ...none,
-    errorCode: codeOf(rowOf(result, version)),
+    errorCode: codeOf(errorOf(result, version)),
     timestamp: timestampMs,
     offset,
     leaderEpoch,
@@ -103,7 +103,7 @@ function specOf(timestamp: number): OffsetSpec {
 }
 
 /** Older clients do not know OFFSET_NOT_AVAILABLE. */
-const rowOf = ({ row }: OffsetResult, version: number) =>
-  row === Errors.OFFSET_NOT_AVAILABLE && version < OFFSET_NOT_AVAILABLE_SINCE
+const errorOf = ({ error }: OffsetResult, version: number) =>
+  error === Errors.OFFSET_NOT_AVAILABLE && version < OFFSET_NOT_AVAILABLE_SINCE
     ? Errors.LEADER_NOT_AVAILABLE
-    : row;
+    : error;

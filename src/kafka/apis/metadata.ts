@@ -4,7 +4,7 @@ import {
   topicByName,
   topicsByName,
 } from '../../metadata/image.ts';
-import { type ErrorRow, Errors } from '../../model/errors.ts';
+import { Errors, type ProtocolError } from '../../model/errors.ts';
 import { type Api, api } from '../api.ts';
 import { array, arrayOf, bool, int16, int32, type MessageOf, string, uuid } from '../fields.ts';
 import { codeOf, outcomeOf } from '../kafka-errors.ts';
@@ -17,7 +17,7 @@ import {
   isTopicId,
   reachableNodes,
   UNKNOWN_OPERATIONS,
-  unknownTopicRow,
+  unknownTopicError,
 } from '../topics.ts';
 import { INT32, NO_UUID } from '../wire-types.ts';
 
@@ -113,7 +113,7 @@ async function topicsOf(given: Request, context: RequestContext): Promise<Topic[
     }
     const topic = topicByName(broker.image, name);
     if (topic !== undefined) return describe(topic);
-    return unknown(name, NO_UUID, refusals.get(name) ?? unknownTopicRow(name));
+    return unknown(name, NO_UUID, refusals.get(name) ?? unknownTopicError(name));
   });
 }
 
@@ -131,7 +131,7 @@ const distinct = (wanted: readonly Wanted[]): Wanted[] => [
 async function create(
   names: readonly string[],
   { broker }: RequestContext,
-): Promise<Map<string, ErrorRow>> {
+): Promise<Map<string, ProtocolError>> {
   if (names.length === 0) return new Map();
   const asDefault = { partitionCount: -1, replicationFactor: -1, configs: {} };
   try {
@@ -141,17 +141,19 @@ async function create(
     );
     return new Map(
       created.flatMap(({ name, error }) =>
-        error === undefined || error.row === Errors.TOPIC_ALREADY_EXISTS ? [] : [[name, error.row]],
+        error === undefined || error.error === Errors.TOPIC_ALREADY_EXISTS
+          ? []
+          : [[name, error.error]],
       ),
     );
-  } catch (error) {
-    const { row } = outcomeOf(error);
-    return new Map(names.map((name) => [name, row]));
+  } catch (thrown) {
+    const { error } = outcomeOf(thrown);
+    return new Map(names.map((name) => [name, error]));
   }
 }
 
-const unknown = (name: string | null, topicId: Uint8Array, row: ErrorRow): Topic => ({
-  errorCode: codeOf(row),
+const unknown = (name: string | null, topicId: Uint8Array, error: ProtocolError): Topic => ({
+  errorCode: codeOf(error),
   name,
   topicId,
   isInternal: false,
@@ -162,13 +164,13 @@ const unknown = (name: string | null, topicId: Uint8Array, row: ErrorRow): Topic
 function describing(context: RequestContext): (topic: TopicImage) => Topic {
   const reachable = reachableNodes(context);
   const isKnown = context.version >= LISTENER_NOT_FOUND_SINCE;
-  const row = isKnown ? Errors.LISTENER_NOT_FOUND : Errors.LEADER_NOT_AVAILABLE;
+  const error = isKnown ? Errors.LISTENER_NOT_FOUND : Errors.LEADER_NOT_AVAILABLE;
   return ({ name, topicId, partitions }) => ({
     errorCode: Errors.NONE.code,
     name,
     topicId: idBytes(topicId),
     isInternal: isInternalTopic(name),
-    partitions: partitions.map((each, index) => describePartition(each, index, reachable, row)),
+    partitions: partitions.map((each, index) => describePartition(each, index, reachable, error)),
     topicAuthorizedOperations: UNKNOWN_OPERATIONS,
   });
 }

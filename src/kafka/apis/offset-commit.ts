@@ -41,11 +41,11 @@ export const offsetCommit: Api = api(
       })),
     );
     const { memberId, groupInstanceId: instanceId, generationIdOrMemberEpoch: generation } = asked;
-    const rows = await broker.groups
+    const errors = await broker.groups
       .commit(asked.groupId, { memberId, instanceId, generation, offsets })
-      .catch((error: unknown) => {
-        const { row } = outcomeOf(error);
-        return offsets.map(() => row);
+      .catch((thrown: unknown) => {
+        const { error } = outcomeOf(thrown);
+        return offsets.map(() => error);
       });
     let next = 0;
     return {
@@ -54,7 +54,7 @@ export const offsetCommit: Api = api(
         name,
         partitions: partitions.map(({ partitionIndex }) => ({
           partitionIndex,
-          errorCode: codeOf(rows[next++]!),
+          errorCode: codeOf(errors[next++]!),
         })),
       })),
     };

@@ -28,15 +28,15 @@ export const offsetDelete: Api = api(
       partitions.map(({ partitionIndex: partition }) => ({ topic, partition })),
     );
     try {
-      const rows = await broker.groups.deleteOffsets(groupId, asked);
+      const errors = await broker.groups.deleteOffsets(groupId, asked);
       let next = 0;
       const answers = topics.map(({ name, partitions }) => ({
         name,
-        partitions: partitions.map((each) => ({ ...each, errorCode: codeOf(rows[next++]!) })),
+        partitions: partitions.map((each) => ({ ...each, errorCode: codeOf(errors[next++]!) })),
       }));
       return { errorCode: Errors.NONE.code, throttleTimeMs: 0, topics: answers };
     } catch (error) {
-      return { errorCode: codeOf(outcomeOf(error).row), throttleTimeMs: 0, topics: [] };
+      return { errorCode: codeOf(outcomeOf(error).error), throttleTimeMs: 0, topics: [] };
     }
   },
 );

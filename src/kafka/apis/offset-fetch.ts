@@ -1,6 +1,6 @@
 import type { OffsetsAsker } from '../../broker/groups/group-shard.ts';
 import type { PartitionOffset } from '../../group/group-state.ts';
-import { type ErrorRow, Errors } from '../../model/errors.ts';
+import { Errors, type ProtocolError } from '../../model/errors.ts';
 import { partitionName } from '../../model/ids.ts';
 import { type Api, api } from '../api.ts';
 import { array, arrayOf, bool, int16, int32, int64, string } from '../fields.ts';
@@ -62,13 +62,13 @@ interface AskedTopic {
 const answerOf = (
   partitionIndex: number,
   committed: PartitionOffset | undefined,
-  row: ErrorRow,
+  error: ProtocolError,
 ) => ({
   partitionIndex,
   committedOffset: committed?.offset ?? -1,
   committedLeaderEpoch: committed?.leaderEpoch ?? -1,
   metadata: committed?.metadata ?? '',
-  errorCode: codeOf(row),
+  errorCode: codeOf(error),
 });
 
 /** @param topics null for all that the group has committed */
@@ -78,9 +78,9 @@ async function offsetsOf(
   { broker }: RequestContext,
   asker?: OffsetsAsker,
 ) {
-  let row = Errors.NONE;
-  const committed = await broker.groups.offsets(groupId, asker).catch((error: unknown) => {
-    ({ row } = outcomeOf(error));
+  let error = Errors.NONE;
+  const committed = await broker.groups.offsets(groupId, asker).catch((thrown: unknown) => {
+    ({ error } = outcomeOf(thrown));
     return [];
   });
   const byName = new Map(committed.map((each) => [partitionName(each.partition), each]));
@@ -93,10 +93,10 @@ async function offsetsOf(
     topics: (topics ?? all).map(({ name, partitionIndexes }) => ({
       name,
       partitions: partitionIndexes.map((partition) =>
-        answerOf(partition, byName.get(partitionName({ topic: name, partition })), row),
+        answerOf(partition, byName.get(partitionName({ topic: name, partition })), error),
       ),
     })),
-    errorCode: codeOf(row),
+    errorCode: codeOf(error),
   };
 }
 

@@ -40,7 +40,7 @@ export const offsetForLeaderEpoch: Api = api(
       partitions: partitions.map(({ partition, currentLeaderEpoch, leaderEpoch }) => {
         const end = broker.offsetForLeaderEpoch(topic, partition, currentLeaderEpoch, leaderEpoch);
         return {
-          errorCode: codeOf(end.row),
+          errorCode: codeOf(end.error),
           partition,
           leaderEpoch: end.leaderEpoch,
           endOffset: end.endOffset,

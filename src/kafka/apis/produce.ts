@@ -1,5 +1,5 @@
 import { failedProduce, type ProduceItem, type ProduceResult } from '../../broker/produce.ts';
-import { type ErrorRow, Errors } from '../../model/errors.ts';
+import { Errors, type ProtocolError } from '../../model/errors.ts';
 import { type Api, api } from '../api.ts';
 import {
   array,
@@ -81,20 +81,20 @@ export const produce: Api = api(
     const refusal = refusalOf(given);
     const results = refusal === null ? await append(given, context) : null;
     let next = 0;
-    const rows: ErrorRow[] = [];
+    const errors: ProtocolError[] = [];
     const responses = given.topicData.map(({ name, partitionData }) => ({
       name,
       partitionResponses: partitionData.map(({ index }) => {
         const result =
           results === null ? failedProduce(refusal!, refusal!.message) : results[next++]!;
-        rows.push(result.row);
+        errors.push(result.error);
         return answerOf(index, result);
       }),
     }));
     if (given.acks === 0) {
       // With acks=0 there is no answer. Only a closed connection tells the client that a batch was
       // not stored.
-      if (rows.some((row) => row !== Errors.NONE)) context.close();
+      if (errors.some((error) => error !== Errors.NONE)) context.close();
       return null;
     }
     return { responses, throttleTimeMs: 0, nodeEndpoints: leaderEndpoints(responses, context) };
@@ -102,7 +102,7 @@ export const produce: Api = api(
 );
 
 /** The error if the whole request is refused. */
-function refusalOf({ acks, transactionalId }: Request): ErrorRow | null {
+function refusalOf({ acks, transactionalId }: Request): ProtocolError | null {
   if (acks < -1 || acks > 1) return Errors.INVALID_REQUIRED_ACKS;
   // There are no transactions.
   return transactionalId === null ? null : Errors.INVALID_REQUEST;
@@ -111,7 +111,7 @@ function refusalOf({ acks, transactionalId }: Request): ErrorRow | null {
 async function append(given: Request, context: RequestContext): Promise<ProduceResult[]> {
   const items: ProduceItem[] = [];
   /** The error for each partition whose batch was refused; null for one that was passed on. */
-  const places: (ErrorRow | null)[] = [];
+  const places: (ProtocolError | null)[] = [];
   for (const { name, partitionData } of given.topicData) {
     for (const { index, records: pieces } of partitionData) {
       const batch = onlyBatch(pieces?.[0], context.version);
@@ -134,16 +134,16 @@ async function append(given: Request, context: RequestContext): Promise<ProduceR
 }
 
 function answerOf(index: number, result: ProduceResult): PartitionAnswer {
-  const { row, leaderId, leaderEpoch } = result;
+  const { error, leaderId, leaderEpoch } = result;
   return {
     index,
-    errorCode: codeOf(row),
+    errorCode: codeOf(error),
     baseOffset: result.baseOffset,
     logAppendTimeMs: result.logAppendTimeMs,
     logStartOffset: result.logStartOffset,
     recordErrors: [],
-    errorMessage: textOf(row, result.detail),
+    errorMessage: textOf(error, result.detail),
     currentLeader:
-      row === Errors.NOT_LEADER_OR_FOLLOWER && leaderId !== -1 ? { leaderId, leaderEpoch } : null,
+      error === Errors.NOT_LEADER_OR_FOLLOWER && leaderId !== -1 ? { leaderId, leaderEpoch } : null,
   };
 }

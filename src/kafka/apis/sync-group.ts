@@ -37,10 +37,10 @@ export const syncGroup: Api = api(
         protocol: asked.protocolName,
         assignments: new Map(assignments),
       })
-      .catch((error: unknown) => refusedSync(outcomeOf(error).row));
+      .catch((error: unknown) => refusedSync(outcomeOf(error).error));
     return {
       throttleTimeMs: 0,
-      errorCode: codeOf(answer.row),
+      errorCode: codeOf(answer.error),
       protocolType: answer.protocolType,
       protocolName: answer.protocol,
       assignment: answer.assignment,

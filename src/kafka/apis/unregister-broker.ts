@@ -17,7 +17,7 @@ export const unregisterBroker: Api = api(
   { key: 64, name: 'UnregisterBroker', versions: '0', flexible: '0+', request, response },
   async ({ brokerId }, { broker }) => {
     const unknown = {
-      row: Errors.BROKER_ID_NOT_REGISTERED,
+      error: Errors.BROKER_ID_NOT_REGISTERED,
       detail: `there is no broker ${brokerId}`,
     };
     if (brokerId < 0) return { throttleTimeMs: 0, ...errorFields(unknown) };

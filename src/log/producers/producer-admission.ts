@@ -31,7 +31,7 @@ export function admitBatches(
     const verdict = admitBatch(states, batch, at, nowMs);
     if (verdict === null) {
       admitted++;
-    } else if ('row' in verdict) {
+    } else if ('error' in verdict) {
       refusal = verdict;
       break;
     } else {
@@ -45,7 +45,7 @@ export function admitBatches(
   if (refusal !== null) return refusal;
   if (admitted === 0) return { first: first!, last: last! };
   const detail = 'the append repeats batches and has new ones; repeat what was appended together';
-  return { row: Errors.OUT_OF_ORDER_SEQUENCE_NUMBER, detail };
+  return { error: Errors.OUT_OF_ORDER_SEQUENCE_NUMBER, detail };
 }
 
 function admitBatch(
@@ -69,7 +69,7 @@ function admitMarker(
   const epoch = states.get(batch.producerId)?.epoch ?? -1;
   if (batch.producerEpoch < epoch) {
     const detail = `producer ${batch.producerId} has epoch ${epoch} here, the marker has ${batch.producerEpoch}`;
-    return { row: Errors.INVALID_PRODUCER_EPOCH, detail };
+    return { error: Errors.INVALID_PRODUCER_EPOCH, detail };
   }
   replayProducer(states, batch, nowMs);
   return null;

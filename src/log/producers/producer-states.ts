@@ -1,4 +1,4 @@
-import { type ErrorRow, Errors } from '../../model/errors.ts';
+import { Errors, type ProtocolError } from '../../model/errors.ts';
 import { type Offset, offset, type ProducerId } from '../../model/ids.ts';
 
 /**
@@ -56,7 +56,7 @@ export interface ProducerBatch {
 
 /** Why a batch must not be appended. */
 export interface ProducerRefusal {
-  readonly row: ErrorRow;
+  readonly error: ProtocolError;
   readonly detail: string;
 }
 
@@ -100,12 +100,12 @@ export class ProducerStates {
     if (state === undefined) return this.#checkUnknown(nowMs);
     if (batch.producerEpoch < state.epoch) {
       const detail = `producer ${state.id} has epoch ${state.epoch} here, the batch has ${batch.producerEpoch}`;
-      return { row: Errors.INVALID_PRODUCER_EPOCH, detail };
+      return { error: Errors.INVALID_PRODUCER_EPOCH, detail };
     }
     if (batch.producerEpoch > state.epoch) {
       if (batch.baseSequence === 0) return null;
       const detail = `producer ${state.id} begins epoch ${batch.producerEpoch} with sequence ${batch.baseSequence}, it must begin with 0`;
-      return { row: Errors.OUT_OF_ORDER_SEQUENCE_NUMBER, detail };
+      return { error: Errors.OUT_OF_ORDER_SEQUENCE_NUMBER, detail };
     }
     for (const known of state.batches) {
       if (known.firstSequence === batch.baseSequence && known.lastSequence === batch.lastSequence) {
@@ -116,11 +116,11 @@ export class ProducerStates {
     const expected = last === MAX_SEQUENCE ? 0 : last + 1;
     if (batch.baseSequence !== expected) {
       const detail = `producer ${state.id} sent sequence ${batch.baseSequence}, the next is ${expected}`;
-      return { row: Errors.OUT_OF_ORDER_SEQUENCE_NUMBER, detail };
+      return { error: Errors.OUT_OF_ORDER_SEQUENCE_NUMBER, detail };
     }
     if (state.currentTxnFirstOffset >= 0 && !batch.isTransactional) {
       const detail = `producer ${state.id} has an open transaction, the batch is not part of one`;
-      return { row: Errors.INVALID_TXN_STATE, detail };
+      return { error: Errors.INVALID_TXN_STATE, detail };
     }
     return null;
   }
@@ -199,7 +199,7 @@ export class ProducerStates {
     if (this.#states.size < this.#limit || this.#idlest(nowMs) !== undefined) return null;
     const minutes = RETRY_MS / 60_000;
     const detail = `${this.#limit} producers, as many as the partition may remember (log.producer.ids.max), have appended to it within ${minutes} minutes; retry later`;
-    return { row: Errors.BROKER_OVERLOADED, detail };
+    return { error: Errors.BROKER_OVERLOADED, detail };
   }
 
   /** The producer that has been idle longest, if it can be forgotten. */

@@ -1,6 +1,6 @@
 import { CorruptError } from '../../codec/reader.ts';
 import { FileError } from '../../env/ports.ts';
-import { type ErrorRow, Errors } from '../../model/errors.ts';
+import { Errors, type ProtocolError } from '../../model/errors.ts';
 import { type Offset, offset, partitionName, type TopicPartition } from '../../model/ids.ts';
 import { LogCorruptError } from '../disk/disk-health.ts';
 import type { BatchRange } from '../format/batch-slice.ts';
@@ -33,7 +33,7 @@ export interface LogRead {
 
 export interface LogReadRefused {
   readonly ok: false;
-  readonly row: ErrorRow;
+  readonly error: ProtocolError;
   readonly detail: string;
 }
 
@@ -62,7 +62,7 @@ export class LogReader {
     if (from < logStartOffset || from > logEndOffset) {
       const name = partitionName(this.#topicPartition);
       const detail = `${name} has offsets ${logStartOffset} to ${logEndOffset}, not ${from}`;
-      return { ok: false, row: Errors.OFFSET_OUT_OF_RANGE, detail };
+      return { ok: false, error: Errors.OFFSET_OUT_OF_RANGE, detail };
     }
     const endOffset = offset(Math.min(range.endOffset, logEndOffset));
     if (from >= endOffset) return { ok: true, batches: [], bytes: 0, nextOffset: from };
@@ -151,11 +151,11 @@ export class LogReader {
     if (error instanceof DamagedError) reporter.damaged(error.path, error.damage, 'read');
     else reporter.error({ partition, err: error }, 'cannot read a log');
     if (isCorrupt) this.#state.isDamaged = true;
-    const row = isCorrupt ? Errors.CORRUPT_MESSAGE : Errors.KAFKA_STORAGE_ERROR;
+    const told = isCorrupt ? Errors.CORRUPT_MESSAGE : Errors.KAFKA_STORAGE_ERROR;
     // Clients may see this text, so it names no path.
     const what = error instanceof DamagedError ? `is damaged: ${error.lost}` : 'cannot be read';
     const detail = `${partition} ${what}; the log of the broker says why`;
-    return { ok: false, row, detail };
+    return { ok: false, error: told, detail };
   }
 }
 

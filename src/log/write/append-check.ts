@@ -35,7 +35,7 @@ export function checkLedBatches(
   }
   if (bytes > config.segmentBytes) {
     const detail = `the append has ${bytes} bytes, a segment takes ${config.segmentBytes}`;
-    return { row: Errors.RECORD_LIST_TOO_LARGE, detail };
+    return { error: Errors.RECORD_LIST_TOO_LARGE, detail };
   }
   return null;
 }
@@ -53,13 +53,13 @@ export function checkFollowedBatches(
   let epoch = latestEpoch;
   for (const batch of batches) {
     if (!batch.isCrcValid()) {
-      return { row: Errors.CORRUPT_MESSAGE, detail: 'a batch of the leader fails its checksum' };
+      return { error: Errors.CORRUPT_MESSAGE, detail: 'a batch of the leader fails its checksum' };
     }
     const refusal = batch.isControl ? checkMarker(batch) : null;
     if (refusal !== null) return refusal;
     if (batch.baseOffset !== expected || batch.leaderEpoch < epoch) {
       const detail = `the leader sent a batch from offset ${batch.baseOffset} of epoch ${batch.leaderEpoch}, offset ${expected} of epoch ${epoch} or later is next`;
-      return { row: Errors.OFFSET_OUT_OF_RANGE, detail };
+      return { error: Errors.OFFSET_OUT_OF_RANGE, detail };
     }
     expected = batch.nextOffset;
     epoch = batch.leaderEpoch;
@@ -68,7 +68,7 @@ export function checkFollowedBatches(
 }
 
 const NO_KEY: BatchRefusal = {
-  row: Errors.INVALID_RECORD,
+  error: Errors.INVALID_RECORD,
   detail: 'a record has no key; the topic is compacted (cleanup.policy), so each record needs one',
 };
 
@@ -90,6 +90,6 @@ function checkMarker(batch: BatchView): BatchRefusal | null {
     return null;
   } catch (error) {
     if (!(error instanceof CorruptError)) throw error;
-    return { row: Errors.CORRUPT_MESSAGE, detail: error.message };
+    return { error: Errors.CORRUPT_MESSAGE, detail: error.message };
   }
 }

@@ -1,5 +1,5 @@
 import { CorruptError } from '../../codec/reader.ts';
-import { type ErrorRow, Errors } from '../../model/errors.ts';
+import { Errors, type ProtocolError } from '../../model/errors.ts';
 import { type LeaderEpoch, type Offset, offset } from '../../model/ids.ts';
 import type { BatchView } from '../../records/batch-view.ts';
 import { refusalOfCorrupt, splitBatches } from '../../records/validate-batch.ts';
@@ -36,7 +36,7 @@ export interface Appended {
 
 export interface AppendRefused {
   readonly ok: false;
-  readonly row: ErrorRow;
+  readonly error: ProtocolError;
   readonly detail: string;
 }
 
@@ -74,7 +74,7 @@ export class LogAppender {
     }
     if (batches.length === 0) {
       const detail = 'the append has no batch, give at least one';
-      return { ok: false, row: Errors.INVALID_RECORD, detail };
+      return { ok: false, error: Errors.INVALID_RECORD, detail };
     }
     const appending = { records, batches, config, hasClaimedTimes: origin === 'leader-of-old' };
     return origin === 'leader' || origin === 'leader-of-old'
@@ -98,7 +98,7 @@ export class LogAppender {
     if (refusal !== null) return { ok: false, ...refusal };
     if (epoch < state.epochs.latestEpoch) {
       const detail = `leader epoch ${epoch} is older than ${state.epochs.latestEpoch}, which the log has`;
-      return { ok: false, row: Errors.FENCED_LEADER_EPOCH, detail };
+      return { ok: false, error: Errors.FENCED_LEADER_EPOCH, detail };
     }
     const isAppendTime = config.messageTimestampType === 'LogAppendTime';
     if (isAppendTime) for (const batch of batches) batch.setLogAppendTime(nowMs);
@@ -107,7 +107,7 @@ export class LogAppender {
     const atRoll = this.#snapshotIfRolling(appending);
     const verdict = admitBatches(state.producers, batches, state.logEndOffset, nowMs);
     if (verdict !== null) {
-      return 'row' in verdict ? { ok: false, ...verdict } : repeated(verdict, isAppendTime);
+      return 'error' in verdict ? { ok: false, ...verdict } : repeated(verdict, isAppendTime);
     }
     if (atRoll !== null) this.closeActive(atRoll);
     const baseOffset = state.logEndOffset;

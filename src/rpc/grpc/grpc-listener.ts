@@ -12,9 +12,9 @@ import {
   type UntypedServiceImplementation,
 } from '@grpc/grpc-js';
 import type { Timer, Timers } from '../../env/ports.ts';
-import { type ErrorRow, Errors } from '../../model/errors.ts';
+import { Errors, type ProtocolError } from '../../model/errors.ts';
 import { formatAddress, parseAddress } from '../address.ts';
-import { rpcStatusOfRow } from '../error-message.ts';
+import { rpcStatusOfError } from '../error-message.ts';
 import { toBuffer, toBytes } from '../plain-bytes.ts';
 import type {
   Listener,
@@ -74,7 +74,7 @@ class GrpcListener implements Listener {
   readonly #open = new Set<{ fail(status: RpcStatus): void }>();
   readonly #standardCalls = new Set<ServerInterceptingCallInterface>();
   /** The intakes of open calls, each with the function that ends its call. */
-  readonly #intakes = new Map<MessageIntake, (row: ErrorRow, detail: string) => void>();
+  readonly #intakes = new Map<MessageIntake, (error: ProtocolError, detail: string) => void>();
   readonly #unsent: UnsentMessages;
   readonly #stops: readonly (() => void)[];
   #address = '';
@@ -150,7 +150,7 @@ class GrpcListener implements Listener {
   async #close(graceMs: number): Promise<void> {
     this.setServing(false);
     for (const stop of this.#stops) stop();
-    const stopping = rpcStatusOfRow(Errors.BROKER_STOPPING);
+    const stopping = rpcStatusOfError(Errors.BROKER_STOPPING);
     // Clients that watch the health have been told, and `close` does not wait for them.
     for (const call of this.#standardCalls) call.sendStatus(toGrpcStatus(stopping));
     await new Promise<void>((resolve) => {
@@ -174,7 +174,8 @@ class GrpcListener implements Listener {
     return (method, call) => {
       const handler = service.streams.get(method.path);
       if (handler === undefined) return this.#unaryCall(call, service.unary.has(method.path));
-      const end = (row: ErrorRow, detail: string): void => stream.fail(rpcStatusOfRow(row, detail));
+      const end = (error: ProtocolError, detail: string): void =>
+        stream.fail(rpcStatusOfError(error, detail));
       const intake = this.#makeIntake(call, end);
       const stream = new GrpcServerStream(this.#timers, call, intake, this.#unsent, {
         reportUnexpected: this.#reportUnexpected,
@@ -200,11 +201,11 @@ class GrpcListener implements Listener {
    */
   #makeIntake(
     call: ServerInterceptingCallInterface,
-    end: (row: ErrorRow, detail: string) => void,
+    end: (error: ProtocolError, detail: string) => void,
   ): MessageIntake {
-    const intake = new MessageIntake(this.#options, (row, detail) => {
-      this.#options.onRefused(limitOf(row), peerName(call.getPeer()));
-      end(row, detail);
+    const intake = new MessageIntake(this.#options, (error, detail) => {
+      this.#options.onRefused(limitOf(error), peerName(call.getPeer()));
+      end(error, detail);
     });
     if (!replaceDecoder(call, intake)) {
       this.#reportUnexpected(new Error('messages are not bounded: grpc-js has changed inside'));
@@ -238,8 +239,8 @@ class GrpcListener implements Listener {
    * client ends them, or when the listener closes.
    */
   #unaryCall(call: ServerInterceptingCallInterface, isOurs: boolean): ServerInterceptingCall {
-    const end = (row: ErrorRow, detail: string): void =>
-      call.sendStatus(toGrpcStatus(rpcStatusOfRow(row, detail)));
+    const end = (error: ProtocolError, detail: string): void =>
+      call.sendStatus(toGrpcStatus(rpcStatusOfError(error, detail)));
     const intake = this.#makeIntake(call, end);
     intake.isAwaited = isOurs;
     intake.isKept = isOurs;
@@ -319,8 +320,8 @@ class ChargedCall extends ServerInterceptingCall {
 
 /** `varve.v1.LogService` of `/varve.v1.LogService/Produce`. */
 const serviceOf = (path: string): string => path.split('/')[1]!;
-const limitOf = (row: ErrorRow): string =>
-  row === Errors.REQUEST_TOO_LARGE ? 'grpc.message.max.bytes' : 'queued.max.request.bytes';
+const limitOf = (error: ProtocolError): string =>
+  error === Errors.REQUEST_TOO_LARGE ? 'grpc.message.max.bytes' : 'queued.max.request.bytes';
 
 function definitionOf(service: ServerHandlers): ServiceDefinition {
   const method = (path: string, isStream: boolean): ServiceDefinition[string] => ({

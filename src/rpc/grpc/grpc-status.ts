@@ -6,7 +6,7 @@ import { RpcCode, type RpcStatus } from '../transport.ts';
  * How gRPC's trailers carry an `RpcStatus`: `grpc-status` and `grpc-message` as everywhere, and for
  * outcomes of the error table also
  *
- *     varve-error-code       number of the row, such as 3
+ *     varve-error-code       number of the error, such as 3
  *     varve-error-name       UNKNOWN_TOPIC_OR_PARTITION
  *     varve-error-retriable  true or false
  */
@@ -21,10 +21,10 @@ const MESSAGE_CHARACTERS = 512;
 export function toGrpcStatus(status: RpcStatus): StatusObject {
   const metadata = new Metadata();
   if (status.errorCode !== undefined) {
-    const row = errorByCode(status.errorCode);
+    const error = errorByCode(status.errorCode);
     metadata.set(CODE_TRAILER, String(status.errorCode));
-    metadata.set(NAME_TRAILER, row.name);
-    metadata.set(RETRIABLE_TRAILER, String(row.retriable));
+    metadata.set(NAME_TRAILER, error.name);
+    metadata.set(RETRIABLE_TRAILER, String(error.retriable));
   }
   // Half a surrogate pair, which the cut may leave, would make the percent-encoding throw.
   const details = status.message.slice(0, MESSAGE_CHARACTERS).toWellFormed();

@@ -1,4 +1,4 @@
-import { type ErrorRow, Errors } from '../../model/errors.ts';
+import { Errors, type ProtocolError } from '../../model/errors.ts';
 import { unaryHeapBytes } from '../protobuf/proto-codec.ts';
 import type { MemoryAccount } from '../transport.ts';
 import { FRAME_BYTES } from './message-assembler.ts';
@@ -26,7 +26,7 @@ export interface IntakeLimits {
  */
 export class MessageIntake {
   readonly #limits: IntakeLimits;
-  readonly #refuse: (row: ErrorRow, detail: string) => void;
+  readonly #refuse: (error: ProtocolError, detail: string) => void;
   readonly #header: Buffer = Buffer.alloc(FRAME_BYTES);
   #headerBytes = 0;
   /** The length of the arriving message, from its header. */
@@ -55,7 +55,7 @@ export class MessageIntake {
   /** The decoded request stays in memory until the call ends, and is charged, too. */
   isKept = false;
 
-  constructor(limits: IntakeLimits, refuse: (row: ErrorRow, detail: string) => void) {
+  constructor(limits: IntakeLimits, refuse: (error: ProtocolError, detail: string) => void) {
     this.#limits = limits;
     this.#refuse = refuse;
   }
@@ -188,8 +188,8 @@ export class MessageIntake {
     return true;
   }
 
-  #end(row: ErrorRow, detail: string): void {
+  #end(error: ProtocolError, detail: string): void {
     this.close();
-    this.#refuse(row, detail);
+    this.#refuse(error, detail);
   }
 }

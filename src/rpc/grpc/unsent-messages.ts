@@ -1,5 +1,5 @@
 import { Errors } from '../../model/errors.ts';
-import { rpcStatusOfRow } from '../error-message.ts';
+import { rpcStatusOfError } from '../error-message.ts';
 import type { ListenOptions, RpcStatus } from '../transport.ts';
 
 type Limits = Pick<ListenOptions, 'memory' | 'stalledReaderMs' | 'onRefused'>;
@@ -69,7 +69,7 @@ export class UnsentMessages {
       if (memory.hold(0)) return;
       onRefused('queued.max.request.bytes', outbox.call.peer);
       outbox.call.cut(
-        rpcStatusOfRow(
+        rpcStatusOfError(
           Errors.BROKER_OVERLOADED,
           'requests and answers take all the memory that they may, and this client has left an answer unread longest',
         ),
@@ -87,7 +87,7 @@ export class UnsentMessages {
       outbox.isStalled = true;
       onRefused('grpc.stalled.reader.ms', outbox.call.peer);
       const detail = `the client left a message unread for ${stalledReaderMs} ms (grpc.stalled.reader.ms)`;
-      outbox.call.fail(rpcStatusOfRow(Errors.SLOW_READER, detail));
+      outbox.call.fail(rpcStatusOfError(Errors.SLOW_READER, detail));
     }
   }
 }

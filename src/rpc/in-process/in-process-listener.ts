@@ -1,6 +1,6 @@
 import type { Timers } from '../../env/ports.ts';
 import { Errors } from '../../model/errors.ts';
-import { rpcStatusOfRow } from '../error-message.ts';
+import { rpcStatusOfError } from '../error-message.ts';
 import type { ConnectOptions, Listener, RpcStatus, ServerHandlers } from '../transport.ts';
 
 /** An open call or stream, for code that may have to end it. */
@@ -51,7 +51,7 @@ export class InProcessListener implements Listener {
       if (this.#open.size === 0) this.#allClosed.resolve();
     }
     const cut = this.#timers.after(graceMs, () => {
-      for (const call of [...this.#open]) call.fail(rpcStatusOfRow(Errors.BROKER_STOPPING));
+      for (const call of [...this.#open]) call.fail(rpcStatusOfError(Errors.BROKER_STOPPING));
     });
     await this.#allClosed.promise;
     cut.cancel();

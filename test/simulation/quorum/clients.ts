@@ -128,7 +128,7 @@ export class Clients {
     );
     if (answer === 'no-answer') return answer;
     const { topicId = null, error } = answer.value[0]!;
-    this.#expect(error?.row.name, 'TOPIC_ALREADY_EXISTS');
+    this.#expect(error?.error.name, 'TOPIC_ALREADY_EXISTS');
     if (topicId === null) return { value: null };
     const { ledger } = this.#cluster;
     const isCommitted = ledger.image.topics.has(topicId) || ledger.image.removedTopics.has(topicId);
@@ -146,7 +146,7 @@ export class Clients {
     const topicId = random.pick(there).topicId as TopicId;
     const from = this.#history.now();
     const answer = await this.#call(at, ({ controller }) => controller.deleteTopics([{ topicId }]));
-    const error = answer === 'no-answer' ? undefined : answer.value[0]!.error?.row.name;
+    const error = answer === 'no-answer' ? undefined : answer.value[0]!.error?.error.name;
     this.#expect(error, 'UNKNOWN_TOPIC_ID');
     const isGone = answer !== 'no-answer';
     // Whoever it was that has deleted it: it is gone.
@@ -169,7 +169,7 @@ export class Clients {
     this.#history.writes.push({ register: name, value, from, to });
     this.#cluster.note(at, () => `set ${name} to ${value}: ${isDone ? 'done' : 'not known'}`);
     if (isDone) {
-      this.#expect(answer.value[0]!.error?.row.name);
+      this.#expect(answer.value[0]!.error?.error.name);
       this.#committed(this.#cluster.ledger.wasSet.has(value), `value ${value} of ${name}`);
     }
     return answer;

@@ -29,8 +29,8 @@ const item = (bytes: number) => ({
   records: new Uint8Array(bytes),
 });
 
-const result = (row = Errors.NONE) => ({
-  row,
+const result = (error = Errors.NONE) => ({
+  error,
   detail: '',
   baseOffset: 0,
   logAppendTimeMs: -1,

@@ -164,4 +164,4 @@ export const item = (topic: string, partition: number, records: Uint8Array): Pro
 
 /** `0 NONE`: the outcome and where the records are. */
 export const told = (results: readonly ProduceResult[]): string[] =>
-  results.map(({ baseOffset, row }) => `${baseOffset} ${row.name}`);
+  results.map(({ baseOffset, error }) => `${baseOffset} ${error.name}`);

@@ -73,12 +73,12 @@ test('an unknown topic, and an unknown partition of a known one, are told apart'
     item('t', 2, makeBatch()),
   ]);
   expect(noTopic).toMatchObject({
-    row: Errors.UNKNOWN_TOPIC_OR_PARTITION,
+    error: Errors.UNKNOWN_TOPIC_OR_PARTITION,
     detail: "there is no topic 'u'",
     leaderId: -1,
   });
   expect(noPartition).toMatchObject({
-    row: Errors.UNKNOWN_TOPIC_OR_PARTITION,
+    error: Errors.UNKNOWN_TOPIC_OR_PARTITION,
     detail: "topic 't' has 2 partitions; there is no partition 2",
   });
 });
@@ -89,7 +89,7 @@ test.for(['__proto__', 'constructor', '', 'x'.repeat(100_000)])(
     const world = await withTopic();
     for (const partition of [0, -1, 2 ** 31 - 1, -(2 ** 31)]) {
       const [result] = await world.produce([item(name, partition, makeBatch())]);
-      expect(result!.row).toBe(Errors.UNKNOWN_TOPIC_OR_PARTITION);
+      expect(result!.error).toBe(Errors.UNKNOWN_TOPIC_OR_PARTITION);
     }
   },
 );
@@ -98,14 +98,14 @@ test('a leader epoch that is older or newer is refused with the current one', as
   const world = await withTopic();
   await world.crashAndStart();
   expect(await fetchOne(world, { leaderEpoch: 0 })).toMatchObject({
-    row: Errors.FENCED_LEADER_EPOCH,
+    error: Errors.FENCED_LEADER_EPOCH,
     detail: 'leader epoch 0 of t-0 was asked for; it is 1',
   });
   expect(await fetchOne(world, { leaderEpoch: 2 })).toMatchObject({
-    row: Errors.UNKNOWN_LEADER_EPOCH,
+    error: Errors.UNKNOWN_LEADER_EPOCH,
   });
   for (const leaderEpoch of [1, -1]) {
-    expect(await fetchOne(world, { leaderEpoch })).toMatchObject({ row: Errors.NONE });
+    expect(await fetchOne(world, { leaderEpoch })).toMatchObject({ error: Errors.NONE });
   }
 });
 
@@ -120,13 +120,13 @@ test('a topic that was made anew under its name is another one', async () => {
   await world.createTopic('t');
   expect(told(await world.produce([item('t', 0, makeBatch())]))).toEqual(['0 NONE']);
   expect(await fetchOne(world, { topicId: old })).toMatchObject({
-    row: Errors.INCONSISTENT_TOPIC_ID,
+    error: Errors.INCONSISTENT_TOPIC_ID,
   });
   expect(await fetchOne(world, { topicId: old.subarray(0, 5) })).toMatchObject({
-    row: Errors.INCONSISTENT_TOPIC_ID,
+    error: Errors.INCONSISTENT_TOPIC_ID,
   });
   const topicId = topicIdOf(world, 't');
-  expect(await fetchOne(world, { topicId })).toMatchObject({ row: Errors.NONE });
+  expect(await fetchOne(world, { topicId })).toMatchObject({ error: Errors.NONE });
   await world.crashAndStart();
   expect(told(await world.produce([item('t', 0, makeBatch())]))).toEqual(['1 NONE']);
 });
@@ -275,7 +275,7 @@ test('a disk that fails takes the broker out of service for good', async () => {
     '-1 KAFKA_STORAGE_ERROR',
   ]);
   expect(await fetchOne(world, { partition: 1 })).toMatchObject({
-    row: Errors.KAFKA_STORAGE_ERROR,
+    error: Errors.KAFKA_STORAGE_ERROR,
   });
   expect(world.broker.leaderCount).toBe(0);
 });
@@ -310,17 +310,17 @@ test('a damaged log is out of service, and the others are not', async () => {
     ['-1 KAFKA_STORAGE_ERROR', '1 NONE'],
   );
   const refused = await fetchOne(world, {});
-  expect(refused).toMatchObject({ row: Errors.KAFKA_STORAGE_ERROR });
+  expect(refused).toMatchObject({ error: Errors.KAFKA_STORAGE_ERROR });
   expect(refused.detail).toBe('t-0 is damaged; the log of the broker says where');
   const latest = await world.run(world.broker.listOffset('t', 0, 'latest'));
-  expect(latest).toMatchObject({ row: Errors.KAFKA_STORAGE_ERROR, offset: -1 });
+  expect(latest).toMatchObject({ error: Errors.KAFKA_STORAGE_ERROR, offset: -1 });
 });
 
 test('topics are not deleted where that is switched off', async () => {
   const world = await withTopic({ 'delete.topic.enable': 'false' });
   expect(await world.run(world.broker.deleteTopics([{ name: 't' }, { name: 'u' }]))).toEqual([
-    { name: 't', error: expect.objectContaining({ row: Errors.TOPIC_DELETION_DISABLED }) },
-    { name: 'u', error: expect.objectContaining({ row: Errors.TOPIC_DELETION_DISABLED }) },
+    { name: 't', error: expect.objectContaining({ error: Errors.TOPIC_DELETION_DISABLED }) },
+    { name: 'u', error: expect.objectContaining({ error: Errors.TOPIC_DELETION_DISABLED }) },
   ]);
   expect(world.broker.leaderCount).toBe(2);
 });

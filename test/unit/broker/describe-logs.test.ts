@@ -12,7 +12,7 @@ test('every partition of the broker is told with the size of its segments', asyn
   expect(others).toEqual([]);
   expect(directory).toMatchObject({
     path: expect.stringContaining('/data'),
-    row: { name: 'NONE' },
+    error: { name: 'NONE' },
     totalBytes: 10_000_000,
     freeBytes: 4_000_000,
   });
@@ -29,6 +29,6 @@ test('a directory that is out of service says so, and nothing else', async () =>
   world.machine.disk.plan({ operation: 'sync', path: /.*/, code: 'EIO', times: 99 });
   await world.produce([item('a', 0, makeBatch())]);
   expect(await world.run(world.broker.describeLogDirs())).toMatchObject([
-    { row: { name: 'KAFKA_STORAGE_ERROR' }, partitions: [] },
+    { error: { name: 'KAFKA_STORAGE_ERROR' }, partitions: [] },
   ]);
 });

@@ -23,7 +23,7 @@ test('who writes to a partition is told by its leader, also after a crash', asyn
     { producerId: 9, producerEpoch: 4, lastSequence: 2, lastTimestampMs, ...unknown },
   ];
   expect(world.broker.describeProducers('t', 0)).toMatchObject({
-    row: { name: 'NONE' },
+    error: { name: 'NONE' },
     producers: expected,
   });
   await world.crashAndStart();
@@ -33,13 +33,13 @@ test('who writes to a partition is told by its leader, also after a crash', asyn
 test('who is not the leader tells nothing', async () => {
   const world = await BrokerWorld.open();
   expect(world.broker.describeProducers('t', 0)).toMatchObject({
-    row: { name: 'UNKNOWN_TOPIC_OR_PARTITION' },
+    error: { name: 'UNKNOWN_TOPIC_OR_PARTITION' },
     producers: [],
   });
   await world.createTopic('t');
   world.broker.stop();
-  expect(world.broker.describeProducers('t', 0).row.name).toBe('NOT_LEADER_OR_FOLLOWER');
+  expect(world.broker.describeProducers('t', 0).error.name).toBe('NOT_LEADER_OR_FOLLOWER');
   const unregistered = new BrokerWorld();
   await unregistered.load();
-  expect(unregistered.broker.describeProducers('t', 0).row.name).toBe('NOT_LEADER_OR_FOLLOWER');
+  expect(unregistered.broker.describeProducers('t', 0).error.name).toBe('NOT_LEADER_OR_FOLLOWER');
 });

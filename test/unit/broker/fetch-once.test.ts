@@ -89,7 +89,7 @@ const ask = (
 
 /** `NONE 0-3`: the outcome and the offsets of what came. */
 const told = (answers: readonly FetchAnswer[]): string[] =>
-  answers.map(({ row, batches, bytes }) => {
+  answers.map(({ error, batches, bytes }) => {
     const offsets: number[] = [];
     let sum = 0;
     for (const piece of batches) {
@@ -101,7 +101,7 @@ const told = (answers: readonly FetchAnswer[]): string[] =>
       sum += piece.length;
     }
     expect(bytes).toBe(sum);
-    return offsets.length === 0 ? row.name : `${row.name} ${offsets.at(0)}-${offsets.at(-1)}`;
+    return offsets.length === 0 ? error.name : `${error.name} ${offsets.at(0)}-${offsets.at(-1)}`;
   });
 
 test.for([{}, NO_CACHE])('what is there is answered at once, whole, with %o', async (settings) => {
@@ -331,8 +331,8 @@ test.for(['deleted', 'stopped'])('the wait ends when the topic is %s', async (ho
   if (how === 'deleted') await t.world.run(broker.deleteTopics([{ name: 't' }]));
   else broker.stop();
   const { answers, afterMs } = await t.timed(waiting);
-  const row = how === 'deleted' ? 'UNKNOWN_TOPIC_OR_PARTITION' : 'NOT_LEADER_OR_FOLLOWER';
-  expect(told(answers)).toEqual([row, row]);
+  const error = how === 'deleted' ? 'UNKNOWN_TOPIC_OR_PARTITION' : 'NOT_LEADER_OR_FOLLOWER';
+  expect(told(answers)).toEqual([error, error]);
   expect(afterMs).toBeLessThan(10);
 });
 

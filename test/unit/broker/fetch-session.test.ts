@@ -57,8 +57,8 @@ class Sessions {
   /** What was sent of each partition, as `t-0#1 from 0 NONE`. */
   get story(): string[] {
     return this.fetched.map(
-      ({ topic, partition, correlationId, fromOffset, row }) =>
-        `${topic}-${partition}#${correlationId} from ${fromOffset} ${row.name}`,
+      ({ topic, partition, correlationId, fromOffset, error }) =>
+        `${topic}-${partition}#${correlationId} from ${fromOffset} ${error.name}`,
     );
   }
 }
@@ -412,14 +412,14 @@ test('who has read records that are lost is told where those begin that it does 
   session.grant(MIB);
   session.begin(start(0, 5, { lastEpoch: 0 }));
   await t.world.pass(10);
-  expect(t.fetched).toMatchObject([{ row: { name: 'OFFSET_OUT_OF_RANGE' }, resumeOffset: 3 }]);
+  expect(t.fetched).toMatchObject([{ error: { name: 'OFFSET_OUT_OF_RANGE' }, resumeOffset: 3 }]);
   // What was read is there, or nothing is known of it.
   session.begin(start(0, 3, { lastEpoch: 0 }));
   session.begin(start(1, 0, { lastEpoch: 0 }));
   session.begin(start(0, 5, { lastEpoch: 1 }));
   session.begin(start(0, 5));
   await t.world.pass(10);
-  expect(t.fetched.slice(1).map(({ row }) => row.name)).not.toContain('OFFSET_OUT_OF_RANGE');
+  expect(t.fetched.slice(1).map(({ error }) => error.name)).not.toContain('OFFSET_OUT_OF_RANGE');
 });
 
 test('reads wait for memory, which they take before they begin and give back', async () => {

@@ -29,7 +29,7 @@ async function withRecords(settings: { [key: string]: string } = {}) {
   return { world, list, deleteBefore };
 }
 
-const told = ({ row, offset }: OffsetResult) => `${offset} ${row.name}`;
+const told = ({ error, offset }: OffsetResult) => `${offset} ${error.name}`;
 
 test('the earliest offset is the start of the log, the latest the high watermark', async () => {
   const { list, deleteBefore } = await withRecords();
@@ -78,7 +78,7 @@ test('the offset of the largest timestamp is that of a record, and none without 
   expect(await list('max-timestamp')).toMatchObject({ offset: 5, timestampMs: NOW + 9000 });
   await deleteBefore(6);
   expect(await list('max-timestamp')).toMatchObject({
-    row: Errors.NONE,
+    error: Errors.NONE,
     offset: -1,
     timestampMs: -1,
     leaderEpoch: -1,
@@ -89,7 +89,7 @@ test('who knows another leader epoch is told so before anything else', async () 
   const { world, list } = await withRecords();
   await world.crashAndStart();
   for (const spec of ['earliest', 'latest', 'max-timestamp', { timestampMs: 0 }] as const) {
-    expect((await list(spec, 1)).row.name).toBe('NONE');
+    expect((await list(spec, 1)).error.name).toBe('NONE');
     expect(told(await list(spec, 0))).toBe('-1 FENCED_LEADER_EPOCH');
     expect(told(await list(spec, 2))).toBe('-1 UNKNOWN_LEADER_EPOCH');
   }
@@ -101,7 +101,7 @@ test('the end of a leader epoch is where the next one begins, that of the curren
   await world.produce([item('t', 0, makeBatch())]);
   const endOf = (epoch: number, current = -1) => {
     const end = world.broker.offsetForLeaderEpoch('t', 0, current, epoch);
-    return `${end.row.name} ${end.leaderEpoch} ${end.endOffset}`;
+    return `${end.error.name} ${end.leaderEpoch} ${end.endOffset}`;
   };
   expect(endOf(0)).toBe('NONE 0 4');
   expect(endOf(1)).toBe('NONE 1 5');
@@ -110,7 +110,7 @@ test('the end of a leader epoch is where the next one begins, that of the curren
   expect(endOf(-1)).toBe('NONE -1 -1');
   expect(endOf(1, 0)).toBe('FENCED_LEADER_EPOCH -1 -1');
   expect(endOf(1, 2)).toBe('UNKNOWN_LEADER_EPOCH -1 -1');
-  expect(world.broker.offsetForLeaderEpoch('u', 0, -1, 0).row.name).toBe(
+  expect(world.broker.offsetForLeaderEpoch('u', 0, -1, 0).error.name).toBe(
     'UNKNOWN_TOPIC_OR_PARTITION',
   );
 });

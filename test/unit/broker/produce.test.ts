@@ -61,7 +61,7 @@ test('a disk that stalls beyond the time of a request is told, and the records s
   const world = await withTopic();
   world.stallDisk(10_000);
   const [late] = await world.produce([item('t', 0, makeBatch())], 'leader', 1000);
-  expect(late).toMatchObject({ row: Errors.REQUEST_TIMED_OUT, baseOffset: -1 });
+  expect(late).toMatchObject({ error: Errors.REQUEST_TIMED_OUT, baseOffset: -1 });
   expect(late!.detail).toContain('appended to t-0, but not known to be safe');
   expect(told(await world.produce([item('t', 0, makeBatch())]))).toEqual(['1 NONE']);
 });
@@ -81,7 +81,7 @@ test('requests beyond the memory for them are refused by name, and none of that 
   world.stallDisk();
   const first = world.broker.produce(big(), { acks: 'all', timeoutMs: 30_000 });
   const [second] = await world.broker.produce(big(), { acks: 'all', timeoutMs: 30_000 });
-  expect(second).toMatchObject({ row: Errors.BROKER_OVERLOADED, baseOffset: -1 });
+  expect(second).toMatchObject({ error: Errors.BROKER_OVERLOADED, baseOffset: -1 });
   expect(told(await world.run(first))).toEqual(['0 NONE']);
   expect(told(await world.produce(big()))).toEqual(['1 NONE']);
 });
@@ -92,7 +92,7 @@ test('many small items count against the memory, too', async () => {
   const items = Array.from({ length: 3000 }, () => item('t', 0, makeBatch()));
   const first = world.broker.produce(items, { acks: 'all', timeoutMs: 30_000 });
   const second = world.broker.produce([item('t', 0, makeBatch())], { acks: 'all', timeoutMs: 9 });
-  expect(await second).toMatchObject([{ row: Errors.BROKER_OVERLOADED }]);
+  expect(await second).toMatchObject([{ error: Errors.BROKER_OVERLOADED }]);
   expect(await world.run(first)).toHaveLength(3000);
 });
 
@@ -113,7 +113,7 @@ test('what the topic does not allow is refused with its reason', async () => {
   const world = await withTopic();
   await world.createTopic('small', 1, { 'max.message.bytes': '1000' });
   const [large] = await world.produce([item('small', 0, makeBatch({ valueBytes: 2000 }))]);
-  expect(large).toMatchObject({ row: Errors.MESSAGE_TOO_LARGE, logStartOffset: 0 });
+  expect(large).toMatchObject({ error: Errors.MESSAGE_TOO_LARGE, logStartOffset: 0 });
   expect(large!.detail).toMatch(/\d+ bytes.*1000/);
 });
 
@@ -121,8 +121,8 @@ test('a topic id that is not that of the topic is refused', async () => {
   const world = await withTopic();
   const topicId = new Uint8Array(16);
   const [result] = await world.produce([{ ...item('t', 0, makeBatch()), topicId }]);
-  expect(result).toMatchObject({ row: Errors.INCONSISTENT_TOPIC_ID });
+  expect(result).toMatchObject({ error: Errors.INCONSISTENT_TOPIC_ID });
   const real = Buffer.from([...world.broker.image.topics.keys()][0]!, 'base64url');
   const [right] = await world.produce([{ ...item('t', 0, makeBatch()), topicId: real }]);
-  expect(right).toMatchObject({ row: Errors.NONE });
+  expect(right).toMatchObject({ error: Errors.NONE });
 });

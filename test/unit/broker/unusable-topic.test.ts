@@ -28,7 +28,7 @@ test('a setting that cannot be read costs its topic alone, deletes nothing, and 
   await store({ type: 'topic-config', topicId, key: 'retention.ms', value: 'for ever' });
   await world.pass(5000);
   const [refused] = await produce('t');
-  expect(refused.row.name).toBe('KAFKA_STORAGE_ERROR');
+  expect(refused.error.name).toBe('KAFKA_STORAGE_ERROR');
   expect(refused.detail).toMatch(/retention.ms: "for ever" is not valid.*varve topic alter/);
   expect(told(await produce('other'))).toEqual(['1 NONE']);
   expect(world.broker.unservedPartitions).toEqual(['t-0']);

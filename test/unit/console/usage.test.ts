@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { errorOfRow } from '../../../src/client/errors.ts';
+import { varveErrorOf } from '../../../src/client/errors.ts';
 import { measureLogs } from '../../../src/console/usage.ts';
 import { Errors } from '../../../src/model/errors.ts';
 
@@ -11,7 +11,7 @@ test('logs are asked for in pages, and a leader that fails is asked no further',
   const asked: string[] = [];
   const describeReplicas = async (some) => {
     asked.push(`${some.length} of ${some[0].leaderId}`);
-    if (some[0].leaderId === 1) throw errorOfRow(Errors.REQUEST_TIMED_OUT);
+    if (some[0].leaderId === 1) throw varveErrorOf(Errors.REQUEST_TIMED_OUT);
     return some;
   };
   const logs = await measureLogs({ describeReplicas }, [{ name: 't', partitions }]);

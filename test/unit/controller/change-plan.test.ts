@@ -62,9 +62,11 @@ test('an item that does not fit leaves nothing behind', () => {
   const first = Array.from({ length: 19_999 }, (_, n) => topic(n));
   expect(plan.add(first)).toBeNull();
   const { image } = plan;
-  expect(plan.add([topic(19_999), topic(20_000)])).toMatchObject({ row: Errors.POLICY_VIOLATION });
+  expect(plan.add([topic(19_999), topic(20_000)])).toMatchObject({
+    error: Errors.POLICY_VIOLATION,
+  });
   expect(plan.image).toBe(image);
-  expect([plan.checkRoom(1), plan.checkRoom(2)?.row]).toEqual([null, Errors.POLICY_VIOLATION]);
+  expect([plan.checkRoom(1), plan.checkRoom(2)?.error]).toEqual([null, Errors.POLICY_VIOLATION]);
   expect(plan.add([topic(20_001)])).toBeNull();
   expect(plan.records).toHaveLength(20_000);
   expect(plan.image.topics.size).toBe(20_000);

@@ -81,9 +81,9 @@ test('a controller that resigned refuses everything', async () => {
   const before = controller.image;
   const uncommitted = controller.createTopics([newTopic('a')]);
   controller.replica.resign(new Error('no longer the leader'));
-  await expect(uncommitted).rejects.toMatchObject({ row: Errors.REQUEST_TIMED_OUT });
+  await expect(uncommitted).rejects.toMatchObject({ error: Errors.REQUEST_TIMED_OUT });
   await expect(controller.deleteTopics([{ name: 'a' }])).rejects.toMatchObject({
-    row: Errors.NOT_CONTROLLER,
+    error: Errors.NOT_CONTROLLER,
   });
   expect(controller.image).toBe(before);
 });
@@ -92,7 +92,7 @@ test('a controller whose quorum was closed says that it has stopped', async () =
   const { controller, quorum } = await started();
   await quorum.close();
   await expect(controller.createTopics([newTopic('a')])).rejects.toMatchObject({
-    row: Errors.NOT_CONTROLLER,
+    error: Errors.NOT_CONTROLLER,
   });
 });
 
@@ -111,7 +111,7 @@ test.for(['stops', 'has a disk that fails'])(
     if (how === 'stops') await cluster.run(quorum.close());
     // Sooner than it would notice that it has no majority.
     await cluster.pass(50);
-    expect(outcome).toMatchObject({ row: Errors.REQUEST_TIMED_OUT });
+    expect(outcome).toMatchObject({ error: Errors.REQUEST_TIMED_OUT });
     expect(controller.replica.runtime).toBeNull();
   },
 );
@@ -130,7 +130,7 @@ test('a leader that nobody hears refuses nothing: somebody else may have made wh
   ]);
   for (const { status, ...outcome } of await cluster.run(asked)) {
     expect(status).toBe('rejected');
-    expect(outcome).toMatchObject({ reason: { row: Errors.NOT_CONTROLLER } });
+    expect(outcome).toMatchObject({ reason: { error: Errors.NOT_CONTROLLER } });
   }
 });
 

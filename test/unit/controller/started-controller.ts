@@ -67,7 +67,7 @@ export const newTopic = (name: string, more: Partial<NewTopic> = {}): NewTopic =
 /** Outcomes in a line each: `orders ok` or `orders NAME_OF_ERROR: detail`. */
 export const told = (items: readonly { readonly name: string; readonly error?: Refusal }[]) =>
   items.map(({ name, error }) =>
-    error === undefined ? `${name} ok` : `${name} ${error.row.name}: ${error.detail}`,
+    error === undefined ? `${name} ok` : `${name} ${error.error.name}: ${error.detail}`,
   );
 
 /** Partitions of a topic: leader, leader epoch and replicas of each. */

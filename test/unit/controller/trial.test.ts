@@ -11,7 +11,7 @@ function withTopic() {
   const config = (key, value) => ({ type: 'topic-config', topicId, key, value });
   const tried = (...records) => {
     const result = tryRecords(cluster.image, records, cluster.image.position);
-    return 'row' in result ? `${result.row.name}: ${result.detail}` : 'ok';
+    return 'error' in result ? `${result.error.name}: ${result.detail}` : 'ok';
   };
   return { cluster, config, tried };
 }

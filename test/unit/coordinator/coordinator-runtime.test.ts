@@ -204,8 +204,8 @@ test('a retired runtime refuses everything and shows what was committed', async 
   await log.commit(1);
   const uncommitted = write('second', 'b');
   runtime.retire(new Error('resigned'));
-  await expect(uncommitted).rejects.toMatchObject({ row: Errors.NOT_CONTROLLER });
-  await expect(write('third')).rejects.toMatchObject({ row: Errors.NOT_CONTROLLER });
+  await expect(uncommitted).rejects.toMatchObject({ error: Errors.NOT_CONTROLLER });
+  await expect(write('third')).rejects.toMatchObject({ error: Errors.NOT_CONTROLLER });
   // The entry may still be committed, by this log or another leader's: not here.
   await log.commit(2);
   expect(runtime.committed).toBe('a@0 ');
@@ -217,8 +217,8 @@ test('as many may wait as the limit says, and a write beyond it leaves no trace'
   const { log, runtime, answers, write } = started(2);
   void write('first', 'a');
   void write('second', 'b');
-  await expect(write('third', 'c')).rejects.toMatchObject({ row: Errors.BROKER_OVERLOADED });
-  await expect(runtime.whenCommitted(2)).rejects.toMatchObject({ row: Errors.BROKER_OVERLOADED });
+  await expect(write('third', 'c')).rejects.toMatchObject({ error: Errors.BROKER_OVERLOADED });
+  await expect(runtime.whenCommitted(2)).rejects.toMatchObject({ error: Errors.BROKER_OVERLOADED });
   expect(log.entries).toEqual([['a'], ['b']]);
   await log.commit(2);
   expect(answers).toHaveLength(3);

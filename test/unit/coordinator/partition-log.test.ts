@@ -31,6 +31,6 @@ test('an entry is a batch, and its position an offset', () => {
 });
 
 test('what the partition refuses is thrown with its reason', () => {
-  const { log } = logOf({ ok: false, row: Errors.DISK_FULL, detail: 'no room' });
+  const { log } = logOf({ ok: false, error: Errors.DISK_FULL, detail: 'no room' });
   expect(() => log.append([record('a', 'x')])).toThrow(new ApiError(Errors.DISK_FULL, 'no room'));
 });

@@ -31,7 +31,7 @@ class MemoryPartition {
   }
 
   append(records) {
-    if (this.refusal !== null) return { ok: false, row: this.refusal, detail: 'no' };
+    if (this.refusal !== null) return { ok: false, error: this.refusal, detail: 'no' };
     this.batches.push(records.slice());
     return { ok: true, lastOffset: this.batches.length - 1 };
   }
@@ -88,7 +88,7 @@ test('a shard begins with what is committed, and not before all is', async () =>
   const first = partition.lead();
   const runtime = await first.shard.loaded;
   const written = ['a', 'b'].map((text) => write(runtime, text));
-  const lost = expect(written[1]).rejects.toMatchObject({ row: Errors.NOT_COORDINATOR });
+  const lost = expect(written[1]).rejects.toMatchObject({ error: Errors.NOT_COORDINATOR });
   await partition.commit(1);
   expect(await written[0]).toBe('after ');
   expect(runtime.committed).toBe('a');
@@ -109,14 +109,14 @@ test('a leadership that ends before all is committed leads to nothing', async ()
   await partition.resign();
   const { shard } = partition.lead();
   await partition.resign();
-  await expect(shard.loaded).rejects.toMatchObject({ row: Errors.NOT_COORDINATOR });
+  await expect(shard.loaded).rejects.toMatchObject({ error: Errors.NOT_COORDINATOR });
 });
 
 test('a leadership that ends in the turn in which it began leaves no timer', async () => {
   const partition = new MemoryPartition();
   const { shard, timers } = partition.lead();
   shard.end(Errors.NOT_LEADER_OR_FOLLOWER);
-  await expect(shard.loaded).rejects.toMatchObject({ row: Errors.NOT_COORDINATOR });
+  await expect(shard.loaded).rejects.toMatchObject({ error: Errors.NOT_COORDINATOR });
   expect(timers.waiting).toBe(0);
 });
 
@@ -124,7 +124,7 @@ test('what the partition refuses has not happened', async () => {
   const partition = new MemoryPartition();
   const runtime = await partition.lead().shard.loaded;
   partition.refusal = Errors.NOT_ENOUGH_REPLICAS;
-  await expect(write(runtime, 'a')).rejects.toMatchObject({ row: Errors.NOT_ENOUGH_REPLICAS });
+  await expect(write(runtime, 'a')).rejects.toMatchObject({ error: Errors.NOT_ENOUGH_REPLICAS });
   partition.refusal = null;
   const next = write(runtime, 'b');
   await partition.commit();
@@ -136,7 +136,7 @@ test('who waits too long for a commit is told so', async () => {
   const { shard, timers } = partition.lead();
   const runtime = await shard.loaded;
   const late = write(runtime, 'a');
-  const told = expect(late).rejects.toMatchObject({ row: Errors.REQUEST_TIMED_OUT });
+  const told = expect(late).rejects.toMatchObject({ error: Errors.REQUEST_TIMED_OUT });
   timers.fire();
   const later = write(runtime, 'b');
   timers.fire();

@@ -37,7 +37,7 @@ class GroupWorld {
       ...others,
     };
     this.group.join(request, this.nowMs, (told) => {
-      answer.is = { ...told, row: told.row.name };
+      answer.is = { ...told, error: told.error.name };
     });
     return answer;
   }
@@ -49,8 +49,8 @@ class GroupWorld {
       ...{ memberId, instanceId: null, generation, protocolType: null, protocol: null },
       ...{ assignments: new Map(shares), ...more },
     };
-    this.group.sync(request, this.nowMs, ({ row, assignment }) => {
-      answer.is = `${row.name} ${Buffer.from(assignment)}`.trim();
+    this.group.sync(request, this.nowMs, ({ error, assignment }) => {
+      answer.is = `${error.name} ${Buffer.from(assignment)}`.trim();
     });
     return answer;
   }
@@ -70,7 +70,7 @@ class GroupWorld {
     this.sync('m1', 1, { m1: 'a' });
     const second = this.join();
     this.join({ memberId: 'm1' });
-    expect(second.is).toMatchObject({ row: NONE, generation: 2, leaderId: 'm1' });
+    expect(second.is).toMatchObject({ error: NONE, generation: 2, leaderId: 'm1' });
     this.sync('m1', 2, { m1: 'a', m2: 'b' });
     expect(this.sync('m2', 2).is).toBe('NONE b');
     return this;
@@ -80,7 +80,7 @@ class GroupWorld {
 test('members join, and each gets what the leader assigns', () => {
   const world = new GroupWorld();
   expect(world.join().is).toMatchObject({
-    ...{ row: NONE, memberId: 'm1', generation: 1, leaderId: 'm1', protocol: 'range' },
+    ...{ error: NONE, memberId: 'm1', generation: 1, leaderId: 'm1', protocol: 'range' },
     members: [{ memberId: 'm1', instanceId: null, metadata: Buffer.from('x') }],
   });
   expect(world.sync('m1', 1, { m1: 'all' }).is).toBe('NONE all');
@@ -102,10 +102,10 @@ test('members join, and each gets what the leader assigns', () => {
 test('a member that is to know its id first joins with it', () => {
   const world = new GroupWorld();
   const asked = world.join({ needsKnownId: true });
-  expect(asked.is).toMatchObject({ row: 'MEMBER_ID_REQUIRED', memberId: 'm1', generation: -1 });
+  expect(asked.is).toMatchObject({ error: 'MEMBER_ID_REQUIRED', memberId: 'm1', generation: -1 });
   expect(world.group.isAbandoned).toBe(false);
-  expect(world.join({ memberId: 'm1' }).is).toMatchObject({ row: NONE, memberId: 'm1' });
-  expect(world.join({ memberId: 'who' }).is).toMatchObject({ row: 'UNKNOWN_MEMBER_ID' });
+  expect(world.join({ memberId: 'm1' }).is).toMatchObject({ error: NONE, memberId: 'm1' });
+  expect(world.join({ memberId: 'who' }).is).toMatchObject({ error: 'UNKNOWN_MEMBER_ID' });
 });
 
 test('an id that never comes back is forgotten', () => {
@@ -113,7 +113,7 @@ test('an id that never comes back is forgotten', () => {
   world.join({ needsKnownId: true });
   world.pass(10);
   expect(world.group.isAbandoned).toBe(true);
-  expect(world.join({ memberId: 'm1' }).is).toMatchObject({ row: 'UNKNOWN_MEMBER_ID' });
+  expect(world.join({ memberId: 'm1' }).is).toMatchObject({ error: 'UNKNOWN_MEMBER_ID' });
 });
 
 test('who is silent for too long is out, and the others share its part', () => {
@@ -136,7 +136,7 @@ test('a rebalance goes on without those who do not join again', () => {
     world.pass(7);
     world.heartbeat('m1', 2);
   }
-  expect(third.is).toMatchObject({ row: NONE, generation: 3, leaderId: 'm4' });
+  expect(third.is).toMatchObject({ error: NONE, generation: 3, leaderId: 'm4' });
   expect(world.heartbeat('m1', 2)).toBe('UNKNOWN_MEMBER_ID');
 });
 
@@ -194,7 +194,7 @@ test('a protocol that all have is chosen, most votes first', () => {
   world.join({ memberId: 'm1', protocols: ['a', 'b'] });
   expect(second.is).toMatchObject({ protocol: 'b' });
   expect(third.is).toMatchObject({ protocol: 'b' });
-  const refused = { row: 'INCONSISTENT_GROUP_PROTOCOL' };
+  const refused = { error: 'INCONSISTENT_GROUP_PROTOCOL' };
   expect(world.join({ protocols: ['c'] }).is).toMatchObject(refused);
   expect(world.join({ protocolType: 'connect' }).is).toMatchObject(refused);
   expect(world.join({ protocols: [] }).is).toMatchObject(refused);
@@ -202,7 +202,7 @@ test('a protocol that all have is chosen, most votes first', () => {
 
 test('a full group takes nobody in', () => {
   const world = new GroupWorld({ maxSize: 2 }).settled();
-  expect(world.join().is).toMatchObject({ row: 'GROUP_MAX_SIZE_REACHED' });
+  expect(world.join().is).toMatchObject({ error: 'GROUP_MAX_SIZE_REACHED' });
   expect(world.heartbeat('m1', 2)).toBe(NONE);
 });
 
@@ -257,7 +257,7 @@ test('who waits is answered when the group is not coordinated here any more', ()
   const world = new GroupWorld().settled();
   const third = world.join();
   world.group.abandon(Errors.NOT_COORDINATOR, 0);
-  expect(third.is).toMatchObject({ row: 'NOT_COORDINATOR' });
+  expect(third.is).toMatchObject({ error: 'NOT_COORDINATOR' });
 });
 
 test('what members say and have is shown while the group is stable', () => {

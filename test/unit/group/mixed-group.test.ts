@@ -12,7 +12,7 @@ import { classicJoin, subscription } from './mixed-fixtures.ts';
 import { beat, groupWith, join, settings, topic, topicsOf } from './modern-fixtures.ts';
 
 const old = { memberId: 'old', instanceId: null };
-const refusal = (row) => expect.objectContaining({ row });
+const refusal = (error) => expect.objectContaining({ error });
 
 /** A modern group whose first member reads another topic. */
 function mixed() {

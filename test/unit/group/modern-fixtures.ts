@@ -65,7 +65,7 @@ export function groupWith(topics, changed = {}) {
       try {
         heartbeat(group.state, request, group.topics, { ...settings, ...changed });
       } catch (error) {
-        if (error instanceof ApiError) return `${error.row.name}: ${error.message}`;
+        if (error instanceof ApiError) return `${error.error.name}: ${error.message}`;
         throw error;
       }
       return 'none';

@@ -14,7 +14,7 @@ const outcome = (check) => {
   try {
     check();
   } catch (error) {
-    if (error instanceof ApiError) return error.row.name;
+    if (error instanceof ApiError) return error.error.name;
     throw error;
   }
   return 'NONE';

@@ -30,9 +30,9 @@ function world() {
   };
   const commit = (topic, partition, offset, atMs = 0, metadata = '') => {
     const one = { partition: { topic, partition }, offset, leaderEpoch: 0, metadata };
-    const { records, rows } = commitOffsets('g', [one], cluster.image, 4, atMs);
+    const { records, errors } = commitOffsets('g', [one], cluster.image, 4, atMs);
     write(records);
-    return rows[0].name;
+    return errors[0].name;
   };
   const group = (changedMs, ...subscriptions) =>
     write([

@@ -60,10 +60,10 @@ test('a refused modern member leaves the classic group as it is', async () => {
   await assign();
   const request = join('new', [], { subscribedTopicRegex: '((a{999}){999}){999}' });
   await expect(ask('heartbeatModern', request)).rejects.toMatchObject({
-    row: { name: 'INVALID_REGULAR_EXPRESSION' },
+    error: { name: 'INVALID_REGULAR_EXPRESSION' },
   });
   await expect(ask('heartbeatModern', beat('stranger', 1))).rejects.toMatchObject({
-    row: { name: 'UNKNOWN_MEMBER_ID' },
+    error: { name: 'UNKNOWN_MEMBER_ID' },
   });
   expect(await heartbeat()).toBe('NONE');
 });

@@ -23,7 +23,7 @@ test('a wrong expression is refused by name, also where there are no topics', ()
       expect.unreachable();
     } catch (error) {
       expect(error).toBeInstanceOf(ApiError);
-      expect(error.row.name).toBe('INVALID_REGULAR_EXPRESSION');
+      expect(error.error.name).toBe('INVALID_REGULAR_EXPRESSION');
       expect(error.message).toContain('"[a"');
     }
   }

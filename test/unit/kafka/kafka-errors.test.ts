@@ -2,10 +2,10 @@ import { expect, test } from 'vitest';
 import { codeOf, outcomeOf, textOf } from '../../../src/kafka/kafka-errors.ts';
 import { ApiError, Errors } from '../../../src/model/errors.ts';
 
-test('rows of our own are told as a timeout or as invalid, all others as they are', () => {
-  for (const row of Object.values(Errors)) {
-    const own = row.retriable ? Errors.REQUEST_TIMED_OUT : Errors.INVALID_REQUEST;
-    expect(codeOf(row)).toBe(row.code >= 10_000 ? own.code : row.code);
+test('errors of our own are told as a timeout or as invalid, all others as they are', () => {
+  for (const error of Object.values(Errors)) {
+    const own = error.retriable ? Errors.REQUEST_TIMED_OUT : Errors.INVALID_REQUEST;
+    expect(codeOf(error)).toBe(error.code >= 10_000 ? own.code : error.code);
   }
   expect(codeOf(Errors.BROKER_OVERLOADED)).toBe(7);
   expect(codeOf(Errors.REQUEST_TOO_LARGE)).toBe(42);
@@ -20,7 +20,7 @@ test('a text is there with an error only, and never longer than a string can be'
 
 test('what a use case refused is an outcome, all else is thrown on', () => {
   const refused = new ApiError(Errors.INVALID_REQUEST, 'why');
-  expect(outcomeOf(refused)).toEqual({ row: Errors.INVALID_REQUEST, detail: refused.message });
+  expect(outcomeOf(refused)).toEqual({ error: Errors.INVALID_REQUEST, detail: refused.message });
   const unexpected = new Error('what is this');
   expect(() => outcomeOf(unexpected)).toThrow(unexpected);
 });

@@ -135,7 +135,7 @@ describe('a data directory', () => {
     await world.run(files.rename(FOLDER, `${ROOT}/moved`));
     await world.open();
     expect(world.log.corruption).toContain('folder data/orders-0 is missing');
-    expect(world.append(makeBatch())).toMatchObject({ row: { name: 'KAFKA_STORAGE_ERROR' } });
+    expect(world.append(makeBatch())).toMatchObject({ error: { name: 'KAFKA_STORAGE_ERROR' } });
   });
 
   it('empties the folder of a partition whose making was interrupted', async () => {

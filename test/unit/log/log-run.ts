@@ -131,7 +131,7 @@ export class LogRun {
     const { log } = this.world;
     const expected = log.logEndOffset;
     const outcome = log.append(records, this.#epoch as never, 'client');
-    if (!outcome.ok && outcome.row.name === 'RECORD_LIST_TOO_LARGE') return;
+    if (!outcome.ok && outcome.error.name === 'RECORD_LIST_TOO_LARGE') return;
     expect(outcome).toMatchObject({ ok: true, baseOffset: expected, duplicate: false });
     if (producer !== undefined) producer.nextSequence += count;
     this.#batches.push({
@@ -178,7 +178,7 @@ export class LogRun {
     }
     const end = log.logEndOffset;
     const outcome = log.append(Buffer.concat(sent), this.#epoch as never, 'client');
-    expect(outcome).toMatchObject({ ok: false, row: { name: 'OUT_OF_ORDER_SEQUENCE_NUMBER' } });
+    expect(outcome).toMatchObject({ ok: false, error: { name: 'OUT_OF_ORDER_SEQUENCE_NUMBER' } });
     expect(log.logEndOffset).toBe(end);
     this.#count('skip');
   }

@@ -142,7 +142,7 @@ export class LogWorld {
   async appendDurably(records: Uint8Array, epoch: LeaderEpoch = epoch0): Promise<void> {
     const { log } = this;
     const outcome = log.append(records, epoch, 'client');
-    if (!outcome.ok) throw new Error(`${outcome.row.name}: ${outcome.detail}`);
+    if (!outcome.ok) throw new Error(`${outcome.error.name}: ${outcome.detail}`);
     await this.machine.scheduler.run(() => log.flushedOffset > outcome.lastOffset);
   }
 
@@ -183,7 +183,7 @@ export class LogWorld {
     let at = offset(from);
     while (at < log.logEndOffset) {
       const outcome = await this.run(Promise.resolve(log.read(at, maxBytes, log.logEndOffset)));
-      if (!outcome.ok) throw new Error(`${outcome.row.name}: ${outcome.detail}`);
+      if (!outcome.ok) throw new Error(`${outcome.error.name}: ${outcome.detail}`);
       if (outcome.bytes === 0) throw new Error(`nothing is read at ${at}`);
       for (const piece of outcome.batches) found.push(...splitPiece(piece));
       at = outcome.nextOffset;

@@ -99,7 +99,7 @@ describe('flushing', () => {
       }
       expect(world.append(makeBatch(producer(1)))).toMatchObject({
         ok: false,
-        row: { name: 'OUT_OF_ORDER_SEQUENCE_NUMBER' },
+        error: { name: 'OUT_OF_ORDER_SEQUENCE_NUMBER' },
       });
     }
   });
@@ -128,9 +128,9 @@ describe('flushing', () => {
       syncs++;
       return undefined;
     };
-    const row = { name: 'KAFKA_STORAGE_ERROR' };
-    expect(world.append(makeBatch())).toMatchObject({ ok: false, row });
-    expect(log.read(offset(0), 100, offset(1))).toMatchObject({ ok: false, row });
+    const error = { name: 'KAFKA_STORAGE_ERROR' };
+    expect(world.append(makeBatch())).toMatchObject({ ok: false, error });
+    expect(log.read(offset(0), 100, offset(1))).toMatchObject({ ok: false, error });
     await world.settle(5000);
     await world.run(world.directory.close());
     expect(syncs).toBe(0);
@@ -162,7 +162,7 @@ describe('flushing', () => {
     expect(world.append(makeBatch({ valueBytes: 100 }))).toMatchObject({ ok: true });
     expect(world.append(makeBatch())).toMatchObject({
       ok: false,
-      row: { name: 'BROKER_OVERLOADED' },
+      error: { name: 'BROKER_OVERLOADED' },
     });
     await world.settle(100);
     expect(world.append(makeBatch())).toMatchObject({ ok: true });
@@ -192,9 +192,9 @@ describe('a stop', () => {
     const { log } = world;
     await world.appendDurably(makeBatch());
     await world.run(world.directory.close());
-    const row = { name: 'KAFKA_STORAGE_ERROR' };
-    expect(log.append(makeBatch(), epoch0, 'client')).toMatchObject({ ok: false, row });
-    expect(log.read(offset(0), 1, offset(1))).toMatchObject({ ok: false, row });
+    const error = { name: 'KAFKA_STORAGE_ERROR' };
+    expect(log.append(makeBatch(), epoch0, 'client')).toMatchObject({ ok: false, error });
+    expect(log.read(offset(0), 1, offset(1))).toMatchObject({ ok: false, error });
   });
 });
 

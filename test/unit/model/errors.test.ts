@@ -1,15 +1,15 @@
 import { expect, test } from 'vitest';
 import { ApiError, Errors, errorByCode } from '../../../src/model/errors.ts';
 
-test('no two rows share a code', () => {
-  const codes = Object.values(Errors).map((row) => row.code);
+test('no two errors share a code', () => {
+  const codes = Object.values(Errors).map((error) => error.code);
   expect(new Set(codes).size).toBe(codes.length);
 });
 
-test('a row is found by its code, and knows its own name', () => {
-  for (const [name, row] of Object.entries(Errors)) {
-    expect(errorByCode(row.code)).toBe(row);
-    expect(row.name).toBe(name);
+test('an error is found by its code, and knows its own name', () => {
+  for (const [name, error] of Object.entries(Errors)) {
+    expect(errorByCode(error.code)).toBe(error);
+    expect(error.name).toBe(name);
   }
 });
 
@@ -38,7 +38,7 @@ test('codes below 10000 are Kafka’s', () => {
   }
 });
 
-test('an ApiError says the detail, or else what its row says', () => {
+test('an ApiError says the detail, or else what its error says', () => {
   expect(new ApiError(Errors.INVALID_REQUEST, 'x is 3').message).toBe('x is 3');
   expect(new ApiError(Errors.INVALID_REQUEST).message).toBe(Errors.INVALID_REQUEST.message);
 });

@@ -217,7 +217,7 @@ test('an entry that is too large is refused and leaves no gap', async () => {
   const quorum = await formed();
   const large = new Uint8Array(32 * 1024 * 1024 + 1);
   expect(() => quorum.append([large])).toThrow(
-    expect.objectContaining({ row: Errors.REQUEST_TOO_LARGE }),
+    expect.objectContaining({ error: Errors.REQUEST_TOO_LARGE }),
   );
   await done(quorum.committed(quorum.append([bytes('a')])));
   await done(quorum.close());

@@ -16,7 +16,7 @@ const texts = (prefix: string, count: number): string[] =>
 const outcomeOf = (promise: Promise<unknown>): Promise<string> =>
   promise.then(
     () => 'done',
-    (error: unknown) => (error instanceof ApiError ? error.row.name : String(error)),
+    (error: unknown) => (error instanceof ApiError ? error.error.name : String(error)),
   );
 
 test('three nodes elect one, and all apply what it appends', async () => {
@@ -109,7 +109,7 @@ test('a leader that is cut off steps down, and who waits there is told by name',
   ]);
   expect(old.driver.status.role).not.toBe('leader');
   expect(() => old.driver.propose(new Uint8Array(1))).toThrow(
-    expect.objectContaining({ row: Errors.NOT_CONTROLLER }),
+    expect.objectContaining({ error: Errors.NOT_CONTROLLER }),
   );
   await cluster.appended('after');
   cluster.cutOff.clear();

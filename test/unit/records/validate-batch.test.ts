@@ -49,7 +49,7 @@ function refusal(change: (header: DataView) => void, given: Given = {}): string 
   const header = new DataView(bytes.buffer);
   change(header);
   header.setUint32(BatchField.crc, crc32c(bytes.subarray(BatchField.attributes)));
-  return checkClientBatch(new BatchView(bytes, 0), LIMITS)?.row.name;
+  return checkClientBatch(new BatchView(bytes, 0), LIMITS)?.error.name;
 }
 
 const unchanged = (): void => {};
@@ -122,7 +122,7 @@ describe('what a broker refuses', () => {
     bytes[BatchField.crc]! ^= 1;
     const limits = { ...LIMITS, maxBatchBytes: bytes.length - 1 };
     const refused = checkClientBatch(new BatchView(bytes, 0), limits);
-    expect(refused?.row.name).toBe('MESSAGE_TOO_LARGE');
+    expect(refused?.error.name).toBe('MESSAGE_TOO_LARGE');
     expect(refused?.detail).toBe(
       `the batch has ${bytes.length} bytes; ${bytes.length - 1} are allowed (max.message.bytes of the topic)`,
     );
@@ -133,7 +133,7 @@ describe('what a broker refuses', () => {
       const bytes = batchBytes();
       bytes[at]! ^= 0x80;
       const refused = checkClientBatch(new BatchView(bytes, 0), LIMITS);
-      expect(refused?.row.name).toBe('CORRUPT_MESSAGE');
+      expect(refused?.error.name).toBe('CORRUPT_MESSAGE');
     }
   });
 
@@ -150,7 +150,7 @@ describe('what a broker refuses', () => {
       coordinatorEpoch: 0,
       timestampMs: NOW,
     });
-    expect(checkClientBatch(new BatchView(marker, 0), LIMITS)?.row.name).toBe('INVALID_RECORD');
+    expect(checkClientBatch(new BatchView(marker, 0), LIMITS)?.error.name).toBe('INVALID_RECORD');
   });
 
   test('a codec that no one knows', () => {
@@ -208,7 +208,7 @@ describe('what a broker refuses', () => {
       ...LIMITS,
       maxBatchBytes: 2 ** 20,
     });
-    expect(refused?.row.name).toBe('INVALID_RECORD');
+    expect(refused?.error.name).toBe('INVALID_RECORD');
     expect(refused?.detail).toContain('decompresses to more than the 134217728 bytes allowed');
   });
 
@@ -262,20 +262,20 @@ describe('splitBatches', () => {
   });
 
   test('old formats are refused for good, broken bytes until sent anew', () => {
-    const rowOf = (bytes: Uint8Array): string | undefined => {
+    const errorOf = (bytes: Uint8Array): string | undefined => {
       try {
         splitBatches(bytes);
       } catch (error) {
-        if (error instanceof CorruptError) return refusalOfCorrupt(error).row.name;
+        if (error instanceof CorruptError) return refusalOfCorrupt(error).error.name;
       }
       return undefined;
     };
     const old = batchBytes();
     old[BatchField.magic] = 1;
-    expect(rowOf(old)).toBe('INVALID_RECORD');
-    expect(rowOf(batchBytes().subarray(0, 30))).toBe('CORRUPT_MESSAGE');
+    expect(errorOf(old)).toBe('INVALID_RECORD');
+    expect(errorOf(batchBytes().subarray(0, 30))).toBe('CORRUPT_MESSAGE');
     const unknown = batchBytes();
     unknown[BatchField.magic] = 200;
-    expect(rowOf(unknown)).toBe('CORRUPT_MESSAGE');
+    expect(errorOf(unknown)).toBe('CORRUPT_MESSAGE');
   });
 });

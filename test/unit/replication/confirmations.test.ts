@@ -10,7 +10,7 @@ async function led(sets = {}) {
   const { partition } = world.replica(1);
   const read = async (from) => {
     const outcome = await world.scheduler.complete(Promise.resolve(partition.read(from, 1_000)));
-    return outcome.ok ? 'ok' : outcome.row.name;
+    return outcome.ok ? 'ok' : outcome.error.name;
   };
   return { world, partition, read };
 }

@@ -104,7 +104,7 @@ test('a leader that has not heard of its successor makes nothing safe any more',
   world.elect(2, 2, { told: [2, 3] });
   const told: string[] = [];
   const end = offset(world.append(1));
-  const settle = (row: { name: string } | null) => told.push(row?.name ?? 'safe');
+  const settle = (error: { name: string } | null) => told.push(error?.name ?? 'safe');
   world.replica(1).partition.whenSafe('all', { offset: end, deadlineMs: Infinity, settle });
   await world.pass(30_000);
   expect(told).toEqual([]);
@@ -191,8 +191,8 @@ test('a record that was answered is on every replica in sync, whatever fails wit
     if (!outcome.ok) throw new Error(outcome.detail);
     world.replica(1).partition.whenSafe('all', {
       ...{ offset: offset(outcome.lastOffset + 1), deadlineMs: Infinity },
-      settle: (row) => {
-        if (row === null) answered.push(outcome.lastOffset);
+      settle: (error) => {
+        if (error === null) answered.push(outcome.lastOffset);
       },
     });
     await world.pass(1);

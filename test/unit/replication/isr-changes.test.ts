@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { type ErrorRow, Errors } from '../../../src/model/errors.ts';
+import { Errors, type ProtocolError } from '../../../src/model/errors.ts';
 import { IsrChanges } from '../../../src/replication/isr-changes.ts';
 import { recordingLogger } from '../../support/recording-logger.ts';
 import { ReplicaWorld } from './replica-world.ts';
@@ -12,7 +12,7 @@ async function withReplicaToJoin() {
   await world.replicated(1);
   const { partition, logs, lines } = world.replica(1);
   const asked: string[] = [];
-  const answers: (() => Promise<readonly ErrorRow[]>)[] = [];
+  const answers: (() => Promise<readonly ProtocolError[]>)[] = [];
   const changes = new IsrChanges({
     ...logs.env,
     logger: recordingLogger(lines),

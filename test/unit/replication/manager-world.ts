@@ -59,7 +59,7 @@ export class ManagerWorld {
   /** What somebody is told who asks for a partition: `led`, or the name of the error. */
   found(topic: string, more: object = {}): string {
     const found = this.manager.find(this.claim(topic, more));
-    return 'refusal' in found ? found.refusal.row.name : 'led';
+    return 'refusal' in found ? found.refusal.error.name : 'led';
   }
 }
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { type ErrorRow, Errors } from '../../../src/model/errors.ts';
+import { Errors, type ProtocolError } from '../../../src/model/errors.ts';
 import { offset } from '../../../src/model/ids.ts';
 import { type OffsetWaiter, OffsetWaiters } from '../../../src/replication/offset-waiters.ts';
 
@@ -10,7 +10,7 @@ function waiting(...at: number[]) {
     const waiter = {
       offset: offset(offsetOf),
       deadlineMs,
-      settle: (row: ErrorRow | null) => settled.push(`${offsetOf} ${row?.name ?? 'ok'}`),
+      settle: (error: ProtocolError | null) => settled.push(`${offsetOf} ${error?.name ?? 'ok'}`),
     };
     waiters.add(waiter);
     return waiter;

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { Errors } from '../../../src/model/errors.ts';
-import { readerRow } from '../../../src/replication/partition-lookup.ts';
+import { readerError } from '../../../src/replication/partition-lookup.ts';
 import { idOf, ManagerWorld } from './manager-world.ts';
 
 async function withTopics() {
@@ -19,7 +19,7 @@ test('a partition is found by its name, and by its id if one is given', async ()
   const byId = world.manager.findById(world.claim('', { topicId: idOf('mine') }));
   expect('partition' in byId).toBe(true);
   const unknown = world.manager.findById(world.claim('', { topicId: idOf('none') }));
-  expect(unknown).toMatchObject({ refusal: { row: Errors.UNKNOWN_TOPIC_ID } });
+  expect(unknown).toMatchObject({ refusal: { error: Errors.UNKNOWN_TOPIC_ID } });
 });
 
 test('who knows another leader epoch is told which of the two is older', async () => {
@@ -34,7 +34,7 @@ test('who knows another leader epoch is told which of the two is older', async (
 test('who asks the wrong node is told the right one', async () => {
   const world = await withTopics();
   expect(world.manager.find(world.claim('theirs'))).toMatchObject({
-    refusal: { row: Errors.NOT_LEADER_OR_FOLLOWER, leaderId: 2, leaderEpoch: 0 },
+    refusal: { error: Errors.NOT_LEADER_OR_FOLLOWER, leaderId: 2, leaderEpoch: 0 },
   });
 });
 
@@ -42,14 +42,14 @@ test('the leader of an older topic of the same name is told to nobody who means 
   const world = await withTopics();
   const claim = world.claim('theirs', { topicId: idOf('new') });
   expect(world.manager.find(claim)).toMatchObject({
-    refusal: { row: Errors.NOT_LEADER_OR_FOLLOWER, leaderId: -1, leaderEpoch: -1 },
+    refusal: { error: Errors.NOT_LEADER_OR_FOLLOWER, leaderId: -1, leaderEpoch: -1 },
   });
 });
 
 test('what does not exist is said to be the topic, or the partition', async () => {
   const world = await withTopics();
   expect(world.manager.find(world.claim('none'))).toMatchObject({
-    refusal: { row: Errors.UNKNOWN_TOPIC_OR_PARTITION, detail: "there is no topic 'none'" },
+    refusal: { error: Errors.UNKNOWN_TOPIC_OR_PARTITION, detail: "there is no topic 'none'" },
   });
   expect(world.manager.find(world.claim('mine', { partition: 7 }))).toMatchObject({
     refusal: { detail: "topic 'mine' has 1 partitions; there is no partition 7" },
@@ -57,6 +57,6 @@ test('what does not exist is said to be the topic, or the partition', async () =
 });
 
 test('readers are told of a missing leader as of one elsewhere', () => {
-  expect(readerRow(Errors.LEADER_NOT_AVAILABLE)).toBe(Errors.NOT_LEADER_OR_FOLLOWER);
-  expect(readerRow(Errors.KAFKA_STORAGE_ERROR)).toBe(Errors.KAFKA_STORAGE_ERROR);
+  expect(readerError(Errors.LEADER_NOT_AVAILABLE)).toBe(Errors.NOT_LEADER_OR_FOLLOWER);
+  expect(readerError(Errors.KAFKA_STORAGE_ERROR)).toBe(Errors.KAFKA_STORAGE_ERROR);
 });

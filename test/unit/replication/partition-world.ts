@@ -1,4 +1,4 @@
-import { type ErrorRow, Errors } from '../../../src/model/errors.ts';
+import { Errors, type ProtocolError } from '../../../src/model/errors.ts';
 import { leaderEpoch, nodeId, offset } from '../../../src/model/ids.ts';
 import type { OffsetWaiter } from '../../../src/replication/offset-waiters.ts';
 import { Partition, type RequiredAcks } from '../../../src/replication/partition.ts';
@@ -40,13 +40,13 @@ export class PartitionWorld {
   /** Appends, which must work, and gives the offset after it. */
   append(records: Uint8Array): number {
     const outcome = this.partition.append(records, 'client');
-    if (!outcome.ok) throw new Error(`${outcome.row.name}: ${outcome.detail}`);
+    if (!outcome.ok) throw new Error(`${outcome.error.name}: ${outcome.detail}`);
     return outcome.lastOffset + 1;
   }
 
   waiter(name: string, at: number, deadlineMs = Number.POSITIVE_INFINITY): OffsetWaiter {
-    const settle = (row: ErrorRow | null): void => {
-      this.told.push(`${name} ${(row ?? Errors.NONE).name}`);
+    const settle = (error: ProtocolError | null): void => {
+      this.told.push(`${name} ${(error ?? Errors.NONE).name}`);
     };
     return { offset: offset(at), deadlineMs, settle };
   }

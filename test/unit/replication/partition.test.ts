@@ -83,7 +83,7 @@ test('the high watermark stands still while too few replicas are in sync', async
   const end = world.append(makeBatch());
   world.lead(2, 2);
   expect(world.partition.append(makeBatch(), 'client')).toMatchObject({
-    row: Errors.NOT_ENOUGH_REPLICAS,
+    error: Errors.NOT_ENOUGH_REPLICAS,
   });
   world.wait('all', 'all', end);
   world.wait('leader', 'leader', end);
@@ -116,7 +116,7 @@ test('a partition that is not led refuses everything at once, with the reason it
   await world.untilTold();
   expect(world.partition.refusal).toBeNull();
   world.partition.resign(Errors.KAFKA_STORAGE_ERROR);
-  const refused = { ok: false, row: Errors.KAFKA_STORAGE_ERROR };
+  const refused = { ok: false, error: Errors.KAFKA_STORAGE_ERROR };
   expect(world.partition.refusal).toBe(Errors.KAFKA_STORAGE_ERROR);
   expect(world.partition.append(makeBatch(), 'client')).toMatchObject(refused);
   expect(world.partition.read(offset(0), 1000)).toMatchObject(refused);
@@ -127,7 +127,9 @@ test('a partition that is not led refuses everything at once, with the reason it
 test('a partition is not led before it was told so', async () => {
   const world = await PartitionWorld.open();
   const fresh = new Partition(world.logs.log, nodeId(1));
-  expect(fresh.append(makeBatch(), 'client')).toMatchObject({ row: Errors.NOT_LEADER_OR_FOLLOWER });
+  expect(fresh.append(makeBatch(), 'client')).toMatchObject({
+    error: Errors.NOT_LEADER_OR_FOLLOWER,
+  });
   expect(fresh.leaderEpoch).toBe(-1);
 });
 
@@ -142,7 +144,7 @@ test('a read from the disk during which the leadership ends is refused', async (
   world.partition.resign(Errors.NOT_LEADER_OR_FOLLOWER);
   expect(await world.logs.run(Promise.resolve(read))).toMatchObject({
     ok: false,
-    row: Errors.NOT_LEADER_OR_FOLLOWER,
+    error: Errors.NOT_LEADER_OR_FOLLOWER,
   });
 });
 

@@ -16,7 +16,7 @@ async function followed(ids = [1, 2]) {
   const wait = (at) =>
     partition.whenReadable({
       ...{ offset: offset(at), deadlineMs: Number.POSITIVE_INFINITY },
-      settle: (row) => told.push(row?.name ?? 'readable'),
+      settle: (error) => told.push(error?.name ?? 'readable'),
     });
   const read = (from) => partition.read(offset(from), 100_000);
   const fromFile = (from) => world.scheduler.complete(read(from));
@@ -43,14 +43,14 @@ test('what is not safe yet is not served, and an offset is out of range only for
   world.append(1);
   await world.until(() => partition.log.logEndOffset === 4);
   expect(read(3)).toMatchObject({ ok: true, bytes: 0 });
-  expect((await world.scheduler.complete(read(5))).row).toBe(Errors.OFFSET_OUT_OF_RANGE);
+  expect((await world.scheduler.complete(read(5))).error).toBe(Errors.OFFSET_OUT_OF_RANGE);
   world.controller.isReached = false;
-  expect((await world.scheduler.complete(read(5))).row).toBe(Errors.NOT_LEADER_OR_FOLLOWER);
+  expect((await world.scheduler.complete(read(5))).error).toBe(Errors.NOT_LEADER_OR_FOLLOWER);
 });
 
 test('readers are sent away when the leader is not heard, and when the replica is not in sync', async () => {
   const { world, partition, told, wait, read, fromFile } = await followed();
-  const refused = { ok: false, row: Errors.NOT_LEADER_OR_FOLLOWER };
+  const refused = { ok: false, error: Errors.NOT_LEADER_OR_FOLLOWER };
   wait(4);
   partition.serveReaders(null);
   expect(told).toEqual(['NOT_LEADER_OR_FOLLOWER']);

@@ -41,7 +41,7 @@ test('a leader that hears of its successor serves nobody any more', async () => 
   world.metadata.fence(1);
   world.follow();
   expect(world.found('t')).toBe('NOT_LEADER_OR_FOLLOWER');
-  const refused = { row: Errors.NOT_LEADER_OR_FOLLOWER };
+  const refused = { error: Errors.NOT_LEADER_OR_FOLLOWER };
   expect(partition.append(makeBatch(), 'client')).toMatchObject(refused);
   expect(partition.read(offset(0), 1_000)).toMatchObject(refused);
 });
@@ -55,7 +55,7 @@ test('an append is refused while fewer replicas are in sync than the topic needs
   expect(append()).toMatchObject({ ok: true });
   world.metadata.fence(2, 3);
   world.follow();
-  expect(append()).toMatchObject({ row: Errors.NOT_ENOUGH_REPLICAS });
+  expect(append()).toMatchObject({ error: Errors.NOT_ENOUGH_REPLICAS });
 });
 
 test('a follower that is never heard of is taken out of the in-sync set', async () => {
@@ -154,7 +154,7 @@ test('a leader that hears neither controller nor followers releases its producer
   const waiter = (who, deadlineMs) => ({
     offset: 1,
     deadlineMs,
-    settle: (row) => told.push(`${who} ${row.name}`),
+    settle: (error) => told.push(`${who} ${error.name}`),
   });
   partition.whenSafe('all', waiter('producer', 1e9));
   partition.whenReadable(waiter('reader', Infinity));

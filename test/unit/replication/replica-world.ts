@@ -98,7 +98,7 @@ export class ReplicaWorld {
   append(id: number, count = 1): number {
     const batch = makeBatch({ count, tag: this.#tag++ });
     const outcome = this.replica(id).partition.append(batch, 'client');
-    if (!outcome.ok) throw new Error(`${outcome.row.name}: ${outcome.detail}`);
+    if (!outcome.ok) throw new Error(`${outcome.error.name}: ${outcome.detail}`);
     return outcome.lastOffset + 1;
   }
 

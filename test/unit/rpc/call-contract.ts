@@ -43,7 +43,7 @@ export function callContract(makeTransport: MakeTransport): void {
       expect(await channel.unary(unaryPath('Echo'), bytes(), options)).toEqual(bytes());
     });
 
-    test('that is refused with an outcome brings its row and text', async () => {
+    test('that is refused with an outcome brings its error and text', async () => {
       const { channel, unexpected } = await open();
       const status = await failure(channel.unary(unaryPath('Refuse'), bytes(), options));
       expect(status.code).toBe(RpcCode.NOT_FOUND);

@@ -2,17 +2,17 @@ import { describe, expect, test } from 'vitest';
 import { CorruptError } from '../../../src/codec/reader.ts';
 import { ApiError, Errors } from '../../../src/model/errors.ts';
 import {
+  errorOfRpcStatus,
   fromErrorMessage,
   isOutcome,
-  rowOfRpcStatus,
   rpcStatusOf,
-  rpcStatusOfRow,
+  rpcStatusOfError,
   toErrorMessage,
 } from '../../../src/rpc/error-message.ts';
 import { RpcCode, RpcError } from '../../../src/rpc/transport.ts';
 
 describe('an error inside an answer', () => {
-  test('carries the row and what exactly was wrong', () => {
+  test('carries the error and what exactly was wrong', () => {
     expect(toErrorMessage(Errors.INVALID_PARTITIONS, '0 partitions')).toEqual({
       code: 37,
       name: 'INVALID_PARTITIONS',
@@ -24,25 +24,25 @@ describe('an error inside an answer', () => {
     );
   });
 
-  test('comes back as the same row, for every row', () => {
-    for (const row of Object.values(Errors)) {
-      const error = fromErrorMessage(toErrorMessage(row, 'detail'));
-      expect(error.row).toBe(row);
-      expect(error.message).toBe('detail');
+  test('comes back as the same error, for every error', () => {
+    for (const error of Object.values(Errors)) {
+      const back = fromErrorMessage(toErrorMessage(error, 'detail'));
+      expect(back.error).toBe(error);
+      expect(back.message).toBe('detail');
     }
   });
 
   test('of a newer peer keeps its code, name and advice', () => {
     const message = { code: 12_345, name: 'BRAND_NEW', retriable: true, message: 'try later' };
-    const { row } = fromErrorMessage(message);
-    expect(row).toMatchObject({ code: 12_345, name: 'BRAND_NEW', retriable: true });
-    expect(toErrorMessage(row, 'try later')).toEqual(message);
+    const { error } = fromErrorMessage(message);
+    expect(error).toMatchObject({ code: 12_345, name: 'BRAND_NEW', retriable: true });
+    expect(toErrorMessage(error, 'try later')).toEqual(message);
   });
 });
 
 describe('the status of a call', () => {
-  test('of a row is its gRPC code, with the code of the row', () => {
-    expect(rpcStatusOfRow(Errors.NOT_CONTROLLER, 'ask 3')).toEqual({
+  test('of an error is its gRPC code, with the code of the error', () => {
+    expect(rpcStatusOfError(Errors.NOT_CONTROLLER, 'ask 3')).toEqual({
       code: RpcCode.UNAVAILABLE,
       message: 'ask 3',
       errorCode: 41,
@@ -78,8 +78,9 @@ describe('the status of a call', () => {
     });
   });
 
-  test('leads back to the row', () => {
-    for (const row of Object.values(Errors)) expect(rowOfRpcStatus(rpcStatusOfRow(row))).toBe(row);
+  test('leads back to the error', () => {
+    for (const error of Object.values(Errors))
+      expect(errorOfRpcStatus(rpcStatusOfError(error))).toBe(error);
   });
 
   test.each([
@@ -89,7 +90,7 @@ describe('the status of a call', () => {
     [RpcCode.RESOURCE_EXHAUSTED, Errors.REQUEST_TOO_LARGE],
     [RpcCode.UNIMPLEMENTED, Errors.UNSUPPORTED_VERSION],
     [RpcCode.DATA_LOSS, Errors.UNKNOWN_SERVER_ERROR],
-  ])('%i that nobody gave a row leads to the nearest one', (code, row) => {
-    expect(rowOfRpcStatus({ code, message: '' })).toBe(row);
+  ])('%i that nobody gave an error leads to the nearest one', (code, error) => {
+    expect(errorOfRpcStatus({ code, message: '' })).toBe(error);
   });
 });

@@ -192,7 +192,7 @@ export function streamContract(makeTransport: MakeTransport): void {
       expect(violations).toBe(0);
     });
 
-    test('that the server fails brings the row to the client', async () => {
+    test('that the server fails brings the error to the client', async () => {
       const { client, server } = await openStream(await open());
       server.stream.fail({
         code: RpcCode.RESOURCE_EXHAUSTED,

@@ -64,10 +64,10 @@ test('an error with a frozen part is logged whole, and left as it is', () => {
   logger.warn({ err }, 'a heartbeat was not answered');
   logger.warn({ err: Errors.NOT_CONTROLLER }, 'refused');
   expect(parsed()).toMatchObject([
-    { err: { type: 'ApiError', message: 'node 2 does not lead', row: { code: 41 } } },
+    { err: { type: 'ApiError', message: 'node 2 does not lead', error: { code: 41 } } },
     { err: { code: 41, name: 'NOT_CONTROLLER' } },
   ]);
-  expect(Object.keys(err)).toEqual(['name', 'row']);
+  expect(Object.keys(err)).toEqual(['name', 'error']);
 });
 
 test('errors that contain themselves or others end', () => {

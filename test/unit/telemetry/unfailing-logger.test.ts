@@ -15,7 +15,7 @@ test('a pino logger of a program logs an error with a frozen part', () => {
       ...{ component: 'broker', attempt: 2, msg: 'not answered' },
       err: expect.objectContaining({
         message: 'no majority',
-        row: expect.objectContaining({ name: 'REQUEST_TIMED_OUT' }),
+        error: expect.objectContaining({ name: 'REQUEST_TIMED_OUT' }),
       }),
     }),
   ]);

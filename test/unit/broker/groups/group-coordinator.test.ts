@@ -10,7 +10,7 @@ test('the topic of the groups is made once, for the first group', async () => {
   const world = await BrokerWorld.open({ 'offsets.topic.num.partitions': '3' });
   const { groups } = world.broker;
   await expect(world.run(groups.offsets('a'))).rejects.toMatchObject({
-    row: { name: 'NOT_COORDINATOR' },
+    error: { name: 'NOT_COORDINATOR' },
   });
   expect(await world.run(Promise.all(['a', 'b', 'c'].map((id) => groups.find(id))))).toEqual([
     1, 1, 1,
@@ -30,7 +30,7 @@ test('a broker that has not heard of the new topic yet asks for patience', async
   const controller = { createTopics: async () => [{}] };
   const groups = new GroupCoordinator({}, { timers, controller, image: () => image });
   await expect(groups.find('g')).rejects.toMatchObject({
-    row: { name: 'COORDINATOR_NOT_AVAILABLE' },
+    error: { name: 'COORDINATOR_NOT_AVAILABLE' },
   });
 });
 
@@ -40,7 +40,7 @@ test('nobody else writes to it, nor changes what groups are found by', async () 
   const { broker } = world;
   await world.run(broker.groups.find('a'));
   const [produced] = await world.produce([item(name, 0, makeBatch())]);
-  expect(produced).toMatchObject({ row: { name: 'INVALID_TOPIC_EXCEPTION' } });
+  expect(produced).toMatchObject({ error: { name: 'INVALID_TOPIC_EXCEPTION' } });
   const [grown] = await world.run(broker.createPartitions([{ name, totalCount: 5 }], false));
   expect(grown.error.detail).toContain('by their number each consumer group is found');
   const changes = [{ name, set: { 'cleanup.policy': 'delete' } }];
@@ -81,9 +81,9 @@ test('when the broker stops, who waits in a group is told to look elsewhere', as
   });
   await world.pass(100);
   world.broker.stop();
-  expect((await world.run(joining)).row.name).toBe('NOT_COORDINATOR');
+  expect((await world.run(joining)).error.name).toBe('NOT_COORDINATOR');
   await expect(world.run(groups.offsets('g'))).rejects.toMatchObject({
-    row: { name: 'NOT_COORDINATOR' },
+    error: { name: 'NOT_COORDINATOR' },
   });
 });
 
@@ -95,7 +95,7 @@ test('a record that cannot be replayed costs one shard, until the operator delet
   );
   await world.run(world.broker.groups.find(broken));
   const refusal = async (index) =>
-    (await world.run(world.broker.deleteRecords(topic, index, 0))).row.name;
+    (await world.run(world.broker.deleteRecords(topic, index, 0))).error.name;
   expect(await refusal(0)).toBe('POLICY_VIOLATION');
   // The key of a committed offset that ends too early.
   const builder = new BatchBuilder({ compression: 0 });
@@ -106,7 +106,7 @@ test('a record that cannot be replayed costs one shard, until the operator delet
   await world.crashAndStart();
   const { groups } = world.broker;
   await expect(world.run(groups.offsets(broken))).rejects.toMatchObject({
-    row: { name: 'COORDINATOR_NOT_AVAILABLE' },
+    error: { name: 'COORDINATOR_NOT_AVAILABLE' },
     message: expect.stringMatching(/__consumer_offsets-0 is out of service.*before offset 1 /),
   });
   expect(await world.run(groups.offsets(sound))).toEqual([]);

@@ -27,7 +27,7 @@ async function groupWorld() {
         },
         {
           changed: (news) => told.push(parts(news)),
-          failed: (error) => told.push(error.row.name),
+          failed: (error) => told.push(error.error.name),
         },
       ),
     );

@@ -119,8 +119,8 @@ test('names may be as long as can be, and offsets many', async () => {
   const offsets = Array.from({ length: 1_200 }, (_, partition) => ({
     ...{ partition: { topic, partition }, offset: 5, leaderEpoch: 0, metadata: '' },
   }));
-  const rows = await world.run(groups.commit(group, { ...outside, offsets }));
-  expect(new Set(rows.map(({ name }) => name))).toEqual(new Set(['NONE']));
+  const errors = await world.run(groups.commit(group, { ...outside, offsets }));
+  expect(new Set(errors.map(({ name }) => name))).toEqual(new Set(['NONE']));
   expect((await world.run(groups.delete(group))).name).toBe('NONE');
   expect(await world.run(groups.offsets(group))).toEqual([]);
 });
@@ -131,8 +131,8 @@ test('a group with members is not deleted, nor are offsets of what it reads', as
   await commit(5, member);
   expect((await world.run(groups.delete('g'))).name).toBe('NON_EMPTY_GROUP');
   // What its member says cannot be read: it may read everything.
-  const rows = await world.run(groups.deleteOffsets('g', [{ topic: 't', partition: 0 }]));
-  expect(rows[0].name).toBe('GROUP_SUBSCRIBED_TO_TOPIC');
+  const errors = await world.run(groups.deleteOffsets('g', [{ topic: 't', partition: 0 }]));
+  expect(errors[0].name).toBe('GROUP_SUBSCRIBED_TO_TOPIC');
   await world.run(groups.leave('g', [member]));
   expect((await world.run(groups.delete('g'))).name).toBe('NONE');
   expect((await world.run(groups.delete('g'))).name).toBe('GROUP_ID_NOT_FOUND');
@@ -153,10 +153,10 @@ test('members with an assignor of their own do not mix with modern ones, but may
   await expect(heartbeat(0)).rejects.toThrow('use the classic protocol');
   await world.run(groups.leave('g', [member]));
   expect(await heartbeat(0)).toMatchObject({ memberId: 'm', memberEpoch: 1 });
-  expect((await world.run(join())).row.name).toBe('INCONSISTENT_GROUP_PROTOCOL');
+  expect((await world.run(join())).error.name).toBe('INCONSISTENT_GROUP_PROTOCOL');
   expect((await world.run(groups.list()))[0]).toMatchObject({ type: 'consumer', state: 'Stable' });
   await heartbeat(-1);
-  expect((await world.run(join())).row.name).toBe('NONE');
+  expect((await world.run(join())).error.name).toBe('NONE');
 });
 
 test('a dead member is expelled also if the log refuses the first attempt', async () => {
@@ -173,7 +173,7 @@ test('a dead member is expelled also if the log refuses the first attempt', asyn
 test('bad requests get a named error each, and the group goes on', async () => {
   const { world, settle, commit, heartbeat, groups } = await coordinated();
   const member = await settle();
-  const invalid = { row: Errors.INVALID_GROUP_ID };
+  const invalid = { error: Errors.INVALID_GROUP_ID };
   await expect(groups.find('g'.repeat(1_025))).rejects.toMatchObject(invalid);
   await expect(groups.heartbeat('', member, 1)).rejects.toMatchObject(invalid);
   expect(await commit(1, { ...member, memberId: 'stranger' })).toBe('UNKNOWN_MEMBER_ID');

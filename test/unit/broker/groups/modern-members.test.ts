@@ -38,7 +38,7 @@ test('who is silent for its session is out, also after the coordinator has start
   await world.pass(9_000);
   expect(await beat('a', 1)).toEqual([1, null]);
   await world.pass(11_000);
-  await expect(beat('a', 1)).rejects.toMatchObject({ row: { name: 'UNKNOWN_MEMBER_ID' } });
+  await expect(beat('a', 1)).rejects.toMatchObject({ error: { name: 'UNKNOWN_MEMBER_ID' } });
 });
 
 test('who does not give up partitions in time is out', async () => {
@@ -48,7 +48,7 @@ test('who does not give up partitions in time is out', async () => {
   // It hears of it, and goes on as if it had not.
   expect(await beat('a', 1)).toEqual([1, [0]]);
   await world.pass(4_001);
-  await expect(beat('a', 1)).rejects.toMatchObject({ row: { name: 'UNKNOWN_MEMBER_ID' } });
+  await expect(beat('a', 1)).rejects.toMatchObject({ error: { name: 'UNKNOWN_MEMBER_ID' } });
   expect((await beat('b', 2))[1]).toEqual([0, 1]);
 });
 
@@ -60,7 +60,7 @@ test('who does not give up partitions in time is out, however often it says that
     expect((await beat('a', 1))[0]).toBe(1);
     await world.pass(1_001);
   }
-  await expect(beat('a', 1)).rejects.toMatchObject({ row: { name: 'UNKNOWN_MEMBER_ID' } });
+  await expect(beat('a', 1)).rejects.toMatchObject({ error: { name: 'UNKNOWN_MEMBER_ID' } });
 });
 
 test('new partitions are shared out without anybody joining', async () => {
@@ -98,6 +98,6 @@ test('a foreign member id gets no offsets, but a tool does', async () => {
   await beat('a', 0);
   const fetch = (memberId, memberEpoch) =>
     world.run(world.broker.groups.offsets('g', { memberId, memberEpoch }));
-  await expect(fetch('b', 1)).rejects.toMatchObject({ row: { name: 'UNKNOWN_MEMBER_ID' } });
+  await expect(fetch('b', 1)).rejects.toMatchObject({ error: { name: 'UNKNOWN_MEMBER_ID' } });
   expect([await fetch('a', 1), await fetch(null, -1)]).toEqual([[], []]);
 });

@@ -3,7 +3,7 @@ import { GroupSession } from '../../../../src/client/group/group-session.ts';
 import { nodeEnv } from '../../../../src/env/node-env.ts';
 import { Errors } from '../../../../src/model/errors.ts';
 import { groupMethods } from '../../../../src/rpc/api/group-service.ts';
-import { rpcStatusOfRow } from '../../../../src/rpc/error-message.ts';
+import { rpcStatusOfError } from '../../../../src/rpc/error-message.ts';
 import { silentLogger } from '../../../../src/telemetry/logger.ts';
 
 /** A coordinator whose answers the test gives. */
@@ -16,7 +16,7 @@ class Coordinator {
     const one = {
       received,
       answer: (message) => events.onMessage(groupMethods.join.response.encode(message)),
-      close: (row, detail) => events.onClose(rpcStatusOfRow(row, detail)),
+      close: (row, detail) => events.onClose(rpcStatusOfError(row, detail)),
     };
     this.streams.push(one);
     return {

@@ -108,7 +108,7 @@ test('bytes that are no request are refused by name, and nothing else comes of t
       const bytes = random.bytes(random.below(60));
       const outcome = await handle(bytes, { peer: 'x', signal }).catch((error: unknown) => error);
       if (!(outcome instanceof ApiError)) throw outcome;
-      names.add(outcome.row.name);
+      names.add(outcome.error.name);
     }
   }
   expect(names).toEqual(new Set(['INVALID_REQUEST', 'ASKED']));

@@ -35,7 +35,7 @@ test('a heartbeat of an incarnation that is not the newest changes nothing', () 
   const { image } = cluster;
   for (const epoch of [old, brokerEpoch(99)]) {
     expect(() => cluster.heartbeat(1, { brokerEpoch: epoch })).toThrow(
-      expect.objectContaining({ row: Errors.STALE_BROKER_EPOCH }),
+      expect.objectContaining({ error: Errors.STALE_BROKER_EPOCH }),
     );
   }
   expect(() => cluster.heartbeat(1, { brokerEpoch: old })).toThrow(

@@ -45,7 +45,7 @@ test('a broker that has lost its data directory cannot take its own place', asyn
   const other = 3 - holder;
   await register(controller, other, 'second', 'new directory');
   await expect(register(controller, holder, 'second', 'new directory')).rejects.toMatchObject({
-    row: Errors.INVALID_REQUEST,
+    error: Errors.INVALID_REQUEST,
     message: `broker ${holder} has partitions in data directory d${holder} and comes with new directory${holder}: ${lostDisk(holder)}`,
   });
 });
@@ -125,7 +125,7 @@ test('a second broker under the id of one that is alive is told of both', () => 
   const other = { directoryId: 'B' };
   expect(() => cluster.register(1, 'j', other, true)).toThrow(
     expect.objectContaining({
-      row: Errors.DUPLICATE_BROKER_REGISTRATION,
+      error: Errors.DUPLICATE_BROKER_REGISTRATION,
       message:
         'broker 1 is alive with data directory A, and another one comes under its id with B: give each a node id of its own',
     }),

@@ -59,7 +59,7 @@ test('only the newest leadership changes the set', () => {
   expect(partition().leader).toBe(1);
   expect(ask([3], { partitionEpoch })).toBe('INVALID_UPDATE_VERSION');
   expect(() => ask([3], {}, { brokerEpoch: brokerEpoch(99) })).toThrow(
-    expect.objectContaining({ row: Errors.STALE_BROKER_EPOCH }),
+    expect.objectContaining({ error: Errors.STALE_BROKER_EPOCH }),
   );
 });
 

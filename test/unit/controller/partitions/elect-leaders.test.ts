@@ -16,7 +16,7 @@ function cluster(...partitions) {
       return { records: plan.records, response };
     });
   const told = (elected) =>
-    elected.map(({ partition, leader, error }) => `${partition}: ${error?.row.name ?? leader}`);
+    elected.map(({ partition, leader, error }) => `${partition}: ${error?.error.name ?? leader}`);
   return { made, elect: (...args) => told(elect(...args)) };
 }
 

@@ -55,7 +55,7 @@ test('a partition moves when all its new replicas are in sync, and not before', 
 
 test('a move is taken back, or goes elsewhere', () => {
   const { move, inSync, show } = cluster([1, 2]);
-  expect(move(0).error.row.name).toBe('NO_REASSIGNMENT_IN_PROGRESS');
+  expect(move(0).error.error.name).toBe('NO_REASSIGNMENT_IN_PROGRESS');
   move(0, 1, 3);
   inSync(0, 2);
   expect(move(0, 1, 4)).toMatchObject({ replicas: [1, 4] });
@@ -135,7 +135,7 @@ test('nothing moves while released nodes may be there that cannot read of moves'
   made.image = { ...made.image, features };
   const { image } = made;
   const moved = [move(0, 2), ...factor(1), ...drain(1)];
-  expect(moved.map(({ error }) => error?.row.name)).toEqual(
+  expect(moved.map(({ error }) => error?.error.name)).toEqual(
     Array(3).fill('INVALID_UPDATE_VERSION'),
   );
   expect(moved[0].error.detail).toBe(

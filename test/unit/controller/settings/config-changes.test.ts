@@ -35,7 +35,7 @@ const op = (operation: Operation, key: string, value: string | null = null): Con
 function operate(own: { [key: string]: string }, ...operations: ConfigOperation[]) {
   const configs = new Map(Object.entries(own));
   const wanted = wantedConfigs({ name: 't', operations }, configs, rules);
-  return 'row' in wanted ? `${wanted.row.name}: ${wanted.detail}` : Object.fromEntries(wanted);
+  return 'error' in wanted ? `${wanted.error.name}: ${wanted.detail}` : Object.fromEntries(wanted);
 }
 
 test('settings are set and deleted, and no others are touched', () => {
@@ -107,7 +107,7 @@ test('a replacement puts back all that it does not name', () => {
   ]);
   const replace = (...replacement: { key: string; value: string | null }[]) => {
     const wanted = wantedConfigs({ name: 't', replacement }, configs, rules);
-    return 'row' in wanted ? wanted.row.name : Object.fromEntries(wanted);
+    return 'error' in wanted ? wanted.error.name : Object.fromEntries(wanted);
   };
   expect(replace({ key: 'retention.ms', value: '1s' })).toEqual({
     'retention.ms': '1000',
@@ -127,7 +127,7 @@ test('a new topic has the settings of its request, as texts by key or in a list'
   expect(initialConfigs({ 'retention.ms': '1s' }, rules)).toEqual(listed);
   const one = { key: 'retention.ms', value: '1' };
   const refused = (...configs: ConfigText[]) =>
-    (initialConfigs(configs, rules) as Refusal).row.name;
+    (initialConfigs(configs, rules) as Refusal).error.name;
   expect(refused({ key: 'retention.ms', value: null })).toBe('INVALID_CONFIG');
   expect(refused({ key: 'retention.mm', value: '1' })).toBe('INVALID_CONFIG');
   expect(refused({ key: 'retention.ms', value: 'soon' })).toBe('INVALID_CONFIG');

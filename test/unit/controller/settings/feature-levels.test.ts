@@ -24,7 +24,7 @@ test('a broker that does not know a level that counts is not let in', () => {
   const { image } = cluster;
   expect(() => cluster.register(1, 'i', { features: [{ name: NAME, min: 1, max: 1 }] })).toThrow(
     expect.objectContaining({
-      row: Errors.UNSUPPORTED_VERSION,
+      error: Errors.UNSUPPORTED_VERSION,
       message: `broker 1 supports levels 1 to 1 of ${NAME}, the cluster uses level 5; start it with a version of varve that knows that`,
     }),
   );

@@ -17,10 +17,10 @@ test('a deleted topic is gone, its id is remembered, and its name is free', asyn
     { name: 'orders', topicId: old!.topicId },
     {
       name: 'nothing',
-      error: { row: Errors.UNKNOWN_TOPIC_OR_PARTITION, detail: 'there is no topic "nothing"' },
+      error: { error: Errors.UNKNOWN_TOPIC_OR_PARTITION, detail: 'there is no topic "nothing"' },
     },
-    { name: 'twice', error: expect.objectContaining({ row: Errors.INVALID_REQUEST }) },
-    { name: 'twice', error: expect.objectContaining({ row: Errors.INVALID_REQUEST }) },
+    { name: 'twice', error: expect.objectContaining({ error: Errors.INVALID_REQUEST }) },
+    { name: 'twice', error: expect.objectContaining({ error: Errors.INVALID_REQUEST }) },
   ]);
   expect(topicByName(controller.image, 'orders')).toBeUndefined();
   expect(controller.image.removedTopics.has(old!.topicId!)).toBe(true);
@@ -38,7 +38,7 @@ test('a topic can be deleted by its id, which is never that of another of the sa
     {
       name: '',
       topicId,
-      error: { row: Errors.UNKNOWN_TOPIC_ID, detail: `there is no topic of id "${topicId}"` },
+      error: { error: Errors.UNKNOWN_TOPIC_ID, detail: `there is no topic of id "${topicId}"` },
     },
   ]);
   expect(topicByName(controller.image, 'orders')).toBeDefined();
@@ -56,7 +56,7 @@ test('a topic that stands twice in a request, by whatever, is not deleted', asyn
     { name: 'c', topicId: idB },
     { name: 'c' },
   ]);
-  expect(results.map(({ error }) => error?.row.name)).toEqual([
+  expect(results.map(({ error }) => error?.error.name)).toEqual([
     ...['INVALID_REQUEST', 'INVALID_REQUEST', 'INVALID_REQUEST', 'INVALID_REQUEST'],
     'INVALID_REQUEST',
     undefined,

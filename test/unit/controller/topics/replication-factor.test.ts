@@ -81,7 +81,7 @@ test('a cluster that is not upgraded has one replica of each partition, and says
   ]);
   expect(checkReplicationFactor('t', 1, old.image)).toBeNull();
   expect(checkReplicationFactor('t', 2, old.image)).toMatchObject({
-    row: { name: 'INVALID_REPLICATION_FACTOR' },
+    error: { name: 'INVALID_REPLICATION_FACTOR' },
     detail:
       'topic "t" cannot have replication factor 2: the cluster works as released nodes without replication do; update all nodes, then run "varve cluster upgrade"',
   });

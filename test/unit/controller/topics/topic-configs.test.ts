@@ -25,7 +25,7 @@ test('a value that is not valid, or not text, is refused, and so is a setting th
     ['x'.repeat(1e6), 'a'],
   ] as const) {
     const refusal = rules.normalizeOne(key, text);
-    expect(refusal).toMatchObject({ row: { name: 'INVALID_CONFIG' } });
+    expect(refusal).toMatchObject({ error: { name: 'INVALID_CONFIG' } });
     expect((refusal as { detail: string }).detail.length).toBeLessThan(300);
     expect(rules.normalize({ [key]: text })).toEqual(refusal);
   }
@@ -36,7 +36,7 @@ test('a list has the items of its text, or else of its default', () => {
   expect(rules.itemsOf('policy', '')).toEqual([]);
   expect(rules.itemsOf('policy', undefined)).toEqual(['a', 'b']);
   expect(rules.itemsOf('retention.ms', undefined)).toMatchObject({
-    row: { name: 'INVALID_CONFIG' },
+    error: { name: 'INVALID_CONFIG' },
   });
-  expect(rules.itemsOf('policies', undefined)).toMatchObject({ row: { name: 'INVALID_CONFIG' } });
+  expect(rules.itemsOf('policies', undefined)).toMatchObject({ error: { name: 'INVALID_CONFIG' } });
 });

@@ -23,7 +23,7 @@ test('the names that Kafka refuses are refused, and it is said what is wrong', (
   ];
   for (const [name, detail] of refused) {
     expect(checkTopicName(name), name).toMatchObject({
-      row: Errors.INVALID_TOPIC_EXCEPTION,
+      error: Errors.INVALID_TOPIC_EXCEPTION,
       detail: expect.stringContaining(detail),
     });
   }

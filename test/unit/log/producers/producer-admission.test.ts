@@ -35,7 +35,7 @@ describe('the admission of batches', () => {
   it('takes in nothing if one batch is refused', () => {
     const states = new ProducerStates(10);
     const refused = admitBatches(states, [view(1, 0), view(1, 9)], offset(0), 1);
-    expect(refused).toMatchObject({ row: { name: 'OUT_OF_ORDER_SEQUENCE_NUMBER' } });
+    expect(refused).toMatchObject({ error: { name: 'OUT_OF_ORDER_SEQUENCE_NUMBER' } });
     expect(states.size).toBe(0);
   });
 
@@ -50,7 +50,7 @@ describe('the admission of batches', () => {
     const states = new ProducerStates(10);
     admitBatches(states, [view(1, 0)], offset(10), 1);
     const mixed = admitBatches(states, [view(1, 0), view(1, 2)], offset(20), 1);
-    expect(mixed).toMatchObject({ row: { name: 'OUT_OF_ORDER_SEQUENCE_NUMBER' } });
+    expect(mixed).toMatchObject({ error: { name: 'OUT_OF_ORDER_SEQUENCE_NUMBER' } });
     expect(states.get(producerId(1))?.batches.length).toBe(1);
   });
 
@@ -59,7 +59,7 @@ describe('the admission of batches', () => {
     expect(admitBatches(states, [marker(4)], offset(0), 1)).toBe(null);
     expect(states.get(producerId(1))).toMatchObject({ epoch: 4, coordinatorEpoch: 3 });
     expect(admitBatches(states, [marker(3)], offset(1), 1)).toMatchObject({
-      row: { name: 'INVALID_PRODUCER_EPOCH' },
+      error: { name: 'INVALID_PRODUCER_EPOCH' },
     });
   });
 });

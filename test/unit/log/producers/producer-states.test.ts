@@ -44,7 +44,7 @@ function statesAfter(...sent: readonly Sent[]): ProducerStates {
 
 const verdict = (states: ProducerStates, sent: Sent) => {
   const found = states.check(batch(sent), 5000);
-  return found === null ? 'append' : 'row' in found ? found.row.name : found.firstOffset;
+  return found === null ? 'append' : 'error' in found ? found.error.name : found.firstOffset;
 };
 
 describe('producer states', () => {
@@ -115,7 +115,7 @@ describe('producer states', () => {
     const states = new ProducerStates(2);
     append(states, 1, 5000);
     append(states, 2, 6000);
-    const refused = { row: { name: 'BROKER_OVERLOADED' } };
+    const refused = { error: { name: 'BROKER_OVERLOADED' } };
     expect(states.check(of(3), 5000 + RETRY_MS - 1)).toMatchObject(refused);
     expect(states.check(of(1), 5000 + RETRY_MS - 1)).toMatchObject({ firstOffset: 0 });
     expect(states.check(of(3), 5000 + RETRY_MS)).toBe(null);

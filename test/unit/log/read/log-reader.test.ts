@@ -66,7 +66,7 @@ describe('reading a log', () => {
 
   it('is out of range before the start and after the end, and empty at the end', async () => {
     await fill(0);
-    expect(await read(61, 100, 61)).toMatchObject({ row: { name: 'OFFSET_OUT_OF_RANGE' } });
+    expect(await read(61, 100, 61)).toMatchObject({ error: { name: 'OFFSET_OUT_OF_RANGE' } });
     expect(await read(60, 100, 99)).toMatchObject({ ok: true, bytes: 0, nextOffset: 60 });
     expect(await read(30, 100, 30)).toMatchObject({ ok: true, bytes: 0, nextOffset: 30 });
     expect(await read(30, 100, 31)).toMatchObject({ ok: true, bytes: 0, nextOffset: 30 });
@@ -79,7 +79,7 @@ describe('reading a log', () => {
     const detail = expect.stringMatching(
       /^[^/]* from 3 on they can; the log of the broker says why$/,
     );
-    expect(await read(0, 100, 60)).toMatchObject({ row: { name: 'CORRUPT_MESSAGE' }, detail });
+    expect(await read(0, 100, 60)).toMatchObject({ error: { name: 'CORRUPT_MESSAGE' }, detail });
     expect(await read(3, 100, 60)).toMatchObject({ ok: true });
   });
 
@@ -87,7 +87,7 @@ describe('reading a log', () => {
     await fill(0);
     world.machine.disk.plan({ operation: 'read', path: /0000\.log/, code: 'EIO' });
     const refused = await read(0, 100, 60);
-    expect(refused).toMatchObject({ row: { name: 'KAFKA_STORAGE_ERROR' } });
+    expect(refused).toMatchObject({ error: { name: 'KAFKA_STORAGE_ERROR' } });
     expect(JSON.stringify(refused)).not.toContain('.log');
     expect(await read(0, 100, 60)).toMatchObject({ ok: true });
     expect(world.failures).toEqual([]);
@@ -162,7 +162,7 @@ describe('reading on', () => {
     expect(await tags(0)).toEqual([0, 1]);
     await world.settle();
     expect(world.reports.filter(({ level }) => level === 'error')).toEqual([]);
-    expect(await read(2, MIB, 6)).toMatchObject({ row: { name: 'CORRUPT_MESSAGE' } });
+    expect(await read(2, MIB, 6)).toMatchObject({ error: { name: 'CORRUPT_MESSAGE' } });
   });
 
   it('never gives what a truncation has taken away', async () => {

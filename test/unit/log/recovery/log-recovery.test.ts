@@ -46,12 +46,12 @@ describe('recovery', () => {
     );
     expect(log.append(makeBatch(), 0 as never, 'client')).toMatchObject({
       ok: false,
-      row: { name: 'KAFKA_STORAGE_ERROR' },
+      error: { name: 'KAFKA_STORAGE_ERROR' },
       detail: 'orders-0 is damaged; the log of the broker says where',
     });
     expect(log.read(offset(0), 100, offset(1))).toMatchObject({
       ok: false,
-      row: { name: 'CORRUPT_MESSAGE' },
+      error: { name: 'CORRUPT_MESSAGE' },
     });
     expect(await world.sizeOf(file(9, '.log'))).toBeGreaterThan(200);
     // It stays so, also after a stop in order.
@@ -123,7 +123,7 @@ describe('recovery', () => {
       const outcome = await world.run(Promise.resolve(world.log.read(offset(at), 1, offset(10))));
       const isMissing = at >= 3 && at < 6;
       expect(outcome).toMatchObject(
-        isMissing ? { row: { name: 'CORRUPT_MESSAGE' } } : { ok: true },
+        isMissing ? { error: { name: 'CORRUPT_MESSAGE' } } : { ok: true },
       );
     }
   });

@@ -77,7 +77,7 @@ describe('the scrubber', () => {
     expect(await world.sizeOf(first!)).toBe(size);
     const read = (from: number) =>
       world.run(Promise.resolve(world.log.read(offset(from), 1, offset(60))));
-    expect(await read(0)).toMatchObject({ row: { name: 'CORRUPT_MESSAGE' } });
+    expect(await read(0)).toMatchObject({ error: { name: 'CORRUPT_MESSAGE' } });
     expect(await read(3)).toMatchObject({ ok: true, nextOffset: 6 });
     // The reader came upon what had been told already.
     expect(damages()).toHaveLength(1);

@@ -21,11 +21,11 @@ const marker = (): BatchView =>
   );
 
 describe('the check of batches that are led', () => {
-  const rowOf = (batch: BatchView, origin: 'client' | 'coordinator' = 'client') =>
-    checkLedBatches([batch], config, origin, 1000)?.row.name ?? null;
+  const errorOf = (batch: BatchView, origin: 'client' | 'coordinator' = 'client') =>
+    checkLedBatches([batch], config, origin, 1000)?.error.name ?? null;
 
   it('wants timestamps within the bounds of the topic', () => {
-    expect([949, 950, 1010, 1011].map((time) => rowOf(batchAt(time)))).toEqual([
+    expect([949, 950, 1010, 1011].map((time) => errorOf(batchAt(time)))).toEqual([
       'INVALID_TIMESTAMP',
       null,
       null,
@@ -34,11 +34,11 @@ describe('the check of batches that are led', () => {
   });
 
   it('lets coordinators write markers, which must be readable', () => {
-    expect(rowOf(marker())).toBe('INVALID_RECORD');
-    expect(rowOf(marker(), 'coordinator')).toBe(null);
+    expect(errorOf(marker())).toBe('INVALID_RECORD');
+    expect(errorOf(marker(), 'coordinator')).toBe(null);
     const damaged = marker();
     damaged.bytes[75]! ^= 1;
-    expect(rowOf(damaged, 'coordinator')).toBe('CORRUPT_MESSAGE');
+    expect(errorOf(damaged, 'coordinator')).toBe('CORRUPT_MESSAGE');
   });
 
   it('wants a key for each record of a compacted topic', () => {
@@ -57,7 +57,7 @@ describe('the check of batches that are led', () => {
     ).toBe(null);
     expect(refusal(marker())).toBe(null);
     expect(refusal(batchAt(1000))).toMatchObject({
-      row: { name: 'INVALID_RECORD' },
+      error: { name: 'INVALID_RECORD' },
       detail: expect.stringContaining('cleanup.policy'),
     });
   });
@@ -69,20 +69,20 @@ describe('the check of batches that are followed', () => {
     batch.assignOffset(offset(baseOffset), leaderEpoch(epoch));
     return batch;
   };
-  const rowOf = (...batches: BatchView[]) =>
-    checkFollowedBatches(batches, offset(10), leaderEpoch(3))?.row.name ?? null;
+  const errorOf = (...batches: BatchView[]) =>
+    checkFollowedBatches(batches, offset(10), leaderEpoch(3))?.error.name ?? null;
 
   it('wants them to follow each other and the log, in offset and epoch', () => {
-    expect(rowOf(placed(10, 3), placed(12, 4))).toBe(null);
-    expect(rowOf(placed(11, 3))).toBe('OFFSET_OUT_OF_RANGE');
-    expect(rowOf(placed(10, 3), placed(10, 3))).toBe('OFFSET_OUT_OF_RANGE');
-    expect(rowOf(placed(10, 2))).toBe('OFFSET_OUT_OF_RANGE');
-    expect(rowOf(placed(10, 4), placed(12, 3))).toBe('OFFSET_OUT_OF_RANGE');
+    expect(errorOf(placed(10, 3), placed(12, 4))).toBe(null);
+    expect(errorOf(placed(11, 3))).toBe('OFFSET_OUT_OF_RANGE');
+    expect(errorOf(placed(10, 3), placed(10, 3))).toBe('OFFSET_OUT_OF_RANGE');
+    expect(errorOf(placed(10, 2))).toBe('OFFSET_OUT_OF_RANGE');
+    expect(errorOf(placed(10, 4), placed(12, 3))).toBe('OFFSET_OUT_OF_RANGE');
   });
 
   it('wants their checksums to be right', () => {
     const damaged = placed(10, 3);
     damaged.bytes[70]! ^= 1;
-    expect(rowOf(damaged)).toBe('CORRUPT_MESSAGE');
+    expect(errorOf(damaged)).toBe('CORRUPT_MESSAGE');
   });
 });

@@ -7,7 +7,7 @@ import { epoch0, LogWorld, makeBatch } from '../log-world.ts';
 let world: LogWorld;
 
 const joined = (...batches: Uint8Array[]): Uint8Array => new Uint8Array(Buffer.concat(batches));
-const refused = (name: string) => ({ ok: false, row: { name } });
+const refused = (name: string) => ({ ok: false, error: { name } });
 
 describe('an append', () => {
   beforeEach(async () => {

@@ -35,7 +35,7 @@ describe('the start of a log', () => {
     expect(world.log.logStartOffset).toBe(9);
     expect(await bases()).toEqual([6, 12, 18]);
     expect(world.log.read(offset(8), 100, offset(24))).toMatchObject({
-      row: { name: 'OFFSET_OUT_OF_RANGE' },
+      error: { name: 'OFFSET_OUT_OF_RANGE' },
     });
     expect(world.log.leaderEpochs.entries[0]).toEqual({ epoch: 1, startOffset: 9 });
   });
@@ -243,7 +243,7 @@ describe('producers of a partition', () => {
     expect(world.reports.filter(({ level }) => level === 'warn')).toMatchObject([
       { fields: { partition: 'orders-0', producers: 5, limit: 5 } },
     ]);
-    expect(send(6)).toMatchObject({ ok: false, row: { name: 'BROKER_OVERLOADED' } });
+    expect(send(6)).toMatchObject({ ok: false, error: { name: 'BROKER_OVERLOADED' } });
   });
 
   it.each([

@@ -1,7 +1,7 @@
 import { Metadata, type StatusObject } from '@grpc/grpc-js';
 import { expect, test } from 'vitest';
 import { Errors } from '../../../../src/model/errors.ts';
-import { rpcStatusOfRow } from '../../../../src/rpc/error-message.ts';
+import { rpcStatusOfError } from '../../../../src/rpc/error-message.ts';
 import { fromGrpcStatus, toGrpcStatus } from '../../../../src/rpc/grpc/grpc-status.ts';
 import { RpcCode } from '../../../../src/rpc/transport.ts';
 
@@ -14,7 +14,7 @@ const failed = (reason: string): string =>
   `No connection established. Last error: ${reason}. Resolution note: `;
 
 test('an outcome of ours comes back as it was sent', () => {
-  const status = rpcStatusOfRow(Errors.UNKNOWN_TOPIC_OR_PARTITION, 'there is no topic "x"');
+  const status = rpcStatusOfError(Errors.UNKNOWN_TOPIC_OR_PARTITION, 'there is no topic "x"');
   expect(fromGrpcStatus(toGrpcStatus(status))).toEqual(status);
 });
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { ErrorRow } from '../../../../src/model/errors.ts';
+import type { ProtocolError } from '../../../../src/model/errors.ts';
 import { MessageIntake } from '../../../../src/rpc/grpc/message-intake.ts';
 
 /** An intake with what it holds and how it refused. */
@@ -17,7 +17,7 @@ function intake(limits: { maxMessageBytes?: number; budgetBytes?: number } = {})
       world.held -= bytes;
     },
   };
-  const refuse = (row: ErrorRow): void => void world.refusals.push(row.name);
+  const refuse = (error: ProtocolError): void => void world.refusals.push(error.name);
   return { world, it: new MessageIntake({ maxMessageBytes, memory }, refuse) };
 }
 

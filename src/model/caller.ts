@@ -1,0 +1,22 @@
+/** Who asks for something. Every use case of a broker takes a caller. */
+export interface Caller {
+  /** In Kafka's form, such as `User:alice`. */
+  readonly principal: string;
+  /** The name that the client gives itself, or ''. Nothing proves it. */
+  readonly clientId: string;
+  /** The IP address that the request came from, or '' if it came from this process. */
+  readonly host: string;
+  /** Aborts when the caller no longer waits for the answer. */
+  readonly signal: AbortSignal;
+}
+
+/** Kafka's principal for a connection without a login. */
+export const ANONYMOUS = 'User:ANONYMOUS';
+
+/** The caller of what a node does on its own, such as creating an internal topic. It never leaves. */
+export const nodeCaller: Caller = {
+  principal: 'Node:self',
+  clientId: '',
+  host: '',
+  signal: new AbortController().signal,
+};

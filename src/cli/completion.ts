@@ -35,18 +35,17 @@ export function completionScript(shell: Shell, program: Command): string {
 }
 
 function placesOf(command: Command, path: string): Place[] {
+  const children = command.createHelp().visibleCommands(command);
   const place: Place = {
     path,
-    commands: command.commands.map((child) => ({
+    commands: children.map((child) => ({
       name: child.name(),
       description: child.description(),
     })),
     choices: command.registeredArguments.flatMap(({ argChoices }) => argChoices ?? []),
     options: [...command.options.map(placeOption), HELP],
   };
-  const deeper = command.commands.flatMap((child) =>
-    placesOf(child, `${path} ${child.name()}`.trim()),
-  );
+  const deeper = children.flatMap((child) => placesOf(child, `${path} ${child.name()}`.trim()));
   return [place, ...deeper];
 }
 

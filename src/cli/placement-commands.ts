@@ -5,10 +5,10 @@ import type { BrokerDrainOptions } from './commands/broker-drain.ts';
 import type { BrokerListOptions } from './commands/broker-list.ts';
 import type { BrokerRemoveOptions } from './commands/broker-remove.ts';
 import type { BrokerReplaceOptions } from './commands/broker-replace.ts';
-import type { PartitionBeginAnewOptions } from './commands/partition-begin-anew.ts';
 import type { PartitionDescribeOptions } from './commands/partition-describe.ts';
 import type { PartitionElectOptions } from './commands/partition-elect.ts';
 import type { PartitionReassignOptions } from './commands/partition-reassign.ts';
+import type { PartitionRecreateOptions } from './commands/partition-recreate.ts';
 import { nodeList, wholeNumber } from './option-values.ts';
 
 const BROKER_HELP = `
@@ -119,17 +119,22 @@ export function addPartition(program: Command, context: CommandContext): void {
       await electLeaders(topic, index, options, context);
     },
   );
-  const begin = partition
-    .command('begin-anew')
+  addRecreate(partition.command('recreate'), context);
+  // Scripts may use the name that the command had before.
+  addRecreate(partition.command('begin-anew', { hidden: true }), context);
+}
+
+function addRecreate(command: Command, context: CommandContext): void {
+  command
     .description('give up the records of a partition whose brokers are gone for good')
     .argument('<TOPIC>')
     .argument('<PARTITION>', 'its number', wholeNumber(0))
     .option('--yes', 'do it; otherwise it only says what is lost')
     .option('--json', 'print JSON');
-  addConnection(begin).action(
-    async (topic: string, index: number, options: PartitionBeginAnewOptions) => {
-      const { beginAnew } = await import('./commands/partition-begin-anew.ts');
-      await beginAnew({ topic, partition: index }, options, context);
+  addConnection(command).action(
+    async (topic: string, index: number, options: PartitionRecreateOptions) => {
+      const { recreatePartition } = await import('./commands/partition-recreate.ts');
+      await recreatePartition({ topic, partition: index }, options, context);
     },
   );
 }

@@ -161,7 +161,7 @@ export type ClusterChange =
   | 'reassign'
   | 'electPreferred'
   | 'electUnclean'
-  | 'beginAnew'
+  | 'recreatePartition'
   | 'setBrokerSetting'
   | 'drainBroker'
   | 'removeBroker'

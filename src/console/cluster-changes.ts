@@ -29,15 +29,15 @@ export const clusterChanges: Readonly<Record<ClusterChange, Change>> = {
     apply: () => elect(admin, [place], true),
   })),
 
-  beginAnew: change({ topic, partition }, async (place, { admin }) => {
+  recreatePartition: change({ topic, partition }, async (place, { admin }) => {
     const name = partitionName(place);
-    const { lostIds } = await admin.beginPartitionAnew(place, DRY_RUN);
+    const { lostIds } = await admin.recreatePartition(place, DRY_RUN);
     return {
       summary: `Gives up all messages of ${name}, even if broker ${lostIds.join(', ')} comes back.`,
       typed: name,
       async apply() {
-        const { replicaIds } = await admin.beginPartitionAnew(place);
-        return `${name} begins anew on broker ${replicaIds.join(', ')}.`;
+        const { replicaIds } = await admin.recreatePartition(place);
+        return `${name} was recreated on broker ${replicaIds.join(', ')}.`;
       },
     };
   }),

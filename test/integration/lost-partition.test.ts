@@ -2,7 +2,7 @@ import { rmSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { ClusterProcesses, until } from '../support/cluster-processes.ts';
 
-test('a partition whose only copy is gone begins anew, and its clients go on', async () => {
+test('a partition whose only copy is gone is recreated, and its clients go on', async () => {
   await using cluster = await ClusterProcesses.started();
   const client = await cluster.connect();
   const admin = client.admin();
@@ -63,18 +63,18 @@ test('a partition whose only copy is gone begins anew, and its clients go on', a
   expect(refused.code).toBe(4);
   expect(refused.stderr).toContain(`only broker 3 has all records of alone-${partition}, pair-0`);
   // What broker 1 has of it need not be given up.
-  const saved = await cluster.try(2, 'partition', 'begin-anew', 'pair', '0', '--yes');
+  const saved = await cluster.try(2, 'partition', 'recreate', 'pair', '0', '--yes');
   expect(saved.stderr).toContain('varve partition elect pair 0 --unclean');
   await cluster.ask(2, 'partition', 'elect', 'pair', '0', '--unclean');
 
-  const asked = await cluster.try(2, 'partition', 'begin-anew', 'alone', `${partition}`);
+  const asked = await cluster.try(2, 'partition', 'recreate', 'alone', `${partition}`);
   expect(asked.code).toBe(4);
   expect(asked.stderr).toContain(
     `this gives up all records of alone-${partition}, which only broker 3 had`,
   );
   expect(await hasNoLeader('alone', partition)).toBe(true);
-  const done = await cluster.ask(2, 'partition', 'begin-anew', 'alone', `${partition}`, '--yes');
-  expect(done).toMatch(new RegExp(`^alone-${partition} begins anew on broker [12]; given up: `));
+  const done = await cluster.ask(2, 'partition', 'recreate', 'alone', `${partition}`, '--yes');
+  expect(done).toMatch(new RegExp(`^alone-${partition} was recreated on broker [12]; given up: `));
 
   await send('alone', 'd', partition);
   await send('alone', 'last', partition);
@@ -88,7 +88,7 @@ test('a partition whose only copy is gone begins anew, and its clients go on', a
   await client.close();
 });
 
-test('a partition whose only copy is damaged is seen to be offline, and can begin anew', async () => {
+test('a partition whose only copy is damaged is seen to be offline, and can be recreated', async () => {
   await using cluster = await ClusterProcesses.started();
   const client = await cluster.connect();
   const admin = client.admin();
@@ -109,6 +109,9 @@ test('a partition whose only copy is damaged is seen to be offline, and can begi
     return health.stderr.includes('1 offline');
   });
   expect(health.stdout).toMatch(new RegExp(`^t +${partition} +none +2 +2 +offline$`, 'm'));
+  // The command and the method also keep the names that they were released with.
+  const preview = await admin.beginPartitionAnew({ topic: 't', partition }, { validateOnly: true });
+  expect(preview.lostIds).toEqual([2]);
   await cluster.ask(1, 'partition', 'begin-anew', 't', `${partition}`, '--yes');
   await producer.send({ topic: 't', partition, value: 'b' });
   expect(await cluster.ask(1, 'cluster', 'health')).toContain('all is well');

@@ -496,14 +496,22 @@ export class Admin {
    *
    * @returns where the new replicas are, and the brokers that had all records
    */
-  beginPartitionAnew(
+  recreatePartition(
     { topic, partition }: TopicPartition,
     options: CallOptions & ValidateOption = {},
   ): Promise<{ readonly replicaIds: readonly number[]; readonly lostIds: readonly number[] }> {
-    this.#check('beginPartitionAnew', options, 'validateOnly');
+    this.#check('recreatePartition', options, 'validateOnly');
     const { validateOnly = false } = options;
     const request = { topic: topicName(topic), partition, validateOnly };
     return this.#call(adminMethods.beginPartitionAnew, request, options);
+  }
+
+  /** @deprecated The older name of {@link recreatePartition}. */
+  beginPartitionAnew(
+    partition: TopicPartition,
+    options?: CallOptions & ValidateOption,
+  ): ReturnType<Admin['recreatePartition']> {
+    return this.recreatePartition(partition, options);
   }
 
   /** The consumer groups of all brokers that answer. Fails if none does. */

@@ -243,7 +243,7 @@ export function partitionActions(state: PartitionState): (Action | false)[] {
       leaderId !== replicaIds[0] &&
       direct('Elect preferred leader', 'electPreferred', place),
     leaderId < 0 && direct('Elect unclean leader', 'electUnclean', place),
-    leaderId < 0 && direct('Begin anew', 'beginAnew', place),
+    leaderId < 0 && direct('Recreate', 'recreatePartition', place),
   ];
 }
 

@@ -75,6 +75,6 @@ function replicasOf(image: MetadataImage, nodeId: NodeId): DamagedReplica[] {
     }
   }
   if (only.length === 0) return replicas;
-  const detail = `only broker ${nodeId} has all records of ${nameList(only)}: start it with its data directory, or give them up first with "varve partition begin-anew"`;
+  const detail = `only broker ${nodeId} has all records of ${nameList(only)}: start it with its data directory, or give them up first with "varve partition recreate"`;
   throw new ApiError(Errors.INVALID_REQUEST, detail);
 }

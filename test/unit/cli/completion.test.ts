@@ -35,6 +35,10 @@ test.each([
     ['varve', 'quorum', ''],
     ['describe', 'add-voter', 'remove-voter', 'transfer', 'recover', 'rejoin'],
   ],
+  [
+    ['varve', 'partition', ''],
+    ['describe', 'reassign', 'elect', 'recreate'],
+  ],
   [['varve', 'quorum', 'remove-voter', '1', '--f'], ['--force']],
   [
     ['varve', 'group', 'delete'],

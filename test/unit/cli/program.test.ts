@@ -7,11 +7,14 @@ import { BrokenPipe, varve } from './run-varve.ts';
 
 const program = buildProgram({} as never);
 
+const visibleChildren = (command: Command): Command[] =>
+  command.createHelp().visibleCommands(command);
+
 /** Every command with the words that call it. */
 function commandsOf(command: Command, words: readonly string[] = []): [string[], Command][] {
   return [
     [[...words], command],
-    ...command.commands.flatMap((child) => commandsOf(child, [...words, child.name()])),
+    ...visibleChildren(command).flatMap((child) => commandsOf(child, [...words, child.name()])),
   ];
 }
 const commands = commandsOf(program);
@@ -50,7 +53,7 @@ test('the commands are those of the documentation', () => {
     'partition describe',
     'partition reassign',
     'partition elect',
-    'partition begin-anew',
+    'partition recreate',
     'quorum',
     'quorum describe',
     'quorum add-voter',
@@ -77,7 +80,7 @@ test.each(commands)('help of varve %j names its commands and options', async (wo
   const { code, stdout, stderr } = await varve([...words, '--help']);
   expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
   expect(stdout).toContain(`Usage: ${['varve', ...words].join(' ')}`);
-  for (const child of command.commands) {
+  for (const child of visibleChildren(command)) {
     expect(stdout).toContain(`  ${child.name()}`);
     expect(stdout).toContain(child.description().slice(0, 20));
   }
@@ -85,6 +88,10 @@ test.each(commands)('help of varve %j names its commands and options', async (wo
     expect(stdout).toContain(long);
     expect(description).not.toBe('');
   }
+});
+
+test('help does not show the older name of partition recreate', async () => {
+  expect((await varve(['partition', '--help'])).stdout).not.toContain('begin-anew');
 });
 
 test('help tells all exit codes', async () => {

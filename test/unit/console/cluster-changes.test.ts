@@ -34,9 +34,9 @@ test('moves a partition, elects its leader, and gives it up only after a typed n
   await cluster.stop(3);
   await pass(2_000);
   await expect(make('electUnclean', place)).rejects.toThrow('t-0');
-  expect((await preview('beginAnew', place)).typed).toBe('t-0');
+  expect((await preview('recreatePartition', place)).typed).toBe('t-0');
   expect((await state()).problem).toBe('offline');
-  await make('beginAnew', place);
+  await make('recreatePartition', place);
   expect((await state()).problem).toBe(null);
   expect(await make('replaceBroker', { nodeId: 3 })).toContain('can start empty');
 });

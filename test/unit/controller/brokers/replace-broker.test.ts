@@ -48,7 +48,7 @@ test('the only copy of records is not given up', () => {
   cluster.topic('alone', [3], [1, 3], [3]);
   cluster.fence(3);
   expect(() => replace(3)).toThrow(
-    'only broker 3 has all records of alone-0, alone-2: start it with its data directory, or give them up first with "varve partition begin-anew"',
+    'only broker 3 has all records of alone-0, alone-2: start it with its data directory, or give them up first with "varve partition recreate"',
   );
   expect(cluster.broker(3)).not.toHaveProperty('lostAs');
 });

@@ -3,22 +3,22 @@ import type { CommandContext } from '../command-context.ts';
 import { type ConnectionOptions, withClient } from '../connection.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 
-export interface PartitionBeginAnewOptions extends ConnectionOptions {
+export interface PartitionRecreateOptions extends ConnectionOptions {
   readonly yes?: boolean;
   readonly json?: boolean;
 }
 
-/** `varve partition begin-anew`: without `--yes` it only tells what would be lost, and fails. */
-export async function beginAnew(
+/** `varve partition recreate`: without `--yes` it only tells what would be lost, and fails. */
+export async function recreatePartition(
   partition: TopicPartition,
-  { yes = false, json, ...connection }: PartitionBeginAnewOptions,
+  { yes = false, json, ...connection }: PartitionRecreateOptions,
   context: CommandContext,
 ): Promise<void> {
   const { output, signal } = context;
   const name = partitionName(partition);
   await withClient(context, connection, async (client) => {
     const options = { signal, validateOnly: !yes };
-    const { replicaIds, lostIds } = await client.admin().beginPartitionAnew(partition, options);
+    const { replicaIds, lostIds } = await client.admin().recreatePartition(partition, options);
     const lost = `all records of ${name}, which only broker ${lostIds.join(', ')} had`;
     if (!yes) {
       const detail = `this gives up ${lost}, also if that comes back; add --yes to do it`;
@@ -27,7 +27,7 @@ export async function beginAnew(
     if (json) await output.writeJson({ ...partition, replicaIds, lostIds });
     else {
       await output.write(
-        `${name} begins anew on broker ${replicaIds.join(', ')}; given up: ${lost}\n`,
+        `${name} was recreated on broker ${replicaIds.join(', ')}; given up: ${lost}\n`,
       );
     }
   });

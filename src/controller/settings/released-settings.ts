@@ -15,7 +15,7 @@ export function checkOlderNodes(
   for (const [key, value] of configs) {
     if (value === null) continue;
     if (key === 'cleanup.policy' && value.includes('compact') && !canCompact(image)) {
-      return tooEarly(`${key}: the cluster works as released nodes without compaction do`);
+      return tooEarly(`${key}: compaction needs metadata.version 4`);
     }
     if (!hasKafkaSettings(image) && needsLevel5(key, value)) {
       return tooEarly(`${key}: this value needs metadata.version 5`);

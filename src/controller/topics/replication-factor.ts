@@ -79,7 +79,7 @@ export function checkReplicationFactor(
     return refuse('INVALID_REPLICATION_FACTOR', detail);
   }
   if (factor === 1 || canReplicate(image)) return null;
-  const detail = `${cannot}: the cluster works as released nodes without replication do; update all nodes, then run "varve cluster upgrade"`;
+  const detail = `${cannot}: replication needs metadata.version 3; update all nodes, then run "varve cluster upgrade"`;
   return refuse('INVALID_REPLICATION_FACTOR', detail);
 }
 

@@ -83,6 +83,6 @@ test('a cluster that is not upgraded has one replica of each partition, and says
   expect(checkReplicationFactor('t', 2, old.image)).toMatchObject({
     error: { name: 'INVALID_REPLICATION_FACTOR' },
     detail:
-      'topic "t" cannot have replication factor 2: the cluster works as released nodes without replication do; update all nodes, then run "varve cluster upgrade"',
+      'topic "t" cannot have replication factor 2: replication needs metadata.version 3; update all nodes, then run "varve cluster upgrade"',
   });
 });

@@ -1,3 +1,5 @@
+import type { Caller } from '../model/caller.ts';
+
 /**
  * The port through which calls and streams enter and leave the program. Messages are encoded bytes
  * here; `method.ts` adds types. There are three implementations: grpc-js, in-process, and a
@@ -85,6 +87,8 @@ export interface CallOptions {
   /** Milliseconds until the call fails with DEADLINE_EXCEEDED. */
   readonly timeoutMs: number;
   readonly signal?: AbortSignal;
+  /** Names the caller whose request a node passes on (`callers.ts`). It travels as a header. */
+  readonly onBehalfOf?: string;
 }
 
 export interface Channel {
@@ -93,7 +97,7 @@ export interface Channel {
   /**
    * Opens a bidirectional stream. It always ends with `events.onClose`, even if it cannot be made.
    */
-  stream(path: string, events: StreamEvents): MessageStream;
+  stream(path: string, events: StreamEvents, onBehalfOf?: string): MessageStream;
   close(): Promise<void>;
 }
 
@@ -190,12 +194,16 @@ export const RpcCode = {
 } as const;
 export type RpcCode = (typeof RpcCode)[keyof typeof RpcCode];
 
-/** The caller of a method. */
+/** What a handler knows about a call besides its messages. */
 export interface CallContext {
   /** `host:port` of the peer, or `in-process`. */
   readonly peer: string;
   /** Fires when the caller has gone away or its deadline has passed. */
   readonly signal: AbortSignal;
+  /** As the peer has sent it. Nothing proves it. */
+  readonly onBehalfOf?: string | undefined;
+  /** Set by a node that has established the caller. A transport never sets it. */
+  readonly caller?: Caller;
 }
 
 /**

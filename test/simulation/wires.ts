@@ -146,7 +146,7 @@ class WiredChannel implements Channel {
     });
   }
 
-  stream(path: string, events: StreamEvents): MessageStream {
+  stream(path: string, events: StreamEvents, onBehalfOf?: string): MessageStream {
     const { open } = this.#parts;
     const wire = new Wire(events, this.#parts);
     open.add(wire);
@@ -155,7 +155,7 @@ class WiredChannel implements Channel {
       open.delete(wire);
       this.#open.delete(wire);
     };
-    return wire.attach(this.#channel.stream(path, wire.events(closed)));
+    return wire.attach(this.#channel.stream(path, wire.events(closed), onBehalfOf));
   }
 
   async close(): Promise<void> {

@@ -26,6 +26,7 @@ import {
   type StreamEvents,
   type TlsOptions,
 } from '../transport.ts';
+import { withOnBehalfOf } from './grpc-headers.ts';
 import { http2StreamOf, useAssembler, writeMessage } from './grpc-internals.ts';
 import { checkTimers, type GrpcLibrary, grpcLibrary } from './grpc-library.ts';
 import { fromGrpcStatus } from './grpc-status.ts';
@@ -95,7 +96,7 @@ export class GrpcChannel implements Channel {
       toBuffer,
       toBytes,
       request,
-      new this.#grpc.Metadata(),
+      withOnBehalfOf(new this.#grpc.Metadata(), options.onBehalfOf),
       { deadline },
       (error, response) => {
         if (error === null) answer.resolve(response!);
@@ -121,12 +122,13 @@ export class GrpcChannel implements Channel {
     }
   }
 
-  stream(path: string, events: StreamEvents): MessageStream {
+  stream(path: string, events: StreamEvents, onBehalfOf?: string): MessageStream {
     if (this.#closed) return closedStream(events, this.#reportUnexpected);
     const call = this.#client.makeBidiStreamRequest<Uint8Array, Uint8Array>(
       path,
       toBuffer,
       toBytes,
+      withOnBehalfOf(new this.#grpc.Metadata(), onBehalfOf),
     );
     const stream = new GrpcClientStream(call, events, this.#reportUnexpected);
     const connecting = this.#awaitConnection(call, (status) => stream.fail(status));

@@ -1,6 +1,7 @@
 import type { ServerUnaryCall, sendUnaryData } from '@grpc/grpc-js';
 import { callerGone, isOutcome, rpcStatusOf } from '../error-message.ts';
 import type { CallContext, RpcStatus } from '../transport.ts';
+import { onBehalfOfIn } from './grpc-headers.ts';
 import { toGrpcStatus } from './grpc-status.ts';
 
 export type UnaryHandler = (request: Uint8Array, context: CallContext) => Promise<Uint8Array>;
@@ -35,7 +36,11 @@ export class GrpcServerCall {
   }
 
   async run(handler: UnaryHandler): Promise<void> {
-    const context = { peer: peerName(this.#call.getPeer()), signal: this.#gone.signal };
+    const context = {
+      peer: peerName(this.#call.getPeer()),
+      signal: this.#gone.signal,
+      onBehalfOf: onBehalfOfIn(this.#call.metadata),
+    };
     try {
       const response = await handler(this.#call.request, context);
       if (this.#close()) this.#respond(null, response);

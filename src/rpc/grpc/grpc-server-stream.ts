@@ -11,6 +11,7 @@ import {
   type RpcStatus,
   type StreamEvents,
 } from '../transport.ts';
+import { onBehalfOfIn } from './grpc-headers.ts';
 import { resetCall, sendMessage } from './grpc-internals.ts';
 import { peerName, type ServerCallbacks } from './grpc-server-call.ts';
 import { toGrpcStatus } from './grpc-status.ts';
@@ -73,7 +74,7 @@ export class GrpcServerStream implements MessageStream, SendingCall {
   /** Receives grpc-js's events for the call, and passes none on to grpc-js's own handler. */
   listen(handler: StreamHandler): ServerListener {
     return {
-      onReceiveMetadata: () => this.#open(handler),
+      onReceiveMetadata: (headers) => this.#open(handler, onBehalfOfIn(headers)),
       onReceiveMessage: (message: Uint8Array) => {
         this.#mayRead = true;
         this.#intake.taken();
@@ -155,9 +156,9 @@ export class GrpcServerStream implements MessageStream, SendingCall {
     this.#call.sendStatus(toGrpcStatus(status));
   }
 
-  #open(handler: StreamHandler): void {
+  #open(handler: StreamHandler, onBehalfOf: string | undefined): void {
     try {
-      this.#owner.attach(handler(this, { peer: this.peer, signal: this.#gone.signal }));
+      this.#owner.attach(handler(this, { peer: this.peer, signal: this.#gone.signal, onBehalfOf }));
     } catch (error) {
       this.#threw(error);
     }

@@ -1,6 +1,7 @@
 import type { Timers } from '../../env/ports.ts';
 import { callerGone, isOutcome, rpcStatusOf } from '../error-message.ts';
 import {
+  type CallContext,
   type CallOptions,
   type Channel,
   type ConnectOptions,
@@ -37,7 +38,7 @@ export class InProcessChannel implements Channel {
   }
 
   async unary(path: string, request: Uint8Array, options: CallOptions): Promise<Uint8Array> {
-    const { timeoutMs, signal } = options;
+    const { timeoutMs, signal, onBehalfOf } = options;
     if (signal?.aborted) throw new RpcError(unsent(cancelled('the caller gave up')));
     if (this.#closing) throw new RpcError(unsent(cancelled('the channel was closed')));
     const answer = Promise.withResolvers<Uint8Array>();
@@ -59,7 +60,8 @@ export class InProcessChannel implements Channel {
       // If the caller has given up meanwhile, the server never hears of the call.
       if (gone.signal.aborted) return;
       isSent = true;
-      this.#serve(path, request, call, gone.signal).then(answer.resolve, answer.reject);
+      const context = { peer: PEER, signal: gone.signal, onBehalfOf };
+      this.#serve(path, request, call, context).then(answer.resolve, answer.reject);
     });
     try {
       return await answer.promise;
@@ -70,7 +72,7 @@ export class InProcessChannel implements Channel {
     }
   }
 
-  stream(path: string, events: StreamEvents): MessageStream {
+  stream(path: string, events: StreamEvents, onBehalfOf?: string): MessageStream {
     const gone = new AbortController();
     const { reportUnexpected } = this.#network;
     const client = new InProcessEnd(
@@ -108,7 +110,7 @@ export class InProcessChannel implements Channel {
     this.#timers.nextTurn(() => {
       try {
         const handler = listener.service.streams.get(path)!;
-        server.attach(handler(server, { peer: PEER, signal: gone.signal }));
+        server.attach(handler(server, { peer: PEER, signal: gone.signal, onBehalfOf }));
       } catch (error) {
         if (!isOutcome(error)) reportUnexpected(error);
         server.fail(rpcStatusOf(error));
@@ -148,7 +150,7 @@ export class InProcessChannel implements Channel {
     path: string,
     request: Uint8Array,
     call: OpenCall,
-    signal: AbortSignal,
+    context: CallContext,
   ): Promise<Uint8Array> {
     const listener = this.#network.reach();
     const handler = listener.service.unary.get(path);
@@ -156,10 +158,10 @@ export class InProcessChannel implements Channel {
     checkSize(request, listener.maxMessageBytes);
     listener.opened(call);
     // The listener does not wait for a handler after its caller has been told of the end.
-    signal.addEventListener('abort', () => listener.ended(call), { once: true });
+    context.signal.addEventListener('abort', () => listener.ended(call), { once: true });
     let response: Uint8Array;
     try {
-      response = await handler(request, { peer: PEER, signal });
+      response = await handler(request, context);
     } catch (error) {
       if (!isOutcome(error)) this.#network.reportUnexpected(error);
       throw new RpcError(rpcStatusOf(error));

@@ -1,5 +1,7 @@
 import { afterEach, describe, expect, test } from 'vitest';
+import { ANONYMOUS } from '../../../src/model/caller.ts';
 import { Errors } from '../../../src/model/errors.ts';
+import { callerOf, forwardedCaller, onBehalfOf } from '../../../src/rpc/callers.ts';
 import { RpcCode } from '../../../src/rpc/transport.ts';
 import {
   bytes,
@@ -10,6 +12,8 @@ import {
   openStream,
   openWorld,
   options,
+  Recorder,
+  STREAM,
   unaryPath,
   until,
   type World,
@@ -36,6 +40,22 @@ export function callContract(makeTransport: MakeTransport): void {
       expect(answer).toEqual(bytes(1, 2, 3));
       expect(contexts[0]!.signal.aborted).toBe(false);
       expect(contexts[0]!.peer).toMatch(/^in-process$|^127\.0\.0\.1:\d+$/);
+    });
+
+    test('and a stream name the caller on whose behalf they come, which only a peer believes', async () => {
+      const { channel, contexts, streams } = await open();
+      const caller = { principal: 'User:zoë & co', clientId: 'x'.repeat(32_000), host: '::1' };
+      const named = onBehalfOf(caller);
+      await channel.unary(unaryPath('Echo'), bytes(), { ...options, onBehalfOf: named });
+      channel.stream(STREAM, new Recorder(), named);
+      await until(() => streams.length > 0);
+      for (const context of [contexts[0]!, streams[0]!.context]) {
+        expect(forwardedCaller(context)).toMatchObject({ ...caller, clientId: 'x'.repeat(256) });
+        expect(callerOf(context)).toMatchObject({ principal: ANONYMOUS, clientId: '' });
+        expect(callerOf(context).host).toBe(context.peer === 'in-process' ? '' : '127.0.0.1');
+      }
+      await channel.unary(unaryPath('Echo'), bytes(), options);
+      expect(forwardedCaller(contexts.at(-1)!).principal).toBe(ANONYMOUS);
     });
 
     test('carries empty messages', async () => {

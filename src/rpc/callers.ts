@@ -1,0 +1,29 @@
+import { ANONYMOUS, type Caller } from '../model/caller.ts';
+import type { CallContext } from './transport.ts';
+
+/** A Kafka client may give itself a name of 32 KB, which would not fit into the headers of a call. */
+const MAX_CLIENT_ID = 256;
+
+/** The caller of a call on the gRPC listener. What a client claims in `onBehalfOf` counts for nothing. */
+export const callerOf = ({ caller, peer, signal }: CallContext): Caller =>
+  caller ?? { principal: ANONYMOUS, clientId: '', host: hostOf(peer), signal };
+
+/** The value of `onBehalfOf` by which a node tells another whose request it passes on. */
+export const onBehalfOf = ({ principal, clientId, host }: Omit<Caller, 'signal'>): string =>
+  `${new URLSearchParams({ principal, clientId: clientId.slice(0, MAX_CLIENT_ID), host })}`;
+
+/**
+ * The caller whose request another node passes on. Use it only for calls on the peer listener. A node of
+ * an older version names no caller.
+ */
+export function forwardedCaller({ onBehalfOf: text, signal }: CallContext): Caller {
+  const fields = new URLSearchParams(text);
+  return {
+    principal: fields.get('principal') ?? ANONYMOUS,
+    clientId: fields.get('clientId') ?? '',
+    host: fields.get('host') ?? '',
+    signal,
+  };
+}
+
+const hostOf = (peer: string): string => /^\[?(.+?)\]?:\d+$/.exec(peer)?.[1] ?? '';

@@ -1,9 +1,9 @@
 import { globSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Admin, connect } from '../../src/client/main.ts';
+import { partitionOfKey } from '../../src/coordinator/shard-topic.ts';
 import { nodeEnv } from '../../src/env/node-env.ts';
 import { mapLimited } from '../../src/env/serial-lane.ts';
-import { groupPartition } from '../../src/group/group-id.ts';
 import { GROUPS_TOPIC } from '../../src/metadata/image.ts';
 import { groupMethods } from '../../src/rpc/api/group-service.ts';
 import { GrpcTransport } from '../../src/rpc/grpc/grpc-transport.ts';
@@ -111,7 +111,7 @@ export class Coordinators {
   }
 
   shardOf(groupId: string): number {
-    return groupPartition(groupId, this.#leaders.length);
+    return partitionOfKey(groupId, this.#leaders.length);
   }
 
   nodeOf(groupId: string): number {

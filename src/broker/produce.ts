@@ -1,5 +1,5 @@
 import type { Clock } from '../env/ports.ts';
-import { GROUPS_TOPIC } from '../metadata/image.ts';
+import { COORDINATOR_TOPICS } from '../metadata/image.ts';
 import { Errors, type ProtocolError } from '../model/errors.ts';
 import { type LeaderEpoch, NO_LEADER_EPOCH, offsetAfter, partitionName } from '../model/ids.ts';
 import type { RequiredAcks } from '../replication/partition.ts';
@@ -97,9 +97,10 @@ export class Produce {
     deadlineMs: number,
     settled: () => void,
   ): ProduceResult {
-    if (item.topic === GROUPS_TOPIC) {
+    const kept = COORDINATOR_TOPICS.get(item.topic);
+    if (kept !== undefined) {
       settled();
-      const detail = `${GROUPS_TOPIC} keeps consumer groups; only their coordinators write to it`;
+      const detail = `${item.topic} keeps ${kept}; only their coordinators write to it`;
       return failedProduce(Errors.INVALID_TOPIC_EXCEPTION, detail);
     }
     const found = this.#lookup({

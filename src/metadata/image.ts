@@ -147,8 +147,15 @@ export function topicByName(image: MetadataImage, name: string): TopicImage | un
 export const topicsByName = (image: MetadataImage): TopicImage[] =>
   [...image.topics.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
 
-/** The topic that keeps consumer groups. Only their coordinators write to it. */
 export const GROUPS_TOPIC = '__consumer_offsets';
+
+/**
+ * The internal topics in which coordinators store their shards, each with what it keeps. Only the
+ * coordinators write to them. Other names with two underscores stay open to clients, as in Kafka.
+ */
+export const COORDINATOR_TOPICS: ReadonlyMap<string, string> = new Map([
+  [GROUPS_TOPIC, 'consumer groups'],
+]);
 
 /** Names of internal topics begin with two underscores, as in Kafka. */
 export const isInternalTopic = (name: string): boolean => name.startsWith('__');

@@ -3,7 +3,8 @@ import { ChangePlan } from '../../controller/change-plan.ts';
 import { alterGroupConfigs } from '../../controller/settings/alter-group-configs.ts';
 import type { ConfigChanges } from '../../controller/settings/config-changes.ts';
 import type { ChangedTopic } from '../../controller/topics/change-topics.ts';
-import { PartitionShard } from '../../coordinator/partition-shard.ts';
+import type { NewTopic } from '../../controller/topics/create-topics.ts';
+import { ShardHost, type ShardKind } from '../../coordinator/shard-host.ts';
 import type { Clock, Random, Timer, Timers } from '../../env/ports.ts';
 import { randomId } from '../../env/random-id.ts';
 import { TimeSlices } from '../../env/time-slices.ts';
@@ -17,7 +18,6 @@ import {
   type SyncRequest,
   unknownGroup,
 } from '../../group/classic-messages.ts';
-import { groupPartition } from '../../group/group-id.ts';
 import type { GroupRecord } from '../../group/group-records.ts';
 import type { GroupState, PartitionOffset } from '../../group/group-state.ts';
 import { JOIN_EPOCH } from '../../group/modern-group.ts';
@@ -33,28 +33,19 @@ import {
 } from '../../metadata/image.ts';
 import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
 import type { NodeId, TopicPartition } from '../../model/ids.ts';
+import type { Refusal } from '../../model/refusal.ts';
 import type { Partition } from '../../replication/partition.ts';
 import type { Background } from '../../telemetry/background.ts';
 import type { GroupConfig } from './group-config.ts';
 import { type GroupLagParts, largestLags } from './group-lag.ts';
 import { GroupMember, type MemberSink, type Membership } from './group-member.ts';
 import type { GroupMeters } from './group-meters.ts';
+import type { CommitRequest, OffsetsAsker } from './group-offsets.ts';
 import { groupShard } from './group-runtime.ts';
-import {
-  type CommitRequest,
-  GroupShard,
-  type ListedGroup,
-  type OffsetsAsker,
-} from './group-shard.ts';
+import { GroupShard, type ListedGroup } from './group-shard.ts';
 
-/** Most requests to one shard that wait for a commit. */
-const MAX_WAITING = 100_000;
-/** How long a request waits for a coordinator that still reads its log. */
-const LOAD_PATIENCE_MS = 1_000;
 /** Longest id of a group, in UTF-16 units. */
 const MAX_GROUP_ID = 1_024;
-/** The largest entry of their log: room for the offsets of a member that reads tens of thousands of partitions. */
-const MAX_ENTRY_BYTES = 8 * 1024 * 1024;
 /** So much of a client's name goes into the ids of its members. */
 const MAX_NAME = 200;
 
@@ -71,13 +62,6 @@ export interface GroupCoordinatorParts extends Pick<GroupLagParts, 'endOffsets'>
   partition(index: number): Partition | undefined;
 }
 
-/** One partition of `__consumer_offsets` while this broker leads it. */
-interface Led {
-  readonly shard: PartitionShard<GroupState, GroupRecord>;
-  readonly groups: Promise<GroupShard>;
-  loaded: GroupShard | null;
-}
-
 /**
  * The groups that this broker coordinates: those of the partitions of `__consumer_offsets` that it leads. It finds the
  * coordinator of any group.
@@ -85,13 +69,11 @@ interface Led {
 export class GroupCoordinator {
   readonly #config: GroupConfig;
   readonly #parts: GroupCoordinatorParts;
-  readonly #led = new Map<number, Led>();
+  readonly #host: ShardHost<GroupState, GroupRecord, GroupShard>;
   /** For heartbeats, of which a large group sends hundreds at once. */
   readonly #slices: TimeSlices;
-  #creating: Promise<void> | null = null;
   /** As they were when the groups last heard of them. */
   #topics: MetadataImage['topics'] | undefined;
-  #turns: Promise<void> = Promise.resolve();
   #sweep: Timer | undefined;
   #lagTimer: Timer | undefined;
   #isStopped = false;
@@ -99,6 +81,11 @@ export class GroupCoordinator {
   constructor(config: GroupConfig, parts: GroupCoordinatorParts) {
     this.#config = config;
     this.#parts = parts;
+    this.#host = new ShardHost(groupShards(config, parts), {
+      ...parts,
+      topic: () => topicByName(parts.image(), GROUPS_TOPIC),
+      createTopic: (topic) => this.#createTopic(topic),
+    });
     this.#slices = new TimeSlices(parts.clock, parts.timers);
     this.#sweepLater();
     if (config.lagMaxSeries > 0) this.#measureLagLater();
@@ -106,25 +93,23 @@ export class GroupCoordinator {
 
   /** Takes over the groups that this broker is to coordinate now. */
   follow(): void {
-    const image = this.#parts.image();
-    const haveChanged = image.topics !== this.#topics;
-    this.#topics = image.topics;
-    for (const index of topicByName(image, GROUPS_TOPIC)?.partitions.keys() ?? []) {
-      const led = this.#ledPartition(index);
-      if (haveChanged) led?.loaded?.modern.topicsChanged();
-    }
+    this.#host.follow();
+    const { topics } = this.#parts.image();
+    if (topics === this.#topics) return;
+    this.#topics = topics;
+    for (const shard of this.#host.loaded) shard.modern.topicsChanged();
   }
 
   /** Whether the groups of a partition of `__consumer_offsets` are out of service because of a record in it. */
   hasFailed(index: number): boolean {
-    return this.#led.get(index)?.shard.isUnreadable === true;
+    return this.#host.hasFailed(index);
   }
 
   stop(): void {
     this.#isStopped = true;
     this.#sweep?.cancel();
     this.#lagTimer?.cancel();
-    for (const { shard } of this.#led.values()) shard.end(Errors.NOT_LEADER_OR_FOLLOWER);
+    this.#host.stop();
   }
 
   /**
@@ -134,20 +119,7 @@ export class GroupCoordinator {
    */
   async find(groupId: string): Promise<NodeId> {
     checkGroupId(groupId);
-    if (topicByName(this.#parts.image(), GROUPS_TOPIC) === undefined) {
-      this.#creating ??= this.#createTopic().finally(() => {
-        this.#creating = null;
-      });
-      await this.#creating;
-      if (topicByName(this.#parts.image(), GROUPS_TOPIC) === undefined) {
-        const detail = `${GROUPS_TOPIC} was made a moment ago, and this broker has not heard of it yet`;
-        throw new ApiError(Errors.COORDINATOR_NOT_AVAILABLE, detail);
-      }
-    }
-    const { index, leader } = this.#partitionOf(groupId);
-    if (leader !== null) return leader;
-    const detail = `partition ${index} of ${GROUPS_TOPIC}, which keeps the group, has no leader`;
-    throw new ApiError(Errors.COORDINATOR_NOT_AVAILABLE, detail);
+    return await this.#host.find(groupId);
   }
 
   /**
@@ -218,11 +190,11 @@ export class GroupCoordinator {
 
   /** One outcome for each offset. */
   async commit(groupId: string, request: CommitRequest): Promise<readonly ProtocolError[]> {
-    return await (await this.shardOf(groupId)).commit(groupId, request);
+    return await (await this.shardOf(groupId)).offsets.commit(groupId, request);
   }
 
   async offsets(groupId: string, asker?: OffsetsAsker): Promise<readonly PartitionOffset[]> {
-    return (await this.shardOf(groupId)).offsets(groupId, asker);
+    return (await this.shardOf(groupId)).offsets.list(groupId, asker);
   }
 
   /** One outcome for each partition. */
@@ -230,7 +202,7 @@ export class GroupCoordinator {
     groupId: string,
     partitions: readonly TopicPartition[],
   ): Promise<readonly ProtocolError[]> {
-    return await (await this.shardOf(named(groupId))).deleteOffsets(groupId, partitions);
+    return await (await this.shardOf(named(groupId))).offsets.delete(groupId, partitions);
   }
 
   async describe(groupId: string): Promise<DescribedGroup> {
@@ -244,7 +216,7 @@ export class GroupCoordinator {
 
   async delete(groupId: string): Promise<ProtocolError> {
     try {
-      return await (await this.shardOf(groupId)).delete(groupId);
+      return await (await this.shardOf(groupId)).offsets.deleteGroup(groupId);
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
       return error.error;
@@ -253,10 +225,7 @@ export class GroupCoordinator {
 
   async shardOf(groupId: string): Promise<GroupShard> {
     checkGroupId(groupId);
-    const { index } = this.#partitionOf(groupId);
-    const led = this.#ledPartition(index);
-    if (led === undefined) throw new ApiError(Errors.NOT_COORDINATOR);
-    return led.loaded ?? (await this.#patiently(led.groups));
+    return await this.#host.shardOf(groupId);
   }
 
   /** Changes settings of groups, whoever coordinates them. */
@@ -274,116 +243,22 @@ export class GroupCoordinator {
 
   /** All groups that this broker coordinates. */
   async list(): Promise<ListedGroup[]> {
-    this.follow();
-    const shards = await Promise.all(
-      [...this.#led.values()].map(({ groups }) => this.#patiently(groups)),
-    );
-    return shards.flatMap((shard) => shard.list());
+    return (await this.#host.all()).flatMap((shard) => shard.list());
   }
 
   #newMemberId(name: string): string {
     return `${name.slice(0, MAX_NAME).toWellFormed()}-${randomId(this.#parts.random)}`;
   }
 
-  #partitionOf(groupId: string): { readonly index: number; readonly leader: NodeId | null } {
-    const topic = topicByName(this.#parts.image(), GROUPS_TOPIC);
-    if (topic === undefined) throw new ApiError(Errors.NOT_COORDINATOR);
-    if (topic.configs.get('cleanup.policy') !== 'compact') {
-      const detail = `${GROUPS_TOPIC} would lose groups with time; run \`varve topic alter ${GROUPS_TOPIC} --config cleanup.policy=compact\``;
-      throw new ApiError(Errors.COORDINATOR_NOT_AVAILABLE, detail);
-    }
-    const index = groupPartition(groupId, topic.partitions.length);
-    return { index, leader: topic.partitions[index]!.leader };
-  }
-
-  /** Undefined if this broker does not lead the partition. */
-  #ledPartition(index: number): Led | undefined {
-    const known = this.#led.get(index);
-    if (known !== undefined && !known.shard.isEnded) return known;
-    this.#led.delete(index);
-    const partition = this.#parts.partition(index);
-    if (partition?.isLed !== true || this.#isStopped) return undefined;
-    const { commitTimeoutMs } = this.#config;
-    const shard = new PartitionShard(
-      { maxWaiting: MAX_WAITING, commitTimeoutMs },
-      partition,
-      groupShard,
-      {
-        ...this.#parts,
-        onEnded: () => {
-          led.loaded?.end();
-          // Another leadership may have begun in its place.
-          if (this.#led.get(index) === led) this.#led.delete(index);
-        },
-        // Wrapped, as a broken invariant would end the process there.
-        onFailed: (cause) =>
-          this.#parts.background(
-            'coordinate consumer groups',
-            Promise.reject(new Error(`${GROUPS_TOPIC}-${index} has failed`, { cause })),
-          ),
-        nextTurn: () => this.#nextTurn(),
-      },
-    );
-    const groups = shard.loaded.then((runtime) => {
-      // Nobody would ever end what begins after the shard has ended.
-      if (shard.isEnded) throw new ApiError(Errors.NOT_COORDINATOR);
-      led.loaded = new GroupShard(this.#config, runtime, { ...this.#parts, timers: shard.timers });
-      return led.loaded;
-    });
-    const led: Led = { shard, groups, loaded: null };
-    this.#led.set(index, led);
-    groups.catch((error: unknown) => {
-      // The next request makes another attempt.
-      if (!shard.isEnded && !shard.isUnreadable) shard.fail(error);
-    });
-    return led;
-  }
-
-  /** In each turn of the event loop one shard goes on with work that takes long. */
-  #nextTurn(): Promise<void> {
-    const { timers } = this.#parts;
-    this.#turns = this.#turns.then(() => new Promise((resolve) => timers.nextTurn(resolve)));
-    return this.#turns;
-  }
-
-  async #patiently(groups: Promise<GroupShard>): Promise<GroupShard> {
-    const late = Promise.withResolvers<never>();
-    const timer = this.#parts.timers.after(LOAD_PATIENCE_MS, () =>
-      late.reject(new ApiError(Errors.COORDINATOR_LOAD_IN_PROGRESS)),
-    );
-    try {
-      return await Promise.race([groups, late.promise]);
-    } finally {
-      timer.cancel();
-    }
-  }
-
-  async #createTopic(): Promise<void> {
+  async #createTopic(topic: NewTopic): Promise<Refusal | undefined> {
     const { controller, image } = this.#parts;
     if (!canCompact(image())) {
       const detail =
         'consumer groups need metadata.version 4; run `varve cluster upgrade` when all nodes are updated';
       throw new ApiError(Errors.UNSUPPORTED_VERSION, detail);
     }
-    const [created] = await controller.createTopics(
-      [
-        {
-          name: GROUPS_TOPIC,
-          partitionCount: this.#config.offsetsPartitions,
-          replicationFactor: this.#config.offsetsReplicationFactor,
-          configs: {
-            'cleanup.policy': 'compact',
-            durability: 'durable',
-            'segment.bytes': `${this.#config.offsetsSegmentBytes}`,
-            'max.message.bytes': `${Math.min(MAX_ENTRY_BYTES, this.#config.offsetsSegmentBytes)}`,
-          },
-        },
-      ],
-      false,
-    );
-    const error = created?.error;
-    if (error === undefined || error.error === Errors.TOPIC_ALREADY_EXISTS) return;
-    throw new ApiError(Errors.COORDINATOR_NOT_AVAILABLE, `${GROUPS_TOPIC}: ${error.detail}`);
+    const [created] = await controller.createTopics([topic], false);
+    return created?.error;
   }
 
   #measureLagLater(): void {
@@ -393,10 +268,10 @@ export class GroupCoordinator {
   }
 
   async #measureLag(): Promise<void> {
-    const shards = [...this.#led.values()]
-      .flatMap(({ shard }) => shard.runtime?.committed ?? [])
+    const shards = this.#host.loaded
+      .map(({ committed }) => committed)
       .filter(({ offsets }) => offsets.size > 0);
-    const parts = { ...this.#parts, nextTurn: () => this.#nextTurn() };
+    const parts = { ...this.#parts, nextTurn: this.#host.nextTurn };
     try {
       this.#parts.meters.measuredLags(await largestLags(shards, this.#config.lagMaxSeries, parts));
     } finally {
@@ -406,10 +281,8 @@ export class GroupCoordinator {
 
   #sweepLater(): void {
     this.#sweep = this.#parts.timers.after(this.#config.retentionCheckMs, () => {
-      const shards = [...this.#led.values()].flatMap(({ loaded }) => loaded ?? []);
-      const expired = Promise.all(
-        shards.map((shard) => shard.expireOffsets(() => this.#nextTurn())),
-      );
+      const { loaded, nextTurn } = this.#host;
+      const expired = Promise.all(loaded.map(({ offsets }) => offsets.expire(nextTurn)));
       this.#parts.background(
         'delete offsets of groups that have expired',
         expired.catch((error: unknown) => {
@@ -421,6 +294,22 @@ export class GroupCoordinator {
     });
   }
 }
+
+const groupShards = (
+  config: GroupConfig,
+  parts: GroupCoordinatorParts,
+): ShardKind<GroupState, GroupRecord, GroupShard> => ({
+  topic: {
+    name: GROUPS_TOPIC,
+    keeps: 'consumer groups',
+    partitionCount: config.offsetsPartitions,
+    replicationFactor: config.offsetsReplicationFactor,
+    segmentBytes: config.offsetsSegmentBytes,
+  },
+  shard: groupShard,
+  commitTimeoutMs: config.commitTimeoutMs,
+  open: (runtime, timers) => new GroupShard(config, runtime, { ...parts, timers }),
+});
 
 function checkGroupId(groupId: string): void {
   if (groupId.length <= MAX_GROUP_ID) return;

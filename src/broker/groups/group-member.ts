@@ -111,7 +111,7 @@ export class GroupMember {
     const isOwned = all.map(({ partition }) => modern.owns(groupId, memberId, partition));
     const offsets = all.filter((_, at) => isOwned[at]);
     const claim = { memberId, instanceId, generation, offsets };
-    const errors = (await this.#shard.commit(groupId, claim)).values();
+    const errors = (await this.#shard.offsets.commit(groupId, claim)).values();
     return isOwned.map((owned) => (owned ? errors.next().value! : Errors.STALE_MEMBER_EPOCH));
   }
 
@@ -178,7 +178,7 @@ export class GroupMember {
       if (topic === undefined) return [];
       return partitions.map((partition) => {
         const { offset = -1, metadata = '' } =
-          this.#shard.committedOffset(groupId, { topic, partition }) ?? {};
+          this.#shard.offsets.committedOffset(groupId, { topic, partition }) ?? {};
         return { topic, topicId, partition, committedOffset: offset, committedMetadata: metadata };
       });
     });

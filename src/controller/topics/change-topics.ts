@@ -1,5 +1,5 @@
 import {
-  GROUPS_TOPIC,
+  COORDINATOR_TOPICS,
   type MetadataImage,
   type TopicImage,
   topicByName,
@@ -62,8 +62,9 @@ export function createPartitions(
   { config, voters }: Pick<DecisionContext, 'config' | 'voters'>,
 ): ChangedTopic[] {
   return changeEach(plan, topics, (topic, { name, totalCount, replicaAssignments }) => {
-    if (name === GROUPS_TOPIC) {
-      const detail = `the partitions of ${name} cannot change: by their number each consumer group is found`;
+    const kept = COORDINATOR_TOPICS.get(name);
+    if (kept !== undefined) {
+      const detail = `the partitions of ${name} cannot change: ${kept} are found by their number`;
       return refuse('INVALID_PARTITIONS', detail);
     }
     const count = topic.partitions.length;
@@ -108,14 +109,15 @@ export function alterTopicConfigs(
   const results = changeEach(plan, changes, ({ name, topicId, configs }, change) => {
     const wanted = wantedConfigs(change, configs, rules);
     if ('error' in wanted) return wanted;
+    const kept = COORDINATOR_TOPICS.get(name);
     const policy = wanted.get('cleanup.policy');
-    if (name === GROUPS_TOPIC && policy !== undefined && policy !== 'compact') {
-      const detail = `${name} needs cleanup.policy=compact: any other would delete consumer groups`;
+    if (kept !== undefined && policy !== undefined && policy !== 'compact') {
+      const detail = `${name} needs cleanup.policy=compact: any other would delete ${kept}`;
       return refuse('INVALID_CONFIG', detail);
     }
     const durability = wanted.get('durability');
-    if (name === GROUPS_TOPIC && durability !== undefined && durability !== 'durable') {
-      const detail = `${name} needs durability=durable: otherwise a power cut would lose committed offsets`;
+    if (kept !== undefined && durability !== undefined && durability !== 'durable') {
+      const detail = `${name} needs durability=durable: otherwise a power cut would lose what ${kept} have committed`;
       return refuse('INVALID_CONFIG', detail);
     }
     const tooEarly = checkOlderNodes(wanted, plan.image);

@@ -1,4 +1,4 @@
-import type { OffsetsAsker } from '../../broker/groups/group-shard.ts';
+import type { OffsetsAsker } from '../../broker/groups/group-offsets.ts';
 import type { PartitionOffset } from '../../group/group-state.ts';
 import { Errors, type ProtocolError } from '../../model/errors.ts';
 import { partitionName } from '../../model/ids.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { GroupCoordinator } from '../../../../src/broker/groups/group-coordinator.ts';
-import { groupPartition } from '../../../../src/group/group-id.ts';
+import { partitionOfKey } from '../../../../src/coordinator/shard-topic.ts';
 import { METADATA_VERSION } from '../../../../src/metadata/features.ts';
 import { BatchBuilder } from '../../../../src/records/batch-builder.ts';
 import { makeBatch } from '../../log/log-world.ts';
@@ -42,7 +42,7 @@ test('nobody else writes to it, nor changes what groups are found by', async () 
   const [produced] = await world.produce([item(name, 0, makeBatch())]);
   expect(produced).toMatchObject({ error: { name: 'INVALID_TOPIC_EXCEPTION' } });
   const [grown] = await world.run(broker.createPartitions([{ name, totalCount: 5 }], false));
-  expect(grown.error.detail).toContain('by their number each consumer group is found');
+  expect(grown.error.detail).toContain('consumer groups are found by their number');
   const changes = [{ name, set: { 'cleanup.policy': 'delete' } }];
   const [altered] = await world.run(broker.alterTopicConfigs(changes, false));
   expect(altered.error?.detail).toContain('needs cleanup.policy=compact');
@@ -91,7 +91,7 @@ test('a record that cannot be replayed costs one shard, until the operator delet
   const world = await BrokerWorld.open({ 'offsets.topic.num.partitions': '2' });
   const topic = '__consumer_offsets';
   const [broken, sound] = [0, 1].map((index) =>
-    ['a', 'b'].find((id) => groupPartition(id, 2) === index),
+    ['a', 'b'].find((id) => partitionOfKey(id, 2) === index),
   );
   await world.run(world.broker.groups.find(broken));
   const refusal = async (index) =>

@@ -104,7 +104,7 @@ test('a look at what has expired stops nothing else', async () => {
   await world.pass(61_000);
   const shard = await world.run(groups.shardOf('g'));
   const { promise: turn, resolve: begin } = Promise.withResolvers();
-  const done = shard.expireOffsets(() => turn);
+  const done = shard.offsets.expire(() => turn);
   expect(await offsets()).toEqual([5]);
   begin();
   await world.run(done);

@@ -85,7 +85,7 @@ test('offsets stay for their time after the last member has gone, however old th
   await beat('a', -1);
   const left = async () => {
     const shard = await world.run(groups.shardOf('g'));
-    await world.run(shard.expireOffsets(async () => {}));
+    await world.run(shard.offsets.expire(async () => {}));
     return (await world.run(groups.offsets('g'))).length;
   };
   expect(await left()).toBe(1);

@@ -1,0 +1,194 @@
+import { coordinatorError } from '../../coordinator/shard-errors.ts';
+import type { Timer } from '../../env/ports.ts';
+import { ClassicGroup } from '../../group/classic-group.ts';
+import {
+  type DescribedGroup,
+  type MemberClaim,
+  unknownGroup,
+} from '../../group/classic-messages.ts';
+import { isKnownGroup } from '../../group/group-state.ts';
+import { Errors, type ProtocolError } from '../../model/errors.ts';
+import type { GroupConfig } from './group-config.ts';
+import type { GroupRuntime, GroupShardParts } from './group-runtime.ts';
+
+/** A group with members, and the timer for those who are silent. */
+interface Active {
+  readonly group: ClassicGroup;
+  timer: Timer | undefined;
+  /** When the timer fires. */
+  timerMs: number;
+  /** Since when members wait for their part; null while all have it. */
+  unsettledSinceMs: number | null;
+}
+
+/**
+ * The members of the classic groups of one shard. What a group has agreed on is in the log. Pending
+ * joins and heartbeat times are only in memory: a new coordinator gives all members a new session.
+ */
+export class ClassicMembers {
+  readonly #config: GroupConfig;
+  readonly #runtime: GroupRuntime;
+  readonly #parts: GroupShardParts;
+  readonly #active = new Map<string, Active>();
+  #isEnded = false;
+
+  constructor(config: GroupConfig, runtime: GroupRuntime, parts: GroupShardParts) {
+    this.#config = config;
+    this.#runtime = runtime;
+    this.#parts = parts;
+    // Members that have died meanwhile must be found out without anybody asking.
+    for (const [groupId, { members }] of runtime.latest.classic) {
+      if (members.length > 0) this.#activate(groupId);
+    }
+  }
+
+  /** Members wait no longer: this broker does not coordinate them any more. */
+  end(): void {
+    this.#isEnded = true;
+    for (const { group, timer } of this.#active.values()) {
+      timer?.cancel();
+      group.abandon(Errors.NOT_COORDINATOR, this.#nowMs);
+    }
+    this.#active.clear();
+  }
+
+  /** The group, if it has members or is about to get one. */
+  active(groupId: string): ClassicGroup | undefined {
+    return this.#active.get(groupId)?.group;
+  }
+
+  get activeIds(): Iterable<string> {
+    return this.#active.keys();
+  }
+
+  /** A commit also counts as a heartbeat, so the caller has to `settle` the group afterwards. */
+  checkCommit(groupId: string, claim: MemberClaim, generation: number): ProtocolError {
+    if (!this.knows(groupId)) return generation < 0 ? Errors.NONE : Errors.ILLEGAL_GENERATION;
+    return this.#activate(groupId).group.checkCommit(claim, generation, this.#nowMs);
+  }
+
+  describe(groupId: string): DescribedGroup {
+    if (!this.knows(groupId)) return unknownGroup(groupId);
+    const described = this.#activate(groupId).group.describe();
+    this.settle(groupId);
+    return described;
+  }
+
+  get #nowMs(): number {
+    return this.#parts.clock.monotonicMs();
+  }
+
+  /** Whether the group exists, by any protocol or only with offsets. */
+  knows(groupId: string): boolean {
+    return this.#active.has(groupId) || isKnownGroup(this.#runtime.latest, groupId);
+  }
+
+  /**
+   * Asks a group. The answer leaves when all is committed that was stored before it. If the log refuses what the group wants
+   * to store, all its members start again from what is there.
+   */
+  async ask<Answer>(
+    groupId: string,
+    refused: (error: ProtocolError) => Answer,
+    question: (group: ClassicGroup, reply: (answer: Answer) => void) => void,
+  ): Promise<Answer> {
+    const { promise, resolve } = Promise.withResolvers<Answer>();
+    const reply = (answer: Answer): void =>
+      resolve(
+        this.#runtime.whenLatest().then(
+          () => answer,
+          (error: unknown) => refused(coordinatorError(error)),
+        ),
+      );
+    this.#guarded(
+      groupId,
+      (group) => question(group, reply),
+      (error) => resolve(refused(error)),
+    );
+    return await promise;
+  }
+
+  #guarded(
+    groupId: string,
+    change: (group: ClassicGroup) => void,
+    onFailure: (error: ProtocolError) => void,
+  ): void {
+    const active = this.#activate(groupId);
+    try {
+      change(active.group);
+      this.settle(groupId);
+    } catch (thrown) {
+      this.forget(groupId);
+      const error = coordinatorError(thrown);
+      active.group.abandon(error, this.#nowMs);
+      onFailure(error);
+      // The stored members need their timers, also if none of them ever asks again.
+      if (this.#runtime.latest.classic.get(groupId)?.members.length) this.#activate(groupId);
+    }
+  }
+
+  #activate(groupId: string): Active {
+    const known = this.#active.get(groupId);
+    if (known !== undefined) return known;
+    const { latest } = this.#runtime;
+    const group = new ClassicGroup(
+      groupId,
+      this.#config,
+      (stored) => {
+        const changedMs = this.#parts.clock.wallMs();
+        const record = { type: 'classic-group', groupId, group: { ...stored, changedMs } } as const;
+        this.#runtime.append([record]);
+      },
+      latest.classic.get(groupId) ?? null,
+      this.#nowMs,
+    );
+    const active: Active = {
+      group,
+      timer: undefined,
+      timerMs: Number.POSITIVE_INFINITY,
+      unsettledSinceMs: null,
+    };
+    this.#active.set(groupId, active);
+    this.#arm(groupId, active);
+    return active;
+  }
+
+  forget(groupId: string): void {
+    this.#active.get(groupId)?.timer?.cancel();
+    this.#active.delete(groupId);
+  }
+
+  /** After each change of a group: it may have ended, or need its timer earlier. */
+  settle(groupId: string): void {
+    const active = this.#active.get(groupId);
+    if (active === undefined) return;
+    this.#measure(active);
+    if (active.group.isAbandoned) this.forget(groupId);
+    else this.#arm(groupId, active);
+  }
+
+  #measure(active: Active): void {
+    const { state } = active.group;
+    if (state.endsWith('Rebalance')) active.unsettledSinceMs ??= this.#nowMs;
+    else if (active.unsettledSinceMs !== null) {
+      if (state === 'Stable') this.#parts.meters.rebalanced(this.#nowMs - active.unsettledSinceMs);
+      active.unsettledSinceMs = null;
+    }
+  }
+
+  /** A timer that fires too early does no harm: heartbeats need not move it. */
+  #arm(groupId: string, active: Active): void {
+    const { deadlineMs } = active.group;
+    if (deadlineMs >= active.timerMs || this.#isEnded) return;
+    active.timer?.cancel();
+    active.timerMs = deadlineMs;
+    active.timer = this.#parts.timers.after(Math.max(0, deadlineMs - this.#nowMs), () => {
+      active.timerMs = Number.POSITIVE_INFINITY;
+      this.#guarded(
+        groupId,
+        (group) => group.expire(this.#nowMs),
+        () => {},
+      );
+    });
+  }
+}

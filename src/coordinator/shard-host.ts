@@ -1,0 +1,170 @@
+import type { Clock, Timers } from '../env/ports.ts';
+import { ApiError, Errors } from '../model/errors.ts';
+import type { NodeId } from '../model/ids.ts';
+import type { Background } from '../telemetry/background.ts';
+import type { CoordinatorRuntime } from './coordinator-runtime.ts';
+import type { KeyedBytes, LedPartition } from './partition-log.ts';
+import { type PartitionedShard, PartitionShard } from './partition-shard.ts';
+import { ShardTopic, type ShardTopicParts, type ShardTopicSettings } from './shard-topic.ts';
+
+/** Most requests to one shard that wait for a commit. */
+const MAX_WAITING = 100_000;
+/** How long a request waits for a shard that still reads its log. */
+const LOAD_PATIENCE_MS = 1_000;
+
+/** Answers the requests for the keys of one shard, and keeps what lives only in memory. */
+export interface ShardService {
+  /** The host calls it once, when this broker no longer coordinates the shard. */
+  end(): void;
+}
+
+/** What one kind of coordinator tells its host. */
+export interface ShardKind<State, Rec, Service extends ShardService> {
+  readonly topic: ShardTopicSettings;
+  readonly shard: PartitionedShard<State, Rec>;
+  /** How long callers wait for a commit. */
+  readonly commitTimeoutMs: number;
+  /**
+   * Starts the service of a shard that has read its log.
+   *
+   * @param timers an error in one of these ends the shard instead of the process
+   * @param index the partition of the shard
+   */
+  open(runtime: CoordinatorRuntime<State, Rec, KeyedBytes>, timers: Timers, index: number): Service;
+}
+
+export interface ShardHostParts extends ShardTopicParts {
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly background: Background;
+  /** The replica of a partition of the internal topic on this broker. */
+  partition(index: number): (LedPartition & { readonly isLed: boolean }) | undefined;
+}
+
+/** One partition of the internal topic while this broker leads it. */
+interface Hosted<State, Rec, Service> {
+  readonly shard: PartitionShard<State, Rec>;
+  readonly loading: Promise<Service>;
+  service: Service | null;
+}
+
+/**
+ * Hosts the shards of one kind of coordinator: one for each partition of its internal topic that
+ * this broker leads. A shard loads when the leadership begins, and ends with it.
+ */
+export class ShardHost<State, Rec, Service extends ShardService> {
+  readonly #kind: ShardKind<State, Rec, Service>;
+  readonly #parts: ShardHostParts;
+  readonly #topic: ShardTopic;
+  readonly #hosted = new Map<number, Hosted<State, Rec, Service>>();
+  #turns: Promise<void> = Promise.resolve();
+  #isStopped = false;
+
+  constructor(kind: ShardKind<State, Rec, Service>, parts: ShardHostParts) {
+    this.#kind = kind;
+    this.#parts = parts;
+    this.#topic = new ShardTopic(kind.topic, parts);
+  }
+
+  /** Begins to load the partitions that this broker has come to lead. */
+  follow(): void {
+    for (const index of this.#parts.topic()?.partitions.keys() ?? []) this.#host(index);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    for (const { shard } of this.#hosted.values()) shard.end(Errors.NOT_LEADER_OR_FOLLOWER);
+  }
+
+  /** The broker that coordinates a key; see `ShardTopic.coordinatorOf`. */
+  find(key: string): Promise<NodeId> {
+    return this.#topic.coordinatorOf(key);
+  }
+
+  /** @throws ApiError here and below: NOT_COORDINATOR or COORDINATOR_LOAD_IN_PROGRESS */
+  async shardOf(key: string): Promise<Service> {
+    return await this.shardAt(this.#topic.partitionOf(key));
+  }
+
+  async shardAt(index: number): Promise<Service> {
+    const hosted = this.#host(index);
+    if (hosted === undefined) throw new ApiError(Errors.NOT_COORDINATOR);
+    return hosted.service ?? (await this.#patiently(hosted.loading));
+  }
+
+  /** The shards of all partitions that this broker leads. */
+  all(): Promise<Service[]> {
+    this.follow();
+    return Promise.all([...this.#hosted.values()].map(({ loading }) => this.#patiently(loading)));
+  }
+
+  /** The shards that are in service now. */
+  get loaded(): Service[] {
+    return [...this.#hosted.values()].flatMap(({ service }) => service ?? []);
+  }
+
+  /** Whether a shard is out of service because of a record in its partition. */
+  hasFailed(index: number): boolean {
+    return this.#hosted.get(index)?.shard.isUnreadable === true;
+  }
+
+  /** In each turn of the event loop one shard goes on with work that takes long. */
+  readonly nextTurn = (): Promise<void> => {
+    const { timers } = this.#parts;
+    this.#turns = this.#turns.then(() => new Promise((resolve) => timers.nextTurn(resolve)));
+    return this.#turns;
+  };
+
+  /** Undefined if this broker does not lead the partition. */
+  #host(index: number): Hosted<State, Rec, Service> | undefined {
+    const known = this.#hosted.get(index);
+    if (known !== undefined && !known.shard.isEnded) return known;
+    this.#hosted.delete(index);
+    const partition = this.#parts.partition(index);
+    if (partition?.isLed !== true || this.#isStopped) return undefined;
+    const { commitTimeoutMs, topic } = this.#kind;
+    const { clock, timers, background } = this.#parts;
+    const settings = { maxWaiting: MAX_WAITING, commitTimeoutMs };
+    const shard = new PartitionShard(settings, partition, this.#kind.shard, {
+      clock,
+      timers,
+      nextTurn: this.nextTurn,
+      onEnded: () => {
+        hosted.service?.end();
+        // Another leadership may have begun in its place.
+        if (this.#hosted.get(index) === hosted) this.#hosted.delete(index);
+      },
+      // The error is wrapped, as a broken invariant would end the process there.
+      onFailed: (cause) =>
+        background(
+          `coordinate ${topic.keeps}`,
+          Promise.reject(new Error(`${topic.name}-${index} has failed`, { cause })),
+        ),
+    });
+    const loading = shard.loaded.then((runtime) => {
+      // Nothing would ever end a service that begins after its shard has ended.
+      if (shard.isEnded) throw new ApiError(Errors.NOT_COORDINATOR);
+      hosted.service = this.#kind.open(runtime, shard.timers, index);
+      return hosted.service;
+    });
+    const hosted: Hosted<State, Rec, Service> = { shard, loading, service: null };
+    this.#hosted.set(index, hosted);
+    loading.catch((error: unknown) => {
+      // The next request makes another attempt.
+      if (!shard.isEnded && !shard.isUnreadable) shard.fail(error);
+    });
+    return hosted;
+  }
+
+  async #patiently(loading: Promise<Service>): Promise<Service> {
+    const late = Promise.withResolvers<never>();
+    const timer = this.#parts.timers.after(LOAD_PATIENCE_MS, () =>
+      late.reject(new ApiError(Errors.COORDINATOR_LOAD_IN_PROGRESS)),
+    );
+    try {
+      return await Promise.race([loading, late.promise]);
+    } finally {
+      timer.cancel();
+    }
+  }
+}

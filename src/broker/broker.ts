@@ -25,6 +25,7 @@ import {
   type MetadataImage,
   type TopicImage,
 } from '../metadata/image.ts';
+import { anonymousCaller } from '../model/caller.ts';
 import { Errors, type ProtocolError } from '../model/errors.ts';
 import {
   type BrokerEpoch,
@@ -291,7 +292,7 @@ export class Broker {
 
   electLeaders(request: ElectionRequest, signal?: AbortSignal): Promise<readonly ElectedLeader[]> {
     if (request.isUnclean) return this.#unclean.elect(request, signal);
-    return this.#parts.controller.electLeaders(request, signal);
+    return this.#parts.controller.electLeaders(request, anonymousCaller(signal));
   }
 
   /** Appends batches; see `Produce.run`. */
@@ -381,7 +382,7 @@ export class Broker {
     validateOnly: boolean,
     signal?: AbortSignal,
   ): Promise<CreatedTopic[]> {
-    return this.#parts.controller.createTopics(topics, validateOnly, signal);
+    return this.#parts.controller.createTopics(topics, validateOnly, anonymousCaller(signal));
   }
 
   async deleteTopics(
@@ -389,7 +390,8 @@ export class Broker {
     signal?: AbortSignal,
   ): Promise<DeletedTopic[]> {
     const { controller } = this.#parts;
-    if (this.config.deleteTopicEnabled) return await controller.deleteTopics(choices, signal);
+    if (this.config.deleteTopicEnabled)
+      return await controller.deleteTopics(choices, anonymousCaller(signal));
     const error = refuse('TOPIC_DELETION_DISABLED', 'delete.topic.enable is false on this broker');
     return choices.map((choice) => ({ name: '', ...choice, error }));
   }
@@ -399,7 +401,7 @@ export class Broker {
     validateOnly: boolean,
     signal?: AbortSignal,
   ): Promise<ChangedTopic[]> {
-    return this.#parts.controller.createPartitions(topics, validateOnly, signal);
+    return this.#parts.controller.createPartitions(topics, validateOnly, anonymousCaller(signal));
   }
 
   alterTopicConfigs(
@@ -407,11 +409,11 @@ export class Broker {
     validateOnly: boolean,
     signal?: AbortSignal,
   ): Promise<ChangedTopic[]> {
-    return this.#parts.controller.alterTopicConfigs(changes, validateOnly, signal);
+    return this.#parts.controller.alterTopicConfigs(changes, validateOnly, anonymousCaller(signal));
   }
 
   upgradeCluster(validateOnly: boolean): Promise<UpgradedCluster> {
-    return this.#parts.controller.upgradeCluster(validateOnly);
+    return this.#parts.controller.upgradeCluster(validateOnly, undefined, anonymousCaller());
   }
 
   /** Upgrades the cluster if it takes that to get to these levels of features. Returns why they cannot be had. */
@@ -423,7 +425,11 @@ export class Broker {
     if (typeof upgrade === 'object') return upgrade;
     // The metadata version is the only feature.
     if (upgrade === 'is needed')
-      await this.#parts.controller.upgradeCluster(validateOnly, updates[0]!.level);
+      await this.#parts.controller.upgradeCluster(
+        validateOnly,
+        updates[0]!.level,
+        anonymousCaller(),
+      );
     return undefined;
   }
 
@@ -444,7 +450,11 @@ export class Broker {
     // An older controller does not know the call. Nothing can change before the upgrade, so any node can answer.
     if (!hasDynamicSettings(image))
       return alterBrokerConfigs(new ChangePlan(image, image.position), changes);
-    return await this.#parts.controller.alterBrokerConfigs(changes, validateOnly, signal);
+    return await this.#parts.controller.alterBrokerConfigs(
+      changes,
+      validateOnly,
+      anonymousCaller(signal),
+    );
   }
 
   describeLogDirs(): Promise<LogDirDescription[]> {

@@ -8,6 +8,7 @@ import {
 import type { Timer, Timers } from '../env/ports.ts';
 import { type MetadataImage, topicByName } from '../metadata/image.ts';
 import { allowsUncleanElection } from '../metadata/topic-safety.ts';
+import { anonymousCaller, nodeCaller } from '../model/caller.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import { type NodeId, partitionName, type TopicPartition } from '../model/ids.ts';
 import type { ReplicaEnd } from '../replication/tail-checks.ts';
@@ -70,7 +71,10 @@ export class UncleanElections {
   async elect(request: ElectionRequest, signal?: AbortSignal): Promise<readonly ElectedLeader[]> {
     const asked = request.partitions.length > 0 ? request.partitions : this.#leaderless();
     const rankings = (await this.#rank(asked)).slice(0, RANKED_MAX);
-    return await this.#parts.controller.electLeaders({ ...request, rankings }, signal);
+    return await this.#parts.controller.electLeaders(
+      { ...request, rankings },
+      anonymousCaller(signal),
+    );
   }
 
   async #electAllowed(): Promise<void> {
@@ -84,7 +88,10 @@ export class UncleanElections {
     if (rankings.length === 0) return;
     try {
       const request = { partitions: rankings, rankings, isUnclean: true };
-      const elected = await controller.electLeaders(request, this.#stopped.signal);
+      const elected = await controller.electLeaders(request, {
+        ...nodeCaller,
+        signal: this.#stopped.signal,
+      });
       for (const { leader, error, ...partition } of elected) {
         if (error !== undefined) continue;
         const fields = { partition: partitionName(partition), leader };

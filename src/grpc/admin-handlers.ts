@@ -15,6 +15,7 @@ import {
 } from '../metadata/image.ts';
 import { replicaStates } from '../metadata/partition-health.ts';
 import { minInSyncOf } from '../metadata/topic-safety.ts';
+import { anonymousCaller } from '../model/caller.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import type { Refusal } from '../model/refusal.ts';
 import type * as messages from '../rpc/api/admin-messages.ts';
@@ -178,19 +179,19 @@ function serveOffsets(table: HandlerTable, broker: Broker): void {
 function serveQuorum(table: HandlerTable, broker: Broker): void {
   const { quorum } = broker;
   table.onCall(adminMethods.describeQuorum, async () => {
-    const { leaderId, members, ...description } = await quorum.describeQuorum();
+    const { leaderId, members, ...description } = await quorum.describeQuorum(anonymousCaller());
     return { ...description, leaderId: leaderId ?? -1, members: members.map(quorumMember) };
   });
   table.onCall(adminMethods.addVoter, async ({ nodeId: id }, { signal }) => {
-    await quorum.addVoter(nodeIdOf(id), signal);
+    await quorum.addVoter(nodeIdOf(id), anonymousCaller(signal));
     return {};
   });
   table.onCall(adminMethods.removeVoter, async ({ nodeId: id, force }, { signal }) => {
-    await quorum.removeVoter(nodeIdOf(id), force, signal);
+    await quorum.removeVoter(nodeIdOf(id), force, anonymousCaller(signal));
     return {};
   });
   table.onCall(adminMethods.transferLeadership, async ({ nodeId: id }, { signal }) => {
-    await quorum.transferLeadership(nodeIdOf(id), signal);
+    await quorum.transferLeadership(nodeIdOf(id), anonymousCaller(signal));
     return {};
   });
   table.onCall(adminMethods.upgradeCluster, ({ validateOnly }) =>

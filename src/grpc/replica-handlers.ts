@@ -1,4 +1,5 @@
 import type { Broker } from '../broker/broker.ts';
+import { anonymousCaller } from '../model/caller.ts';
 import { adminMethods } from '../rpc/api/admin-service.ts';
 import type { HandlerTable } from '../rpc/method.ts';
 import { errorOf, nodeIdOf } from './admin-values.ts';
@@ -13,7 +14,7 @@ export function serveReplicas(table: HandlerTable, broker: Broker): void {
       topics,
       drained: drainedIds.map(nodeIdOf),
     };
-    const moved = await placement.reassignPartitions(wanted, validateOnly, signal);
+    const moved = await placement.reassignPartitions(wanted, validateOnly, anonymousCaller(signal));
     return {
       partitions: moved.map(({ topic, partition, replicas, error }) => ({
         ...{ topic, partition, replicaIds: replicas, error: errorOf(error) },
@@ -38,18 +39,22 @@ export function serveReplicas(table: HandlerTable, broker: Broker): void {
     },
   );
   table.onCall(adminMethods.unregisterBroker, async ({ nodeId }, { signal }) => {
-    await placement.unregisterBroker(nodeIdOf(nodeId), signal);
+    await placement.unregisterBroker(nodeIdOf(nodeId), anonymousCaller(signal));
     return {};
   });
   table.onCall(
     adminMethods.beginPartitionAnew,
     async ({ topic, partition, validateOnly }, { signal }) => {
-      const begun = await placement.beginPartitionAnew({ topic, partition }, validateOnly, signal);
+      const begun = await placement.beginPartitionAnew(
+        { topic, partition },
+        validateOnly,
+        anonymousCaller(signal),
+      );
       return { replicaIds: begun.replicas, lostIds: begun.lost };
     },
   );
   table.onCall(adminMethods.replaceBroker, async ({ nodeId }, { signal }) => {
-    await placement.replaceBroker(nodeIdOf(nodeId), signal);
+    await placement.replaceBroker(nodeIdOf(nodeId), anonymousCaller(signal));
     return {};
   });
 }

@@ -20,3 +20,10 @@ export const nodeCaller: Caller = {
   host: '',
   signal: new AbortController().signal,
 };
+
+/** A caller of whom nothing is known. */
+export const anonymousCaller = (signal: AbortSignal = nodeCaller.signal): Caller => ({
+  ...nodeCaller,
+  principal: ANONYMOUS,
+  signal,
+});

@@ -31,6 +31,7 @@ import {
   type MetadataImage,
   topicByName,
 } from '../../metadata/image.ts';
+import { anonymousCaller, nodeCaller } from '../../model/caller.ts';
 import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
 import type { NodeId, TopicPartition } from '../../model/ids.ts';
 import type { Refusal } from '../../model/refusal.ts';
@@ -238,7 +239,11 @@ export class GroupCoordinator {
     // An older controller does not know the call. Nothing can change before the upgrade, so any node can answer.
     if (!hasKafkaSettings(image))
       return alterGroupConfigs(new ChangePlan(image, image.position), changes);
-    return await this.#parts.controller.alterGroupConfigs(changes, validateOnly, signal);
+    return await this.#parts.controller.alterGroupConfigs(
+      changes,
+      validateOnly,
+      anonymousCaller(signal),
+    );
   }
 
   /** All groups that this broker coordinates. */
@@ -257,7 +262,7 @@ export class GroupCoordinator {
         'consumer groups need metadata.version 4; run `varve cluster upgrade` when all nodes are updated';
       throw new ApiError(Errors.UNSUPPORTED_VERSION, detail);
     }
-    const [created] = await controller.createTopics([topic], false);
+    const [created] = await controller.createTopics([topic], false, nodeCaller);
     return created?.error;
   }
 

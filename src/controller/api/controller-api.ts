@@ -1,4 +1,5 @@
 import { CorruptError } from '../../codec/reader.ts';
+import type { Caller } from '../../model/caller.ts';
 import { errorByCode, type ProtocolError } from '../../model/errors.ts';
 import type { BrokerEpoch, NodeId, ProducerId, TopicPartition } from '../../model/ids.ts';
 import type { HandOver } from '../../replication/tail-checks.ts';
@@ -51,35 +52,38 @@ import type { QuorumApi } from './quorum-api.ts';
 /**
  * The operations that brokers ask of the active controller, wherever it is. All reject with
  * `ApiError`. NOT_CONTROLLER means that nothing was changed. REQUEST_TIMED_OUT means that the
- * outcome is unknown. An abort signal as the last argument stops the search for a controller, and
- * the call rejects with its reason.
+ * outcome is unknown.
+ *
+ * An operation that a user can cause takes the caller as its last argument, and the node that
+ * decides receives it. The others are the node's own, and may take a signal there. Either signal
+ * stops the search for a controller, and the call rejects with its reason.
  */
 export interface ControllerApi extends QuorumApi {
   createTopics(
     topics: readonly NewTopic[],
-    validateOnly?: boolean,
-    signal?: AbortSignal,
+    validateOnly: boolean,
+    caller: Caller,
   ): Promise<CreatedTopic[]>;
-  deleteTopics(choices: readonly TopicChoice[], signal?: AbortSignal): Promise<DeletedTopic[]>;
+  deleteTopics(choices: readonly TopicChoice[], caller: Caller): Promise<DeletedTopic[]>;
   createPartitions(
     topics: readonly NewPartitions[],
-    validateOnly?: boolean,
-    signal?: AbortSignal,
+    validateOnly: boolean,
+    caller: Caller,
   ): Promise<ChangedTopic[]>;
   alterTopicConfigs(
     changes: readonly ConfigChanges[],
-    validateOnly?: boolean,
-    signal?: AbortSignal,
+    validateOnly: boolean,
+    caller: Caller,
   ): Promise<ChangedTopic[]>;
   alterGroupConfigs(
     changes: readonly ConfigChanges[],
-    validateOnly?: boolean,
-    signal?: AbortSignal,
+    validateOnly: boolean,
+    caller: Caller,
   ): Promise<ChangedTopic[]>;
   alterBrokerConfigs(
     changes: readonly ConfigChanges[],
-    validateOnly?: boolean,
-    signal?: AbortSignal,
+    validateOnly: boolean,
+    caller: Caller,
   ): Promise<ChangedTopic[]>;
   /**
    * Registers a new incarnation of a broker and returns its broker epoch. The broker may append
@@ -103,24 +107,28 @@ export interface ControllerApi extends QuorumApi {
   /** Moves partitions while they stay in use. Resolves when the moves have begun. */
   reassignPartitions(
     request: ReassignmentRequest,
-    validateOnly?: boolean,
-    signal?: AbortSignal,
+    validateOnly: boolean,
+    caller: Caller,
   ): Promise<readonly ReassignedPartition[]>;
-  electLeaders(request: ElectionRequest, signal?: AbortSignal): Promise<readonly ElectedLeader[]>;
+  electLeaders(request: ElectionRequest, caller: Caller): Promise<readonly ElectedLeader[]>;
   /** Removes a broker that is stopped and has no replicas. */
-  unregisterBroker(nodeId: NodeId, signal?: AbortSignal): Promise<void>;
+  unregisterBroker(nodeId: NodeId, caller: Caller): Promise<void>;
   /**
    * Raises the metadata version, by default to the newest that this program knows. Rejects with
    * INVALID_UPDATE_VERSION while an older broker is registered.
    */
-  upgradeCluster(validateOnly?: boolean, level?: number): Promise<UpgradedCluster>;
+  upgradeCluster(
+    validateOnly: boolean,
+    level: number | undefined,
+    caller: Caller,
+  ): Promise<UpgradedCluster>;
   /** Gives up the data directory of a broker. The next one with the same id replaces it. */
-  replaceBroker(nodeId: NodeId, signal?: AbortSignal): Promise<void>;
+  replaceBroker(nodeId: NodeId, caller: Caller): Promise<void>;
   /** Gives up all records of a partition whose brokers are lost for good. */
   beginPartitionAnew(
     partition: TopicPartition,
-    validateOnly?: boolean,
-    signal?: AbortSignal,
+    validateOnly: boolean,
+    caller: Caller,
   ): Promise<BegunAnew>;
   /** Returns a position. An image that has reached it has all that was committed before. */
   currentPosition(signal?: AbortSignal): Promise<number>;
@@ -130,6 +138,11 @@ export interface ControllerApi extends QuorumApi {
 export interface ControllerNode {
   readonly controller: Controller;
   readonly quorum: QuorumAdmin;
+}
+
+/** What an operation runs with on the node that decides. */
+export interface OperationContext extends ControllerNode {
+  readonly caller: Caller;
 }
 
 /** Converts a value to a message and back. `from` throws `CorruptError`. */
@@ -147,7 +160,7 @@ export interface Operation<Args extends readonly unknown[], Result> {
   readonly isPatient?: boolean;
   /** The caller may next ask this node what has changed, so the answer waits until it is here. */
   readonly isReadBack?: boolean;
-  run(node: ControllerNode, ...args: Args): Promise<Result>;
+  run(context: OperationContext, ...args: Args): Promise<Result>;
   /** The answer that any node gives on its own if it finds no controller within this time. */
   readonly withoutController?: {
     readonly afterMs: number;
@@ -157,9 +170,12 @@ export interface Operation<Args extends readonly unknown[], Result> {
 
 export type OperationName = keyof ControllerApi;
 
-type OperationOf<Call> = Call extends (...args: infer Args) => Promise<infer Result>
-  ? Operation<Args, Result>
-  : never;
+/** The arguments of an operation without the caller. */
+export type ArgumentsOf<Name extends OperationName> =
+  Parameters<ControllerApi[Name]> extends [...infer Args, Caller]
+    ? Args
+    : Parameters<ControllerApi[Name]>;
+export type ResultOf<Name extends OperationName> = Awaited<ReturnType<ControllerApi[Name]>>;
 
 const always = (): boolean => true;
 const never = (): boolean => false;
@@ -191,7 +207,9 @@ const configChanges = {
  * case. A new operation needs a signature above, an entry here, its messages in the proto, and the
  * function that decides.
  */
-export const operations: { readonly [Name in OperationName]: OperationOf<ControllerApi[Name]> } = {
+export const operations: {
+  readonly [Name in OperationName]: Operation<ArgumentsOf<Name>, ResultOf<Name>>;
+} = {
   createTopics: {
     request: checked<NewTopic, messages.NewTopic>(codecs.toNewTopic, codecs.fromNewTopic),
     response: topics<CreatedTopic, messages.CreatedTopic>(
@@ -414,7 +432,7 @@ export const operations: { readonly [Name in OperationName]: OperationOf<Control
       }: {
         readonly validateOnly: boolean;
         readonly level: number;
-      }) => (level === 0 ? [validateOnly] : [validateOnly, level]),
+      }) => [validateOnly, level || undefined],
     },
     response: { to: (upgraded) => upgraded, from: (upgraded: UpgradedCluster) => upgraded },
     isRepeatable: always,
@@ -521,7 +539,7 @@ function checked<T, Message>(
   to: (value: T) => Message,
   from: (message: Message) => T,
 ): Mapping<
-  [topics: readonly T[], validateOnly?: boolean],
+  [topics: readonly T[], validateOnly: boolean],
   { readonly topics: readonly Message[]; readonly validateOnly: boolean }
 > {
   return {

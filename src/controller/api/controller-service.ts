@@ -1,4 +1,6 @@
+import { anonymousCaller, type Caller } from '../../model/caller.ts';
 import type { HandlerTable, MessageCodec, Method } from '../../rpc/method.ts';
+import { toBytes } from '../../rpc/plain-bytes.ts';
 import {
   protoTypes,
   type RequestBudget,
@@ -6,16 +8,13 @@ import {
   reflectedRequestCodec,
 } from '../../rpc/protobuf/proto-codec.ts';
 import {
-  type ControllerApi,
+  type ArgumentsOf,
   type ControllerNode,
   type Mapping,
   mapOperations,
   type OperationName,
+  type ResultOf,
 } from './controller-api.ts';
-
-type MethodOf<Call> = Call extends (...args: infer Args) => Promise<infer Result>
-  ? Method<Args, Result>
-  : never;
 
 const MIB = 1024 * 1024;
 
@@ -33,7 +32,7 @@ const messageType = protoTypes('varve/internal/v1/controller.proto', 'varve.inte
 
 /** `varve.internal.v1.ControllerService`. A request has the arguments of the operation. */
 export const controllerMethods: {
-  readonly [Name in OperationName]: MethodOf<ControllerApi[Name]>;
+  readonly [Name in OperationName]: Method<ArgumentsOf<Name>, ResultOf<Name>>;
 } = mapOperations((name, { request, response }) => {
   const rpc = name[0]!.toUpperCase() + name.slice(1);
   return {
@@ -49,14 +48,41 @@ export const controllerMethods: {
   };
 });
 
+interface Envelope {
+  readonly caller?: Omit<Caller, 'signal'> | undefined;
+}
+
+export interface ForwardedRequest extends Envelope {
+  readonly args: readonly unknown[];
+}
+
+const envelope = reflectedRequestCodec<Envelope>(() => messageType('Envelope'), PEER_BUDGET);
+
+/**
+ * A method whose requests name their caller. Protobuf reads two joined messages as one, so the
+ * envelope is just one more field of the request, and older nodes skip it.
+ */
+export function forwardedMethod(name: OperationName): Method<ForwardedRequest, unknown> {
+  const { request, ...method }: Method<readonly unknown[], unknown> = controllerMethods[name];
+  return {
+    ...method,
+    request: {
+      encode: ({ args, caller }) =>
+        toBytes(Buffer.concat([request.encode(args), envelope.encode({ caller })])),
+      decode: (bytes) => ({ args: request.decode(bytes), ...envelope.decode(bytes) }),
+    },
+  };
+}
+
 /**
  * Serves the methods. This node carries out a request or refuses it with NOT_CONTROLLER. It never
  * forwards requests of other nodes, so no request can go round in circles.
  */
 export function serveController(table: HandlerTable, node: ControllerNode): void {
   mapOperations((name, operation) => {
-    const method: Method<readonly unknown[], unknown> = controllerMethods[name];
-    table.onCall(method, (args) => operation.run(node, ...args));
+    table.onCall(forwardedMethod(name), ({ args, caller }, { signal }) =>
+      operation.run({ ...node, caller: { ...anonymousCaller(signal), ...caller } }, ...args),
+    );
   });
 }
 

@@ -1,8 +1,8 @@
+import { type Caller, nodeCaller } from '../../model/caller.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { NodeId } from '../../model/ids.ts';
-import type { Method } from '../../rpc/method.ts';
 import { type ControllerApi, type ControllerNode, mapOperations } from './controller-api.ts';
-import { controllerMethods } from './controller-service.ts';
+import { forwardedMethod } from './controller-service.ts';
 import { Forwarding, type ForwardingParts } from './forwarding.ts';
 
 /** The longest time that an answer waits until its change has reached this node. */
@@ -13,7 +13,7 @@ export const localController = (node: ControllerNode): ControllerApi =>
   mapOperations(
     (_, operation) =>
       (...args: readonly unknown[]) =>
-        operation.run(node, ...args),
+        operation.run({ ...node, caller: callerIn(args) }, ...args),
   );
 
 /**
@@ -43,14 +43,15 @@ export function forwardingController(
   const api: ControllerApi = mapOperations(
     (name, operation) =>
       async (...args: readonly unknown[]) => {
-        const method: Method<readonly unknown[], unknown> = controllerMethods[name];
         const { withoutController, isPatient = false, isReadBack = false } = operation;
-        const signal = args.find((each) => each instanceof AbortSignal);
-        const isEndless = isPatient && signal !== undefined;
+        const caller = callerIn(args);
+        const isEndless = isPatient && caller !== nodeCaller;
         try {
           const answer = await forwarding.ask({
-            ...{ method, request: args, signal },
-            here: () => operation.run(node, ...args),
+            method: forwardedMethod(name),
+            request: { args, caller },
+            signal: caller.signal,
+            here: () => operation.run({ ...node, caller }, ...args),
             isRepeatable: operation.isRepeatable(...args),
             ...(isEndless && { timeoutMs: Number.POSITIVE_INFINITY }),
             ...(withoutController && { timeoutMs: withoutController.afterMs }),
@@ -64,6 +65,13 @@ export function forwardingController(
       },
   );
   return api;
+}
+
+/** The last argument is the caller, or the signal of what the node does on its own. */
+function callerIn(args: readonly unknown[]): Caller {
+  const last = args.at(-1);
+  if (last instanceof AbortSignal) return { ...nodeCaller, signal: last };
+  return last instanceof Object && 'principal' in last ? (last as Caller) : nodeCaller;
 }
 
 const isWithoutAnswer = (error: unknown): boolean =>

@@ -1,3 +1,4 @@
+import type { Caller } from '../../model/caller.ts';
 import type { LeaderEpoch, NodeId } from '../../model/ids.ts';
 
 /** The metadata quorum as one node sees it. */
@@ -34,7 +35,7 @@ export interface QuorumMember {
  * `ControllerApi`.
  */
 export interface QuorumApi {
-  describeQuorum(): Promise<QuorumDescription>;
+  describeQuorum(caller: Caller): Promise<QuorumDescription>;
   /**
    * Makes an observer a voter. Waits a while for it to start and catch up. Does nothing if it is a
    * voter already.
@@ -42,18 +43,18 @@ export interface QuorumApi {
    * @throws ApiError VOTER_NOT_FOUND if no node runs under that id, REQUEST_TIMED_OUT if it lags
    * behind
    */
-  addVoter(id: NodeId, signal?: AbortSignal): Promise<void>;
+  addVoter(id: NodeId, caller: Caller): Promise<void>;
   /**
    * Removes a voter or observer.
    *
    * @param force removes it even if the live voters are no majority without it
    * @throws ApiError VOTER_NOT_FOUND; INVALID_REQUEST for the last voter, or if `force` is needed
    */
-  removeVoter(id: NodeId, force: boolean, signal?: AbortSignal): Promise<void>;
+  removeVoter(id: NodeId, force: boolean, caller: Caller): Promise<void>;
   /**
    * Makes another voter the leader. Does nothing if it leads already.
    *
    * @throws ApiError VOTER_NOT_FOUND, or REQUEST_TIMED_OUT if it does not take over in time
    */
-  transferLeadership(to: NodeId, signal?: AbortSignal): Promise<void>;
+  transferLeadership(to: NodeId, caller: Caller): Promise<void>;
 }

@@ -1,3 +1,4 @@
+import { anonymousCaller } from '../../model/caller.ts';
 import { Errors } from '../../model/errors.ts';
 import { type Api, api } from '../api.ts';
 import { array, arrayOf, int16, int32, string } from '../fields.ts';
@@ -54,7 +55,7 @@ export const alterPartitionReassignments: Api = api(
     try {
       const wanted = { partitions, topics: [], drained: [] };
       const moved = [
-        ...(await placement.reassignPartitions(wanted, false, signalOf(context))),
+        ...(await placement.reassignPartitions(wanted, false, anonymousCaller(signalOf(context)))),
         ...refused,
       ];
       return {

@@ -1,5 +1,6 @@
 import type { QuorumMember } from '../../controller/api/quorum-api.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
+import { anonymousCaller } from '../../model/caller.ts';
 import { Errors } from '../../model/errors.ts';
 import { parseAddress } from '../../rpc/address.ts';
 import { type Api, api } from '../api.ts';
@@ -54,7 +55,9 @@ export const describeQuorum: Api = api(
     const nobody = { leaderId: -1, leaderEpoch: -1, highWatermark: -1 };
     const nothing = { ...nobody, currentVoters: [], observers: [] };
     try {
-      const { leaderId, leaderEpoch, commitIndex, members } = await broker.quorum.describeQuorum();
+      const { leaderId, leaderEpoch, commitIndex, members } = await broker.quorum.describeQuorum(
+        anonymousCaller(),
+      );
       const ofRole = (role: QuorumMember['role']) =>
         members.filter((member) => member.role === role).map(stateOf);
       const quorum = {

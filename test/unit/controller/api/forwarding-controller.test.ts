@@ -1,4 +1,12 @@
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { operations } from '../../../../src/controller/api/controller-api.ts';
+import {
+  controllerMethods,
+  forwardedMethod,
+  serveController,
+} from '../../../../src/controller/api/controller-service.ts';
+import { nodeCaller } from '../../../../src/model/caller.ts';
+import { HandlerTable } from '../../../../src/rpc/method.ts';
 import { failure } from '../../../support/api-failure.ts';
 import { type ControllerNode, withBroker } from '../../../support/controller-cluster.ts';
 import { newTopic, told } from '../started-controller.ts';
@@ -27,6 +35,41 @@ test('a node that is not active has the active one do it, and answers in its wor
     { name: 'a', topicId },
   ]);
   expect(topicsOf(leader)).toEqual([]);
+});
+
+const alice = { principal: 'User:alice', clientId: 'billing', host: '192.0.2.7' };
+
+/** The callers with which topics are created from now on. */
+function watchCallers(): () => unknown[] {
+  const run = vi.spyOn(operations.createTopics, 'run');
+  onTestFinished(() => run.mockRestore());
+  return () => run.mock.calls.map(([{ caller }]) => caller);
+}
+
+test('the node that decides learns the caller, whichever node was asked', async () => {
+  const { cluster, other, leader } = await withBroker();
+  const callers = watchCallers();
+  const caller = { ...alice, signal: new AbortController().signal };
+  await cluster.run(other.forwarding.createTopics([newTopic('a')], false, caller));
+  await cluster.run(leader.forwarding.createTopics([newTopic('b')], false, caller));
+  await cluster.run(other.forwarding.createTopics([newTopic('c')], false, nodeCaller));
+  expect(callers()).toMatchObject([alice, alice, { principal: nodeCaller.principal }]);
+});
+
+test('an older node skips the caller, and its own requests are anonymous', async () => {
+  const { cluster, leader } = await withBroker();
+  const { path, request: older } = controllerMethods.createTopics;
+  const args = [[newTopic('a')], false];
+  const named = forwardedMethod('createTopics').request.encode({ args, caller: alice });
+  expect(older.decode(named)).toEqual(older.decode(older.encode(args)));
+
+  const callers = watchCallers();
+  const table = new HandlerTable();
+  serveController(table, { controller: leader.controller, quorum: leader.admin });
+  const { signal } = new AbortController();
+  await cluster.run(table.unary.get(path)!(older.encode(args), { peer: 'node 2', signal }));
+  expect(callers()).toEqual([{ principal: 'User:ANONYMOUS', clientId: '', host: '', signal }]);
+  expect(topicsOf(leader)).toEqual(['a']);
 });
 
 test('the active node does it itself, with no call', async () => {

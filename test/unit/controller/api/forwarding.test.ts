@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { nodeCaller } from '../../../../src/model/caller.ts';
 import { failure } from '../../../support/api-failure.ts';
 import { registrationOf } from '../../../support/broker-registration.ts';
 import { withBroker } from '../../../support/controller-cluster.ts';
@@ -119,7 +120,10 @@ test('a change is not begun for a caller that has gone before a controller was f
   const others = [...cluster.nodes.values()].filter(({ id }) => id !== other.id);
   for (const { id } of others) cluster.crash(id);
   const gone = new AbortController();
-  const deleting = other.forwarding.deleteTopics([{ name: 'a' }], gone.signal);
+  const deleting = other.forwarding.deleteTopics([{ name: 'a' }], {
+    ...nodeCaller,
+    signal: gone.signal,
+  });
   deleting.catch(() => {});
   await cluster.pass(5_000);
   gone.abort(new Error('the caller has gone'));
@@ -134,6 +138,8 @@ test('a caller with a signal waits for a controller no longer than others', asyn
   const { cluster, other } = await withBroker();
   for (const { id } of cluster.nodes.values()) if (id !== other.id) cluster.crash(id);
   const { signal } = new AbortController();
-  const deleting = cluster.run(other.forwarding.deleteTopics([{ name: 'a' }], signal));
+  const deleting = cluster.run(
+    other.forwarding.deleteTopics([{ name: 'a' }], { ...nodeCaller, signal }),
+  );
   await expect(deleting).rejects.toThrow('no active controller was found within 30 s');
 });

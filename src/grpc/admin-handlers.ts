@@ -18,9 +18,10 @@ import { minInSyncOf } from '../metadata/topic-safety.ts';
 import { anonymousCaller } from '../model/caller.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import type { Refusal } from '../model/refusal.ts';
-import type * as messages from '../rpc/api/admin-messages.ts';
-import { adminMethods } from '../rpc/api/admin-service.ts';
 import { toErrorMessage } from '../rpc/error-message.ts';
+import type * as messages from '../rpc/generated/admin-messages.ts';
+import { adminMethods } from '../rpc/generated/admin-service.ts';
+import type { ErrorMessage } from '../rpc/generated/error-messages.ts';
 import type { HandlerTable } from '../rpc/method.ts';
 import { errorOf, nodeIdOf } from './admin-values.ts';
 import { serveReplicas } from './replica-handlers.ts';
@@ -221,7 +222,7 @@ const sourceNames: { readonly [source in ConfigSource]: messages.ConfigSource } 
 
 const outcomes = (
   results: readonly { readonly name: string; readonly error?: Refusal }[],
-): { name: string; error: messages.ErrorMessage | undefined }[] =>
+): { name: string; error: ErrorMessage | undefined }[] =>
   results.map(({ name, error }) => ({ name, error: errorOf(error) }));
 
 /** No spec at all means the latest offset, as an empty message would. */

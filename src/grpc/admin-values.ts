@@ -2,8 +2,8 @@ import type { OffsetResult } from '../broker/offsets.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import { type NodeId, nodeId } from '../model/ids.ts';
 import type { Refusal } from '../model/refusal.ts';
-import type { ErrorMessage } from '../rpc/api/admin-messages.ts';
 import { toErrorMessage } from '../rpc/error-message.ts';
+import type { ErrorMessage } from '../rpc/generated/error-messages.ts';
 
 /** An outcome without an error is success, and so is one with the error NONE. */
 export const errorOf = (outcome: Refusal | OffsetResult | undefined): ErrorMessage | undefined =>

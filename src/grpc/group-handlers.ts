@@ -2,9 +2,9 @@ import type { Broker } from '../broker/broker.ts';
 import { assignedPartitions, CONSUMER_PROTOCOL } from '../group/consumer-protocol.ts';
 import { ApiError, Errors, type ProtocolError } from '../model/errors.ts';
 import type { TopicPartition } from '../model/ids.ts';
-import type { CommittedOffset, GroupMember } from '../rpc/api/group-messages.ts';
-import { groupMethods } from '../rpc/api/group-service.ts';
 import { toErrorMessage } from '../rpc/error-message.ts';
+import type { CommittedOffset, GroupMember } from '../rpc/generated/group-messages.ts';
+import { groupMethods } from '../rpc/generated/group-service.ts';
 import type { HandlerTable } from '../rpc/method.ts';
 import { offsetOf } from './group-stream.ts';
 

@@ -4,13 +4,13 @@ import type { TopicPartitions } from '../group/modern-assignment.ts';
 import type { OffsetToCommit } from '../group/offset-rules.ts';
 import { ApiError, Errors, type ProtocolError } from '../model/errors.ts';
 import type { TopicId } from '../model/ids.ts';
+import { rpcStatusOf, rpcStatusOfError, toErrorMessage } from '../rpc/error-message.ts';
 import type {
   JoinRequest,
   JoinResponse,
   OffsetCommit,
   OwnedPartition,
-} from '../rpc/api/group-messages.ts';
-import { rpcStatusOf, rpcStatusOfError, toErrorMessage } from '../rpc/error-message.ts';
+} from '../rpc/generated/group-messages.ts';
 import type { TypedStream, TypedStreamEvents } from '../rpc/method.ts';
 
 /** More unanswered messages than a member ever has. */

@@ -1,6 +1,6 @@
 import type { Broker } from '../broker/broker.ts';
 import { anonymousCaller } from '../model/caller.ts';
-import { adminMethods } from '../rpc/api/admin-service.ts';
+import { adminMethods } from '../rpc/generated/admin-service.ts';
 import type { HandlerTable } from '../rpc/method.ts';
 import { errorOf, nodeIdOf } from './admin-values.ts';
 

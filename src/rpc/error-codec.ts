@@ -1,4 +1,4 @@
-import type { ErrorMessage } from './api/admin-messages.ts';
+import type { ErrorMessage } from './generated/error-messages.ts';
 import {
   boolFieldSize,
   bytesTag,

@@ -1,7 +1,7 @@
 import { ApiError, Errors } from '../model/errors.ts';
-import { adminMethods } from '../rpc/api/admin-service.ts';
-import { groupMethods } from '../rpc/api/group-service.ts';
 import { fetchMethod, produceMethod } from '../rpc/api/log-service.ts';
+import { adminMethods } from '../rpc/generated/admin-service.ts';
+import { groupMethods } from '../rpc/generated/group-service.ts';
 import type { HandlerTable } from '../rpc/method.ts';
 import type { ServerHandlers } from '../rpc/transport.ts';
 

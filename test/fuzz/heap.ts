@@ -2,12 +2,12 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { CorruptError } from '../../src/codec/reader.ts';
-import { adminMethods } from '../../src/rpc/api/admin-service.ts';
 import {
   fetchRequestCodec,
   MAX_ENTRIES,
   produceRequestCodec,
 } from '../../src/rpc/api/log-codecs.ts';
+import { adminMethods } from '../../src/rpc/generated/admin-service.ts';
 
 /**
  * How much memory a request takes when it is decoded, and nothing has yet said that it is taken:

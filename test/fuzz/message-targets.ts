@@ -3,7 +3,6 @@ import { CorruptError } from '../../src/codec/reader.ts';
 import { batchOf } from '../../src/grpc/plain-records.ts';
 import { ApiError } from '../../src/model/errors.ts';
 import { BatchBuilder } from '../../src/records/batch-builder.ts';
-import { adminMethods } from '../../src/rpc/api/admin-service.ts';
 import {
   fetchRequestCodec,
   fetchResponseCodec,
@@ -11,6 +10,7 @@ import {
   produceResponseCodec,
 } from '../../src/rpc/api/log-codecs.ts';
 import type { ProduceRequest } from '../../src/rpc/api/log-messages.ts';
+import { adminMethods } from '../../src/rpc/generated/admin-service.ts';
 import type { MessageCodec } from '../../src/rpc/method.ts';
 import type { Target } from './target.ts';
 

@@ -3,12 +3,12 @@ import type { TopicPartition } from '../../model/ids.ts';
 import type {
   Broker,
   ConfigEntry as ConfigEntryMessage,
-  ErrorMessage,
   OffsetAnswer,
   PartitionReplicas,
   TopicListing,
-} from '../../rpc/api/admin-messages.ts';
-import { adminMethods } from '../../rpc/api/admin-service.ts';
+} from '../../rpc/generated/admin-messages.ts';
+import { adminMethods } from '../../rpc/generated/admin-service.ts';
+import type { ErrorMessage } from '../../rpc/generated/error-messages.ts';
 import type { Method } from '../../rpc/method.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';

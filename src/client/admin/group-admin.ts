@@ -1,9 +1,10 @@
 import { delay } from '../../env/abortable.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
-import type { Broker, ErrorMessage } from '../../rpc/api/admin-messages.ts';
-import { adminMethods } from '../../rpc/api/admin-service.ts';
-import type { DescribeGroupResponse } from '../../rpc/api/group-messages.ts';
-import { groupMethods } from '../../rpc/api/group-service.ts';
+import type { Broker } from '../../rpc/generated/admin-messages.ts';
+import { adminMethods } from '../../rpc/generated/admin-service.ts';
+import type { ErrorMessage } from '../../rpc/generated/error-messages.ts';
+import type { DescribeGroupResponse } from '../../rpc/generated/group-messages.ts';
+import { groupMethods } from '../../rpc/generated/group-service.ts';
 import type { Method } from '../../rpc/method.ts';
 import { retryMs } from '../backoff.ts';
 import type { ClientEnv } from '../client-env.ts';

@@ -1,6 +1,7 @@
 import { delay } from '../../env/abortable.ts';
 import type { Timer } from '../../env/ports.ts';
 import { Errors, type ProtocolError } from '../../model/errors.ts';
+import { errorOfRpcStatus } from '../../rpc/error-message.ts';
 import type {
   AssignedPartition,
   CommittedOffset,
@@ -8,9 +9,8 @@ import type {
   JoinResponse,
   OffsetCommit,
   OwnedPartition,
-} from '../../rpc/api/group-messages.ts';
-import { groupMethods } from '../../rpc/api/group-service.ts';
-import { errorOfRpcStatus } from '../../rpc/error-message.ts';
+} from '../../rpc/generated/group-messages.ts';
+import { groupMethods } from '../../rpc/generated/group-service.ts';
 import { openStream, type TypedStream, type TypedStreamEvents } from '../../rpc/method.ts';
 import { RpcCode, type RpcStatus } from '../../rpc/transport.ts';
 import type { Logger } from '../../telemetry/logger.ts';

@@ -1,5 +1,5 @@
 import { type ErrorName, Errors } from '../../model/errors.ts';
-import type { ErrorMessage } from '../../rpc/api/admin-messages.ts';
+import type { ErrorMessage } from '../../rpc/generated/error-messages.ts';
 
 /**
  * What a producer does with a batch that was refused:

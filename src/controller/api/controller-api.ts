@@ -10,7 +10,8 @@ import type {
   ElectLeadersResponse,
   ReassignPartitionsRequest,
   ReassignPartitionsResponse,
-} from '../../rpc/api/admin-messages.ts';
+} from '../../rpc/generated/admin-messages.ts';
+import type * as messages from '../../rpc/generated/controller-messages.ts';
 import { allocateProducerIds } from '../brokers/allocate-producer-ids.ts';
 import { type BrokerHeartbeat, type HeartbeatAnswer, heartbeat } from '../brokers/heartbeat.ts';
 import { giveUpNode, registerNode } from '../brokers/node-replacement.ts';
@@ -46,7 +47,6 @@ import {
 } from '../topics/change-topics.ts';
 import { type CreatedTopic, createTopics, type NewTopic } from '../topics/create-topics.ts';
 import * as codecs from './controller-codecs.ts';
-import type * as messages from './controller-messages.ts';
 import type { QuorumApi } from './quorum-api.ts';
 
 /**

@@ -14,8 +14,9 @@ import {
 } from '../../model/ids.ts';
 import type { Refusal } from '../../model/refusal.ts';
 import type { HandOver } from '../../replication/tail-checks.ts';
-import type { ErrorMessage } from '../../rpc/api/admin-messages.ts';
 import { fromErrorMessage, toErrorMessage } from '../../rpc/error-message.ts';
+import type * as messages from '../../rpc/generated/controller-messages.ts';
+import type { ErrorMessage } from '../../rpc/generated/error-messages.ts';
 import type { BrokerHeartbeat } from '../brokers/heartbeat.ts';
 import type { BrokerRegistration } from '../brokers/register-broker.ts';
 import type { IsrRequest } from '../partitions/change-isr.ts';
@@ -28,7 +29,6 @@ import type {
 } from '../topics/change-topics.ts';
 import type { CreatedTopic, NewTopic } from '../topics/create-topics.ts';
 import type { ConfigTexts } from '../topics/topic-configs.ts';
-import type * as messages from './controller-messages.ts';
 import type { QuorumDescription, QuorumMember } from './quorum-api.ts';
 
 // Converts requests and answers of the controller to messages and back. A message that makes no

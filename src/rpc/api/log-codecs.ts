@@ -1,6 +1,7 @@
 import { totalLength } from '../../codec/pieces.ts';
 import { CorruptError } from '../../codec/reader.ts';
 import { errorFieldSize, readError, writeError } from '../error-codec.ts';
+import type { ErrorMessage } from '../generated/error-messages.ts';
 import type { MessageCodec } from '../method.ts';
 import {
   boolFieldSize,
@@ -17,7 +18,6 @@ import {
   SHARED_FROM_BYTES,
   textFieldSize,
 } from '../protobuf/protobuf.ts';
-import type { ErrorMessage } from './admin-messages.ts';
 import type {
   Acks,
   FetchedPartition,

@@ -1,4 +1,4 @@
-import type { ErrorMessage } from './admin-messages.ts';
+import type { ErrorMessage } from '../generated/error-messages.ts';
 
 /**
  * The messages of `LogService`, documented in `proto/varve/v1/log.proto`. They are the hot path, so

@@ -1,7 +1,7 @@
 import { createRequire } from 'node:module';
 import type * as protobuf from 'protobufjs';
 import { CorruptError } from '../../codec/reader.ts';
-import type { MessageCodec } from '../method.ts';
+import type { MessageCodec, Method } from '../method.ts';
 import { toBytes } from '../plain-bytes.ts';
 import { protoText } from './proto-text.ts';
 import { ProtobufReader, requestHeapBytes, WIRE_BYTES } from './protobuf.ts';
@@ -44,13 +44,37 @@ export function loadProto(file: string): protobuf.Root {
   return root;
 }
 
+const roots = new Map<string, protobuf.Root>();
+
 /** Finds the messages of a package by name. The file is read once, at the first message. */
 export function protoTypes(file: string, packageName: string): (name: string) => protobuf.Type {
-  let root: protobuf.Root | undefined;
   return (name) => {
-    root ??= loadProto(file);
-    return root.lookupType(`${packageName}.${name}`);
+    if (!roots.has(file)) roots.set(file, loadProto(file));
+    return roots.get(file)!.lookupType(`${packageName}.${name}`);
   };
+}
+
+/** A service as `npm run generate` describes it. */
+export interface ServiceDefinition<Methods> {
+  readonly file: string;
+  /** With its package. */
+  readonly name: string;
+  readonly calls: readonly (keyof Methods & string)[];
+}
+
+/** The methods of a service, with codecs by reflection. */
+export function reflectedMethods<Methods>(
+  { file, name, calls }: ServiceDefinition<Methods>,
+  budget: RequestBudget = ADMIN_BUDGET,
+): Methods {
+  const messageType = protoTypes(file, name.slice(0, name.lastIndexOf('.')));
+  const method = (rpc: string): Method<object, object> => ({
+    path: `/${name}/${rpc}`,
+    request: reflectedRequestCodec(() => messageType(`${rpc}Request`), budget),
+    response: reflectedCodec(() => messageType(`${rpc}Response`)),
+  });
+  const methods = calls.map((call) => [call, method(call[0]!.toUpperCase() + call.slice(1))]);
+  return Object.fromEntries(methods) as Methods;
 }
 
 /** A codec by reflection, for everything that is not the hot path. */
@@ -145,7 +169,7 @@ function decode(type: protobuf.Type, bytes: Uint8Array): Fields {
 type Fields = Readonly<Record<string, unknown>>;
 
 /**
- * Converts a decoded message to what our interfaces describe: every field is there, an absent
+ * Converts a decoded message to what the generated types describe: every field is there, an absent
  * message or member of a oneof is undefined, a map has no prototype (so that no key of it is
  * magic), and an enum is its name, the first one for a number that this version does not know.
  */

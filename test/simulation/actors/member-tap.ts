@@ -1,5 +1,5 @@
-import type { JoinRequest, JoinResponse } from '../../../src/rpc/api/group-messages.ts';
-import { groupMethods } from '../../../src/rpc/api/group-service.ts';
+import type { JoinRequest, JoinResponse } from '../../../src/rpc/generated/group-messages.ts';
+import { groupMethods } from '../../../src/rpc/generated/group-service.ts';
 import type {
   Channel,
   MessageStream,

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { adminMethods } from '../../../src/rpc/api/admin-service.ts';
-import { groupMethods } from '../../../src/rpc/api/group-service.ts';
+import { adminMethods } from '../../../src/rpc/generated/admin-service.ts';
+import { groupMethods } from '../../../src/rpc/generated/group-service.ts';
 import { DoorWorld } from '../grpc/door-world.ts';
 import { ConnectionWorld } from '../kafka/connection-world.ts';
 import { makeBatch } from '../log/log-world.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { groupMethods } from '../../../src/rpc/api/group-service.ts';
+import { groupMethods } from '../../../src/rpc/generated/group-service.ts';
 import { DoorWorld } from './door-world.ts';
 
 const groupId = 'g';

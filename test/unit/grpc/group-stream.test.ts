@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { GroupStream } from '../../../src/grpc/group-stream.ts';
-import { groupMethods } from '../../../src/rpc/api/group-service.ts';
+import { groupMethods } from '../../../src/rpc/generated/group-service.ts';
 import { DoorWorld, StreamClient } from './door-world.ts';
 
 const membership = {

@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs';
 import protobuf from 'protobufjs';
 import { expect, test } from 'vitest';
 import { CorruptError } from '../../../../src/codec/reader.ts';
@@ -9,52 +8,7 @@ import {
 import { emptyImage } from '../../../../src/metadata/image.ts';
 import { ApiError } from '../../../../src/model/errors.ts';
 import { HandlerTable } from '../../../../src/rpc/method.ts';
-import { loadProto } from '../../../../src/rpc/protobuf/proto-codec.ts';
 import { SimulatedRandom } from '../../../simulation/env/simulated-random.ts';
-
-const root = loadProto('varve/internal/v1/controller.proto');
-const namespace = root.lookup('varve.internal.v1') as protobuf.Namespace;
-
-test('the methods are those of the proto', () => {
-  const service = root.lookupService('varve.internal.v1.ControllerService');
-  expect(Object.keys(controllerMethods).sort()).toEqual(
-    service.methodsArray.map(({ name }) => name[0]!.toLowerCase() + name.slice(1)).sort(),
-  );
-  for (const [name, { path }] of Object.entries(controllerMethods)) {
-    const rpc = service.methods[name[0]!.toUpperCase() + name.slice(1)]!;
-    expect(path).toBe(`/varve.internal.v1.ControllerService/${rpc.name}`);
-    expect([rpc.requestType, rpc.responseType]).toEqual([
-      `${rpc.name}Request`,
-      `${rpc.name}Response`,
-    ]);
-  }
-});
-
-test('the interfaces have the fields of the proto, with their types', () => {
-  const source = readFileSync(
-    new URL('../../../../src/controller/api/controller-messages.ts', import.meta.url),
-    'utf8',
-  );
-  const names: Readonly<Record<string, string>> = {
-    ...{ string: 'string', int32: 'number', int64: 'number', bool: 'boolean' },
-    'varve.v1.Error': 'ErrorMessage',
-  };
-  const interfaces = [...source.matchAll(/export interface (\w+)/g)].map(([, name]) => name!);
-  expect(interfaces.length).toBeGreaterThan(15);
-  for (const { name, fieldsArray } of interfaces.map((each) => namespace.lookupType(each))) {
-    const fields = fieldsArray.map((field) => {
-      const type = names[field.type] ?? field.type;
-      if (field.repeated) return `  readonly ${field.name}: readonly ${type}[];\n`;
-      const isMessage = field.resolvedType !== null && 'fieldsArray' in field.resolvedType;
-      return field.partOf !== null || isMessage
-        ? `  readonly ${field.name}?: ${type} | undefined;\n`
-        : `  readonly ${field.name}: ${type};\n`;
-    });
-    expect(source).toContain(`export interface ${name} {\n${fields.join('')}}\n`);
-  }
-  const kinds = Object.keys(root.lookupEnum('varve.internal.v1.ConfigOperationKind').values);
-  for (const kind of kinds) expect(source).toContain(`| '${kind}'`);
-});
 
 test('ten thousand partitions placed by hand are let in', () => {
   const { encode, decode } = controllerMethods.createTopics.request;

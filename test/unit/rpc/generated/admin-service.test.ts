@@ -1,30 +1,8 @@
 import { describe, expect, test } from 'vitest';
-import { adminMethods } from '../../../../src/rpc/api/admin-service.ts';
-import { loadProto } from '../../../../src/rpc/protobuf/proto-codec.ts';
+import { adminMethods } from '../../../../src/rpc/generated/admin-service.ts';
 import { bytes } from '../transport-world.ts';
-import { checkInterfaces, checkMethods, sourceOf } from '../typed-proto.ts';
 
-const root = loadProto('varve/v1/admin.proto');
 const { createTopics, listOffsets } = adminMethods;
-
-describe('the methods', () => {
-  test('are those of the proto', () => {
-    checkMethods(root.lookupService('varve.v1.AdminService'), adminMethods);
-  });
-});
-
-describe('the interfaces in TypeScript', () => {
-  const source = sourceOf('src/rpc/api/admin-messages.ts');
-
-  test('have the fields of the proto, with their types', () => {
-    expect(checkInterfaces(root, source)).toBeGreaterThan(30);
-  });
-
-  test('know every value of the enums', () => {
-    const values = Object.keys(root.lookupEnum('varve.v1.ConfigSource').values);
-    for (const value of values) expect(source).toContain(`| '${value}'`);
-  });
-});
 
 describe('the codecs', () => {
   test('round trip a request with maps', () => {

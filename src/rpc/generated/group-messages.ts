@@ -1,9 +1,8 @@
-import type { ErrorMessage } from './admin-messages.ts';
+// Generated from proto/varve/v1/group.proto, which documents it.
+// Do not edit: run `npm run generate`.
 
-/**
- * The messages of `GroupService` as TypeScript sees them: the fields of `proto/varve/v1/group.proto`, which
- * documents them.
- */
+import type { ErrorMessage } from './error-messages.ts';
+
 export interface FindCoordinatorRequest {
   readonly groupId: string;
 }

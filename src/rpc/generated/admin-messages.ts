@@ -1,7 +1,7 @@
-/**
- * The messages of `AdminService` as TypeScript sees them: the fields of `proto/varve/v1/admin.proto`
- * in camel case, documented there. A test compares this file with the proto.
- */
+// Generated from proto/varve/v1/admin.proto, which documents it.
+// Do not edit: run `npm run generate`.
+
+import type { ErrorMessage } from './error-messages.ts';
 
 export type GetCapabilitiesRequest = Record<string, never>;
 
@@ -157,6 +157,14 @@ export interface AlterBrokerConfigsRequest {
 
 export type AlterBrokerConfigsResponse = Record<string, never>;
 
+export type ConfigSource =
+  | 'CONFIG_SOURCE_UNSPECIFIED'
+  | 'CONFIG_SOURCE_TOPIC'
+  | 'CONFIG_SOURCE_BROKER'
+  | 'CONFIG_SOURCE_DEFAULT'
+  | 'CONFIG_SOURCE_CLUSTER'
+  | 'CONFIG_SOURCE_NODE';
+
 export interface ConfigEntry {
   readonly name: string;
   readonly value: string;
@@ -196,7 +204,6 @@ export interface OffsetQuery {
   readonly earliest?: boolean | undefined;
   readonly latest?: boolean | undefined;
   readonly timestampMs?: number | undefined;
-  /** Empty to go by the name alone. */
   readonly topicId: string;
 }
 
@@ -242,21 +249,6 @@ export interface AllocateProducerIdResponse {
   readonly producerId: number;
   readonly producerEpoch: number;
 }
-
-export interface ErrorMessage {
-  readonly code: number;
-  readonly name: string;
-  readonly retriable: boolean;
-  readonly message: string;
-}
-
-export type ConfigSource =
-  | 'CONFIG_SOURCE_UNSPECIFIED'
-  | 'CONFIG_SOURCE_TOPIC'
-  | 'CONFIG_SOURCE_NODE'
-  | 'CONFIG_SOURCE_CLUSTER'
-  | 'CONFIG_SOURCE_BROKER'
-  | 'CONFIG_SOURCE_DEFAULT';
 
 export type DescribeQuorumRequest = Record<string, never>;
 

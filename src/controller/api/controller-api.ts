@@ -1,17 +1,9 @@
-import { CorruptError } from '../../codec/reader.ts';
 import type { Caller } from '../../model/caller.ts';
-import { errorByCode, type ProtocolError } from '../../model/errors.ts';
+import type { ProtocolError } from '../../model/errors.ts';
 import type { BrokerEpoch, NodeId, ProducerId, TopicPartition } from '../../model/ids.ts';
 import type { HandOver } from '../../replication/tail-checks.ts';
-import type {
-  BeginPartitionAnewRequest,
-  BeginPartitionAnewResponse,
-  ElectLeadersRequest,
-  ElectLeadersResponse,
-  ReassignPartitionsRequest,
-  ReassignPartitionsResponse,
-} from '../../rpc/generated/admin-messages.ts';
-import type * as messages from '../../rpc/generated/controller-messages.ts';
+import type { AdminMethods } from '../../rpc/generated/admin-service.ts';
+import type { Method } from '../../rpc/method.ts';
 import { allocateProducerIds } from '../brokers/allocate-producer-ids.ts';
 import { type BrokerHeartbeat, type HeartbeatAnswer, heartbeat } from '../brokers/heartbeat.ts';
 import { giveUpNode, registerNode } from '../brokers/node-replacement.ts';
@@ -46,8 +38,16 @@ import {
   type TopicChoice,
 } from '../topics/change-topics.ts';
 import { type CreatedTopic, createTopics, type NewTopic } from '../topics/create-topics.ts';
-import * as codecs from './controller-codecs.ts';
 import type { QuorumApi } from './quorum-api.ts';
+
+type Messages<Name extends keyof AdminMethods> =
+  AdminMethods[Name] extends Method<infer Request, infer Response> ? [Request, Response] : never;
+
+/** An operation with the name, the request and the response of a call of `varve.v1.AdminService`. */
+export type AdminCall<Name extends keyof AdminMethods> = (
+  request: Messages<Name>[0],
+  caller: Caller,
+) => Promise<Messages<Name>[1]>;
 
 /**
  * The operations that brokers ask of the active controller, wherever it is. All reject with
@@ -145,15 +145,7 @@ export interface OperationContext extends ControllerNode {
   readonly caller: Caller;
 }
 
-/** Converts a value to a message and back. `from` throws `CorruptError`. */
-export interface Mapping<T, Message extends object = object> {
-  to(value: T): Message;
-  from(message: Message): T;
-}
-
 export interface Operation<Args extends readonly unknown[], Result> {
-  readonly request: Mapping<Args>;
-  readonly response: Mapping<Result>;
   /** Whether repeating the operation does no harm. */
   isRepeatable(...args: Args): boolean;
   /** Only the signal ends the search for a controller, if there is one. */
@@ -181,41 +173,15 @@ const always = (): boolean => true;
 const never = (): boolean => false;
 const ifOnlyChecked = (_: unknown, validateOnly = false): boolean => validateOnly;
 
-const nothing: Mapping<void> = { to: () => ({}), from: () => undefined };
-const noArguments: Mapping<[]> = { to: () => ({}), from: () => [] };
-const node: Mapping<[NodeId], { readonly nodeId: number }> = {
-  to: ([id]) => ({ nodeId: id }),
-  from: ({ nodeId }) => [codecs.nodeIdOf(nodeId)],
-};
-
-const configChanges = {
-  request: checked<ConfigChanges, messages.ConfigChanges>(
-    codecs.toConfigChanges,
-    codecs.fromConfigChanges,
-  ),
-  response: topics<ChangedTopic, messages.ChangedTopic>(
-    codecs.toChangedTopic,
-    codecs.fromChangedTopic,
-  ),
-  isRepeatable: ifOnlyChecked,
-  isReadBack: true,
-};
-
 /**
  * All operations of the controller. Each entry defines the local call, the forwarded call, and the
- * method of `varve.internal.v1.ControllerService`, which has the name of the operation in pascal
- * case. A new operation needs a signature above, an entry here, its messages in the proto, and the
- * function that decides.
+ * method of `varve.internal.v1.ControllerService`. A new operation needs an entry here, and an
+ * `AdminCall` in `ControllerApi`.
  */
 export const operations: {
   readonly [Name in OperationName]: Operation<ArgumentsOf<Name>, ResultOf<Name>>;
 } = {
   createTopics: {
-    request: checked<NewTopic, messages.NewTopic>(codecs.toNewTopic, codecs.fromNewTopic),
-    response: topics<CreatedTopic, messages.CreatedTopic>(
-      codecs.toCreatedTopic,
-      codecs.fromCreatedTopic,
-    ),
     isRepeatable: ifOnlyChecked,
     isReadBack: true,
     run: ({ controller }, newTopics, validateOnly = false) =>
@@ -226,150 +192,63 @@ export const operations: {
       }),
   },
   deleteTopics: {
-    request: {
-      to: ([choices]) => ({ topics: choices }),
-      from: (request: { readonly topics: readonly messages.TopicChoice[] }) => [
-        request.topics.map(codecs.fromTopicChoice),
-      ],
-    },
-    response: topics<DeletedTopic, messages.DeletedTopic>(
-      codecs.toDeletedTopic,
-      codecs.fromDeletedTopic,
-    ),
     isRepeatable: never,
     isReadBack: true,
     run: ({ controller }, choices) => controller.plan(false, (plan) => deleteTopics(plan, choices)),
   },
   createPartitions: {
-    request: checked<NewPartitions, messages.NewPartitions>(
-      codecs.toNewPartitions,
-      codecs.fromNewPartitions,
-    ),
-    response: topics<ChangedTopic, messages.ChangedTopic>(
-      codecs.toChangedTopic,
-      codecs.fromChangedTopic,
-    ),
     isRepeatable: ifOnlyChecked,
     isReadBack: true,
     run: ({ controller }, more, validateOnly = false) =>
       controller.plan(validateOnly, (plan, context) => createPartitions(plan, more, context)),
   },
   alterTopicConfigs: {
-    ...configChanges,
+    isRepeatable: ifOnlyChecked,
+    isReadBack: true,
     run: ({ controller }, changes, validateOnly = false) =>
       controller.plan(validateOnly, (plan, { configRules }) =>
         alterTopicConfigs(plan, changes, configRules),
       ),
   },
   alterGroupConfigs: {
-    ...configChanges,
+    isRepeatable: ifOnlyChecked,
+    isReadBack: true,
     run: ({ controller }, changes, validateOnly = false) =>
       controller.plan(validateOnly, (plan) => alterGroupConfigs(plan, changes)),
   },
   alterBrokerConfigs: {
-    ...configChanges,
+    isRepeatable: ifOnlyChecked,
+    isReadBack: true,
     run: ({ controller }, changes, validateOnly = false) =>
       controller.plan(validateOnly, (plan) => alterBrokerConfigs(plan, changes)),
   },
   registerBroker: {
-    request: {
-      to: ([registration]) => registration,
-      from: (request: messages.RegisterBrokerRequest) => [codecs.fromRegistration(request)],
-    },
-    response: {
-      to: (epoch) => ({ brokerEpoch: epoch }),
-      from: ({ brokerEpoch }: { readonly brokerEpoch: number }) =>
-        codecs.brokerEpochOf(brokerEpoch),
-    },
     isRepeatable: always,
     isPatient: true,
     run: ({ controller, quorum }, registration) => registerNode(controller, quorum, registration),
   },
   heartbeat: {
-    request: {
-      to: ([beat]) => beat,
-      from: (request: messages.HeartbeatRequest) => [codecs.fromHeartbeat(request)],
-    },
-    response: { to: (answer) => answer, from: (answer: HeartbeatAnswer) => answer },
     isRepeatable: always,
     run: ({ controller }, beat) =>
       controller.writeFor(beat.nodeId, (image) => heartbeat(image, beat)),
   },
   changeIsr: {
-    request: {
-      to: ([request]) => request,
-      from: (request: messages.ChangeIsrRequest) => [codecs.fromIsrRequest(request)],
-    },
-    response: {
-      to: (errors) => ({ errorCodes: errors.map(({ code }) => code) }),
-      from: ({ errorCodes }: { readonly errorCodes: readonly number[] }) =>
-        errorCodes.map(errorByCode),
-    },
     // The controller refuses a repeated change, and that answer would hide the result of the first.
     isRepeatable: never,
     run: ({ controller }, request) =>
       controller.write((image) => changeIsr(image, request, controller.leaving)),
   },
   handOver: {
-    request: {
-      to: ([leader, all]) => ({ nodeId: leader, handOvers: all.map(codecs.toHandOver) }),
-      from: (request: {
-        readonly nodeId: number;
-        readonly handOvers: readonly messages.PartitionHandOver[];
-      }) => [codecs.nodeIdOf(request.nodeId), request.handOvers.map(codecs.fromHandOver)],
-    },
-    response: nothing,
     isRepeatable: always,
     run: ({ controller }, leader, all) =>
       controller.plan(false, (plan) => handOver(plan, leader, all)),
   },
   allocateProducerIds: {
-    request: {
-      to: ([count]) => ({ count }),
-      from: ({ count }: { readonly count: number }) => {
-        if (count < 1) throw new CorruptError(`${count} producer ids are asked for`);
-        return [count];
-      },
-    },
-    response: {
-      to: (first) => ({ firstProducerId: first }),
-      from: ({ firstProducerId }: { readonly firstProducerId: number }) =>
-        codecs.producerIdOf(firstProducerId),
-    },
     // If the answer is lost, its ids simply stay unused.
     isRepeatable: always,
     run: ({ controller }, count) => controller.write((image) => allocateProducerIds(image, count)),
   },
   reassignPartitions: {
-    request: {
-      to: ([{ partitions, topics, drained }, validateOnly = false]) => ({
-        ...{ topics, drainedIds: drained, validateOnly },
-        partitions: partitions.map(({ replicas, ...each }) => ({ ...each, replicaIds: replicas })),
-      }),
-      from: (request: ReassignPartitionsRequest) => [
-        {
-          partitions: request.partitions.map(({ replicaIds, ...each }) => ({
-            ...each,
-            replicas: replicaIds,
-          })),
-          topics: request.topics,
-          drained: request.drainedIds.map(codecs.nodeIdOf),
-        },
-        request.validateOnly,
-      ],
-    },
-    response: {
-      to: (partitions) => ({
-        partitions: partitions.map(({ replicas, error, ...each }) => ({
-          ...{ ...each, replicaIds: replicas, error: codecs.toError(error) },
-        })),
-      }),
-      from: ({ partitions }: ReassignPartitionsResponse) =>
-        partitions.map(({ replicaIds, topic, partition, error }) => ({
-          ...{ topic, partition, replicas: replicaIds.map(codecs.nodeIdOf) },
-          ...codecs.errorOf({ error }),
-        })),
-    },
     // Repeating a move changes nothing.
     isRepeatable: always,
     isReadBack: true,
@@ -377,64 +256,16 @@ export const operations: {
       controller.plan(validateOnly, (plan) => reassignPartitions(plan, request)),
   },
   electLeaders: {
-    request: {
-      to: ([{ partitions, isUnclean, rankings = [] }]) => ({
-        ...{ partitions, unclean: isUnclean },
-        rankings: rankings.map(({ topic, partition, replicas }) => ({
-          topic,
-          partition,
-          replicaIds: replicas,
-        })),
-      }),
-      from: ({
-        partitions,
-        unclean,
-        rankings,
-      }: ElectLeadersRequest & { readonly rankings: ReassignPartitionsRequest['partitions'] }) => [
-        {
-          ...{ partitions, isUnclean: unclean },
-          rankings: rankings.map(({ replicaIds, ...each }) => ({
-            ...each,
-            replicas: replicaIds.map(codecs.nodeIdOf),
-          })),
-        },
-      ],
-    },
-    response: {
-      to: (partitions) => ({
-        partitions: partitions.map(({ leader, error, ...each }) => ({
-          ...{ ...each, leaderId: leader ?? -1, error: codecs.toError(error) },
-        })),
-      }),
-      from: ({ partitions }: ElectLeadersResponse) =>
-        partitions.map(({ topic, partition, leaderId, error }) => ({
-          ...{ topic, partition, leader: leaderId < 0 ? null : codecs.nodeIdOf(leaderId) },
-          ...codecs.errorOf({ error }),
-        })),
-    },
     isRepeatable: ({ isUnclean }) => !isUnclean,
     isReadBack: true,
     run: ({ controller }, request) => controller.plan(false, (plan) => electLeaders(plan, request)),
   },
   unregisterBroker: {
-    request: node,
-    response: nothing,
     isRepeatable: never,
     isReadBack: true,
     run: ({ controller }, nodeId) => controller.write((image) => unregisterBroker(image, nodeId)),
   },
   upgradeCluster: {
-    request: {
-      to: ([validateOnly = false, level = 0]) => ({ validateOnly, level }),
-      from: ({
-        validateOnly,
-        level,
-      }: {
-        readonly validateOnly: boolean;
-        readonly level: number;
-      }) => [validateOnly, level || undefined],
-    },
-    response: { to: (upgraded) => upgraded, from: (upgraded: UpgradedCluster) => upgraded },
     isRepeatable: always,
     isReadBack: true,
     run: async ({ controller }, validateOnly = false, level) => {
@@ -444,49 +275,22 @@ export const operations: {
     },
   },
   replaceBroker: {
-    request: node,
-    response: nothing,
     isRepeatable: always,
     isReadBack: true,
     run: ({ controller, quorum }, id) => giveUpNode(controller, quorum, id),
   },
   beginPartitionAnew: {
-    request: {
-      to: ([partition, validateOnly = false]) => ({ ...partition, validateOnly }),
-      from: ({ validateOnly, ...partition }: BeginPartitionAnewRequest) => [
-        partition,
-        validateOnly,
-      ],
-    },
-    response: {
-      to: ({ replicas, lost }) => ({ replicaIds: replicas, lostIds: lost }),
-      from: ({ replicaIds, lostIds }: BeginPartitionAnewResponse) => ({
-        replicas: replicaIds.map(codecs.nodeIdOf),
-        lost: lostIds.map(codecs.nodeIdOf),
-      }),
-    },
     isRepeatable: ifOnlyChecked,
     isReadBack: true,
     run: ({ controller }, partition, validateOnly = false) =>
       controller.plan(validateOnly, (plan) => beginAnew(plan, partition)),
   },
   currentPosition: {
-    request: noArguments,
-    response: {
-      to: (position) => ({ position }),
-      from: ({ position }: { readonly position: number }) =>
-        codecs.fromZero(position, 'a position'),
-    },
     isRepeatable: always,
     isPatient: true,
     run: ({ controller }) => controller.committedPosition(),
   },
   describeQuorum: {
-    request: noArguments,
-    response: {
-      to: codecs.toQuorumDescription,
-      from: codecs.fromQuorumDescription,
-    },
     isRepeatable: always,
     run: ({ quorum }) => quorum.describeQuorum(),
     // Without a leader, the missing leader is exactly what the caller wants to see.
@@ -496,26 +300,14 @@ export const operations: {
     },
   },
   addVoter: {
-    request: node,
-    response: nothing,
     isRepeatable: never,
     run: ({ quorum }, id) => quorum.addVoter(id),
   },
   removeVoter: {
-    request: {
-      to: ([id, force]) => ({ nodeId: id, force }),
-      from: ({ nodeId, force }: { readonly nodeId: number; readonly force: boolean }) => [
-        codecs.nodeIdOf(nodeId),
-        force,
-      ],
-    },
-    response: nothing,
     isRepeatable: never,
     run: ({ quorum }, id, force) => quorum.removeVoter(id, force),
   },
   transferLeadership: {
-    request: node,
-    response: nothing,
     // If the answer was lost, the node leads already, and the repetition succeeds.
     isRepeatable: always,
     isReadBack: true,
@@ -533,27 +325,3 @@ export const mapOperations = <Mapped extends { readonly [Name in OperationName]:
       map(name as OperationName, operation),
     ]),
   ) as Mapped;
-
-/** A list of topics, and whether the request is only validated. */
-function checked<T, Message>(
-  to: (value: T) => Message,
-  from: (message: Message) => T,
-): Mapping<
-  [topics: readonly T[], validateOnly: boolean],
-  { readonly topics: readonly Message[]; readonly validateOnly: boolean }
-> {
-  return {
-    to: ([values, validateOnly = false]) => ({ topics: values.map(to), validateOnly }),
-    from: (request) => [request.topics.map(from), request.validateOnly],
-  };
-}
-
-function topics<T, Message>(
-  to: (value: T) => Message,
-  from: (message: Message) => T,
-): Mapping<T[], { readonly topics: readonly Message[] }> {
-  return {
-    to: (all) => ({ topics: all.map(to) }),
-    from: (response) => response.topics.map(from),
-  };
-}

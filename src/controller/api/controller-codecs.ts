@@ -15,6 +15,7 @@ import {
 import type { Refusal } from '../../model/refusal.ts';
 import type { HandOver } from '../../replication/tail-checks.ts';
 import { fromErrorMessage, toErrorMessage } from '../../rpc/error-message.ts';
+import type * as admin from '../../rpc/generated/admin-messages.ts';
 import type * as messages from '../../rpc/generated/controller-messages.ts';
 import type { ErrorMessage } from '../../rpc/generated/error-messages.ts';
 import type { BrokerHeartbeat } from '../brokers/heartbeat.ts';
@@ -197,7 +198,7 @@ const previousEpochOf = (epoch: number): BrokerEpoch =>
 
 export const toQuorumDescription = (
   description: QuorumDescription,
-): messages.DescribeQuorumResponse => ({
+): admin.DescribeQuorumResponse => ({
   leaderId: description.leaderId ?? UNKNOWN,
   leaderEpoch: description.leaderEpoch,
   commitIndex: description.commitIndex,
@@ -206,7 +207,7 @@ export const toQuorumDescription = (
 });
 
 export const fromQuorumDescription = (
-  description: messages.DescribeQuorumResponse,
+  description: admin.DescribeQuorumResponse,
 ): QuorumDescription => ({
   leaderId: description.leaderId < 0 ? null : nodeIdOf(description.leaderId),
   leaderEpoch: leaderEpochOf(description.leaderEpoch),
@@ -233,22 +234,22 @@ export function fromZero(value: number, what: string): number {
 /** Means "not known" in messages. */
 const UNKNOWN = -1;
 
-const toQuorumMember = (member: QuorumMember): messages.QuorumMember => ({
+const toQuorumMember = (member: QuorumMember): admin.QuorumMember => ({
   nodeId: member.nodeId,
   directoryId: member.directoryId,
-  isVoter: member.role === 'voter',
+  voter: member.role === 'voter',
   matchIndex: member.matchIndex ?? UNKNOWN,
   lag: member.lag ?? UNKNOWN,
-  isHeardOf: member.isHeardOf,
+  heardOf: member.isHeardOf,
 });
 
-const fromQuorumMember = (member: messages.QuorumMember): QuorumMember => ({
+const fromQuorumMember = (member: admin.QuorumMember): QuorumMember => ({
   nodeId: nodeIdOf(member.nodeId),
   directoryId: member.directoryId,
-  role: member.isVoter ? 'voter' : 'learner',
+  role: member.voter ? 'voter' : 'learner',
   matchIndex: member.matchIndex < 0 ? null : member.matchIndex,
   lag: member.lag < 0 ? null : member.lag,
-  isHeardOf: member.isHeardOf,
+  isHeardOf: member.heardOf,
 });
 
 const kinds: Readonly<Record<ConfigOperation['operation'], messages.ConfigOperationKind>> = {

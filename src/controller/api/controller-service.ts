@@ -1,20 +1,22 @@
 import { anonymousCaller, type Caller } from '../../model/caller.ts';
+import { adminService } from '../../rpc/generated/admin-service.ts';
+import { controllerService } from '../../rpc/generated/controller-service.ts';
 import type { HandlerTable, MessageCodec, Method } from '../../rpc/method.ts';
 import { toBytes } from '../../rpc/plain-bytes.ts';
 import {
   protoTypes,
   type RequestBudget,
-  reflectedCodec,
+  reflectedMethods,
   reflectedRequestCodec,
 } from '../../rpc/protobuf/proto-codec.ts';
 import {
   type ArgumentsOf,
   type ControllerNode,
-  type Mapping,
   mapOperations,
   type OperationName,
   type ResultOf,
 } from './controller-api.ts';
+import { type Mapping, mappings } from './controller-mappings.ts';
 
 const MIB = 1024 * 1024;
 
@@ -28,23 +30,32 @@ const PEER_BUDGET: RequestBudget = {
   heapBytes: (messageBytes) => 4 * MIB + 16 * messageBytes,
 };
 
-const messageType = protoTypes('varve/internal/v1/controller.proto', 'varve.internal.v1');
+const messageType = protoTypes(controllerService.file, 'varve.internal.v1');
+
+const wireMethods: Record<OperationName, Method<object, object>> = {
+  ...reflectedMethods(adminService, PEER_BUDGET),
+  ...reflectedMethods(controllerService, PEER_BUDGET),
+};
+
+/** For an operation that takes its request and returns its response as they are. */
+const UNMAPPED: {
+  readonly request: Mapping<readonly unknown[]>;
+  readonly response: Mapping<unknown>;
+} = {
+  request: { to: ([request]) => request as object, from: (request) => [request] },
+  response: { to: (response) => response as object, from: (response) => response },
+};
 
 /** `varve.internal.v1.ControllerService`. A request has the arguments of the operation. */
 export const controllerMethods: {
   readonly [Name in OperationName]: Method<ArgumentsOf<Name>, ResultOf<Name>>;
-} = mapOperations((name, { request, response }) => {
-  const rpc = name[0]!.toUpperCase() + name.slice(1);
+} = mapOperations((name) => {
+  const { path, request, response } = wireMethods[name];
+  const mapping = (mappings as Partial<Record<OperationName, typeof UNMAPPED>>)[name] ?? UNMAPPED;
   return {
-    path: `/varve.internal.v1.ControllerService/${rpc}`,
-    request: mapped(
-      request,
-      reflectedRequestCodec(() => messageType(`${rpc}Request`), PEER_BUDGET),
-    ),
-    response: mapped(
-      response,
-      reflectedCodec(() => messageType(`${rpc}Response`)),
-    ),
+    path: path.replace(adminService.name, controllerService.name),
+    request: mapped(mapping.request, request),
+    response: mapped(mapping.response, response),
   };
 });
 

@@ -247,35 +247,6 @@ export interface RegisterBrokerResponse {
   readonly brokerEpoch: number;
 }
 
-export interface ReassignPartitionsRequest {
-  readonly partitions: readonly Reassignment[];
-  readonly topics: readonly ReplicationFactor[];
-  readonly drainedIds: readonly number[];
-  readonly validateOnly: boolean;
-}
-
-export interface Reassignment {
-  readonly topic: string;
-  readonly partition: number;
-  readonly replicaIds: readonly number[];
-}
-
-export interface ReplicationFactor {
-  readonly topic: string;
-  readonly replicationFactor: number;
-}
-
-export interface ReassignPartitionsResponse {
-  readonly partitions: readonly ReassignedPartition[];
-}
-
-export interface ReassignedPartition {
-  readonly topic: string;
-  readonly partition: number;
-  readonly replicaIds: readonly number[];
-  readonly error?: ErrorMessage | undefined;
-}
-
 export interface ElectLeadersRequest {
   readonly partitions: readonly PartitionName[];
   readonly unclean: boolean;
@@ -304,12 +275,6 @@ export interface ElectedLeader {
   readonly error?: ErrorMessage | undefined;
 }
 
-export interface UnregisterBrokerRequest {
-  readonly nodeId: number;
-}
-
-export type UnregisterBrokerResponse = Record<string, never>;
-
 export interface UpgradeClusterRequest {
   readonly validateOnly: boolean;
   readonly level: number;
@@ -332,59 +297,4 @@ export type CurrentPositionRequest = Record<string, never>;
 
 export interface CurrentPositionResponse {
   readonly position: number;
-}
-
-export type DescribeQuorumRequest = Record<string, never>;
-
-export interface DescribeQuorumResponse {
-  readonly leaderId: number;
-  readonly leaderEpoch: number;
-  readonly commitIndex: number;
-  readonly appliedIndex: number;
-  readonly members: readonly QuorumMember[];
-}
-
-export interface QuorumMember {
-  readonly nodeId: number;
-  readonly directoryId: string;
-  readonly isVoter: boolean;
-  readonly matchIndex: number;
-  readonly lag: number;
-  readonly isHeardOf: boolean;
-}
-
-export interface AddVoterRequest {
-  readonly nodeId: number;
-}
-
-export type AddVoterResponse = Record<string, never>;
-
-export interface RemoveVoterRequest {
-  readonly nodeId: number;
-  readonly force: boolean;
-}
-
-export type RemoveVoterResponse = Record<string, never>;
-
-export interface TransferLeadershipRequest {
-  readonly nodeId: number;
-}
-
-export type TransferLeadershipResponse = Record<string, never>;
-
-export interface ReplaceBrokerRequest {
-  readonly nodeId: number;
-}
-
-export type ReplaceBrokerResponse = Record<string, never>;
-
-export interface BeginPartitionAnewRequest {
-  readonly topic: string;
-  readonly partition: number;
-  readonly validateOnly: boolean;
-}
-
-export interface BeginPartitionAnewResponse {
-  readonly replicaIds: readonly number[];
-  readonly lostIds: readonly number[];
 }

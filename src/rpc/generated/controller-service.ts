@@ -17,17 +17,9 @@ export interface ControllerMethods {
   readonly changeIsr: Method<messages.ChangeIsrRequest, messages.ChangeIsrResponse>;
   readonly handOver: Method<messages.HandOverRequest, messages.HandOverResponse>;
   readonly allocateProducerIds: Method<messages.AllocateProducerIdsRequest, messages.AllocateProducerIdsResponse>;
-  readonly reassignPartitions: Method<messages.ReassignPartitionsRequest, messages.ReassignPartitionsResponse>;
   readonly electLeaders: Method<messages.ElectLeadersRequest, messages.ElectLeadersResponse>;
-  readonly unregisterBroker: Method<messages.UnregisterBrokerRequest, messages.UnregisterBrokerResponse>;
   readonly upgradeCluster: Method<messages.UpgradeClusterRequest, messages.UpgradeClusterResponse>;
   readonly currentPosition: Method<messages.CurrentPositionRequest, messages.CurrentPositionResponse>;
-  readonly describeQuorum: Method<messages.DescribeQuorumRequest, messages.DescribeQuorumResponse>;
-  readonly addVoter: Method<messages.AddVoterRequest, messages.AddVoterResponse>;
-  readonly removeVoter: Method<messages.RemoveVoterRequest, messages.RemoveVoterResponse>;
-  readonly transferLeadership: Method<messages.TransferLeadershipRequest, messages.TransferLeadershipResponse>;
-  readonly replaceBroker: Method<messages.ReplaceBrokerRequest, messages.ReplaceBrokerResponse>;
-  readonly beginPartitionAnew: Method<messages.BeginPartitionAnewRequest, messages.BeginPartitionAnewResponse>;
 }
 
 export const controllerService: ServiceDefinition<ControllerMethods> = {
@@ -45,16 +37,8 @@ export const controllerService: ServiceDefinition<ControllerMethods> = {
     'changeIsr',
     'handOver',
     'allocateProducerIds',
-    'reassignPartitions',
     'electLeaders',
-    'unregisterBroker',
     'upgradeCluster',
     'currentPosition',
-    'describeQuorum',
-    'addVoter',
-    'removeVoter',
-    'transferLeadership',
-    'replaceBroker',
-    'beginPartitionAnew',
   ],
 };

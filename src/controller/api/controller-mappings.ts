@@ -1,0 +1,264 @@
+import { CorruptError } from '../../codec/reader.ts';
+import { errorByCode } from '../../model/errors.ts';
+import type { NodeId } from '../../model/ids.ts';
+import type { AdminMethods } from '../../rpc/generated/admin-service.ts';
+import type { ControllerMethods } from '../../rpc/generated/controller-service.ts';
+import type { Method } from '../../rpc/method.ts';
+import type { ArgumentsOf, OperationName, ResultOf } from './controller-api.ts';
+import * as codecs from './controller-codecs.ts';
+
+/** Converts a value to a message and back. `from` throws `CorruptError`. */
+export interface Mapping<T, Message = object> {
+  to(value: T): Message;
+  from(message: Message): T;
+}
+
+/** An operation uses the internal messages of its name if there are any, else the public ones. */
+type WireMethods = ControllerMethods & Omit<AdminMethods, keyof ControllerMethods>;
+
+/** The operations whose arguments and results are not their messages. */
+type MappedName = {
+  [Name in OperationName]: WireMethods[Name] extends Method<infer Request, infer Response>
+    ? Method<[Request], Response> extends Method<ArgumentsOf<Name>, ResultOf<Name>>
+      ? never
+      : Name
+    : never;
+}[OperationName];
+
+type Mappings = {
+  readonly [Name in MappedName]: WireMethods[Name] extends Method<infer Request, infer Response>
+    ? {
+        readonly request: Mapping<ArgumentsOf<Name>, Request>;
+        readonly response: Mapping<ResultOf<Name>, Response>;
+      }
+    : never;
+};
+
+const nothing: Mapping<void, Record<string, never>> = { to: () => ({}), from: () => undefined };
+const noArguments: Mapping<[], Record<string, never>> = { to: () => ({}), from: () => [] };
+const node: Mapping<[NodeId], { readonly nodeId: number }> = {
+  to: ([id]) => ({ nodeId: id }),
+  from: ({ nodeId }) => [codecs.nodeIdOf(nodeId)],
+};
+
+const configChanges = {
+  request: checked(codecs.toConfigChanges, codecs.fromConfigChanges),
+  response: topics(codecs.toChangedTopic, codecs.fromChangedTopic),
+};
+
+/** How these operations travel. Released nodes read and write the same messages. */
+export const mappings: Mappings = {
+  createTopics: {
+    request: checked(codecs.toNewTopic, codecs.fromNewTopic),
+    response: topics(codecs.toCreatedTopic, codecs.fromCreatedTopic),
+  },
+  deleteTopics: {
+    request: {
+      to: ([choices]) => ({ topics: choices }),
+      from: (request) => [request.topics.map(codecs.fromTopicChoice)],
+    },
+    response: topics(codecs.toDeletedTopic, codecs.fromDeletedTopic),
+  },
+  createPartitions: {
+    request: checked(codecs.toNewPartitions, codecs.fromNewPartitions),
+    response: topics(codecs.toChangedTopic, codecs.fromChangedTopic),
+  },
+  alterTopicConfigs: configChanges,
+  alterGroupConfigs: configChanges,
+  alterBrokerConfigs: configChanges,
+  registerBroker: {
+    request: {
+      to: ([registration]) => registration,
+      from: (request) => [codecs.fromRegistration(request)],
+    },
+    response: {
+      to: (epoch) => ({ brokerEpoch: epoch }),
+      from: ({ brokerEpoch }) => codecs.brokerEpochOf(brokerEpoch),
+    },
+  },
+  heartbeat: {
+    request: {
+      to: ([beat]) => beat,
+      from: (request) => [codecs.fromHeartbeat(request)],
+    },
+    response: { to: (answer) => answer, from: (answer) => answer },
+  },
+  changeIsr: {
+    request: {
+      to: ([request]) => request,
+      from: (request) => [codecs.fromIsrRequest(request)],
+    },
+    response: {
+      to: (errors) => ({ errorCodes: errors.map(({ code }) => code) }),
+      from: ({ errorCodes }) => errorCodes.map(errorByCode),
+    },
+  },
+  handOver: {
+    request: {
+      to: ([leader, all]) => ({ nodeId: leader, handOvers: all.map(codecs.toHandOver) }),
+      from: (request) => [
+        codecs.nodeIdOf(request.nodeId),
+        request.handOvers.map(codecs.fromHandOver),
+      ],
+    },
+    response: nothing,
+  },
+  allocateProducerIds: {
+    request: {
+      to: ([count]) => ({ count }),
+      from: ({ count }) => {
+        if (count < 1) throw new CorruptError(`${count} producer ids are asked for`);
+        return [count];
+      },
+    },
+    response: {
+      to: (first) => ({ firstProducerId: first }),
+      from: ({ firstProducerId }) => codecs.producerIdOf(firstProducerId),
+    },
+  },
+  reassignPartitions: {
+    request: {
+      to: ([{ partitions, topics, drained }, validateOnly = false]) => ({
+        ...{ topics, drainedIds: drained, validateOnly },
+        partitions: partitions.map(({ replicas, ...each }) => ({ ...each, replicaIds: replicas })),
+      }),
+      from: (request) => [
+        {
+          partitions: request.partitions.map(({ replicaIds, ...each }) => ({
+            ...each,
+            replicas: replicaIds,
+          })),
+          topics: request.topics,
+          drained: request.drainedIds.map(codecs.nodeIdOf),
+        },
+        request.validateOnly,
+      ],
+    },
+    response: {
+      to: (partitions) => ({
+        partitions: partitions.map(({ replicas, error, ...each }) => ({
+          ...{ ...each, replicaIds: replicas, error: codecs.toError(error) },
+        })),
+      }),
+      from: ({ partitions }) =>
+        partitions.map(({ replicaIds, topic, partition, error }) => ({
+          ...{ topic, partition, replicas: replicaIds.map(codecs.nodeIdOf) },
+          ...codecs.errorOf({ error }),
+        })),
+    },
+  },
+  electLeaders: {
+    request: {
+      to: ([{ partitions, isUnclean, rankings = [] }]) => ({
+        ...{ partitions, unclean: isUnclean },
+        rankings: rankings.map(({ topic, partition, replicas }) => ({
+          topic,
+          partition,
+          replicaIds: replicas,
+        })),
+      }),
+      from: ({ partitions, unclean, rankings }) => [
+        {
+          ...{ partitions, isUnclean: unclean },
+          rankings: rankings.map(({ replicaIds, ...each }) => ({
+            ...each,
+            replicas: replicaIds.map(codecs.nodeIdOf),
+          })),
+        },
+      ],
+    },
+    response: {
+      to: (partitions) => ({
+        partitions: partitions.map(({ leader, error, ...each }) => ({
+          ...{ ...each, leaderId: leader ?? -1, error: codecs.toError(error) },
+        })),
+      }),
+      from: ({ partitions }) =>
+        partitions.map(({ topic, partition, leaderId, error }) => ({
+          ...{ topic, partition, leader: leaderId < 0 ? null : codecs.nodeIdOf(leaderId) },
+          ...codecs.errorOf({ error }),
+        })),
+    },
+  },
+  unregisterBroker: {
+    request: node,
+    response: nothing,
+  },
+  upgradeCluster: {
+    request: {
+      to: ([validateOnly = false, level = 0]) => ({ validateOnly, level }),
+      from: ({ validateOnly, level }) => [validateOnly, level || undefined],
+    },
+    response: { to: (upgraded) => upgraded, from: (upgraded) => upgraded },
+  },
+  replaceBroker: {
+    request: node,
+    response: nothing,
+  },
+  beginPartitionAnew: {
+    request: {
+      to: ([partition, validateOnly = false]) => ({ ...partition, validateOnly }),
+      from: ({ validateOnly, ...partition }) => [partition, validateOnly],
+    },
+    response: {
+      to: ({ replicas, lost }) => ({ replicaIds: replicas, lostIds: lost }),
+      from: ({ replicaIds, lostIds }) => ({
+        replicas: replicaIds.map(codecs.nodeIdOf),
+        lost: lostIds.map(codecs.nodeIdOf),
+      }),
+    },
+  },
+  currentPosition: {
+    request: noArguments,
+    response: {
+      to: (position) => ({ position }),
+      from: ({ position }) => codecs.fromZero(position, 'a position'),
+    },
+  },
+  describeQuorum: {
+    request: noArguments,
+    response: {
+      to: codecs.toQuorumDescription,
+      from: codecs.fromQuorumDescription,
+    },
+  },
+  addVoter: {
+    request: node,
+    response: nothing,
+  },
+  removeVoter: {
+    request: {
+      to: ([id, force]) => ({ nodeId: id, force }),
+      from: ({ nodeId, force }) => [codecs.nodeIdOf(nodeId), force],
+    },
+    response: nothing,
+  },
+  transferLeadership: {
+    request: node,
+    response: nothing,
+  },
+};
+
+/** A list of topics, and whether the request is only validated. */
+function checked<T, Message>(
+  to: (value: T) => Message,
+  from: (message: Message) => T,
+): Mapping<
+  [topics: readonly T[], validateOnly: boolean],
+  { readonly topics: readonly Message[]; readonly validateOnly: boolean }
+> {
+  return {
+    to: ([values, validateOnly = false]) => ({ topics: values.map(to), validateOnly }),
+    from: (request) => [request.topics.map(from), request.validateOnly],
+  };
+}
+
+function topics<T, Message>(
+  to: (value: T) => Message,
+  from: (message: Message) => T,
+): Mapping<T[], { readonly topics: readonly Message[] }> {
+  return {
+    to: (all) => ({ topics: all.map(to) }),
+    from: (response) => response.topics.map(from),
+  };
+}

@@ -4,7 +4,7 @@ import { compared } from './compare.ts';
 import type { Scenario } from './scenario.ts';
 import { groups, scenarios } from './scenarios.ts';
 
-/** `varve-kafka` is Varve loaded by Kafka's clients through its Kafka door. */
+/** `varve-kafka` is Varve loaded by Kafka's clients through its Kafka API. */
 export type PeerName = 'varve-kafka' | 'kafka' | 'nats';
 
 const PEERS: readonly PeerName[] = ['varve-kafka', 'kafka', 'nats'];

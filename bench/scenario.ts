@@ -1,4 +1,4 @@
-/** Of Kafka and of Varve's Kafka door behind a dash what loads them, where it is not Kafka's client. */
+/** A suffix names the client that loads Kafka or Varve's Kafka API. */
 export type SystemName =
   | 'limit'
   | 'varve'

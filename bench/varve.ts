@@ -10,7 +10,7 @@ import { parseEvent, type Workspace } from './run/workspace.ts';
 import type { EmbeddedScenario, SystemName } from './scenario.ts';
 import { type Measurement, type Measures, median, type System } from './system.ts';
 
-type Door = 'grpc' | 'kafka';
+type Api = 'grpc' | 'kafka';
 
 /**
  * The broker of this tree with its settings as they come, as the package that is published, used by
@@ -22,16 +22,16 @@ export class Varve implements System, Driver {
   readonly measures: Measures;
   readonly #workspace: Workspace;
   readonly #isBuilt: boolean;
-  readonly #door: Door;
+  readonly #api: Api;
   /** The sources of broker and client. */
   protected tree: string = ROOT;
   /** Of the package, or of the sources. */
   #root: string = ROOT;
 
   /** `from` says what runs: the built package, or the sources, whose lines a profile can name. */
-  constructor(workspace: Workspace, from: 'package' | 'sources' = 'package', door: Door = 'grpc') {
+  constructor(workspace: Workspace, from: 'package' | 'sources' = 'package', api: Api = 'grpc') {
     this.#workspace = workspace;
-    this.#door = door;
+    this.#api = api;
     this.#isBuilt = from === 'package';
     this.measures = {
       ...brokerMeasures(workspace, () => this),
@@ -47,7 +47,7 @@ export class Varve implements System, Driver {
   async format(): Promise<void> {}
 
   startServer(start: ServerStart): Child {
-    return this.#start(start, this.#door);
+    return this.#start(start, this.#api);
   }
 
   /** They are those of Kafka clients. */
@@ -63,11 +63,11 @@ export class Varve implements System, Driver {
     return connections === undefined ? {} : { connections };
   }
 
-  /** `door`: which one the load expects at the address. */
-  #start({ folder, port, member, settings, deadlineMs }: ServerStart, door: Door): Child {
+  /** `api`: which one the load expects at the address. */
+  #start({ folder, port, member, settings, deadlineMs }: ServerStart, api: Api): Child {
     const command = ['start', '--data-dir', join(folder, 'data'), '--json'];
     const address = `127.0.0.1:${port}`;
-    const [grpc, kafka] = door === 'grpc' ? [address, ''] : ['127.0.0.1:0', address];
+    const [grpc, kafka] = api === 'grpc' ? [address, ''] : ['127.0.0.1:0', address];
     const listeners = ['--grpc', grpc, '--http', '127.0.0.1:0', '--kafka', kafka];
     const cluster = member === undefined ? [] : clusterArguments(member);
     const set = settings.flatMap((setting) => ['--set', setting]);

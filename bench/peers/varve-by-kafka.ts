@@ -6,7 +6,7 @@ import type { SystemName } from '../scenario.ts';
 import { Varve } from '../varve.ts';
 import type { KafkaLoad } from './kafka-load.ts';
 
-/** Varve as Kafka's clients find it: the loads of `kafka`, through the Kafka door. */
+/** Varve as Kafka's clients find it: the loads of `kafka`, through the Kafka API. */
 export class VarveByKafka extends Varve {
   override readonly name: SystemName;
   /** As long as Kafka's. */

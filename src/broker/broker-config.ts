@@ -24,7 +24,7 @@ export const brokerSettings: SettingGroup<BrokerConfig> = {
     key: 'queued.max.request.bytes',
     default: 256 * 1024 * 1024,
     min: 1024 * 1024,
-    doc: 'What all requests and answers may take in memory at a time: arriving, being worked on, waiting to be sent, and 16 KiB for each call that is open. Beyond it produce requests are refused with BROKER_OVERLOADED; a quarter beyond it streams that bring more are ended with it, half beyond it those whose clients have left an answer unread longest.',
+    doc: 'What all requests and answers may take in memory at a time: arriving, being worked on, waiting to be sent, and 16 KiB for each call that is open. Above it, the broker refuses produce requests with BROKER_OVERLOADED. At 125 % it ends streams that send more. At 150 % it ends the streams whose clients have left an answer unread longest.',
   }),
   deleteTopicEnabled: setting.boolean({
     key: 'delete.topic.enable',
@@ -36,7 +36,7 @@ export const brokerSettings: SettingGroup<BrokerConfig> = {
     default: 300,
     min: 10,
     max: 2 ** 31 - 1,
-    doc: 'How often a broker of a cluster of several tells the active controller that it is there.',
+    doc: 'How often a broker sends a heartbeat to the active controller, in a cluster of several nodes.',
   }),
   replicaLagMaxMs: setting.ms({
     key: 'replica.lag.time.max.ms',

@@ -37,13 +37,13 @@ export const controllerSettings: SettingGroup<Omit<ControllerConfig, 'diskIgnore
     default: 1_500,
     min: 100,
     max: 2 ** 31 - 1,
-    doc: 'A broker that the active controller has not heard of for this long is fenced: it leads nothing until it is heard of again. Several times broker.heartbeat.interval.ms.',
+    doc: 'The active controller fences a broker after this long without a heartbeat. The broker then leads nothing until its next heartbeat. Use several times broker.heartbeat.interval.ms.',
   }),
   balanceIntervalMs: setting.ms({
     key: 'leader.imbalance.check.interval.ms',
     default: 10_000,
     min: 100,
     max: 2 ** 31 - 1,
-    doc: 'How often partitions are given back to the first of their replicas, which led them before its broker was away.',
+    doc: 'How often the controller gives partitions back to their preferred leader, the first of their replicas.',
   }),
 };

@@ -35,7 +35,7 @@ export const grpcSettings: SettingGroup<GrpcConfig> = {
     key: 'max.connections',
     default: 4096,
     min: 1,
-    doc: 'Connections to the gRPC listener that are open at a time. Further ones are closed as they come; the log and varve_peers_refused_total tell.',
+    doc: 'Connections to the gRPC listener that are open at a time. The broker closes further ones, logs that, and counts them in varve_peers_refused_total.',
   }),
   maxConnectionsPerAddress: setting.int({
     key: 'max.connections.per.ip',
@@ -65,7 +65,7 @@ export const grpcSettings: SettingGroup<GrpcConfig> = {
     key: 'grpc.produce.credit.bytes',
     default: 8 * 1024 * 1024,
     min: 64 * 1024,
-    doc: 'What one Produce stream may have unanswered, in memory, before the broker stops reading it; also the credit that its client begins with. All streams together, divided by the rate, are how long an answer takes under overload.',
+    doc: 'The unanswered bytes of one Produce stream at which the broker stops reading it; also the initial credit of its client. Under overload, an answer takes the credit of all streams divided by the write rate.',
   }),
   fetchCreditBytes: setting.bytes({
     key: 'grpc.fetch.credit.bytes',

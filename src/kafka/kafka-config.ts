@@ -68,6 +68,6 @@ export const kafkaSettings: SettingGroup<KafkaConfig> = {
   autoCreateTopics: setting.boolean({
     key: 'auto.create.topics.enable',
     default: false,
-    doc: 'Whether a topic that a Kafka client asks for, and that is not there, is made with the defaults.',
+    doc: 'Whether the broker creates a missing topic, with the defaults, when a Kafka client asks for it.',
   }),
 };

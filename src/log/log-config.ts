@@ -30,13 +30,13 @@ export const logSettings: SettingGroup<LogConfig> = {
     key: 'log.retention.check.interval.ms',
     default: 300_000,
     min: 1,
-    doc: 'How often segments are looked through for what may be deleted.',
+    doc: 'How often the broker looks for segments that retention may delete.',
   }),
   marksIntervalMs: setting.ms({
     key: 'log.marks.interval.ms',
     default: 1000,
     min: 1,
-    doc: 'How often the marks of what is durable are written, if they changed. After an unclean stop only what lies above them is checked.',
+    doc: 'How often the broker writes a checkpoint of what is durable, if that has changed. After an unclean stop it checks only the bytes after the checkpoint.',
   }),
   tailCacheBytes: setting.bytes({
     key: 'log.tail.cache.bytes',
@@ -65,13 +65,13 @@ export const logSettings: SettingGroup<LogConfig> = {
     key: 'log.journal.bytes',
     default: 64 * MIB,
     min: 1,
-    doc: 'How large the commit journal grows, which partitions share when many are written to at a time. So much may be held in memory and, after an unclean stop, written to their files at start.',
+    doc: 'Largest size of the commit journal, which partitions share when many are written at a time. This much may be held in memory, and replayed at the start after an unclean stop.',
   }),
   journalPartitionsMin: setting.int({
     key: 'log.journal.partitions.min',
     default: 16,
     min: 1,
-    doc: 'When so many partitions wait for an fsync, one of the journal stands for those of all. Fewer have their own files fsynced.',
+    doc: 'When at least this many partitions wait for an fsync, one fsync of the commit journal covers them all. With fewer, each fsyncs its own file.',
   }),
   recoveryThreads: setting.int({
     key: 'num.recovery.threads.per.data.dir',
@@ -100,7 +100,7 @@ export const logSettings: SettingGroup<LogConfig> = {
   scrubBytesPerSecond: setting.bytes({
     key: 'log.scrub.bytes.per.second',
     default: 4 * MIB,
-    doc: 'How much is read for that in a second, at most; 0 switches it off.',
+    doc: 'Most bytes that the scrubber reads in a second (see log.scrub.interval.ms); 0 switches it off.',
   }),
   producerIdExpirationMs: setting.ms({
     key: 'producer.id.expiration.ms',

@@ -146,7 +146,7 @@ function declareCompaction(keyOf: KeyOf): SettingGroup<CompactionSettings> {
     deleteRetentionMs: setting.ms({
       key: keyOf('delete.retention.ms'),
       default: DAY_MS,
-      doc: 'How long a tombstone (a record without a value) stays after compaction has removed what it deletes. A replica that was away for longer is filled anew.',
+      doc: 'How long a tombstone (a record without a value) stays after compaction has removed what it deletes. A replica that was away for longer is copied again from the start.',
     }),
     minCompactionLagMs: setting.ms({
       key: keyOf('min.compaction.lag.ms'),

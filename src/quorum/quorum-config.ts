@@ -36,7 +36,7 @@ export const quorumSettings: SettingGroup<QuorumConfig> = {
     default: DEFAULT_TIMING.heartbeatIntervalMs,
     min: 1,
     max: 2 ** 30,
-    doc: 'How often the leader of the metadata quorum tells the others that it is there. At most half of the election timeout counts.',
+    doc: 'How often the leader of the metadata quorum sends heartbeats. A value above half of the election timeout counts as that half.',
   }),
 };
 

@@ -13,7 +13,7 @@ export const copyRateSetting: Setting<number> = setting.bytes({
   key: 'leader.replication.throttled.rate',
   default: 0,
   min: 0,
-  doc: 'Most bytes of old records that this broker sends in a second, all together, to replicas that are not in sync: new ones, and those that have to catch up. Give more than is written to their partitions, or they never do. Nobody else is held back, and nobody at all while fewer than min.insync.replicas are in sync. With 0, each step of about half a megabyte waits until the replica has flushed the one before.',
+  doc: 'Most bytes of old records that this broker sends in a second to all replicas that are out of sync. Set it above the write rate of their partitions, or they never catch up. It never limits in-sync replicas, nor a partition with fewer than min.insync.replicas in sync. With 0, each step of about half a megabyte waits until the replica has flushed the one before.',
 });
 
 /** The settings that can change while brokers run. */

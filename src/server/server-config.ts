@@ -39,7 +39,7 @@ export const serverSettings: SettingGroup<ServerConfig> = {
   rack: setting.text({
     key: 'broker.rack',
     default: '',
-    doc: 'Rack, zone or host of the node; replicas of a partition avoid to share one.',
+    doc: 'Rack, zone or host of the node; replicas of a partition go to different ones where possible.',
   }),
   clusterId: setting.text({
     key: 'cluster.id',
@@ -124,7 +124,7 @@ export const serverSettings: SettingGroup<ServerConfig> = {
   kafkaAdvertisedListeners: setting.text({
     key: 'kafka.advertised.listeners',
     default: '',
-    doc: 'What the clients of a listener are told to connect to, as NAME://HOST:PORT with the name of the listener. Those that are left out: the listener itself.',
+    doc: 'What the clients of a listener are told to connect to, as NAME://HOST:PORT with the name of the listener. A listener that is left out advertises its own address.',
   }),
   kafkaSecurityProtocols: setting.text({
     key: 'kafka.listener.security.protocol.map',
@@ -150,6 +150,6 @@ export const serverSettings: SettingGroup<ServerConfig> = {
     key: 'shutdown.timeout.ms',
     default: 25_000,
     min: 0,
-    doc: 'How long a graceful stop waits for open streams before it cuts them, and then for the disk (at least 10 s).',
+    doc: 'How long a graceful stop waits for open streams before it closes them, and then for the disk (at least 10 s).',
   }),
 };

@@ -55,7 +55,7 @@ export interface KafkaLiveTotals {
   readonly violations: readonly string[];
 }
 
-/** Sends mutated requests to the Kafka door of a broker in a process of its own, over sockets. */
+/** Sends mutated requests to the Kafka listener of a broker in a process of its own, over sockets. */
 export async function fuzzKafkaLive(plan: FuzzPlan): Promise<KafkaLiveTotals> {
   using folder = new TemporaryFolder();
   const settings = ['max.partitions.per.topic=4', 'log.tail.cache.bytes=1MiB'];

@@ -79,7 +79,7 @@ async function fuzzKafkaDoor(plan: FuzzPlan): Promise<boolean> {
   }
   const ended = Object.entries(totals.ended).map(([reason, count]) => `${count} ${reason}`);
   console.log(
-    `live Kafka door: ${totals.frames} frames, ${totals.connections} connections, ${Math.round(totals.seconds)} s, ${totals.violations.length} violations, memory grew by ${(totals.grownBytes / MIB).toFixed(1)} MiB, ${totals.appended} mutated records appended, ${totals.bystanderRecords.join(' and ')} records of others meanwhile by gRPC and Kafka; ended: ${ended.join(', ')}`,
+    `live Kafka listener: ${totals.frames} frames, ${totals.connections} connections, ${Math.round(totals.seconds)} s, ${totals.violations.length} violations, memory grew by ${(totals.grownBytes / MIB).toFixed(1)} MiB, ${totals.appended} mutated records appended, ${totals.bystanderRecords.join(' and ')} records of others meanwhile by gRPC and Kafka; ended: ${ended.join(', ')}`,
   );
   const resident = totals.residentBytes.map((bytes) => Math.round(bytes / MIB));
   console.log(`resident memory after each tenth, MiB: ${resident.join(' ')}`);

@@ -60,7 +60,7 @@ export const produceRequests: readonly ProduceRequest[] = [
   },
 ];
 
-/** What the door makes of plain records. */
+/** What the gRPC API makes of plain records. */
 function useProduceRequest({ partitions }: ProduceRequest): void {
   for (const { plainRecords } of partitions) {
     if (plainRecords !== undefined && plainRecords.length > 0) batchOf(plainRecords, 1);

@@ -34,8 +34,7 @@ function expectTold(rotten: RotCase, text: string, metrics: string, reaction: st
   if (reaction === 'batches refused') {
     expect(metrics).toMatch(/varve_log_corrupt_batches_total\{found_by="read"\} [1-9]/);
   }
-  if (reaction === 'made anew')
-    expect(metrics).toMatch(/varve_log_rebuilt_files_total\{.*\} [1-9]/);
+  if (reaction === 'rebuilt') expect(metrics).toMatch(/varve_log_rebuilt_files_total\{.*\} [1-9]/);
   if (reaction === 'partition stopped') expect(metrics).toContain('varve_log_damaged_partitions 1');
 }
 

@@ -8,9 +8,9 @@ import { batchesOf, type Directory, Node, type Truth } from './rotten-directory.
 /** What became of a directory in which something was damaged. */
 export type Reaction =
   | 'unharmed'
-  | 'made anew'
+  | 'rebuilt'
   | 'batches refused'
-  | 'tail cut'
+  | 'tail truncated'
   | 'partition stopped'
   | 'start moved back'
   | 'start refused';
@@ -67,11 +67,11 @@ function reactionOf(
   if (log.logEndOffset < truth.get('orders')!.at(-1)!.nextOffset) {
     expect(lost.every((at) => at >= log.logEndOffset)).toBe(true);
     expect(node.said('cut a torn tail')).toBe(true);
-    return 'tail cut';
+    return 'tail truncated';
   }
   if (lost.length > 0) return 'batches refused';
-  const isMadeAnew = ['indexes were made', 'producer snapshot is not', 'topic id was'];
-  if (isMadeAnew.some((text) => node.said(text))) return 'made anew';
+  const isRebuilt = ['indexes were made', 'producer snapshot is not', 'topic id was'];
+  if (isRebuilt.some((text) => node.said(text))) return 'rebuilt';
   return node.said('a segment is damaged') ? 'batches refused' : 'unharmed';
 }
 

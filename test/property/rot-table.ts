@@ -48,7 +48,7 @@ export const rotRows: readonly RotRow[] = [
     ...same({ ...all('batches refused'), older: ['batches refused'] }),
   },
   {
-    what: 'active segment, below the mark',
+    what: 'active segment, below the checkpoint',
     names: /^orders-0\/0+90\.log$/,
     part: (directory) => ({ from: 0, to: markedPosition(directory) }),
     clean: {
@@ -62,30 +62,30 @@ export const rotRows: readonly RotRow[] = [
     },
   },
   {
-    what: 'active segment, above the mark',
+    what: 'active segment, above the checkpoint',
     names: /^orders-0\/0+90\.log$/,
     part: (directory) => ({ from: markedPosition(directory), to: Number.MAX_SAFE_INTEGER }),
     clean: { extend: ['unharmed'] },
     killed: {
-      ...{ flip: ['tail cut'], zero: ['tail cut'], truncate: ['tail cut'] },
+      ...{ flip: ['tail truncated'], zero: ['tail truncated'], truncate: ['tail truncated'] },
       extend: ['unharmed'],
     },
   },
   {
     what: 'indexes of closed segments, `.index` and `.timeindex`',
     names: /^orders-0\/0+(15|45)\.(time)?index$/,
-    ...same({ ...all('made anew'), older: ['made anew'] }),
+    ...same({ ...all('rebuilt'), older: ['rebuilt'] }),
   },
   {
     what: 'indexes of the active segment',
     names: /^orders-0\/0+90\.(time)?index$/,
-    clean: { ...all('made anew'), extend: ['unharmed'] },
+    clean: { ...all('rebuilt'), extend: ['unharmed'] },
     killed: all('unharmed'),
   },
   {
     what: 'producers, the newest `.producers`',
     names: /^orders-0\/0+newest\.producers$/,
-    ...same(all('made anew')),
+    ...same(all('rebuilt')),
   },
   {
     what: 'producers as Kafka writes them, `.snapshot`',
@@ -103,7 +103,7 @@ export const rotRows: readonly RotRow[] = [
     // It says the same without its last byte, the end of the line.
     part: () => ({ from: 0, to: 43 }),
     aims: topicIdBytes,
-    ...same(all('made anew')),
+    ...same(all('rebuilt')),
   },
   {
     what: '`durable-marks`',
@@ -130,7 +130,7 @@ const journaledPosition = ({ killed }: Directory): number =>
 /** Of a directory with a journal, which a clean stop does not leave. */
 export const journalRows: readonly RotRow[] = [
   {
-    what: 'commit journal, below the mark',
+    what: 'commit journal, below the checkpoint',
     names: /^commit-journal\./,
     part: (directory) => ({ from: 0, to: journaledPosition(directory) }),
     clean: {},
@@ -140,12 +140,12 @@ export const journalRows: readonly RotRow[] = [
     },
   },
   {
-    what: 'commit journal, above the mark',
+    what: 'commit journal, above the checkpoint',
     names: /^commit-journal\./,
     part: (directory) => ({ from: journaledPosition(directory), to: Number.MAX_SAFE_INTEGER }),
     clean: {},
     killed: {
-      ...{ flip: ['tail cut'], zero: ['tail cut'], truncate: ['tail cut'] },
+      ...{ flip: ['tail truncated'], zero: ['tail truncated'], truncate: ['tail truncated'] },
       extend: ['unharmed'],
     },
   },
@@ -226,9 +226,9 @@ function harmAt(
 
 const prose = `# Bit rot
 
-What becomes of a data directory in which a file rots: a bit flips, a page turns to zeros, the end is missing,
-something follows it, or an older version of the file is back. This page is made of the table that
-\`test/property/bit-rot.test.ts\` tries out, cell by cell, on directories that were stopped in order and (where a cell
+This page says what a node does when a file in its data directory is damaged: a bit flips, a page turns to zeros, the end is missing,
+something follows it, or an older version of the file is back. It is generated from the table that
+\`test/property/bit-rot.test.ts\` tests, cell by cell, on directories that were stopped gracefully and (where a cell
 says two things, the second) by a kill. Whatever happens, no wrong record is served, no offset is skipped without a
 word, and nothing is deleted.
 
@@ -237,11 +237,11 @@ word, and nothing is deleted.
   tell of each place once, whether a reader or the scrubber (\`log.scrub.interval.ms\`) came upon it.
 - **partition stopped**: bytes that were durable are damaged where appends go on. The partition refuses everything, the
   others serve; \`varve_log_damaged_partitions\` counts it, the log says why.
-- **tail cut**: bytes above the last mark cannot be told from a write that a crash tore. They were written within
+- **tail truncated**: bytes above the last checkpoint cannot be told from a write that a crash tore. They were written within
   \`log.marks.interval.ms\` before the end.
-- **made anew**: the file says nothing that is not known from elsewhere. It is rebuilt, or passed over for an older
-  one; a line in the log and \`varve_log_rebuilt_files_total\`.
-- **unharmed**: the file is not read, there is a second copy, or what was added is cut off.
+- **rebuilt**: the file says nothing that is not known from elsewhere. The node rebuilds it, or uses an older
+  one. It logs that, and counts it in \`varve_log_rebuilt_files_total\`.
+- **unharmed**: the file is not read, there is a second copy, or what was added is truncated.
 - **start moved back**: records that were deleted from the start of a partition within the lost time are there again.
 - **start refused**: nothing is changed; the message names the file and says what to restore.
 

@@ -40,7 +40,7 @@ export const groupSettings: SettingGroup<GroupConfig> = {
     key: 'group.initial.rebalance.delay.ms',
     default: 0,
     max: MAX_TIMER_MS,
-    doc: 'How long a consumer group that was empty waits for more members before it shares out partitions. Each one that comes begins the wait anew.',
+    doc: 'How long a consumer group that was empty waits for more members before it shares out partitions. Each new member restarts the wait.',
   }),
   maxSize: setting.int({
     key: 'group.max.size',
@@ -60,7 +60,7 @@ export const groupSettings: SettingGroup<GroupConfig> = {
     default: 5_000,
     min: 1,
     max: MAX_TIMER_MS,
-    doc: 'How often members of a consumer group by the newer protocol (KIP-848) tell that they are there, and hear of changes.',
+    doc: 'How often members of a consumer group send a heartbeat under the newer protocol (KIP-848). The answer brings changes of their partitions.',
   }),
   lagIntervalMs: setting.ms({
     key: 'group.lag.interval.ms',

@@ -1,7 +1,8 @@
 import { type MetadataImage, topicByName } from '../metadata/image.ts';
 import { type NodeId, partitionName, type TopicPartition } from '../model/ids.ts';
+import type { ReplicaManager } from '../replication/replica-manager.ts';
 import type { LogEndQuestion, ReplicaEnd } from '../replication/tail-checks.ts';
-import { call, type Method } from '../rpc/method.ts';
+import { call, type HandlerTable, type Method } from '../rpc/method.ts';
 import { protoTypes, reflectedCodec, reflectedRequestCodec } from '../rpc/protobuf/proto-codec.ts';
 import { type Channel, RpcError } from '../rpc/transport.ts';
 
@@ -34,6 +35,34 @@ const PARTITIONS_A_CALL = 1_000;
 export interface OffsetRange {
   readonly start: number;
   readonly end: number;
+}
+
+/** Undefined for a partition that this broker does not lead. */
+export function offsetRangeOf(
+  replicas: ReplicaManager,
+  { topic, partition }: TopicPartition,
+): OffsetRange | undefined {
+  const replica = replicas.partition(topic, partition);
+  if (!replica?.isLed || !replica.knowsSafeRecords) return undefined;
+  return { start: replica.log.logStartOffset, end: replica.highWatermark };
+}
+
+/** Answers both calls for other brokers. `replicas` gives undefined until the node has made its broker. */
+export function serveEndOffsets(
+  table: HandlerTable,
+  replicas: () => ReplicaManager | undefined,
+): void {
+  table.onCall(listEndOffsets, async ({ partitions }) => {
+    const own = replicas();
+    const ranges = partitions.map((each) => own && offsetRangeOf(own, each));
+    return {
+      offsets: ranges.map((range) => range?.end ?? -1),
+      startOffsets: ranges.map((range) => range?.start ?? -1),
+    };
+  });
+  table.onCall(listLogEnds, async ({ partitions }) => ({
+    ends: replicas()?.logEnds(partitions) ?? [],
+  }));
 }
 
 /** The broker that asks. */

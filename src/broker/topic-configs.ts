@@ -6,6 +6,7 @@ import {
   topicLogSettings,
 } from '../log/topic-config.ts';
 import type { MetadataImage, TopicImage } from '../metadata/image.ts';
+import { MIN_IN_SYNC, minInSyncOf } from '../metadata/topic-safety.ts';
 import { type ConfigEntry, type ConfigSynonym, configTypeOf, shownValue } from './config-entry.ts';
 
 /** All settings of a topic, sorted by name. `own` has the defaults that this broker was started with. */
@@ -67,4 +68,18 @@ function describe(
 function shown(setting: Setting<unknown>, text: string): string {
   const value = readSetting(setting, text);
   return value === undefined ? text : shownValue(setting.format(value));
+}
+
+/**
+ * Gives the built-in minimum of in-sync replicas as it counts for this topic. Otherwise
+ * `kafka-topics --under-min-isr-partitions` would list every healthy partition with one replica.
+ */
+export function withEffectiveMinimum(
+  image: MetadataImage,
+  topic: TopicImage,
+  entry: ConfigEntry,
+): ConfigEntry {
+  const [first] = topic.partitions;
+  if (entry.name !== MIN_IN_SYNC || entry.source !== 'default' || first === undefined) return entry;
+  return { ...entry, value: `${minInSyncOf(image, topic, first)}` };
 }

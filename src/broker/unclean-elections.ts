@@ -8,7 +8,7 @@ import {
 import type { Timer, Timers } from '../env/ports.ts';
 import { type MetadataImage, topicByName } from '../metadata/image.ts';
 import { allowsUncleanElection } from '../metadata/topic-safety.ts';
-import { anonymousCaller, nodeCaller } from '../model/caller.ts';
+import { type Caller, nodeCaller } from '../model/caller.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import { type NodeId, partitionName, type TopicPartition } from '../model/ids.ts';
 import type { ReplicaEnd } from '../replication/tail-checks.ts';
@@ -68,13 +68,10 @@ export class UncleanElections {
     this.#stopped.abort(new ApiError(Errors.BROKER_STOPPING, 'the broker has stopped'));
   }
 
-  async elect(request: ElectionRequest, signal?: AbortSignal): Promise<readonly ElectedLeader[]> {
+  async elect(request: ElectionRequest, caller: Caller): Promise<readonly ElectedLeader[]> {
     const asked = request.partitions.length > 0 ? request.partitions : this.#leaderless();
     const rankings = (await this.#rank(asked)).slice(0, RANKED_MAX);
-    return await this.#parts.controller.electLeaders(
-      { ...request, rankings },
-      anonymousCaller(signal),
-    );
+    return await this.#parts.controller.electLeaders({ ...request, rankings }, caller);
   }
 
   async #electAllowed(): Promise<void> {

@@ -1,30 +1,18 @@
-import type { Broker } from '../broker/broker.ts';
 import type { ConfigSource } from '../broker/config-entry.ts';
 import { type OffsetSpec, PARTITIONS_AT_A_TIME } from '../broker/offsets.ts';
+import type { BrokerView, ClusterView } from '../broker/use-cases/cluster.ts';
+import type { TopicView } from '../broker/use-cases/topics.ts';
 import type { QuorumMember } from '../controller/api/quorum-api.ts';
 import { mapLimited } from '../env/serial-lane.ts';
-import {
-  type BrokerImage,
-  fencedBrokers,
-  isInternalTopic,
-  listedBrokers,
-  type MetadataImage,
-  type TopicImage,
-  topicByName,
-  topicsByName,
-} from '../metadata/image.ts';
-import { replicaStates } from '../metadata/partition-health.ts';
-import { minInSyncOf } from '../metadata/topic-safety.ts';
-import { anonymousCaller } from '../model/caller.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import type { Refusal } from '../model/refusal.ts';
 import { toErrorMessage } from '../rpc/error-message.ts';
 import type * as messages from '../rpc/generated/admin-messages.ts';
 import { adminMethods } from '../rpc/generated/admin-service.ts';
 import type { ErrorMessage } from '../rpc/generated/error-messages.ts';
-import type { HandlerTable } from '../rpc/method.ts';
-import { errorOf, nodeIdOf } from './admin-values.ts';
-import { serveReplicas } from './replica-handlers.ts';
+import { errorOf, nodeIdOf, nothing } from './admin-values.ts';
+import { replicaTranslations } from './replica-handlers.ts';
+import { type UnaryCall, unaryCalls } from './unary-calls.ts';
 
 /** Facts about the server itself. */
 export interface ServerFacts {
@@ -32,173 +20,141 @@ export interface ServerFacts {
   readonly maxMessageBytes: number;
 }
 
-/** Serves `varve.v1.AdminService`. */
-export function serveAdmin(table: HandlerTable, broker: Broker, facts: ServerFacts): void {
-  serveCluster(table, broker, facts);
-  serveTopics(table, broker);
-  serveConfigs(table, broker);
-  serveOffsets(table, broker);
-  serveQuorum(table, broker);
-  serveReplicas(table, broker);
-  table.onCall(adminMethods.allocateProducerId, async () => ({
-    producerId: await broker.allocateProducerId(),
-    producerEpoch: 0,
-  }));
-}
-
-function serveCluster(table: HandlerTable, broker: Broker, facts: ServerFacts): void {
-  table.onCall(adminMethods.getCapabilities, async () => ({
-    ...facts,
-    clusterId: broker.clusterId,
-    nodeId: broker.nodeId,
-    features: ['plain_records'],
-  }));
-  table.onCall(adminMethods.describeCluster, async () => ({
-    clusterId: broker.clusterId,
-    controllerId: broker.controllerId,
-    brokers: brokers(broker),
-    fencedBrokers: fencedBrokers(broker.image).map(describeBroker),
-  }));
-}
-
-function serveTopics(table: HandlerTable, broker: Broker): void {
-  table.onCall(adminMethods.listTopics, async () => ({
-    topics: topicsByName(broker.image).map(({ name, topicId, partitions }) => ({
-      name,
-      topicId,
-      partitionCount: partitions.length,
-    })),
-  }));
-  table.onCall(adminMethods.describeTopics, async ({ names }) => ({
-    topics:
-      names.length === 0
-        ? topicsByName(broker.image).map((topic) => describeTopic(broker.image, topic))
-        : distinct(names).map((name) => {
-            const topic = topicByName(broker.image, name);
-            return topic === undefined ? unknownTopic(name) : describeTopic(broker.image, topic);
-          }),
-    brokers: brokers(broker),
-    clusterId: broker.clusterId,
-  }));
-  table.onCall(adminMethods.createTopics, async ({ topics, validateOnly }, { signal }) => {
-    // In a proto3 message "not given" is 0; the use case says -1, as Kafka does.
-    const wanted = topics.map((topic) => ({
-      name: topic.name,
-      partitionCount: topic.partitionCount || -1,
-      replicationFactor: topic.replicationFactor || -1,
-      configs: topic.configs,
-    }));
-    const created = await broker.createTopics(wanted, validateOnly, signal);
-    return {
-      topics: created.map((topic) => ({
-        name: topic.name,
-        error: errorOf(topic.error),
-        topicId: topic.topicId ?? '',
-        partitionCount: topic.partitionCount,
-        replicationFactor: topic.replicationFactor,
-      })),
-    };
-  });
-  table.onCall(adminMethods.deleteTopics, async ({ names }, { signal }) => ({
-    topics: outcomes(
-      await broker.deleteTopics(
-        names.map((name) => ({ name })),
-        signal,
-      ),
-    ),
-  }));
-  table.onCall(adminMethods.createPartitions, async ({ topics, validateOnly }, { signal }) => ({
-    topics: outcomes(await broker.createPartitions(topics, validateOnly, signal)),
-  }));
-}
-
-function serveConfigs(table: HandlerTable, broker: Broker): void {
-  table.onCall(adminMethods.describeConfigs, async ({ topics }) => ({
-    topics: distinct(topics).map((name) => {
-      const topic = topicByName(broker.image, name);
-      if (topic === undefined) return { name, error: unknownTopic(name).error, entries: [] };
-      const entries = broker
-        .describeConfigs(topic)
-        .map((entry) => ({ ...entry, source: sourceNames[entry.source] }));
-      return { name, entries };
-    }),
-  }));
-  table.onCall(adminMethods.describeBrokerConfigs, async () => ({
-    nodeId: broker.nodeId,
-    entries: broker
-      .describeBrokerConfigs()
-      .map((entry) => ({
-        ...entry,
-        value: entry.value ?? '',
-        source: sourceNames[entry.source],
-      }))
-      .sort((a, b) => (a.name < b.name ? -1 : 1)),
-  }));
-  table.onCall(adminMethods.alterBrokerConfigs, async (request, { signal }) => {
-    const { nodeId = '', set, unset, validateOnly } = request;
-    const changes = [{ name: `${nodeId}`, set, unset }];
-    const { error } = (await broker.alterBrokerConfigs(changes, validateOnly, signal))[0]!;
-    if (error !== undefined) throw new ApiError(error.error, error.detail);
-    return {};
-  });
-  table.onCall(adminMethods.alterConfigs, async ({ topics, validateOnly }, { signal }) => ({
-    topics: outcomes(await broker.alterTopicConfigs(topics, validateOnly, signal)),
-  }));
-}
-
-function serveOffsets(table: HandlerTable, broker: Broker): void {
-  table.onCall(adminMethods.listOffsets, async ({ partitions, confirmed }) => ({
-    partitions: await mapLimited(partitions, PARTITIONS_AT_A_TIME, async (query) => {
-      const { topic, partition, topicId } = query;
-      const known = { topicId: Buffer.from(topicId, 'base64url') };
-      const spec = query.latest && confirmed ? 'confirmed-latest' : offsetSpec(query);
-      const result = await broker.listOffset(topic, partition, spec, known);
+/** The calls of `varve.v1.AdminService`. */
+export const adminCalls = (facts: ServerFacts): UnaryCall[] =>
+  unaryCalls(adminMethods, {
+    getCapabilities(_, broker) {
+      const { clusterId, nodeId } = broker.describeCluster();
+      return { ...facts, clusterId, nodeId, features: ['plain_records'] };
+    },
+    describeCluster(_, broker) {
+      const cluster = broker.describeCluster();
       return {
-        topic,
-        partition,
-        error: errorOf(result),
-        offset: result.offset,
-        timestampMs: result.timestampMs,
-        leaderEpoch: result.leaderEpoch,
-        tombstonesFrom: result.tombstonesFrom ?? 0,
-        compactedTo: result.compactedTo ?? 0,
+        clusterId: cluster.clusterId,
+        controllerId: cluster.controllerId,
+        brokers: inService(cluster),
+        fencedBrokers: cluster.brokers
+          .filter(({ state }) => state === 'fenced')
+          .map(describeBroker),
       };
+    },
+    allocateProducerId: async (_, broker) => ({
+      producerId: await broker.allocateProducerId(),
+      producerEpoch: 0,
     }),
-  }));
-  table.onCall(adminMethods.deleteRecords, async ({ partitions }) => ({
-    partitions: await mapLimited(
-      partitions,
-      PARTITIONS_AT_A_TIME,
-      async ({ topic, partition, beforeOffset }) => {
-        const result = await broker.deleteRecords(topic, partition, beforeOffset);
-        return { topic, partition, error: errorOf(result), logStartOffset: result.offset };
-      },
-    ),
-  }));
-}
 
-function serveQuorum(table: HandlerTable, broker: Broker): void {
-  const { quorum } = broker;
-  table.onCall(adminMethods.describeQuorum, async () => {
-    const { leaderId, members, ...description } = await quorum.describeQuorum(anonymousCaller());
-    return { ...description, leaderId: leaderId ?? -1, members: members.map(quorumMember) };
+    listTopics: (_, broker) => ({
+      topics: broker.listTopics().map(({ name, topicId, partitions }) => ({
+        name,
+        topicId,
+        partitionCount: partitions.length,
+      })),
+    }),
+    describeTopics({ names }, broker) {
+      const cluster = broker.describeCluster();
+      const topics =
+        names.length === 0
+          ? broker.listTopics().map(describeTopic)
+          : distinct(names).map((name) => {
+              const topic = broker.findTopic(name);
+              return topic === undefined ? unknownTopic(name) : describeTopic(topic);
+            });
+      return { topics, brokers: inService(cluster), clusterId: cluster.clusterId };
+    },
+    async createTopics({ topics, validateOnly }, broker) {
+      // In a proto3 message "not given" is 0; the use case says -1, as Kafka does.
+      const wanted = topics.map((topic) => ({
+        name: topic.name,
+        partitionCount: topic.partitionCount || -1,
+        replicationFactor: topic.replicationFactor || -1,
+        configs: topic.configs,
+      }));
+      const created = await broker.createTopics(wanted, validateOnly);
+      return {
+        topics: created.map((topic) => ({
+          name: topic.name,
+          error: errorOf(topic.error),
+          topicId: topic.topicId ?? '',
+          partitionCount: topic.partitionCount,
+          replicationFactor: topic.replicationFactor,
+        })),
+      };
+    },
+    deleteTopics: async ({ names }, broker) => ({
+      topics: outcomes(await broker.deleteTopics(names.map((name) => ({ name })))),
+    }),
+    createPartitions: async ({ topics, validateOnly }, broker) => ({
+      topics: outcomes(await broker.createPartitions(topics, validateOnly)),
+    }),
+
+    describeConfigs: ({ topics }, broker) => ({
+      topics: distinct(topics).map((name) => {
+        const entries = broker.describeTopicConfigs(name);
+        if (entries === undefined) return { name, error: unknownTopic(name).error, entries: [] };
+        return {
+          name,
+          entries: entries.map((entry) => ({ ...entry, source: sourceNames[entry.source] })),
+        };
+      }),
+    }),
+    describeBrokerConfigs: (_, broker) => ({
+      nodeId: broker.describeCluster().nodeId,
+      entries: broker
+        .describeBrokerConfigs()
+        .map((entry) => ({ ...entry, value: entry.value ?? '', source: sourceNames[entry.source] }))
+        .sort((a, b) => (a.name < b.name ? -1 : 1)),
+    }),
+    async alterBrokerConfigs({ nodeId, set, unset, validateOnly }, broker) {
+      const changes = [{ name: `${nodeId ?? ''}`, set, unset }];
+      const { error: refusal } = (await broker.alterBrokerConfigs(changes, validateOnly))[0]!;
+      if (refusal !== undefined) throw new ApiError(refusal.error, refusal.detail);
+      return {};
+    },
+    alterConfigs: async ({ topics, validateOnly }, broker) => ({
+      topics: outcomes(await broker.alterTopicConfigs(topics, validateOnly)),
+    }),
+
+    listOffsets: async ({ partitions, confirmed }, broker) => ({
+      partitions: await mapLimited(partitions, PARTITIONS_AT_A_TIME, async (query) => {
+        const { topic, partition, topicId } = query;
+        const known = { topicId: Buffer.from(topicId, 'base64url') };
+        const spec = query.latest && confirmed ? 'confirmed-latest' : offsetSpec(query);
+        const result = await broker.listOffset(topic, partition, spec, known);
+        return {
+          topic,
+          partition,
+          error: errorOf(result),
+          offset: result.offset,
+          timestampMs: result.timestampMs,
+          leaderEpoch: result.leaderEpoch,
+          tombstonesFrom: result.tombstonesFrom ?? 0,
+          compactedTo: result.compactedTo ?? 0,
+        };
+      }),
+    }),
+    deleteRecords: async ({ partitions }, broker) => ({
+      partitions: await mapLimited(
+        partitions,
+        PARTITIONS_AT_A_TIME,
+        async ({ topic, partition, beforeOffset }) => {
+          const result = await broker.deleteRecords(topic, partition, beforeOffset);
+          return { topic, partition, error: errorOf(result), logStartOffset: result.offset };
+        },
+      ),
+    }),
+
+    async describeQuorum(_, broker) {
+      const { leaderId, members, ...description } = await broker.describeQuorum();
+      return { ...description, leaderId: leaderId ?? -1, members: members.map(quorumMember) };
+    },
+    addVoter: ({ nodeId }, broker) => broker.addVoter(nodeIdOf(nodeId)).then(nothing),
+    removeVoter: ({ nodeId, force }, broker) =>
+      broker.removeVoter(nodeIdOf(nodeId), force).then(nothing),
+    transferLeadership: ({ nodeId }, broker) =>
+      broker.transferLeadership(nodeIdOf(nodeId)).then(nothing),
+
+    ...replicaTranslations,
   });
-  table.onCall(adminMethods.addVoter, async ({ nodeId: id }, { signal }) => {
-    await quorum.addVoter(nodeIdOf(id), anonymousCaller(signal));
-    return {};
-  });
-  table.onCall(adminMethods.removeVoter, async ({ nodeId: id, force }, { signal }) => {
-    await quorum.removeVoter(nodeIdOf(id), force, anonymousCaller(signal));
-    return {};
-  });
-  table.onCall(adminMethods.transferLeadership, async ({ nodeId: id }, { signal }) => {
-    await quorum.transferLeadership(nodeIdOf(id), anonymousCaller(signal));
-    return {};
-  });
-  table.onCall(adminMethods.upgradeCluster, ({ validateOnly }) =>
-    broker.upgradeCluster(validateOnly),
-  );
-}
 
 const quorumMember = (member: QuorumMember): messages.QuorumMember => ({
   nodeId: member.nodeId,
@@ -231,19 +187,22 @@ const offsetSpec = (query: messages.OffsetQuery): OffsetSpec => {
   return query.earliest === true ? 'earliest' : 'latest';
 };
 
-const brokers = (broker: Broker): messages.Broker[] =>
-  listedBrokers(broker.image).map(describeBroker);
+const inService = ({ brokers }: ClusterView): messages.Broker[] =>
+  brokers.filter(({ state }) => state !== 'fenced').map(describeBroker);
 
-const describeBroker = ({ nodeId, host, port, rack }: BrokerImage): messages.Broker => ({
-  ...{ nodeId, host, port, rack },
+const describeBroker = ({ nodeId, host, port, rack }: BrokerView): messages.Broker => ({
+  nodeId,
+  host,
+  port,
+  rack,
 });
 
-const describeTopic = (image: MetadataImage, topic: TopicImage): messages.TopicDescription => ({
+const describeTopic = (topic: TopicView): messages.TopicDescription => ({
   name: topic.name,
   topicId: topic.topicId,
-  internal: isInternalTopic(topic.name),
+  internal: topic.isInternal,
   partitions: topic.partitions.map((partition, index) => {
-    const { inSync, offline } = replicaStates(image, partition);
+    const { inSync, offline, minInSync } = topic.healthOf(partition);
     return {
       partition: index,
       leaderId: partition.leader ?? -1,
@@ -253,7 +212,7 @@ const describeTopic = (image: MetadataImage, topic: TopicImage): messages.TopicD
       addingIds: partition.adding,
       removingIds: partition.removing,
       offlineIds: offline,
-      minInSync: minInSyncOf(image, topic, partition),
+      minInSync,
     };
   }),
 });

@@ -15,3 +15,6 @@ export function nodeIdOf(id: number): NodeId {
   if (id >= 0) return nodeId(id);
   throw new ApiError(Errors.INVALID_REQUEST, `node id ${id} cannot be, give one from 0`);
 }
+
+/** The response of a call that only succeeds or fails. */
+export const nothing = (): Record<string, never> => ({});

@@ -1,6 +1,8 @@
-import type { Broker } from '../broker/broker.ts';
-import type { FetchedRecords, FetchSession } from '../broker/fetch-session.ts';
+import type { BrokerApi, UseCases } from '../broker/broker-api.ts';
+import type { FetchedRecords } from '../broker/fetch-session.ts';
+import type { OpenFetch } from '../broker/use-cases/records.ts';
 import { CorruptError } from '../codec/reader.ts';
+import type { Caller } from '../model/caller.ts';
 import { Errors, type ProtocolError } from '../model/errors.ts';
 import { NO_LEADER_EPOCH } from '../model/ids.ts';
 import {
@@ -25,16 +27,23 @@ const plainLimits = { batchBytes: 64 * 1024 * 1024, portionBytes: MESSAGE_BYTES 
 export class FetchStream implements TypedStreamEvents<FetchRequest> {
   readonly #config: GrpcConfig;
   readonly #stream: TypedStream<FetchResponse>;
-  readonly #broker: Broker;
+  readonly #broker: BrokerApi;
+  readonly #useCases: UseCases;
   /** Missing until the first request, which says in which form records leave. */
-  #session: FetchSession | undefined;
+  #session: OpenFetch | undefined;
   #plain = false;
   #closed = false;
 
-  constructor(config: GrpcConfig, broker: Broker, stream: TypedStream<FetchResponse>) {
+  constructor(
+    config: GrpcConfig,
+    broker: BrokerApi,
+    caller: Caller,
+    stream: TypedStream<FetchResponse>,
+  ) {
     this.#config = config;
     this.#stream = stream;
     this.#broker = broker;
+    this.#useCases = broker.as(caller);
   }
 
   onMessage(request: FetchRequest): void {
@@ -49,7 +58,7 @@ export class FetchStream implements TypedStreamEvents<FetchRequest> {
     for (const { topic, partition } of request.stops) session.end(topic, partition);
     for (const position of request.positions) {
       const { offset, clientRack: rack = '' } = position;
-      session.begin({
+      this.#useCases.beginFetch(session, {
         topic: position.topic,
         partition: position.partition,
         topicId: position.topicId,
@@ -94,14 +103,14 @@ export class FetchStream implements TypedStreamEvents<FetchRequest> {
     this.#session?.close();
   }
 
-  #open(plain: boolean): FetchSession {
+  #open(plain: boolean): OpenFetch {
     this.#plain = plain;
     const limits = {
       creditBytes: this.#config.fetchCreditBytes,
       // Each batch leaves before the next is decoded.
       messageBytes: plain ? 1 : MESSAGE_BYTES,
     };
-    return this.#broker.openFetch(limits, {
+    return this.#useCases.openFetch(limits, {
       send: (fetched) => this.#send(fetched),
       end: () => this.#end(),
       failed: (error) => {

@@ -1,46 +1,48 @@
-import type { Broker } from '../broker/broker.ts';
+import type { UseCases } from '../broker/broker-api.ts';
 import { assignedPartitions, CONSUMER_PROTOCOL } from '../group/consumer-protocol.ts';
 import { ApiError, Errors, type ProtocolError } from '../model/errors.ts';
 import type { TopicPartition } from '../model/ids.ts';
 import { toErrorMessage } from '../rpc/error-message.ts';
 import type { CommittedOffset, GroupMember } from '../rpc/generated/group-messages.ts';
 import { groupMethods } from '../rpc/generated/group-service.ts';
-import type { HandlerTable } from '../rpc/method.ts';
 import { offsetOf } from './group-stream.ts';
+import { type UnaryCall, unaryCalls } from './unary-calls.ts';
 
-/** Serves the calls of `varve.v1.GroupService`. `GroupStream` serves its stream. */
-export function serveGroups(table: HandlerTable, broker: Broker): void {
-  const { groups } = broker;
-  table.onCall(groupMethods.findCoordinator, async ({ groupId }) => ({
-    nodeId: await groups.find(groupId),
-  }));
-  table.onCall(groupMethods.listGroups, async () => ({ groups: await groups.list() }));
-  table.onCall(groupMethods.describeGroup, async ({ groupId }) => {
-    const offsets = (await groups.offsets(groupId)).map(({ partition, ...offset }) => ({
-      ...partition,
-      ...offset,
-    }));
+const { join: _, ...unaryMethods } = groupMethods;
+
+/** The calls of `varve.v1.GroupService`. `GroupStream` serves its stream. */
+export const groupCalls: UnaryCall[] = unaryCalls(unaryMethods, {
+  findCoordinator: async ({ groupId }, broker) => ({
+    nodeId: await broker.findCoordinator(groupId),
+  }),
+  listGroups: async (_, broker) => ({ groups: await broker.listGroups() }),
+  async describeGroup({ groupId }, broker) {
+    const committed = await broker.fetchOffsets(groupId);
+    const offsets = committed.map(({ partition, ...offset }) => ({ ...partition, ...offset }));
     return { ...(await describe(broker, groupId)), offsets };
-  });
-  table.onCall(groupMethods.resetOffsets, async ({ groupId, offsets }) => {
+  },
+  async resetOffsets({ groupId, offsets }, broker) {
     const outside = { memberId: '', instanceId: null, generation: -1 };
-    const errors = await groups.commit(groupId, { ...outside, offsets: offsets.map(offsetOf) });
-    // To a group with members, who comes from outside is an unknown member.
+    const errors = await broker.commitOffsets(groupId, {
+      ...outside,
+      offsets: offsets.map(offsetOf),
+    });
+    // A group with members takes a commit from outside for that of an unknown member.
     if (errors.includes(Errors.UNKNOWN_MEMBER_ID)) throw nonEmpty(groupId);
     return { offsets: outcomes(offsets, errors) };
-  });
-  table.onCall(groupMethods.deleteOffsets, async ({ groupId, partitions }) => {
+  },
+  async deleteOffsets({ groupId, partitions }, broker) {
     const asked = partitions.map(({ topic, partition }) => ({ topic, partition }));
-    return { partitions: outcomes(asked, await groups.deleteOffsets(groupId, asked)) };
-  });
-  table.onCall(groupMethods.deleteGroup, async ({ groupId }) => {
-    const error = await groups.delete(groupId);
+    return { partitions: outcomes(asked, await broker.deleteOffsets(groupId, asked)) };
+  },
+  async deleteGroup({ groupId }, broker) {
+    const error = await broker.deleteGroup(groupId);
     if (error === Errors.NON_EMPTY_GROUP) throw nonEmpty(groupId);
     if (error === Errors.GROUP_ID_NOT_FOUND) throw notFound(groupId);
     if (error !== Errors.NONE) throw new ApiError(error);
     return {};
-  });
-}
+  },
+});
 
 const nonEmpty = (groupId: string): ApiError =>
   new ApiError(
@@ -61,22 +63,22 @@ const outcomes = (
   }));
 
 async function describe(
-  broker: Broker,
+  broker: UseCases,
   groupId: string,
 ): Promise<{ state: string; type: string; members: GroupMember[] }> {
-  const modern = (await broker.groups.shardOf(groupId)).describeModern(groupId);
+  const modern = await broker.findModernGroup(groupId);
   if (modern !== undefined) {
     const members = modern.members.map((member) => ({
       ...{ memberId: member.memberId, instanceId: member.instanceId ?? '' },
       ...{ clientId: member.clientId, host: member.clientHost },
       partitions: [...member.assigned].flatMap(([topicId, partitions]) => {
-        const topic = broker.image.topics.get(topicId)?.name;
+        const topic = broker.findTopicById(topicId)?.name;
         return topic === undefined ? [] : partitions.map((partition) => ({ topic, partition }));
       }),
     }));
     return { state: modern.state, type: 'consumer', members };
   }
-  const classic = await broker.groups.describe(groupId);
+  const classic = await broker.describeClassicGroup(groupId);
   if (classic.error !== Errors.NONE) throw new ApiError(classic.error);
   if (classic.state === 'Dead') throw notFound(groupId);
   const readsTopics = classic.protocolType === CONSUMER_PROTOCOL;

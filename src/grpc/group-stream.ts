@@ -1,7 +1,9 @@
-import type { Broker } from '../broker/broker.ts';
-import type { GroupMember, MemberNews } from '../broker/groups/group-member.ts';
+import type { BrokerApi, UseCases } from '../broker/broker-api.ts';
+import type { MemberNews } from '../broker/groups/group-member.ts';
+import type { OpenMember } from '../broker/use-cases/groups.ts';
 import type { TopicPartitions } from '../group/modern-assignment.ts';
 import type { OffsetToCommit } from '../group/offset-rules.ts';
+import type { Caller } from '../model/caller.ts';
 import { ApiError, Errors, type ProtocolError } from '../model/errors.ts';
 import type { TopicId } from '../model/ids.ts';
 import { rpcStatusOf, rpcStatusOfError, toErrorMessage } from '../rpc/error-message.ts';
@@ -18,16 +20,18 @@ const MAX_UNANSWERED = 1_000;
 
 /** One `Join` stream: a member of a group. Messages are carried out and answered in order. */
 export class GroupStream implements TypedStreamEvents<JoinRequest> {
-  readonly #broker: Broker;
+  readonly #broker: BrokerApi;
+  readonly #useCases: UseCases;
   readonly #stream: TypedStream<JoinResponse>;
   readonly #peer: string;
-  #member: GroupMember | undefined;
+  #member: OpenMember | undefined;
   #last: Promise<void> = Promise.resolve();
   #unanswered = 0;
   #isClosed = false;
 
-  constructor(broker: Broker, stream: TypedStream<JoinResponse>, peer: string) {
+  constructor(broker: BrokerApi, caller: Caller, stream: TypedStream<JoinResponse>, peer: string) {
     this.#broker = broker;
+    this.#useCases = broker.as(caller);
     this.#stream = stream;
     this.#peer = peer;
   }
@@ -64,7 +68,10 @@ export class GroupStream implements TypedStreamEvents<JoinRequest> {
     const { correlationId, owned, commits, leave } = request;
     if (correlationId <= 0) throw invalid(`correlation id ${correlationId} is not above 0`);
     const member = this.#member ?? (await this.#memberOf(request));
-    const errors = commits.length === 0 ? [] : await member.commit(commits.map(offsetOf));
+    const errors =
+      commits.length === 0
+        ? []
+        : await this.#useCases.commitAsMember(member, commits.map(offsetOf));
     // Nobody would ever end a member that joins after its stream has closed.
     if (this.#isClosed) return;
     const ownedPartitions = owned === undefined ? null : owned.partitions.map(ownedOf);
@@ -79,10 +86,10 @@ export class GroupStream implements TypedStreamEvents<JoinRequest> {
     this.#send(correlationId, news ?? null, commits, errors);
   }
 
-  async #memberOf({ membership, owned }: JoinRequest): Promise<GroupMember> {
+  async #memberOf({ membership, owned }: JoinRequest): Promise<OpenMember> {
     if (membership === undefined) throw invalid('the first message of a member has no membership');
     const { topics, topicPattern, sessionTimeoutMs, ...asked } = membership;
-    return await this.#broker.groups.member(
+    return await this.#useCases.openMember(
       {
         ...{ groupId: asked.groupId, memberId: asked.memberId, memberEpoch: asked.memberEpoch },
         ...{ instanceId: asked.instanceId || null, rackId: asked.rack || null },

@@ -1,14 +1,15 @@
-import type { Broker } from '../broker/broker.ts';
+import type { BrokerApi } from '../broker/broker-api.ts';
 import type { Clock, Timers } from '../env/ports.ts';
 import { TimeSlices } from '../env/time-slices.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import { fetchMethod, produceMethod } from '../rpc/api/log-service.ts';
+import { callerOf } from '../rpc/callers.ts';
 import { groupMethods } from '../rpc/generated/group-service.ts';
 import { HandlerTable, type TypedStreamEvents } from '../rpc/method.ts';
 import type { OnRefused, RpcStatus } from '../rpc/transport.ts';
-import { type ServerFacts, serveAdmin } from './admin-handlers.ts';
+import { adminCalls, type ServerFacts } from './admin-handlers.ts';
 import { FetchStream } from './fetch-stream.ts';
-import { serveGroups } from './group-handlers.ts';
+import { groupCalls } from './group-handlers.ts';
 import { GroupStream } from './group-stream.ts';
 import type { GrpcConfig } from './grpc-config.ts';
 import { ProduceStream } from './produce-stream.ts';
@@ -29,7 +30,7 @@ export class GrpcDoor {
   constructor(
     config: GrpcConfig,
     env: { readonly clock: Clock; readonly timers: Timers },
-    broker: Broker,
+    broker: BrokerApi,
     facts: Pick<ServerFacts, 'serverVersion'>,
     onRefused: OnRefused,
   ) {
@@ -38,8 +39,12 @@ export class GrpcDoor {
       (path, response, peer) => broker.refusals.noteAnswer(path, response, peer),
       new TimeSlices(env.clock, env.timers),
     );
-    serveAdmin(this.handlers, broker, { ...facts, maxMessageBytes: config.maxMessageBytes });
-    serveGroups(this.handlers, broker);
+    const admin = adminCalls({ ...facts, maxMessageBytes: config.maxMessageBytes });
+    for (const [method, serve] of [...admin, ...groupCalls]) {
+      this.handlers.onCall(method, async (request, context) =>
+        serve(request, broker.as(callerOf(context))),
+      );
+    }
     for (const [path, handler] of this.handlers.unary) {
       this.handlers.unary.set(path, async (request, context) => {
         await this.#begun.promise;
@@ -54,14 +59,14 @@ export class GrpcDoor {
         }
       });
     }
-    this.handlers.onStream(produceMethod, (stream) =>
-      this.#track(new ProduceStream(config, env, broker, stream)),
+    this.handlers.onStream(produceMethod, (stream, context) =>
+      this.#track(new ProduceStream(config, env, broker, callerOf(context), stream)),
     );
-    this.handlers.onStream(fetchMethod, (stream) =>
-      this.#track(new FetchStream(config, broker, stream)),
+    this.handlers.onStream(fetchMethod, (stream, context) =>
+      this.#track(new FetchStream(config, broker, callerOf(context), stream)),
     );
-    this.handlers.onStream(groupMethods.join, (stream, { peer }) =>
-      this.#track(new GroupStream(broker, stream, peer)),
+    this.handlers.onStream(groupMethods.join, (stream, context) =>
+      this.#track(new GroupStream(broker, callerOf(context), stream, context.peer)),
     );
   }
 

@@ -1,6 +1,7 @@
-import type { Broker } from '../broker/broker.ts';
+import type { BrokerApi, UseCases } from '../broker/broker-api.ts';
 import { ITEM_OVERHEAD_BYTES, type ProduceResult } from '../broker/produce.ts';
 import type { Clock, Timer, Timers } from '../env/ports.ts';
+import type { Caller } from '../model/caller.ts';
 import { ApiError, Errors, type ProtocolError } from '../model/errors.ts';
 import type { RequiredAcks } from '../replication/partition.ts';
 import {
@@ -37,7 +38,8 @@ export class ProduceStream implements TypedStreamEvents<ProduceRequest> {
   readonly #config: GrpcConfig;
   readonly #clock: Clock;
   readonly #timers: Timers;
-  readonly #broker: Broker;
+  readonly #broker: BrokerApi;
+  readonly #useCases: UseCases;
   readonly #stream: TypedStream<ProduceResponse>;
   /** The memory of all unanswered requests, so that many small ones count, too. */
   #unansweredBytes = 0;
@@ -53,13 +55,15 @@ export class ProduceStream implements TypedStreamEvents<ProduceRequest> {
   constructor(
     config: GrpcConfig,
     env: { readonly clock: Clock; readonly timers: Timers },
-    broker: Broker,
+    broker: BrokerApi,
+    caller: Caller,
     stream: TypedStream<ProduceResponse>,
   ) {
     this.#config = config;
     this.#clock = env.clock;
     this.#timers = env.timers;
     this.#broker = broker;
+    this.#useCases = broker.as(caller);
     this.#stream = stream;
     this.#send({ correlationId: 0, creditBytes: config.produceCreditBytes, partitions: [] });
   }
@@ -97,7 +101,7 @@ export class ProduceStream implements TypedStreamEvents<ProduceRequest> {
     this.#unansweredRequests++;
     this.#regulate();
     const timeoutMs = request.timeoutMs === 0 ? DEFAULT_TIMEOUT_MS : request.timeoutMs;
-    this.#broker.produce(items, { acks, timeoutMs }).then(
+    this.#useCases.produce(items, { acks, timeoutMs }).then(
       (results) => this.#answer(unanswered, results),
       (error: unknown) => {
         this.#broker.reportUnexpected('produce', error);

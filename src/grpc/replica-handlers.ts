@@ -1,60 +1,54 @@
-import type { Broker } from '../broker/broker.ts';
-import { anonymousCaller } from '../model/caller.ts';
-import { adminMethods } from '../rpc/generated/admin-service.ts';
-import type { HandlerTable } from '../rpc/method.ts';
-import { errorOf, nodeIdOf } from './admin-values.ts';
+import type { adminMethods } from '../rpc/generated/admin-service.ts';
+import { errorOf, nodeIdOf, nothing } from './admin-values.ts';
+import type { Translations } from './unary-calls.ts';
 
-/** The calls of `varve.v1.AdminService` that say where replicas are and who leads. */
-export function serveReplicas(table: HandlerTable, broker: Broker): void {
-  const { placement } = broker;
-  table.onCall(adminMethods.reassignPartitions, async (request, { signal }) => {
-    const { partitions, topics, drainedIds, validateOnly } = request;
+type ReplicaMethod =
+  | 'reassignPartitions'
+  | 'describeReplicas'
+  | 'electLeaders'
+  | 'unregisterBroker'
+  | 'replaceBroker'
+  | 'beginPartitionAnew';
+
+/** The calls of `varve.v1.AdminService` that say where replicas are and which of them leads. */
+export const replicaTranslations: Translations<Pick<typeof adminMethods, ReplicaMethod>> = {
+  async reassignPartitions({ partitions, topics, drainedIds, validateOnly }, broker) {
     const wanted = {
       partitions: partitions.map(({ replicaIds, ...each }) => ({ ...each, replicas: replicaIds })),
       topics,
       drained: drainedIds.map(nodeIdOf),
     };
-    const moved = await placement.reassignPartitions(wanted, validateOnly, anonymousCaller(signal));
+    const moved = await broker.reassignPartitions(wanted, validateOnly);
     return {
       partitions: moved.map(({ topic, partition, replicas, error }) => ({
-        ...{ topic, partition, replicaIds: replicas, error: errorOf(error) },
+        topic,
+        partition,
+        replicaIds: replicas,
+        error: errorOf(error),
       })),
     };
-  });
-  table.onCall(adminMethods.describeReplicas, async ({ partitions }) => ({
+  },
+  describeReplicas: ({ partitions }, broker) => ({
     partitions: partitions.map(({ topic, partition }) => {
       const { error, detail, ...progress } = broker.describeReplicas(topic, partition);
       return { topic, partition, error: errorOf({ error, detail }), ...progress };
     }),
-  }));
-  table.onCall(
-    adminMethods.electLeaders,
-    async ({ partitions, unclean: isUnclean }, { signal }) => {
-      const elected = await broker.electLeaders({ partitions, isUnclean }, signal);
-      return {
-        partitions: elected.map(({ topic, partition, leader, error }) => ({
-          ...{ topic, partition, leaderId: leader ?? -1, error: errorOf(error) },
-        })),
-      };
-    },
-  );
-  table.onCall(adminMethods.unregisterBroker, async ({ nodeId }, { signal }) => {
-    await placement.unregisterBroker(nodeIdOf(nodeId), anonymousCaller(signal));
-    return {};
-  });
-  table.onCall(
-    adminMethods.beginPartitionAnew,
-    async ({ topic, partition, validateOnly }, { signal }) => {
-      const begun = await placement.beginPartitionAnew(
-        { topic, partition },
-        validateOnly,
-        anonymousCaller(signal),
-      );
-      return { replicaIds: begun.replicas, lostIds: begun.lost };
-    },
-  );
-  table.onCall(adminMethods.replaceBroker, async ({ nodeId }, { signal }) => {
-    await placement.replaceBroker(nodeIdOf(nodeId), anonymousCaller(signal));
-    return {};
-  });
-}
+  }),
+  async electLeaders({ partitions, unclean: isUnclean }, broker) {
+    const elected = await broker.electLeaders({ partitions, isUnclean });
+    return {
+      partitions: elected.map(({ topic, partition, leader, error }) => ({
+        topic,
+        partition,
+        leaderId: leader ?? -1,
+        error: errorOf(error),
+      })),
+    };
+  },
+  unregisterBroker: ({ nodeId }, broker) => broker.unregisterBroker(nodeIdOf(nodeId)).then(nothing),
+  replaceBroker: ({ nodeId }, broker) => broker.replaceBroker(nodeIdOf(nodeId)).then(nothing),
+  async beginPartitionAnew({ topic, partition, validateOnly }, broker) {
+    const { replicas, lost } = await broker.recreatePartition({ topic, partition }, validateOnly);
+    return { replicaIds: replicas, lostIds: lost };
+  },
+};

@@ -118,7 +118,7 @@ export function api<Request extends Fields, Response extends Fields>(
             const answer = await serve(message, context);
             if (answer !== null && !schema.carriesRecords) {
               const client = `${context.clientId} at ${context.clientHost}`;
-              context.broker.refusals.noteAnswer(schema.name, answer, client);
+              context.refusals.noteAnswer(schema.name, answer, client);
             }
             return answer === null ? null : (writer) => response.write(writer, answer);
           };

@@ -1,15 +1,12 @@
-import type { Broker } from '../broker/broker.ts';
 import type { ConfigEntry } from '../broker/config-entry.ts';
 import type { GroupConfigSource } from '../broker/groups/describe-group-configs.ts';
 import { formatAsJava, parseDouble } from '../config/doubles.ts';
 import type { ConfigChanges } from '../controller/settings/config-changes.ts';
 import type { ChangedTopic } from '../controller/topics/change-topics.ts';
-import type { TopicImage } from '../metadata/image.ts';
-import { MIN_IN_SYNC, minInSyncOf } from '../metadata/topic-safety.ts';
 import { type Refusal, refuse } from '../model/refusal.ts';
 import { array, type Field, int8, int16, string } from './fields.ts';
 import { errorFields, outcomeOf } from './kafka-errors.ts';
-import { type RequestContext, signalOf } from './request-context.ts';
+import type { RequestContext } from './request-context.ts';
 
 /**
  * A topic, broker or group whose settings a client reads or changes. The type has Kafka's numbers
@@ -43,18 +40,6 @@ export function spelled(value: string | null, { type }: Pick<ConfigEntry, 'type'
 }
 
 /**
- * The settings of a topic. The built-in minimum of in-sync replicas is told as it counts for this topic.
- * Otherwise `kafka-topics --under-min-isr-partitions` would list every healthy partition with one replica.
- */
-export const topicEntries = (broker: Broker, topic: TopicImage): ConfigEntry[] =>
-  broker.describeConfigs(topic).map((entry) => {
-    const [first] = topic.partitions;
-    if (entry.name !== MIN_IN_SYNC || entry.source !== 'default' || first === undefined)
-      return entry;
-    return { ...entry, value: `${minInSyncOf(broker.image, topic, first)}` };
-  });
-
-/**
  * Why the client cannot use the settings of a resource here; null for topics, groups and this broker.
  */
 export function refusedResource(
@@ -69,12 +54,10 @@ export function refusedResource(
     );
   }
   // An empty name means the defaults that all brokers share.
-  if (resourceName === '' || resourceName === String(broker.nodeId)) return null;
+  const { nodeId } = broker.describeCluster();
+  if (resourceName === '' || resourceName === String(nodeId)) return null;
   const shown = JSON.stringify(resourceName.slice(0, 20));
-  return refuse(
-    'INVALID_REQUEST',
-    `ask broker ${shown} for its settings, this is ${broker.nodeId}`,
-  );
+  return refuse('INVALID_REQUEST', `ask broker ${shown} for its settings, this is ${nodeId}`);
 }
 
 /** The answer for one resource whose settings a client wanted to change. */
@@ -134,10 +117,9 @@ async function alter(
 ): Promise<readonly ChangedTopic[]> {
   try {
     const { broker } = context;
-    const signal = signalOf(context);
-    if (type === GROUP) return await broker.groups.alterConfigs(changes, validateOnly, signal);
-    if (type === BROKER) return await broker.alterBrokerConfigs(changes, validateOnly, signal);
-    return await broker.alterTopicConfigs(changes, validateOnly, signal);
+    if (type === GROUP) return await broker.alterGroupConfigs(changes, validateOnly);
+    if (type === BROKER) return await broker.alterBrokerConfigs(changes, validateOnly);
+    return await broker.alterTopicConfigs(changes, validateOnly);
   } catch (thrown) {
     const error = outcomeOf(thrown);
     return changes.map(({ name }) => ({ name, error }));

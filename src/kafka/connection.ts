@@ -1,6 +1,9 @@
+import type { UseCases } from '../broker/broker-api.ts';
 import { totalLength } from '../codec/pieces.ts';
 import { ByteReader, CorruptError } from '../codec/reader.ts';
 import type { Clock, Timer, Timers } from '../env/ports.ts';
+import { ANONYMOUS } from '../model/caller.ts';
+import { callerGone } from '../rpc/error-message.ts';
 import type { Api, OpenRequest, RunRequest } from './api.ts';
 import { type Frame, FrameIntake } from './frame-intake.ts';
 import { FrameWriter } from './frame-writer.ts';
@@ -100,6 +103,9 @@ export class Connection {
   #isStopping = false;
   /** The client has closed the connection: no more bytes come, and answers are dropped. */
   #isClientGone = false;
+  /** Fires when no more answers can reach the client. */
+  readonly #gone = new AbortController();
+  #client: { readonly clientId: string; readonly useCases: UseCases } | undefined;
   /** The number of answers that the operating system has not taken yet. */
   #unsent = 0;
   #timer: Timer | null = null;
@@ -150,6 +156,7 @@ export class Connection {
     if (this.#isClosed || this.#isClientGone) return;
     this.#isClientGone = true;
     this.#isWireFull = false;
+    this.#gone.abort(callerGone());
     for (const slot of this.#slots) callAll(slot.onClosed);
     this.#advance();
   }
@@ -314,10 +321,21 @@ export class Connection {
     this.#close(false);
   }
 
+  /** Every request names its client, but the name hardly ever changes within a connection. */
+  #useCasesOf(clientId: string): UseCases {
+    if (this.#client?.clientId !== clientId) {
+      const { broker, peer: host } = this.#parts;
+      const caller = { principal: ANONYMOUS, clientId, host, signal: this.#gone.signal };
+      this.#client = { clientId, useCases: broker.as(caller) };
+    }
+    return this.#client.useCases;
+  }
+
   #contextOf(slot: Slot): RequestContext {
     const { broker, config, endpoints, peer } = this.#parts;
     return {
-      broker,
+      broker: this.#useCasesOf(slot.clientId),
+      refusals: broker.refusals,
       config,
       endpoints,
       version: slot.header.apiVersion,
@@ -445,6 +463,7 @@ export class Connection {
   #close(isGraceful: boolean): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
+    this.#gone.abort(callerGone());
     const { memory } = this.#parts.broker;
     this.#timer?.cancel();
     memory.stopWaiting(this.#onRoom);

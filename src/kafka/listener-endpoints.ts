@@ -1,4 +1,4 @@
-import { type MetadataImage, sortedBrokers } from '../metadata/image.ts';
+import type { BrokerView } from '../broker/use-cases/cluster.ts';
 import type { KafkaEndpoint } from './request-context.ts';
 
 /**
@@ -8,11 +8,11 @@ import type { KafkaEndpoint } from './request-context.ts';
  * @param departed brokers that are listed even if they are out of service
  */
 export const endpointsOf = (
-  image: MetadataImage,
+  brokers: readonly BrokerView[],
   listenerName: string,
   departed: readonly number[] = [],
 ): KafkaEndpoint[] =>
-  sortedBrokers(image).flatMap(({ nodeId, rack, listeners, state }) => {
+  brokers.flatMap(({ nodeId, rack, listeners, state }) => {
     if (state === 'fenced' && !departed.includes(nodeId)) return [];
     const listener = listeners.find(({ name }) => name === listenerName);
     return listener === undefined

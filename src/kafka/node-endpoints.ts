@@ -45,7 +45,8 @@ export function controllerOf({
   endpoints,
 }: Pick<RequestContext, 'broker' | 'endpoints'>): number {
   const reachable = endpoints().map(({ nodeId }) => nodeId);
-  const wanted = [broker.controllerId, broker.nodeId].find((id) => reachable.includes(id));
+  const cluster = broker.describeCluster();
+  const wanted = [cluster.controllerId, cluster.nodeId].find((id) => reachable.includes(id));
   return wanted ?? reachable[0] ?? -1;
 }
 

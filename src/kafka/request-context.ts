@@ -1,5 +1,4 @@
-import type { Broker } from '../broker/broker.ts';
-import { callerGone } from '../rpc/error-message.ts';
+import type { BrokerApi, UseCases } from '../broker/broker-api.ts';
 import type { KafkaConfig } from './kafka-config.ts';
 
 /** The address at which clients of one listener reach a broker. */
@@ -13,14 +12,17 @@ export interface KafkaEndpoint {
 
 /** What all requests of one listener share. */
 export interface ListenerFacts {
-  readonly broker: Broker;
+  readonly broker: BrokerApi;
   readonly config: KafkaConfig;
   /** The brokers that clients of this listener can reach, and those of `departed`, sorted by node id. */
   endpoints(departed?: readonly number[]): readonly KafkaEndpoint[];
 }
 
 /** What a handler gets besides the fields of its request. */
-export interface RequestContext extends ListenerFacts {
+export interface RequestContext extends Omit<ListenerFacts, 'broker'> {
+  /** What this client may ask for. */
+  readonly broker: UseCases;
+  readonly refusals: BrokerApi['refusals'];
   readonly version: number;
   readonly clientId: string;
   /** The address from which the client has connected. */
@@ -34,14 +36,4 @@ export interface RequestContext extends ListenerFacts {
   close(): void;
   /** Calls back if the connection closes before the request is answered. */
   whenClosed(fn: () => void): void;
-}
-
-/**
- * A signal for changes, which fires if the connection closes before the request is answered. The
- * client may then have asked another broker, so nothing more is begun for this request.
- */
-export function signalOf({ whenClosed }: Pick<RequestContext, 'whenClosed'>): AbortSignal {
-  const gone = new AbortController();
-  whenClosed(() => gone.abort(callerGone()));
-  return gone.signal;
 }

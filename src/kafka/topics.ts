@@ -1,5 +1,5 @@
+import type { PartitionView } from '../broker/use-cases/topics.ts';
 import { checkTopicName } from '../controller/topics/topic-name.ts';
-import type { PartitionImage } from '../metadata/image.ts';
 import { Errors, type ProtocolError } from '../model/errors.ts';
 import type { TopicId } from '../model/ids.ts';
 import type { RequestContext } from './request-context.ts';
@@ -37,7 +37,7 @@ export interface PartitionDescription {
  * @param unreachableError the error for a leader without a listener of the client's listener name
  */
 export function describePartition(
-  { leader, leaderEpoch, replicas, isr }: PartitionImage,
+  { leader, leaderEpoch, replicas, isr }: PartitionView,
   partitionIndex: number,
   reachable: ReadonlySet<number>,
   unreachableError: ProtocolError = Errors.LEADER_NOT_AVAILABLE,

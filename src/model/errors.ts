@@ -65,6 +65,7 @@ const table = {
   INVALID_SESSION_TIMEOUT: [26, FINAL, 'INVALID_ARGUMENT', 'the session time-out is outside what the broker allows'] as Row,
   REBALANCE_IN_PROGRESS: [27, FINAL, 'ABORTED', 'the group is being rebalanced; join again'] as Row,
   TOPIC_AUTHORIZATION_FAILED: [29, FINAL, 'PERMISSION_DENIED', 'not allowed for this topic'] as Row,
+  GROUP_AUTHORIZATION_FAILED: [30, FINAL, 'PERMISSION_DENIED', 'not allowed for this group'] as Row,
   CLUSTER_AUTHORIZATION_FAILED: [31, FINAL, 'PERMISSION_DENIED', 'not allowed for this cluster'] as Row,
   INVALID_TIMESTAMP: [32, FINAL, 'INVALID_ARGUMENT', 'the record timestamp is out of the allowed range'] as Row,
   UNSUPPORTED_VERSION: [35, FINAL, 'UNIMPLEMENTED', 'the broker does not serve that version'] as Row,

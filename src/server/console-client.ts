@@ -1,9 +1,12 @@
 import { type Client, openClient } from '../client/client.ts';
 import type { Env } from '../env/ports.ts';
 import { listedBrokers, type MetadataImage } from '../metadata/image.ts';
+import { ANONYMOUS } from '../model/caller.ts';
 import type { NodeId } from '../model/ids.ts';
 import { formatAddress } from '../rpc/address.ts';
+import { onBehalfOf } from '../rpc/callers.ts';
 import { InProcessTransport } from '../rpc/in-process/in-process-transport.ts';
+import { HandlerTable } from '../rpc/method.ts';
 import type { NodeChannels } from '../rpc/node-channels.ts';
 import {
   type Channel,
@@ -13,7 +16,7 @@ import {
   type ServerHandlers,
 } from '../rpc/transport.ts';
 import type { Logger } from '../telemetry/logger.ts';
-import { relayedPath } from './relay.ts';
+import { relayedPath, serveRelay } from './relay.ts';
 
 /** The parts of a node that serves. */
 export interface ServingNode {
@@ -22,6 +25,8 @@ export interface ServingNode {
   readonly peers: NodeChannels | undefined;
 }
 
+/** The console has no login, so all its visitors are one caller. */
+const VISITOR = { principal: ANONYMOUS, clientId: 'varve-console', host: '' };
 const SELF = 'this-node:1';
 const REQUEST_TIMEOUT_MS = 15_000;
 const REQUEST_BYTES_MAX = 16 * 1024 * 1024;
@@ -37,24 +42,31 @@ export async function openConsoleClient(
 ): Promise<Client> {
   const onUnexpectedError = (err: unknown): void => logger.error({ err }, 'unexpected error');
   const inside = new InProcessTransport({ onUnexpectedError }, env.timers);
-  await inside.listen(SELF, handlers, { maxMessageBytes: REQUEST_BYTES_MAX });
+  // This node is called as any other is, through the relay, so that both see the same caller.
+  const relay = new HandlerTable();
+  serveRelay(relay, () => handlers);
+  await inside.listen(SELF, relay, { maxMessageBytes: REQUEST_BYTES_MAX });
   const self = broker.image.brokers.get(broker.nodeId);
   const ownAddress = self && formatAddress(self);
+  const named = onBehalfOf(VISITOR);
 
   function connect(address: string, options: ConnectOptions): Channel {
-    if (address === SELF || address === ownAddress) return inside.connect(SELF, options);
-    // While no broker in service has the address, calls fail as they would at a closed port.
-    const closedPort = inside.connect(address, options);
-    const peer = (): Channel => {
+    const isSelf = address === SELF || address === ownAddress;
+    // While no broker in service has another address, calls to it fail as they would at a closed port.
+    const own = inside.connect(isSelf ? SELF : address, options);
+    const channel = (): Channel => {
+      if (isSelf) return own;
       const found = listedBrokers(broker.image).find((each) => formatAddress(each) === address);
-      return (found && peers?.to(found.nodeId)) ?? closedPort;
+      return (found && peers?.to(found.nodeId)) ?? own;
     };
     return {
       unary: (path, request, limits) =>
-        peer().unary(relayedPath(path), request, limits).catch(explainOlder),
-      stream: (path, events) => peer().stream(relayedPath(path), events),
+        channel()
+          .unary(relayedPath(path), request, { ...limits, onBehalfOf: named })
+          .catch(explainOlder),
+      stream: (path, events) => channel().stream(relayedPath(path), events, named),
       // The connections to peers belong to the node.
-      close: () => closedPort.close(),
+      close: () => own.close(),
     };
   }
 

@@ -1,16 +1,17 @@
-import type { Broker } from '../broker/broker.ts';
+import type { BrokerApi } from '../broker/broker-api.ts';
 import type { Env } from '../env/ports.ts';
 import type { KafkaConfig } from '../kafka/kafka-config.ts';
 import { KafkaDoor } from '../kafka/kafka-door.ts';
 import { KafkaListener, type ListenerTls } from '../kafka/kafka-listener.ts';
 import { endpointsOf } from '../kafka/listener-endpoints.ts';
 import type { BrokerListener } from '../metadata/metadata-records.ts';
+import { nodeCaller } from '../model/caller.ts';
 import type { KafkaListenerPlan } from './kafka-listeners.ts';
 import { listening } from './listening.ts';
 
 export interface KafkaDoorsParts {
   readonly env: Env;
-  readonly broker: Broker;
+  readonly broker: BrokerApi;
   readonly config: KafkaConfig;
   onRefused(reason: string, peer: string, detail?: string): void;
 }
@@ -82,11 +83,16 @@ export class KafkaDoors {
   async #listen(plan: KafkaListenerPlan, tls: ListenerTls | undefined): Promise<void> {
     const { broker, config, onRefused } = this.#parts;
     const { name, isTls } = plan;
+    const { describeCluster } = broker.as(nodeCaller);
     const begun = this.#begun.promise;
     const opening = KafkaListener.listen(
       plan.address,
       this.#door,
-      { broker, config, endpoints: (departed) => endpointsOf(broker.image, name, departed) },
+      {
+        broker,
+        config,
+        endpoints: (departed) => endpointsOf(describeCluster().brokers, name, departed),
+      },
       { onRefused, begun, ...(isTls && tls !== undefined ? { tls } : {}) },
     );
     const listener = await listening('kafka.listeners', plan.address, opening);

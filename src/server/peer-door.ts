@@ -1,5 +1,5 @@
 import type { Broker } from '../broker/broker.ts';
-import { listEndOffsets, listLogEnds } from '../broker/end-offsets.ts';
+import { serveEndOffsets } from '../broker/end-offsets.ts';
 import { MemoryBudget } from '../broker/memory-budget.ts';
 import type { ControllerApi, ControllerNode } from '../controller/api/controller-api.ts';
 import { serveController } from '../controller/api/controller-service.ts';
@@ -174,17 +174,8 @@ export class PeerDoor {
     const { listener, tls } = this.#options;
     const table = new HandlerTable(onRefused);
     serveController(table, node);
-    serveReplicas(table, () => broker()?.replicaNetwork);
-    table.onCall(listEndOffsets, async ({ partitions }) => {
-      const ranges = partitions.map((each) => broker()?.offsetRange(each));
-      return {
-        offsets: ranges.map((range) => range?.end ?? -1),
-        startOffsets: ranges.map((range) => range?.start ?? -1),
-      };
-    });
-    table.onCall(listLogEnds, async ({ partitions }) => ({
-      ends: broker()?.logEnds(partitions) ?? [],
-    }));
+    serveReplicas(table, () => broker()?.services.replicas.network);
+    serveEndOffsets(table, () => broker()?.services.replicas);
     serveRelay(table, this.#parts.door);
     this.#peers.addHandlers(table);
     this.#forming.addHandlers(table);

@@ -1,13 +1,20 @@
 import { ApiError, Errors } from '../model/errors.ts';
 import { fetchMethod, produceMethod } from '../rpc/api/log-service.ts';
+import { forwardedCaller } from '../rpc/callers.ts';
 import { adminMethods } from '../rpc/generated/admin-service.ts';
 import { groupMethods } from '../rpc/generated/group-service.ts';
 import type { HandlerTable } from '../rpc/method.ts';
-import type { ServerHandlers } from '../rpc/transport.ts';
+import type { CallContext, ServerHandlers } from '../rpc/transport.ts';
 
 /** The path on the peer port. It differs, so that a client with the wrong port is still refused. */
 export const relayedPath = (path: string): string =>
   path.replace('/varve.', '/varve.internal.relay.');
+
+/** Only nodes reach the peer port, so the caller that they name counts. */
+const believed = (context: CallContext): CallContext => ({
+  ...context,
+  caller: forwardedCaller(context),
+});
 
 /**
  * Serves the public API to the consoles of other nodes. Nodes can always reach each other's peer
@@ -23,9 +30,13 @@ export function serveRelay(table: HandlerTable, door: () => ServerHandlers | und
   };
   const { join: _, ...groupCalls } = groupMethods;
   for (const { path } of [...Object.values(adminMethods), ...Object.values(groupCalls)]) {
-    table.unary.set(relayedPath(path), async (...call) => open().unary.get(path)!(...call));
+    table.unary.set(relayedPath(path), async (request, context) =>
+      open().unary.get(path)!(request, believed(context)),
+    );
   }
   for (const { path } of [fetchMethod, produceMethod]) {
-    table.streams.set(relayedPath(path), (...call) => open().streams.get(path)!(...call));
+    table.streams.set(relayedPath(path), (stream, context) =>
+      open().streams.get(path)!(stream, believed(context)),
+    );
   }
 }

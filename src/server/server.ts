@@ -1,6 +1,7 @@
 import { Broker } from '../broker/broker.ts';
 import { brokerSettings } from '../broker/broker-config.ts';
 import { groupSettings } from '../broker/groups/group-config.ts';
+import { allowAll } from '../broker/use-cases/rights.ts';
 import { checkUnknown, type GivenSettings, parseSettings } from '../config/parse-settings.ts';
 import { settingValues } from '../config/setting-values.ts';
 import { withoutUnitKeys } from '../config/unit-keys.ts';
@@ -17,7 +18,7 @@ import { topicLogDefaultSettings } from '../log/topic-config.ts';
 import { supportedFeatures } from '../metadata/features.ts';
 import { emptyImage, type MetadataImage } from '../metadata/image.ts';
 import { countLagging } from '../metadata/partition-health.ts';
-import { type NodeId, nodeId } from '../model/ids.ts';
+import { type NodeId, nodeId, partitionName } from '../model/ids.ts';
 import { quorumSettings } from '../quorum/quorum-config.ts';
 import { parseAddress } from '../rpc/address.ts';
 import type { Listener, OnRefused, TlsOptions, Transport } from '../rpc/transport.ts';
@@ -219,7 +220,9 @@ export class Server {
     const apart = this.#metadata?.apartFromCluster(isStarted) ?? [];
     const reasons = [...this.#notReady, ...apart];
     const recovery = this.#recovery;
-    const unserved = isStarted ? this.#broker!.unservedPartitions.slice(0, UNSERVED_MAX) : [];
+    const unserved = isStarted
+      ? this.#broker!.services.replicas.unserved().slice(0, UNSERVED_MAX).map(partitionName)
+      : [];
     const lagging = isStarted ? countLagging(this.#broker!.image, this.#broker!.nodeId) : 0;
     return {
       ...{ ready: reasons.length === 0, reasons },
@@ -285,13 +288,16 @@ export class Server {
     this.#throwIfEnding();
     checkMetadataAge(image, logs.logs());
     this.#broker = new Broker(
-      parseSettings(brokerSettings, options.settings),
-      nodeId(config.nodeId),
-      topicDefaults,
+      {
+        config: parseSettings(brokerSettings, options.settings),
+        nodeId: nodeId(config.nodeId),
+        topicDefaults,
+      },
       {
         ...env,
         ...{ controller: metadata.controller, quorum: metadata.controller },
         ...{ metadata: replica, logs, logger, metrics },
+        authorizer: allowAll,
         background: makeBackground(logger, metrics),
         sessionTimeoutMs: parseSettings(controllerSettings, options.settings).sessionTimeoutMs,
         groupConfig: parseSettings(groupSettings, options.settings),
@@ -456,7 +462,7 @@ export class Server {
     const { KafkaDoors } = await import('./kafka-doors.ts');
     this.#kafka = await KafkaDoors.open(plans, tls, {
       env,
-      broker: this.#broker!,
+      broker: this.#broker!.api,
       config: parseSettings(kafkaSettings, settings),
       onRefused: this.#onRefused,
     });
@@ -467,11 +473,11 @@ export class Server {
     const grpc = parseSettings(grpcSettings, settings);
     const onRefused = this.#onRefused;
     const facts = { serverVersion: SERVER_VERSION };
-    this.#door = new GrpcDoor(grpc, env, this.#broker!, facts, onRefused);
+    this.#door = new GrpcDoor(grpc, env, this.#broker!.api, facts, onRefused);
     const { grpcListener } = this.#config;
     const listener = transport.listen(grpcListener, this.#door.handlers, {
       ...grpc,
-      memory: this.#broker!.memory,
+      memory: this.#broker!.api.memory,
       onRefused,
       ...(grpc.reflectionEnabled ? { reflection: PROTOS } : {}),
       ...(tls === undefined ? {} : { tls }),

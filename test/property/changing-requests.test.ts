@@ -226,8 +226,9 @@ const SETTINGS = {
 
 /** What must be the same after a restart. */
 async function stateOf(world) {
-  const { image, groups, unservedPartitions } = world.broker;
-  expect(unservedPartitions).toEqual([]);
+  const { groups, replicas } = world.broker.services;
+  const { image } = replicas;
+  expect(replicas.unserved()).toEqual([]);
   const offsetsOf = (id) =>
     groups.offsets(id).catch((error) => {
       if (!(error instanceof ApiError)) throw error;
@@ -257,7 +258,7 @@ test('whatever clients ask to change, the node goes on, and has the same after a
       const door = await DoorWorld.open(SETTINGS);
       const { world } = door;
       const connection = new ConnectionWorld(world);
-      await world.run(world.broker.groups.find('g'));
+      await world.run(world.useCases.findCoordinator('g'));
       for (const { name, version, request } of drawn) {
         const { image } = world.broker;
         const answer =
@@ -309,7 +310,7 @@ test('whichever settings of a topic cannot be read, its records stay, and it can
       const change =
         key === 'retention.ms' ? { set: { [key]: '-1' }, unset: [] } : { set: {}, unset: [key] };
       const mended = await world.run(
-        world.broker.alterTopicConfigs([{ name: 't', ...change }], false),
+        world.useCases.alterTopicConfigs([{ name: 't', ...change }], false),
       );
       expect(mended).toEqual([{ name: 't' }]);
     }

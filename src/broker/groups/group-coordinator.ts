@@ -1,8 +1,4 @@
 import type { ControllerApi } from '../../controller/api/controller-api.ts';
-import { ChangePlan } from '../../controller/change-plan.ts';
-import { alterGroupConfigs } from '../../controller/settings/alter-group-configs.ts';
-import type { ConfigChanges } from '../../controller/settings/config-changes.ts';
-import type { ChangedTopic } from '../../controller/topics/change-topics.ts';
 import type { NewTopic } from '../../controller/topics/create-topics.ts';
 import { ShardHost, type ShardKind } from '../../coordinator/shard-host.ts';
 import type { Clock, Random, Timer, Timers } from '../../env/ports.ts';
@@ -24,14 +20,8 @@ import { JOIN_EPOCH } from '../../group/modern-group.ts';
 import type { HeartbeatResponse } from '../../group/modern-heartbeat.ts';
 import type { DescribedModernGroup } from '../../group/modern-queries.ts';
 import type { HeartbeatRequest } from '../../group/modern-request.ts';
-import {
-  canCompact,
-  GROUPS_TOPIC,
-  hasKafkaSettings,
-  type MetadataImage,
-  topicByName,
-} from '../../metadata/image.ts';
-import { anonymousCaller, nodeCaller } from '../../model/caller.ts';
+import { canCompact, GROUPS_TOPIC, type MetadataImage, topicByName } from '../../metadata/image.ts';
+import { nodeCaller } from '../../model/caller.ts';
 import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
 import type { NodeId, TopicPartition } from '../../model/ids.ts';
 import type { Refusal } from '../../model/refusal.ts';
@@ -55,7 +45,7 @@ export interface GroupCoordinatorParts extends Pick<GroupLagParts, 'endOffsets'>
   readonly clock: Clock;
   readonly timers: Timers;
   readonly random: Random;
-  readonly controller: Pick<ControllerApi, 'createTopics' | 'alterGroupConfigs'>;
+  readonly controller: Pick<ControllerApi, 'createTopics'>;
   readonly background: Background;
   /** The metadata as far as this broker has carried them out. */
   image(): MetadataImage;
@@ -227,23 +217,6 @@ export class GroupCoordinator {
   async shardOf(groupId: string): Promise<GroupShard> {
     checkGroupId(groupId);
     return await this.#host.shardOf(groupId);
-  }
-
-  /** Changes settings of groups, whoever coordinates them. */
-  async alterConfigs(
-    changes: readonly ConfigChanges[],
-    validateOnly: boolean,
-    signal?: AbortSignal,
-  ): Promise<ChangedTopic[]> {
-    const image = this.#parts.image();
-    // An older controller does not know the call. Nothing can change before the upgrade, so any node can answer.
-    if (!hasKafkaSettings(image))
-      return alterGroupConfigs(new ChangePlan(image, image.position), changes);
-    return await this.#parts.controller.alterGroupConfigs(
-      changes,
-      validateOnly,
-      anonymousCaller(signal),
-    );
   }
 
   /** All groups that this broker coordinates. */

@@ -76,6 +76,10 @@ export class GroupMember {
     this.#memberEpoch = membership.memberEpoch;
   }
 
+  get groupId(): string {
+    return this.#membership.groupId;
+  }
+
   /** @throws ApiError if the member is refused */
   join(): Promise<MemberNews> {
     const { groupId, memberId, ownedPartitions } = this.#membership;

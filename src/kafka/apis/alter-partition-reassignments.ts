@@ -1,10 +1,8 @@
-import { anonymousCaller } from '../../model/caller.ts';
 import { Errors } from '../../model/errors.ts';
 import { type Api, api } from '../api.ts';
 import { array, arrayOf, int16, int32, string } from '../fields.ts';
 import { groupByTopic } from '../group-by-topic.ts';
 import { errorFields, outcomeOf } from '../kafka-errors.ts';
-import { signalOf } from '../request-context.ts';
 import { INT32 } from '../wire-types.ts';
 
 const request = {
@@ -38,8 +36,7 @@ export const alterPartitionReassignments: Api = api(
     ...{ key: 45, name: 'AlterPartitionReassignments', versions: '0', flexible: '0+' },
     ...{ request, response },
   },
-  async ({ topics }, context) => {
-    const { placement } = context.broker;
+  async ({ topics }, { broker }) => {
     const asked = topics.flatMap(({ name: topic, partitions }) =>
       partitions.map(({ partitionIndex: partition, replicas }) => ({ topic, partition, replicas })),
     );
@@ -54,10 +51,7 @@ export const alterPartitionReassignments: Api = api(
     const refused = wrong.map((each) => ({ ...each, error }));
     try {
       const wanted = { partitions, topics: [], drained: [] };
-      const moved = [
-        ...(await placement.reassignPartitions(wanted, false, anonymousCaller(signalOf(context)))),
-        ...refused,
-      ];
+      const moved = [...(await broker.reassignPartitions(wanted, false)), ...refused];
       return {
         throttleTimeMs: 0,
         ...errorFields(undefined),

@@ -1,5 +1,5 @@
+import type { ClusterView } from '../../broker/use-cases/cluster.ts';
 import { supportedFeatures } from '../../metadata/features.ts';
-import type { MetadataImage } from '../../metadata/image.ts';
 import { Errors } from '../../model/errors.ts';
 import { type Api, api } from '../api.ts';
 import { shownFeature } from '../features.ts';
@@ -40,7 +40,7 @@ const response = {
 const SOFTWARE = /^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$/;
 
 /** The features that the brokers support, and the levels that the cluster uses (KIP-584). */
-const featuresOf = ({ features, position }: MetadataImage) => ({
+const featuresOf = ({ features, position }: ClusterView) => ({
   supportedFeatures: supportedFeatures.map(({ name, min, max }) => ({
     ...{ name: shownFeature(name), minVersion: min, maxVersion: max },
   })),
@@ -90,7 +90,12 @@ export function apiVersions(
       if (version >= 3 && !isNamed) {
         return { ...nothing, errorCode: Errors.INVALID_REQUEST.code, apiKeys: [] };
       }
-      return { ...nothing, errorCode: Errors.NONE.code, apiKeys, ...featuresOf(broker.image) };
+      return {
+        ...nothing,
+        errorCode: Errors.NONE.code,
+        apiKeys,
+        ...featuresOf(broker.describeCluster()),
+      };
     },
   );
 }

@@ -1,5 +1,5 @@
+import type { UseCases } from '../../broker/broker-api.ts';
 import type { Assignment } from '../../group/modern-assignment.ts';
-import type { MetadataImage } from '../../metadata/image.ts';
 import { Errors } from '../../model/errors.ts';
 import { type Api, api } from '../api.ts';
 import { array, arrayOf, bool, int8, int16, int32, string, struct, uuid } from '../fields.ts';
@@ -50,10 +50,10 @@ const response = {
   }),
 };
 
-const shown = (of: Assignment, { topics }: MetadataImage) => ({
+const shown = (of: Assignment, broker: UseCases) => ({
   topicPartitions: [...of].map(([topicId, partitions]) => ({
     topicId: Buffer.from(topicId, 'base64url'),
-    topicName: topics.get(topicId)?.name ?? '',
+    topicName: broker.findTopicById(topicId)?.name ?? '',
     partitions,
   })),
 });
@@ -61,15 +61,15 @@ const shown = (of: Assignment, { topics }: MetadataImage) => ({
 async function described(groupId: string, { broker }: RequestContext) {
   const base = { groupId, authorizedOperations: NOT_TOLD };
   try {
-    const group = await broker.groups.describeModern(groupId);
+    const group = await broker.describeModernGroup(groupId);
     return {
       ...{ ...base, errorCode: Errors.NONE.code, errorMessage: null },
       ...{ groupState: group.state, groupEpoch: group.epoch, assignorName: group.assignor },
       assignmentEpoch: group.targetEpoch,
       members: group.members.map((member) => ({
         ...member,
-        assignment: shown(member.assigned, broker.image),
-        targetAssignment: shown(member.target, broker.image),
+        assignment: shown(member.assigned, broker),
+        targetAssignment: shown(member.target, broker),
         memberType: member.classic ? CLASSIC : CONSUMER,
       })),
     };

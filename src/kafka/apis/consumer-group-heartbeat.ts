@@ -38,7 +38,7 @@ export const consumerGroupHeartbeat: Api = api(
   async (asked, { broker, clientId, clientHost }) => {
     const { rebalanceTimeoutMs, topicPartitions: owned } = asked;
     try {
-      const told = await broker.groups.heartbeatModern({
+      const told = await broker.heartbeatModern({
         ...asked,
         ...{ clientId, clientHost },
         rebalanceTimeoutMs: rebalanceTimeoutMs === -1 ? null : rebalanceTimeoutMs,

@@ -2,7 +2,6 @@ import type { ChangedTopic } from '../../controller/topics/change-topics.ts';
 import { type Api, api } from '../api.ts';
 import { array, arrayOf, bool, int16, int32, string } from '../fields.ts';
 import { errorFields, outcomeOf } from '../kafka-errors.ts';
-import { signalOf } from '../request-context.ts';
 import { INT32 } from '../wire-types.ts';
 
 const request = {
@@ -37,7 +36,7 @@ export const createPartitions: Api = api(
     }));
     let changed: readonly ChangedTopic[];
     try {
-      changed = await context.broker.createPartitions(wanted, validateOnly, signalOf(context));
+      changed = await context.broker.createPartitions(wanted, validateOnly);
     } catch (thrown) {
       const error = outcomeOf(thrown);
       changed = wanted.map(({ name }) => ({ name, error }));

@@ -1,8 +1,7 @@
 import type { CreatedTopic, NewTopic } from '../../controller/topics/create-topics.ts';
-import { topicByName } from '../../metadata/image.ts';
 import { Errors } from '../../model/errors.ts';
 import { type Api, api } from '../api.ts';
-import { configSourceOf, spelled, topicEntries } from '../config-resources.ts';
+import { configSourceOf, spelled } from '../config-resources.ts';
 import {
   array,
   arrayOf,
@@ -15,7 +14,7 @@ import {
   uuid,
 } from '../fields.ts';
 import { errorFields, outcomeOf } from '../kafka-errors.ts';
-import { type RequestContext, signalOf } from '../request-context.ts';
+import type { RequestContext } from '../request-context.ts';
 import { idBytes } from '../topics.ts';
 import { INT32, NO_UUID } from '../wire-types.ts';
 
@@ -65,7 +64,7 @@ export const createTopics: Api = api(
     const wanted = topics.map(newTopicOf);
     let created: readonly CreatedTopic[];
     try {
-      created = await context.broker.createTopics(wanted, validateOnly, signalOf(context));
+      created = await context.broker.createTopics(wanted, validateOnly);
     } catch (thrown) {
       const error = outcomeOf(thrown);
       created = wanted.map((topic) => ({ ...topic, error }));
@@ -101,23 +100,20 @@ function answerOf(topic: CreatedTopic, { broker }: RequestContext): TopicAnswer 
       ...errorFields(error),
     };
   }
-  const made = topicId === undefined ? undefined : topicByName(broker.image, name);
+  const made = topicId === undefined ? undefined : broker.describeTopicConfigs(name, 'effective');
   return {
     ...nothing,
     name,
     topicId: topicId === undefined ? NO_UUID : idBytes(topicId),
     numPartitions: partitionCount,
     replicationFactor,
-    configs:
-      made === undefined
-        ? []
-        : topicEntries(broker, made).map((entry) => ({
-            name: entry.name,
-            value: spelled(entry.value, entry),
-            readOnly: false,
-            configSource: configSourceOf(entry.source),
-            isSensitive: false,
-          })),
+    configs: (made ?? []).map((entry) => ({
+      name: entry.name,
+      value: spelled(entry.value, entry),
+      readOnly: false,
+      configSource: configSourceOf(entry.source),
+      isSensitive: false,
+    })),
   };
 }
 

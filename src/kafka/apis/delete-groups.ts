@@ -16,7 +16,7 @@ export const deleteGroups: Api = api(
   async ({ groupsNames }, { broker }) => {
     const results = groupsNames.map(async (groupId) => ({
       groupId,
-      errorCode: codeOf(await broker.groups.delete(groupId)),
+      errorCode: codeOf(await broker.deleteGroup(groupId)),
     }));
     return { throttleTimeMs: 0, results: await Promise.all(results) };
   },

@@ -2,7 +2,6 @@ import type { DeletedTopic, TopicChoice } from '../../controller/topics/change-t
 import { type Api, api } from '../api.ts';
 import { array, arrayOf, int16, int32, type MessageOf, string, uuid } from '../fields.ts';
 import { errorFields, outcomeOf } from '../kafka-errors.ts';
-import { signalOf } from '../request-context.ts';
 import { idBytes, idText, isTopicId } from '../topics.ts';
 import { NO_UUID, STRING } from '../wire-types.ts';
 
@@ -47,7 +46,7 @@ export const deleteTopics: Api = api(
       version < IDS_SINCE ? topicNames.map((name) => ({ name })) : topics.map(choiceOf);
     let deleted: readonly DeletedTopic[];
     try {
-      deleted = await broker.deleteTopics(choices, signalOf(context));
+      deleted = await broker.deleteTopics(choices);
     } catch (thrown) {
       const error = outcomeOf(thrown);
       deleted = choices.map((choice) => ({ name: '', ...choice, error }));

@@ -39,7 +39,7 @@ export const describeCluster: Api = api(
       errorCode: error.code,
       errorMessage: textOf(error),
       endpointType,
-      clusterId: broker.clusterId,
+      clusterId: broker.describeCluster().clusterId,
       controllerId: controllerOf({ broker, endpoints }),
       brokers: endpoints()
         .map(brokerOf)

@@ -1,20 +1,9 @@
 import { type ConfigEntry, configTypes } from '../../broker/config-entry.ts';
-import {
-  describeGroupConfigs,
-  type GroupConfigSource,
-} from '../../broker/groups/describe-group-configs.ts';
-import { topicByName } from '../../metadata/image.ts';
+import type { GroupConfigSource } from '../../broker/groups/describe-group-configs.ts';
 import { Errors } from '../../model/errors.ts';
 import type { Refusal } from '../../model/refusal.ts';
 import { type Api, api } from '../api.ts';
-import {
-  configSourceOf,
-  GROUP,
-  refusedResource,
-  spelled,
-  TOPIC,
-  topicEntries,
-} from '../config-resources.ts';
+import { configSourceOf, GROUP, refusedResource, spelled, TOPIC } from '../config-resources.ts';
 import { array, arrayOf, bool, int8, int16, int32, type MessageOf, string } from '../fields.ts';
 import { codeOf, textOf } from '../kafka-errors.ts';
 import type { RequestContext } from '../request-context.ts';
@@ -101,14 +90,14 @@ function entriesOf(resource: Resource, context: RequestContext): readonly Entry[
   const { resourceType, resourceName } = resource;
   const { broker } = context;
   if (resourceType === GROUP) {
-    return describeGroupConfigs(broker.image, resourceName, broker.describeBrokerConfigs());
+    return broker.describeGroupConfigs(resourceName);
   }
   if (resourceType !== TOPIC) {
     const entries = broker.describeBrokerConfigs();
     return resourceName === '' ? entries.flatMap(ofAllBrokers) : entries;
   }
-  const topic = topicByName(broker.image, resourceName);
-  if (topic !== undefined) return topicEntries(broker, topic);
+  const entries = broker.describeTopicConfigs(resourceName, 'effective');
+  if (entries !== undefined) return entries;
   const error = unknownTopicError(resourceName);
   return { error, detail: error.message };
 }

@@ -34,7 +34,9 @@ const response = {
 export const describeGroups: Api = api(
   { key: 15, name: 'DescribeGroups', versions: '0-6', flexible: '5+', request, response },
   async ({ groups }, { broker, version }) => {
-    const described = await Promise.all(groups.map((groupId) => broker.groups.describe(groupId)));
+    const described = await Promise.all(
+      groups.map((groupId) => broker.describeClassicGroup(groupId)),
+    );
     return {
       throttleTimeMs: 0,
       groups: described.map((group) => {

@@ -1,6 +1,5 @@
+import type { ClusterView } from '../../broker/use-cases/cluster.ts';
 import type { QuorumMember } from '../../controller/api/quorum-api.ts';
-import type { MetadataImage } from '../../metadata/image.ts';
-import { anonymousCaller } from '../../model/caller.ts';
 import { Errors } from '../../model/errors.ts';
 import { parseAddress } from '../../rpc/address.ts';
 import { type Api, api } from '../api.ts';
@@ -55,9 +54,7 @@ export const describeQuorum: Api = api(
     const nobody = { leaderId: -1, leaderEpoch: -1, highWatermark: -1 };
     const nothing = { ...nobody, currentVoters: [], observers: [] };
     try {
-      const { leaderId, leaderEpoch, commitIndex, members } = await broker.quorum.describeQuorum(
-        anonymousCaller(),
-      );
+      const { leaderId, leaderEpoch, commitIndex, members } = await broker.describeQuorum();
       const ofRole = (role: QuorumMember['role']) =>
         members.filter((member) => member.role === role).map(stateOf);
       const quorum = {
@@ -66,7 +63,7 @@ export const describeQuorum: Api = api(
       };
       return {
         ...errorFields(undefined),
-        nodes: members.flatMap((member) => nodeOf(member, broker.image)),
+        nodes: members.flatMap((member) => nodeOf(member, broker.describeCluster())),
         topics: topics.map(({ topicName, partitions }) => ({
           topicName,
           partitions: partitions.map(({ partitionIndex }) => {
@@ -96,8 +93,8 @@ function stateOf({ nodeId, directoryId, matchIndex }: QuorumMember) {
 }
 
 /** Where a voter listens for the others. A node that runs alone has no such listener. */
-function nodeOf({ nodeId, role }: QuorumMember, { brokers }: MetadataImage) {
+function nodeOf({ nodeId, role }: QuorumMember, { brokers }: ClusterView) {
   if (role !== 'voter') return [];
-  const address = brokers.get(nodeId)?.peerAddress;
+  const address = brokers.find((each) => each.nodeId === nodeId)?.peerAddress;
   return [{ nodeId, listeners: address ? [{ name: 'PEER', ...parseAddress(address) }] : [] }];
 }

@@ -1,9 +1,4 @@
-import {
-  isInternalTopic,
-  type TopicImage,
-  topicByName,
-  topicsByName,
-} from '../../metadata/image.ts';
+import type { TopicView } from '../../broker/use-cases/topics.ts';
 import { Errors } from '../../model/errors.ts';
 import { type Api, api } from '../api.ts';
 import {
@@ -67,16 +62,16 @@ const MOST_PARTITIONS = 2000;
 export const describeTopicPartitions: Api = api(
   { key: 75, name: 'DescribeTopicPartitions', versions: '0', flexible: '0+', request, response },
   async ({ topics, responsePartitionLimit, cursor: from }, context) => {
-    const { image } = context.broker;
+    const { broker } = context;
     const reachable = reachableNodes(context);
     const named = new Set(topics.map(({ name }) => name));
-    const names = named.size > 0 ? [...named].sort() : topicsByName(image).map(({ name }) => name);
+    const names = named.size > 0 ? [...named].sort() : broker.listTopics().map(({ name }) => name);
     let left = Math.min(Math.max(responsePartitionLimit, 1), MOST_PARTITIONS);
     let nextCursor: Cursor = null;
     const answers: Topic[] = [];
     for (const name of names) {
       if (from !== null && name < from.topicName) continue;
-      const topic = topicByName(image, name);
+      const topic = broker.findTopic(name);
       if (topic === undefined) {
         answers.push(unknown(name));
         continue;
@@ -108,7 +103,7 @@ const unknown = (name: string): Topic => ({
 });
 
 const describe = (
-  topic: TopicImage,
+  topic: TopicView,
   first: number,
   end: number,
   reachable: ReadonlySet<number>,
@@ -116,7 +111,7 @@ const describe = (
   errorCode: Errors.NONE.code,
   name: topic.name,
   topicId: idBytes(topic.topicId),
-  isInternal: isInternalTopic(topic.name),
+  isInternal: topic.isInternal,
   partitions: topic.partitions.slice(first, end).map((partition, at) => ({
     ...describePartition(partition, first + at, reachable),
     // The schema allows null here, but Kafka's Java client does not accept it.

@@ -4,7 +4,6 @@ import { type Api, api } from '../api.ts';
 import { array, arrayOf, int8, int16, int32, string } from '../fields.ts';
 import { groupByTopic } from '../group-by-topic.ts';
 import { codeOf, errorFields, outcomeOf } from '../kafka-errors.ts';
-import { signalOf } from '../request-context.ts';
 import { INT32 } from '../wire-types.ts';
 
 const request = {
@@ -49,7 +48,7 @@ export const electLeaders: Api = api(
     let elected: readonly ElectedLeader[];
     try {
       const isUnclean = electionType === UNCLEAN;
-      elected = await broker.electLeaders({ partitions, isUnclean }, signalOf(context));
+      elected = await broker.electLeaders({ partitions, isUnclean });
     } catch (thrown) {
       return { ...nothing, errorCode: codeOf(outcomeOf(thrown).error) };
     }

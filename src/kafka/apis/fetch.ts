@@ -170,7 +170,7 @@ function questionsOf(
   return topics.flatMap(({ topic, topicId, partitions }) => {
     const hasId = version >= IDS_SINCE;
     // The broker answers an unknown id with an error. It gets an empty name for it.
-    const name = hasId ? (broker.image.topics.get(idText(topicId))?.name ?? '') : topic;
+    const name = hasId ? (broker.findTopicById(idText(topicId))?.name ?? '') : topic;
     return partitions.map(({ partition, currentLeaderEpoch, fetchOffset, partitionMaxBytes }) => ({
       topic: name,
       partition,

@@ -43,7 +43,7 @@ async function coordinatorOf(key: string, keyType: number, { broker, endpoints }
       const detail = `there are no coordinators of key type ${keyType}; that of groups is ${GROUP}`;
       throw new ApiError(Errors.INVALID_REQUEST, detail);
     }
-    const leader = await broker.groups.find(key);
+    const leader = await broker.findCoordinator(key);
     const endpoint = endpoints().find(({ nodeId }) => nodeId === leader);
     if (endpoint === undefined) {
       const detail = `node ${leader} coordinates the group, but has no listener of this name`;

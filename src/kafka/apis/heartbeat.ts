@@ -16,8 +16,8 @@ const response = { throttleTimeMs: int32('1+'), errorCode: int16('0+') };
 export const heartbeat: Api = api(
   { key: 12, name: 'Heartbeat', versions: '0-4', flexible: '4+', request, response },
   async ({ groupId, generationId, memberId, groupInstanceId: instanceId }, { broker }) => {
-    const error = await broker.groups
-      .heartbeat(groupId, { memberId, instanceId }, generationId)
+    const error = await broker
+      .heartbeatClassic(groupId, { memberId, instanceId }, generationId)
       .catch((error: unknown) => outcomeOf(error).error);
     // Clients do not expect that a coordinator still reads its log. They hear the truth next time.
     const told = error === Errors.COORDINATOR_LOAD_IN_PROGRESS ? Errors.NONE : error;

@@ -44,8 +44,8 @@ export const joinGroup: Api = api(
       needsKnownId: version >= 4,
       canSkipAssignment: version >= 9,
     };
-    const answer = await broker.groups
-      .join(groupId, question)
+    const answer = await broker
+      .joinGroup(groupId, question)
       .catch((error: unknown) => refusedJoin(outcomeOf(error).error, memberId));
     return {
       throttleTimeMs: 0,

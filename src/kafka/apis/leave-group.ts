@@ -34,7 +34,7 @@ export const leaveGroup: Api = api(
       instanceId,
     }));
     try {
-      const errors = await broker.groups.leave(groupId, claims);
+      const errors = await broker.leaveGroup(groupId, claims);
       return {
         throttleTimeMs: 0,
         errorCode: version >= 3 ? Errors.NONE.code : codeOf(errors[0]!),

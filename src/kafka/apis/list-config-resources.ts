@@ -1,4 +1,4 @@
-import { type MetadataImage, sortedBrokers, topicsByName } from '../../metadata/image.ts';
+import type { UseCases } from '../../broker/broker-api.ts';
 import { Errors } from '../../model/errors.ts';
 import { type Api, api } from '../api.ts';
 import { BROKER, GROUP, TOPIC } from '../config-resources.ts';
@@ -19,10 +19,10 @@ const response = {
   }),
 };
 
-const namesByType = new Map<number, (image: MetadataImage) => readonly string[]>([
-  [TOPIC, (image) => topicsByName(image).map(({ name }) => name)],
-  [BROKER, (image) => sortedBrokers(image).map(({ nodeId }) => `${nodeId}`)],
-  [GROUP, (image) => [...image.groupConfigs.keys()]],
+const namesByType = new Map<number, (broker: UseCases) => readonly string[]>([
+  [TOPIC, (broker) => broker.listTopics().map(({ name }) => name)],
+  [BROKER, (broker) => broker.describeCluster().brokers.map(({ nodeId }) => `${nodeId}`)],
+  [GROUP, (broker) => broker.listConfiguredGroups()],
   [BROKER_LOGGER, () => []],
   [CLIENT_METRICS, () => []],
 ]);
@@ -36,7 +36,7 @@ export const listConfigResources: Api = api(
       return { throttleTimeMs: 0, errorCode: Errors.UNSUPPORTED_VERSION.code, configResources: [] };
     }
     const configResources = types.flatMap((resourceType) =>
-      namesByType.get(resourceType)!(broker.image).map((resourceName) => ({
+      namesByType.get(resourceType)!(broker).map((resourceName) => ({
         resourceName,
         resourceType,
       })),

@@ -26,7 +26,7 @@ export const listGroups: Api = api(
   { key: 16, name: 'ListGroups', versions: '0-5', flexible: '3+', request, response },
   async ({ statesFilter, typesFilter }, { broker }) => {
     try {
-      const groups = (await broker.groups.list())
+      const groups = (await broker.listGroups())
         .filter(({ state, type }) => isWanted(statesFilter, state) && isWanted(typesFilter, type))
         .map(({ state, type, ...group }) => ({ ...group, groupState: state, groupType: type }));
       return { throttleTimeMs: 0, errorCode: Errors.NONE.code, groups };

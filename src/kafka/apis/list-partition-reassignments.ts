@@ -1,4 +1,3 @@
-import { topicByName } from '../../metadata/image.ts';
 import { isMoving } from '../../metadata/partition-health.ts';
 import { type Api, api } from '../api.ts';
 import { array, arrayOf, int16, int32, string } from '../fields.ts';
@@ -35,14 +34,15 @@ export const listPartitionReassignments: Api = api(
     ...{ key: 46, name: 'ListPartitionReassignments', versions: '0', flexible: '0+' },
     ...{ request, response },
   },
-  async ({ topics }, { broker: { image } }) => {
+  async ({ topics }, { broker }) => {
+    const moved = new Map(
+      broker.listMovingTopics().map(({ name, partitions }) => [name, partitions]),
+    );
     const asked =
       topics ??
-      [...image.topics.values()].map(({ name, partitions }) => ({
-        ...{ name, partitionIndexes: [...partitions.keys()] },
-      }));
+      [...moved].map(([name, partitions]) => ({ name, partitionIndexes: [...partitions.keys()] }));
     const moving = asked.map(({ name, partitionIndexes }) => {
-      const known = topicByName(image, name)?.partitions ?? [];
+      const known = moved.get(name) ?? [];
       const partitions = partitionIndexes.flatMap((partitionIndex) => {
         const { replicas = [], adding = [], removing = [] } = known[partitionIndex] ?? {};
         if (!isMoving({ adding, removing })) return [];

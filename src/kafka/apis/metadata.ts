@@ -1,9 +1,4 @@
-import {
-  isInternalTopic,
-  type TopicImage,
-  topicByName,
-  topicsByName,
-} from '../../metadata/image.ts';
+import type { TopicView } from '../../broker/use-cases/topics.ts';
 import { Errors, type ProtocolError } from '../../model/errors.ts';
 import { type Api, api } from '../api.ts';
 import { array, arrayOf, bool, int16, int32, type MessageOf, string, uuid } from '../fields.ts';
@@ -73,15 +68,15 @@ const LISTENER_NOT_FOUND_SINCE = 6;
 export const metadata: Api = api(
   { key: 3, name: 'Metadata', versions: '0-12', flexible: '9+', request, response },
   async (given, context) => {
-    const { broker } = context;
     const topics = await topicsOf(given, context);
+    const { clusterId, departedIds } = context.broker.describeCluster();
     // @platformatic/kafka waits for ever for a coordinator that vanishes from this list before a
     // heartbeat to it has failed. Requests that name no topic get only live brokers, as admin tools call them all.
-    const departed = given.topics?.length ? broker.departures.recent : [];
+    const departed = given.topics?.length ? departedIds : [];
     return {
       throttleTimeMs: 0,
       brokers: context.endpoints(departed).map(brokerOf),
-      clusterId: broker.clusterId,
+      clusterId,
       controllerId: controllerOf(context),
       topics,
       clusterAuthorizedOperations: UNKNOWN_OPERATIONS,
@@ -94,24 +89,22 @@ async function topicsOf(given: Request, context: RequestContext): Promise<Topic[
   const wanted = given.topics;
   // Version 0 has no null: an empty array means all topics.
   const areAll = wanted === null || (version === 0 && wanted.length === 0);
-  if (areAll) return topicsByName(broker.image).map(describing(context));
+  if (areAll) return broker.listTopics().map(describing(context));
   const mayCreate = context.config.autoCreateTopics && given.allowAutoTopicCreation;
   const missing = wanted.flatMap(({ name, topicId }) =>
-    name !== null && !isById({ topicId }) && topicByName(broker.image, name) === undefined
-      ? [name]
-      : [],
+    name !== null && !isById({ topicId }) && broker.findTopic(name) === undefined ? [name] : [],
   );
   const refusals = mayCreate ? await create([...new Set(missing)], context) : new Map();
   // From here on the metadata includes the topics that were just created.
   const describe = describing(context);
   return distinct(wanted).map(({ name, topicId }) => {
     if (name === null || isById({ topicId })) {
-      const topic = broker.image.topics.get(idText(topicId));
+      const topic = broker.findTopicById(idText(topicId));
       return topic === undefined
         ? unknown(version < NULL_NAME_SINCE ? '' : null, topicId, Errors.UNKNOWN_TOPIC_ID)
         : describe(topic);
     }
-    const topic = topicByName(broker.image, name);
+    const topic = broker.findTopic(name);
     if (topic !== undefined) return describe(topic);
     return unknown(name, NO_UUID, refusals.get(name) ?? unknownTopicError(name));
   });
@@ -161,15 +154,15 @@ const unknown = (name: string | null, topicId: Uint8Array, error: ProtocolError)
   topicAuthorizedOperations: UNKNOWN_OPERATIONS,
 });
 
-function describing(context: RequestContext): (topic: TopicImage) => Topic {
+function describing(context: RequestContext): (topic: TopicView) => Topic {
   const reachable = reachableNodes(context);
   const isKnown = context.version >= LISTENER_NOT_FOUND_SINCE;
   const error = isKnown ? Errors.LISTENER_NOT_FOUND : Errors.LEADER_NOT_AVAILABLE;
-  return ({ name, topicId, partitions }) => ({
+  return ({ name, topicId, isInternal, partitions }) => ({
     errorCode: Errors.NONE.code,
     name,
     topicId: idBytes(topicId),
-    isInternal: isInternalTopic(name),
+    isInternal,
     partitions: partitions.map((each, index) => describePartition(each, index, reachable, error)),
     topicAuthorizedOperations: UNKNOWN_OPERATIONS,
   });

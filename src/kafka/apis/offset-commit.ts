@@ -41,8 +41,8 @@ export const offsetCommit: Api = api(
       })),
     );
     const { memberId, groupInstanceId: instanceId, generationIdOrMemberEpoch: generation } = asked;
-    const errors = await broker.groups
-      .commit(asked.groupId, { memberId, instanceId, generation, offsets })
+    const errors = await broker
+      .commitOffsets(asked.groupId, { memberId, instanceId, generation, offsets })
       .catch((thrown: unknown) => {
         const { error } = outcomeOf(thrown);
         return offsets.map(() => error);

@@ -28,7 +28,7 @@ export const offsetDelete: Api = api(
       partitions.map(({ partitionIndex: partition }) => ({ topic, partition })),
     );
     try {
-      const errors = await broker.groups.deleteOffsets(groupId, asked);
+      const errors = await broker.deleteOffsets(groupId, asked);
       let next = 0;
       const answers = topics.map(({ name, partitions }) => ({
         name,

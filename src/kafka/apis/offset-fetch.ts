@@ -79,7 +79,7 @@ async function offsetsOf(
   asker?: OffsetsAsker,
 ) {
   let error = Errors.NONE;
-  const committed = await broker.groups.offsets(groupId, asker).catch((thrown: unknown) => {
+  const committed = await broker.fetchOffsets(groupId, asker).catch((thrown: unknown) => {
     ({ error } = outcomeOf(thrown));
     return [];
   });

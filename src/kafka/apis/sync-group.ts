@@ -28,8 +28,8 @@ export const syncGroup: Api = api(
     const assignments = asked.assignments.map(
       ({ memberId, assignment }) => [memberId, assignment.slice()] as const,
     );
-    const answer = await broker.groups
-      .sync(asked.groupId, {
+    const answer = await broker
+      .syncGroup(asked.groupId, {
         memberId: asked.memberId,
         instanceId: asked.groupInstanceId,
         generation: asked.generationId,

@@ -1,4 +1,3 @@
-import { anonymousCaller } from '../../model/caller.ts';
 import { Errors } from '../../model/errors.ts';
 import { nodeId } from '../../model/ids.ts';
 import { type Api, api } from '../api.ts';
@@ -23,7 +22,7 @@ export const unregisterBroker: Api = api(
     };
     if (brokerId < 0) return { throttleTimeMs: 0, ...errorFields(unknown) };
     try {
-      await broker.placement.unregisterBroker(nodeId(brokerId), anonymousCaller());
+      await broker.unregisterBroker(nodeId(brokerId));
       return { throttleTimeMs: 0, ...errorFields(undefined) };
     } catch (thrown) {
       return { throttleTimeMs: 0, ...errorFields(outcomeOf(thrown)) };

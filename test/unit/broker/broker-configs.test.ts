@@ -7,7 +7,9 @@ import { BrokerWorld } from './broker-world.ts';
 
 test('every setting of the node is told with its value in force and where that comes from', async () => {
   const world = await BrokerWorld.open({ 'log.segment.bytes': '1MiB' });
-  const entries = new Map(world.broker.describeBrokerConfigs().map((entry) => [entry.name, entry]));
+  const entries = new Map(
+    world.useCases.describeBrokerConfigs().map((entry) => [entry.name, entry]),
+  );
   expect(entries.get('log.segment.bytes')).toMatchObject({
     value: '1048576',
     type: 'INT',

@@ -1,7 +1,10 @@
-import { Broker, type BrokerParts } from '../../../src/broker/broker.ts';
+import { Broker } from '../../../src/broker/broker.ts';
+import type { UseCases } from '../../../src/broker/broker-api.ts';
 import { brokerSettings } from '../../../src/broker/broker-config.ts';
+import type { BrokerParts } from '../../../src/broker/broker-services.ts';
 import { groupSettings } from '../../../src/broker/groups/group-config.ts';
 import type { ProduceItem, ProduceResult } from '../../../src/broker/produce.ts';
+import { type Authorizer, allowAll } from '../../../src/broker/use-cases/rights.ts';
 import { parseSettings } from '../../../src/config/parse-settings.ts';
 import { settingValues } from '../../../src/config/setting-values.ts';
 import type { BrokerRegistration } from '../../../src/controller/brokers/register-broker.ts';
@@ -12,6 +15,7 @@ import { QuorumAdmin } from '../../../src/controller/quorum-admin.ts';
 import type { NewTopic } from '../../../src/controller/topics/create-topics.ts';
 import type { LogDirectory } from '../../../src/log/log-directory.ts';
 import { topicLogDefaultSettings, topicLogSettings } from '../../../src/log/topic-config.ts';
+import { nodeCaller } from '../../../src/model/caller.ts';
 import { nodeId } from '../../../src/model/ids.ts';
 import type { RequiredAcks } from '../../../src/replication/partition.ts';
 import { allSettings } from '../../../src/server/all-settings.ts';
@@ -36,6 +40,9 @@ export class BrokerWorld {
   logs!: LogDirectory;
   controller!: AskedController;
   broker!: Broker;
+  useCases!: UseCases;
+  /** May be replaced at any time. */
+  authorizer: Authorizer = allowAll;
   /** How the broker sees the metadata; may be set before `load`. */
   metadataOf: (replica: MetadataReplica) => BrokerParts['metadata'] = (replica) => replica;
 
@@ -95,9 +102,11 @@ export class BrokerWorld {
       groupConfig: parseSettings(groupSettings, settings),
       settings: settingValues(Object.values(allSettings), settings),
       onReplaced: fail,
+      authorizer: (...asked) => this.authorizer(...asked),
     };
-    const brokerConfig = parseSettings(brokerSettings, settings);
-    this.broker = new Broker(brokerConfig, NODE, topicDefaults, parts);
+    const own = { config: parseSettings(brokerSettings, settings), nodeId: NODE, topicDefaults };
+    this.broker = new Broker(own, parts);
+    this.useCases = this.broker.api.as(nodeCaller);
   }
 
   register(
@@ -140,7 +149,7 @@ export class BrokerWorld {
     configs: NewTopic['configs'] = {},
   ): Promise<void> {
     const topic = { name, partitionCount, replicationFactor: -1, configs };
-    const [created] = await this.run(this.broker.createTopics([topic], false));
+    const [created] = await this.run(this.useCases.createTopics([topic], false));
     if (created?.error !== undefined) throw new Error(created.error.detail);
   }
 
@@ -149,7 +158,7 @@ export class BrokerWorld {
     acks: RequiredAcks = 'all',
     timeoutMs = 30_000,
   ): Promise<ProduceResult[]> {
-    return this.run(this.broker.produce(items, { acks, timeoutMs }));
+    return this.run(this.useCases.produce(items, { acks, timeoutMs }));
   }
 }
 

@@ -23,7 +23,7 @@ async function fetchOne(
   claim: { topic?: string; partition?: number; topicId?: Uint8Array; leaderEpoch?: number },
 ): Promise<FetchedRecords> {
   const answers: FetchedRecords[] = [];
-  const session = world.broker.openFetch(
+  const session = world.useCases.openFetch(
     { creditBytes: MIB, messageBytes: MIB },
     {
       send: (fetched) => answers.push(...fetched) > 0,
@@ -61,7 +61,7 @@ test('a topic can be used when the answer to its creation is there', async () =>
 test('partitions that are added can be used when the answer is there', async () => {
   const world = await withTopic();
   const more = [{ name: 't', totalCount: 4 }];
-  await world.run(world.broker.createPartitions(more, false));
+  await world.run(world.useCases.createPartitions(more, false));
   expect(told(await world.produce([item('t', 3, makeBatch())]))).toEqual(['0 NONE']);
   expect(world.broker.leaderCount).toBe(4);
 });
@@ -113,7 +113,7 @@ test('a topic that was made anew under its name is another one', async () => {
   const world = await withTopic();
   const old = topicIdOf(world, 't');
   await world.produce([item('t', 0, makeBatch({ count: 5 }))]);
-  await world.run(world.broker.deleteTopics([{ name: 't' }]));
+  await world.run(world.useCases.deleteTopics([{ name: 't' }]));
   expect(told(await world.produce([item('t', 0, makeBatch())]))).toEqual([
     '-1 UNKNOWN_TOPIC_OR_PARTITION',
   ]);
@@ -138,9 +138,9 @@ test.for(['all', 'leader'] as const)(
     world.stallDisk();
     const batch = () =>
       item('t', 0, makeBatch({ producer: { id: producerId(5), epoch: 0, baseSequence: 0 } }));
-    const send = () => world.broker.produce([batch()], { acks, timeoutMs: 60_000 });
+    const send = () => world.useCases.produce([batch()], { acks, timeoutMs: 60_000 });
     const answers = Promise.all([send(), send()]);
-    await world.run(world.broker.deleteTopics([{ name: 't' }]));
+    await world.run(world.useCases.deleteTopics([{ name: 't' }]));
     const [first, repeated] = await world.run(answers);
     expect(told([...first!, ...repeated!])).toEqual([
       '-1 NOT_LEADER_OR_FOLLOWER',
@@ -157,7 +157,7 @@ test('a changed setting counts from its answer on', async () => {
   const world = await withTopic();
   const large = () => [item('t', 0, makeBatch({ valueBytes: 5000 }))];
   const change = (set: { [key: string]: string }, unset: string[] = []) =>
-    world.run(world.broker.alterTopicConfigs([{ name: 't', set, unset }], false));
+    world.run(world.useCases.alterTopicConfigs([{ name: 't', set, unset }], false));
   await change({ 'max.message.bytes': '1000' });
   expect(told(await world.produce(large()))).toEqual(['-1 MESSAGE_TOO_LARGE']);
   await change({}, ['max.message.bytes']);
@@ -228,7 +228,7 @@ test('a broker leads when its own metadata have its registration, and not before
   await world.pass(10_000);
   // What its image says is of the life before.
   expect(world.broker.leaderCount).toBe(0);
-  expect(world.broker.controllerId).toBe(-1);
+  expect(world.useCases.describeCluster().controllerId).toBe(-1);
   catchUp();
   await world.run(registered);
   expect(world.broker.leaderCount).toBe(2);
@@ -250,7 +250,7 @@ test('a broker that is stopped waits for nothing more', async () => {
 test('a broker that is stopped answers who waits, and leads nothing more', async () => {
   const world = await withTopic();
   world.stallDisk();
-  const produced = world.broker.produce([item('t', 0, makeBatch())], {
+  const produced = world.useCases.produce([item('t', 0, makeBatch())], {
     acks: 'all',
     timeoutMs: 60_000,
   });
@@ -270,7 +270,7 @@ test('a disk that fails takes the broker out of service for good', async () => {
   ]);
   expect(world.failures).toHaveLength(1);
   const more = [{ name: 't', totalCount: 4 }];
-  await world.run(world.broker.createPartitions(more, false));
+  await world.run(world.useCases.createPartitions(more, false));
   expect(told(await world.produce([item('t', 3, makeBatch())]))).toEqual([
     '-1 KAFKA_STORAGE_ERROR',
   ]);
@@ -312,13 +312,13 @@ test('a damaged log is out of service, and the others are not', async () => {
   const refused = await fetchOne(world, {});
   expect(refused).toMatchObject({ error: Errors.KAFKA_STORAGE_ERROR });
   expect(refused.detail).toBe('t-0 is damaged; the log of the broker says where');
-  const latest = await world.run(world.broker.listOffset('t', 0, 'latest'));
+  const latest = await world.run(world.useCases.listOffset('t', 0, 'latest'));
   expect(latest).toMatchObject({ error: Errors.KAFKA_STORAGE_ERROR, offset: -1 });
 });
 
 test('topics are not deleted where that is switched off', async () => {
   const world = await withTopic({ 'delete.topic.enable': 'false' });
-  expect(await world.run(world.broker.deleteTopics([{ name: 't' }, { name: 'u' }]))).toEqual([
+  expect(await world.run(world.useCases.deleteTopics([{ name: 't' }, { name: 'u' }]))).toEqual([
     { name: 't', error: expect.objectContaining({ error: Errors.TOPIC_DELETION_DISABLED }) },
     { name: 'u', error: expect.objectContaining({ error: Errors.TOPIC_DELETION_DISABLED }) },
   ]);
@@ -330,7 +330,7 @@ test('retention asks for the high watermark of the log that is in service', asyn
   await world.produce([item('t', 0, makeBatch({ count: 3 }))]);
   const log = world.logs.log({ topic: 't', partition: 0 })!;
   expect(world.broker.highWatermark(log)).toBe(3);
-  await world.run(world.broker.deleteTopics([{ name: 't' }]));
+  await world.run(world.useCases.deleteTopics([{ name: 't' }]));
   expect(world.broker.highWatermark(log)).toBe(0);
 });
 

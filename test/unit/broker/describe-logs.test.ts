@@ -8,7 +8,7 @@ test('every partition of the broker is told with the size of its segments', asyn
   const batch = () => makeBatch({ valueBytes: 10_000 });
   for (let i = 0; i < 3; i++) await world.produce([item('a', 1, batch())]);
   Object.assign(world.machine.disk.faults, { diskBytes: 10_000_000, spaceLeft: 4_000_000 });
-  const [directory, ...others] = await world.run(world.broker.describeLogDirs());
+  const [directory, ...others] = await world.run(world.useCases.describeLogDirs());
   expect(others).toEqual([]);
   expect(directory).toMatchObject({
     path: expect.stringContaining('/data'),
@@ -28,7 +28,7 @@ test('a directory that is out of service says so, and nothing else', async () =>
   await world.createTopic('a');
   world.machine.disk.plan({ operation: 'sync', path: /.*/, code: 'EIO', times: 99 });
   await world.produce([item('a', 0, makeBatch())]);
-  expect(await world.run(world.broker.describeLogDirs())).toMatchObject([
+  expect(await world.run(world.useCases.describeLogDirs())).toMatchObject([
     { error: { name: 'KAFKA_STORAGE_ERROR' }, partitions: [] },
   ]);
 });

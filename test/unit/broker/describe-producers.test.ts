@@ -22,24 +22,24 @@ test('who writes to a partition is told by its leader, also after a crash', asyn
     { producerId: 7, producerEpoch: 0, lastSequence: 5, lastTimestampMs, ...unknown },
     { producerId: 9, producerEpoch: 4, lastSequence: 2, lastTimestampMs, ...unknown },
   ];
-  expect(world.broker.describeProducers('t', 0)).toMatchObject({
+  expect(world.useCases.describeProducers('t', 0)).toMatchObject({
     error: { name: 'NONE' },
     producers: expected,
   });
   await world.crashAndStart();
-  expect(world.broker.describeProducers('t', 0).producers).toEqual(expected);
+  expect(world.useCases.describeProducers('t', 0).producers).toEqual(expected);
 });
 
 test('who is not the leader tells nothing', async () => {
   const world = await BrokerWorld.open();
-  expect(world.broker.describeProducers('t', 0)).toMatchObject({
+  expect(world.useCases.describeProducers('t', 0)).toMatchObject({
     error: { name: 'UNKNOWN_TOPIC_OR_PARTITION' },
     producers: [],
   });
   await world.createTopic('t');
   world.broker.stop();
-  expect(world.broker.describeProducers('t', 0).error.name).toBe('NOT_LEADER_OR_FOLLOWER');
+  expect(world.useCases.describeProducers('t', 0).error.name).toBe('NOT_LEADER_OR_FOLLOWER');
   const unregistered = new BrokerWorld();
   await unregistered.load();
-  expect(unregistered.broker.describeProducers('t', 0).error.name).toBe('NOT_LEADER_OR_FOLLOWER');
+  expect(unregistered.useCases.describeProducers('t', 0).error.name).toBe('NOT_LEADER_OR_FOLLOWER');
 });

@@ -59,7 +59,7 @@ class Fetches {
   }
 
   begin(questions: readonly FetchQuestion[], terms: Partial<FetchTerms> = {}): FetchOnce {
-    return this.world.broker.fetchOnce(questions, { ...AT_ONCE, ...terms });
+    return this.world.useCases.fetchOnce(questions, { ...AT_ONCE, ...terms });
   }
 
   fetch(questions: readonly FetchQuestion[], terms: Partial<FetchTerms> = {}) {
@@ -167,7 +167,7 @@ test('what becomes readable in one turn is answered together', async () => {
   }
   const waiting = t.begin([ask(0, 0), ask(1, 0)], PATIENT);
   const items = [0, 1].map((partition) => item('t', partition, makeBatch()));
-  const produced = t.world.broker.produce(items, { acks: 'all', timeoutMs: 30_000 });
+  const produced = t.world.useCases.produce(items, { acks: 'all', timeoutMs: 30_000 });
   await t.world.until(() => flushed.length === 2);
   for (const advance of flushed) {
     advance();
@@ -265,7 +265,7 @@ test('an error is answered at once, and others with what they have', async () =>
 test('between the high watermark and the end of the log there is nothing yet, and no error', async () => {
   const t = await Fetches.open();
   t.world.stallDisk(10_000);
-  const produced = t.world.broker.produce([item('t', 0, makeBatch({ count: 5 }))], {
+  const produced = t.world.useCases.produce([item('t', 0, makeBatch({ count: 5 }))], {
     acks: 'all',
     timeoutMs: 30_000,
   });
@@ -280,7 +280,7 @@ test('between the high watermark and the end of the log there is nothing yet, an
 test('records before the log start are out of range', async () => {
   const t = await Fetches.open();
   await t.produce(0, 4);
-  await t.world.run(t.world.broker.deleteRecords('t', 0, 2));
+  await t.world.run(t.world.useCases.deleteRecords('t', 0, 2));
   expect(told(await t.fetch([ask(0, 1), ask(0, 2)]))).toEqual(['OFFSET_OUT_OF_RANGE', 'NONE 2-3']);
 });
 
@@ -310,7 +310,7 @@ test('a topic can be asked for by its id alone', async () => {
     'UNKNOWN_TOPIC_OR_PARTITION',
     'UNKNOWN_TOPIC_OR_PARTITION',
   ]);
-  await t.world.run(t.world.broker.deleteTopics([{ name: 't' }]));
+  await t.world.run(t.world.useCases.deleteTopics([{ name: 't' }]));
   await t.world.createTopic('t');
   expect(told(await t.fetch([ask(0, 0, { topicId })]))).toEqual(['UNKNOWN_TOPIC_ID']);
 });
@@ -319,16 +319,16 @@ test('a broker that is not in service yet is not the leader: the other name woul
   const world = new BrokerWorld();
   await world.load();
   const topicId = new Uint8Array(16).fill(7);
-  const fetch = world.broker.fetchOnce([ask(0, 0, { topicId })], AT_ONCE);
+  const fetch = world.useCases.fetchOnce([ask(0, 0, { topicId })], AT_ONCE);
   expect(told(await world.run(fetch.answered))).toEqual(['NOT_LEADER_OR_FOLLOWER']);
 });
 
 test.for(['deleted', 'stopped'])('the wait ends when the topic is %s', async (how) => {
   const t = await Fetches.open();
-  const { broker } = t.world;
+  const { broker, useCases } = t.world;
   const waiting = t.begin([ask(0, 0), ask(1, 0)], { maxWaitMs: 60_000 });
   await t.world.pass(10);
-  if (how === 'deleted') await t.world.run(broker.deleteTopics([{ name: 't' }]));
+  if (how === 'deleted') await t.world.run(useCases.deleteTopics([{ name: 't' }]));
   else broker.stop();
   const { answers, afterMs } = await t.timed(waiting);
   const error = how === 'deleted' ? 'UNKNOWN_TOPIC_OR_PARTITION' : 'NOT_LEADER_OR_FOLLOWER';
@@ -342,7 +342,7 @@ test('a topic that is deleted while it is read is gone', async () => {
   await t.produce(1, 2);
   t.world.machine.disk.plan({ operation: 'read', path: /t-1/, delayMs: 500, times: 9 });
   const waiting = t.begin([ask(0, 0), ask(1, 0)]);
-  await t.world.run(t.world.broker.deleteTopics([{ name: 't' }]));
+  await t.world.run(t.world.useCases.deleteTopics([{ name: 't' }]));
   expect(told(await t.world.run(waiting.answered))).toEqual([
     'NONE 0-1',
     'UNKNOWN_TOPIC_OR_PARTITION',

@@ -30,7 +30,7 @@ class Sessions {
   }
 
   session(limits = { creditBytes: 64 * MIB, messageBytes: MIB }): FetchSession {
-    return this.world.broker.openFetch(limits, {
+    return this.world.useCases.openFetch(limits, {
       send: (fetched) => {
         this.sent.push(fetched);
         return !this.isFull;
@@ -104,7 +104,7 @@ test('a record that is not durable yet is not sent', async () => {
   session.begin(start(0, 0));
   session.grant(MIB);
   t.world.stallDisk(1000);
-  const produced = t.world.broker.produce([item('t', 0, makeBatch())], {
+  const produced = t.world.useCases.produce([item('t', 0, makeBatch())], {
     acks: 'all',
     timeoutMs: 30_000,
   });
@@ -289,7 +289,7 @@ test('while the sink is full nothing is read ahead', async () => {
   session.begin(start(0, 0, { maxBytes: 1500 }));
   session.grant(MIB);
   await t.world.pass(10);
-  await t.world.run(t.world.broker.deleteRecords('t', 0, 10));
+  await t.world.run(t.world.useCases.deleteRecords('t', 0, 10));
   t.isFull = false;
   session.drained();
   await t.world.pass(10);
@@ -317,7 +317,7 @@ test.for(['parked', 'waiting for credit'])(
     session.begin(start(0, 0));
     if (how === 'parked') session.grant(MIB);
     await t.world.pass(10);
-    await t.world.run(t.world.broker.deleteTopics([{ name: 't' }]));
+    await t.world.run(t.world.useCases.deleteTopics([{ name: 't' }]));
     session.grant(MIB);
     await t.world.pass(10);
     expect(t.story.at(-1)).toMatch(/t-0#1 from . UNKNOWN_TOPIC_OR_PARTITION/);
@@ -330,7 +330,7 @@ test('a reader whose next offset was deleted is told so', async () => {
   await t.produce(0, 3);
   const session = t.session();
   session.begin(start(0, 1));
-  await t.world.run(t.world.broker.deleteRecords('t', 0, 3));
+  await t.world.run(t.world.useCases.deleteRecords('t', 0, 3));
   session.grant(MIB);
   await t.world.pass(10);
   expect(t.story).toEqual(['t-0#1 from 1 OFFSET_OUT_OF_RANGE']);
@@ -360,7 +360,7 @@ test('a finished session goes on while there is credit left, and ends with the l
   await t.produce(0, 1);
   await t.world.pass(10);
   expect(t.bytes).toBeGreaterThan(0);
-  await t.world.run(t.world.broker.deleteTopics([{ name: 't' }]));
+  await t.world.run(t.world.useCases.deleteTopics([{ name: 't' }]));
   await t.world.pass(10);
   expect(t.story.at(-1)).toBe('t-0#1 from 0 UNKNOWN_TOPIC_OR_PARTITION');
   expect(t.ended).toEqual(['end']);
@@ -425,7 +425,7 @@ test('who has read records that are lost is told where those begin that it does 
 test('reads wait for memory, which they take before they begin and give back', async () => {
   const sessions = await Sessions.open(NO_CACHE);
   await sessions.produce(0, 3);
-  const { memory } = sessions.world.broker;
+  const { memory } = sessions.world.broker.api;
   const taken = memory.limitBytes - memory.usedBytes;
   expect(memory.tryTake(taken)).toBe(true);
   const session = sessions.session();

@@ -24,8 +24,8 @@ async function withRecords(settings: { [key: string]: string } = {}) {
     await world.produce([item('t', 0, makeBatch({ timestampMs: NOW + i * 1000 }))]);
   }
   const list = (spec: OffsetSpec, leaderEpoch?: number) =>
-    world.run(world.broker.listOffset('t', 0, spec, { leaderEpoch }));
-  const deleteBefore = (offset: number) => world.run(world.broker.deleteRecords('t', 0, offset));
+    world.run(world.useCases.listOffset('t', 0, spec, { leaderEpoch }));
+  const deleteBefore = (offset: number) => world.run(world.useCases.deleteRecords('t', 0, offset));
   return { world, list, deleteBefore };
 }
 
@@ -42,7 +42,7 @@ test('the earliest offset is the start of the log, the latest the high watermark
 test('the latest offset does not count what is not durable', async () => {
   const { world, list } = await withRecords();
   world.stallDisk(10_000);
-  const produced = world.broker.produce([item('t', 0, makeBatch())], {
+  const produced = world.useCases.produce([item('t', 0, makeBatch())], {
     acks: 'all',
     timeoutMs: 30_000,
   });
@@ -72,7 +72,7 @@ test('the offset of the largest timestamp is that of a record, and none without 
   expect(await list('max-timestamp')).toMatchObject(third);
   world.stallDisk(10_000);
   const later = item('t', 0, makeBatch({ timestampMs: NOW + 9000 }));
-  const produced = world.broker.produce([later], { acks: 'all', timeoutMs: 30_000 });
+  const produced = world.useCases.produce([later], { acks: 'all', timeoutMs: 30_000 });
   expect(await list('max-timestamp')).toMatchObject(third);
   await world.run(produced);
   expect(await list('max-timestamp')).toMatchObject({ offset: 5, timestampMs: NOW + 9000 });
@@ -100,7 +100,7 @@ test('the end of a leader epoch is where the next one begins, that of the curren
   await world.crashAndStart();
   await world.produce([item('t', 0, makeBatch())]);
   const endOf = (epoch: number, current = -1) => {
-    const end = world.broker.offsetForLeaderEpoch('t', 0, current, epoch);
+    const end = world.useCases.offsetForLeaderEpoch('t', 0, current, epoch);
     return `${end.error.name} ${end.leaderEpoch} ${end.endOffset}`;
   };
   expect(endOf(0)).toBe('NONE 0 4');
@@ -110,7 +110,7 @@ test('the end of a leader epoch is where the next one begins, that of the curren
   expect(endOf(-1)).toBe('NONE -1 -1');
   expect(endOf(1, 0)).toBe('FENCED_LEADER_EPOCH -1 -1');
   expect(endOf(1, 2)).toBe('UNKNOWN_LEADER_EPOCH -1 -1');
-  expect(world.broker.offsetForLeaderEpoch('u', 0, -1, 0).error.name).toBe(
+  expect(world.useCases.offsetForLeaderEpoch('u', 0, -1, 0).error.name).toBe(
     'UNKNOWN_TOPIC_OR_PARTITION',
   );
 });
@@ -165,10 +165,10 @@ test('a new leader tells no end, and deletes nothing up to it, before it knows w
 
 test('a partition that is not there is refused', async () => {
   const { world } = await withRecords();
-  expect(told(await world.run(world.broker.listOffset('u', 0, 'latest')))).toBe(
+  expect(told(await world.run(world.useCases.listOffset('u', 0, 'latest')))).toBe(
     '-1 UNKNOWN_TOPIC_OR_PARTITION',
   );
-  expect(told(await world.run(world.broker.deleteRecords('t', 7, 0)))).toBe(
+  expect(told(await world.run(world.useCases.deleteRecords('t', 7, 0)))).toBe(
     '-1 UNKNOWN_TOPIC_OR_PARTITION',
   );
 });
@@ -176,7 +176,7 @@ test('a partition that is not there is refused', async () => {
 test('a question for an older topic of the same name is refused', async () => {
   const { world } = await withRecords();
   const list = async (topicId: Uint8Array) =>
-    told(await world.run(world.broker.listOffset('t', 0, 'earliest', { topicId })));
+    told(await world.run(world.useCases.listOffset('t', 0, 'earliest', { topicId })));
   const id = Buffer.from([...world.broker.image.topics.keys()][0]!, 'base64url');
   expect(await list(id)).toBe('0 NONE');
   expect(await list(new Uint8Array(16))).toBe('-1 INCONSISTENT_TOPIC_ID');
@@ -191,9 +191,9 @@ test.each([
     const { world } = await withRecords({ 'log.tail.cache.bytes': '0' });
     world.machine.disk.plan({ operation: 'read', path: /t-0/, delayMs: 500, times: 9, ...more });
     world.machine.disk.plan({ operation: 'sync', path: /durable-marks/, delayMs: 50 });
-    const listed = world.broker.listOffset('t', 0, { timestampMs: NOW });
-    const trimmed = world.broker.deleteRecords('t', 0, 2);
-    await world.run(world.broker.deleteTopics([{ name: 't' }]));
+    const listed = world.useCases.listOffset('t', 0, { timestampMs: NOW });
+    const trimmed = world.useCases.deleteRecords('t', 0, 2);
+    await world.run(world.useCases.deleteTopics([{ name: 't' }]));
     expect(told(await world.run(listed))).toBe('-1 UNKNOWN_TOPIC_OR_PARTITION');
     expect(told(await world.run(trimmed))).toBe('-1 UNKNOWN_TOPIC_OR_PARTITION');
     await world.createTopic('t');

@@ -39,7 +39,7 @@ test('an answer says where the log starts, and when it was appended if the topic
   const world = await withTopic();
   await world.createTopic('stamped', 1, { 'message.timestamp.type': 'LogAppendTime' });
   await world.produce([item('t', 0, makeBatch({ count: 4 }))]);
-  await world.run(world.broker.deleteRecords('t', 0, 2));
+  await world.run(world.useCases.deleteRecords('t', 0, 2));
   const [created, stamped] = await world.produce([
     item('t', 0, makeBatch()),
     item('stamped', 0, makeBatch()),
@@ -79,8 +79,8 @@ test('requests beyond the memory for them are refused by name, and none of that 
   const world = await withTopic({ 'queued.max.request.bytes': '1MiB' });
   const big = () => [item('t', 0, makeBatch({ valueBytes: 900_000 }))];
   world.stallDisk();
-  const first = world.broker.produce(big(), { acks: 'all', timeoutMs: 30_000 });
-  const [second] = await world.broker.produce(big(), { acks: 'all', timeoutMs: 30_000 });
+  const first = world.useCases.produce(big(), { acks: 'all', timeoutMs: 30_000 });
+  const [second] = await world.useCases.produce(big(), { acks: 'all', timeoutMs: 30_000 });
   expect(second).toMatchObject({ error: Errors.BROKER_OVERLOADED, baseOffset: -1 });
   expect(told(await world.run(first))).toEqual(['0 NONE']);
   expect(told(await world.produce(big()))).toEqual(['1 NONE']);
@@ -90,8 +90,8 @@ test('many small items count against the memory, too', async () => {
   const world = await withTopic({ 'queued.max.request.bytes': '1MiB' });
   world.stallDisk();
   const items = Array.from({ length: 3000 }, () => item('t', 0, makeBatch()));
-  const first = world.broker.produce(items, { acks: 'all', timeoutMs: 30_000 });
-  const second = world.broker.produce([item('t', 0, makeBatch())], { acks: 'all', timeoutMs: 9 });
+  const first = world.useCases.produce(items, { acks: 'all', timeoutMs: 30_000 });
+  const second = world.useCases.produce([item('t', 0, makeBatch())], { acks: 'all', timeoutMs: 9 });
   expect(await second).toMatchObject([{ error: Errors.BROKER_OVERLOADED }]);
   expect(await world.run(first)).toHaveLength(3000);
 });

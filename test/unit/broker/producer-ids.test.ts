@@ -48,7 +48,7 @@ test('all who wait for a block that cannot be had are told, and the next caller 
 
 test('no id is given out twice, also after a crash', async () => {
   const world = await BrokerWorld.open();
-  const before = await world.run(world.broker.allocateProducerId());
+  const before = await world.run(world.useCases.allocateProducerId());
   await world.crashAndStart();
-  expect(await world.run(world.broker.allocateProducerId())).toBeGreaterThan(before);
+  expect(await world.run(world.useCases.allocateProducerId())).toBeGreaterThan(before);
 });

@@ -49,9 +49,9 @@ test('so are refused fetches, of a stream and of a single request', async () => 
   const claim = { partition: 0, topicId: new Uint8Array(0), leaderEpoch: -1, maxBytes: 1000 };
   const questions = [0, 7, 8].map((offset) => ({ ...claim, topic: 't', offset }));
   const terms = { minBytes: 1, maxBytes: 1000, maxWaitMs: 0 };
-  await world.run(world.broker.fetchOnce(questions, terms).answered);
+  await world.run(world.useCases.fetchOnce(questions, terms).answered);
   const sink = { send: () => true, end() {}, failed() {} };
-  const session = world.broker.openFetch({ creditBytes: 1000, messageBytes: 1000 }, sink);
+  const session = world.useCases.openFetch({ creditBytes: 1000, messageBytes: 1000 }, sink);
   session.begin({ ...claim, topic: 'none', offset: 0, correlationId: 1 });
   await world.pass(10);
   expect(refusals(world).map(({ request, error, subject }) => [request, error, subject])).toEqual([

@@ -1,11 +1,10 @@
 import { expect, test } from 'vitest';
-import { topicByName } from '../../../src/metadata/image.ts';
 import { BrokerWorld } from './broker-world.ts';
 
 async function described(settings: { [key: string]: string }, configs: { [key: string]: string }) {
   const world = await BrokerWorld.open(settings);
   await world.createTopic('t', 1, configs);
-  return world.broker.describeConfigs(topicByName(world.broker.image, 't')!);
+  return world.useCases.describeTopicConfigs('t');
 }
 
 test('every setting of a topic is told with its value in force and where that comes from', async () => {

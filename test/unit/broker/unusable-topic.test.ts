@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { topicByName } from '../../../src/metadata/image.ts';
+import { partitionName } from '../../../src/model/ids.ts';
 import { makeBatch } from '../log/log-world.ts';
 import { BrokerWorld, item, told } from './broker-world.ts';
 
@@ -31,12 +32,12 @@ test('a setting that cannot be read costs its topic alone, deletes nothing, and 
   expect(refused.error.name).toBe('KAFKA_STORAGE_ERROR');
   expect(refused.detail).toMatch(/retention.ms: "for ever" is not valid.*varve topic alter/);
   expect(told(await produce('other'))).toEqual(['1 NONE']);
-  expect(world.broker.unservedPartitions).toEqual(['t-0']);
-  const described = world.broker.describeConfigs(topicByName(world.broker.image, 't'));
+  expect(world.broker.services.replicas.unserved().map(partitionName)).toEqual(['t-0']);
+  const described = world.useCases.describeTopicConfigs('t');
   expect(described.find(({ name }) => name === 'retention.ms').value).toBe('for ever');
 
   const mend = { name: 't', set: { 'retention.ms': '-1' }, unset: [] };
-  await world.run(world.broker.alterTopicConfigs([mend], false));
+  await world.run(world.useCases.alterTopicConfigs([mend], false));
   expect(told(await produce('t'))).toEqual(['1 NONE']);
   expect(world.logs.log({ topic: 't', partition: 0 }).logStartOffset).toBe(0);
 });
@@ -45,8 +46,8 @@ test('a default that cannot be read costs only the topics that use it', async ()
   const { world, produce, store } = await withRecords();
   await world.createTopic('plain');
   await store({ type: 'broker-config', nodeId: null, key: 'log.retention.ms', value: '?' });
-  expect(world.broker.unservedPartitions).toEqual(['plain-0']);
+  expect(world.broker.services.replicas.unserved().map(partitionName)).toEqual(['plain-0']);
   const mend = { name: '', set: {}, unset: ['log.retention.ms'] };
-  await world.run(world.broker.alterBrokerConfigs([mend], false));
+  await world.run(world.useCases.alterBrokerConfigs([mend], false));
   expect(told(await produce('plain'))).toEqual(['0 NONE']);
 });

@@ -10,7 +10,7 @@ const both = writeAssignment([{ topic: 't', partitions: [0, 1] }]);
 async function classicGroup(request = classicJoin('')) {
   const world = await BrokerWorld.open({ 'offsets.topic.num.partitions': '1' });
   await world.createTopic('t', 2);
-  const ask = (method, ...given) => world.run(world.broker.groups[method](...given));
+  const ask = (method, ...given) => world.run(world.broker.services.groups[method](...given));
   await ask('find', 'g');
   const member = { ...(await ask('join', 'g', request)), instanceId: null };
   return {

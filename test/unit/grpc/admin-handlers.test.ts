@@ -23,7 +23,7 @@ test('the capabilities say who this is and what it takes', async () => {
   const capabilities = await door.call(adminMethods.getCapabilities, {});
   expect(capabilities).toEqual({
     serverVersion: '1.2.3',
-    clusterId: door.world.broker.clusterId,
+    clusterId: door.world.useCases.describeCluster().clusterId,
     nodeId: 1,
     maxMessageBytes: 16 * MIB,
     features: ['plain_records'],
@@ -34,7 +34,7 @@ test('the capabilities say who this is and what it takes', async () => {
 test('the cluster is described with its brokers and controller', async () => {
   const door = await DoorWorld.open();
   expect(await door.call(adminMethods.describeCluster, {})).toEqual({
-    clusterId: door.world.broker.clusterId,
+    clusterId: door.world.useCases.describeCluster().clusterId,
     controllerId: 1,
     brokers: [{ nodeId: 1, host: 'localhost', port: 9095, rack: '' }],
     fencedBrokers: [],

@@ -50,7 +50,7 @@ export class DoorWorld {
     this.door = new GrpcDoor(
       config,
       world.machine.env,
-      world.broker,
+      world.broker.api,
       { serverVersion: '1.2.3' },
       () => {},
     );

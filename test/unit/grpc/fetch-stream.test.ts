@@ -148,7 +148,7 @@ test('a half-closed stream ends when there is no partition left to read', async 
   client.send({ 0: 0, 9: 0 });
   client.stream.end();
   await client.received(1);
-  await door.world.run(door.world.broker.deleteTopics([{ name: 't' }]));
+  await door.world.run(door.world.useCases.deleteTopics([{ name: 't' }]));
   expect(await client.closed()).toBe('OK');
   expect(client.partitions.at(-1)).toMatchObject({ error: { name: 'UNKNOWN_TOPIC_OR_PARTITION' } });
 });
@@ -259,7 +259,7 @@ test('one batch at a time is decoded, and the next when the client has taken it'
   client.stream.pause();
   client.send({ 0: 0 }, { plainRecords: true });
   await door.world.pass(100);
-  await door.world.run(door.world.broker.deleteRecords('t', 0, 5));
+  await door.world.run(door.world.useCases.deleteRecords('t', 0, 5));
   client.stream.resume();
   await door.world.until(() => client.partitions.some(({ error }) => error !== undefined));
   expect(client.plainRecords.map(({ offset }) => offset)).toEqual([0]);

@@ -29,7 +29,7 @@ async function groupDoor() {
     const answer = await call('resetOffsets', { groupId, offsets: commits });
     return answer.offsets.map(({ error }) => error?.name ?? 'ok');
   };
-  const { groups } = door.world.broker;
+  const { groups } = door.world.broker.services;
   /** A member by the classic protocol. */
   const join = async (protocolType = 'consumer') => {
     const protocols = [{ name: 'range', metadata: assignmentOf('t', []) }];

@@ -86,7 +86,12 @@ test('who is gone while its coordinator still reads its log does not join', asyn
   const { promise: loaded, resolve: load } = Promise.withResolvers();
   let joins = 0;
   const member = { join: async () => joins++, close() {} };
-  const stream = new GroupStream({ groups: { member: () => loaded } }, { send() {} }, 'h');
+  const stream = new GroupStream(
+    { as: () => ({ openMember: () => loaded }) },
+    undefined,
+    { send() {} },
+    'h',
+  );
   const settled = () => new Promise((resolve) => setImmediate(resolve));
   stream.onMessage({ ...request, correlationId: 1, membership });
   await settled();

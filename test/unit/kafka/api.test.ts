@@ -6,7 +6,7 @@ import { int8, string } from '../../../src/kafka/fields.ts';
 import { FrameWriter } from '../../../src/kafka/frame-writer.ts';
 import type { RequestContext } from '../../../src/kafka/request-context.ts';
 
-const context = { broker: { refusals: { noteAnswer() {} } } } as RequestContext;
+const context = { refusals: { noteAnswer() {} } } as RequestContext;
 const bytesOf = (hex: string) => new Uint8Array(Buffer.from(hex, 'hex'));
 
 const echo = api(

@@ -58,7 +58,7 @@ export class ConnectionWorld {
     const { Overlap, Alone } = this.scripted;
     const apis: ApiTable = new Map([...servedApis, Overlap, Alone].map((each) => [each.key, each]));
     this.connection = new Connection(this.wire, {
-      broker: world.broker,
+      broker: world.broker.api,
       config: parseSettings(kafkaSettings, world.settings),
       endpoints: () =>
         this.reachable.map((nodeId) => ({ nodeId, host: 'broker.example', port: 9092, rack: '' })),
@@ -105,8 +105,8 @@ export class ConnectionWorld {
     });
   }
 
-  get memory(): BrokerWorld['broker']['memory'] {
-    return this.world.broker.memory;
+  get memory(): BrokerWorld['broker']['api']['memory'] {
+    return this.world.broker.api.memory;
   }
 
   /** What the broker has logged as unexpected. */

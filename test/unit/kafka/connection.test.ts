@@ -157,7 +157,7 @@ test('requests that come at the same time and fill the memory do not wait for ea
       return frame;
     });
   for (const [at, one] of each.entries()) await one.send(frames[at]!.subarray(0, begin));
-  expect(world.broker.memory.usedBytes).toBe(5 * 256 * KIB);
+  expect(world.broker.api.memory.usedBytes).toBe(5 * 256 * KIB);
   for (const [at, one] of each.entries()) await one.send(frames[at]!.subarray(begin));
   await each[4]!.end(4);
   await world.pass(1);
@@ -166,7 +166,7 @@ test('requests that come at the same time and fill the memory do not wait for ea
   const refused = each.flatMap((one) => one.refused);
   expect(refused).toEqual(['queued.max.request.bytes', 'queued.max.request.bytes']);
   for (const one of each) one.connection.closed();
-  expect(world.broker.memory.usedBytes).toBe(0);
+  expect(world.broker.api.memory.usedBytes).toBe(0);
 });
 
 test('nothing is read while the memory is full, and reading goes on when there is room', async () => {
@@ -474,5 +474,4 @@ test('a request is served with what its connection knows', async () => {
   await world.send(requestFrame(world.scripted.Alone, 1, 1, { id: 1, text: '' }));
   const { context } = world.begun[0]!;
   expect([context.clientId, context.version]).toEqual(['me', 1]);
-  expect(context.broker).toBe(world.world.broker);
 });

@@ -15,7 +15,7 @@ async function open() {
   const config = parseSettings(kafkaSettings, world.settings);
   const connect = (peer: string) => {
     const wire = new TwinWire();
-    const facts = { broker: world.broker, config, endpoints: () => [] };
+    const facts = { broker: world.broker.api, config, endpoints: () => [] };
     return { wire, connection: door.connected(wire, peer, facts) };
   };
   return { door, refused, connect };

@@ -45,7 +45,7 @@ class Opened {
     this.listener = await KafkaListener.listen(
       address,
       door,
-      { broker: world.broker, config, endpoints },
+      { broker: world.broker.api, config, endpoints },
       {
         ...(tls === undefined ? {} : { tls }),
         onRefused: (reason, peer, detail) =>
@@ -116,7 +116,7 @@ test('a client that has gone is forgotten, and gives its memory back', async () 
   expect(door.size).toBe(1);
   client.socket.resetAndDestroy();
   await expect.poll(() => door.size).toBe(0);
-  expect(self.world.broker.memory.usedBytes).toBe(0);
+  expect(self.world.broker.api.memory.usedBytes).toBe(0);
 });
 
 test('connections that are too many are closed as they come, and others may follow', async () => {
@@ -209,7 +209,7 @@ test('closing lets no one in, and lets those that are there finish', async () =>
   });
   client.socket.write(Buffer.concat([fetch, question]));
   // It has begun: what comes behind it waits.
-  await expect.poll(() => self.world.broker.memory.usedBytes).toBeGreaterThan(0);
+  await expect.poll(() => self.world.broker.api.memory.usedBytes).toBeGreaterThan(0);
   door.stop();
   const closing = listener.close();
   expect(await self.plain().ask(question)).toBeNull();

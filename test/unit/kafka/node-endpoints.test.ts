@@ -1,11 +1,10 @@
 import { expect, test } from 'vitest';
-import type { Broker } from '../../../src/broker/broker.ts';
 import { controllerOf } from '../../../src/kafka/node-endpoints.ts';
 
 const endpoint = (nodeId: number) => ({ nodeId, host: 'h', port: 9092, rack: '' });
 const told = (controllerId: number, nodeId: number, reachable: readonly number[]): number =>
   controllerOf({
-    broker: { controllerId, nodeId } as unknown as Broker,
+    broker: { describeCluster: () => ({ controllerId, nodeId }) },
     endpoints: () => reachable.map(endpoint),
   });
 

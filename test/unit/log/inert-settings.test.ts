@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest';
-import { topicByName } from '../../../src/metadata/image.ts';
 import { BrokerWorld, item, told } from '../broker/broker-world.ts';
 import { makeBatch } from './log-world.ts';
 
@@ -22,7 +21,7 @@ const KAFKA = Object.fromEntries(
 async function described(configs) {
   const world = await BrokerWorld.open();
   await world.createTopic('t', 1, configs);
-  const entries = world.broker.describeConfigs(topicByName(world.broker.image, 't'));
+  const entries = world.useCases.describeTopicConfigs('t');
   return { world, values: Object.fromEntries(entries.map(({ name, value }) => [name, value])) };
 }
 

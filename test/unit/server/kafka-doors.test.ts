@@ -32,7 +32,7 @@ async function open(
 ): Promise<KafkaDoors> {
   await world.load();
   const config = parseSettings(kafkaSettings, world.settings);
-  const parts = { env: { ...memoryEnv(), ...env }, broker: world.broker, config };
+  const parts = { env: { ...memoryEnv(), ...env }, broker: world.broker.api, config };
   const doors = await KafkaDoors.open(plans, tls, { ...parts, onRefused: () => {} });
   await world.run(world.register('only', { listeners: doors.advertised, rack: 'r1' }));
   doors.begin();
@@ -96,7 +96,7 @@ test('closing ends what does nothing at once, and cuts what takes too long', asy
   const port = portOf(doors.addresses[0]!);
   const idle = new RawKafkaClient(connect(port, '127.0.0.1'));
   expect(await idle.ask(question)).not.toBeNull();
-  const { memory } = world.broker;
+  const { memory } = world.broker.api;
   expect(memory.usedBytes).toBe(0);
   const waiting = new RawKafkaClient(connect(port, '127.0.0.1'));
   // On the time of the broker, which stands still, this is never answered.
@@ -118,7 +118,7 @@ test('who connects before the broker is in service waits, and is told of it then
   const world = new BrokerWorld();
   await world.load();
   const config = parseSettings(kafkaSettings, world.settings);
-  const parts = { env: memoryEnv(), broker: world.broker, config, onRefused: () => {} };
+  const parts = { env: memoryEnv(), broker: world.broker.api, config, onRefused: () => {} };
   const doors = await KafkaDoors.open([planOf('A')], undefined, parts);
   const port = portOf(doors.addresses[0]!);
   expect(doors.advertised).toEqual([

@@ -8,7 +8,7 @@ import { BrokerWorld, item } from '../broker-world.ts';
 
 test('the topic of the groups is made once, for the first group', async () => {
   const world = await BrokerWorld.open({ 'offsets.topic.num.partitions': '3' });
-  const { groups } = world.broker;
+  const { groups } = world.broker.services;
   await expect(world.run(groups.offsets('a'))).rejects.toMatchObject({
     error: { name: 'NOT_COORDINATOR' },
   });
@@ -37,23 +37,23 @@ test('a broker that has not heard of the new topic yet asks for patience', async
 test('nobody else writes to it, nor changes what groups are found by', async () => {
   const world = await BrokerWorld.open({ 'offsets.topic.num.partitions': '3' });
   const name = '__consumer_offsets';
-  const { broker } = world;
-  await world.run(broker.groups.find('a'));
+  const { useCases } = world;
+  await world.run(useCases.findCoordinator('a'));
   const [produced] = await world.produce([item(name, 0, makeBatch())]);
   expect(produced).toMatchObject({ error: { name: 'INVALID_TOPIC_EXCEPTION' } });
-  const [grown] = await world.run(broker.createPartitions([{ name, totalCount: 5 }], false));
+  const [grown] = await world.run(useCases.createPartitions([{ name, totalCount: 5 }], false));
   expect(grown.error.detail).toContain('consumer groups are found by their number');
   const changes = [{ name, set: { 'cleanup.policy': 'delete' } }];
-  const [altered] = await world.run(broker.alterTopicConfigs(changes, false));
+  const [altered] = await world.run(useCases.alterTopicConfigs(changes, false));
   expect(altered.error?.detail).toContain('needs cleanup.policy=compact');
   const lax = [{ name, set: { durability: 'replicated' } }];
-  const [refused] = await world.run(broker.alterTopicConfigs(lax, false));
+  const [refused] = await world.run(useCases.alterTopicConfigs(lax, false));
   expect(refused.error?.detail).toContain('needs durability=durable');
 });
 
 test('an id that cannot be is refused with what would be right', async () => {
   const world = await BrokerWorld.open();
-  const { groups } = world.broker;
+  const { groups } = world.broker.services;
   await expect(world.run(groups.find('x'.repeat(1_025)))).rejects.toThrow(
     'at most 1024 characters',
   );
@@ -63,15 +63,17 @@ test('an id that cannot be is refused with what would be right', async () => {
 test('before the cluster is upgraded there are no groups', async () => {
   const world = await BrokerWorld.open();
   const { image } = world.broker;
-  Object.defineProperty(world.broker, 'image', {
+  Object.defineProperty(world.broker.services.replicas, 'image', {
     value: { ...image, features: image.features.set(METADATA_VERSION, 3) },
   });
-  await expect(world.run(world.broker.groups.find('g'))).rejects.toThrow('varve cluster upgrade');
+  await expect(world.run(world.useCases.findCoordinator('g'))).rejects.toThrow(
+    'varve cluster upgrade',
+  );
 });
 
 test('when the broker stops, who waits in a group is told to look elsewhere', async () => {
   const world = await BrokerWorld.open({ 'group.initial.rebalance.delay.ms': '5000' });
-  const { groups } = world.broker;
+  const { groups } = world.broker.services;
   await world.run(groups.find('g'));
   const joining = groups.join('g', {
     ...{ memberId: '', instanceId: null, clientId: 'c', clientHost: 'h', protocolType: 'x' },
@@ -93,9 +95,9 @@ test('a record that cannot be replayed costs one shard, until the operator delet
   const [broken, sound] = [0, 1].map((index) =>
     ['a', 'b'].find((id) => partitionOfKey(id, 2) === index),
   );
-  await world.run(world.broker.groups.find(broken));
+  await world.run(world.useCases.findCoordinator(broken));
   const refusal = async (index) =>
-    (await world.run(world.broker.deleteRecords(topic, index, 0))).error.name;
+    (await world.run(world.useCases.deleteRecords(topic, index, 0))).error.name;
   expect(await refusal(0)).toBe('POLICY_VIOLATION');
   // The key of a committed offset that ends too early.
   const builder = new BatchBuilder({ compression: 0 });
@@ -104,14 +106,14 @@ test('a record that cannot be replayed costs one shard, until the operator delet
   log.append(builder.build(), log.leaderEpochs.latestEpoch, 'client');
   await world.pass(100);
   await world.crashAndStart();
-  const { groups } = world.broker;
+  const { groups } = world.broker.services;
   await expect(world.run(groups.offsets(broken))).rejects.toMatchObject({
     error: { name: 'COORDINATOR_NOT_AVAILABLE' },
     message: expect.stringMatching(/__consumer_offsets-0 is out of service.*before offset 1 /),
   });
   expect(await world.run(groups.offsets(sound))).toEqual([]);
   expect(await refusal(1)).toBe('POLICY_VIOLATION');
-  expect((await world.run(world.broker.deleteRecords(topic, 0, 1))).offset).toBe(1);
+  expect((await world.run(world.useCases.deleteRecords(topic, 0, 1))).offset).toBe(1);
   expect(await world.run(groups.offsets(broken))).toEqual([]);
   expect(world.lines.filter(({ level }) => level === 'error')).toHaveLength(1);
 });

@@ -5,7 +5,7 @@ import { BrokerWorld } from '../broker-world.ts';
 async function groupWorld() {
   const world = await BrokerWorld.open({ 'offsets.topic.num.partitions': '1' });
   await world.createTopic('t', 2);
-  const { groups } = world.broker;
+  const { groups } = world.broker.services;
   await world.run(groups.find('g'));
   const parts = (news) =>
     news.assignment
@@ -95,7 +95,7 @@ test('a member that died with its coordinator is out after its own session', asy
   await join('a');
   await world.crashAndStart();
   const members = async () =>
-    (await world.run(world.broker.groups.describeModern('g'))).members.length;
+    (await world.run(world.useCases.describeModernGroup('g'))).members.length;
   expect(await members()).toBe(1);
   await world.pass(7_000);
   expect(await members()).toBe(0);
@@ -176,7 +176,7 @@ test('a static member that has crashed is replaced at once, but a connected one 
 test('many members that join a large group share one new target, and are told of it unasked', async () => {
   const { world, join } = await groupWorld();
   await world.createTopic('other', 1);
-  const { groups } = world.broker;
+  const { groups } = world.broker.services;
   for (let at = 0; at < 200; at++)
     await join(`idle-${at}`, { subscribedTopicNames: ['other'], sessionTimeoutMs: 60_000 });
   await world.pass(1_000);

@@ -11,14 +11,14 @@ const DAY = 86_400_000;
 async function coordinated(settings = {}) {
   const world = await BrokerWorld.open({ ...SETTINGS, ...settings });
   await world.createTopic('t', 2);
-  const { groups } = world.broker;
+  const { groups } = world.broker.services;
   await world.run(groups.find('g'));
   return { world, ...coordinating(world) };
 }
 
 /** What is asked of a broker, as it is after a start. */
 function coordinating(world) {
-  const { groups } = world.broker;
+  const { groups } = world.broker.services;
   const join = (memberId = '', more = {}) =>
     groups.join('g', {
       ...{ memberId, instanceId: null, clientId: 'c', clientHost: 'h', protocolType: 'consumer' },
@@ -66,7 +66,7 @@ test('a member that died with the coordinator is found out without a question', 
   await settle();
   await world.crashAndStart();
   await world.pass(11_000);
-  expect(await world.run(world.broker.groups.list())).toMatchObject([{ state: 'Empty' }]);
+  expect(await world.run(world.useCases.listGroups())).toMatchObject([{ state: 'Empty' }]);
 });
 
 test('an answer waits until all it rests on is committed', async () => {

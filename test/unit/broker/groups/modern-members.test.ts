@@ -11,10 +11,10 @@ const SETTINGS = {
 async function members(settings = {}) {
   const world = await BrokerWorld.open({ ...SETTINGS, ...settings });
   await world.createTopic('t', 2);
-  await world.run(world.broker.groups.find('g'));
+  await world.run(world.useCases.findCoordinator('g'));
   const beat = async (memberId, memberEpoch, owned = null, joins = memberEpoch === 0) => {
     const answer = await world.run(
-      world.broker.groups.heartbeatModern({
+      world.useCases.heartbeatModern({
         ...{ groupId: 'g', memberId, memberEpoch, instanceId: null, rackId: null },
         ...{ clientId: 'c', clientHost: 'h', serverAssignor: null, subscribedTopicRegex: null },
         rebalanceTimeoutMs: joins ? 4_000 : null,
@@ -67,13 +67,13 @@ test('new partitions are shared out without anybody joining', async () => {
   const { world, beat } = await members();
   await beat('a', 0);
   const more = [{ name: 't', totalCount: 3 }];
-  expect((await world.run(world.broker.createPartitions(more, false)))[0].error).toBeUndefined();
+  expect((await world.run(world.useCases.createPartitions(more, false)))[0].error).toBeUndefined();
   expect(await beat('a', 1)).toEqual([2, [0, 1, 2]]);
 });
 
 test('offsets stay for their time after the last member has gone, however old they are', async () => {
   const { world, beat } = await members({ 'offsets.retention.minutes': '1' });
-  const { groups } = world.broker;
+  const { groups } = world.broker.services;
   const [generation] = await beat('a', 0);
   const partition = { topic: 't', partition: 0 };
   const offsets = [{ partition, offset: 5, leaderEpoch: 0, metadata: '' }];
@@ -97,7 +97,7 @@ test('a foreign member id gets no offsets, but a tool does', async () => {
   const { world, beat } = await members();
   await beat('a', 0);
   const fetch = (memberId, memberEpoch) =>
-    world.run(world.broker.groups.offsets('g', { memberId, memberEpoch }));
+    world.run(world.useCases.fetchOffsets('g', { memberId, memberEpoch }));
   await expect(fetch('b', 1)).rejects.toMatchObject({ error: { name: 'UNKNOWN_MEMBER_ID' } });
   expect([await fetch('a', 1), await fetch(null, -1)]).toEqual([[], []]);
 });

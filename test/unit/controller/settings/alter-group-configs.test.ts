@@ -44,7 +44,7 @@ test('the settings of a group are described with their source, and the group is 
 test('members of that group alone time out by its setting, and get a heartbeat interval that fits', async () => {
   const { kafka } = await withTunedGroup();
   const { world } = kafka;
-  const { groups } = world.broker;
+  const { groups } = world.broker.services;
   await world.run(groups.find('tuned'));
   const intervals = [];
   for (const groupId of ['tuned', 'plain']) {

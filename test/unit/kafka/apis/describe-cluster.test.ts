@@ -8,7 +8,7 @@ test('the brokers are told as this listener’s clients reach them; controllers 
     expect(await world.ask('DescribeCluster', version, request)).toMatchObject({
       errorCode: 0,
       errorMessage: null,
-      clusterId: world.world.broker.clusterId,
+      clusterId: world.world.useCases.describeCluster().clusterId,
       controllerId: 1,
       brokers: [{ brokerId: 1, host: 'broker.example', port: 9092, rack: null }],
     });

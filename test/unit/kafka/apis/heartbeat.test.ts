@@ -9,7 +9,7 @@ test.each([
   'a member goes on while its coordinator reads its log, but not without one: %o',
   async (error, code) => {
     const world = await ConnectionWorld.open();
-    world.world.broker.groups.heartbeat = () => Promise.reject(new ApiError(error));
+    world.world.broker.services.groups.heartbeat = () => Promise.reject(new ApiError(error));
     const asked = { groupId: 'g', generationId: 1, memberId: 'm', groupInstanceId: null };
     expect(await world.ask('Heartbeat', 4, asked)).toMatchObject({ errorCode: code });
   },

@@ -60,7 +60,7 @@ test('a retention time of the commit counts instead of that of the broker, short
   await commit([['t', 1, '']], { retentionTimeMs: 100_000 }, 4);
   const keptAfter = async (ms: number) => {
     await world.world.pass(ms);
-    const offsets = await world.world.run(world.world.broker.groups.offsets('g'));
+    const offsets = await world.world.run(world.world.useCases.fetchOffsets('g'));
     return offsets.map(({ partition }) => partition.partition).sort();
   };
   expect(await keptAfter(3_000)).toEqual([0, 1]);

@@ -1,6 +1,6 @@
-import type { Clock } from '../../env/ports.ts';
-import { fencedBrokers, type MetadataImage } from '../../metadata/image.ts';
-import type { NodeId } from '../../model/ids.ts';
+import type { Clock } from '../env/ports.ts';
+import { fencedBrokers, type MetadataImage } from '../metadata/image.ts';
+import type { NodeId } from '../model/ids.ts';
 
 /** Kafka's default `broker.session.timeout.ms`: so long it takes to notice a dead broker. */
 const RECENT_MS = 9_000;

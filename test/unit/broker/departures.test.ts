@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { Departures } from '../../../../src/broker/groups/departures.ts';
-import { ClusterMetadata } from '../../../support/cluster-metadata.ts';
+import { Departures } from '../../../src/broker/departures.ts';
+import { ClusterMetadata } from '../../support/cluster-metadata.ts';
 
 test('a departure is recent for nine seconds, whatever changes meanwhile', () => {
   let nowMs = 0;

@@ -1,0 +1,48 @@
+import type { Caller } from '../model/caller.ts';
+import type { BrokerServices } from './broker-services.ts';
+import type { MemoryBudget } from './memory-budget.ts';
+import type { RefusalLog } from './refusal-log.ts';
+import { type ClusterUseCases, clusterUseCases } from './use-cases/cluster.ts';
+import { type ConfigUseCases, configUseCases } from './use-cases/configs.ts';
+import { type GroupUseCases, groupUseCases } from './use-cases/groups.ts';
+import { type RecordUseCases, recordUseCases } from './use-cases/records.ts';
+import { type TopicUseCases, topicUseCases } from './use-cases/topics.ts';
+import { authorized, type UseCaseTable } from './use-cases/use-case.ts';
+
+/** Everything that a client can ask of a broker. */
+export interface UseCases
+  extends RecordUseCases,
+    TopicUseCases,
+    ConfigUseCases,
+    GroupUseCases,
+    ClusterUseCases {}
+
+/** The one table of all use cases, each with the rights that it needs. */
+export const useCaseTable: UseCaseTable<UseCases> = {
+  ...recordUseCases,
+  ...topicUseCases,
+  ...configUseCases,
+  ...groupUseCases,
+  ...clusterUseCases,
+};
+
+/** All that the gRPC and Kafka listeners see of a broker. */
+export interface BrokerApi {
+  /**
+   * The use cases for one caller. Once the caller's signal has fired, no change of the metadata begins: the
+   * client may have asked another broker, and a name may mean another topic by the time a controller is found.
+   */
+  as(caller: Caller): UseCases;
+  /** The listeners charge what arrives and leaves, and read no further while it is used up. */
+  readonly memory: MemoryBudget;
+  readonly refusals: RefusalLog;
+  /** Reports an error that no use case expected. The listener answers UNKNOWN_SERVER_ERROR. */
+  reportUnexpected(what: string, err: unknown): void;
+}
+
+export const brokerApi = (services: BrokerServices): BrokerApi => ({
+  as: (caller) => authorized(useCaseTable, { ...services, caller }),
+  memory: services.memory,
+  refusals: services.refusals,
+  reportUnexpected: (what, err) => services.logger.error({ err, what }, 'unexpected error'),
+});

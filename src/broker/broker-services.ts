@@ -1,0 +1,145 @@
+import type { SettingValue } from '../config/setting-values.ts';
+import type { ControllerApi } from '../controller/api/controller-api.ts';
+import type { QuorumApi } from '../controller/api/quorum-api.ts';
+import type { MetadataReplica } from '../controller/metadata-replica.ts';
+import type { Clock, Random, Timers } from '../env/ports.ts';
+import type { LogDirectory } from '../log/log-directory.ts';
+import type { TopicLogConfig } from '../log/topic-config.ts';
+import { GROUPS_TOPIC } from '../metadata/image.ts';
+import type { BrokerEpoch, NodeId } from '../model/ids.ts';
+import type { PartitionLookup } from '../replication/partition-lookup.ts';
+import { ReplicaManager } from '../replication/replica-manager.ts';
+import type { LogEndQuestion } from '../replication/tail-checks.ts';
+import type { Channel } from '../rpc/transport.ts';
+import type { Background } from '../telemetry/background.ts';
+import type { Logger } from '../telemetry/logger.ts';
+import type { Metrics } from '../telemetry/metrics.ts';
+import type { BrokerConfig } from './broker-config.ts';
+import { BrokerMeters } from './broker-meters.ts';
+import { Departures } from './departures.ts';
+import { askLogEnds, clusterEndOffsets, offsetRangeOf } from './end-offsets.ts';
+import type { GroupConfig } from './groups/group-config.ts';
+import { GroupCoordinator } from './groups/group-coordinator.ts';
+import { GroupMeters } from './groups/group-meters.ts';
+import { MemoryBudget } from './memory-budget.ts';
+import { PartitionMeters } from './partition-meters.ts';
+import { Produce } from './produce.ts';
+import { ProducerIds } from './producer-ids.ts';
+import { RefusalLog } from './refusal-log.ts';
+import { UncleanElections } from './unclean-elections.ts';
+import type { Authorizer } from './use-cases/rights.ts';
+
+/** What the server gives to its broker. */
+export interface BrokerParts {
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly random: Random;
+  /** The active controller, on whichever node it runs. */
+  readonly controller: ControllerApi;
+  readonly quorum: QuorumApi;
+  /** This node's copy of the metadata. */
+  readonly metadata: Pick<MetadataReplica, 'image' | 'onImage' | 'reached' | 'leaderId'>;
+  readonly logs: LogDirectory;
+  readonly logger: Logger;
+  readonly metrics: Metrics;
+  readonly background: Background;
+  readonly authorizer: Authorizer;
+  readonly groupConfig: GroupConfig;
+  /** The controller fences a broker that it has not heard of for so long. */
+  readonly sessionTimeoutMs: number;
+  /** All settings of the node, for clients that ask for them. */
+  readonly settings: readonly SettingValue[];
+  /** A connection of its own to another node; undefined while it is not known where that is. */
+  connect(nodeId: NodeId): Channel | undefined;
+  /** Another process has taken this broker's place; it serves nothing any more. Called once. */
+  onReplaced(error: Error): void;
+}
+
+export interface BrokerSettings {
+  readonly config: BrokerConfig;
+  readonly nodeId: NodeId;
+  readonly topicDefaults: TopicLogConfig;
+}
+
+/** What the services need to know of the broker's life cycle. */
+interface Life {
+  brokerEpoch(): BrokerEpoch;
+  /** When the controller last answered a heartbeat, on the monotonic clock. */
+  controllerHeardMs(): number;
+}
+
+/** The long-lived objects of a broker. `Broker` starts and stops them, and the use cases work with them. */
+export interface BrokerServices extends BrokerParts, BrokerSettings {
+  readonly replicas: ReplicaManager;
+  readonly lookup: PartitionLookup;
+  readonly produce: Produce;
+  readonly producerIds: ProducerIds;
+  readonly groups: GroupCoordinator;
+  readonly uncleanElections: UncleanElections;
+  readonly departures: Departures;
+  readonly memory: MemoryBudget;
+  readonly meters: BrokerMeters;
+  readonly refusals: RefusalLog;
+}
+
+export function makeServices(
+  settings: BrokerSettings,
+  parts: BrokerParts,
+  life: Life,
+): BrokerServices {
+  const { config, nodeId, topicDefaults } = settings;
+  const { clock, controller, metadata, metrics, sessionTimeoutMs, connect } = parts;
+  const { replicaLagMaxMs: lagMaxMs, copyBytesPerSecond } = config;
+  const servesNearby = config.replicaSelector !== 'leader';
+  const logEnds = async (id: NodeId, questions: readonly LogEndQuestion[]) =>
+    id === nodeId ? replicas.logEnds(questions) : await askLogEnds(connect(id), questions);
+  const replicas: ReplicaManager = new ReplicaManager(
+    { nodeId, topicDefaults, lagMaxMs, copyBytesPerSecond, servesNearby, sessionTimeoutMs },
+    {
+      ...parts,
+      logEnds,
+      controller: {
+        changeIsr: (changes) =>
+          controller.changeIsr({ nodeId, brokerEpoch: life.brokerEpoch(), changes }),
+      },
+      handOver: (handOvers) => controller.handOver(nodeId, handOvers),
+      catchUp: async (signal) => metadata.reached(await controller.currentPosition(signal), signal),
+      controllerHeardMs: life.controllerHeardMs,
+      onLed: () => groups.follow(),
+    },
+  );
+  const image = () => replicas.image;
+  const lookup: PartitionLookup = (claim) => replicas.find(claim);
+  const byPartition = new PartitionMeters(metrics, config.meteredPartitionsMax, () =>
+    parts.logs.logs(),
+  );
+  const meters = new BrokerMeters(metrics, clock, byPartition);
+  const memory = new MemoryBudget(config.requestMemoryBytes);
+  const groups = new GroupCoordinator(parts.groupConfig, {
+    ...parts,
+    meters: new GroupMeters(metrics),
+    image,
+    endOffsets: (partitions) =>
+      clusterEndOffsets(
+        { nodeId, image: image(), offsetRange: (each) => offsetRangeOf(replicas, each) },
+        connect,
+        partitions,
+      ),
+    partition: (index) => replicas.partition(GROUPS_TOPIC, index),
+  });
+  const isActive = () => metadata.leaderId === nodeId;
+  return {
+    ...parts,
+    ...settings,
+    replicas,
+    lookup,
+    groups,
+    memory,
+    meters,
+    produce: new Produce(clock, lookup, memory, byPartition),
+    producerIds: new ProducerIds((count) => controller.allocateProducerIds(count)),
+    uncleanElections: new UncleanElections({ ...parts, image, isActive, logEnds }),
+    departures: new Departures(clock),
+    refusals: new RefusalLog(clock, parts.logger),
+  };
+}

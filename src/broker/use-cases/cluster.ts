@@ -1,0 +1,138 @@
+import type { QuorumDescription } from '../../controller/api/quorum-api.ts';
+import type { BegunAnew } from '../../controller/partitions/begin-anew.ts';
+import type { ElectedLeader, ElectionRequest } from '../../controller/partitions/elect-leaders.ts';
+import type {
+  ReassignedPartition,
+  ReassignmentRequest,
+} from '../../controller/partitions/reassign-partitions.ts';
+import type { FeatureUpdate, UpgradedCluster } from '../../controller/settings/feature-levels.ts';
+import { type BrokerImage, sortedBrokers } from '../../metadata/image.ts';
+import type { NodeId, TopicPartition } from '../../model/ids.ts';
+import type { Refusal } from '../../model/refusal.ts';
+import { describeLogDirs, type LogDirDescription } from '../describe-logs.ts';
+import { describeReplicas, type ReplicasAnswer } from '../describe-replicas.ts';
+import { checkFeatureUpdates } from '../update-features.ts';
+import { onCluster, onTopic } from './rights.ts';
+import type { UseCaseTable } from './use-case.ts';
+
+export type BrokerView = Pick<
+  BrokerImage,
+  'nodeId' | 'host' | 'port' | 'rack' | 'state' | 'listeners' | 'peerAddress'
+>;
+
+/** What every client may know, as it cannot connect without it. */
+export interface ClusterView {
+  readonly clusterId: string;
+  /** The broker that answers. */
+  readonly nodeId: NodeId;
+  /** The node of the active controller; -1 while none is known. */
+  readonly controllerId: number;
+  /** Sorted by node id. Those that are out of service are among them. */
+  readonly brokers: readonly BrokerView[];
+  /** The brokers that left service within the last seconds, without handing over their partitions. */
+  readonly departedIds: readonly NodeId[];
+  /** The level of each feature. */
+  readonly features: Iterable<readonly [string, number]>;
+  /** Rises with every change of the metadata. */
+  readonly position: number;
+}
+
+export interface ClusterUseCases {
+  describeCluster(): ClusterView;
+  describeLogDirs(): Promise<LogDirDescription[]>;
+  describeReplicas(topic: string, partition: number): ReplicasAnswer;
+  electLeaders(request: ElectionRequest): Promise<readonly ElectedLeader[]>;
+  reassignPartitions(
+    request: ReassignmentRequest,
+    validateOnly: boolean,
+  ): Promise<readonly ReassignedPartition[]>;
+  recreatePartition(partition: TopicPartition, validateOnly: boolean): Promise<BegunAnew>;
+  unregisterBroker(nodeId: NodeId): Promise<void>;
+  replaceBroker(nodeId: NodeId): Promise<void>;
+  upgradeCluster(request: { readonly validateOnly: boolean }): Promise<UpgradedCluster>;
+  /** Upgrades the cluster if these levels need it. Returns why they cannot be had. */
+  updateFeatures(
+    updates: readonly FeatureUpdate[],
+    validateOnly: boolean,
+  ): Promise<Refusal | undefined>;
+  describeQuorum(): Promise<QuorumDescription>;
+  addVoter(nodeId: NodeId): Promise<void>;
+  removeVoter(nodeId: NodeId, force: boolean): Promise<void>;
+  transferLeadership(nodeId: NodeId): Promise<void>;
+}
+
+const describe = () => [onCluster('Describe')];
+const alter = () => [onCluster('Alter')];
+
+export const clusterUseCases: UseCaseTable<ClusterUseCases> = {
+  describeCluster: {
+    isSync: true,
+    needs: () => [],
+    run: ({ replicas: { image }, nodeId, metadata, departures }) => ({
+      clusterId: image.cluster?.clusterId ?? '',
+      nodeId,
+      controllerId: metadata.leaderId ?? -1,
+      brokers: sortedBrokers(image),
+      departedIds: departures.recent,
+      features: image.features,
+      position: image.position,
+    }),
+  },
+  describeLogDirs: { needs: describe, run: ({ logs }) => describeLogDirs(logs) },
+  describeReplicas: {
+    isSync: true,
+    needs: (topic) => [onTopic('Describe', topic)],
+    run: ({ lookup }, topic, partition) => describeReplicas(lookup, { topic, partition }),
+  },
+  electLeaders: {
+    needs: alter,
+    run: ({ uncleanElections, controller, caller }, request) =>
+      request.isUnclean
+        ? uncleanElections.elect(request, caller)
+        : controller.electLeaders(request, caller),
+  },
+  reassignPartitions: {
+    needs: alter,
+    run: ({ controller, caller }, request, validateOnly) =>
+      controller.reassignPartitions(request, validateOnly, caller),
+  },
+  recreatePartition: {
+    needs: alter,
+    run: ({ controller, caller }, partition, validateOnly) =>
+      controller.beginPartitionAnew(partition, validateOnly, caller),
+  },
+  unregisterBroker: {
+    needs: alter,
+    run: ({ controller, caller }, nodeId) => controller.unregisterBroker(nodeId, caller),
+  },
+  replaceBroker: {
+    needs: alter,
+    run: ({ controller, caller }, nodeId) => controller.replaceBroker(nodeId, caller),
+  },
+  upgradeCluster: {
+    needs: alter,
+    run: ({ controller, caller }, { validateOnly }) =>
+      controller.upgradeCluster(validateOnly, undefined, caller),
+  },
+  updateFeatures: {
+    needs: alter,
+    async run({ replicas, controller, caller }, updates, validateOnly) {
+      const upgrade = checkFeatureUpdates(replicas.image, updates);
+      if (typeof upgrade === 'object') return upgrade;
+      // The metadata version is the only feature.
+      if (upgrade === 'is needed')
+        await controller.upgradeCluster(validateOnly, updates[0]!.level, caller);
+      return undefined;
+    },
+  },
+  describeQuorum: { needs: describe, run: ({ quorum, caller }) => quorum.describeQuorum(caller) },
+  addVoter: { needs: alter, run: ({ quorum, caller }, nodeId) => quorum.addVoter(nodeId, caller) },
+  removeVoter: {
+    needs: alter,
+    run: ({ quorum, caller }, nodeId, force) => quorum.removeVoter(nodeId, force, caller),
+  },
+  transferLeadership: {
+    needs: alter,
+    run: ({ quorum, caller }, nodeId) => quorum.transferLeadership(nodeId, caller),
+  },
+};

@@ -1,0 +1,162 @@
+import { expect, test } from 'vitest';
+import { useCaseTable } from '../../../../src/broker/broker-api.ts';
+import { servedApis } from '../../../../src/kafka/api-table.ts';
+import type { Fields } from '../../../../src/kafka/fields.ts';
+import { idBytes } from '../../../../src/kafka/topics.ts';
+import { STRING } from '../../../../src/kafka/wire-types.ts';
+import { ANONYMOUS } from '../../../../src/model/caller.ts';
+import { onBehalfOf } from '../../../../src/rpc/callers.ts';
+import { adminMethods } from '../../../../src/rpc/generated/admin-service.ts';
+import { call } from '../../../../src/rpc/method.ts';
+import { openConsoleClient } from '../../../../src/server/console-client.ts';
+import { silentLogger as logger } from '../../../../src/telemetry/logger.ts';
+import { DoorWorld } from '../../grpc/door-world.ts';
+import { ConnectionWorld } from '../../kafka/connection-world.ts';
+import { makeBatch } from '../../log/log-world.ts';
+import { BrokerWorld, item } from '../broker-world.ts';
+
+/** Denies what `isDenied` picks, and returns the list of all questions, as `Read topic t`. */
+function watch(world: BrokerWorld, isDenied = (_: string) => false) {
+  const asked = { rights: new Set<string>(), callers: [] };
+  world.authorizer = (caller, { operation, resource, name }) => {
+    const right = `${operation} ${resource} ${name}`.trim();
+    asked.rights.add(right);
+    asked.callers.push(caller);
+    return !isDenied(right);
+  };
+  return asked;
+}
+
+/** A request with one item in every list, in which every text is `t`. */
+const filled = (fields: Fields, given: object) =>
+  Object.fromEntries(
+    Object.entries(fields).map(([name, { shape, default: empty }]) => {
+      if (name in given) return [name, given[name]];
+      if (shape.kind === 'structs') return [name, [filled(shape.fields, given)]];
+      if (shape.kind === 'values') return [name, [shape.type === STRING ? 't' : 0]];
+      return [name, shape.type === STRING ? 't' : empty];
+    }),
+  );
+
+test('each Kafka API asks for the rights that Kafka asks for', async () => {
+  const lines = [];
+  for (const { name, versions, request } of servedApis.toSorted((a, b) => a.key - b.key)) {
+    const kafka = await ConnectionWorld.open({}, (world) => world.createTopic('t'));
+    const topicId = idBytes(kafka.world.useCases.findTopic('t').topicId);
+    const { rights } = watch(kafka.world);
+    const given = {
+      topicId,
+      transactionalId: null,
+      cursor: null,
+      resourceType: 2,
+      resourceTypes: [],
+      keyType: 0,
+      acks: 1,
+      records: [makeBatch()],
+      feature: 'varve.metadata.version',
+      upgradeType: 1,
+      maxVersionLevel: 5,
+    };
+    await kafka.ask(name, versions.last, filled(request, given));
+    lines.push(`${name}: ${[...rights].join(', ') || '-'}`);
+  }
+  expect(lines.join('\n')).toMatchInlineSnapshot(`
+    "Produce: Write topic t
+    Fetch: Describe topic t, Read topic t
+    ListOffsets: Describe topic t
+    Metadata: Describe topic t
+    OffsetCommit: Read group t, Read topic t
+    OffsetFetch: Describe group t
+    FindCoordinator: Describe group t
+    JoinGroup: Read group t
+    Heartbeat: Read group t
+    LeaveGroup: Read group t
+    SyncGroup: Read group t
+    DescribeGroups: Describe group t
+    ListGroups: -
+    ApiVersions: -
+    CreateTopics: Create topic t
+    DeleteTopics: Delete topic t
+    DeleteRecords: Delete topic t
+    InitProducerId: IdempotentWrite cluster
+    OffsetForLeaderEpoch: Describe topic t
+    DescribeConfigs: DescribeConfigs topic t
+    AlterConfigs: AlterConfigs topic t
+    DescribeLogDirs: Describe cluster
+    CreatePartitions: Alter topic t
+    DeleteGroups: Delete group t
+    ElectLeaders: Alter cluster
+    IncrementalAlterConfigs: AlterConfigs topic t
+    AlterPartitionReassignments: Alter cluster
+    ListPartitionReassignments: Describe cluster
+    OffsetDelete: Delete group t, Read topic t
+    DescribeQuorum: Describe cluster
+    UpdateFeatures: Alter cluster
+    DescribeCluster: -
+    DescribeProducers: Read topic t
+    UnregisterBroker: Alter cluster
+    ConsumerGroupHeartbeat: Read group t, Describe topic t
+    ConsumerGroupDescribe: Describe group t
+    ListConfigResources: Describe topic t, DescribeConfigs cluster
+    DescribeTopicPartitions: Describe topic t"
+  `);
+});
+
+test('only lists, the addresses of brokers and an empty fetch session need no right', () => {
+  const free = Object.entries(useCaseTable).filter(
+    ([, { needs, shows }]) => needs.length === 0 && needs().length === 0 && !shows,
+  );
+  expect(free.map(([name]) => name)).toEqual(['openFetch', 'describeCluster']);
+});
+
+test('a use case does not begin without all its rights, and says which one is missing', async () => {
+  const world = await BrokerWorld.open();
+  for (const name of ['a', 'b']) await world.createTopic(name);
+  const { useCases } = world;
+  const { topicId } = useCases.findTopic('b');
+  watch(world, (right) => right.endsWith('topic b'));
+  const produced = world.produce([item('a', 0, makeBatch()), item('b', 0, makeBatch())]);
+  await expect(produced).rejects.toMatchObject({
+    error: { name: 'TOPIC_AUTHORIZATION_FAILED' },
+    message: 'Node:self lacks the right Write on topic "b"',
+  });
+  expect((await world.run(useCases.listOffset('a', 0, 'latest'))).offset).toBe(0);
+  await expect(useCases.deleteTopics([{ topicId }])).rejects.toThrow('Delete on topic "b"');
+  expect(() => useCases.findTopicById(topicId)).toThrow('Describe on topic "b"');
+  expect(useCases.listTopics().map(({ name }) => name)).toEqual(['a']);
+  expect(world.broker.image.topics.size).toBe(2);
+});
+
+test('a stream needs the right for each partition that it begins to read', async () => {
+  const grpc = await DoorWorld.open();
+  await grpc.world.produce([item('t', 0, makeBatch())]);
+  watch(grpc.world, (right) => right === 'Read topic t');
+  const reader = grpc.fetch();
+  reader.send({ 0: 0 });
+  expect(await reader.closed()).toBe(
+    `TOPIC_AUTHORIZATION_FAILED: ${ANONYMOUS} lacks the right Read on topic "t"`,
+  );
+  expect(reader.bytes).toBe(0);
+});
+
+test('a Kafka request has the name and host of its client', async () => {
+  const kafka = await ConnectionWorld.open();
+  const { callers } = watch(kafka.world);
+  await kafka.ask('DescribeLogDirs', 1, { topics: null });
+  expect(callers).toMatchObject([{ principal: ANONYMOUS, clientId: 'me', host: '127.0.0.1' }]);
+});
+
+test('the relay believes the console who is calling, and the gRPC listener believes no client', async () => {
+  const grpc = await DoorWorld.open();
+  const { world } = grpc;
+  const { callers } = watch(world);
+  const named = onBehalfOf({ principal: 'User:admin', clientId: 'x', host: '192.0.2.1' });
+  await world.run(
+    call(grpc.channel, adminMethods.listTopics, {}, { timeoutMs: 1_000, onBehalfOf: named }),
+  );
+  expect(callers.splice(0)).toMatchObject([{ principal: ANONYMOUS, clientId: '', host: '' }]);
+  const node = { broker: world.broker, handlers: grpc.door.handlers, peers: undefined };
+  const client = await world.run(openConsoleClient(node, { env: world.machine.env, logger }));
+  await world.run(client.admin().listTopics());
+  expect(callers.at(-1)).toMatchObject({ principal: ANONYMOUS, clientId: 'varve-console' });
+});

@@ -1,6 +1,6 @@
 // Builds the published package into dist/: the types of src/ one by one, and its code in as few files
 // as its entries allow, because a broker that loads 150 files takes a sixth longer to start. Code
-// finds proto/ two folders up, which holds for src/ROOM/, dist/ENTRY/ and dist/chunks/ alike.
+// finds proto/ two folders up, which holds for src/MODULE/, dist/ENTRY/ and dist/chunks/ alike.
 // `node .ci/build.mjs FOLDER` builds into that folder instead.
 //
 // Node, Bun, Deno and bundlers get the ES modules for both `import` and `require` (see `exports` in
@@ -74,8 +74,10 @@ const bundle = (input, output, options) =>
     plugins: [consolePage, portable(root), ascii],
   });
 
-const entries = (rooms) =>
-  Object.fromEntries(rooms.map((room) => [`${room}/main`, join(root, 'src', room, 'main.ts')]));
+const entries = (modules) =>
+  Object.fromEntries(
+    modules.map((module) => [`${module}/main`, join(root, 'src', module, 'main.ts')]),
+  );
 const files = (format, extension) => ({
   format,
   entryFileNames: `[name].${extension}`,
@@ -96,8 +98,8 @@ await bundle(
 
 // An ES module can import the types of CommonJS, but not the other way round. Both share these.
 writeFileSync(join(out, 'types', 'package.json'), '{ "type": "commonjs" }\n');
-for (const room of LIBRARIES) {
-  writeFileSync(join(out, room, 'main.d.ts'), `export * from '../types/${room}/main.js';\n`);
+for (const module of LIBRARIES) {
+  writeFileSync(join(out, module, 'main.d.ts'), `export * from '../types/${module}/main.js';\n`);
 }
 
 const command = join(out, 'cli', 'main.js');

@@ -5,7 +5,7 @@ import {
 } from '../coordinator/coordinator-runtime.ts';
 import type { ShardLog } from '../coordinator/shard-log.ts';
 import { orAbort } from '../env/abortable.ts';
-import { formingRecords } from '../metadata/forming-records.ts';
+import { bootstrapRecords } from '../metadata/bootstrap-records.ts';
 import {
   emptyImage,
   imageRecords,
@@ -232,7 +232,7 @@ export class MetadataReplica implements MetadataMachine {
   }
 
   get #firstRecords(): MetadataRecord[] {
-    return formingRecords(this.#identity.clusterId, this.#identity.directoryId);
+    return bootstrapRecords(this.#identity.clusterId, this.#identity.directoryId);
   }
 
   #membersAre(members: Configuration): void {

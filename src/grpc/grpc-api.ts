@@ -14,14 +14,14 @@ import { GroupStream } from './group-stream.ts';
 import type { GrpcConfig } from './grpc-config.ts';
 import { ProduceStream } from './produce-stream.ts';
 
-/** An open stream, as the door uses it. */
+/** An open stream, as the listener uses it. */
 interface OpenStream<In> extends TypedStreamEvents<In> {
   /** Ends the stream as soon as what was taken is answered. */
   shutdown(): void;
 }
 
-/** The gRPC door: everything it serves, and the streams that are open. */
-export class GrpcDoor {
+/** The gRPC API: everything it serves, and the streams that are open. */
+export class GrpcApi {
   readonly handlers: HandlerTable;
   readonly #open = new Set<OpenStream<never>>();
   readonly #begun = Promise.withResolvers<void>();

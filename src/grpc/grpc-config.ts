@@ -1,6 +1,6 @@
 import { type SettingGroup, setting } from '../config/setting.ts';
 
-/** Limits of the gRPC door. */
+/** Limits of the gRPC API. */
 export interface GrpcConfig {
   readonly maxMessageBytes: number;
   readonly maxStreamsPerConnection: number;

@@ -32,7 +32,7 @@ export interface Wire {
 /** All served APIs, by API key. */
 export type ApiTable = ReadonlyMap<number, Api>;
 
-/** What the Kafka door gives to a connection. */
+/** What the Kafka API gives to a connection. */
 export interface ConnectionParts extends ListenerFacts {
   readonly clock: Clock;
   readonly timers: Timers;

@@ -5,7 +5,7 @@ import type { ListenerFacts } from './request-context.ts';
 
 const apis: ApiTable = new Map(servedApis.map((api) => [api.key, api]));
 
-export interface KafkaDoorParts {
+export interface KafkaConnectionsParts {
   readonly clock: Clock;
   readonly timers: Timers;
   /**
@@ -16,12 +16,12 @@ export interface KafkaDoorParts {
 }
 
 /** All connections of Kafka clients to this broker, from every listener. */
-export class KafkaDoor {
-  readonly #parts: KafkaDoorParts;
+export class KafkaConnections {
+  readonly #parts: KafkaConnectionsParts;
   readonly #open = new Set<Connection>();
   #isStopping = false;
 
-  constructor(parts: KafkaDoorParts) {
+  constructor(parts: KafkaConnectionsParts) {
     this.#parts = parts;
   }
 

@@ -14,7 +14,7 @@ import { type Address, formatAddress, parseAddress } from '../rpc/address.ts';
 import { ConnectionLimits } from '../rpc/grpc/connection-limits.ts';
 import { type TlsError, tlsRefusal } from '../rpc/grpc/tls-refusal.ts';
 import type { Wire } from './connection.ts';
-import type { KafkaDoor } from './kafka-door.ts';
+import type { KafkaConnections } from './kafka-connections.ts';
 import type { ListenerFacts } from './request-context.ts';
 
 /** Certificate and key in PEM. With `ca`, clients must present a certificate signed by it. */
@@ -40,21 +40,21 @@ export interface KafkaListenOptions {
 /** The time that a client has for the TLS handshake. */
 const HANDSHAKE_MS = 10_000;
 
-/** Accepts the connections of one Kafka listener and passes their bytes to the Kafka door. */
+/** Accepts the connections of one Kafka listener and passes their bytes to `KafkaConnections`. */
 export class KafkaListener {
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
   #address: Address = { host: '', port: 0 };
 
   private constructor(
-    door: KafkaDoor,
+    connections: KafkaConnections,
     facts: ListenerFacts,
     { tls, begun, onRefused }: KafkaListenOptions,
   ) {
     const limits = new ConnectionLimits(facts.config);
     const serve = (socket: Socket): void => {
-      if (begun === undefined) this.#serve(socket, door, facts);
-      else void begun.then(() => this.#serve(socket, door, facts));
+      if (begun === undefined) this.#serve(socket, connections, facts);
+      else void begun.then(() => this.#serve(socket, connections, facts));
     };
     const options = { noDelay: true, keepAlive: true, allowHalfOpen: false };
     this.#server =
@@ -86,11 +86,11 @@ export class KafkaListener {
   /** Rejects if the server cannot listen on the address. */
   static async listen(
     address: string,
-    door: KafkaDoor,
+    connections: KafkaConnections,
     facts: ListenerFacts,
     options: KafkaListenOptions,
   ): Promise<KafkaListener> {
-    const listener = new KafkaListener(door, facts, options);
+    const listener = new KafkaListener(connections, facts, options);
     const { host, port } = parseAddress(address);
     const listening = Promise.withResolvers<void>();
     const server = listener.#server;
@@ -128,10 +128,14 @@ export class KafkaListener {
     for (const socket of this.#sockets) socket.destroy();
   }
 
-  #serve(socket: Socket, door: KafkaDoor, facts: ListenerFacts): void {
+  #serve(socket: Socket, connections: KafkaConnections, facts: ListenerFacts): void {
     if (socket.destroyed) return;
     socket.on('error', () => {});
-    const connection = door.connected(new SocketWire(socket), socket.remoteAddress ?? '', facts);
+    const connection = connections.connected(
+      new SocketWire(socket),
+      socket.remoteAddress ?? '',
+      facts,
+    );
     socket.on('data', (bytes) => connection.data(bytes));
     socket.on('drain', () => connection.drained());
     socket.on('end', () => connection.closed());

@@ -8,7 +8,12 @@ import { isOutcome } from '../rpc/error-message.ts';
 import { call, type HandlerTable } from '../rpc/method.ts';
 import { type Channel, RpcError, type TlsOptions, type Transport } from '../rpc/transport.ts';
 import type { Logger } from '../telemetry/logger.ts';
-import { decide, type FormedCluster, type FormingDecision, type Introduction } from './forming.ts';
+import {
+  type BootstrapDecision,
+  decide,
+  type FormedCluster,
+  type Introduction,
+} from './bootstrap.ts';
 import {
   type IntroduceRequest,
   type IntroduceResponse,
@@ -28,7 +33,7 @@ const PATIENT_ROUNDS = 3;
  */
 const UNANSWERED_MAX = 100;
 
-export interface FormingOptions {
+export interface BootstrapOptions {
   readonly self: Member;
   /** The cluster that the node must belong to; empty for any. */
   readonly clusterId: string;
@@ -47,7 +52,7 @@ export interface Beginning {
   readonly initial: Configuration | null;
 }
 
-export interface FormingParts {
+export interface BootstrapParts {
   readonly timers: Timers;
   readonly random: Random;
   readonly logger: Logger;
@@ -76,15 +81,15 @@ export interface FormedOwner {
 }
 
 /** With `let-in`, the leader has added this node, and that is committed. */
-type RoundOutcome = FormingDecision | { readonly kind: 'let-in'; readonly clusterId: string };
+type RoundOutcome = BootstrapDecision | { readonly kind: 'let-in'; readonly clusterId: string };
 
 /**
  * Introduces this node to others. An empty node asks the listed voters again and again until it may
  * begin; `decide` interprets their answers.
  */
-export class Forming {
-  readonly #options: FormingOptions;
-  readonly #parts: FormingParts;
+export class Bootstrap {
+  readonly #options: BootstrapOptions;
+  readonly #parts: BootstrapParts;
   readonly #closing = new AbortController();
   #seen: readonly Member[] = [];
   /** The node is empty and asks the listed voters. */
@@ -97,7 +102,7 @@ export class Forming {
   /** The last logged reason for each silent address. */
   readonly #unanswered = new Map<string, string>();
 
-  constructor(options: FormingOptions, parts: FormingParts) {
+  constructor(options: BootstrapOptions, parts: BootstrapParts) {
     this.#options = options;
     this.#parts = parts;
   }

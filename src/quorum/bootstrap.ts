@@ -50,7 +50,7 @@ export interface Introduction {
 }
 
 /** The result of one round of asking the listed voters. */
-export type FormingDecision =
+export type BootstrapDecision =
   /** Nothing is wrong, and the node asks again. */
   | { readonly kind: 'wait'; readonly reason: string }
   /** The node cannot go on until somebody changes something. */
@@ -80,7 +80,7 @@ export type FormingDecision =
 export function decide(
   own: Introduction,
   answers: ReadonlyMap<NodeId, Introduction>,
-): FormingDecision {
+): BootstrapDecision {
   const misled = misledBy(own, answers);
   if (misled !== undefined) return refuse(misled);
   const formed = formedClusters(answers);
@@ -100,8 +100,8 @@ export function decide(
   return form(own, [...answers.values()]);
 }
 
-const wait = (reason: string): FormingDecision => ({ kind: 'wait', reason });
-const refuse = (reason: string): FormingDecision => ({ kind: 'refuse', reason });
+const wait = (reason: string): BootstrapDecision => ({ kind: 'wait', reason });
+const refuse = (reason: string): BootstrapDecision => ({ kind: 'refuse', reason });
 
 /** Finds an address that leads to another node, or an id that two nodes have. */
 function misledBy(
@@ -142,7 +142,7 @@ function formedClusters(answers: ReadonlyMap<NodeId, Introduction>): FormedClust
 const newsRank = (from: Member | undefined, { leader }: FormedCluster): number =>
   leader === undefined ? 0 : leader.id === from?.id ? 2 : 1;
 
-function enter(own: Introduction, clusters: readonly FormedCluster[]): FormingDecision {
+function enter(own: Introduction, clusters: readonly FormedCluster[]): BootstrapDecision {
   const wanted = own.clusterId;
   const [cluster, other] =
     wanted === '' ? clusters : clusters.filter(({ clusterId }) => clusterId === wanted);
@@ -170,7 +170,7 @@ function enter(own: Introduction, clusters: readonly FormedCluster[]): FormingDe
 }
 
 /** Called when all listed voters have answered and all are empty. */
-function form(own: Introduction, others: readonly Introduction[]): FormingDecision {
+function form(own: Introduction, others: readonly Introduction[]): BootstrapDecision {
   const all = [own, ...others];
   const disagreeing = others.find((other) => !isSameList(own.voters, other.voters));
   if (disagreeing !== undefined) {

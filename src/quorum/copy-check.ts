@@ -1,6 +1,6 @@
 import type { NodeId } from '../model/ids.ts';
 import { type Member, sameMember } from '../raft/configuration.ts';
-import type { Introduction } from './forming.ts';
+import type { Introduction } from './bootstrap.ts';
 
 /** Where a starting node is told that the nodes are, and where its folder has last seen them. */
 export interface Whereabouts {

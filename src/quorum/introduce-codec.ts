@@ -11,7 +11,7 @@ import {
   text,
 } from '../rpc/protobuf/message-table.ts';
 import { ProtobufReader, requestHeapBytes } from '../rpc/protobuf/protobuf.ts';
-import type { FormedCluster, Introduction, KnownLeader, ListedVoter } from './forming.ts';
+import type { FormedCluster, Introduction, KnownLeader, ListedVoter } from './bootstrap.ts';
 import { configurationTable, memberTable } from './member-tables.ts';
 import { MAX_ADDRESS_BYTES, MAX_CLUSTER_ID_BYTES, MAX_PROCESS_ID_BYTES } from './peer-frames.ts';
 

@@ -10,8 +10,8 @@ import { topicLogDefaultSettings } from '../log/topic-config.ts';
 import { quorumSettings } from '../quorum/quorum-config.ts';
 import { serverSettings } from './server-config.ts';
 
-/** Every setting of a node, by the room that declares it. */
-export const allSettings: { readonly [room: string]: AnySettingGroup } = {
+/** Every setting of a node, by the module that declares it. */
+export const allSettings: { readonly [module: string]: AnySettingGroup } = {
   server: serverSettings,
   grpc: grpcSettings,
   kafka: kafkaSettings,

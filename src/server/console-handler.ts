@@ -15,7 +15,7 @@ import { SERVER_VERSION } from './version.ts';
 type Config = ConsoleConfig &
   Pick<ServerConfig, 'nodeId' | 'httpListener' | 'insecure' | 'tlsClientCaFile'>;
 
-export interface ConsoleDoorParts {
+export interface ConsoleHandlerParts {
   readonly env: Env;
   readonly logger: Logger;
   /** The node, or the reason why it does not serve. */
@@ -23,14 +23,14 @@ export interface ConsoleDoorParts {
 }
 
 /** Decides who reaches the console, and loads it when the first browser comes. */
-export class ConsoleDoor {
+export class ConsoleHandler {
   /** Why the console is off; empty if it is on. */
   readonly whyOff: string;
   readonly #config: Config;
-  readonly #parts: ConsoleDoorParts;
+  readonly #parts: ConsoleHandlerParts;
   #console: Promise<WebConsole> | undefined;
 
-  constructor(config: Config, parts: ConsoleDoorParts) {
+  constructor(config: Config, parts: ConsoleHandlerParts) {
     this.#config = config;
     this.#parts = parts;
     this.whyOff = whyOff(config);

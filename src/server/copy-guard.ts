@@ -2,6 +2,7 @@ import type { FileSystem, Timer, Timers } from '../env/ports.ts';
 import { replaceFile } from '../env/replace-file.ts';
 import { IdentityError } from '../log/disk/identity.ts';
 import type { BrokerImage } from '../metadata/image.ts';
+import type { Introduction } from '../quorum/bootstrap.ts';
 import {
   addressesToAsk,
   findCopy,
@@ -9,7 +10,6 @@ import {
   listsOtherAddresses,
   type Whereabouts,
 } from '../quorum/copy-check.ts';
-import type { Introduction } from '../quorum/forming.ts';
 
 /**
  * Holds the index at which the metadata log ended when the node moved together with other voters. It is

@@ -2,7 +2,7 @@ import { SettingError } from '../config/setting.ts';
 import { type Address, formatAddress, parseAddress } from '../rpc/address.ts';
 import type { ServerConfig } from './server-config.ts';
 
-/** One listener of the Kafka door, as the settings have it. */
+/** One listener of the Kafka API, as the settings have it. */
 export interface KafkaListenerPlan {
   readonly name: string;
   readonly address: string;

@@ -1,7 +1,7 @@
 import type { BrokerApi } from '../broker/broker-api.ts';
 import type { Env } from '../env/ports.ts';
 import type { KafkaConfig } from '../kafka/kafka-config.ts';
-import { KafkaDoor } from '../kafka/kafka-door.ts';
+import { KafkaConnections } from '../kafka/kafka-connections.ts';
 import { KafkaListener, type ListenerTls } from '../kafka/kafka-listener.ts';
 import { endpointsOf } from '../kafka/listener-endpoints.ts';
 import type { BrokerListener } from '../metadata/metadata-records.ts';
@@ -9,7 +9,7 @@ import { nodeCaller } from '../model/caller.ts';
 import type { KafkaListenerPlan } from './kafka-listeners.ts';
 import { listening } from './listening.ts';
 
-export interface KafkaDoorsParts {
+export interface KafkaServerParts {
   readonly env: Env;
   readonly broker: BrokerApi;
   readonly config: KafkaConfig;
@@ -17,35 +17,35 @@ export interface KafkaDoorsParts {
 }
 
 /**
- * The Kafka door with all its listeners. They are open before the broker registers, as its registration
+ * The Kafka API with all its listeners. They are open before the broker registers, as its registration
  * says where they are; who connects is served from `begin` on, when there is something to be told.
  */
-export class KafkaDoors {
-  readonly #parts: KafkaDoorsParts;
-  readonly #door: KafkaDoor;
+export class KafkaServer {
+  readonly #parts: KafkaServerParts;
+  readonly #connections: KafkaConnections;
   readonly #listeners: KafkaListener[] = [];
   readonly #advertised: BrokerListener[] = [];
   readonly #begun = Promise.withResolvers<void>();
 
-  private constructor(parts: KafkaDoorsParts) {
+  private constructor(parts: KafkaServerParts) {
     this.#parts = parts;
-    this.#door = new KafkaDoor({ ...parts.env, onRefused: parts.onRefused });
+    this.#connections = new KafkaConnections({ ...parts.env, onRefused: parts.onRefused });
   }
 
   /** Rejects if one of the listeners cannot be opened; then none is. */
   static async open(
     plans: readonly KafkaListenerPlan[],
     tls: ListenerTls | undefined,
-    parts: KafkaDoorsParts,
-  ): Promise<KafkaDoors> {
-    const doors = new KafkaDoors(parts);
+    parts: KafkaServerParts,
+  ): Promise<KafkaServer> {
+    const server = new KafkaServer(parts);
     try {
-      for (const plan of plans) await doors.#listen(plan, tls);
+      for (const plan of plans) await server.#listen(plan, tls);
     } catch (error) {
-      await doors.close(0);
+      await server.close(0);
       throw error;
     }
-    return doors;
+    return server;
   }
 
   /** `HOST:PORT` of every listener, in the order of the settings. */
@@ -69,7 +69,7 @@ export class KafkaDoors {
 
   /** Ends when all that was asked is answered, or after `timeoutMs`. */
   async close(timeoutMs: number): Promise<void> {
-    this.#door.stop();
+    this.#connections.stop();
     const closed = Promise.all(this.#listeners.map((listener) => listener.close()));
     const cut = (): void => {
       for (const listener of this.#listeners) listener.cut();
@@ -87,7 +87,7 @@ export class KafkaDoors {
     const begun = this.#begun.promise;
     const opening = KafkaListener.listen(
       plan.address,
-      this.#door,
+      this.#connections,
       {
         broker,
         config,

@@ -48,7 +48,7 @@ const KAFKA_KEYS: ListenerKeys = {
   tlsPrefix: 'kafka.tls',
 };
 
-/** The same for a listener of the Kafka door, and that one with TLS has certificates. */
+/** The same for a listener of the Kafka API, and that one with TLS has certificates. */
 export function checkKafkaListener(
   { name, address, advertised, isTls }: KafkaListenerPlan,
   tls: TlsOptions | undefined,

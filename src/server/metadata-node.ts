@@ -12,7 +12,7 @@ import { lastRegistrations } from '../metadata/registrations.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import { type BrokerEpoch, NO_BROKER_EPOCH } from '../model/ids.ts';
 import type { DataDirectory } from './data-directory.ts';
-import type { PeerDoor } from './peer-door.ts';
+import type { PeerServer } from './peer-server.ts';
 
 /** How long a node that stops waits until another one leads the metadata. */
 const HAND_OVER_MS = 2_000;
@@ -26,7 +26,7 @@ export class MetadataNode {
   readonly controller: ControllerApi;
   readonly #data: DataDirectory;
   readonly #env: Env;
-  readonly #peers: PeerDoor | undefined;
+  readonly #peers: PeerServer | undefined;
   readonly #local: ControllerNode;
   readonly #closing = new AbortController();
   #previousBrokerEpoch: BrokerEpoch = NO_BROKER_EPOCH;
@@ -38,7 +38,7 @@ export class MetadataNode {
       topicDefaults,
     }: { readonly config: ControllerConfig; readonly topicDefaults: TopicLogConfig },
     env: Env,
-    peers?: PeerDoor,
+    peers?: PeerServer,
   ) {
     const { quorum, identity } = data;
     const { nodeId, directoryId } = identity;

@@ -11,9 +11,9 @@ import type { RegisterBrokerRecord } from '../metadata/metadata-records.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import type { NodeId } from '../model/ids.ts';
 import { beginStorage } from '../quorum/begin-storage.ts';
+import type { FormedCluster, KnownLeader } from '../quorum/bootstrap.ts';
+import { Bootstrap } from '../quorum/bootstrap-driver.ts';
 import { hasMoved } from '../quorum/copy-check.ts';
-import type { FormedCluster, KnownLeader } from '../quorum/forming.ts';
-import { Forming } from '../quorum/forming-driver.ts';
 import { lostDisk } from '../quorum/lost-disk.ts';
 import type { MetadataQuorum } from '../quorum/metadata-quorum.ts';
 import { PEER_MESSAGE_BYTES_MAX } from '../quorum/peer-frames.ts';
@@ -51,7 +51,7 @@ const IDLE_MS = 600_000;
 const MESSAGE_TIMEOUT_MS = 60_000;
 const CLOSE_GRACE_MS = 0;
 
-export interface PeerDoorOptions {
+export interface PeerServerOptions {
   /** Where the nodes that form the cluster listen. */
   readonly voters: ReadonlyMap<NodeId, string>;
   readonly listener: string;
@@ -67,28 +67,28 @@ export interface PeerDoorOptions {
   readonly settings: ReadonlyMap<string, string>;
 }
 
-export interface PeerDoorParts {
+export interface PeerServerParts {
   readonly env: Env;
   readonly transport: Transport;
   readonly logger: Logger;
   readonly onRefused: OnRefused;
   /** The handlers of the gRPC listener, once it is open. */
-  readonly door: () => ServerHandlers | undefined;
+  readonly grpcHandlers: () => ServerHandlers | undefined;
   /** The node must give up its start. */
   endStart(reason: string, error: Error): void;
 }
 
 /** This node among its peers: it listens for them, forms or joins a cluster with them, and carries Raft. */
-export class PeerDoor {
+export class PeerServer {
   /** For calls to the other nodes. */
   readonly channels: NodeChannels;
-  readonly #options: PeerDoorOptions;
-  readonly #parts: PeerDoorParts;
+  readonly #options: PeerServerOptions;
+  readonly #parts: PeerServerParts;
   readonly #data: DataDirectory;
   readonly #self: Member;
   readonly #address: string;
   readonly #peers: Peers;
-  readonly #forming: Forming;
+  readonly #bootstrap: Bootstrap;
   #listener: Listener | undefined;
   #image: () => MetadataImage | undefined = () => undefined;
   /** That of this node, once it takes part. */
@@ -97,7 +97,7 @@ export class PeerDoor {
   /** Missing on a node that has started empty. */
   #guard: CopyGuard | undefined;
 
-  constructor(data: DataDirectory, options: PeerDoorOptions, parts: PeerDoorParts) {
+  constructor(data: DataDirectory, options: PeerServerOptions, parts: PeerServerParts) {
     const { identity } = data;
     this.#data = data;
     this.#options = options;
@@ -128,7 +128,7 @@ export class PeerDoor {
         processInService: (id) => this.#image()?.brokers.get(id)?.incarnationId,
       },
     );
-    this.#forming = new Forming(
+    this.#bootstrap = new Bootstrap(
       { ...own, clusterId, voters },
       {
         ...{ ...parts.env, ...parts },
@@ -152,7 +152,7 @@ export class PeerDoor {
 
   /** Reasons that keep this node from taking part in its cluster; empty if none is known. */
   get trouble(): string {
-    return this.#forming.trouble;
+    return this.#bootstrap.trouble;
   }
 
   /** Sends the requests of this node to the active controller, wherever that is. */
@@ -176,9 +176,9 @@ export class PeerDoor {
     serveController(table, node);
     serveReplicas(table, () => broker()?.services.replicas.network);
     serveEndOffsets(table, () => broker()?.services.replicas);
-    serveRelay(table, this.#parts.door);
+    serveRelay(table, this.#parts.grpcHandlers);
     this.#peers.addHandlers(table);
-    this.#forming.addHandlers(table);
+    this.#bootstrap.addHandlers(table);
     const opening = transport.listen(listener, table, {
       maxMessageBytes: PEER_MESSAGE_BYTES_MAX,
       maxStreamsPerConnection: STREAMS_PER_CONNECTION,
@@ -205,21 +205,21 @@ export class PeerDoor {
     const { identity, quorum, path } = this.#data;
     const { clusterId } = identity;
     if (clusterId === '') {
-      await this.#forming.run();
+      await this.#bootstrap.run();
       return;
     }
-    this.#forming.answerAs(this.#formed(quorum.storedMembers, null));
+    this.#bootstrap.answerAs(this.#formed(quorum.storedMembers, null));
     const placed = [...registrations.values()].filter(({ peerAddress }) => peerAddress !== '');
     const where = {
       ...{ self: this.#self, clusterId, processId: this.#options.incarnationId },
       ...{ address: this.#address, listed: this.#options.voters },
       recorded: new Map(placed.map(({ nodeId, peerAddress }) => [nodeId, peerAddress])),
     };
-    const ask = (address: string) => this.#forming.identify(address);
+    const ask = (address: string) => this.#bootstrap.identify(address);
     this.#guard = new CopyGuard(path, where, { ...this.#parts.env, ask });
     await this.#guard.check(quorum.storage.hardState.last.index);
     // The questions end without an answer when the start is given up.
-    this.#forming.throwIfClosed();
+    this.#bootstrap.throwIfClosed();
     if (hasMoved(where)) await this.#data.noteMove();
   }
 
@@ -244,7 +244,7 @@ export class PeerDoor {
     );
     quorum.start(this.#self, this.#peers, replica);
     this.#electSoon(quorum);
-    this.#forming.serve({
+    this.#bootstrap.serve({
       formed: () => this.#formed(quorum.status.configuration, quorum.status.leader),
       onJoin: (member) => letIn(quorum, member),
     });
@@ -252,7 +252,7 @@ export class PeerDoor {
 
   /** Waits for a cluster no longer, and looks for none. */
   giveUp(): void {
-    this.#forming.close();
+    this.#bootstrap.close();
     this.#guard?.close();
   }
 

@@ -20,11 +20,14 @@ const believed = (context: CallContext): CallContext => ({
  * Serves the public API to the consoles of other nodes. Nodes can always reach each other's peer
  * ports, while the gRPC listener may need a client certificate or have an address for outsiders.
  *
- * @param door the handlers of the gRPC listener, once it is open
+ * @param grpcHandlers the handlers of the gRPC listener, once it is open
  */
-export function serveRelay(table: HandlerTable, door: () => ServerHandlers | undefined): void {
+export function serveRelay(
+  table: HandlerTable,
+  grpcHandlers: () => ServerHandlers | undefined,
+): void {
   const open = (): ServerHandlers => {
-    const handlers = door();
+    const handlers = grpcHandlers();
     if (handlers !== undefined) return handlers;
     throw new ApiError(Errors.NETWORK_EXCEPTION, 'the node is starting');
   };

@@ -9,8 +9,8 @@ import { consoleSettings } from '../console/console-config.ts';
 import { controllerSettings } from '../controller/controller-config.ts';
 import type { Env } from '../env/ports.ts';
 import { randomId } from '../env/random-id.ts';
+import { GrpcApi } from '../grpc/grpc-api.ts';
 import { grpcSettings } from '../grpc/grpc-config.ts';
-import { GrpcDoor } from '../grpc/grpc-door.ts';
 import { kafkaSettings } from '../kafka/kafka-config.ts';
 import type { LogDirectoryOwner } from '../log/log-directory.ts';
 import type { RecoveryState } from '../log/recovery/recovery-progress.ts';
@@ -28,12 +28,12 @@ import type { Metrics } from '../telemetry/metrics.ts';
 import { allSettings } from './all-settings.ts';
 import { CertificateWatch } from './certificate-watch.ts';
 import type { ServingNode } from './console-client.ts';
-import { ConsoleDoor } from './console-door.ts';
+import { ConsoleHandler } from './console-handler.ts';
 import { DataDirectory } from './data-directory.ts';
 import { describeLog } from './describe-log.ts';
 import { type HttpEndpoint, type Readiness, serveHttp } from './http.ts';
-import type { KafkaDoors } from './kafka-doors.ts';
 import { type KafkaListenerPlan, planKafkaListeners } from './kafka-listeners.ts';
+import type { KafkaServer } from './kafka-server.ts';
 import {
   checkAdvertised,
   checkHttpListener,
@@ -44,8 +44,8 @@ import {
 import { listening } from './listening.ts';
 import { checkMetadataAge } from './metadata-age.ts';
 import { MetadataNode } from './metadata-node.ts';
-import type { PeerDoor } from './peer-door.ts';
 import { PeerRefusals } from './peer-refusals.ts';
+import type { PeerServer } from './peer-server.ts';
 import { type ServerConfig, serverSettings } from './server-config.ts';
 import {
   registerBrokerMetrics,
@@ -99,19 +99,19 @@ const LEAVE_MS = 2_000;
 /** The least that a stop waits for the disk. */
 const MIN_CLOSE_MS = 10_000;
 
-/** A node: controller and broker on one data directory, and the doors to them. */
+/** A node: controller and broker on one data directory, and their listeners. */
 export class Server {
   readonly #config: ServerConfig;
   readonly #parts: ServerParts;
   #http: HttpEndpoint | undefined;
-  #console: ConsoleDoor | undefined;
+  #console: ConsoleHandler | undefined;
   readonly #onRefused: OnRefused;
   readonly #incarnationId: string;
   #data: DataDirectory | undefined;
   #broker: Broker | undefined;
-  #door: GrpcDoor | undefined;
+  #grpcApi: GrpcApi | undefined;
   #grpc: Listener | undefined;
-  #kafka: KafkaDoors | undefined;
+  #kafka: KafkaServer | undefined;
   /** Why the node is not ready; empty when it is. */
   #notReady: readonly string[] = ['starting'];
   #recovery: RecoveryState | undefined;
@@ -120,7 +120,7 @@ export class Server {
   /** The start has no sense any more. */
   #isEnding = false;
   #failure: unknown;
-  #peers: PeerDoor | undefined;
+  #peers: PeerServer | undefined;
   #certificates: CertificateWatch | undefined;
   #metadata: MetadataNode | undefined;
 
@@ -325,7 +325,7 @@ export class Server {
     logs.lossIsKnown();
     // Meanwhile the disk may have failed, too: then the node must not say that it is ready.
     this.#throwIfEnding();
-    this.#door?.begin();
+    this.#grpcApi?.begin();
     this.#kafka?.begin();
     registerBrokerMetrics(metrics, this.#broker);
     this.#notReady = [];
@@ -366,8 +366,8 @@ export class Server {
       const { heartbeatIntervalMs } = parseSettings(quorumSettings, settings);
       this.#notReady = ['waiting for the other nodes'];
       // A node that is alone need not load it.
-      const { PeerDoor } = await import('./peer-door.ts');
-      this.#peers = new PeerDoor(
+      const { PeerServer } = await import('./peer-server.ts');
+      this.#peers = new PeerServer(
         this.#data!,
         {
           ...{ voters, listener, advertised, clusterId, heartbeatIntervalMs, tls },
@@ -375,7 +375,7 @@ export class Server {
         },
         {
           ...{ env, transport, logger, onRefused: this.#onRefused },
-          door: () => this.#door?.handlers,
+          grpcHandlers: () => this.#grpcApi?.handlers,
           endStart: (reason, error) => this.#end(reason, error),
         },
       );
@@ -438,7 +438,7 @@ export class Server {
     if (httpListener === '') return;
     checkHttpListener(httpListener, insecure || httpInsecure);
     const { env, metrics, logger } = this.#parts;
-    this.#console = new ConsoleDoor(
+    this.#console = new ConsoleHandler(
       { ...this.#config, ...parseSettings(consoleSettings, settings) },
       { env, logger, serving: () => this.#serving() },
     );
@@ -449,7 +449,11 @@ export class Server {
 
   #serving(): ServingNode | string {
     if (this.#notReady.length > 0) return this.readiness.reasons.join('; ');
-    return { broker: this.#broker!, handlers: this.#door!.handlers, peers: this.#peers?.channels };
+    return {
+      broker: this.#broker!,
+      handlers: this.#grpcApi!.handlers,
+      peers: this.#peers?.channels,
+    };
   }
 
   async #openKafka(
@@ -459,8 +463,8 @@ export class Server {
   ): Promise<void> {
     if (plans.length === 0) return;
     const { env } = this.#parts;
-    const { KafkaDoors } = await import('./kafka-doors.ts');
-    this.#kafka = await KafkaDoors.open(plans, tls, {
+    const { KafkaServer } = await import('./kafka-server.ts');
+    this.#kafka = await KafkaServer.open(plans, tls, {
       env,
       broker: this.#broker!.api,
       config: parseSettings(kafkaSettings, settings),
@@ -473,9 +477,9 @@ export class Server {
     const grpc = parseSettings(grpcSettings, settings);
     const onRefused = this.#onRefused;
     const facts = { serverVersion: SERVER_VERSION };
-    this.#door = new GrpcDoor(grpc, env, this.#broker!.api, facts, onRefused);
+    this.#grpcApi = new GrpcApi(grpc, env, this.#broker!.api, facts, onRefused);
     const { grpcListener } = this.#config;
-    const listener = transport.listen(grpcListener, this.#door.handlers, {
+    const listener = transport.listen(grpcListener, this.#grpcApi.handlers, {
       ...grpc,
       memory: this.#broker!.api.memory,
       onRefused,
@@ -496,7 +500,7 @@ export class Server {
     if (!this.#isFailed) this.#notReady = ['stopping'];
     if (wasReady) await this.#leaveCluster();
     this.#grpc?.setServing(false);
-    this.#door?.stop();
+    this.#grpcApi?.stop();
     const patienceMs = wasReady ? this.#config.shutdownTimeoutMs : 0;
     await Promise.all([this.#kafka?.close(patienceMs), this.#grpc?.close(patienceMs)]);
     this.#broker?.stop();
@@ -548,7 +552,7 @@ export class Server {
     this.#grpc?.setServing(false);
     this.#broker?.storageFailed();
     this.#endStart();
-    this.#door?.stop();
+    this.#grpcApi?.stop();
     this.#parts.logger.error({ err: error }, 'the node cannot go on');
     this.#parts.onFatal(error);
   }

@@ -3,7 +3,7 @@ import { SettingError } from '../config/setting.ts';
 import type { FileSystem } from '../env/ports.ts';
 import type { Logger } from '../telemetry/logger.ts';
 
-/** Settings of the certificates of one door. */
+/** Settings of the certificates of one listener. */
 export interface TlsSettings {
   /** The beginning of their keys, such as `grpc.tls`. */
   readonly prefix: string;

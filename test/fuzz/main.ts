@@ -72,7 +72,7 @@ async function fuzzBroker({ seed, inputs }: FuzzPlan): Promise<boolean> {
 }
 
 /** The same by Kafka's protocol, where an input costs less. */
-async function fuzzKafkaDoor(plan: FuzzPlan): Promise<boolean> {
+async function fuzzKafkaApi(plan: FuzzPlan): Promise<boolean> {
   const totals = await fuzzKafkaLive(plan);
   for (const violation of totals.violations) {
     console.log(`violation, seed ${plan.seed}: ${violation}`);
@@ -114,7 +114,7 @@ try {
     await fuzzDecoders(plan),
     await checkHeap(),
     await fuzzBroker(plan),
-    await fuzzKafkaDoor(plan),
+    await fuzzKafkaApi(plan),
   ];
   process.exitCode = results.every((sound) => sound) ? 0 : 1;
 } catch (error) {

@@ -4,7 +4,7 @@ import { NodeTimers } from '../../src/env/node-timers.ts';
 import { randomId } from '../../src/env/random-id.ts';
 import { type NodeId, nodeId } from '../../src/model/ids.ts';
 import { beginStorage } from '../../src/quorum/begin-storage.ts';
-import { Forming } from '../../src/quorum/forming-driver.ts';
+import { Bootstrap } from '../../src/quorum/bootstrap-driver.ts';
 import { PEER_MESSAGE_BYTES_MAX } from '../../src/quorum/peer-frames.ts';
 import { Peers } from '../../src/quorum/peer-network.ts';
 import { QuorumDriver } from '../../src/quorum/quorum-driver.ts';
@@ -54,7 +54,7 @@ async function prepare(id: NodeId, voters: Map<NodeId, string>): Promise<() => P
       onRefused: () => {},
     },
   );
-  const forming = new Forming(
+  const bootstrap = new Bootstrap(
     { self, clusterId: '', voters, address: '', processId: '' },
     {
       ...common,
@@ -64,12 +64,12 @@ async function prepare(id: NodeId, voters: Map<NodeId, string>): Promise<() => P
   );
   const table = new HandlerTable();
   peers.addHandlers(table);
-  forming.addHandlers(table);
+  bootstrap.addHandlers(table);
   const listener = await transport.listen('127.0.0.1:0', table, limits);
   voters.set(id, listener.address);
-  opened.push({ close: () => listener.close(0) }, peers, forming);
+  opened.push({ close: () => listener.close(0) }, peers, bootstrap);
   return async () => {
-    const { clusterId, initial } = await forming.run();
+    const { clusterId, initial } = await bootstrap.run();
     const applied: string[] = [];
     const driver = new QuorumDriver(
       {
@@ -96,7 +96,7 @@ async function prepare(id: NodeId, voters: Map<NodeId, string>): Promise<() => P
       ...{ clusterId, initial: initial!, current: driver.status.configuration },
       leader: undefined,
     });
-    forming.serve({ formed, onJoin: () => Promise.resolve() });
+    bootstrap.serve({ formed, onJoin: () => Promise.resolve() });
     peers.start(clusterId, driver);
     driver.start();
     return { clusterId, driver, applied };

@@ -151,7 +151,7 @@ const all: readonly Suite[] = [
   property('compression', 1),
   property('coordinator', 1),
   property('divergence', 1),
-  property('forming', 40),
+  property('bootstrap', 40),
   property('group-cluster', 5, 4),
   property('kafka-connection', 1),
   property('kafka-log', 1),

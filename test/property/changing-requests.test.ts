@@ -13,7 +13,7 @@ import { RpcError } from '../../src/rpc/transport.ts';
 import { messagesOf, versionsOf } from '../support/kafka-messages.ts';
 import { apiNamed } from '../support/kafka-requests.ts';
 import { BrokerWorld, item, told } from '../unit/broker/broker-world.ts';
-import { DoorWorld } from '../unit/grpc/door-world.ts';
+import { ApiWorld } from '../unit/grpc/api-world.ts';
 import { ConnectionWorld } from '../unit/kafka/connection-world.ts';
 import { makeBatch } from '../unit/log/log-world.ts';
 
@@ -255,15 +255,15 @@ test('whatever clients ask to change, the node goes on, and has the same after a
   const check = fc.asyncProperty(
     fc.array(requests, { minLength: 40, maxLength: 40 }),
     async (drawn) => {
-      const door = await DoorWorld.open(SETTINGS);
-      const { world } = door;
+      const grpc = await ApiWorld.open(SETTINGS);
+      const { world } = grpc;
       const connection = new ConnectionWorld(world);
       await world.run(world.useCases.findCoordinator('g'));
       for (const { name, version, request } of drawn) {
         const { image } = world.broker;
         const answer =
           version === undefined
-            ? await door.call(adminMethods[name] ?? groupMethods[name], request).catch((error) => {
+            ? await grpc.call(adminMethods[name] ?? groupMethods[name], request).catch((error) => {
                 if (!(error instanceof RpcError)) throw error;
                 return error.message;
               })
@@ -280,7 +280,7 @@ test('whatever clients ask to change, the node goes on, and has the same after a
       await world.crashAndStart();
       expect(await stateOf(world)).toEqual(before);
       const errors = world.lines.filter(({ level }) => level === 'error');
-      expect([...errors, ...world.failures, ...door.unexpected]).toEqual([]);
+      expect([...errors, ...world.failures, ...grpc.unexpected]).toEqual([]);
     },
   );
   const numRuns = 40;

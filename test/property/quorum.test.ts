@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { Env, KeyValueStore, StoreOperation } from '../../src/env/ports.ts';
-import { formingRecords } from '../../src/metadata/forming-records.ts';
+import { bootstrapRecords } from '../../src/metadata/bootstrap-records.ts';
 import { nodeId } from '../../src/model/ids.ts';
 import { DamagedMetadataError } from '../../src/quorum/damaged-metadata-error.ts';
 import { silentLogger } from '../../src/telemetry/logger.ts';
@@ -15,7 +15,7 @@ const LIVES = 10;
 /** The record of the cluster, which `form` writes, stands in the history under this name. */
 const CLUSTER = 'cluster';
 /** The entry that makes a cluster. */
-const FORMING: string[] = formingRecords('c', 'd').map(() => CLUSTER);
+const FORMING: string[] = bootstrapRecords('c', 'd').map(() => CLUSTER);
 
 /** What a run knows of the metadata log: entries as lists of records. */
 interface History {

@@ -75,7 +75,7 @@ interface Line {
 /** Everything that may be is committed by the journal. */
 const journaling: ReadonlyMap<string, string> = new Map([['log.journal.partitions.min', '1']]);
 
-/** A node without doors. */
+/** A node without listeners. */
 export class Node {
   readonly lines: Line[] = [];
   readonly metrics: PrometheusMetrics = new PrometheusMetrics({ processMetrics: false });

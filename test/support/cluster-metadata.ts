@@ -5,7 +5,7 @@ import {
   registerBroker,
 } from '../../src/controller/brokers/register-broker.ts';
 import type { WriteResult } from '../../src/coordinator/coordinator-runtime.ts';
-import { formingRecords } from '../../src/metadata/forming-records.ts';
+import { bootstrapRecords } from '../../src/metadata/bootstrap-records.ts';
 import {
   type BrokerImage,
   emptyImage,
@@ -25,7 +25,7 @@ export class ClusterMetadata {
   /** A cluster that was just formed. */
   static formed(): ClusterMetadata {
     const cluster = new ClusterMetadata();
-    cluster.write(formingRecords('c', 'd'));
+    cluster.write(bootstrapRecords('c', 'd'));
     return cluster;
   }
 

@@ -1,5 +1,5 @@
 import type { Env } from '../../src/env/ports.ts';
-import { formingRecords } from '../../src/metadata/forming-records.ts';
+import { bootstrapRecords } from '../../src/metadata/bootstrap-records.ts';
 import { encodeMetadataRecord } from '../../src/metadata/metadata-record-codec.ts';
 import { assert } from '../../src/model/assert.ts';
 import type { NodeId } from '../../src/model/ids.ts';
@@ -123,7 +123,7 @@ export class LoneQuorum {
       },
       became: (role) => {
         if (role !== 'leader' || clusterId === undefined) return;
-        this.append(formingRecords(clusterId, self.directoryId).map(encodeMetadataRecord));
+        this.append(bootstrapRecords(clusterId, self.directoryId).map(encodeMetadataRecord));
       },
       snapshot: () => this.#source(),
     });

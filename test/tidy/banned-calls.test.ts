@@ -4,7 +4,7 @@ import { filesUnder } from './source-files.ts';
 
 const sources = filesUnder('src', ['.ts']);
 
-test('nothing nondeterministic outside env, nothing asynchronous in pure rooms', () => {
+test('nothing nondeterministic outside env, nothing asynchronous in pure modules', () => {
   expect(sources.length).toBeGreaterThan(30);
   expect(checkBannedCalls(sources)).toEqual([]);
 });
@@ -29,7 +29,7 @@ test.each([
   'process.on("SIGTERM", stop);',
   // biome-ignore lint/suspicious/noTemplateCurlyInString: the text of a source file
   'const text = `at ${Date.now()}`;',
-])('%j is found in a room that may not', (text) => {
+])('%j is found in a module that may not', (text) => {
   expect(checkBannedCalls([{ path: 'src/log/a.ts', text }])).toHaveLength(1);
   expect(checkBannedCalls([{ path: 'src/env/a.ts', text }])).toEqual([]);
 });
@@ -52,7 +52,7 @@ test('a finding names file, line and what to use', () => {
   ]);
 });
 
-test('a pure room has nothing asynchronous', () => {
+test('a pure module has nothing asynchronous', () => {
   const text = 'export async function f(): Promise<void> { await g(); }';
   expect(checkBannedCalls([{ path: 'src/records/a.ts', text }])).toHaveLength(3);
   expect(checkBannedCalls([{ path: 'src/log/a.ts', text }])).toEqual([]);

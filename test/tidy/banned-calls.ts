@@ -1,16 +1,16 @@
-import { floors } from './floors.ts';
-import { codeOnly, placeOf, roomOf, type SourceFile } from './source-files.ts';
+import { layers } from './layers.ts';
+import { codeOnly, moduleOf, placeOf, type SourceFile } from './source-files.ts';
 
-/** Code that only some rooms may contain. */
+/** Code that only some modules may contain. */
 interface Ban {
   readonly name: string;
   readonly pattern: RegExp;
-  /** Rooms that may. */
-  readonly rooms: readonly string[];
+  /** Modules that may. */
+  readonly modules: readonly string[];
   readonly instead: string;
 }
 
-const EDGE_ROOMS = ['env', 'server', 'cli', 'testing'];
+const EDGE_MODULES = ['env', 'server', 'cli', 'testing'];
 
 /** Everything nondeterministic enters through `env/`: a ban missing here breaks the simulation. */
 export const bans: readonly Ban[] = [
@@ -34,33 +34,33 @@ export const bans: readonly Ban[] = [
   ban('fetch', /(?<![.\w#])fetch\s*\(/g, 'the Transport of rpc/'),
   {
     ...ban('process', /(?<![.\w])(?:globalThis\.)?process\s*\./g, 'what the constructor is given'),
-    rooms: EDGE_ROOMS,
+    modules: EDGE_MODULES,
   },
 ];
 
 function ban(name: string, pattern: RegExp, instead: string): Ban {
-  return { name, pattern, rooms: ['env'], instead };
+  return { name, pattern, modules: ['env'], instead };
 }
 
-/** Banned code outside the rooms that may, and anything asynchronous in pure rooms. */
+/** Banned code outside the modules that may, and anything asynchronous in pure modules. */
 export function checkBannedCalls(files: readonly SourceFile[]): string[] {
   return files.flatMap((file) => {
     const code = codeOnly(file.text);
-    const room = roomOf(file.path) ?? '';
+    const module = moduleOf(file.path) ?? '';
     const findings = bans
-      .filter(({ rooms }) => !rooms.includes(room))
+      .filter(({ modules }) => !modules.includes(module))
       .flatMap(({ name, pattern, instead }) =>
         [...code.matchAll(pattern)].map(
           ({ index }) => `${placeOf(file, index)} uses ${name}, use ${instead}`,
         ),
       );
-    if (floors.get(room)?.isPure) findings.push(...findAsync(file, code));
+    if (layers.get(module)?.isPure) findings.push(...findAsync(file, code));
     return findings;
   });
 }
 
 function findAsync(file: SourceFile, code: string): string[] {
   return [...code.matchAll(/\b(?:await|async|Promise)\b/g)].map(
-    ({ index, 0: word }) => `${placeOf(file, index)} has ${word} in a pure room`,
+    ({ index, 0: word }) => `${placeOf(file, index)} has ${word} in a pure module`,
   );
 }

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
-import { checkCircles, checkFloors, checkPackages, floors, loadedPackages } from './floors.ts';
-import { filesUnder, importsOf, roomOf, type SourceFile } from './source-files.ts';
+import { checkCircles, checkLayers, checkPackages, layers, loadedPackages } from './layers.ts';
+import { filesUnder, importsOf, moduleOf, type SourceFile } from './source-files.ts';
 
 const sources = filesUnder('src', ['.ts', '.tsx']);
-const inRooms = sources.filter((file) => roomOf(file.path) !== undefined);
+const inModules = sources.filter((file) => moduleOf(file.path) !== undefined);
 
 const file = (path: string, text: string): SourceFile => ({ path, text });
 
@@ -12,31 +12,31 @@ test('there is something to check', () => {
   expect(sources.flatMap(importsOf).length).toBeGreaterThan(60);
 });
 
-test('every source file is in a room of the table', () => {
-  const rooms = new Set(sources.map(({ path }) => roomOf(path) ?? path));
-  expect([...rooms].filter((name) => !floors.has(name))).toEqual([]);
+test('every source file is in a module of the table', () => {
+  const modules = new Set(sources.map(({ path }) => moduleOf(path) ?? path));
+  expect([...modules].filter((name) => !layers.has(name))).toEqual([]);
 });
 
-test('the map in src/README.md shows every room that is there on its floor', () => {
+test('the map in src/README.md shows every module that is there in its layer', () => {
   const map = filesUnder('src', ['.md']).find(({ path }) => path === 'src/README.md')?.text ?? '';
-  const shown = [...map.matchAll(/^\| (\d) \| (.+?) \|/gm)].flatMap(([, floor, cell]) =>
+  const shown = [...map.matchAll(/^\| (\d) \| (.+?) \|/gm)].flatMap(([, layer, cell]) =>
     [...cell!.matchAll(/`(\w+)\/`/g)].map(([, name]) => ({
       name: name!,
-      floor: Number(floor),
+      layer: Number(layer),
       isPure: cell!.includes('(pure)'),
     })),
   );
-  expect(shown).toEqual(shown.map(({ name }) => ({ name, ...floors.get(name) })));
-  const rooms = new Set(inRooms.map(({ path }) => roomOf(path)!));
-  expect([...rooms].filter((room) => !shown.some(({ name }) => name === room))).toEqual([]);
+  expect(shown).toEqual(shown.map(({ name }) => ({ name, ...layers.get(name) })));
+  const modules = new Set(inModules.map(({ path }) => moduleOf(path)!));
+  expect([...modules].filter((module) => !shown.some(({ name }) => name === module))).toEqual([]);
 });
 
-test('rooms import only from lower floors', () => {
-  expect(checkFloors(inRooms)).toEqual([]);
+test('modules import only from lower layers', () => {
+  expect(checkLayers(inModules)).toEqual([]);
 });
 
-test('packages and modules of Node are imported only by the rooms that may', () => {
-  expect(checkPackages(inRooms)).toEqual([]);
+test('packages and modules of Node are imported only by the modules that may', () => {
+  expect(checkPackages(inModules)).toEqual([]);
 });
 
 test('no circle of imports', () => {
@@ -97,18 +97,18 @@ test('every way to import is seen, comments and texts are not', () => {
 });
 
 test.each([
-  ['src/log/a.ts', "import '../broker/b.ts';", 'src/log/a.ts (floor 3) imports src/broker/b.ts'],
-  ['src/log/a.ts', "import type { B } from '../rpc/b.ts';", 'src/rpc/b.ts (floor 3)'],
-  ['src/log/a.ts', "import '../drawer/b.ts';", 'src/drawer/b.ts, which is in no room'],
-  ['src/log/a.ts', "import '../../test/support/b.ts';", 'test/support/b.ts, which is in no room'],
-  ['src/utils/a.ts', '', 'src/utils/a.ts is in no room'],
-])('%s with %j breaks the floors', (path, text, message) => {
-  expect(checkFloors([file(path, text)])).toEqual([expect.stringContaining(message)]);
+  ['src/log/a.ts', "import '../broker/b.ts';", 'src/log/a.ts (layer 3) imports src/broker/b.ts'],
+  ['src/log/a.ts', "import type { B } from '../rpc/b.ts';", 'src/rpc/b.ts (layer 3)'],
+  ['src/log/a.ts', "import '../drawer/b.ts';", 'src/drawer/b.ts, which is in no module'],
+  ['src/log/a.ts', "import '../../test/support/b.ts';", 'test/support/b.ts, which is in no module'],
+  ['src/utils/a.ts', '', 'src/utils/a.ts is in no module'],
+])('%s with %j breaks the layers', (path, text, message) => {
+  expect(checkLayers([file(path, text)])).toEqual([expect.stringContaining(message)]);
 });
 
-test('importing downwards and within the room is fine', () => {
+test('importing downwards and within the module is fine', () => {
   const text = "import '../model/ids.ts'; import './other.ts';";
-  expect(checkFloors([file('src/log/a.ts', text)])).toEqual([]);
+  expect(checkLayers([file('src/log/a.ts', text)])).toEqual([]);
 });
 
 test.each([
@@ -122,7 +122,7 @@ test.each([
   expect(checkPackages([file(path, text)])).toHaveLength(1);
 });
 
-test('what belongs to a room, and types of it anywhere, may be imported', () => {
+test('what belongs to a module, and types of it anywhere, may be imported', () => {
   expect(
     checkPackages([
       file('src/telemetry/a.ts', "import { pino } from 'pino';"),

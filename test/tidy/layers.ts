@@ -1,46 +1,46 @@
-import { type Import, importsOf, roomOf, type SourceFile } from './source-files.ts';
+import { type Import, importsOf, moduleOf, type SourceFile } from './source-files.ts';
 
-export interface Room {
-  readonly floor: number;
+export interface Module {
+  readonly layer: number;
   /** No I/O, clock, randomness or `await`. */
   readonly isPure: boolean;
 }
 
-const room = (floor: number): Room => ({ floor, isPure: false });
-const pureRoom = (floor: number): Room => ({ floor, isPure: true });
+const moduleIn = (layer: number): Module => ({ layer, isPure: false });
+const pureModuleIn = (layer: number): Module => ({ layer, isPure: true });
 
 /**
- * The rooms of `src/` and their floors. A room imports only from lower floors and from itself;
- * rooms on one floor do not know each other.
+ * The modules of `src/` and their layers. A module imports only from lower layers and from itself;
+ * modules in one layer do not know each other.
  */
-export const floors: ReadonlyMap<string, Room> = new Map([
-  ['model', pureRoom(0)],
-  ['codec', room(1)],
-  ['env', room(1)],
-  ['config', room(1)],
-  ['raft', pureRoom(1)],
-  ['records', pureRoom(2)],
-  ['telemetry', room(2)],
-  ['log', room(3)],
-  ['metadata', pureRoom(3)],
-  ['rpc', room(3)],
-  ['coordinator', room(3)],
-  ['quorum', room(4)],
-  ['replication', room(4)],
-  ['client', room(4)],
-  ['controller', room(5)],
-  ['group', pureRoom(5)],
-  ['broker', room(6)],
-  ['grpc', room(7)],
-  ['kafka', room(7)],
-  ['console', room(7)],
-  ['server', room(8)],
-  ['cli', room(9)],
-  ['testing', room(9)],
+export const layers: ReadonlyMap<string, Module> = new Map([
+  ['model', pureModuleIn(0)],
+  ['codec', moduleIn(1)],
+  ['env', moduleIn(1)],
+  ['config', moduleIn(1)],
+  ['raft', pureModuleIn(1)],
+  ['records', pureModuleIn(2)],
+  ['telemetry', moduleIn(2)],
+  ['log', moduleIn(3)],
+  ['metadata', pureModuleIn(3)],
+  ['rpc', moduleIn(3)],
+  ['coordinator', moduleIn(3)],
+  ['quorum', moduleIn(4)],
+  ['replication', moduleIn(4)],
+  ['client', moduleIn(4)],
+  ['controller', moduleIn(5)],
+  ['group', pureModuleIn(5)],
+  ['broker', moduleIn(6)],
+  ['grpc', moduleIn(7)],
+  ['kafka', moduleIn(7)],
+  ['console', moduleIn(7)],
+  ['server', moduleIn(8)],
+  ['cli', moduleIn(9)],
+  ['testing', moduleIn(9)],
 ]);
 
-/** Which room a package may be imported by; a package that is not here may not be imported. */
-export const packageRooms: ReadonlyMap<string, string> = new Map([
+/** Which module a package may be imported by; a package that is not here may not be imported. */
+export const packageModules: ReadonlyMap<string, string> = new Map([
   ['@grpc/grpc-js', 'rpc'],
   ['@grpc/proto-loader', 'rpc'],
   ['@grpc/reflection', 'rpc'],
@@ -60,7 +60,7 @@ export const packageRooms: ReadonlyMap<string, string> = new Map([
   ['commander', 'cli'],
 ]);
 
-/** Modules of Node that compute and nothing else; pure rooms do without them too. */
+/** Modules of Node that compute and nothing else; pure modules do without them too. */
 const computingModules = [
   'node:buffer',
   'node:crypto',
@@ -70,7 +70,7 @@ const computingModules = [
   'node:zlib',
 ];
 
-/** Modules of Node that rooms outside `env/` may import beside the computing ones. */
+/** Modules of Node that modules outside `env/` may import beside the computing ones. */
 export const nodeModules: ReadonlyMap<string, readonly string[]> = new Map([
   ['codec', ['node:module']],
   // For CommonJS packages, and for the host names that certificates carry.
@@ -91,38 +91,38 @@ export const nodeModules: ReadonlyMap<string, readonly string[]> = new Map([
   ['testing', ['node:net']],
 ]);
 
-/** Imports that break the floors, lead out of `src/` or into no known room. */
-export function checkFloors(files: readonly SourceFile[]): string[] {
+/** Imports that break the layers, lead out of `src/` or into no known module. */
+export function checkLayers(files: readonly SourceFile[]): string[] {
   return files.flatMap((file) => {
-    const from = roomOf(file.path);
-    const own = from === undefined ? undefined : floors.get(from);
-    if (own === undefined) return [`${file.path} is in no room of the table of floors`];
+    const from = moduleOf(file.path);
+    const own = from === undefined ? undefined : layers.get(from);
+    if (own === undefined) return [`${file.path} is in no module of the table of layers`];
     return importsOf(file)
       .filter((imported) => imported.isRelative)
       .flatMap(({ target }) => {
-        const to = roomOf(target);
+        const to = moduleOf(target);
         if (to === from) return [];
-        const other = to === undefined ? undefined : floors.get(to);
-        if (other === undefined) return [`${file.path} imports ${target}, which is in no room`];
-        if (other.floor < own.floor) return [];
-        return [`${file.path} (floor ${own.floor}) imports ${target} (floor ${other.floor})`];
+        const other = to === undefined ? undefined : layers.get(to);
+        if (other === undefined) return [`${file.path} imports ${target}, which is in no module`];
+        if (other.layer < own.layer) return [];
+        return [`${file.path} (layer ${own.layer}) imports ${target} (layer ${other.layer})`];
       });
   });
 }
 
-/** Packages and modules of Node imported by rooms that may not. */
+/** Packages and modules of Node imported by modules that may not. */
 export function checkPackages(files: readonly SourceFile[]): string[] {
   return files.flatMap((file) =>
     importsOf(file)
       .filter((imported) => !imported.isRelative && !imported.isTypeOnly)
-      .filter((imported) => !isAllowed(roomOf(file.path) ?? '', imported))
-      .map(({ target }) => `${file.path} imports ${target}, which its room may not`),
+      .filter((imported) => !isAllowed(moduleOf(file.path) ?? '', imported))
+      .map(({ target }) => `${file.path} imports ${target}, which its module may not`),
   );
 }
 
 function isAllowed(from: string, { target }: Import): boolean {
-  if (!target.startsWith('node:')) return packageRooms.get(packageOf(target)) === from;
-  if (floors.get(from)?.isPure) return false;
+  if (!target.startsWith('node:')) return packageModules.get(packageOf(target)) === from;
+  if (layers.get(from)?.isPure) return false;
   if (from === 'env' || computingModules.includes(target)) return true;
   return nodeModules.get(from)?.includes(target) ?? false;
 }

@@ -8,9 +8,9 @@ import { filesUnder } from './source-files.ts';
 const mutants = allMutants();
 const sources = new Map(filesUnder('src', ['.ts']).map(({ path, text }) => [path, text]));
 
-test('there are mutants of many rooms, no two of them the same', () => {
-  const rooms = new Set(mutants.map(({ file }) => file.split('/')[1]));
-  expect(rooms.size).toBeGreaterThanOrEqual(10);
+test('there are mutants of many modules, no two of them the same', () => {
+  const modules = new Set(mutants.map(({ file }) => file.split('/')[1]));
+  expect(modules.size).toBeGreaterThanOrEqual(10);
   const changes = mutants.map(({ file, find, replace }) => `${file}\n${find}\n${replace}`);
   expect(new Set(changes).size).toBe(mutants.length);
 });

@@ -1,5 +1,5 @@
 import { posix } from 'node:path';
-import { placeOf, roomOf, type SourceFile, withoutComments } from './source-files.ts';
+import { moduleOf, placeOf, type SourceFile, withoutComments } from './source-files.ts';
 
 /** What may lie at the top of the repository, beside dotfiles and what tools put there. */
 const topLevel: ReadonlySet<string> = new Set([
@@ -31,10 +31,12 @@ export function checkTestedFolders(
 /** Modules without a README. */
 export function checkReadmes(files: readonly SourceFile[]): string[] {
   const paths = new Set(files.map(({ path }) => path));
-  const rooms = new Set(files.map(({ path }) => roomOf(path)).filter((room) => room !== undefined));
-  return [...rooms]
+  const modules = new Set(
+    files.map(({ path }) => moduleOf(path)).filter((module) => module !== undefined),
+  );
+  return [...modules]
     .sort()
-    .map((room) => `src/${room}/README.md`)
+    .map((module) => `src/${module}/README.md`)
     .filter((path) => !paths.has(path))
     .map((path) => `${path} is missing`);
 }

@@ -32,8 +32,8 @@ export function filesUnder(folder: string, extensions: readonly string[]): Sourc
     .sort((a, b) => (a.path < b.path ? -1 : 1));
 }
 
-/** The room of a file of `src/`, `undefined` for what lies directly in it or elsewhere. */
-export const roomOf = (path: string): string | undefined => /^src\/([^/]+)\//.exec(path)?.[1];
+/** The module of a file of `src/`, `undefined` for what lies directly in it or elsewhere. */
+export const moduleOf = (path: string): string | undefined => /^src\/([^/]+)\//.exec(path)?.[1];
 
 const stringsAndComments =
   /('(?:\\.|[^'\\\n])*'|"(?:\\.|[^"\\\n])*"|`(?:\\.|[^`\\])*`)|\/\/[^\n]*|\/\*[\s\S]*?\*\//g;

@@ -1,10 +1,10 @@
 import type { QuorumDescription } from '../../controller/api/quorum-api.ts';
-import type { BegunAnew } from '../../controller/partitions/begin-anew.ts';
 import type { ElectedLeader, ElectionRequest } from '../../controller/partitions/elect-leaders.ts';
 import type {
   ReassignedPartition,
   ReassignmentRequest,
 } from '../../controller/partitions/reassign-partitions.ts';
+import type { RecreatedPartition } from '../../controller/partitions/recreate-partition.ts';
 import type { FeatureUpdate, UpgradedCluster } from '../../controller/settings/feature-levels.ts';
 import { type BrokerImage, sortedBrokers } from '../../metadata/image.ts';
 import type { NodeId, TopicPartition } from '../../model/ids.ts';
@@ -46,7 +46,7 @@ export interface ClusterUseCases {
     request: ReassignmentRequest,
     validateOnly: boolean,
   ): Promise<readonly ReassignedPartition[]>;
-  recreatePartition(partition: TopicPartition, validateOnly: boolean): Promise<BegunAnew>;
+  recreatePartition(partition: TopicPartition, validateOnly: boolean): Promise<RecreatedPartition>;
   unregisterBroker(nodeId: NodeId): Promise<void>;
   replaceBroker(nodeId: NodeId): Promise<void>;
   upgradeCluster(request: { readonly validateOnly: boolean }): Promise<UpgradedCluster>;

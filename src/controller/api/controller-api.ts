@@ -10,7 +10,6 @@ import { giveUpNode, registerNode } from '../brokers/node-replacement.ts';
 import type { BrokerRegistration } from '../brokers/register-broker.ts';
 import { unregisterBroker } from '../brokers/unregister-broker.ts';
 import type { Controller } from '../controller.ts';
-import { type BegunAnew, beginAnew } from '../partitions/begin-anew.ts';
 import { changeIsr, type IsrRequest } from '../partitions/change-isr.ts';
 import {
   type ElectedLeader,
@@ -23,6 +22,7 @@ import {
   type ReassignmentRequest,
   reassignPartitions,
 } from '../partitions/reassign-partitions.ts';
+import { type RecreatedPartition, recreatePartition } from '../partitions/recreate-partition.ts';
 import type { QuorumAdmin } from '../quorum-admin.ts';
 import { alterBrokerConfigs } from '../settings/alter-broker-configs.ts';
 import { alterGroupConfigs } from '../settings/alter-group-configs.ts';
@@ -129,7 +129,7 @@ export interface ControllerApi extends QuorumApi {
     partition: TopicPartition,
     validateOnly: boolean,
     caller: Caller,
-  ): Promise<BegunAnew>;
+  ): Promise<RecreatedPartition>;
   /** Returns a position. An image that has reached it has all that was committed before. */
   currentPosition(signal?: AbortSignal): Promise<number>;
 }
@@ -283,7 +283,7 @@ export const operations: {
     isRepeatable: ifOnlyChecked,
     isReadBack: true,
     run: ({ controller }, partition, validateOnly = false) =>
-      controller.plan(validateOnly, (plan) => beginAnew(plan, partition)),
+      controller.plan(validateOnly, (plan) => recreatePartition(plan, partition)),
   },
   currentPosition: {
     isRepeatable: always,

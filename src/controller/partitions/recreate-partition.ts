@@ -7,7 +7,7 @@ import { changePartition } from './partition-changes.ts';
 import { checkCanMove, findPlace, loadsOf } from './reassign-partitions.ts';
 
 /** A partition that starts again without records. */
-export interface BegunAnew {
+export interface RecreatedPartition {
   /** The brokers of the new replicas, the leader first. */
   readonly replicas: readonly NodeId[];
   /** The brokers that had all records. */
@@ -22,7 +22,7 @@ export interface BegunAnew {
  * in service could save some records; ELIGIBLE_LEADERS_NOT_AVAILABLE if no broker is in service;
  * INVALID_UPDATE_VERSION if the cluster must be upgraded first
  */
-export function beginAnew(plan: ChangePlan, name: TopicPartition): BegunAnew {
+export function recreatePartition(plan: ChangePlan, name: TopicPartition): RecreatedPartition {
   const { image } = plan;
   const { topic: topicName, partition: index } = name;
   const topic = topicByName(image, topicName);

@@ -1,4 +1,4 @@
-import { formingRecords } from '../../../src/metadata/forming-records.ts';
+import { bootstrapRecords } from '../../../src/metadata/bootstrap-records.ts';
 import { nodeId } from '../../../src/model/ids.ts';
 import { LoneQuorum } from '../../support/lone-quorum.ts';
 import { realLogger } from '../../support/real-logger.ts';
@@ -11,7 +11,7 @@ const DIRECTORY = 'data';
 /** The record that `form` writes; it alone begins with a zero, as its type is an int16. */
 const CLUSTER = 'cluster';
 /** The entry that makes a cluster. */
-const FORMING: readonly string[] = formingRecords('c', 'd').map(() => CLUSTER);
+const FORMING: readonly string[] = bootstrapRecords('c', 'd').map(() => CLUSTER);
 
 /** What must hold of the metadata after a crash at a certain moment. */
 export interface ExpectedMetadata {

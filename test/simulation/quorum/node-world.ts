@@ -4,8 +4,8 @@ import { replaceFile } from '../../../src/env/replace-file.ts';
 import { ApiError, Errors } from '../../../src/model/errors.ts';
 import { type NodeId, nodeId } from '../../../src/model/ids.ts';
 import { beginStorage } from '../../../src/quorum/begin-storage.ts';
-import type { FormedCluster } from '../../../src/quorum/forming.ts';
-import { Forming } from '../../../src/quorum/forming-driver.ts';
+import type { FormedCluster } from '../../../src/quorum/bootstrap.ts';
+import { Bootstrap } from '../../../src/quorum/bootstrap-driver.ts';
 import { PEER_MESSAGE_BYTES_MAX } from '../../../src/quorum/peer-frames.ts';
 import { Peers } from '../../../src/quorum/peer-network.ts';
 import { QuorumDriver } from '../../../src/quorum/quorum-driver.ts';
@@ -154,7 +154,7 @@ export class NodeWorld {
     this.check();
   }
 
-  /** What must not happen whatever fails: an error nobody expects, two clusters of one forming. */
+  /** What must not happen whatever fails: an error nobody expects, two clusters of one bootstrap. */
   check(): void {
     if (this.errors.length > 0) throw this.errors[0];
   }
@@ -222,7 +222,7 @@ export class NodeWorld {
       },
     );
     let { clusterId, initial } = identity;
-    const forming = new Forming(
+    const bootstrap = new Bootstrap(
       { self, clusterId: node.settings.clusterId ?? '', voters, address, processId: '' },
       {
         ...parts,
@@ -239,16 +239,16 @@ export class NodeWorld {
     );
     const table = new HandlerTable();
     peers.addHandlers(table);
-    forming.addHandlers(table);
+    bootstrap.addHandlers(table);
     const options = { ...roomyListener, maxMessageBytes: PEER_MESSAGE_BYTES_MAX };
     await transport.listen(address, table, options);
     const isNew = clusterId === '';
-    if (isNew) ({ clusterId, initial } = await forming.run());
+    if (isNew) ({ clusterId, initial } = await bootstrap.run());
     const driver = this.#driver(node, self, {
       start: startState(storage, isNew ? undefined : loaded),
       ...{ env, storage, peers },
     });
-    forming.serve({
+    bootstrap.serve({
       formed: () => this.#formed(node, driver, clusterId, initial, voters, peers),
       onJoin: async (member) => {
         await driver.read();

@@ -30,7 +30,7 @@ import { type LogLine, recordingLogger } from '../../support/recording-logger.ts
 
 export const NODE = nodeId(1);
 
-/** A broker on a simulated machine, with its controller and logs; no doors. */
+/** A broker on a simulated machine, with its controller and logs; no listeners. */
 export class BrokerWorld {
   readonly machine: SimulatedMachine;
   readonly lines: LogLine[] = [];

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { adminMethods } from '../../../src/rpc/generated/admin-service.ts';
 import { groupMethods } from '../../../src/rpc/generated/group-service.ts';
-import { DoorWorld } from '../grpc/door-world.ts';
+import { ApiWorld } from '../grpc/api-world.ts';
 import { ConnectionWorld } from '../kafka/connection-world.ts';
 import { makeBatch } from '../log/log-world.ts';
 import { item } from './broker-world.ts';
@@ -32,12 +32,12 @@ test('a refusal of a Kafka client is logged with who asked for what, at a bounde
 });
 
 test('so are refused records, items and calls of gRPC clients, but no redirection', async () => {
-  const door = await DoorWorld.open();
-  await door.world.produce([item('t', 0, makeBatch()), item('none', 3, makeBatch())]);
-  await door.call(adminMethods.deleteTopics, { names: ['gone'] });
-  await door.call(groupMethods.describeGroup, { groupId: 'elsewhere' }).catch(() => {});
-  await door.call(groupMethods.findCoordinator, { groupId: 'x'.repeat(2000) }).catch(() => {});
-  expect(refusals(door.world).map(({ error, subject }) => [error, subject])).toEqual([
+  const grpc = await ApiWorld.open();
+  await grpc.world.produce([item('t', 0, makeBatch()), item('none', 3, makeBatch())]);
+  await grpc.call(adminMethods.deleteTopics, { names: ['gone'] });
+  await grpc.call(groupMethods.describeGroup, { groupId: 'elsewhere' }).catch(() => {});
+  await grpc.call(groupMethods.findCoordinator, { groupId: 'x'.repeat(2000) }).catch(() => {});
+  expect(refusals(grpc.world).map(({ error, subject }) => [error, subject])).toEqual([
     ['UNKNOWN_TOPIC_OR_PARTITION', 'none-3'],
     ['UNKNOWN_TOPIC_OR_PARTITION', 'gone'],
     ['INVALID_GROUP_ID', undefined],
@@ -45,7 +45,7 @@ test('so are refused records, items and calls of gRPC clients, but no redirectio
 });
 
 test('so are refused fetches, of a stream and of a single request', async () => {
-  const { world } = await DoorWorld.open();
+  const { world } = await ApiWorld.open();
   const claim = { partition: 0, topicId: new Uint8Array(0), leaderEpoch: -1, maxBytes: 1000 };
   const questions = [0, 7, 8].map((offset) => ({ ...claim, topic: 't', offset }));
   const terms = { minBytes: 1, maxBytes: 1000, maxWaitMs: 0 };

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { loadedPackages } from '../../tidy/floors.ts';
+import { loadedPackages } from '../../tidy/layers.ts';
 import { filesUnder } from '../../tidy/source-files.ts';
 
 test('help, version and completion load nothing heavy', () => {

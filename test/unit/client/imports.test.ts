@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 
 const main = new URL('../../../src/client/main.ts', import.meta.url).href;
 const transport = new URL('../../../src/rpc/grpc/grpc-transport.ts', import.meta.url).href;
-const rooms = ['client', 'codec', 'env', 'model', 'records', 'rpc', 'telemetry'];
+const modules = ['client', 'codec', 'env', 'model', 'records', 'rpc', 'telemetry'];
 
 /** The URLs of all modules that a program loads which imports `urls`. */
 async function loadedBy(...urls: string[]): Promise<string[]> {
@@ -24,16 +24,16 @@ async function printedBy(program: string): Promise<string> {
   return stdout;
 }
 
-const roomOf = (url: string): string | undefined => /\/src\/([^/]+)\//.exec(url)?.[1];
+const moduleOf = (url: string): string | undefined => /\/src\/([^/]+)\//.exec(url)?.[1];
 const packageOf = (url: string): string | undefined =>
   /.*\/node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(url)?.[1];
 
-test('importing the client loads no package and no room above rpc', async () => {
+test('importing the client loads no package and no module above rpc', async () => {
   const loaded = await loadedBy(main);
   expect(loaded.length).toBeGreaterThan(30);
   const files = loaded.filter((url) => url.startsWith('file:'));
   expect(files.map(packageOf).filter((name) => name !== undefined)).toEqual([]);
-  expect(files.filter((url) => !rooms.includes(roomOf(url) ?? ''))).toEqual([]);
+  expect(files.filter((url) => !modules.includes(moduleOf(url) ?? ''))).toEqual([]);
 });
 
 test('a client that connects has the native checksum if it is there, and needs it for nothing', async () => {
@@ -68,5 +68,5 @@ test('connecting loads gRPC beside that, and nothing of the broker', async () =>
     expect(packages).not.toContain(name);
   }
   const files = loaded.filter((url) => url.startsWith('file:') && packageOf(url) === undefined);
-  expect(files.filter((url) => !rooms.includes(roomOf(url) ?? ''))).toEqual([]);
+  expect(files.filter((url) => !modules.includes(moduleOf(url) ?? ''))).toEqual([]);
 });

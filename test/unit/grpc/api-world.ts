@@ -1,6 +1,6 @@
 import { parseSettings } from '../../../src/config/parse-settings.ts';
+import { GrpcApi } from '../../../src/grpc/grpc-api.ts';
 import { grpcSettings } from '../../../src/grpc/grpc-config.ts';
-import { GrpcDoor } from '../../../src/grpc/grpc-door.ts';
 import { errorByCode } from '../../../src/model/errors.ts';
 import type {
   FetchedPartition,
@@ -26,28 +26,28 @@ import { BrokerWorld } from '../broker/broker-world.ts';
 
 export const MIB: number = 1024 * 1024;
 
-/** A broker behind its gRPC door, and a client's channel to it, all on virtual time. */
-export class DoorWorld {
+/** A broker behind its gRPC listener, and a client's channel to it, all on virtual time. */
+export class ApiWorld {
   readonly world: BrokerWorld;
-  readonly door: GrpcDoor;
+  readonly api: GrpcApi;
   readonly unexpected: unknown[] = [];
   listener!: Listener;
   channel!: Channel;
 
   /** With a topic `t` of two partitions. */
-  static async open(settings: { [key: string]: string } = {}): Promise<DoorWorld> {
+  static async open(settings: { [key: string]: string } = {}): Promise<ApiWorld> {
     const world = await BrokerWorld.open({ 'log.retention.ms': '-1', ...settings });
     await world.createTopic('t', 2);
-    const door = new DoorWorld(world);
-    await door.listen();
-    door.door.begin();
-    return door;
+    const grpc = new ApiWorld(world);
+    await grpc.listen();
+    grpc.api.begin();
+    return grpc;
   }
 
   constructor(world: BrokerWorld) {
     this.world = world;
     const config = parseSettings(grpcSettings, world.settings);
-    this.door = new GrpcDoor(
+    this.api = new GrpcApi(
       config,
       world.machine.env,
       world.broker.api,
@@ -63,7 +63,7 @@ export class DoorWorld {
     const transport = new InProcessTransport({ onUnexpectedError }, this.world.machine.env.timers);
     const options = { maxMessageBytes: 16 * MIB };
     const listenOptions = { ...roomyListener, ...options };
-    this.listener = await transport.listen('broker:9095', this.door.handlers, listenOptions);
+    this.listener = await transport.listen('broker:9095', this.api.handlers, listenOptions);
     this.channel = transport.connect('broker:9095', options);
   }
 
@@ -82,14 +82,14 @@ export class DoorWorld {
 
 /** A client's side of a stream, with everything that it was told. */
 export class StreamClient<Request, Response> implements TypedStreamEvents<Response> {
-  readonly door: DoorWorld;
+  readonly grpc: ApiWorld;
   readonly stream: TypedStream<Request>;
   readonly messages: Response[] = [];
   status: RpcStatus | undefined;
 
-  constructor(door: DoorWorld, method: Method<Request, Response>) {
-    this.door = door;
-    this.stream = openStream(door.channel, method, this);
+  constructor(grpc: ApiWorld, method: Method<Request, Response>) {
+    this.grpc = grpc;
+    this.stream = openStream(grpc.channel, method, this);
   }
 
   onMessage(message: Response): void {
@@ -106,14 +106,14 @@ export class StreamClient<Request, Response> implements TypedStreamEvents<Respon
 
   /** How the stream ended: `OK`, or the name of the error and its message. */
   async closed(): Promise<string> {
-    await this.door.world.until(() => this.status !== undefined);
+    await this.grpc.world.until(() => this.status !== undefined);
     const { code, errorCode, message } = this.status!;
     if (code === 0) return 'OK';
     return `${errorCode === undefined ? code : errorByCode(errorCode).name}: ${message}`;
   }
 
   async received(count: number): Promise<Response[]> {
-    await this.door.world.until(() => this.messages.length >= count);
+    await this.grpc.world.until(() => this.messages.length >= count);
     return this.messages;
   }
 }
@@ -128,8 +128,8 @@ const nothingFor = (partition: number) => ({
 export class ProduceClient extends StreamClient<ProduceRequest, ProduceResponse> {
   #correlationId = 0;
 
-  constructor(door: DoorWorld) {
-    super(door, produceMethod);
+  constructor(grpc: ApiWorld) {
+    super(grpc, produceMethod);
   }
 
   /** Sends a request with a batch for each partition that is named. */
@@ -164,8 +164,8 @@ const toldOf = ({ topic, partition, baseOffset, error }: ProducedPartition): str
   `${topic}-${partition} ${baseOffset} ${error?.name ?? 'NONE'}`;
 
 export class FetchClient extends StreamClient<FetchRequest, FetchResponse> {
-  constructor(door: DoorWorld) {
-    super(door, fetchMethod);
+  constructor(grpc: ApiWorld) {
+    super(grpc, fetchMethod);
   }
 
   send(

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { groupMethods } from '../../../src/rpc/generated/group-service.ts';
-import { DoorWorld } from './door-world.ts';
+import { ApiWorld } from './api-world.ts';
 
 const groupId = 'g';
 const reads = [0, 1];
@@ -18,9 +18,9 @@ const assignmentOf = (topic, partitions) => {
   return bytes;
 };
 
-async function groupDoor() {
-  const door = await DoorWorld.open({ 'offsets.topic.num.partitions': '1' });
-  const call = (name, request = {}) => door.call(groupMethods[name], request);
+async function openGroups() {
+  const grpc = await ApiWorld.open({ 'offsets.topic.num.partitions': '1' });
+  const call = (name, request = {}) => grpc.call(groupMethods[name], request);
   expect(await call('findCoordinator', { groupId })).toEqual({ nodeId: 1 });
   const reset = async (...offsets) => {
     const commits = offsets.map(([topic, partition, offset]) => ({
@@ -29,12 +29,12 @@ async function groupDoor() {
     const answer = await call('resetOffsets', { groupId, offsets: commits });
     return answer.offsets.map(({ error }) => error?.name ?? 'ok');
   };
-  const { groups } = door.world.broker.services;
+  const { groups } = grpc.world.broker.services;
   /** A member by the classic protocol. */
   const join = async (protocolType = 'consumer') => {
     const protocols = [{ name: 'range', metadata: assignmentOf('t', []) }];
     const claim = { memberId: '', instanceId: null };
-    const { memberId, generation } = await door.world.run(
+    const { memberId, generation } = await grpc.world.run(
       groups.join(groupId, {
         ...{ ...claim, clientId: 'java', clientHost: '10.0.0.1', protocolType, protocols },
         ...{ sessionTimeoutMs: 10_000, rebalanceTimeoutMs: 10_000 },
@@ -43,15 +43,15 @@ async function groupDoor() {
     );
     const assignments = new Map([[memberId, assignmentOf('t', reads)]]);
     const request = { memberId, instanceId: null, generation, assignments };
-    await door.world.run(groups.sync(groupId, { ...request, protocolType, protocol: 'range' }));
+    await grpc.world.run(groups.sync(groupId, { ...request, protocolType, protocol: 'range' }));
     return { memberId, instanceId: null };
   };
-  const leave = (member) => door.world.run(groups.leave(groupId, [member]));
-  return { door, call, reset, join, leave };
+  const leave = (member) => grpc.world.run(groups.leave(groupId, [member]));
+  return { grpc, call, reset, join, leave };
 }
 
 test('offsets from outside make a group, which is listed, described and deleted', async () => {
-  const { call, reset } = await groupDoor();
+  const { call, reset } = await openGroups();
   await expect(call('describeGroup', { groupId })).rejects.toThrow('there is no group "g"');
   expect(await reset(['t', 0, 5], ['t', 9, 5], ['u', 0, 5])).toEqual([
     ...['ok', 'UNKNOWN_TOPIC_OR_PARTITION', 'UNKNOWN_TOPIC_OR_PARTITION'],
@@ -75,7 +75,7 @@ test('offsets from outside make a group, which is listed, described and deleted'
 });
 
 test('classic members are shown with their partitions, and nothing is changed under them', async () => {
-  const { call, reset, join, leave } = await groupDoor();
+  const { call, reset, join, leave } = await openGroups();
   const member = await join();
   const { state, type, members } = await call('describeGroup', { groupId });
   expect({ state, type }).toEqual({ state: 'Stable', type: 'classic' });
@@ -93,7 +93,7 @@ test('classic members are shown with their partitions, and nothing is changed un
 });
 
 test('members that share out other work than partitions are shown without any', async () => {
-  const { call, join } = await groupDoor();
+  const { call, join } = await openGroups();
   await join('connect');
   expect((await call('describeGroup', { groupId })).members).toMatchObject([{ partitions: [] }]);
 });

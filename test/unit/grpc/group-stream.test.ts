@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { GroupStream } from '../../../src/grpc/group-stream.ts';
 import { groupMethods } from '../../../src/rpc/generated/group-service.ts';
-import { DoorWorld, StreamClient } from './door-world.ts';
+import { ApiWorld, StreamClient } from './api-world.ts';
 
 const membership = {
   ...{ groupId: 'g', memberId: '', memberEpoch: 0, instanceId: '', clientId: 'c', rack: '' },
@@ -9,21 +9,21 @@ const membership = {
 };
 const request = { commits: [], leave: false };
 
-async function groupDoor() {
-  const door = await DoorWorld.open({ 'offsets.topic.num.partitions': '1' });
-  expect(await door.call(groupMethods.findCoordinator, { groupId: 'g' })).toEqual({ nodeId: 1 });
+async function openGroups() {
+  const grpc = await ApiWorld.open({ 'offsets.topic.num.partitions': '1' });
+  expect(await grpc.call(groupMethods.findCoordinator, { groupId: 'g' })).toEqual({ nodeId: 1 });
   const open = () => {
-    const client = new StreamClient(door, groupMethods.join);
+    const client = new StreamClient(grpc, groupMethods.join);
     const send = (message) => client.stream.send({ ...request, ...message });
     return { client, send };
   };
-  return { door, open };
+  return { grpc, open };
 }
 
 const parts = ({ assignment }) => assignment?.partitions.map(({ partition }) => partition).join();
 
 test('a member is told what to read, at once and when that changes', async () => {
-  const { open } = await groupDoor();
+  const { open } = await openGroups();
   const a = open();
   a.send({ correlationId: 1, membership });
   const [joined] = await a.client.received(1);
@@ -41,14 +41,14 @@ test('a member is told what to read, at once and when that changes', async () =>
 });
 
 test('offsets are committed in the stream, each with its outcome', async () => {
-  const { door, open } = await groupDoor();
+  const { grpc, open } = await openGroups();
   const { client, send } = open();
   send({ correlationId: 1, membership });
   const offset = (partition, at) => ({ topic: 't', partition, offset: at, metadata: 'm' });
   send({ correlationId: 2, commits: [offset(0, 5), offset(7, 5)] });
   const answer = (await client.received(2))[1];
   expect(answer.commits.map(({ error }) => error?.name)).toEqual([undefined, 'STALE_MEMBER_EPOCH']);
-  const group = await door.call(groupMethods.describeGroup, { groupId: 'g' });
+  const group = await grpc.call(groupMethods.describeGroup, { groupId: 'g' });
   expect(group).toMatchObject({
     ...{ state: 'Stable', type: 'consumer', members: [{ clientId: 'c' }] },
     offsets: [{ topic: 't', partition: 0, offset: 5, metadata: 'm' }],
@@ -67,18 +67,18 @@ test.each([
     'INVALID_SESSION_TIMEOUT: a session time-out of 5 ms was asked for; it has to be from 1000',
   ],
 ])('%o ends the stream with a reason', async (message, reason) => {
-  const { open } = await groupDoor();
+  const { open } = await openGroups();
   const { client, send } = open();
   send(message);
   expect(await client.closed()).toContain(reason);
 });
 
 test('a broker that stops sends its members away', async () => {
-  const { door, open } = await groupDoor();
+  const { grpc, open } = await openGroups();
   const { client, send } = open();
   send({ correlationId: 1, membership });
   await client.received(1);
-  door.door.stop();
+  grpc.api.stop();
   expect(await client.closed()).toContain('BROKER_STOPPING');
 });
 

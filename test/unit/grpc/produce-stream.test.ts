@@ -3,24 +3,24 @@ import { produceRequestCodec } from '../../../src/rpc/api/log-codecs.ts';
 import type { Acks } from '../../../src/rpc/api/log-messages.ts';
 import { produceMethod } from '../../../src/rpc/api/log-service.ts';
 import { makeBatch } from '../log/log-world.ts';
-import { DoorWorld, MIB } from './door-world.ts';
+import { ApiWorld, MIB } from './api-world.ts';
 
 test('the first message grants credit and answers nothing', async () => {
-  const door = await DoorWorld.open({ 'grpc.produce.credit.bytes': '1MiB' });
-  const client = door.produce();
+  const grpc = await ApiWorld.open({ 'grpc.produce.credit.bytes': '1MiB' });
+  const client = grpc.produce();
   expect(await client.received(1)).toEqual([
     { correlationId: 0, creditBytes: MIB, partitions: [] },
   ]);
 });
 
 test('each request is answered once, under its correlation id, with its partitions in order', async () => {
-  const door = await DoorWorld.open();
-  const client = door.produce();
+  const grpc = await ApiWorld.open();
+  const client = grpc.produce();
   client.send({ 1: makeBatch(), 0: makeBatch({ count: 2 }), 7: makeBatch() });
   client.send({ 0: makeBatch() }, { correlationId: 77, acks: 2 });
   client.send({});
   await client.received(4);
-  await door.world.pass(1000);
+  await grpc.world.pass(1000);
   expect(client.answers.sort()).toEqual([
     '1: t-0 0 NONE,t-1 0 NONE,t-7 -1 UNKNOWN_TOPIC_OR_PARTITION',
     '3: ',
@@ -29,8 +29,8 @@ test('each request is answered once, under its correlation id, with its partitio
 });
 
 test('an answer gives back the credit that its request took', async () => {
-  const door = await DoorWorld.open();
-  const client = door.produce();
+  const grpc = await ApiWorld.open();
+  const client = grpc.produce();
   const batch = makeBatch();
   client.send({ 0: batch.slice(), 1: batch.slice(), 9: batch.slice() });
   client.sendPlain([{ value: new Uint8Array(100) }]);
@@ -43,9 +43,9 @@ test('an answer gives back the credit that its request took', async () => {
 });
 
 test('a fast partition is answered before a slow one that was asked for earlier', async () => {
-  const door = await DoorWorld.open();
-  const client = door.produce();
-  door.world.machine.disk.plan({ operation: 'sync', path: /t-0\/.*\.log$/, delayMs: 1000 });
+  const grpc = await ApiWorld.open();
+  const client = grpc.produce();
+  grpc.world.machine.disk.plan({ operation: 'sync', path: /t-0\/.*\.log$/, delayMs: 1000 });
   client.send({ 0: makeBatch() });
   client.send({ 1: makeBatch() });
   await client.received(3);
@@ -59,25 +59,25 @@ test.for([
   [{ correlationId: -7 }, 'INVALID_REQUEST: correlation id -7 and timeout 0 ms'],
   [{ timeoutMs: -1 }, 'INVALID_REQUEST: correlation id 1 and timeout -1 ms'],
 ] as const)('a request with %o ends the stream by name', async ([broken, told]) => {
-  const door = await DoorWorld.open();
-  const client = door.produce();
+  const grpc = await ApiWorld.open();
+  const client = grpc.produce();
   client.send({ 0: makeBatch() }, broken);
   expect(await client.closed()).toContain(told);
   expect(client.answers).toEqual([]);
 });
 
 test('a stalled disk is told when the time of the request is over', async () => {
-  const door = await DoorWorld.open();
-  const client = door.produce();
-  door.world.stallDisk(60_000);
+  const grpc = await ApiWorld.open();
+  const client = grpc.produce();
+  grpc.world.stallDisk(60_000);
   client.send({ 0: makeBatch() }, { timeoutMs: 100 });
   await client.received(2);
   expect(client.answers).toEqual(['1: t-0 -1 REQUEST_TIMED_OUT']);
 });
 
 test('plain records become one batch with times of the broker where they have none', async () => {
-  const door = await DoorWorld.open();
-  const client = door.produce();
+  const grpc = await ApiWorld.open();
+  const client = grpc.produce();
   const text = new TextEncoder();
   client.sendPlain([
     { key: text.encode('k'), headers: [{ key: 'h', value: undefined }] },
@@ -85,7 +85,7 @@ test('plain records become one batch with times of the broker where they have no
   ]);
   await client.received(2);
   expect(client.answers).toEqual(['1: t-0 0 NONE']);
-  const reader = door.fetch();
+  const reader = grpc.fetch();
   reader.send({ 0: 0 }, { plainRecords: true });
   await reader.received(1);
   expect(reader.plainRecords).toEqual([
@@ -102,11 +102,11 @@ test('plain records become one batch with times of the broker where they have no
 });
 
 test('plain records that contradict themselves end the stream by name', async () => {
-  const door = await DoorWorld.open();
-  const early = door.produce();
+  const grpc = await ApiWorld.open();
+  const early = grpc.produce();
   early.sendPlain([{ timestampMs: -1 }]);
   expect(await early.closed()).toMatch(/^INVALID_TIMESTAMP: timestamp -1 /);
-  const both = door.produce();
+  const both = grpc.produce();
   const plain = { key: undefined, value: undefined, headers: [], timestampMs: 0, offset: 0 };
   const partition = { topic: 't', partition: 0, topicId: new Uint8Array(0) };
   both.send({}, { partitions: [{ ...partition, records: makeBatch(), plainRecords: [plain] }] });
@@ -114,8 +114,8 @@ test('plain records that contradict themselves end the stream by name', async ()
 });
 
 test('a partition that stands twice in a request ends the stream by name', async () => {
-  const door = await DoorWorld.open();
-  const client = door.produce();
+  const grpc = await ApiWorld.open();
+  const client = grpc.produce();
   const entry = (partition: number) => ({
     ...{ topic: 't', partition, topicId: new Uint8Array(0) },
     records: makeBatch(),
@@ -125,8 +125,8 @@ test('a partition that stands twice in a request ends the stream by name', async
 });
 
 test('plain records that cannot be decoded end the stream by name', async () => {
-  const door = await DoorWorld.open();
-  const client = door.produce();
+  const grpc = await ApiWorld.open();
+  const client = grpc.produce();
   const cut = { key: undefined, value: new Uint8Array(3), headers: [], timestampMs: 0, offset: 0 };
   const plainRecords = {
     length: 1,
@@ -148,7 +148,7 @@ test('plain records that cannot be decoded end the stream by name', async () => 
   });
   // The length of the value now goes beyond its record.
   encoded[encoded.length - 4] = 100;
-  const stream = door.channel.stream(produceMethod.path, client as never);
+  const stream = grpc.channel.stream(produceMethod.path, client as never);
   stream.send(encoded);
   expect(await client.closed()).toMatch(
     /^INVALID_REQUEST: malformed request: 100 bytes are claimed/,
@@ -156,9 +156,9 @@ test('plain records that cannot be decoded end the stream by name', async () => 
 });
 
 test('after a half-close everything is answered before the end', async () => {
-  const door = await DoorWorld.open();
-  const client = door.produce();
-  door.world.stallDisk(1000);
+  const grpc = await ApiWorld.open();
+  const client = grpc.produce();
+  grpc.world.stallDisk(1000);
   client.send({ 0: makeBatch() });
   client.send({ 1: makeBatch() });
   client.stream.end();
@@ -167,19 +167,19 @@ test('after a half-close everything is answered before the end', async () => {
 });
 
 test('a half-close without requests ends the stream at once', async () => {
-  const door = await DoorWorld.open();
-  const client = door.produce();
+  const grpc = await ApiWorld.open();
+  const client = grpc.produce();
   client.stream.end();
   expect(await client.closed()).toBe('OK');
 });
 
 test('reading pauses while more than the credit is unanswered, and goes on when it is answered', async () => {
-  const door = await DoorWorld.open({ 'grpc.produce.credit.bytes': '64KiB' });
-  const client = door.produce();
-  door.world.stallDisk(1000);
+  const grpc = await ApiWorld.open({ 'grpc.produce.credit.bytes': '64KiB' });
+  const client = grpc.produce();
+  grpc.world.stallDisk(1000);
   for (let i = 0; i < 10; i++) client.send({ 0: makeBatch({ valueBytes: 30_000 }) });
-  await door.world.pass(500);
-  const log = door.world.logs.log({ topic: 't', partition: 0 })!;
+  await grpc.world.pass(500);
+  const log = grpc.world.logs.log({ topic: 't', partition: 0 })!;
   // What has arrived before the pause is taken in; the rest stays with the client.
   const taken = log.logEndOffset;
   expect(taken).toBeLessThan(10);
@@ -188,15 +188,15 @@ test('reading pauses while more than the credit is unanswered, and goes on when 
 });
 
 test('many small requests pause the reading, too', async () => {
-  const door = await DoorWorld.open({ 'grpc.produce.credit.bytes': '64KiB' });
-  const client = door.produce();
+  const grpc = await ApiWorld.open({ 'grpc.produce.credit.bytes': '64KiB' });
+  const client = grpc.produce();
   await client.received(1);
-  door.world.stallDisk(1000);
+  grpc.world.stallDisk(1000);
   for (let round = 0; round < 10; round++) {
     for (let i = 0; i < 100; i++) client.send({ 0: makeBatch() });
-    await door.world.pass(10);
+    await grpc.world.pass(10);
   }
-  const log = door.world.logs.log({ topic: 't', partition: 0 })!;
+  const log = grpc.world.logs.log({ topic: 't', partition: 0 })!;
   expect(log.logEndOffset).toBeLessThan(500);
   await client.received(1001);
   expect(log.logEndOffset).toBe(1000);
@@ -205,31 +205,31 @@ test('many small requests pause the reading, too', async () => {
 const KIB_400 = { valueBytes: 400 * 1024 };
 
 test('a client that was refused is not read before there is room', async () => {
-  const door = await DoorWorld.open({ 'queued.max.request.bytes': '1MiB' });
-  const client = door.produce();
+  const grpc = await ApiWorld.open({ 'queued.max.request.bytes': '1MiB' });
+  const client = grpc.produce();
   await client.received(1);
-  door.world.stallDisk(500);
+  grpc.world.stallDisk(500);
   for (let i = 0; i < 3; i++) client.send({ 0: makeBatch(KIB_400) });
   await client.received(2);
   expect(client.answers).toEqual(['3: t-0 -1 BROKER_OVERLOADED']);
   for (let i = 0; i < 20; i++) client.send({ 1: makeBatch() });
-  await door.world.pass(400);
+  await grpc.world.pass(400);
   // One or two may have arrived before the pause; the rest stays with the client.
-  const log = door.world.logs.log({ topic: 't', partition: 1 })!;
+  const log = grpc.world.logs.log({ topic: 't', partition: 1 })!;
   expect(log.logEndOffset).toBeLessThan(5);
   await client.received(24);
   expect(log.logEndOffset).toBe(20);
 });
 
 test('a client that was refused is read again, even if there is never room', async () => {
-  const door = await DoorWorld.open({ 'queued.max.request.bytes': '1MiB' });
-  const client = door.produce();
+  const grpc = await ApiWorld.open({ 'queued.max.request.bytes': '1MiB' });
+  const client = grpc.produce();
   await client.received(1);
-  door.world.stallDisk(20_000);
+  grpc.world.stallDisk(20_000);
   for (let i = 0; i < 3; i++) client.send({ 0: makeBatch(KIB_400) });
   await client.received(2);
   for (let i = 0; i < 5; i++) client.send({ 1: makeBatch(KIB_400) });
-  await door.world.pass(10_000);
+  await grpc.world.pass(10_000);
   expect(client.answers).toHaveLength(6);
 });
 
@@ -242,60 +242,60 @@ const manyRefusals = Array.from({ length: 9000 }, (_, partition) => ({
 }));
 
 test('a client that takes no answers is not read until it does', async () => {
-  const door = await DoorWorld.open();
-  const client = door.produce();
+  const grpc = await ApiWorld.open();
+  const client = grpc.produce();
   await client.received(1);
   client.stream.pause();
   for (let i = 0; i < 5; i++) client.send({}, { partitions: manyRefusals });
-  await door.world.pass(10);
+  await grpc.world.pass(10);
   client.send({ 0: makeBatch() });
-  await door.world.pass(4000);
+  await grpc.world.pass(4000);
   // Nothing more is read from it meanwhile.
-  expect(door.world.logs.log({ topic: 't', partition: 0 })!.logEndOffset).toBe(0);
+  expect(grpc.world.logs.log({ topic: 't', partition: 0 })!.logEndOffset).toBe(0);
   client.stream.resume();
   await client.received(7);
-  await door.world.pass(60_000);
+  await grpc.world.pass(60_000);
   expect(client.status).toBeUndefined();
 });
 
 test('a client that goes away takes nothing with it', async () => {
-  const door = await DoorWorld.open();
-  const client = door.produce();
-  door.world.stallDisk(1000);
+  const grpc = await ApiWorld.open();
+  const client = grpc.produce();
+  grpc.world.stallDisk(1000);
   client.send({ 0: makeBatch() });
-  await door.world.pass(100);
+  await grpc.world.pass(100);
   client.stream.fail({ code: 1, message: 'gone' });
-  await door.world.pass(2000);
-  expect(door.world.logs.log({ topic: 't', partition: 0 })!.flushedOffset).toBe(1);
-  expect(door.unexpected).toEqual([]);
+  await grpc.world.pass(2000);
+  expect(grpc.world.logs.log({ topic: 't', partition: 0 })!.flushedOffset).toBe(1);
+  expect(grpc.unexpected).toEqual([]);
 });
 
 test('when the broker stops, the stream ends by name, and not before what was taken is safe', async () => {
-  const door = await DoorWorld.open();
-  const client = door.produce();
-  door.world.stallDisk(1000);
+  const grpc = await ApiWorld.open();
+  const client = grpc.produce();
+  grpc.world.stallDisk(1000);
   client.send({ 0: makeBatch() });
-  await door.world.pass(100);
-  door.door.stop();
+  await grpc.world.pass(100);
+  grpc.api.stop();
   client.send({ 0: makeBatch() });
   expect(await client.closed()).toMatch(/^BROKER_STOPPING/);
-  expect(door.world.logs.log({ topic: 't', partition: 0 })!.flushedOffset).toBe(1);
+  expect(grpc.world.logs.log({ topic: 't', partition: 0 })!.flushedOffset).toBe(1);
 });
 
 test.for(['0a', '1000', '22ffffffff07', '2202080f'])(
   'a message of the bytes %s does not hurt the broker',
   async (hex) => {
-    const door = await DoorWorld.open();
+    const grpc = await ApiWorld.open();
     const closes: number[] = [];
-    const raw = door.channel.stream('/varve.v1.LogService/Produce', {
+    const raw = grpc.channel.stream('/varve.v1.LogService/Produce', {
       onMessage() {},
       onDrain() {},
       onEnd() {},
       onClose: ({ code }) => closes.push(code),
     });
     raw.send(Uint8Array.from(Buffer.from(hex, 'hex')));
-    await door.world.until(() => closes.length > 0);
+    await grpc.world.until(() => closes.length > 0);
     expect(closes).toEqual([3]);
-    expect(door.unexpected).toEqual([]);
+    expect(grpc.unexpected).toEqual([]);
   },
 );

@@ -5,7 +5,7 @@ import { afterEach, expect, test } from 'vitest';
 import { parseSettings } from '../../../src/config/parse-settings.ts';
 import { memoryEnv } from '../../../src/env/memory-env.ts';
 import { kafkaSettings } from '../../../src/kafka/kafka-config.ts';
-import { KafkaDoor } from '../../../src/kafka/kafka-door.ts';
+import { KafkaConnections } from '../../../src/kafka/kafka-connections.ts';
 import { KafkaListener, type ListenerTls } from '../../../src/kafka/kafka-listener.ts';
 import { answerOf, apiNamed, requestFrame } from '../../support/kafka-requests.ts';
 import { RawKafkaClient } from '../../support/raw-kafka.ts';
@@ -27,7 +27,7 @@ afterEach(async () => {
 
 class Opened {
   readonly world: BrokerWorld;
-  readonly door: KafkaDoor;
+  readonly connections: KafkaConnections;
   listener!: KafkaListener;
   readonly refused: string[] = [];
   readonly clients: RawKafkaClient[] = [];
@@ -35,16 +35,16 @@ class Opened {
   constructor(world: BrokerWorld) {
     this.world = world;
     const onRefused = (reason: string) => this.refused.push(reason);
-    this.door = new KafkaDoor({ ...memoryEnv(), onRefused });
+    this.connections = new KafkaConnections({ ...memoryEnv(), onRefused });
   }
 
   async listen(tls?: ListenerTls, address = '127.0.0.1:0'): Promise<void> {
-    const { world, door, refused } = this;
+    const { world, connections, refused } = this;
     const endpoints = () => [{ nodeId: 1, ...this.listener.address, rack: '' }];
     const config = parseSettings(kafkaSettings, world.settings);
     this.listener = await KafkaListener.listen(
       address,
-      door,
+      connections,
       { broker: world.broker.api, config, endpoints },
       {
         ...(tls === undefined ? {} : { tls }),
@@ -109,13 +109,13 @@ test('clients are answered in frames of their own, however they cut theirs', asy
 
 test('a client that has gone is forgotten, and gives its memory back', async () => {
   const self = await open();
-  const { door } = self;
+  const { connections } = self;
   const client = self.plain();
   await isServed(client, self.listener.address.port);
   client.socket.write(question.subarray(0, 10));
-  expect(door.size).toBe(1);
+  expect(connections.size).toBe(1);
   client.socket.resetAndDestroy();
-  await expect.poll(() => door.size).toBe(0);
+  await expect.poll(() => connections.size).toBe(0);
   expect(self.world.broker.api.memory.usedBytes).toBe(0);
 });
 
@@ -132,12 +132,12 @@ test('connections that are too many are closed as they come, and others may foll
     await self.plain().closed();
     expect(refused).toEqual([`${limit} of 127.0.0.1`]);
     clients[0]!.socket.destroy();
-    await expect.poll(() => self.door.size).toBe(1);
+    await expect.poll(() => self.connections.size).toBe(1);
     await isServed(self.plain(), port);
   }
 });
 
-test('what a connection is ended for is told to its door', async () => {
+test('what a connection is ended for is reported', async () => {
   const self = await open();
   const { refused } = self;
   expect(await self.plain().ask(Buffer.alloc(4, 0xff))).toBeNull();
@@ -159,7 +159,7 @@ test('with an authority every client shows a certificate of it', async () => {
   await isServed(self.secure('client'), port);
   expect(await self.secure().ask(question)).toBeNull();
   expect(await self.secure('stranger').ask(question)).toBeNull();
-  expect(self.door.size).toBe(1);
+  expect(self.connections.size).toBe(1);
   // An operator is told why they could not come in.
   await expect
     .poll(() => self.refused)
@@ -193,7 +193,7 @@ test('an address that is taken is refused', async () => {
 
 test('closing lets no one in, and lets those that are there finish', async () => {
   const self = await open();
-  const { listener, door } = self;
+  const { listener, connections } = self;
   await self.world.createTopic('t');
   const { port } = listener.address;
   const client = self.plain();
@@ -210,7 +210,7 @@ test('closing lets no one in, and lets those that are there finish', async () =>
   client.socket.write(Buffer.concat([fetch, question]));
   // It has begun: what comes behind it waits.
   await expect.poll(() => self.world.broker.api.memory.usedBytes).toBeGreaterThan(0);
-  door.stop();
+  connections.stop();
   const closing = listener.close();
   expect(await self.plain().ask(question)).toBeNull();
   await self.world.pass(2000);
@@ -218,5 +218,5 @@ test('closing lets no one in, and lets those that are there finish', async () =>
   // Behind it, brokers are still told where they listen.
   isAnswer(await client.next(), port);
   await closing;
-  expect([client.isClosed || (await client.next()) === null, door.size]).toEqual([true, 0]);
+  expect([client.isClosed || (await client.next()) === null, connections.size]).toEqual([true, 0]);
 });

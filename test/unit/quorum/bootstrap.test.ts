@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { nodeId } from '../../../src/model/ids.ts';
-import { decide, type FormedCluster, type Introduction } from '../../../src/quorum/forming.ts';
+import { decide, type FormedCluster, type Introduction } from '../../../src/quorum/bootstrap.ts';
 import type { Member } from '../../../src/raft/configuration.ts';
 
 const member = (id: number, directoryId = `d${id}`): Member => ({ id: nodeId(id), directoryId });

@@ -1,7 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import { expect, test } from 'vitest';
 import { memoryEnv } from '../../../src/env/memory-env.ts';
-import { ConsoleDoor } from '../../../src/server/console-door.ts';
+import { ConsoleHandler } from '../../../src/server/console-handler.ts';
 import { startServer } from '../../../src/server/main.ts';
 import { silentLogger as logger } from '../../../src/telemetry/logger.ts';
 import { TemporaryFolder } from '../../support/processes.ts';
@@ -26,7 +26,7 @@ test.each([
     insecure: false,
     tlsClientCaFile: '',
   } as const;
-  const door = new ConsoleDoor(
+  const handler = new ConsoleHandler(
     { ...usual, ...given },
     { env: memoryEnv(), logger, serving: () => 'starting' },
   );
@@ -36,8 +36,12 @@ test.each([
     socket: { remoteAddress },
     toArray: async () => [Buffer.from('{}')],
   } as IncomingMessage;
-  const { body } = await door.answer(request, '/console/api/topics', new AbortController().signal);
-  await door.close();
+  const { body } = await handler.answer(
+    request,
+    '/console/api/topics',
+    new AbortController().signal,
+  );
+  await handler.close();
   expect(body).toContain(text);
 });
 

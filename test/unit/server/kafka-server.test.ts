@@ -6,8 +6,8 @@ import { parseSettings } from '../../../src/config/parse-settings.ts';
 import { memoryEnv } from '../../../src/env/memory-env.ts';
 import type { Env } from '../../../src/env/ports.ts';
 import { kafkaSettings } from '../../../src/kafka/kafka-config.ts';
-import { KafkaDoors } from '../../../src/server/kafka-doors.ts';
 import type { KafkaListenerPlan } from '../../../src/server/kafka-listeners.ts';
+import { KafkaServer } from '../../../src/server/kafka-server.ts';
 import { HeldTimers } from '../../support/held-timers.ts';
 import { answerOf, apiNamed, requestFrame } from '../../support/kafka-requests.ts';
 import { RawKafkaClient } from '../../support/raw-kafka.ts';
@@ -29,14 +29,14 @@ async function open(
   plans: readonly KafkaListenerPlan[],
   env: Partial<Env> = {},
   world: BrokerWorld = new BrokerWorld(),
-): Promise<KafkaDoors> {
+): Promise<KafkaServer> {
   await world.load();
   const config = parseSettings(kafkaSettings, world.settings);
   const parts = { env: { ...memoryEnv(), ...env }, broker: world.broker.api, config };
-  const doors = await KafkaDoors.open(plans, tls, { ...parts, onRefused: () => {} });
-  await world.run(world.register('only', { listeners: doors.advertised, rack: 'r1' }));
-  doors.begin();
-  return doors;
+  const server = await KafkaServer.open(plans, tls, { ...parts, onRefused: () => {} });
+  await world.run(world.register('only', { listeners: server.advertised, rack: 'r1' }));
+  server.begin();
+  return server;
 }
 
 const portOf = (address: string): number => Number(address.split(':')[1]);
@@ -54,12 +54,12 @@ async function brokersSeenBy(client: RawKafkaClient): Promise<unknown> {
 
 test('clients of each listener are told the address of that listener', async () => {
   const advertised = { host: 'broker.example', port: 29_092 };
-  const doors = await open([
+  const server = await open([
     planOf('A'),
     planOf('B', { advertised }),
     planOf('C', { isTls: true }),
   ]);
-  const [a, b, c] = doors.addresses.map(portOf) as [number, number, number];
+  const [a, b, c] = server.addresses.map(portOf) as [number, number, number];
   const node = { nodeId: 1, rack: 'r1' };
   expect(await brokersSeenBy(new RawKafkaClient(connect(a, '127.0.0.1')))).toEqual([
     { ...node, host: '127.0.0.1', port: a },
@@ -69,7 +69,7 @@ test('clients of each listener are told the address of that listener', async () 
   ]);
   const secure = connectTls({ host: 'localhost', port: c, ca: Buffer.from(pem('ca.crt')) });
   expect(await brokersSeenBy(new RawKafkaClient(secure))).toMatchObject([{ port: c }]);
-  await doors.close(1000);
+  await server.close(1000);
 });
 
 test('one listener that cannot be opened leaves none open', async () => {
@@ -92,8 +92,8 @@ test('one listener that cannot be opened leaves none open', async () => {
 test('closing ends what does nothing at once, and cuts what takes too long', async () => {
   const world = new BrokerWorld();
   const timers = new HeldTimers(300);
-  const doors = await open([planOf('A')], { timers }, world);
-  const port = portOf(doors.addresses[0]!);
+  const server = await open([planOf('A')], { timers }, world);
+  const port = portOf(server.addresses[0]!);
   const idle = new RawKafkaClient(connect(port, '127.0.0.1'));
   expect(await idle.ask(question)).not.toBeNull();
   const { memory } = world.broker.api;
@@ -106,7 +106,7 @@ test('closing ends what does nothing at once, and cuts what takes too long', asy
   });
   waiting.socket.write(unanswered);
   await expect.poll(() => memory.usedBytes).toBeGreaterThan(0);
-  const closed = doors.close(300);
+  const closed = server.close(300);
   await idle.closed();
   expect(waiting.isClosed).toBe(false);
   timers.fire();
@@ -119,16 +119,16 @@ test('who connects before the broker is in service waits, and is told of it then
   await world.load();
   const config = parseSettings(kafkaSettings, world.settings);
   const parts = { env: memoryEnv(), broker: world.broker.api, config, onRefused: () => {} };
-  const doors = await KafkaDoors.open([planOf('A')], undefined, parts);
-  const port = portOf(doors.addresses[0]!);
-  expect(doors.advertised).toEqual([
+  const server = await KafkaServer.open([planOf('A')], undefined, parts);
+  const port = portOf(server.addresses[0]!);
+  expect(server.advertised).toEqual([
     { name: 'A', host: '127.0.0.1', port, securityProtocol: 'PLAINTEXT' },
   ]);
   const early = new RawKafkaClient(connect(port, '127.0.0.1'));
   const told = brokersSeenBy(early);
   await new Promise((resolve) => setTimeout(resolve, 50));
-  await world.run(world.register('only', { listeners: doors.advertised }));
-  doors.begin();
+  await world.run(world.register('only', { listeners: server.advertised }));
+  server.begin();
   expect(await told).toMatchObject([{ nodeId: 1, port }]);
-  await doors.close(0);
+  await server.close(0);
 });

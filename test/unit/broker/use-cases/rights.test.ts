@@ -10,7 +10,7 @@ import { adminMethods } from '../../../../src/rpc/generated/admin-service.ts';
 import { call } from '../../../../src/rpc/method.ts';
 import { openConsoleClient } from '../../../../src/server/console-client.ts';
 import { silentLogger as logger } from '../../../../src/telemetry/logger.ts';
-import { DoorWorld } from '../../grpc/door-world.ts';
+import { ApiWorld } from '../../grpc/api-world.ts';
 import { ConnectionWorld } from '../../kafka/connection-world.ts';
 import { makeBatch } from '../../log/log-world.ts';
 import { BrokerWorld, item } from '../broker-world.ts';
@@ -128,7 +128,7 @@ test('a use case does not begin without all its rights, and says which one is mi
 });
 
 test('a stream needs the right for each partition that it begins to read', async () => {
-  const grpc = await DoorWorld.open();
+  const grpc = await ApiWorld.open();
   await grpc.world.produce([item('t', 0, makeBatch())]);
   watch(grpc.world, (right) => right === 'Read topic t');
   const reader = grpc.fetch();
@@ -147,7 +147,7 @@ test('a Kafka request has the name and host of its client', async () => {
 });
 
 test('the relay believes the console who is calling, and the gRPC listener believes no client', async () => {
-  const grpc = await DoorWorld.open();
+  const grpc = await ApiWorld.open();
   const { world } = grpc;
   const { callers } = watch(world);
   const named = onBehalfOf({ principal: 'User:admin', clientId: 'x', host: '192.0.2.1' });
@@ -155,7 +155,7 @@ test('the relay believes the console who is calling, and the gRPC listener belie
     call(grpc.channel, adminMethods.listTopics, {}, { timeoutMs: 1_000, onBehalfOf: named }),
   );
   expect(callers.splice(0)).toMatchObject([{ principal: ANONYMOUS, clientId: '', host: '' }]);
-  const node = { broker: world.broker, handlers: grpc.door.handlers, peers: undefined };
+  const node = { broker: world.broker, handlers: grpc.api.handlers, peers: undefined };
   const client = await world.run(openConsoleClient(node, { env: world.machine.env, logger }));
   await world.run(client.admin().listTopics());
   expect(callers.at(-1)).toMatchObject({ principal: ANONYMOUS, clientId: 'varve-console' });

@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from 'vitest';
 import { replaceBroker } from '../../../../src/controller/brokers/replace-broker.ts';
 import { ChangePlan } from '../../../../src/controller/change-plan.ts';
-import { beginAnew } from '../../../../src/controller/partitions/begin-anew.ts';
+import { recreatePartition } from '../../../../src/controller/partitions/recreate-partition.ts';
 import { METADATA_VERSION } from '../../../../src/metadata/features.ts';
 import { nodeId } from '../../../../src/model/ids.ts';
 import { ClusterMetadata } from '../../../support/cluster-metadata.ts';
@@ -16,7 +16,7 @@ beforeEach(() => {
 const begin = (partition, topic = 't') =>
   cluster.decide((image, position) => {
     const plan = new ChangePlan(image, position);
-    const response = beginAnew(plan, { topic, partition });
+    const response = recreatePartition(plan, { topic, partition });
     return { records: plan.records, response };
   });
 const partition = (index) => [...cluster.image.topics.values()][0].partitions[index];

@@ -1,8 +1,8 @@
 import { assert } from '../model/assert.ts';
 import { type Offset, offset } from '../model/ids.ts';
+import { ProducerStates } from './derived/producers/producer-states.ts';
 import type { DurablePoint, LogMark } from './format/durable-marks.ts';
 import { LeaderEpochs } from './format/leader-epochs.ts';
-import { ProducerStates } from './producers/producer-states.ts';
 import { LogTail, type TailCache } from './read/tail-cache.ts';
 import type { RecoveredLog } from './recovery/log-recovery.ts';
 import type { Segment } from './segment/segment.ts';

@@ -16,14 +16,14 @@ import {
   type CompactionResult,
 } from './compaction/compaction-pass.ts';
 import { type DirtyPart, findDirtyPart, isActiveSegmentDue } from './compaction/dirty-part.ts';
+import { encodeProducers } from './derived/producers/producer-snapshot.ts';
+import type { ProducerState } from './derived/producers/producer-states.ts';
 import { LogCorruptError, StorageError } from './disk/disk-health.ts';
 import { type DurablePoint, isBeyond, type LogMark } from './format/durable-marks.ts';
 import type { LeaderEpochs } from './format/leader-epochs.ts';
 import type { TimedOffset } from './format/time-lookup.ts';
 import type { LogShared, Markable } from './log-shared.ts';
 import { LogState } from './log-state.ts';
-import { encodeProducers } from './producers/producer-snapshot.ts';
-import type { ProducerState } from './producers/producer-states.ts';
 import { LogReader, type LogReadOutcome } from './read/log-reader.ts';
 import type { RecoveredLog } from './recovery/log-recovery.ts';
 import { type ScrubTarget, scrubTargets } from './recovery/scrub-target.ts';

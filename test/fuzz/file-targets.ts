@@ -5,6 +5,11 @@ import { FileTree } from '../../src/env/file-tree.ts';
 import { MemoryFiles } from '../../src/env/memory-files.ts';
 import { NodeClock } from '../../src/env/node-clock.ts';
 import { NodeRandom } from '../../src/env/node-random.ts';
+import {
+  decodeKafkaProducers,
+  decodeOwnProducers,
+  encodeProducers,
+} from '../../src/log/derived/producers/producer-snapshot.ts';
 import { LogCorruptError, StorageError } from '../../src/log/disk/disk-health.ts';
 import { IdentityError, openIdentity } from '../../src/log/disk/identity.ts';
 import {
@@ -28,11 +33,6 @@ import {
   NO_JOURNAL,
 } from '../../src/log/format/journal-format.ts';
 import { SegmentIndexes } from '../../src/log/format/segment-indexes.ts';
-import {
-  decodeKafkaProducers,
-  decodeOwnProducers,
-  encodeProducers,
-} from '../../src/log/producers/producer-snapshot.ts';
 import { readJournal } from '../../src/log/recovery/journal-replay.ts';
 import { emptyImage, replay } from '../../src/metadata/image.ts';
 import {

@@ -1,7 +1,7 @@
 import type { Compression } from '../../src/codec/compression.ts';
 import { MemoryFiles } from '../../src/env/memory-files.ts';
-import { replayProducer } from '../../src/log/producers/producer-files.ts';
-import { ProducerStates } from '../../src/log/producers/producer-states.ts';
+import { replayProducer } from '../../src/log/derived/producers/producer-files.ts';
+import { ProducerStates } from '../../src/log/derived/producers/producer-states.ts';
 import { verifyFolder } from '../../src/log/recovery/inspect.ts';
 import { leaderEpoch, offset, producerId } from '../../src/model/ids.ts';
 import { BatchView } from '../../src/records/batch-view.ts';

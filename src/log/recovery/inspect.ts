@@ -2,13 +2,16 @@ import { CorruptError } from '../../codec/reader.ts';
 import type { File, FileSystem } from '../../env/ports.ts';
 import type { Offset } from '../../model/ids.ts';
 import type { BatchView } from '../../records/batch-view.ts';
+import { offsetsOf } from '../derived/producers/producer-files.ts';
+import {
+  decodeKafkaProducers,
+  decodeOwnProducers,
+} from '../derived/producers/producer-snapshot.ts';
 import { BatchScanner } from '../format/batch-scanner.ts';
 import { offsetFile, parseOffsetFile, parseSwapName } from '../format/file-names.ts';
 import { latestTimestampOf } from '../format/latest-timestamp.ts';
 import { OffsetIndex } from '../format/offset-index.ts';
 import { TimeIndex } from '../format/time-index.ts';
-import { offsetsOf } from '../producers/producer-files.ts';
-import { decodeKafkaProducers, decodeOwnProducers } from '../producers/producer-snapshot.ts';
 import { readIfThere } from '../segment/index-files.ts';
 
 /** A batch in a segment file. The view is valid until the next one is read. */

@@ -2,6 +2,7 @@ import { CorruptError } from '../../codec/reader.ts';
 import type { FileSystem } from '../../env/ports.ts';
 import { type Offset, offset } from '../../model/ids.ts';
 import { splitBatches } from '../../records/validate-batch.ts';
+import { offsetsOf } from '../derived/producers/producer-files.ts';
 import { LogCorruptError, StorageError } from '../disk/disk-health.ts';
 import { type LogMark, NO_INDEX } from '../format/durable-marks.ts';
 import { offsetFile, parseJournalFile } from '../format/file-names.ts';
@@ -17,7 +18,6 @@ import {
   type JournalWrite,
 } from '../format/journal-format.ts';
 import { LeaderEpochs } from '../format/leader-epochs.ts';
-import { offsetsOf } from '../producers/producer-files.ts';
 
 /** The commit journal that an earlier process has left. */
 export interface FoundJournal {

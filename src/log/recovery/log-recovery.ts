@@ -1,5 +1,8 @@
 import type { File, FileSystem } from '../../env/ports.ts';
 import { type Offset, offset } from '../../model/ids.ts';
+import { loadProducers, offsetsOf, saveProducers } from '../derived/producers/producer-files.ts';
+import { encodeProducers } from '../derived/producers/producer-snapshot.ts';
+import { ProducerStates } from '../derived/producers/producer-states.ts';
 import { LogCorruptError } from '../disk/disk-health.ts';
 import type { DurablePoint, LogMark } from '../format/durable-marks.ts';
 import { offsetFile, parseOffsetFile } from '../format/file-names.ts';
@@ -7,9 +10,6 @@ import type { JournalWrite } from '../format/journal-format.ts';
 import { LeaderEpochs } from '../format/leader-epochs.ts';
 import { SegmentIndexes } from '../format/segment-indexes.ts';
 import type { LogReports } from '../log-reports.ts';
-import { loadProducers, offsetsOf, saveProducers } from '../producers/producer-files.ts';
-import { encodeProducers } from '../producers/producer-snapshot.ts';
-import { ProducerStates } from '../producers/producer-states.ts';
 import { readIndexFiles, saveIndexes } from '../segment/index-files.ts';
 import { Segment } from '../segment/segment.ts';
 import { recoverSwaps } from '../segment/segment-swap.ts';

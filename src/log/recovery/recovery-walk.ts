@@ -3,12 +3,12 @@ import type { File } from '../../env/ports.ts';
 import { assert } from '../../model/assert.ts';
 import type { Offset } from '../../model/ids.ts';
 import { BATCH_HEADER_BYTES, BatchField, type BatchView } from '../../records/batch-view.ts';
+import { replayProducer } from '../derived/producers/producer-files.ts';
+import type { ProducerStates } from '../derived/producers/producer-states.ts';
 import { BatchScanner } from '../format/batch-scanner.ts';
 import type { LogMark } from '../format/durable-marks.ts';
 import { latestTimestampOf } from '../format/latest-timestamp.ts';
 import type { LeaderEpochs } from '../format/leader-epochs.ts';
-import { replayProducer } from '../producers/producer-files.ts';
-import type { ProducerStates } from '../producers/producer-states.ts';
 import type { Segment } from '../segment/segment.ts';
 
 /** What the walk needs to know, and the epochs and producers that it fills in. */

@@ -1,8 +1,8 @@
 import type { Offset } from '../../model/ids.ts';
+import type { ProducerSnapshot } from '../derived/producers/producer-snapshot.ts';
 import { type IndexMark, NO_INDEX } from '../format/durable-marks.ts';
 import { type OffsetFileSuffix, offsetFile } from '../format/file-names.ts';
 import { SegmentIndexes } from '../format/segment-indexes.ts';
-import type { ProducerSnapshot } from '../producers/producer-snapshot.ts';
 
 /**
  * What is known in memory of one segment of a log. The last segment of a log is active; the others

@@ -3,6 +3,8 @@ import { type File, FileError, type FileSystem } from '../../env/ports.ts';
 import { replaceFile } from '../../env/replace-file.ts';
 import { assert } from '../../model/assert.ts';
 import type { Offset, TopicId } from '../../model/ids.ts';
+import { offsetsOf, saveProducers } from '../derived/producers/producer-files.ts';
+import type { ProducerSnapshot } from '../derived/producers/producer-snapshot.ts';
 import type { DurablePoint } from '../format/durable-marks.ts';
 import {
   EPOCHS_FILE,
@@ -12,8 +14,6 @@ import {
   TOPIC_ID_FILE,
 } from '../format/file-names.ts';
 import type { LogShared } from '../log-shared.ts';
-import { offsetsOf, saveProducers } from '../producers/producer-files.ts';
-import type { ProducerSnapshot } from '../producers/producer-snapshot.ts';
 import { saveIndexes } from '../segment/index-files.ts';
 import type { Segment } from '../segment/segment.ts';
 import type { HandleHolder, WriteHandles } from './write-handles.ts';

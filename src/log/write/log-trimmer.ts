@@ -1,12 +1,12 @@
 import { FileError } from '../../env/ports.ts';
 import { type Offset, offset, partitionName, type TopicPartition } from '../../model/ids.ts';
+import { loadProducers, replayProducer } from '../derived/producers/producer-files.ts';
+import { ProducerStates } from '../derived/producers/producer-states.ts';
 import { LogCorruptError } from '../disk/disk-health.ts';
 import { BatchScanner } from '../format/batch-scanner.ts';
 import { NO_INDEX } from '../format/durable-marks.ts';
 import type { LogShared } from '../log-shared.ts';
 import type { LogState } from '../log-state.ts';
-import { loadProducers, replayProducer } from '../producers/producer-files.ts';
-import { ProducerStates } from '../producers/producer-states.ts';
 import { addBatches } from '../segment/index-files.ts';
 import { Segment } from '../segment/segment.ts';
 import { findBatch } from '../segment/segment-read.ts';

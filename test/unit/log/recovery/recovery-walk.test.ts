@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, it } from 'vitest';
+import { ProducerStates } from '../../../../src/log/derived/producers/producer-states.ts';
 import { type LogMark, NO_INDEX } from '../../../../src/log/format/durable-marks.ts';
 import { LeaderEpochs } from '../../../../src/log/format/leader-epochs.ts';
 import { SegmentIndexes } from '../../../../src/log/format/segment-indexes.ts';
-import { ProducerStates } from '../../../../src/log/producers/producer-states.ts';
 import { RecoveryWalk } from '../../../../src/log/recovery/recovery-walk.ts';
 import { leaderEpoch, offset } from '../../../../src/model/ids.ts';
 import { orders, topicPartition } from '../log-world.ts';

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { RETRY_MS } from '../../../../src/log/producers/producer-states.ts';
+import { RETRY_MS } from '../../../../src/log/derived/producers/producer-states.ts';
 import { leaderEpoch, offset, producerId, topicId } from '../../../../src/model/ids.ts';
 import { LogWorld, makeBatch, orders, smallTopic, topicPartition } from '../log-world.ts';
 

@@ -1,13 +1,16 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { memoryEnv } from '../../../../src/env/memory-env.ts';
-import type { FileSystem } from '../../../../src/env/ports.ts';
-import { offsetFile } from '../../../../src/log/format/file-names.ts';
-import { LogReports } from '../../../../src/log/log-reports.ts';
-import { loadProducers, saveProducers } from '../../../../src/log/producers/producer-files.ts';
-import { encodeProducers } from '../../../../src/log/producers/producer-snapshot.ts';
-import { ProducerStates } from '../../../../src/log/producers/producer-states.ts';
-import { offset, producerId } from '../../../../src/model/ids.ts';
-import { noMetrics } from '../../../../src/telemetry/no-metrics.ts';
+import { memoryEnv } from '../../../../../src/env/memory-env.ts';
+import type { FileSystem } from '../../../../../src/env/ports.ts';
+import {
+  loadProducers,
+  saveProducers,
+} from '../../../../../src/log/derived/producers/producer-files.ts';
+import { encodeProducers } from '../../../../../src/log/derived/producers/producer-snapshot.ts';
+import { ProducerStates } from '../../../../../src/log/derived/producers/producer-states.ts';
+import { offsetFile } from '../../../../../src/log/format/file-names.ts';
+import { LogReports } from '../../../../../src/log/log-reports.ts';
+import { offset, producerId } from '../../../../../src/model/ids.ts';
+import { noMetrics } from '../../../../../src/telemetry/no-metrics.ts';
 
 /** Producer 1 after `count` batches of one record. */
 function statesAfter(count: number): ProducerStates {

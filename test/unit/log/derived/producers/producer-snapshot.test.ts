@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { CorruptError } from '../../../../src/codec/reader.ts';
+import { CorruptError } from '../../../../../src/codec/reader.ts';
 import {
   decodeKafkaProducers,
   decodeOwnProducers,
   encodeProducers,
-} from '../../../../src/log/producers/producer-snapshot.ts';
-import type { ProducerState } from '../../../../src/log/producers/producer-states.ts';
-import { offset, producerId } from '../../../../src/model/ids.ts';
+} from '../../../../../src/log/derived/producers/producer-snapshot.ts';
+import type { ProducerState } from '../../../../../src/log/derived/producers/producer-states.ts';
+import { offset, producerId } from '../../../../../src/model/ids.ts';
 
 const batch = (firstSequence: number, count: number, at: number) => ({
   firstSequence,

@@ -1,8 +1,8 @@
-import { crc32c } from '../../codec/crc32c.ts';
-import { ByteReader, CorruptError, corruptIfBroken } from '../../codec/reader.ts';
-import { ByteWriter } from '../../codec/writer.ts';
-import { offset, producerId } from '../../model/ids.ts';
-import { decodeChecked, encodeChecked } from '../format/checked-file.ts';
+import { crc32c } from '../../../codec/crc32c.ts';
+import { ByteReader, CorruptError, corruptIfBroken } from '../../../codec/reader.ts';
+import { ByteWriter } from '../../../codec/writer.ts';
+import { offset, producerId } from '../../../model/ids.ts';
+import { decodeChecked, encodeChecked } from '../../format/checked-file.ts';
 import {
   firstOffsetOf,
   type ProducerState,

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { admitBatches } from '../../../../src/log/producers/producer-admission.ts';
-import { ProducerStates } from '../../../../src/log/producers/producer-states.ts';
-import { offset, producerId } from '../../../../src/model/ids.ts';
-import { BatchView } from '../../../../src/records/batch-view.ts';
-import { buildTransactionMarker } from '../../../../src/records/control-batch.ts';
-import { makeBatch } from '../log-world.ts';
+import { admitBatches } from '../../../../../src/log/derived/producers/producer-admission.ts';
+import { ProducerStates } from '../../../../../src/log/derived/producers/producer-states.ts';
+import { offset, producerId } from '../../../../../src/model/ids.ts';
+import { BatchView } from '../../../../../src/records/batch-view.ts';
+import { buildTransactionMarker } from '../../../../../src/records/control-batch.ts';
+import { makeBatch } from '../../log-world.ts';
 
 const view = (id: number, baseSequence: number, count = 2): BatchView =>
   new BatchView(makeBatch({ count, producer: { id: producerId(id), epoch: 0, baseSequence } }), 0);

@@ -1,11 +1,11 @@
-import { CorruptError } from '../../codec/reader.ts';
-import type { FileSystem } from '../../env/ports.ts';
-import { swapFile } from '../../env/replace-file.ts';
-import type { Offset } from '../../model/ids.ts';
-import type { BatchView } from '../../records/batch-view.ts';
-import { readControlRecord } from '../../records/control-batch.ts';
-import { type OffsetFileSuffix, offsetFile, parseOffsetFile } from '../format/file-names.ts';
-import type { LogReports } from '../log-reports.ts';
+import { CorruptError } from '../../../codec/reader.ts';
+import type { FileSystem } from '../../../env/ports.ts';
+import { swapFile } from '../../../env/replace-file.ts';
+import type { Offset } from '../../../model/ids.ts';
+import type { BatchView } from '../../../records/batch-view.ts';
+import { readControlRecord } from '../../../records/control-batch.ts';
+import { type OffsetFileSuffix, offsetFile, parseOffsetFile } from '../../format/file-names.ts';
+import type { LogReports } from '../../log-reports.ts';
 import {
   decodeKafkaProducers,
   decodeOwnProducers,

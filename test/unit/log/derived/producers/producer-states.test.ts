@@ -4,8 +4,8 @@ import {
   ProducerStates,
   RETRY_MS,
   sequenceBefore,
-} from '../../../../src/log/producers/producer-states.ts';
-import { offset, producerId } from '../../../../src/model/ids.ts';
+} from '../../../../../src/log/derived/producers/producer-states.ts';
+import { offset, producerId } from '../../../../../src/model/ids.ts';
 
 const id = producerId(7);
 

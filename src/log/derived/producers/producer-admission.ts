@@ -1,6 +1,6 @@
-import { Errors } from '../../model/errors.ts';
-import { type Offset, offsetAfter, type ProducerId } from '../../model/ids.ts';
-import type { BatchView } from '../../records/batch-view.ts';
+import { Errors } from '../../../model/errors.ts';
+import { type Offset, offsetAfter, type ProducerId } from '../../../model/ids.ts';
+import type { BatchView } from '../../../records/batch-view.ts';
 import { replayProducer } from './producer-files.ts';
 import type { ProducerRefusal, ProducerStates, RememberedBatch } from './producer-states.ts';
 

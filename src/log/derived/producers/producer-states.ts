@@ -1,5 +1,5 @@
-import { Errors, type ProtocolError } from '../../model/errors.ts';
-import { type Offset, offset, type ProducerId } from '../../model/ids.ts';
+import { Errors, type ProtocolError } from '../../../model/errors.ts';
+import { type Offset, offset, type ProducerId } from '../../../model/ids.ts';
 
 /**
  * How many batches of each producer the log remembers, to recognise repetitions (Kafka's limit).

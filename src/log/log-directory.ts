@@ -3,7 +3,6 @@ import { forEachLimited } from '../env/serial-lane.ts';
 import { assert } from '../model/assert.ts';
 import {
   type Offset,
-  offset,
   type PartitionId,
   partitionName,
   type TopicId,
@@ -12,39 +11,30 @@ import {
 import { type Metrics, readGauge } from '../telemetry/metrics.ts';
 import { timedFile } from '../telemetry/timed-file.ts';
 import { LogCleaner } from './compaction/log-cleaner.ts';
-import { DiskHealth, LogCorruptError } from './disk/disk-health.ts';
+import { DiskHealth } from './disk/disk-health.ts';
 import { DiskSpace } from './disk/disk-space.ts';
 import { patientFiles } from './disk/patient-files.ts';
 import { RetiredFolders } from './disk/retired-folders.ts';
 import type { LogMark } from './format/durable-marks.ts';
-import { parseFolder, retiredFolder } from './format/file-names.ts';
-import { type CorruptLog, Log } from './log.ts';
+import { retiredFolder } from './format/file-names.ts';
+import { Log } from './log.ts';
 import type { LogConfig } from './log-config.ts';
+import { type LogIdentity, logIdentity } from './log-identity.ts';
 import type { LogReporter } from './log-reporter.ts';
 import { LogReports } from './log-reports.ts';
 import type { LogShared, Markable } from './log-shared.ts';
-import { emptyLog } from './log-state.ts';
+import { emptyLog, type LogContent, newDerived } from './log-state.ts';
 import { ReadAhead } from './read/read-ahead.ts';
 import { ReadBuffers } from './read/read-buffers.ts';
 import { TailCache } from './read/tail-cache.ts';
-import { ALL_LOGS, CutTails } from './recovery/cut-tails.ts';
-import {
-  type FoundJournal,
-  type JournaledLog,
-  raisedMark,
-  readJournal,
-  removeJournal,
-  replayJournal,
-} from './recovery/journal-replay.ts';
-import { recoverLog, TORN_TAIL } from './recovery/log-recovery.ts';
-import { RecoveryProgress, type RecoveryState } from './recovery/recovery-progress.ts';
+import type { CutTails } from './recovery/cut-tails.ts';
+import { type LoaderOwner, LogLoader } from './recovery/log-loader.ts';
 import { Scrubber } from './recovery/scrubber.ts';
-import { readTopicId } from './recovery/topic-id-file.ts';
 import { SegmentReaders } from './segment/segment-readers.ts';
 import type { TopicLogConfig } from './topic-config.ts';
 import { CommitJournal } from './write/commit-journal.ts';
 import { Flusher } from './write/flusher.ts';
-import { MarksFile, type MarksSource, readMarks } from './write/marks-file.ts';
+import { MarksFile, type MarksSource } from './write/marks-file.ts';
 import { hasClockJumped } from './write/retention.ts';
 import { UnsyncedTopics } from './write/unsynced-topics.ts';
 import { WriteHandles } from './write/write-handles.ts';
@@ -66,24 +56,13 @@ export interface LogDirectoryPorts {
 }
 
 /** The owner of a log directory. It knows the topics, and is told of failures. */
-export interface LogDirectoryOwner {
-  /**
-   * Says what the folder of a partition is. A configuration means that its topic exists. `deleted`
-   * means that the metadata has deleted the topic, so the folder is removed. `unknown` means that
-   * the metadata does not know the topic; the folder is set aside and never deleted.
-   */
-  describe(
-    topicPartition: TopicPartition,
-    topicId: TopicId,
-  ): TopicLogConfig | 'deleted' | 'unknown';
+export interface LogDirectoryOwner extends LoaderOwner {
   /** Retention keeps all records at or above this offset. */
   highWatermark(log: Log): Offset;
   /** Called once, when the directory is out of service for good and refuses everything. */
   onFailure(error: Error): void;
   /** Called when a write or fsync has not ended after this time. */
   onFlushStall(stalledMs: number): void;
-  /** Called with the progress while the directory opens. */
-  onRecovery?(state: RecoveryState): void;
 }
 
 /** The wall clock has jumped if it gained more than this between two checks of retention. */
@@ -94,7 +73,7 @@ const RETAINED_PER_TURN = 1_000;
 const PREPARE_LIMIT = 2;
 /** How many logs are closed at a time. The disk does many fsyncs in the time of a few. */
 const CLOSED_AT_A_TIME = 64;
-/** How long a stop saves indexes and producers, at six fsyncs a log. Docker kills a process after 10 s. */
+/** How long a stop saves indexes and snapshots, at six fsyncs a log. Docker kills a process after 10 s. */
 const SAVING_MS = 4_000;
 /** How many idle files are closed at a time when there is no free file handle. */
 const GIVEN_BACK = 16;
@@ -296,9 +275,10 @@ export class LogDirectory {
       existing.updateConfig(config);
       return existing;
     }
-    const recovered = emptyLog(this.#settings.config.producerIdsMax);
+    const identity = logIdentity(this.path, topicPartition, topicId);
+    const recovered = emptyLog(newDerived(identity, config, this.#shared));
     const folderIsFree = this.#leaving.get(name.toLowerCase()) ?? Promise.resolve();
-    return this.#add(topicPartition, topicId, config, { recovered, folderIsFree });
+    return this.#add(identity, config, { recovered, folderIsFree });
   }
 
   /**
@@ -312,7 +292,7 @@ export class LogDirectory {
     const log = this.#logs.get(name);
     if (log?.topicId !== topicId) return;
     this.#logs.delete(name);
-    this.#changed.delete(log);
+    this.#changed.delete(log.writer);
     const folded = name.toLowerCase();
     const earlier = this.#leaving.get(folded);
     let isKept = false;
@@ -377,52 +357,19 @@ export class LogDirectory {
 
   async #open(): Promise<void> {
     const { path, config } = this.#settings;
-    const { files, clock } = this.#ports;
+    const { clock } = this.#ports;
     const beganMs = clock.monotonicMs();
-    // The previous process may have died after it replaced the marks, but before that was durable.
-    // The steps below delete files by what the marks say.
-    await files.syncDirectory(path);
-    const { logs: marks, journal: journaled, unsyncedTopics } = await readMarks(files, path);
-    this.#lossyTopics = unsyncedTopics;
-    const journal = await readJournal(files, path, journaled);
-    if (journal.torn !== null) this.#reporter.warn(journal.torn, TORN_TAIL);
-    // Folders are emptied only after their new names are durable. An emptied folder under its old
-    // name would look like a damaged log.
-    const renamed = Promise.withResolvers<void>();
-    this.#retired.holdUntil(renamed.promise);
-    const folders: { name: string; topicPartition: TopicPartition }[] = [];
-    const names = await files.list(path);
-    this.#cutTails = await CutTails.open(files, path, names);
-    if (journal.torn !== null) await this.#cutTails.note(ALL_LOGS);
-    for (const name of names) {
-      const folder = parseFolder(name);
-      if (folder?.kind === 'partition') folders.push({ name, ...folder });
-      if (folder?.kind === 'deleted') this.#retired.removeLater(name);
-      if (folder?.kind === 'damaged') this.#retired.keepDamaged(name, folder.id);
-      if (folder?.kind === 'stray') {
-        this.#reporter.warn({ folder: name }, 'a folder of an unknown topic was set aside before');
-      }
-    }
-    const progress = new RecoveryProgress(folders.length, clock, this.#reporter, (state) =>
-      this.#owner.onRecovery?.(state),
-    );
-    await forEachLimited(folders, config.recoveryThreads, async ({ name, topicPartition }) => {
-      const found = { mark: marks.get(name), journal };
-      await this.#openFolder(name, topicPartition, found, progress);
-      marks.delete(name);
-      progress.partitionDone();
-    });
-    for (const mark of marks.values()) {
-      const deleted = retiredFolder(partitionName(mark.topicPartition), mark.topicId, 'delete');
-      // If that folder exists, the log was being deleted, and the marks did not know it yet.
-      if (!names.includes(deleted)) this.#addMissing(mark);
-    }
+    const loaded = await new LogLoader(path, this.#shared, this.#owner, {
+      retired: this.#retired,
+      add: (...log) => this.#add(...log),
+    }).load();
+    this.#lossyTopics = loaded.lossyTopics;
+    this.#cutTails = loaded.cutTails;
     // From here on the marks no longer call the logs clean. Nothing is served before that is
     // durable. This also makes the renames of folders durable.
-    this.#shared.journal.begin(journal.nextNumber);
+    this.#shared.journal.begin(loaded.nextJournalNumber);
     await this.#marksFile.save();
-    renamed.resolve();
-    await removeJournal(files, path, journal);
+    await loaded.cleanUp();
     await this.#shared.space.look();
     this.#lastRetention = { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() };
     this.#scheduleRetention();
@@ -431,7 +378,7 @@ export class LogDirectory {
     const damaged = this.#damagedCount();
     this.#reporter.info(
       {
-        ...{ path, logs: this.#logs.size, damaged, scannedBytes: progress.state.scannedBytes },
+        ...{ path, logs: this.#logs.size, damaged, scannedBytes: loaded.scannedBytes },
         ms: clock.monotonicMs() - beganMs,
       },
       'opened the data directory',
@@ -442,121 +389,9 @@ export class LogDirectory {
     return [...this.#logs.values()].filter(({ corruption }) => corruption !== null).length;
   }
 
-  async #openFolder(
-    name: string,
-    topicPartition: TopicPartition,
-    found: { readonly mark: LogMark | undefined; readonly journal: FoundJournal },
-    progress: RecoveryProgress,
-  ): Promise<void> {
-    const topicId = await this.#readTopicId(name, topicPartition, found.mark);
-    if (topicId === undefined) return;
-    // The mark may belong to an older topic of the same name.
-    const mark = found.mark?.topicId === topicId ? found.mark : undefined;
-    const { partition } = topicPartition;
-    const journaled = found.journal.writesOf({ topicId, partition });
-    const { files, clock } = this.#ports;
-    const folder = `${this.#settings.path}/${name}`;
-    const config = this.#owner.describe(topicPartition, topicId);
-    if (config === 'deleted') {
-      await this.#retired.retire(name, topicId, 'delete');
-      this.#retired.removeLater(retiredFolder(name, topicId, 'delete'));
-      return;
-    }
-    if (config === 'unknown') {
-      this.#reporter.warn({ folder: name, topicId }, 'set aside a folder of an unknown topic');
-      const logStartOffset = mark?.logStartOffset ?? offset(0);
-      await this.#completeStray(folder, { writes: journaled, logStartOffset });
-      await this.#retired.retire(name, topicId, 'stray');
-      return;
-    }
-    const settings = {
-      ...{ folder, journaled },
-      indexIntervalBytes: config.indexIntervalBytes,
-      producerIdsMax: this.#settings.config.producerIdsMax,
-      nowMs: clock.wallMs(),
-    };
-    try {
-      const recovered = await recoverLog(mark, settings, {
-        ...{ files, reporter: this.#reporter },
-        onScanned: (bytes) => progress.scanned(bytes),
-        beforeCut: () => this.#cutTails.note(name),
-      });
-      this.#add(topicPartition, topicId, config, { recovered });
-    } catch (error) {
-      if (!(error instanceof LogCorruptError)) throw error;
-      this.#addDamaged(topicPartition, topicId, config, {
-        problem: error.message,
-        mark: raisedMark(mark ?? null, { topicPartition, topicId }, journaled),
-      });
-    }
-  }
-
-  /**
-   * Writes the journaled records into a folder that is set aside, so that it has all that was
-   * acknowledged.
-   */
-  async #completeStray(folder: string, journaled: JournaledLog): Promise<void> {
-    try {
-      await replayJournal(this.#ports.files, folder, journaled);
-    } catch (error) {
-      if (!(error instanceof LogCorruptError)) throw error;
-      this.#reporter.warn({ folder, err: error }, 'a folder that is set aside is damaged');
-    }
-  }
-
-  /** The topic id of a folder. `undefined` if it was never finished; it is then removed. */
-  async #readTopicId(
-    name: string,
-    topicPartition: TopicPartition,
-    mark: LogMark | undefined,
-  ): Promise<TopicId | undefined> {
-    const { files } = this.#ports;
-    const describe = (id: TopicId) => {
-      const config = this.#owner.describe(topicPartition, id);
-      return typeof config === 'string' ? config : 'here';
-    };
-    const hints = { marked: mark?.topicId, describe };
-    const ports = { files, reporter: this.#reporter };
-    const topicId = await readTopicId(`${this.#settings.path}/${name}`, hints, ports);
-    if (topicId === undefined) await this.#retired.remove(name);
-    return topicId;
-  }
-
-  /** Handles a mark without a folder. If the topic still exists, its log is lost. */
-  #addMissing(mark: LogMark): void {
-    const config = this.#owner.describe(mark.topicPartition, mark.topicId);
-    if (typeof config === 'string') return;
-    const problem = `folder ${this.#settings.path}/${partitionName(mark.topicPartition)} is missing, it was durable up to offset ${mark.endOffset}`;
-    this.#addDamaged(mark.topicPartition, mark.topicId, config, { problem, mark });
-  }
-
-  #addDamaged(
-    topicPartition: TopicPartition,
-    topicId: TopicId,
-    config: TopicLogConfig,
-    corrupt: CorruptLog,
-  ): void {
-    const partition = partitionName(topicPartition);
-    const { problem, mark } = corrupt;
-    this.#reporter.outOfService(partition, problem);
-    const recovered = {
-      ...emptyLog(this.#settings.config.producerIdsMax),
-      logStartOffset: mark?.logStartOffset ?? offset(0),
-    };
-    this.#add(topicPartition, topicId, config, { recovered, corrupt });
-  }
-
-  #add(
-    topicPartition: TopicPartition,
-    topicId: TopicId,
-    config: TopicLogConfig,
-    content: ConstructorParameters<typeof Log>[3],
-  ): Log {
-    const { path: root } = this.#settings;
-    const name = partitionName(topicPartition);
-    const identity = { topicPartition, topicId, root, folder: `${root}/${name}` };
+  #add(identity: LogIdentity, config: TopicLogConfig, content: LogContent): Log {
     const log = new Log(identity, config, this.#shared, content);
-    this.#logs.set(name, log);
+    this.#logs.set(partitionName(identity.topicPartition), log);
     return log;
   }
 

@@ -15,7 +15,7 @@ import type { WriteHandles } from './write/write-handles.ts';
 
 /** A log with an entry in the marks. */
 export interface Markable {
-  /** Saves indexes and producers, so that the mark can vouch for them. */
+  /** Saves indexes and derived state, so that the mark can vouch for them. */
   prepareMark(): Promise<void>;
 }
 

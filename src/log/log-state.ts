@@ -1,11 +1,32 @@
 import { assert } from '../model/assert.ts';
 import { type Offset, offset } from '../model/ids.ts';
-import { ProducerStates } from './derived/producers/producer-states.ts';
+import { DerivedStates } from './derived/derived-states.ts';
+import { DerivedProducers } from './derived/producers/derived-producers.ts';
+import type { ProducerStates } from './derived/producers/producer-states.ts';
 import type { DurablePoint, LogMark } from './format/durable-marks.ts';
 import { LeaderEpochs } from './format/leader-epochs.ts';
+import type { LogIdentity } from './log-identity.ts';
+import type { LogShared } from './log-shared.ts';
 import { LogTail, type TailCache } from './read/tail-cache.ts';
 import type { RecoveredLog } from './recovery/log-recovery.ts';
 import type { Segment } from './segment/segment.ts';
+import type { TopicLogConfig } from './topic-config.ts';
+
+/** A damaged log, which refuses all requests. */
+export interface CorruptLog {
+  /** What is damaged, with file and position. */
+  readonly problem: string;
+  /** Kept unchanged, so that the next start finds the same damage. */
+  readonly mark: LogMark | null;
+}
+
+/** What a log begins with. */
+export interface LogContent {
+  readonly recovered: RecoveredLog;
+  readonly corrupt?: CorruptLog;
+  /** Resolves when the folder may be made. Until then an older log may still occupy its name. */
+  readonly folderIsFree?: Promise<void>;
+}
 
 /**
  * The state of one log, shared by the classes that make it up.
@@ -17,7 +38,9 @@ export class LogState {
   readonly segments: Segment[];
   readonly epochs: LeaderEpochs;
   readonly tail: LogTail;
-  producers: ProducerStates;
+  derived: DerivedStates;
+  config: TopicLogConfig;
+  corrupt: CorruptLog | null;
   /** The first offset for readers. It rises only after the marks have it durably. */
   logStartOffset: Offset;
   /** The log start for the next marks. `logStartOffset` follows when they are durable. */
@@ -39,16 +62,22 @@ export class LogState {
   tombstoneDrops = 0;
   /** Counts truncations of the end. A result from an earlier generation is void. */
   generation = 0;
+  /** The end of the log is being truncated, and the files do not match the segments yet. */
+  isTruncating = false;
+  /** Bytes appended since the last snapshot of the derived state. */
+  bytesSinceSnapshot = 0;
   /** The files are closed. Another log may use their names by now. */
   isReleased = false;
   /** Something that was durable is missing. */
   isDamaged = false;
 
-  constructor(recovered: RecoveredLog, cache: TailCache) {
+  constructor({ recovered, corrupt }: LogContent, config: TopicLogConfig, cache: TailCache) {
     const endOffset = recovered.durable?.endOffset ?? recovered.logStartOffset;
     this.segments = recovered.segments;
     this.epochs = recovered.epochs;
-    this.producers = recovered.producers;
+    this.derived = recovered.derived;
+    this.config = config;
+    this.corrupt = corrupt ?? null;
     this.tail = new LogTail(cache, endOffset);
     this.logStartOffset = recovered.logStartOffset;
     this.markedStartOffset = recovered.logStartOffset;
@@ -64,6 +93,15 @@ export class LogState {
 
   get active(): Segment | undefined {
     return this.segments.at(-1);
+  }
+
+  get producers(): ProducerStates {
+    return this.derived.get(DerivedProducers).states;
+  }
+
+  /** The files must not be touched any more. */
+  get isIdle(): boolean {
+    return this.isReleased || this.corrupt !== null;
   }
 
   /** Bytes of all segments. */
@@ -127,12 +165,19 @@ export class LogState {
   }
 }
 
+/** The derived states of a log before its first batch. */
+export const newDerived = (
+  identity: LogIdentity,
+  topicConfig: TopicLogConfig,
+  { config, files, reporter }: LogShared,
+): DerivedStates => new DerivedStates({ ...identity, topicConfig, config, files, reporter });
+
 /** A log without any records. */
-export const emptyLog = (producerIdsMax: number): RecoveredLog => ({
+export const emptyLog = (derived: DerivedStates): RecoveredLog => ({
   segments: [],
   logStartOffset: offset(0),
   epochs: new LeaderEpochs(),
-  producers: new ProducerStates(producerIdsMax),
+  derived,
   durable: null,
   ...{ uncheckedBefore: offset(0), highWatermark: offset(0), isSaved: false },
   ...{ firstDirtyOffset: offset(0), tombstonesFrom: offset(0) },

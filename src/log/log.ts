@@ -1,5 +1,4 @@
 import { CorruptError } from '../codec/reader.ts';
-import { SerialLane } from '../env/serial-lane.ts';
 import { assert } from '../model/assert.ts';
 import { Errors, type ProtocolError } from '../model/errors.ts';
 import {
@@ -16,58 +15,37 @@ import {
   type CompactionResult,
 } from './compaction/compaction-pass.ts';
 import { type DirtyPart, findDirtyPart, isActiveSegmentDue } from './compaction/dirty-part.ts';
-import { encodeProducers } from './derived/producers/producer-snapshot.ts';
 import type { ProducerState } from './derived/producers/producer-states.ts';
 import { LogCorruptError, StorageError } from './disk/disk-health.ts';
-import { type DurablePoint, isBeyond, type LogMark } from './format/durable-marks.ts';
+import type { LogMark } from './format/durable-marks.ts';
 import type { LeaderEpochs } from './format/leader-epochs.ts';
 import type { TimedOffset } from './format/time-lookup.ts';
-import type { LogShared, Markable } from './log-shared.ts';
-import { LogState } from './log-state.ts';
+import type { LogIdentity } from './log-identity.ts';
+import type { LogShared } from './log-shared.ts';
+import { type LogContent, LogState } from './log-state.ts';
 import { LogReader, type LogReadOutcome } from './read/log-reader.ts';
 import type { RecoveredLog } from './recovery/log-recovery.ts';
 import { type ScrubTarget, scrubTargets } from './recovery/scrub-target.ts';
 import { isCompacted, type TopicLogConfig } from './topic-config.ts';
-import type { JournalUser } from './write/commit-journal.ts';
-import type { Flushable } from './write/flusher.ts';
 import {
   type AppendOrigin,
   type AppendOutcome,
   type AppendRefused,
   LogAppender,
 } from './write/log-appender.ts';
-import { LogDisk } from './write/log-disk.ts';
-import { LogJournal } from './write/log-journal.ts';
 import { LogTrimmer } from './write/log-trimmer.ts';
-import type { HandleHolder } from './write/write-handles.ts';
+import { LogWriter } from './write/log-writer.ts';
 
 export type { AppendOrigin, AppendOutcome } from './write/log-appender.ts';
-
-/** A damaged log, which refuses all requests. */
-export interface CorruptLog {
-  /** What is damaged, with file and position. */
-  readonly problem: string;
-  /** Kept unchanged, so that the next start finds the same damage. */
-  readonly mark: LogMark | null;
-}
-
-export interface LogIdentity {
-  readonly topicPartition: TopicPartition;
-  readonly topicId: TopicId;
-  /** The data directory, and the folder of the log in it. */
-  readonly root: string;
-  readonly folder: string;
-}
 
 /**
  * The log of one partition on this broker: segments of record batches. The last segment is active.
  *
- * Appends change the state in memory synchronously. The flusher writes the bytes to disk in cycles.
- * Work on the files runs one step at a time, in the lane of the log.
+ * Appends change the state in memory synchronously. The `LogWriter` takes the bytes to disk.
  *
  *     logStartOffset <= flushedOffset <= logEndOffset
  */
-export class Log implements Flushable, Markable, HandleHolder, JournalUser {
+export class Log {
   readonly topicPartition: TopicPartition;
   readonly topicId: TopicId;
   /** Called after `flushedOffset` has risen. */
@@ -76,61 +54,48 @@ export class Log implements Flushable, Markable, HandleHolder, JournalUser {
   onStartRaised: () => void = () => {};
   /** Asked before compaction drops tombstones before an offset: somebody may still need them. */
   mayDropTombstones: (endOffset: Offset) => boolean = () => true;
+  readonly writer: LogWriter;
   readonly #folder: string;
   readonly #shared: LogShared;
-  #corrupt: CorruptLog | null;
   readonly #recovered: RecoveredLog;
   readonly #state: LogState;
-  readonly #disk: LogDisk;
   readonly #appender: LogAppender;
   readonly #reader: LogReader;
   readonly #trimmer: LogTrimmer;
-  readonly #journal: LogJournal;
-  readonly #lane = new SerialLane();
-  /**
-   * Resolves when the folder may be made. Until then an older log may still occupy the folder name.
-   */
-  readonly #folderIsFree: Promise<void>;
-  #config: TopicLogConfig;
-  #isTruncating = false;
   /** The log refuses everything. */
   #isClosed = false;
   /** The log was closed cleanly, and everything is on disk. */
   #isClean = false;
-  /** Some acknowledged records may not be fsynced. */
-  #isUnsynced = false;
 
   constructor(
     identity: LogIdentity,
     config: TopicLogConfig,
     shared: LogShared,
-    content: {
-      readonly recovered: RecoveredLog;
-      readonly corrupt?: CorruptLog;
-      readonly folderIsFree?: Promise<void>;
-    },
+    content: LogContent,
   ) {
-    const { topicPartition, topicId, root, folder } = identity;
+    const { topicPartition, topicId, folder } = identity;
     this.topicPartition = topicPartition;
     this.topicId = topicId;
     this.#folder = folder;
-    this.#config = config;
     this.#shared = shared;
-    this.#corrupt = content.corrupt ?? null;
-    this.#folderIsFree = content.folderIsFree ?? Promise.resolve();
     this.#recovered = content.recovered;
-    this.#state = new LogState(content.recovered, shared.cache);
-    const hasFolder = content.recovered.segments.length > 0;
-    this.#disk = new LogDisk({ root, folder, topicId }, shared, this, hasFolder);
+    this.#state = new LogState(content, config, shared.cache);
+    this.writer = new LogWriter(identity, shared, this.#state, {
+      folderIsFree: content.folderIsFree ?? Promise.resolve(),
+      onFlushed: (flushedOffset) => this.onFlushed(flushedOffset),
+    });
     this.#appender = new LogAppender(folder, shared, this.#state);
     this.#reader = new LogReader(topicPartition, shared, this.#state);
-    this.#trimmer = new LogTrimmer({ topicPartition, folder }, shared, this.#state, this.#disk);
-    this.#journal = new LogJournal(this, shared, this.#state);
-    this.#state.tail.onHeldUp = () => this.#journal.settle();
+    this.#trimmer = new LogTrimmer(
+      { topicPartition, folder },
+      shared,
+      this.#state,
+      this.writer.disk,
+    );
   }
 
   get config(): TopicLogConfig {
-    return this.#config;
+    return this.#state.config;
   }
 
   /** The first offset of the log. */
@@ -186,12 +151,12 @@ export class Log implements Flushable, Markable, HandleHolder, JournalUser {
    * follow, may miss that their keys were deleted.
    */
   get tombstonesFrom(): Offset {
-    return isCompacted(this.#config) ? this.#state.tombstonesFrom : offset(0);
+    return isCompacted(this.#state.config) ? this.#state.tombstonesFrom : offset(0);
   }
 
   /** Compaction has left at most one record for each key before this offset. */
   get compactedTo(): Offset {
-    return isCompacted(this.#config) ? this.#state.firstDirtyOffset : offset(0);
+    return isCompacted(this.#state.config) ? this.#state.firstDirtyOffset : offset(0);
   }
 
   /** How often compaction has dropped tombstones since the log was opened. */
@@ -210,26 +175,27 @@ export class Log implements Flushable, Markable, HandleHolder, JournalUser {
 
   /** What is damaged, with file and position; `null` for a sound log. */
   get corruption(): string | null {
-    return this.#corrupt?.problem ?? null;
+    return this.#state.corrupt?.problem ?? null;
   }
 
   /** Whether durable records are known to be lost, in the whole log or in a part of a segment. */
   get isDamaged(): boolean {
-    return this.#corrupt !== null || this.#state.isDamaged;
+    return this.#state.corrupt !== null || this.#state.isDamaged;
   }
 
   updateConfig(config: TopicLogConfig): void {
-    const isStricter = config.durability === 'durable' && this.#config.durability !== 'durable';
-    this.#config = config;
+    const isStricter =
+      config.durability === 'durable' && this.#state.config.durability !== 'durable';
+    this.#state.config = config;
     // The flusher now also fsyncs what was only written before. `durableOffset` shows when that is
     // done.
-    if (isStricter && this.#state.segments.length > 0) this.#shared.flusher.schedule(this);
+    if (isStricter && this.#state.segments.length > 0) this.#shared.flusher.schedule(this.writer);
   }
 
   /** Starts a new leader epoch at the end of the log, even if no record follows in it. */
   beginLeaderEpoch(epoch: LeaderEpoch): void {
     this.#state.epochs.assign(epoch, this.#state.logEndOffset);
-    if (this.#state.durable !== null) this.#shared.marks.changed(this);
+    if (this.#state.durable !== null) this.#shared.marks.changed(this.writer);
   }
 
   /**
@@ -242,7 +208,7 @@ export class Log implements Flushable, Markable, HandleHolder, JournalUser {
   append(records: Uint8Array, epoch: LeaderEpoch, origin: AppendOrigin): AppendOutcome {
     const unavailable = this.#refusal(Errors.KAFKA_STORAGE_ERROR);
     if (unavailable !== null) return unavailable;
-    assert(!this.#isTruncating, 'nothing is appended while a log is truncated');
+    assert(!this.#state.isTruncating, 'nothing is appended while a log is truncated');
     if (this.#shared.flusher.isFull) {
       const bytes = this.#shared.flusher.queuedBytes;
       const detail = `${bytes} bytes wait to be written to the disk; retry later`;
@@ -254,8 +220,8 @@ export class Log implements Flushable, Markable, HandleHolder, JournalUser {
       if (isFull) this.#shared.makeRoom(this.topicId, this.topicPartition.partition);
       return { ok: false, error: Errors.DISK_FULL, detail: shortage };
     }
-    const outcome = this.#appender.append(records, epoch, origin, this.#config);
-    if (outcome.ok && !outcome.duplicate) this.#shared.flusher.schedule(this);
+    const outcome = this.#appender.append(records, epoch, origin, this.#state.config);
+    if (outcome.ok && !outcome.duplicate) this.#shared.flusher.schedule(this.writer);
     return outcome;
   }
 
@@ -271,7 +237,7 @@ export class Log implements Flushable, Markable, HandleHolder, JournalUser {
   ): LogReadOutcome | Promise<LogReadOutcome> {
     const refusal = this.#refusal(Errors.CORRUPT_MESSAGE);
     if (refusal !== null) return refusal;
-    return this.#reader.read({ from, maxBytes, endOffset }, this.#config.indexIntervalBytes);
+    return this.#reader.read({ from, maxBytes, endOffset }, this.#state.config.indexIntervalBytes);
   }
 
   /** Whether batches stay in memory for readers once the files have them. At first they do. */
@@ -289,9 +255,9 @@ export class Log implements Flushable, Markable, HandleHolder, JournalUser {
     if (refusal !== null) throw new StorageError(refusal.detail);
     if (this.#state.hasOpenClaims) {
       this.roll();
-      await this.settleJournal();
+      await this.writer.settleJournal();
     }
-    return await this.#reader.offsetForTime(time, end, this.#config.indexIntervalBytes);
+    return await this.#reader.offsetForTime(time, end, this.#state.config.indexIntervalBytes);
   }
 
   /**
@@ -299,10 +265,10 @@ export class Log implements Flushable, Markable, HandleHolder, JournalUser {
    * a truncation, when the segment still reaches beyond the end of the log.
    */
   roll(): void {
-    if (this.#refusal(Errors.KAFKA_STORAGE_ERROR) !== null || this.#isTruncating) return;
+    if (this.#refusal(Errors.KAFKA_STORAGE_ERROR) !== null || this.#state.isTruncating) return;
     if (this.#state.active === undefined || this.#state.active.isEmpty) return;
-    this.#appender.closeActive(encodeProducers(this.#state.producers.all()));
-    this.#shared.flusher.schedule(this);
+    this.#appender.closeActive();
+    this.#shared.flusher.schedule(this.writer);
   }
 
   /**
@@ -313,33 +279,33 @@ export class Log implements Flushable, Markable, HandleHolder, JournalUser {
     const refusal = this.#refusal(Errors.KAFKA_STORAGE_ERROR);
     if (refusal !== null) throw new StorageError(refusal.detail);
     assert(startOffset <= this.#state.flushedOffset, 'a log starts no later than it is flushed');
-    await this.#onDisk(async () => {
+    await this.writer.run(async () => {
       // Fsyncs first, whatever the topic asks. Otherwise a power cut could leave a log that ends
       // before its start.
-      await this.#writeCycle({ isDurable: true });
+      await this.writer.sync();
       await this.#raiseStart(startOffset);
     });
   }
 
   /**
    * Deletes the oldest segments by age and size, but none with records at or above the high
-   * watermark. If all records of the active segment are too old, it is closed first. Also removes
-   * expired producers.
+   * watermark. If all records of the active segment are too old, it is closed first. Also expires
+   * derived state.
    *
    * @param nowMs wall clock time; `null` if the clock cannot be trusted, so that nothing is deleted
    * by time
    */
   async applyRetention(nowMs: number | null, highWatermark: Offset): Promise<void> {
     if (this.#refusal(Errors.KAFKA_STORAGE_ERROR) !== null) return;
-    if (nowMs !== null) this.#trimmer.forgetProducers(nowMs);
-    await this.#onDisk(async () => {
-      const before = await this.#trimmer.expiredBefore(this.#config, nowMs, highWatermark);
+    if (nowMs !== null) this.#state.derived.expire(nowMs);
+    await this.writer.run(async () => {
+      const before = await this.#trimmer.expiredBefore(this.#state.config, nowMs, highWatermark);
       const { active, logStartOffset } = this.#state;
       if (before > logStartOffset) {
         // If every segment goes, a new empty one must be durable first. It keeps the end offset of
         // the log.
         if (active !== undefined && before === active.endOffset) this.roll();
-        await this.#writeCycle({ isDurable: true });
+        await this.writer.sync();
       }
       await this.#raiseStart(before);
       // The active segment is next, but its times came from headers. They can be rebuilt only once
@@ -354,9 +320,9 @@ export class Log implements Flushable, Markable, HandleHolder, JournalUser {
    */
   async dirtyPart(nowMs: number): Promise<DirtyPart | null> {
     const isOut = this.#refusal(Errors.KAFKA_STORAGE_ERROR) !== null || this.isDamaged;
-    if (isOut || !isCompacted(this.#config)) return null;
-    if (isActiveSegmentDue(this.#state, this.#config, nowMs)) this.roll();
-    return await findDirtyPart(this.#state, this.#config, nowMs, this.#shared.readers);
+    if (isOut || !isCompacted(this.#state.config)) return null;
+    if (isActiveSegmentDue(this.#state, this.#state.config, nowMs)) this.roll();
+    return await findDirtyPart(this.#state, this.#state.config, nowMs, this.#shared.readers);
   }
 
   /**
@@ -366,16 +332,16 @@ export class Log implements Flushable, Markable, HandleHolder, JournalUser {
    */
   async compact(dirty: DirtyPart, means: CleaningMeans): Promise<CompactionResult> {
     const lane = {
-      run: (work: () => Promise<void>) => this.#onDisk(work),
+      run: (work: () => Promise<void>) => this.writer.run(work),
       settle: async () => {
-        await this.#writeCycle({ isDurable: true });
-        await this.#journal.void();
+        await this.writer.sync();
+        await this.writer.voidJournal();
       },
-      marked: () => this.#shared.marks.changed(this),
+      marked: () => this.#shared.marks.changed(this.writer),
       mayDropTombstones: (endOffset: Offset) => this.mayDropTombstones(endOffset),
     };
     const log = { folder: this.#folder, shared: this.#shared, state: this.#state, lane };
-    return await new CompactionPass(log, this.#config, means).run(dirty);
+    return await new CompactionPass(log, this.#state.config, means).run(dirty);
   }
 
   /**
@@ -392,19 +358,14 @@ export class Log implements Flushable, Markable, HandleHolder, JournalUser {
       return;
     }
     assert(target >= state.logStartOffset, 'a log is not truncated before its start');
-    this.#isTruncating = true;
+    this.#state.isTruncating = true;
     state.generation++;
     this.#endAt(target);
-    await this.#onDisk(async () => {
-      // If nothing was written yet, an older log may still occupy the folder.
-      await this.#folderIsFree;
-      // Everything is written first, even what is cut next, so that files and memory agree. It must
-      // be durable before the journal forgets it.
-      const { bytes } = await this.#disk.writeQueued(state.segments, true);
-      this.#shared.flusher.settled(bytes);
-      await this.#journal.void();
+    await this.writer.run(async () => {
+      // Even the batches that go next are written first, so that files and memory agree.
+      await this.writer.drain();
       await this.#cutEnd(target);
-      this.#isTruncating = false;
+      this.#state.isTruncating = false;
     });
   }
 
@@ -418,66 +379,20 @@ export class Log implements Flushable, Markable, HandleHolder, JournalUser {
     const refusal = this.#refusal(Errors.KAFKA_STORAGE_ERROR);
     if (refusal !== null) throw new StorageError(refusal.detail);
     const state = this.#state;
-    this.#isTruncating = true;
+    this.#state.isTruncating = true;
     state.generation++;
-    await this.#onDisk(async () => {
-      await this.#folderIsFree;
-      // None of this stays. But the queued bytes must leave the accounting, and the journal must
-      // forget the log.
-      const { bytes } = await this.#disk.writeQueued(state.segments, true);
-      this.#shared.flusher.settled(bytes);
-      await this.#journal.void();
+    await this.writer.run(async () => {
+      // None of the queued batches stays, but the flusher and the journal must forget them.
+      await this.writer.drain();
       await this.#trimmer.beginAt(startOffset);
-      await this.#writeCycle({ isDurable: true });
-      this.#isTruncating = false;
-    });
-  }
-
-  flushCycle(to: 'files' | 'journal'): Promise<void> {
-    return this.#onDisk(() => (to === 'journal' ? this.#journalCycle() : this.#writeCycle()));
-  }
-
-  get isForJournal(): boolean {
-    return this.#config.durability === 'durable' && !this.#lane.isBusy && this.#journal.mayCommit;
-  }
-
-  async settleJournal(): Promise<void> {
-    await this.#onDisk(() => this.#writeCycle({ isDurable: true }));
-  }
-
-  get isBusy(): boolean {
-    return this.#lane.isBusy;
-  }
-
-  /** Closes the file that is open for writing. The next write opens it again. */
-  async letGo(): Promise<void> {
-    try {
-      await this.#onDisk(() => this.#disk.letGo());
-    } catch {
-      // The data directory is out of service, which was reported.
-    }
-  }
-
-  /** Saves producers and indexes before the marks are written. */
-  async prepareMark(): Promise<void> {
-    await this.#onDisk(async () => {
-      const { active, producers, logEndOffset } = this.#state;
-      if (active === undefined || !active.isNamed || this.#isIdle) return;
-      const { producerSnapshotBytes } = this.#shared.config;
-      // Indexes are saved only together with the producers, as an unclean start reads everything
-      // after their snapshot.
-      if (this.#appender.bytesSinceSnapshot < producerSnapshotBytes) return;
-      // During a truncation the producers still include batches beyond the end.
-      if (this.#isTruncating) return;
-      this.#appender.bytesSinceSnapshot = 0;
-      await this.#disk.saveProducers(logEndOffset, encodeProducers(producers.all()));
-      await this.#disk.saveIndexes(active);
+      await this.writer.sync();
+      this.#state.isTruncating = false;
     });
   }
 
   /** The mark of this log; `null` while it has no folder. */
   mark(): LogMark | null {
-    if (this.#corrupt !== null) return this.#corrupt.mark;
+    if (this.#state.corrupt !== null) return this.#state.corrupt.mark;
     const { topicPartition, topicId } = this;
     const known = this.#state.mark();
     return known === null ? null : { ...known, topicPartition, topicId, isClean: this.#isClean };
@@ -486,40 +401,44 @@ export class Log implements Flushable, Markable, HandleHolder, JournalUser {
   /** The durable part of each segment. Valid until the log is closed or changed. */
   scrubTargets(): ScrubTarget[] {
     // During a truncation the files do not match the segments.
-    if (this.#isIdle || this.#isTruncating) return [];
+    if (this.#state.isIdle || this.#state.isTruncating) return [];
     return scrubTargets(this.#state).map((target) => ({
       ...target,
-      isCurrent: () => !this.#isIdle && target.isCurrent(),
+      isCurrent: () => !this.#state.isIdle && target.isCurrent(),
     }));
   }
 
   /**
    * Makes all records durable; the log cannot be used any more. In a hurry it does not save indexes
-   * and producers, and the next start rebuilds them.
+   * and snapshots, and the next start rebuilds them.
    */
   async close({ isInHurry = false }: { readonly isInHurry?: boolean } = {}): Promise<void> {
     this.#isClosed = true;
-    await this.#onDisk(async () => {
+    await this.writer.run(async () => {
       if (this.#state.isReleased) return;
-      await this.#writeCycle({ isDurable: true });
-      const { active, epochs, producers } = this.#state;
+      await this.writer.sync();
+      const { active, epochs, derived } = this.#state;
       if (this.#recovered.isSaved && this.#state.isStill(this.#recovered)) {
         this.#isClean = true;
-      } else if (!isInHurry && this.#corrupt === null && active !== undefined) {
+      } else if (!isInHurry && this.#state.corrupt === null && active !== undefined) {
         // The next start ignores segments before the log start, so the mark must not count them.
         await this.#trimmer.raiseStart(this.#state.logStartOffset);
-        const snapshot = encodeProducers(producers.all());
-        this.#state.durable = await this.#disk.closeCleanly(active, epochs.format(), snapshot);
+        const snapshot = derived.snapshot();
+        this.#state.durable = await this.writer.disk.closeCleanly(
+          active,
+          epochs.format(),
+          snapshot,
+        );
         this.#isClean = true;
       }
-      await this.#release();
+      await this.writer.release();
     });
   }
 
   /** Waits for running work and closes the files without writing. */
   async abandon(): Promise<void> {
     this.#isClosed = true;
-    await this.#lane.run(() => this.#release());
+    await this.writer.abandon();
   }
 
   /**
@@ -528,87 +447,13 @@ export class Log implements Flushable, Markable, HandleHolder, JournalUser {
    */
   async discard(): Promise<void> {
     await this.abandon();
-    await this.#journal.void();
-  }
-
-  get #isIdle(): boolean {
-    return this.#state.isReleased || this.#corrupt !== null;
-  }
-
-  /** Works on the files, one piece at a time. An error takes the directory out of service. */
-  #onDisk(work: () => Promise<void>): Promise<void> {
-    return this.#lane.run(() => this.#shared.health.guard(work));
-  }
-
-  async #journalCycle(): Promise<void> {
-    const state = this.#state;
-    const { generation, logEndOffset } = state;
-    if (this.#isIdle) return;
-    const bytes = await this.#journal.commit();
-    // The segment was closed after the flusher chose the journal.
-    if (bytes === null) return await this.#writeCycle();
-    this.#shared.flusher.settled(bytes);
-    // As with files, a commit that a truncation has overtaken does not count.
-    if (generation !== state.generation) return;
-    state.journaledOffset = logEndOffset;
-    this.#raiseFlushed(logEndOffset);
-  }
-
-  async #writeCycle(options = { isDurable: this.#config.durability === 'durable' }): Promise<void> {
-    const state = this.#state;
-    if (this.#isIdle || state.active === undefined) return;
-    await this.#folderIsFree;
-    if (!options.isDurable && !this.#isUnsynced) {
-      this.#isUnsynced = true;
-      await this.#shared.unsynced.add(this);
-    }
-    const { generation, logEndOffset } = state;
-    const { point, bytes } = await this.#disk.writeQueued(state.segments, options.isDurable);
-    this.#shared.flusher.settled(bytes);
-    if (options.isDurable && this.#config.durability === 'durable') this.#isSynced();
-    // What was appended meanwhile is for the next cycle. If a truncation has begun, this cycle does
-    // not count, as it may have flushed what is being cut.
-    if (generation === state.generation) this.#flushed(logEndOffset, point);
-    for (const segment of [...state.segments]) {
-      const isComplete = segment.queue.length === 0 && segment.syncedBytes === segment.sizeInBytes;
-      if (segment === state.active || segment.isFinished || !isComplete) continue;
-      await this.#disk.finish(segment, state.epochs.format());
-      this.#shared.marks.changed(this);
-    }
-  }
-
-  #isSynced(): void {
-    if (!this.#isUnsynced) return;
-    this.#isUnsynced = false;
-    this.#shared.unsynced.delete(this);
-    this.#shared.marks.changed(this);
-  }
-
-  #flushed(endOffset: Offset, point: DurablePoint | null): void {
-    const state = this.#state;
-    if (state.durable === null) {
-      const { baseOffset } = state.segments[0]!;
-      state.durable = { endOffset: baseOffset, segmentBase: baseOffset, position: 0 };
-      this.#shared.marks.changed(this);
-    }
-    if (point !== null && isBeyond(point, state.durable)) {
-      state.durable = point;
-      this.#shared.marks.changed(this);
-    }
-    state.tail.written(endOffset);
-    this.#raiseFlushed(endOffset);
+    await this.writer.voidJournal();
   }
 
   async #raiseStart(startOffset: Offset): Promise<void> {
     const before = this.#state.logStartOffset;
     await this.#trimmer.raiseStart(startOffset);
     if (this.#state.logStartOffset > before) this.onStartRaised();
-  }
-
-  #raiseFlushed(endOffset: Offset): void {
-    if (endOffset <= this.#state.flushedOffset) return;
-    this.#state.flushedOffset = endOffset;
-    this.onFlushed(endOffset);
   }
 
   /** Removes leader epochs without records from the end of the log. */
@@ -619,19 +464,19 @@ export class Log implements Flushable, Markable, HandleHolder, JournalUser {
     epochs.truncateFromEnd(logEndOffset);
     // Must be durable before the next append. After a crash the marks would otherwise assign the
     // new records to that epoch.
-    if (durable !== null) await this.#onDisk(() => this.#shared.marks.save());
+    if (durable !== null) await this.writer.run(() => this.#shared.marks.save());
   }
 
   async #cutEnd(target: Offset): Promise<void> {
     try {
-      const endOffset = await this.#trimmer.cutEnd(target, this.#config.indexIntervalBytes);
+      const endOffset = await this.#trimmer.cutEnd(target, this.#state.config.indexIntervalBytes);
       this.#endAt(endOffset);
       const { baseOffset: segmentBase, syncedBytes: position } = this.#state.active!;
-      this.#flushed(endOffset, { endOffset, segmentBase, position });
+      this.writer.flushed(endOffset, { endOffset, segmentBase, position });
     } catch (error) {
       if (!(error instanceof CorruptError || error instanceof LogCorruptError)) throw error;
       // The log now ends somewhere between its old and its new end.
-      this.#corrupt = { problem: error.message, mark: this.mark() };
+      this.#state.corrupt = { problem: error.message, mark: this.mark() };
     }
   }
 
@@ -643,22 +488,6 @@ export class Log implements Flushable, Markable, HandleHolder, JournalUser {
     state.tail.truncateTo(endOffset);
   }
 
-  async #release(): Promise<void> {
-    this.#state.isReleased = true;
-    this.#isSynced();
-    const { segments, tail } = this.#state;
-    tail.clear();
-    this.#shared.readAhead.forget(this.#state);
-    for (const segment of segments) {
-      for (const chunk of segment.queue.slice(segment.journaledChunks)) {
-        this.#shared.flusher.settled(chunk.length);
-      }
-      segment.queue = [];
-      await this.#shared.readers.forget(segment);
-    }
-    await this.#disk.close();
-  }
-
   /** @param error the error of a damaged log */
   #refusal(error: ProtocolError): AppendRefused | null {
     // Clients may see these texts, so they name no path. The broker's own log has the details.
@@ -666,9 +495,9 @@ export class Log implements Flushable, Markable, HandleHolder, JournalUser {
       const detail = 'the data directory is out of service; the log of the broker says why';
       return { ok: false, error: Errors.KAFKA_STORAGE_ERROR, detail };
     }
-    if (this.#corrupt === null && !this.#isClosed) return null;
+    if (this.#state.corrupt === null && !this.#isClosed) return null;
     const name = partitionName(this.topicPartition);
-    if (this.#corrupt !== null) {
+    if (this.#state.corrupt !== null) {
       return { ok: false, error, detail: `${name} is damaged; the log of the broker says where` };
     }
     return { ok: false, error: Errors.KAFKA_STORAGE_ERROR, detail: `the log of ${name} is closed` };

@@ -1,6 +1,5 @@
 import type { Compression } from '../../src/codec/compression.ts';
 import { MemoryFiles } from '../../src/env/memory-files.ts';
-import { replayProducer } from '../../src/log/derived/producers/producer-files.ts';
 import { ProducerStates } from '../../src/log/derived/producers/producer-states.ts';
 import { verifyFolder } from '../../src/log/recovery/inspect.ts';
 import { leaderEpoch, offset, producerId } from '../../src/model/ids.ts';
@@ -196,7 +195,7 @@ export class CompactionRun {
   /** A replica that is filled from here recognises the same repetitions. */
   #checkProducers(batches: readonly Uint8Array[]): void {
     const replayed = new ProducerStates(1000);
-    for (const bytes of batches) replayProducer(replayed, new BatchView(bytes, 0), 0);
+    for (const bytes of batches) replayed.apply(new BatchView(bytes, 0), 0);
     const told = (states: ProducerStates | undefined, id: number): string =>
       JSON.stringify(
         [...(states?.all() ?? this.#world.log.producers)]

@@ -14,7 +14,7 @@ interface Frame {
  */
 const isShared = ({ place, method }: Frame): boolean =>
   method === '#sync' ||
-  /^src\/(?:env\/replace-file|log\/segment\/index-files|log\/producers\/producer-files)\./.test(
+  /^src\/(?:env\/replace-file|log\/segment\/index-files|log\/derived\/snapshot-files)\./.test(
     place,
   );
 

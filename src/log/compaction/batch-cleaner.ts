@@ -24,7 +24,7 @@ export interface CleaningRules {
    */
   readonly lastOffset: number;
   /** The last offsets of the batches by which repetitions are recognised. */
-  readonly rememberedBatches: ReadonlySet<number>;
+  readonly pinnedBatches: ReadonlySet<number>;
 }
 
 /** What takes the place of a batch. */
@@ -91,7 +91,7 @@ export class BatchCleaner {
 
   /** A producer may still repeat its last batches. They are recognised by their headers. */
   #emptied(batch: BatchView): CleanedBatch | null {
-    if (!batch.hasProducer || !this.#rules.rememberedBatches.has(batch.lastOffset)) return null;
+    if (!batch.hasProducer || !this.#rules.pinnedBatches.has(batch.lastOffset)) return null;
     return { bytes: batch.recordCount === 0 ? batch.bytes : emptiedBatch(batch), latestMs: -1 };
   }
 }

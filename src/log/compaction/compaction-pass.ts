@@ -114,7 +114,7 @@ export class CompactionPass {
       ...{ newestOffsets, firstDirtyOffset, endOffset, nowMs },
       deleteHorizonMs: Math.min(this.#shared.clock.wallMs() + deleteRetentionMs, MAX_HORIZON_MS),
       lastOffset: state.active!.baseOffset - 1,
-      rememberedBatches: rememberedBatches(state),
+      pinnedBatches: state.derived.pinnedBatches(),
     });
     const isDone = await this.#rewrite(cleaner, endOffset);
     if (isDone) {
@@ -342,12 +342,4 @@ export class CompactionPass {
       await this.#shared.files.removeFile(`${this.#folder}/${temporaryName(segment.baseOffset)}`);
     });
   }
-}
-
-function rememberedBatches({ producers }: LogState): Set<number> {
-  const offsets = new Set<number>();
-  for (const { batches } of producers.all()) {
-    for (const { lastOffset } of batches) offsets.add(lastOffset);
-  }
-  return offsets;
 }

@@ -1,9 +1,8 @@
 import type { Offset } from '../../model/ids.ts';
 import type { LogState } from '../log-state.ts';
-import { RecoveryWalk } from '../recovery/recovery-walk.ts';
 import type { Segment } from '../segment/segment.ts';
 import type { SegmentReaders } from '../segment/segment-readers.ts';
-import { maxTimestampOf } from '../segment/time-proof.ts';
+import { firstTimestampIn, maxTimestampOf } from '../segment/time-proof.ts';
 import type { TopicLogConfig } from '../topic-config.ts';
 
 /** The closed segments of a log that were not compacted yet and may be. */
@@ -91,8 +90,6 @@ async function firstTimestampOf(
   intervalBytes: number,
   readers: SegmentReaders,
 ): Promise<number> {
-  const firstMs = await readers.use(segment, intervalBytes, ({ file }) =>
-    RecoveryWalk.firstTimestamp(file),
-  );
+  const firstMs = await readers.use(segment, intervalBytes, ({ file }) => firstTimestampIn(file));
   return firstMs < 0 ? Number.POSITIVE_INFINITY : firstMs;
 }

@@ -29,10 +29,8 @@ export function parseJournalFile(name: string): number | undefined {
   return Number.isSafeInteger(number) && name === journalFile(number) ? number : undefined;
 }
 
-/** The suffixes of files that are named after an offset. */
-export type OffsetFileSuffix = '.log' | '.index' | '.timeindex' | '.snapshot' | '.producers';
-
-const suffixes: readonly string[] = ['.log', '.index', '.timeindex', '.snapshot', '.producers'];
+/** The suffix of a file that is named after an offset. */
+export type OffsetFileSuffix = `.${string}`;
 
 /** `00000000000000000042.log` */
 export const offsetFile = (at: Offset, suffix: OffsetFileSuffix): string =>
@@ -42,12 +40,20 @@ export const offsetFile = (at: Offset, suffix: OffsetFileSuffix): string =>
 export function parseOffsetFile(
   name: string,
 ): { readonly at: Offset; readonly suffix: OffsetFileSuffix } | undefined {
-  const digits = name.slice(0, 20);
-  const suffix = name.slice(20);
-  if (!/^\d{20}$/.test(digits) || !suffixes.includes(suffix)) return undefined;
-  const at = Number(digits);
+  if (!/^\d{20}\.[a-z]+$/.test(name)) return undefined;
+  const at = Number(name.slice(0, 20));
   if (!Number.isSafeInteger(at)) return undefined;
-  return { at: offset(at), suffix: suffix as OffsetFileSuffix };
+  return { at: offset(at), suffix: name.slice(20) as OffsetFileSuffix };
+}
+
+/** The offsets of the files with that suffix, in rising order. */
+export function offsetsOf(names: readonly string[], suffix: OffsetFileSuffix): Offset[] {
+  const offsets: Offset[] = [];
+  for (const name of names) {
+    const parsed = parseOffsetFile(name);
+    if (parsed?.suffix === suffix) offsets.push(parsed.at);
+  }
+  return offsets.sort((a, b) => a - b);
 }
 
 /** The offsets of a compacted segment that is to take the place of others; `to` is exclusive. */

@@ -2,13 +2,9 @@ import { CorruptError } from '../../codec/reader.ts';
 import type { File, FileSystem } from '../../env/ports.ts';
 import type { Offset } from '../../model/ids.ts';
 import type { BatchView } from '../../records/batch-view.ts';
-import { offsetsOf } from '../derived/producers/producer-files.ts';
-import {
-  decodeKafkaProducers,
-  decodeOwnProducers,
-} from '../derived/producers/producer-snapshot.ts';
+import { SNAPSHOT_SUFFIXES, verifySnapshot } from '../derived/derived-states.ts';
 import { BatchScanner } from '../format/batch-scanner.ts';
-import { offsetFile, parseOffsetFile, parseSwapName } from '../format/file-names.ts';
+import { offsetFile, offsetsOf, parseOffsetFile, parseSwapName } from '../format/file-names.ts';
 import { latestTimestampOf } from '../format/latest-timestamp.ts';
 import { OffsetIndex } from '../format/offset-index.ts';
 import { TimeIndex } from '../format/time-index.ts';
@@ -206,11 +202,10 @@ async function* verifySnapshots(
 ): AsyncGenerator<Finding> {
   for (const file of names) {
     const suffix = parseOffsetFile(file)?.suffix;
-    if (suffix !== '.snapshot' && suffix !== '.producers') continue;
+    if (suffix === undefined || !SNAPSHOT_SUFFIXES.includes(suffix)) continue;
     const bytes = await files.readFile(`${folder}/${file}`);
     try {
-      if (suffix === '.snapshot') decodeKafkaProducers(bytes);
-      else decodeOwnProducers(bytes);
+      verifySnapshot(suffix, bytes);
     } catch (error) {
       if (!(error instanceof CorruptError)) throw error;
       yield { file, position: -1, problem: error.message };

@@ -2,10 +2,9 @@ import { CorruptError } from '../../codec/reader.ts';
 import type { FileSystem } from '../../env/ports.ts';
 import { type Offset, offset } from '../../model/ids.ts';
 import { splitBatches } from '../../records/validate-batch.ts';
-import { offsetsOf } from '../derived/producers/producer-files.ts';
 import { LogCorruptError, StorageError } from '../disk/disk-health.ts';
 import { type LogMark, NO_INDEX } from '../format/durable-marks.ts';
-import { offsetFile, parseJournalFile } from '../format/file-names.ts';
+import { offsetFile, offsetsOf, parseJournalFile } from '../format/file-names.ts';
 import {
   chainOfHeader,
   decodeFrame,

@@ -1,18 +1,23 @@
 import type { File, FileSystem } from '../../env/ports.ts';
 import { type Offset, offset } from '../../model/ids.ts';
-import { loadProducers, offsetsOf, saveProducers } from '../derived/producers/producer-files.ts';
-import { encodeProducers } from '../derived/producers/producer-snapshot.ts';
-import { ProducerStates } from '../derived/producers/producer-states.ts';
+import {
+  type DerivedStates,
+  newestSnapshots,
+  type Replay,
+  SNAPSHOT_SUFFIXES,
+} from '../derived/derived-states.ts';
+import { saveSnapshot } from '../derived/snapshot-files.ts';
 import { LogCorruptError } from '../disk/disk-health.ts';
 import type { DurablePoint, LogMark } from '../format/durable-marks.ts';
-import { offsetFile, parseOffsetFile } from '../format/file-names.ts';
+import { offsetFile, offsetsOf, parseOffsetFile } from '../format/file-names.ts';
 import type { JournalWrite } from '../format/journal-format.ts';
 import { LeaderEpochs } from '../format/leader-epochs.ts';
 import { SegmentIndexes } from '../format/segment-indexes.ts';
 import type { LogReports } from '../log-reports.ts';
 import { readIndexFiles, saveIndexes } from '../segment/index-files.ts';
-import { Segment } from '../segment/segment.ts';
+import { SEGMENT_SUFFIXES, Segment } from '../segment/segment.ts';
 import { recoverSwaps } from '../segment/segment-swap.ts';
+import { firstTimestampIn } from '../segment/time-proof.ts';
 import { type JournaledEnd, replayJournal } from './journal-replay.ts';
 import { RecoveryWalk } from './recovery-walk.ts';
 
@@ -22,7 +27,7 @@ export interface RecoveredLog {
   readonly segments: Segment[];
   readonly logStartOffset: Offset;
   readonly epochs: LeaderEpochs;
-  readonly producers: ProducerStates;
+  readonly derived: DerivedStates;
   /** `null` if there are no segments. */
   readonly durable: DurablePoint | null;
   /** See `LogMark`. */
@@ -42,7 +47,8 @@ export const TORN_TAIL = 'cut a torn tail: bytes that are not known to have been
 export interface RecoverySettings {
   readonly folder: string;
   readonly indexIntervalBytes: number;
-  readonly producerIdsMax: number;
+  /** Empty. Recovery fills them. */
+  readonly derived: DerivedStates;
   /** The writes of this log in the commit journal. */
   readonly journaled: readonly JournalWrite[];
   /** The wall clock time that counts as the last append of producers found in the log. */
@@ -69,7 +75,7 @@ export interface RecoveryPorts {
  * - Sound batches above the mark are written again and fsynced before they count. They may have
  * been only in the page cache, and a failed fsync before the crash may have marked those pages as
  * clean.
- * - Indexes and producers that are not known to be good are rebuilt from the batches.
+ * - Indexes and derived state that are not known to be good are rebuilt from the batches.
  *
  * A segment that is followed by another one must be complete, whatever the mark says: its successor
  * is made only after it is fsynced. A crash during recovery does no harm, as the mark stays.
@@ -90,16 +96,15 @@ class Recovery {
   readonly #onScanned: (bytes: number) => void;
   readonly #beforeCut: () => Promise<void>;
   readonly #epochs: LeaderEpochs;
-  readonly #producers: ProducerStates;
   #segments: Segment[] = [];
   #logStartOffset: Offset = offset(0);
-  /** Batches from this offset on are replayed to restore the producers. */
-  #replayFrom: Offset = offset(0);
+  /** Set when the snapshots of the derived states are loaded. */
+  #replay!: Replay;
   #journaledEnd: JournaledEnd | null = null;
   #isSaved = false;
   /** From the batches above the mark; see `LogMark`. */
   #tombstonesFrom = 0;
-  /** The offsets of the producer snapshots that this recovery has written. */
+  /** The offsets of the snapshots that this recovery has written. */
   readonly #savedSnapshots = new Set<Offset>();
 
   constructor(mark: LogMark | undefined, settings: RecoverySettings, ports: RecoveryPorts) {
@@ -110,7 +115,6 @@ class Recovery {
     this.#onScanned = ports.onScanned;
     this.#beforeCut = ports.beforeCut;
     this.#epochs = new LeaderEpochs(mark?.epochs);
-    this.#producers = new ProducerStates(settings.producerIdsMax);
   }
 
   async run(): Promise<RecoveredLog> {
@@ -128,12 +132,10 @@ class Recovery {
     const isClean = mark !== undefined && this.#isAsMarked(mark);
     // A snapshot above the mark may contain batches that are lost.
     const range = { from: first.baseOffset, to: mark?.endOffset ?? first.baseOffset };
-    const into = { states: this.#producers, reporter: this.#reporter };
-    const loaded = await loadProducers(this.#files, folder, range, into);
-    this.#replayFrom = loaded.from;
+    this.#replay = await this.#settings.derived.load(range);
     const isIndexed = await this.#adoptIndexes(last);
-    if (isClean && isIndexed && this.#replayFrom === mark.endOffset) {
-      this.#isSaved = loaded.isWhole;
+    if (isClean && isIndexed && this.#replay.from === mark.endOffset) {
+      this.#isSaved = this.#replay.isWhole;
       last.endOffset = mark.endOffset;
       last.firstTimestampMs = await this.#firstTimestamp(last);
     } else {
@@ -159,7 +161,7 @@ class Recovery {
     const bases = offsetsOf(names, '.log');
     this.#logStartOffset = mark?.logStartOffset ?? bases[0] ?? offset(0);
     // Segments wholly before the log start were being deleted when the process died. A segment that
-    // is not finished stays, as its producers are saved nowhere else.
+    // is not finished stays, as its derived state is saved nowhere else.
     const isLeftOver = (base: Offset, next: Offset): boolean =>
       next <= this.#logStartOffset &&
       base !== mark?.segmentBase &&
@@ -292,12 +294,12 @@ class Recovery {
 
   /** The position from which a segment must be checked; `null` if it need not be. */
   #walkFrom(segment: Segment): number | null {
-    const mustReplay = segment === this.#segments.at(-1) || this.#replayFrom < segment.endOffset;
+    const mustReplay = segment === this.#segments.at(-1) || this.#replay.from < segment.endOffset;
     if (segment.indexes === null) return mustReplay ? 0 : null;
     // Index entries end below the mark, so this also checks everything above the mark.
     const { lastIndexedPosition } = segment.indexes;
     if (!mustReplay) return lastIndexedPosition;
-    return Math.min(lastIndexedPosition, segment.indexes.floorPosition(this.#replayFrom));
+    return Math.min(lastIndexedPosition, segment.indexes.floorPosition(this.#replay.from));
   }
 
   async #walk(segment: Segment, from: number, file: File): Promise<void> {
@@ -307,10 +309,9 @@ class Recovery {
       mark,
       intervalBytes: this.#settings.indexIntervalBytes,
       nowMs: this.#settings.nowMs,
-      replayFrom: this.#replayFrom,
       logStartOffset: this.#logStartOffset,
       epochs: this.#epochs,
-      producers: this.#producers,
+      derived: this.#replay,
       onScanned: this.#onScanned,
     });
     const isUnindexed = from === 0 && segment.indexes?.isEmpty === true;
@@ -346,15 +347,15 @@ class Recovery {
     if (Number.isFinite(walk.rewriteFrom)) await file.sync();
   }
 
-  /** Finishes a closed segment whose indexes and producers were not saved before the crash. */
+  /** Finishes a closed segment whose indexes and snapshot were not saved before the crash. */
   async #finish(segment: Segment): Promise<void> {
     const { indexes } = segment;
     if (indexes === null) return;
     indexes.finish();
     await saveIndexes(this.#files, segment, indexes, { sync: true });
-    if (this.#replayFrom <= segment.endOffset) {
-      const snapshot = encodeProducers(this.#producers.all());
-      await saveProducers(this.#files, segment.folder, segment.endOffset, snapshot);
+    if (this.#replay.from <= segment.endOffset) {
+      const snapshot = this.#replay.snapshot(segment.endOffset);
+      await saveSnapshot(this.#files, segment.folder, segment.endOffset, snapshot);
       this.#savedSnapshots.add(segment.endOffset);
     }
     segment.indexes = null;
@@ -365,7 +366,7 @@ class Recovery {
     if (segment.isEmpty) return -1;
     const file = await this.#files.open(segment.path('.log'), 'read');
     try {
-      return await RecoveryWalk.firstTimestamp(file);
+      return await firstTimestampIn(file);
     } finally {
       await file.close();
     }
@@ -380,22 +381,23 @@ class Recovery {
   }
 
   /**
-   * Removes files that belong to no segment, and producer snapshots above the mark. Such snapshots
+   * Removes files that belong to no segment, and snapshots above the mark. Such snapshots
    * may be torn. They must be gone durably before the log grows past their offsets again.
    */
   async #removeSuperfluous(): Promise<void> {
     const names = await this.#files.list(this.#settings.folder);
     const bases = new Set(this.#segments.map((segment) => segment.baseOffset));
     const trustedEnd = this.#mark?.endOffset ?? offset(0);
-    const newest = offsetsOf(names, '.producers').findLast((at) => at <= trustedEnd);
+    const newest = newestSnapshots(names, trustedEnd);
     let hasRemoved = false;
     for (const name of names) {
       const parsed = parseOffsetFile(name);
       if (parsed === undefined && !name.endsWith('.tmp')) continue;
       if (parsed !== undefined) {
         const { at, suffix } = parsed;
-        const isSnapshot = suffix === '.snapshot' || suffix === '.producers';
-        const isTrusted = at <= trustedEnd && (bases.has(at) || at === newest);
+        if (!SEGMENT_SUFFIXES.includes(suffix)) continue;
+        const isSnapshot = SNAPSHOT_SUFFIXES.includes(suffix);
+        const isTrusted = at <= trustedEnd && (bases.has(at) || newest.includes(at));
         if (isSnapshot ? isTrusted || this.#savedSnapshots.has(at) : bases.has(at)) continue;
       }
       await this.#files.removeFile(`${this.#settings.folder}/${name}`);
@@ -411,7 +413,7 @@ class Recovery {
       segments: this.#segments,
       logStartOffset: this.#logStartOffset,
       epochs: this.#epochs,
-      producers: this.#producers,
+      derived: this.#settings.derived,
       durable,
       uncheckedBefore: mark === undefined ? offset(0) : (mark.uncheckedBefore ?? endOffset),
       highWatermark: offset(Math.min(mark?.highWatermark ?? 0, endOffset)),

@@ -1,32 +1,29 @@
 import { CorruptError } from '../../codec/reader.ts';
 import type { File } from '../../env/ports.ts';
-import { assert } from '../../model/assert.ts';
 import type { Offset } from '../../model/ids.ts';
-import { BATCH_HEADER_BYTES, BatchField, type BatchView } from '../../records/batch-view.ts';
-import { replayProducer } from '../derived/producers/producer-files.ts';
-import type { ProducerStates } from '../derived/producers/producer-states.ts';
+import type { BatchView } from '../../records/batch-view.ts';
+import type { DerivedState } from '../derived/derived-state.ts';
 import { BatchScanner } from '../format/batch-scanner.ts';
 import type { LogMark } from '../format/durable-marks.ts';
 import { latestTimestampOf } from '../format/latest-timestamp.ts';
 import type { LeaderEpochs } from '../format/leader-epochs.ts';
 import type { Segment } from '../segment/segment.ts';
 
-/** What the walk needs to know, and the epochs and producers that it fills in. */
+/** What the walk needs to know, and the epochs and derived state that it fills in. */
 export interface WalkContext {
   readonly mark: LogMark | undefined;
   readonly intervalBytes: number;
   readonly nowMs: number;
-  readonly replayFrom: Offset;
   readonly logStartOffset: Offset;
   readonly epochs: LeaderEpochs;
-  readonly producers: ProducerStates;
+  readonly derived: Pick<DerivedState, 'apply'>;
   /** Called after every chunk with the number of checked bytes. */
   readonly onScanned: (bytes: number) => void;
 }
 
 /**
  * Checks one segment during recovery. It compares every batch with the one before, the mark and the
- * leader epochs. It fills in indexes, epochs and producers, and rewrites the bytes above the mark.
+ * leader epochs. It fills in indexes, epochs and derived state, and rewrites the bytes above the mark.
  * It stops at the first problem and leaves the decision to its caller.
  */
 export class RecoveryWalk {
@@ -103,15 +100,6 @@ export class RecoveryWalk {
     this.#problem ??= scanner.problem;
   }
 
-  /** The largest timestamp in the first batch of a segment. */
-  static async firstTimestamp(file: File): Promise<number> {
-    const header = await file.read(0, BATCH_HEADER_BYTES);
-    assert(header.length === BATCH_HEADER_BYTES, 'a segment that is not empty has a batch');
-    const view = new DataView(header.buffer, header.byteOffset);
-    const at = BatchField.maxTimestamp;
-    return view.getInt32(at) * 0x1_0000_0000 + view.getUint32(at + 4);
-  }
-
   #problemOf(batch: BatchView, end: number, isFirst: boolean): string | null {
     const { mark, epochs, logStartOffset } = this.#context;
     const { baseOffset, nextOffset } = batch;
@@ -139,10 +127,9 @@ export class RecoveryWalk {
   }
 
   #replay(batch: BatchView): string | null {
-    const { replayFrom, producers, nowMs } = this.#context;
-    if (batch.baseOffset < replayFrom) return null;
+    const { derived, nowMs } = this.#context;
     try {
-      replayProducer(producers, batch, nowMs);
+      derived.apply(batch, nowMs);
       return null;
     } catch (error) {
       if (!(error instanceof CorruptError)) throw error;

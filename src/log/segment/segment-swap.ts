@@ -9,7 +9,7 @@ import {
 } from '../format/file-names.ts';
 import type { SegmentIndexes } from '../format/segment-indexes.ts';
 import { rebuildIndexes, saveIndexes } from './index-files.ts';
-import { Segment } from './segment.ts';
+import { SEGMENT_SUFFIXES, Segment } from './segment.ts';
 
 /**
  * Puts a compacted segment in the place of others, so that a crash leaves the old ones or the new
@@ -39,7 +39,9 @@ export async function finishSwap(
   indexes: SegmentIndexes,
 ): Promise<void> {
   for (const name of await files.list(folder)) {
-    const at = parseOffsetFile(name)?.at ?? -1;
+    const parsed = parseOffsetFile(name);
+    if (parsed === undefined || !SEGMENT_SUFFIXES.includes(parsed.suffix)) continue;
+    const { at } = parsed;
     if (at > range.from && at < range.to) await files.removeFile(`${folder}/${name}`);
   }
   const segment = new Segment(folder, range.from);

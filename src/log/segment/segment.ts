@@ -1,8 +1,17 @@
 import type { Offset } from '../../model/ids.ts';
-import type { ProducerSnapshot } from '../derived/producers/producer-snapshot.ts';
+import { SNAPSHOT_SUFFIXES } from '../derived/derived-states.ts';
+import type { Snapshot } from '../derived/snapshot-files.ts';
 import { type IndexMark, NO_INDEX } from '../format/durable-marks.ts';
 import { type OffsetFileSuffix, offsetFile } from '../format/file-names.ts';
 import { SegmentIndexes } from '../format/segment-indexes.ts';
+
+/** The files that go with a segment. The log leaves files with other suffixes alone. */
+export const SEGMENT_SUFFIXES: readonly OffsetFileSuffix[] = [
+  '.log',
+  '.index',
+  '.timeindex',
+  ...SNAPSHOT_SUFFIXES,
+];
 
 /**
  * What is known in memory of one segment of a log. The last segment of a log is active; the others
@@ -28,7 +37,7 @@ export class Segment {
   isNamed = false;
   /** Compaction has made it, and its name still belongs to the file that it replaces. */
   isSwapping = false;
-  /** Closed, with everything durable: bytes, indexes and the producers at the end. */
+  /** Closed, with everything durable: bytes, indexes and the snapshot at its end. */
   isFinished = false;
   /** `null` if the indexes are only on disk. */
   indexes: SegmentIndexes | null;
@@ -41,8 +50,8 @@ export class Segment {
   hasClaimedTimes = false;
   /** The largest timestamp of the first batch; -1 if there is none. */
   firstTimestampMs = -1;
-  /** The producers at the end of a closed segment, until they are saved. */
-  producersAtEnd: ProducerSnapshot | null = null;
+  /** The derived state at the end of a closed segment, until it is saved. */
+  snapshotAtEnd: Snapshot | null = null;
 
   constructor(folder: string, baseOffset: Offset) {
     this.folder = folder;

@@ -1,5 +1,7 @@
+import type { File } from '../../env/ports.ts';
+import { assert } from '../../model/assert.ts';
 import type { Offset } from '../../model/ids.ts';
-import type { BatchView } from '../../records/batch-view.ts';
+import { BATCH_HEADER_BYTES, BatchField, type BatchView } from '../../records/batch-view.ts';
 import { MisledError } from '../disk/disk-health.ts';
 import { latestTimestampOf } from '../format/latest-timestamp.ts';
 import { SegmentSurvey } from '../format/segment-survey.ts';
@@ -11,7 +13,7 @@ import type { OpenSegment } from './segment-readers.ts';
  * retention deletes records by it. Timestamps of entries only rise. So if an entry has the largest
  * timestamp of its own batch, it is also right about all batches before it.
  *
- * Both functions throw `MisledError` if the index is wrong, and `CorruptError` for bytes that are
+ * The checks throw `MisledError` if the index is wrong, and `CorruptError` for bytes that are
  * no batches.
  */
 
@@ -58,6 +60,15 @@ export async function provedSearchFrom(
     await proveEntry(open, segment, entry);
   }
   return from;
+}
+
+/** The largest timestamp in the first batch of a segment. */
+export async function firstTimestampIn(file: File): Promise<number> {
+  const header = await file.read(0, BATCH_HEADER_BYTES);
+  assert(header.length === BATCH_HEADER_BYTES, 'a segment that is not empty has a batch');
+  const view = new DataView(header.buffer, header.byteOffset);
+  const at = BatchField.maxTimestamp;
+  return view.getInt32(at) * 0x1_0000_0000 + view.getUint32(at + 4);
 }
 
 async function proveEntry(open: OpenSegment, segment: Segment, entry: number): Promise<void> {

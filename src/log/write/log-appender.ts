@@ -4,8 +4,6 @@ import { type LeaderEpoch, type Offset, offset } from '../../model/ids.ts';
 import type { BatchView } from '../../records/batch-view.ts';
 import { refusalOfCorrupt, splitBatches } from '../../records/validate-batch.ts';
 import { admitBatches, type Repetition } from '../derived/producers/producer-admission.ts';
-import { replayProducer } from '../derived/producers/producer-files.ts';
-import { encodeProducers, type ProducerSnapshot } from '../derived/producers/producer-snapshot.ts';
 import { latestTimestampOf } from '../format/latest-timestamp.ts';
 import type { LogShared } from '../log-shared.ts';
 import type { LogState } from '../log-state.ts';
@@ -47,8 +45,6 @@ const MAX_INT32 = 2 ** 31 - 1;
 
 /** Appends batches to the log in memory: checks them and assigns offsets, all synchronously. */
 export class LogAppender {
-  /** Bytes appended since the producers were last saved. */
-  bytesSinceSnapshot = 0;
   readonly #folder: string;
   readonly #shared: LogShared;
   readonly #state: LogState;
@@ -82,12 +78,12 @@ export class LogAppender {
       : this.#lead(appending, epoch, origin);
   }
 
-  /** Starts a new segment. `producers` is the state at the end of the closed one. */
-  closeActive(producers: ProducerSnapshot): void {
-    const { active, segments, logEndOffset } = this.#state;
-    if (active !== undefined) active.producersAtEnd = producers;
-    segments.push(new Segment(this.#folder, logEndOffset));
-    this.bytesSinceSnapshot = 0;
+  /** Starts a new segment. The closed one keeps a snapshot of the derived state at its end. */
+  closeActive(): void {
+    const state = this.#state;
+    state.active!.snapshotAtEnd = state.derived.snapshot();
+    state.segments.push(new Segment(this.#folder, state.logEndOffset));
+    state.bytesSinceSnapshot = 0;
   }
 
   #lead(appending: Appending, epoch: LeaderEpoch, origin: 'client' | 'coordinator'): AppendOutcome {
@@ -102,14 +98,11 @@ export class LogAppender {
     }
     const isAppendTime = config.messageTimestampType === 'LogAppendTime';
     if (isAppendTime) for (const batch of batches) batch.setLogAppendTime(nowMs);
-    // The snapshot belongs to the end of the closed segment, so it is taken before the new batches
-    // change the producers.
-    const atRoll = this.#snapshotIfRolling(appending);
     const verdict = admitBatches(state.producers, batches, state.logEndOffset, nowMs);
     if (verdict !== null) {
       return 'error' in verdict ? { ok: false, ...verdict } : repeated(verdict, isAppendTime);
     }
-    if (atRoll !== null) this.closeActive(atRoll);
+    if (this.#mustRoll(appending)) this.closeActive();
     const baseOffset = state.logEndOffset;
     let at = baseOffset;
     for (const batch of batches) {
@@ -117,7 +110,7 @@ export class LogAppender {
       at = batch.nextOffset;
     }
     state.epochs.learn(epoch, baseOffset);
-    this.#add(appending);
+    this.#add(appending, nowMs);
     const logAppendTimeMs = isAppendTime ? nowMs : -1;
     return { ok: true, baseOffset, lastOffset: offset(at - 1), logAppendTimeMs, duplicate: false };
   }
@@ -128,23 +121,20 @@ export class LogAppender {
     const baseOffset = state.logEndOffset;
     const refusal = checkFollowedBatches(batches, baseOffset, state.epochs.latestEpoch);
     if (refusal !== null) return { ok: false, ...refusal };
-    const atRoll = this.#snapshotIfRolling(appending);
-    if (atRoll !== null) this.closeActive(atRoll);
-    const nowMs = this.#shared.clock.wallMs();
+    if (this.#mustRoll(appending)) this.closeActive();
     for (const batch of batches) {
       // What is missing may have been a tombstone that the leader had dropped.
       if (batch.recordCount <= batch.lastOffsetDelta) state.tombstonesFrom = batch.nextOffset;
-      replayProducer(state.producers, batch, nowMs);
       state.epochs.learn(batch.leaderEpoch, batch.baseOffset);
     }
-    this.#add(appending);
+    this.#add(appending, this.#shared.clock.wallMs());
     if (appending.hasClaimedTimes) state.uncheckedBefore = state.logEndOffset;
     const lastOffset = offset(state.logEndOffset - 1);
     return { ok: true, baseOffset, lastOffset, logAppendTimeMs: -1, duplicate: false };
   }
 
-  /** Adds batches with assigned offsets to the active segment. */
-  #add(appending: Appending): void {
+  /** Adds batches with assigned offsets to the active segment and the derived state. */
+  #add(appending: Appending, nowMs: number): void {
     const { records, batches, config, hasClaimedTimes } = appending;
     const state = this.#state;
     if (state.active === undefined)
@@ -160,18 +150,14 @@ export class LogAppender {
       indexes.add(segment.sizeInBytes, lastOffset, latestMs, config.indexIntervalBytes);
       segment.sizeInBytes += sizeInBytes;
       segment.endOffset = batch.nextOffset;
+      state.derived.apply(batch, nowMs);
     }
     const kept = ownBytes(records);
     segment.queue.push(kept);
     state.logEndOffset = segment.endOffset;
     state.tail.append(kept, baseOffset, segment.endOffset);
-    this.bytesSinceSnapshot += records.length;
+    state.bytesSinceSnapshot += records.length;
     this.#shared.flusher.queued(records.length);
-  }
-
-  /** A snapshot of the producers if the batches must go into a new segment; otherwise `null`. */
-  #snapshotIfRolling(appending: Appending): ProducerSnapshot | null {
-    return this.#mustRoll(appending) ? encodeProducers(this.#state.producers.all()) : null;
   }
 
   #mustRoll({ records, batches, config }: Appending): boolean {

@@ -2,29 +2,23 @@ import { totalLength } from '../../codec/pieces.ts';
 import { type File, FileError, type FileSystem } from '../../env/ports.ts';
 import { replaceFile } from '../../env/replace-file.ts';
 import { assert } from '../../model/assert.ts';
-import type { Offset, TopicId } from '../../model/ids.ts';
-import { offsetsOf, saveProducers } from '../derived/producers/producer-files.ts';
-import type { ProducerSnapshot } from '../derived/producers/producer-snapshot.ts';
+import type { Offset } from '../../model/ids.ts';
+import { SNAPSHOT_SUFFIXES } from '../derived/derived-states.ts';
+import { type Snapshot, saveSnapshot } from '../derived/snapshot-files.ts';
 import type { DurablePoint } from '../format/durable-marks.ts';
 import {
   EPOCHS_FILE,
   formatTopicId,
   type OffsetFileSuffix,
   offsetFile,
+  offsetsOf,
   TOPIC_ID_FILE,
 } from '../format/file-names.ts';
+import type { LogIdentity } from '../log-identity.ts';
 import type { LogShared } from '../log-shared.ts';
 import { saveIndexes } from '../segment/index-files.ts';
-import type { Segment } from '../segment/segment.ts';
+import { SEGMENT_SUFFIXES, type Segment } from '../segment/segment.ts';
 import type { HandleHolder, WriteHandles } from './write-handles.ts';
-
-export interface LogPlace {
-  /** The data directory. */
-  readonly root: string;
-  /** The folder of the log in it. */
-  readonly folder: string;
-  readonly topicId: TopicId;
-}
 
 /** The batches that were queued for a segment when a cycle began. */
 interface SegmentWrite {
@@ -46,7 +40,7 @@ interface SegmentWrite {
  * name is durable before anything in it counts as flushed.
  */
 export class LogDisk {
-  readonly #place: LogPlace;
+  readonly #place: LogIdentity;
   readonly #files: FileSystem;
   readonly #writers: WriteHandles;
   readonly #holder: HandleHolder;
@@ -57,7 +51,7 @@ export class LogDisk {
 
   /** @param holder asked to close the file when too many are open */
   constructor(
-    place: LogPlace,
+    place: LogIdentity,
     shared: Pick<LogShared, 'files' | 'writers'>,
     holder: HandleHolder,
     hasFolder: boolean,
@@ -97,20 +91,20 @@ export class LogDisk {
     return { point, bytes };
   }
 
-  /** Makes the indexes and producers of a closed segment durable. */
+  /** Makes the indexes and the snapshot of a closed segment durable. */
   async finish(segment: Segment, epochs: string): Promise<void> {
-    const { indexes, producersAtEnd } = segment;
+    const { indexes, snapshotAtEnd } = segment;
     assert(indexes !== null, 'a segment that is not finished has indexes in memory');
     indexes.finish();
     await saveIndexes(this.#files, segment, indexes, { sync: true });
-    if (producersAtEnd !== null) {
-      await saveProducers(this.#files, segment.folder, segment.endOffset, producersAtEnd);
+    if (snapshotAtEnd !== null) {
+      await saveSnapshot(this.#files, segment.folder, segment.endOffset, snapshotAtEnd);
     }
     // This also makes the names of all these files durable.
     await this.saveEpochs(epochs);
     // The older snapshots go only after the new ones are durable.
     await this.#removeOldSnapshots(segment.endOffset);
-    segment.producersAtEnd = null;
+    segment.snapshotAtEnd = null;
     segment.indexes = null;
     segment.isFinished = true;
   }
@@ -124,10 +118,10 @@ export class LogDisk {
     await saveIndexes(this.#files, segment, indexes, { sync: false });
   }
 
-  /** Saves the producers inside a segment too, so that less is replayed after a crash. */
-  async saveProducers(at: Offset, snapshot: ProducerSnapshot): Promise<void> {
+  /** Saves a snapshot inside a segment too, so that less is replayed after a crash. */
+  async saveSnapshot(at: Offset, snapshot: Snapshot): Promise<void> {
     const { folder } = this.#place;
-    await saveProducers(this.#files, folder, at, snapshot);
+    await saveSnapshot(this.#files, folder, at, snapshot);
     await this.#files.syncDirectory(folder);
   }
 
@@ -138,16 +132,12 @@ export class LogDisk {
   }
 
   /** Makes everything durable at a clean stop and closes the file. */
-  async closeCleanly(
-    active: Segment,
-    epochs: string,
-    producers: ProducerSnapshot,
-  ): Promise<DurablePoint> {
+  async closeCleanly(active: Segment, epochs: string, snapshot: Snapshot): Promise<DurablePoint> {
     await this.#sync(active);
     assert(active.indexes !== null, 'the active segment has its indexes in memory');
     active.indexes.finish();
     await saveIndexes(this.#files, active, active.indexes, { sync: true });
-    await saveProducers(this.#files, active.folder, active.endOffset, producers);
+    await saveSnapshot(this.#files, active.folder, active.endOffset, snapshot);
     // This also makes the names of these files durable. Only then are older snapshots removed.
     await this.saveEpochs(epochs);
     await this.#removeOldSnapshots(active.endOffset);
@@ -172,13 +162,13 @@ export class LogDisk {
     segment.syncedBytes = position;
     segment.endOffset = endOffset;
     segment.isFinished = false;
-    segment.producersAtEnd = null;
+    segment.snapshotAtEnd = null;
   }
 
   /** Deletes a segment. With `sync` the deletion is durable when this resolves. */
   async remove(segment: Segment, options: { readonly sync: boolean }): Promise<void> {
     if (this.#openSegment === segment) await this.close();
-    for (const suffix of ['.log', '.index', '.timeindex', '.snapshot', '.producers'] as const) {
+    for (const suffix of SEGMENT_SUFFIXES) {
       await this.#removeIfThere(segment.baseOffset, suffix);
     }
     if (options.sync) await this.#files.syncDirectory(this.#place.folder);
@@ -255,7 +245,7 @@ export class LogDisk {
   }
 
   /**
-   * Removes old producer snapshots. It keeps those at the base offsets of segments, the newest, and
+   * Removes old snapshots. It keeps those at the base offsets of segments, the newest, and
    * the one before it: the marks may not have reached the newest yet, and a whole segment would
    * then be replayed after a crash.
    */
@@ -263,7 +253,7 @@ export class LogDisk {
     const { folder } = this.#place;
     const names = await this.#files.list(folder);
     const bases = new Set(offsetsOf(names, '.log'));
-    for (const suffix of ['.snapshot', '.producers'] as const) {
+    for (const suffix of SNAPSHOT_SUFFIXES) {
       const old = offsetsOf(names, suffix).filter((at) => at < newest && !bases.has(at));
       for (const at of old.slice(0, -1)) await this.#removeIfThere(at, suffix);
     }
@@ -271,7 +261,7 @@ export class LogDisk {
 
   async #removeSnapshotsAbove(endOffset: Offset): Promise<void> {
     const names = await this.#files.list(this.#place.folder);
-    for (const suffix of ['.snapshot', '.producers'] as const) {
+    for (const suffix of SNAPSHOT_SUFFIXES) {
       for (const at of offsetsOf(names, suffix)) {
         if (at > endOffset) await this.#removeIfThere(at, suffix);
       }

@@ -1,5 +1,4 @@
 import { totalLength } from '../../codec/pieces.ts';
-import type { TopicId, TopicPartition } from '../../model/ids.ts';
 import type { JournalKey, JournalWrite } from '../format/journal-format.ts';
 import type { LogShared } from '../log-shared.ts';
 import type { LogState } from '../log-state.ts';
@@ -16,13 +15,9 @@ export class LogJournal {
   readonly #journal: LogShared['journal'];
   readonly #state: LogState;
 
-  constructor(
-    owner: JournalUser & { readonly topicId: TopicId; readonly topicPartition: TopicPartition },
-    shared: LogShared,
-    state: LogState,
-  ) {
+  constructor(owner: JournalUser, key: JournalKey, shared: LogShared, state: LogState) {
     this.#owner = owner;
-    this.#key = { topicId: owner.topicId, partition: owner.topicPartition.partition };
+    this.#key = key;
     this.#journal = shared.journal;
     this.#state = state;
   }

@@ -1,7 +1,6 @@
 import { FileError } from '../../env/ports.ts';
 import { type Offset, offset, partitionName, type TopicPartition } from '../../model/ids.ts';
-import { loadProducers, replayProducer } from '../derived/producers/producer-files.ts';
-import { ProducerStates } from '../derived/producers/producer-states.ts';
+import type { DerivedState } from '../derived/derived-state.ts';
 import { LogCorruptError } from '../disk/disk-health.ts';
 import { BatchScanner } from '../format/batch-scanner.ts';
 import { NO_INDEX } from '../format/durable-marks.ts';
@@ -98,19 +97,6 @@ export class LogTrimmer {
     return startOffset;
   }
 
-  /** Removes expired producers, and warns before new ones are refused. */
-  forgetProducers(nowMs: number): void {
-    const { producers } = this.#state;
-    const { config, reporter } = this.#shared;
-    producers.expire(nowMs - config.producerIdExpirationMs);
-    if (!producers.isCrowded(nowMs)) return;
-    const partition = partitionName(this.#topicPartition);
-    const counts = { partition, producers: producers.size, limit: config.producerIdsMax };
-    const advice =
-      'so many producers write to this partition that new ones will soon be refused; let them live longer, or raise log.producer.ids.max';
-    reporter.warn(counts, advice);
-  }
-
   /**
    * Truncates the log before the batch that holds `target`, and returns its new end. Each step is
    * durable before the next, so that a crash always leaves a sound log. First the marks are
@@ -164,7 +150,11 @@ export class LogTrimmer {
     await readers.forget(segment);
     await this.#disk.cut(segment, position, endOffset);
     if (position === 0) segment.firstTimestampMs = -1;
-    await this.#replayProducers(endOffset, intervalBytes);
+    await state.derived.truncate({
+      from: state.segments[0]!.baseOffset,
+      to: endOffset,
+      replay: (from, derived) => this.#replay(from, derived, intervalBytes),
+    });
     return endOffset;
   }
 
@@ -173,12 +163,12 @@ export class LogTrimmer {
    * after that leaves either the old log or an empty one at the new offset.
    */
   async beginAt(startOffset: Offset): Promise<void> {
-    const { marks, readers, config } = this.#shared;
+    const { marks, readers } = this.#shared;
     const state = this.#state;
     const fresh = new Segment(this.#folder, startOffset);
     const removed = state.segments.splice(0, state.segments.length, fresh);
     state.epochs.truncateFromEnd(offset(0));
-    state.producers = new ProducerStates(config.producerIdsMax);
+    state.derived = state.derived.empty();
     state.markedStartOffset = startOffset;
     state.logStartOffset = startOffset;
     state.logEndOffset = startOffset;
@@ -275,13 +265,13 @@ export class LogTrimmer {
     return stat?.modifiedMs ?? Number.MAX_SAFE_INTEGER;
   }
 
-  /** Rebuilds the producers without the batches after the cut. */
-  async #replayProducers(endOffset: Offset, intervalBytes: number): Promise<void> {
+  async #replay(
+    from: Offset,
+    derived: Pick<DerivedState, 'apply'>,
+    intervalBytes: number,
+  ): Promise<void> {
     const state = this.#state;
-    const { config, files, reporter, readers, clock } = this.#shared;
-    const states = new ProducerStates(config.producerIdsMax);
-    const range = { from: state.segments[0]!.baseOffset, to: endOffset };
-    const { from } = await loadProducers(files, this.#folder, range, { states, reporter });
+    const { readers, clock } = this.#shared;
     const nowMs = clock.wallMs();
     for (const segment of state.segments) {
       if (segment.endOffset <= from) continue;
@@ -290,7 +280,7 @@ export class LogTrimmer {
         const scanner = new BatchScanner(open.file, { from: position, to: segment.sizeInBytes });
         while (await scanner.fill()) {
           for (let batch = scanner.next(); batch !== null; batch = scanner.next()) {
-            if (batch.baseOffset >= from) replayProducer(states, batch, nowMs);
+            if (batch.baseOffset >= from) derived.apply(batch, nowMs);
           }
         }
         if (scanner.problem !== null) {
@@ -300,6 +290,5 @@ export class LogTrimmer {
         }
       });
     }
-    state.producers = states;
   }
 }

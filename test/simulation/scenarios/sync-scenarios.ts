@@ -1,6 +1,6 @@
 import { levelStore } from '../../../src/client/replay/checkpoint-stores.ts';
-import { offsetsOf } from '../../../src/log/derived/producers/producer-files.ts';
 import { openIdentity } from '../../../src/log/disk/identity.ts';
+import { offsetsOf } from '../../../src/log/format/file-names.ts';
 import { verifyFolder } from '../../../src/log/recovery/inspect.ts';
 import {
   leaderEpoch,

@@ -16,7 +16,7 @@ test('a batch that was cut is taken again, although the producers were saved jus
   world.config = { ...world.config, producerSnapshotBytes: 1 };
   await world.start();
   for (const sequence of [0, 1]) await world.appendDurably(batchOf(sequence));
-  const prepared = world.log.prepareMark();
+  const prepared = world.log.writer.prepareMark();
   const cut = world.log.truncateTo(offset(1));
   await world.run(Promise.all([prepared, cut]));
   expect(world.append(batchOf(0))).toMatchObject({ duplicate: true, baseOffset: 0 });

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { DerivedStates } from '../../../src/log/derived/derived-states.ts';
 import { emptyLog, LogState } from '../../../src/log/log-state.ts';
 import { TailCache } from '../../../src/log/read/tail-cache.ts';
 import { Segment } from '../../../src/log/segment/segment.ts';
@@ -7,8 +8,12 @@ import { offset } from '../../../src/model/ids.ts';
 function stateOf(...bases: number[]): LogState {
   const segments = bases.map((base) => new Segment('log', offset(base)));
   for (const segment of segments) segment.sizeInBytes = 10;
-  const recovered = { ...emptyLog(10), segments, logStartOffset: offset(bases[0] ?? 0) };
-  return new LogState(recovered, new TailCache(100));
+  const recovered = {
+    ...emptyLog(new DerivedStates({}, [])),
+    segments,
+    logStartOffset: offset(bases[0] ?? 0),
+  };
+  return new LogState({ recovered }, {}, new TailCache(100));
 }
 
 describe('the state of a log', () => {

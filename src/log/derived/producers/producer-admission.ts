@@ -1,7 +1,6 @@
 import { Errors } from '../../../model/errors.ts';
 import { type Offset, offsetAfter, type ProducerId } from '../../../model/ids.ts';
 import type { BatchView } from '../../../records/batch-view.ts';
-import { replayProducer } from './producer-files.ts';
 import type { ProducerRefusal, ProducerStates, RememberedBatch } from './producer-states.ts';
 
 /** The stored batches that an append repeats. */
@@ -11,8 +10,8 @@ export interface Repetition {
 }
 
 /**
- * Checks the batches of an append against the states of their producers, and adds all of them or
- * none. Returns `null` if they may be appended at `baseOffset`. An append with both repeated and
+ * Checks the batches of an append against the states of their producers, which it leaves as they
+ * were. Returns `null` if they may be appended at `baseOffset`. An append with both repeated and
  * new batches is refused, because a producer must repeat exactly what it sent together.
  */
 export function admitBatches(
@@ -21,6 +20,7 @@ export function admitBatches(
   baseOffset: Offset,
   nowMs: number,
 ): Repetition | ProducerRefusal | null {
+  // A batch may continue an earlier one of the append, so several batches are applied on trial.
   const copies = batches.length > 1 ? states.copyOf(producersOf(batches)) : null;
   let first: RememberedBatch | null = null;
   let last: RememberedBatch | null = null;
@@ -28,9 +28,10 @@ export function admitBatches(
   let admitted = 0;
   let at = baseOffset;
   for (const batch of batches) {
-    const verdict = admitBatch(states, batch, at, nowMs);
+    const verdict = checkBatch(states, batch, nowMs);
     if (verdict === null) {
       admitted++;
+      if (copies !== null) states.apply(batch, nowMs, at);
     } else if ('error' in verdict) {
       refusal = verdict;
       break;
@@ -40,38 +41,25 @@ export function admitBatches(
     }
     at = offsetAfter(at, batch.lastOffsetDelta + 1);
   }
-  if (refusal === null && first === null) return null;
   if (copies !== null) states.rollBack(copies);
-  if (refusal !== null) return refusal;
-  if (admitted === 0) return { first: first!, last: last! };
+  if (refusal !== null || first === null) return refusal;
+  if (admitted === 0) return { first, last: last! };
   const detail = 'the append repeats batches and has new ones; repeat what was appended together';
   return { error: Errors.OUT_OF_ORDER_SEQUENCE_NUMBER, detail };
 }
 
-function admitBatch(
+function checkBatch(
   states: ProducerStates,
   batch: BatchView,
-  at: Offset,
   nowMs: number,
 ): RememberedBatch | ProducerRefusal | null {
   if (!batch.hasProducer) return null;
-  if (batch.isControl) return admitMarker(states, batch, nowMs);
-  const verdict = states.check(batch, nowMs);
-  if (verdict === null) states.append(batch, at, offsetAfter(at, batch.lastOffsetDelta), nowMs);
-  return verdict;
-}
-
-function admitMarker(
-  states: ProducerStates,
-  batch: BatchView,
-  nowMs: number,
-): ProducerRefusal | null {
+  if (!batch.isControl) return states.check(batch, nowMs);
   const epoch = states.get(batch.producerId)?.epoch ?? -1;
   if (batch.producerEpoch < epoch) {
     const detail = `producer ${batch.producerId} has epoch ${epoch} here, the marker has ${batch.producerEpoch}`;
     return { error: Errors.INVALID_PRODUCER_EPOCH, detail };
   }
-  replayProducer(states, batch, nowMs);
   return null;
 }
 

@@ -1,5 +1,7 @@
 import { Errors, type ProtocolError } from '../../../model/errors.ts';
-import { type Offset, offset, type ProducerId } from '../../../model/ids.ts';
+import { type Offset, offset, offsetAfter, type ProducerId } from '../../../model/ids.ts';
+import type { BatchView } from '../../../records/batch-view.ts';
+import { readControlRecord } from '../../../records/control-batch.ts';
 
 /**
  * How many batches of each producer the log remembers, to recognise repetitions (Kafka's limit).
@@ -125,7 +127,25 @@ export class ProducerStates {
     return null;
   }
 
-  /** Records an appended batch: on a leader after `check`, or from the log. */
+  /**
+   * Takes in any batch of the log. Throws `CorruptError` for a bad transaction marker.
+   *
+   * @param at its base offset, if the batch does not carry it yet
+   */
+  apply(batch: BatchView, nowMs: number, at?: Offset): void {
+    if (!batch.hasProducer) return;
+    if (!batch.isControl) {
+      const firstOffset = at ?? batch.baseOffset;
+      this.append(batch, firstOffset, offsetAfter(firstOffset, batch.lastOffsetDelta), nowMs);
+      return;
+    }
+    const record = readControlRecord(batch);
+    if (record?.type === 'abort' || record?.type === 'commit') {
+      this.appendMarker(batch, record.coordinatorEpoch, nowMs);
+    }
+  }
+
+  /** Records a batch with records of an idempotent producer. */
   append(batch: ProducerBatch, firstOffset: Offset, lastOffset: Offset, nowMs: number): void {
     const state = this.#open(batch.producerId, batch.producerEpoch, nowMs);
     state.batches.push({

@@ -12,7 +12,7 @@ const cleaner = (newest: Record<string, number>, rules: object = {}) =>
   new BatchCleaner({
     newestOffsets: { newest: (key) => newest[`${Buffer.from(key)}`] ?? -1 },
     ...{ firstDirtyOffset: offset(10), endOffset: offset(20), lastOffset: 29 },
-    ...{ nowMs: NOW, deleteHorizonMs: NOW + DAY, rememberedBatches: new Set<number>() },
+    ...{ nowMs: NOW, deleteHorizonMs: NOW + DAY, pinnedBatches: new Set<number>() },
     ...rules,
   });
 
@@ -96,7 +96,7 @@ test('of a batch that its producer may repeat the header stays', () => {
     ),
   );
   expect(cleaner({ a: 15 }).clean(batch)).toBe(null);
-  const remembered = cleaner({ a: 15 }, { rememberedBatches: new Set([12]) });
+  const remembered = cleaner({ a: 15 }, { pinnedBatches: new Set([12]) });
   const emptied = at(11, remembered.clean(batch)!.bytes);
   expect(emptied).toMatchObject({ recordCount: 0, producerId: 3, baseSequence: 8, lastOffset: 12 });
   expect(remembered.clean(emptied)!.bytes).toBe(emptied.bytes);

@@ -20,7 +20,12 @@ describe('names of files', () => {
       at: 42,
       suffix: '.timeindex',
     });
-    for (const name of ['42.log', '00000000000000000042.txt', '99999999999999999999.log', 'x']) {
+    for (const name of [
+      '42.log',
+      '00000000000000000042.log.tmp',
+      '99999999999999999999.log',
+      'x',
+    ]) {
       expect(parseOffsetFile(name)).toBe(undefined);
     }
   });

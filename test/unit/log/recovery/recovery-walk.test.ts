@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { ProducerStates } from '../../../../src/log/derived/producers/producer-states.ts';
 import { type LogMark, NO_INDEX } from '../../../../src/log/format/durable-marks.ts';
 import { LeaderEpochs } from '../../../../src/log/format/leader-epochs.ts';
 import { SegmentIndexes } from '../../../../src/log/format/segment-indexes.ts';
 import { RecoveryWalk } from '../../../../src/log/recovery/recovery-walk.ts';
+import { firstTimestampIn } from '../../../../src/log/segment/time-proof.ts';
 import { leaderEpoch, offset } from '../../../../src/model/ids.ts';
 import { orders, topicPartition } from '../log-world.ts';
 import { flip, INTERVAL_BYTES, type WrittenSegment, writeSegment } from '../segment-world.ts';
@@ -42,10 +42,9 @@ async function walk(mark: LogMark | undefined) {
     mark,
     intervalBytes: INTERVAL_BYTES,
     nowMs: 1,
-    replayFrom: offset(10),
     logStartOffset: offset(10),
     epochs: new LeaderEpochs(mark?.epochs),
-    producers: new ProducerStates(10),
+    derived: { apply: () => {} },
     onScanned: () => {},
   });
   await found.run(0);
@@ -101,6 +100,6 @@ describe('a walk through a segment', () => {
   });
 
   it('tells the time of the first batch', async () => {
-    expect(await RecoveryWalk.firstTimestamp(written.file)).toBe(1001);
+    expect(await firstTimestampIn(written.file)).toBe(1001);
   });
 });

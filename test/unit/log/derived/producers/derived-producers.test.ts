@@ -1,26 +1,25 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { memoryEnv } from '../../../../../src/env/memory-env.ts';
 import type { FileSystem } from '../../../../../src/env/ports.ts';
-import {
-  loadProducers,
-  saveProducers,
-} from '../../../../../src/log/derived/producers/producer-files.ts';
-import { encodeProducers } from '../../../../../src/log/derived/producers/producer-snapshot.ts';
-import { ProducerStates } from '../../../../../src/log/derived/producers/producer-states.ts';
+import { DerivedProducers } from '../../../../../src/log/derived/producers/derived-producers.ts';
+import { saveSnapshot } from '../../../../../src/log/derived/snapshot-files.ts';
 import { offsetFile } from '../../../../../src/log/format/file-names.ts';
 import { LogReports } from '../../../../../src/log/log-reports.ts';
 import { offset, producerId } from '../../../../../src/model/ids.ts';
 import { noMetrics } from '../../../../../src/telemetry/no-metrics.ts';
 
+const newProducers = (): DerivedProducers =>
+  new DerivedProducers({ files, folder: 'log', reporter, config: { producerIdsMax: 10 } });
+
 /** Producer 1 after `count` batches of one record. */
-function statesAfter(count: number): ProducerStates {
-  const states = new ProducerStates(10);
+function producersAfter(count: number): DerivedProducers {
+  const producers = newProducers();
   for (let i = 0; i < count; i++) {
     const sequence = { baseSequence: i, lastSequence: i };
     const batch = { producerId: producerId(1), producerEpoch: 0, maxTimestamp: 1, ...sequence };
-    states.append({ ...batch, isTransactional: false }, offset(i), offset(i), 1);
+    producers.states.append({ ...batch, isTransactional: false }, offset(i), offset(i), 1);
   }
-  return states;
+  return producers;
 }
 
 let files: FileSystem;
@@ -31,10 +30,10 @@ const reporter = new LogReports(
 );
 
 async function load(from: number, to: number) {
-  const states = new ProducerStates(10);
+  const producers = newProducers();
   const range = { from: offset(from), to: offset(to) };
-  const { from: at, isWhole } = await loadProducers(files, 'log', range, { states, reporter });
-  return { at, isWhole, batches: states.get(producerId(1))?.batches.length ?? 0 };
+  const { from: at, isWhole } = await producers.load(range);
+  return { at, isWhole, batches: producers.states.get(producerId(1))?.batches.length ?? 0 };
 }
 
 async function damage(name: string): Promise<void> {
@@ -49,8 +48,8 @@ describe('producer snapshots', () => {
     ({ files } = memoryEnv());
     await files.makeDirectory('log');
     for (const count of [10, 20, 30]) {
-      const snapshot = encodeProducers(statesAfter(count).all());
-      await saveProducers(files, 'log', offset(count), snapshot);
+      const snapshot = producersAfter(count).snapshot();
+      await saveSnapshot(files, 'log', offset(count), snapshot);
     }
   });
 

@@ -1,0 +1,23 @@
+import type { FileSystem } from '../../env/ports.ts';
+import { swapFile } from '../../env/replace-file.ts';
+import type { Offset } from '../../model/ids.ts';
+import { type OffsetFileSuffix, offsetFile } from '../format/file-names.ts';
+
+/** The files that hold derived state at one offset. */
+export type Snapshot = readonly { readonly suffix: OffsetFileSuffix; readonly bytes: Uint8Array }[];
+
+/**
+ * Writes the files of a snapshot. They are never changed in place: after retention has deleted the
+ * batches before it, a snapshot may be all that is left of the state. The caller makes the names
+ * durable by syncing the folder, mostly together with other names.
+ */
+export async function saveSnapshot(
+  files: FileSystem,
+  folder: string,
+  at: Offset,
+  snapshot: Snapshot,
+): Promise<void> {
+  for (const { suffix, bytes } of snapshot) {
+    await swapFile(files, folder, offsetFile(at, suffix), bytes);
+  }
+}

@@ -1,0 +1,232 @@
+import { forEachLimited } from '../../env/serial-lane.ts';
+import { offset, partitionName, type TopicId, type TopicPartition } from '../../model/ids.ts';
+import { LogCorruptError } from '../disk/disk-health.ts';
+import type { RetiredFolders } from '../disk/retired-folders.ts';
+import type { LogMark } from '../format/durable-marks.ts';
+import { parseFolder, retiredFolder } from '../format/file-names.ts';
+import { type LogIdentity, logIdentity } from '../log-identity.ts';
+import type { LogReports } from '../log-reports.ts';
+import type { LogShared } from '../log-shared.ts';
+import { type CorruptLog, emptyLog, type LogContent, newDerived } from '../log-state.ts';
+import type { TopicLogConfig } from '../topic-config.ts';
+import { readMarks } from '../write/marks-file.ts';
+import { ALL_LOGS, CutTails } from './cut-tails.ts';
+import {
+  type FoundJournal,
+  type JournaledLog,
+  raisedMark,
+  readJournal,
+  removeJournal,
+  replayJournal,
+} from './journal-replay.ts';
+import { recoverLog, TORN_TAIL } from './log-recovery.ts';
+import { RecoveryProgress, type RecoveryState } from './recovery-progress.ts';
+import { readTopicId } from './topic-id-file.ts';
+
+/** Tells the loader which topics exist. */
+export interface LoaderOwner {
+  /**
+   * Says what the folder of a partition is. A configuration means that its topic exists. `deleted`
+   * means that the metadata has deleted the topic, so the folder is removed. `unknown` means that
+   * the metadata does not know the topic; the folder is set aside and never deleted.
+   */
+  describe(
+    topicPartition: TopicPartition,
+    topicId: TopicId,
+  ): TopicLogConfig | 'deleted' | 'unknown';
+  /** Called with the progress while the directory opens. */
+  onRecovery?(state: RecoveryState): void;
+}
+
+/** The log directory that is being opened. */
+export interface OpeningDirectory {
+  readonly retired: RetiredFolders;
+  add(identity: LogIdentity, config: TopicLogConfig, content: LogContent): void;
+}
+
+export interface LoadedDirectory {
+  /** Topics that may have lost acknowledged records when an earlier process crashed. */
+  readonly lossyTopics: readonly TopicId[];
+  readonly cutTails: CutTails;
+  readonly nextJournalNumber: number;
+  readonly scannedBytes: number;
+  /** Removes the old journal and the deleted folders. The new marks must be durable first. */
+  cleanUp(): Promise<void>;
+}
+
+/**
+ * Loads a data directory at start. It reads the marks and the commit journal, decides what each
+ * folder is, and recovers the logs of the topics that exist.
+ */
+export class LogLoader {
+  readonly #path: string;
+  readonly #shared: LogShared;
+  readonly #owner: LoaderOwner;
+  readonly #directory: OpeningDirectory;
+  readonly #retired: RetiredFolders;
+  readonly #reporter: LogReports;
+  #cutTails!: CutTails;
+
+  constructor(path: string, shared: LogShared, owner: LoaderOwner, directory: OpeningDirectory) {
+    this.#path = path;
+    this.#shared = shared;
+    this.#owner = owner;
+    this.#directory = directory;
+    this.#retired = directory.retired;
+    this.#reporter = shared.reporter;
+  }
+
+  /** Recovers every log and adds it to the directory. */
+  async load(): Promise<LoadedDirectory> {
+    const path = this.#path;
+    const { config, files, clock } = this.#shared;
+    // The previous process may have died after it replaced the marks, but before that was durable.
+    // The steps below delete files by what the marks say.
+    await files.syncDirectory(path);
+    const { logs: marks, journal: journaled, unsyncedTopics } = await readMarks(files, path);
+    const journal = await readJournal(files, path, journaled);
+    if (journal.torn !== null) this.#reporter.warn(journal.torn, TORN_TAIL);
+    // Folders are emptied only after their new names are durable. An emptied folder under its old
+    // name would look like a damaged log.
+    const renamed = Promise.withResolvers<void>();
+    this.#retired.holdUntil(renamed.promise);
+    const folders: { name: string; topicPartition: TopicPartition }[] = [];
+    const names = await files.list(path);
+    this.#cutTails = await CutTails.open(files, path, names);
+    if (journal.torn !== null) await this.#cutTails.note(ALL_LOGS);
+    for (const name of names) {
+      const folder = parseFolder(name);
+      if (folder?.kind === 'partition') folders.push({ name, ...folder });
+      if (folder?.kind === 'deleted') this.#retired.removeLater(name);
+      if (folder?.kind === 'damaged') this.#retired.keepDamaged(name, folder.id);
+      if (folder?.kind === 'stray') {
+        this.#reporter.warn({ folder: name }, 'a folder of an unknown topic was set aside before');
+      }
+    }
+    const progress = new RecoveryProgress(folders.length, clock, this.#reporter, (state) =>
+      this.#owner.onRecovery?.(state),
+    );
+    await forEachLimited(folders, config.recoveryThreads, async ({ name, topicPartition }) => {
+      const found = { mark: marks.get(name), journal };
+      await this.#openFolder(name, topicPartition, found, progress);
+      marks.delete(name);
+      progress.partitionDone();
+    });
+    for (const mark of marks.values()) {
+      const deleted = retiredFolder(partitionName(mark.topicPartition), mark.topicId, 'delete');
+      // If that folder exists, the log was being deleted, and the marks did not know it yet.
+      if (!names.includes(deleted)) this.#addMissing(mark);
+    }
+    return {
+      lossyTopics: unsyncedTopics,
+      cutTails: this.#cutTails,
+      nextJournalNumber: journal.nextNumber,
+      scannedBytes: progress.state.scannedBytes,
+      cleanUp: () => {
+        renamed.resolve();
+        return removeJournal(files, path, journal);
+      },
+    };
+  }
+
+  async #openFolder(
+    name: string,
+    topicPartition: TopicPartition,
+    found: { readonly mark: LogMark | undefined; readonly journal: FoundJournal },
+    progress: RecoveryProgress,
+  ): Promise<void> {
+    const topicId = await this.#readTopicId(name, topicPartition, found.mark);
+    if (topicId === undefined) return;
+    // The mark may belong to an older topic of the same name.
+    const mark = found.mark?.topicId === topicId ? found.mark : undefined;
+    const { partition } = topicPartition;
+    const journaled = found.journal.writesOf({ topicId, partition });
+    const { files, clock } = this.#shared;
+    const identity = logIdentity(this.#path, topicPartition, topicId);
+    const { folder } = identity;
+    const config = this.#owner.describe(topicPartition, topicId);
+    if (config === 'deleted') {
+      await this.#retired.retire(name, topicId, 'delete');
+      this.#retired.removeLater(retiredFolder(name, topicId, 'delete'));
+      return;
+    }
+    if (config === 'unknown') {
+      this.#reporter.warn({ folder: name, topicId }, 'set aside a folder of an unknown topic');
+      const logStartOffset = mark?.logStartOffset ?? offset(0);
+      await this.#completeStray(folder, { writes: journaled, logStartOffset });
+      await this.#retired.retire(name, topicId, 'stray');
+      return;
+    }
+    const settings = {
+      ...{ folder, journaled },
+      indexIntervalBytes: config.indexIntervalBytes,
+      derived: newDerived(identity, config, this.#shared),
+      nowMs: clock.wallMs(),
+    };
+    try {
+      const recovered = await recoverLog(mark, settings, {
+        ...{ files, reporter: this.#reporter },
+        onScanned: (bytes) => progress.scanned(bytes),
+        beforeCut: () => this.#cutTails.note(name),
+      });
+      this.#directory.add(identity, config, { recovered });
+    } catch (error) {
+      if (!(error instanceof LogCorruptError)) throw error;
+      this.#addDamaged(identity, config, {
+        problem: error.message,
+        mark: raisedMark(mark ?? null, { topicPartition, topicId }, journaled),
+      });
+    }
+  }
+
+  /**
+   * Writes the journaled records into a folder that is set aside, so that it has all that was
+   * acknowledged.
+   */
+  async #completeStray(folder: string, journaled: JournaledLog): Promise<void> {
+    try {
+      await replayJournal(this.#shared.files, folder, journaled);
+    } catch (error) {
+      if (!(error instanceof LogCorruptError)) throw error;
+      this.#reporter.warn({ folder, err: error }, 'a folder that is set aside is damaged');
+    }
+  }
+
+  /** The topic id of a folder. `undefined` if it was never finished; it is then removed. */
+  async #readTopicId(
+    name: string,
+    topicPartition: TopicPartition,
+    mark: LogMark | undefined,
+  ): Promise<TopicId | undefined> {
+    const { files } = this.#shared;
+    const describe = (id: TopicId) => {
+      const config = this.#owner.describe(topicPartition, id);
+      return typeof config === 'string' ? config : 'here';
+    };
+    const hints = { marked: mark?.topicId, describe };
+    const ports = { files, reporter: this.#reporter };
+    const topicId = await readTopicId(`${this.#path}/${name}`, hints, ports);
+    if (topicId === undefined) await this.#retired.remove(name);
+    return topicId;
+  }
+
+  /** Handles a mark without a folder. If the topic still exists, its log is lost. */
+  #addMissing(mark: LogMark): void {
+    const config = this.#owner.describe(mark.topicPartition, mark.topicId);
+    if (typeof config === 'string') return;
+    const identity = logIdentity(this.#path, mark.topicPartition, mark.topicId);
+    const problem = `folder ${identity.folder} is missing, it was durable up to offset ${mark.endOffset}`;
+    this.#addDamaged(identity, config, { problem, mark });
+  }
+
+  #addDamaged(identity: LogIdentity, config: TopicLogConfig, corrupt: CorruptLog): void {
+    const partition = partitionName(identity.topicPartition);
+    const { problem, mark } = corrupt;
+    this.#reporter.outOfService(partition, problem);
+    const recovered = {
+      ...emptyLog(newDerived(identity, config, this.#shared)),
+      logStartOffset: mark?.logStartOffset ?? offset(0),
+    };
+    this.#directory.add(identity, config, { recovered, corrupt });
+  }
+}

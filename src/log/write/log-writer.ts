@@ -1,0 +1,210 @@
+import { SerialLane } from '../../env/serial-lane.ts';
+import type { Offset, TopicId } from '../../model/ids.ts';
+import { type DurablePoint, isBeyond } from '../format/durable-marks.ts';
+import type { LogIdentity } from '../log-identity.ts';
+import type { LogShared, Markable } from '../log-shared.ts';
+import type { LogState } from '../log-state.ts';
+import type { JournalUser } from './commit-journal.ts';
+import type { Flushable } from './flusher.ts';
+import { LogDisk } from './log-disk.ts';
+import { LogJournal } from './log-journal.ts';
+import type { HandleHolder } from './write-handles.ts';
+
+/**
+ * Makes the appended batches of one log durable. The flusher calls it for a cycle, which takes all
+ * that is queued to the segment files or to the commit journal, and then raises the flushed offset.
+ *
+ * All work on the files of the log runs in the writer's lane, one piece at a time.
+ */
+export class LogWriter implements Flushable, Markable, HandleHolder, JournalUser {
+  readonly topicId: TopicId;
+  /** Only work in the lane may use it. */
+  readonly disk: LogDisk;
+  readonly #shared: LogShared;
+  readonly #state: LogState;
+  readonly #journal: LogJournal;
+  readonly #lane = new SerialLane();
+  readonly #folderIsFree: Promise<void>;
+  readonly #onFlushed: (flushedOffset: Offset) => void;
+  /** Some acknowledged records may not be fsynced. */
+  #isUnsynced = false;
+
+  constructor(
+    identity: LogIdentity,
+    shared: LogShared,
+    state: LogState,
+    log: { readonly folderIsFree: Promise<void>; onFlushed(flushedOffset: Offset): void },
+  ) {
+    const { topicId, topicPartition } = identity;
+    this.topicId = topicId;
+    this.#shared = shared;
+    this.#state = state;
+    this.#folderIsFree = log.folderIsFree;
+    this.#onFlushed = log.onFlushed;
+    this.disk = new LogDisk(identity, shared, this, state.segments.length > 0);
+    const key = { topicId, partition: topicPartition.partition };
+    this.#journal = new LogJournal(this, key, shared, state);
+    state.tail.onHeldUp = () => this.#journal.settle();
+  }
+
+  flushCycle(to: 'files' | 'journal'): Promise<void> {
+    return this.run(() => (to === 'journal' ? this.#journalCycle() : this.#writeCycle()));
+  }
+
+  get isForJournal(): boolean {
+    return (
+      this.#state.config.durability === 'durable' && !this.#lane.isBusy && this.#journal.mayCommit
+    );
+  }
+
+  async settleJournal(): Promise<void> {
+    await this.run(() => this.sync());
+  }
+
+  get isBusy(): boolean {
+    return this.#lane.isBusy;
+  }
+
+  /** Closes the file that is open for writing. The next write opens it again. */
+  async letGo(): Promise<void> {
+    try {
+      await this.run(() => this.disk.letGo());
+    } catch {
+      // The data directory is out of service, which was reported.
+    }
+  }
+
+  /** Saves derived state and indexes before the marks are written. */
+  async prepareMark(): Promise<void> {
+    await this.run(async () => {
+      const { active, derived, logEndOffset } = this.#state;
+      if (active === undefined || !active.isNamed || this.#state.isIdle) return;
+      const { producerSnapshotBytes } = this.#shared.config;
+      // Indexes are saved only together with a snapshot, as an unclean start reads everything
+      // after it.
+      if (this.#state.bytesSinceSnapshot < producerSnapshotBytes) return;
+      // During a truncation the derived state still includes batches beyond the end.
+      if (this.#state.isTruncating) return;
+      this.#state.bytesSinceSnapshot = 0;
+      await this.disk.saveSnapshot(logEndOffset, derived.snapshot());
+      await this.disk.saveIndexes(active);
+    });
+  }
+
+  /** Runs work in the lane. An error takes the data directory out of service. */
+  run(work: () => Promise<void>): Promise<void> {
+    return this.#lane.run(() => this.#shared.health.guard(work));
+  }
+
+  /** In the lane: writes and fsyncs all that is queued, whatever the topic asks. */
+  sync(): Promise<void> {
+    return this.#writeCycle({ isDurable: true });
+  }
+
+  /**
+   * In the lane, before a truncation: writes all that is queued without counting it as flushed, and
+   * cancels the entries in the journal. The bytes must be durable before the journal forgets them.
+   */
+  async drain(): Promise<void> {
+    // If nothing was written yet, an older log may still occupy the folder.
+    await this.#folderIsFree;
+    const { bytes } = await this.disk.writeQueued(this.#state.segments, true);
+    this.#shared.flusher.settled(bytes);
+    await this.#journal.void();
+  }
+
+  /** Cancels the entries of this log in the journal. */
+  voidJournal(): Promise<void> {
+    return this.#journal.void();
+  }
+
+  /** Waits for running work and closes the files without writing. */
+  abandon(): Promise<void> {
+    return this.#lane.run(() => this.release());
+  }
+
+  /** In the lane: gives up what is queued and closes the files. */
+  async release(): Promise<void> {
+    this.#state.isReleased = true;
+    this.#forgetUnsynced();
+    const { segments, tail } = this.#state;
+    tail.clear();
+    this.#shared.readAhead.forget(this.#state);
+    for (const segment of segments) {
+      for (const chunk of segment.queue.slice(segment.journaledChunks)) {
+        this.#shared.flusher.settled(chunk.length);
+      }
+      segment.queue = [];
+      await this.#shared.readers.forget(segment);
+    }
+    await this.disk.close();
+  }
+
+  async #journalCycle(): Promise<void> {
+    const state = this.#state;
+    const { generation, logEndOffset } = state;
+    if (this.#state.isIdle) return;
+    const bytes = await this.#journal.commit();
+    // The segment was closed after the flusher chose the journal.
+    if (bytes === null) return await this.#writeCycle();
+    this.#shared.flusher.settled(bytes);
+    // As with files, a commit that a truncation has overtaken does not count.
+    if (generation !== state.generation) return;
+    state.journaledOffset = logEndOffset;
+    this.#raiseFlushed(logEndOffset);
+  }
+
+  async #writeCycle(
+    options = { isDurable: this.#state.config.durability === 'durable' },
+  ): Promise<void> {
+    const state = this.#state;
+    if (this.#state.isIdle || state.active === undefined) return;
+    await this.#folderIsFree;
+    if (!options.isDurable && !this.#isUnsynced) {
+      this.#isUnsynced = true;
+      await this.#shared.unsynced.add(this);
+    }
+    const { generation, logEndOffset } = state;
+    const { point, bytes } = await this.disk.writeQueued(state.segments, options.isDurable);
+    this.#shared.flusher.settled(bytes);
+    if (options.isDurable && this.#state.config.durability === 'durable') this.#forgetUnsynced();
+    // What was appended meanwhile is for the next cycle. If a truncation has begun, this cycle does
+    // not count, as it may have flushed what is being cut.
+    if (generation === state.generation) this.flushed(logEndOffset, point);
+    for (const segment of [...state.segments]) {
+      const isComplete = segment.queue.length === 0 && segment.syncedBytes === segment.sizeInBytes;
+      if (segment === state.active || segment.isFinished || !isComplete) continue;
+      await this.disk.finish(segment, state.epochs.format());
+      this.#shared.marks.changed(this);
+    }
+  }
+
+  #forgetUnsynced(): void {
+    if (!this.#isUnsynced) return;
+    this.#isUnsynced = false;
+    this.#shared.unsynced.delete(this);
+    this.#shared.marks.changed(this);
+  }
+
+  /** In the lane: all below `endOffset` is in the files, and fsynced up to `point`. */
+  flushed(endOffset: Offset, point: DurablePoint | null): void {
+    const state = this.#state;
+    if (state.durable === null) {
+      const { baseOffset } = state.segments[0]!;
+      state.durable = { endOffset: baseOffset, segmentBase: baseOffset, position: 0 };
+      this.#shared.marks.changed(this);
+    }
+    if (point !== null && isBeyond(point, state.durable)) {
+      state.durable = point;
+      this.#shared.marks.changed(this);
+    }
+    state.tail.written(endOffset);
+    this.#raiseFlushed(endOffset);
+  }
+
+  #raiseFlushed(endOffset: Offset): void {
+    if (endOffset <= this.#state.flushedOffset) return;
+    this.#state.flushedOffset = endOffset;
+    this.#onFlushed(endOffset);
+  }
+}

@@ -7,8 +7,7 @@ type ReplicaMethod =
   | 'describeReplicas'
   | 'electLeaders'
   | 'unregisterBroker'
-  | 'replaceBroker'
-  | 'beginPartitionAnew';
+  | 'replaceBroker';
 
 /** The calls of `varve.v1.AdminService` that say where replicas are and which of them leads. */
 export const replicaTranslations: Translations<Pick<typeof adminMethods, ReplicaMethod>> = {
@@ -47,8 +46,4 @@ export const replicaTranslations: Translations<Pick<typeof adminMethods, Replica
   },
   unregisterBroker: ({ nodeId }, broker) => broker.unregisterBroker(nodeIdOf(nodeId)).then(nothing),
   replaceBroker: ({ nodeId }, broker) => broker.replaceBroker(nodeIdOf(nodeId)).then(nothing),
-  async beginPartitionAnew({ topic, partition, validateOnly }, broker) {
-    const { replicas, lost } = await broker.recreatePartition({ topic, partition }, validateOnly);
-    return { replicaIds: replicas, lostIds: lost };
-  },
 };

@@ -4,11 +4,14 @@ import type {
   ReassignedPartition,
   ReassignmentRequest,
 } from '../../controller/partitions/reassign-partitions.ts';
-import type { RecreatedPartition } from '../../controller/partitions/recreate-partition.ts';
 import type { FeatureUpdate, UpgradedCluster } from '../../controller/settings/feature-levels.ts';
 import { type BrokerImage, sortedBrokers } from '../../metadata/image.ts';
-import type { NodeId, TopicPartition } from '../../model/ids.ts';
+import type { NodeId } from '../../model/ids.ts';
 import type { Refusal } from '../../model/refusal.ts';
+import type {
+  BeginPartitionAnewRequest,
+  BeginPartitionAnewResponse,
+} from '../../rpc/generated/admin-messages.ts';
 import { describeLogDirs, type LogDirDescription } from '../describe-logs.ts';
 import { describeReplicas, type ReplicasAnswer } from '../describe-replicas.ts';
 import { checkFeatureUpdates } from '../update-features.ts';
@@ -46,7 +49,8 @@ export interface ClusterUseCases {
     request: ReassignmentRequest,
     validateOnly: boolean,
   ): Promise<readonly ReassignedPartition[]>;
-  recreatePartition(partition: TopicPartition, validateOnly: boolean): Promise<RecreatedPartition>;
+  /** Recreates a lost partition. It has the name of its gRPC call, so it needs no translation. */
+  beginPartitionAnew(request: BeginPartitionAnewRequest): Promise<BeginPartitionAnewResponse>;
   unregisterBroker(nodeId: NodeId): Promise<void>;
   replaceBroker(nodeId: NodeId): Promise<void>;
   upgradeCluster(request: { readonly validateOnly: boolean }): Promise<UpgradedCluster>;
@@ -96,10 +100,9 @@ export const clusterUseCases: UseCaseTable<ClusterUseCases> = {
     run: ({ controller, caller }, request, validateOnly) =>
       controller.reassignPartitions(request, validateOnly, caller),
   },
-  recreatePartition: {
+  beginPartitionAnew: {
     needs: alter,
-    run: ({ controller, caller }, partition, validateOnly) =>
-      controller.beginPartitionAnew(partition, validateOnly, caller),
+    run: ({ controller, caller }, request) => controller.beginPartitionAnew(request, caller),
   },
   unregisterBroker: {
     needs: alter,

@@ -1,6 +1,6 @@
 import type { Caller } from '../../model/caller.ts';
 import type { ProtocolError } from '../../model/errors.ts';
-import type { BrokerEpoch, NodeId, ProducerId, TopicPartition } from '../../model/ids.ts';
+import type { BrokerEpoch, NodeId, ProducerId } from '../../model/ids.ts';
 import type { HandOver } from '../../replication/tail-checks.ts';
 import type { AdminMethods } from '../../rpc/generated/admin-service.ts';
 import type { Method } from '../../rpc/method.ts';
@@ -22,7 +22,7 @@ import {
   type ReassignmentRequest,
   reassignPartitions,
 } from '../partitions/reassign-partitions.ts';
-import { type RecreatedPartition, recreatePartition } from '../partitions/recreate-partition.ts';
+import { recreatePartition } from '../partitions/recreate-partition.ts';
 import type { QuorumAdmin } from '../quorum-admin.ts';
 import { alterBrokerConfigs } from '../settings/alter-broker-configs.ts';
 import { alterGroupConfigs } from '../settings/alter-group-configs.ts';
@@ -125,11 +125,7 @@ export interface ControllerApi extends QuorumApi {
   /** Gives up the data directory of a broker. The next one with the same id replaces it. */
   replaceBroker(nodeId: NodeId, caller: Caller): Promise<void>;
   /** Gives up all records of a partition whose brokers are lost for good. */
-  beginPartitionAnew(
-    partition: TopicPartition,
-    validateOnly: boolean,
-    caller: Caller,
-  ): Promise<RecreatedPartition>;
+  readonly beginPartitionAnew: AdminCall<'beginPartitionAnew'>;
   /** Returns a position. An image that has reached it has all that was committed before. */
   currentPosition(signal?: AbortSignal): Promise<number>;
 }
@@ -280,10 +276,10 @@ export const operations: {
     run: ({ controller, quorum }, id) => giveUpNode(controller, quorum, id),
   },
   beginPartitionAnew: {
-    isRepeatable: ifOnlyChecked,
+    isRepeatable: ({ validateOnly }) => validateOnly,
     isReadBack: true,
-    run: ({ controller }, partition, validateOnly = false) =>
-      controller.plan(validateOnly, (plan) => recreatePartition(plan, partition)),
+    run: ({ controller }, request) =>
+      controller.plan(request.validateOnly, (plan) => recreatePartition(plan, request)),
   },
   currentPosition: {
     isRepeatable: always,

@@ -195,19 +195,6 @@ export const mappings: Mappings = {
     request: node,
     response: nothing,
   },
-  beginPartitionAnew: {
-    request: {
-      to: ([partition, validateOnly = false]) => ({ ...partition, validateOnly }),
-      from: ({ validateOnly, ...partition }) => [partition, validateOnly],
-    },
-    response: {
-      to: ({ replicas, lost }) => ({ replicaIds: replicas, lostIds: lost }),
-      from: ({ replicaIds, lostIds }) => ({
-        replicas: replicaIds.map(codecs.nodeIdOf),
-        lost: lostIds.map(codecs.nodeIdOf),
-      }),
-    },
-  },
   currentPosition: {
     request: noArguments,
     response: {

@@ -1,18 +1,11 @@
 import { isActive, topicByName } from '../../metadata/image.ts';
 import { ApiError, type ErrorName, Errors } from '../../model/errors.ts';
 import { type NodeId, partitionName, type TopicPartition } from '../../model/ids.ts';
+import type { BeginPartitionAnewResponse } from '../../rpc/generated/admin-messages.ts';
 import { cordonHint } from '../brokers/cordon.ts';
 import type { ChangePlan } from '../change-plan.ts';
 import { changePartition } from './partition-changes.ts';
 import { checkCanMove, findPlace, loadsOf } from './reassign-partitions.ts';
-
-/** A partition that starts again without records. */
-export interface RecreatedPartition {
-  /** The brokers of the new replicas, the leader first. */
-  readonly replicas: readonly NodeId[];
-  /** The brokers that had all records. */
-  readonly lost: readonly NodeId[];
-}
 
 /**
  * Gives up all records of a partition whose brokers, or replicas, are lost for good. The partition
@@ -22,7 +15,10 @@ export interface RecreatedPartition {
  * in service could save some records; ELIGIBLE_LEADERS_NOT_AVAILABLE if no broker is in service;
  * INVALID_UPDATE_VERSION if the cluster must be upgraded first
  */
-export function recreatePartition(plan: ChangePlan, name: TopicPartition): RecreatedPartition {
+export function recreatePartition(
+  plan: ChangePlan,
+  name: TopicPartition,
+): BeginPartitionAnewResponse {
   const { image } = plan;
   const { topic: topicName, partition: index } = name;
   const topic = topicByName(image, topicName);
@@ -62,7 +58,7 @@ export function recreatePartition(plan: ChangePlan, name: TopicPartition): Recre
   const wanted = { isr: chosen, leader: first, assignment };
   const refusal = plan.add([changePartition(image, topic, index, wanted)!]);
   if (refusal !== null) throw new ApiError(refusal.error, refusal.detail);
-  return { replicas: chosen, lost };
+  return { replicaIds: chosen, lostIds: lost };
 }
 
 const refused = (name: ErrorName, detail: string): ApiError => new ApiError(Errors[name], detail);

@@ -11,6 +11,7 @@ import {
   topicId,
 } from '../../../../src/model/ids.ts';
 import { refuse } from '../../../../src/model/refusal.ts';
+import { adminMethods } from '../../../../src/rpc/generated/admin-service.ts';
 import type { MessageCodec } from '../../../../src/rpc/method.ts';
 import { registrationOf } from '../../../support/broker-registration.ts';
 
@@ -120,6 +121,16 @@ test('members of the quorum are named by their ids', () => {
   expect(across(methods.addVoter.request, [nodeId(4)])).toEqual([4]);
   expect(across(methods.transferLeadership.request, [nodeId(4)])).toEqual([4]);
   expect(across(methods.removeVoter.request, [nodeId(4), true])).toEqual([4, true]);
+});
+
+test('an operation without messages of its own travels with the public ones', () => {
+  const { path, request, response } = methods.beginPartitionAnew;
+  const asked = { topic: 't', partition: 2, validateOnly: true };
+  const answer = { replicaIds: [1, 2], lostIds: [3] };
+  expect(path).toBe('/varve.internal.v1.ControllerService/BeginPartitionAnew');
+  expect(request.decode(adminMethods.beginPartitionAnew.request.encode(asked))).toEqual([asked]);
+  expect(across(request, [asked])).toEqual([asked]);
+  expect(adminMethods.beginPartitionAnew.response.decode(response.encode(answer))).toEqual(answer);
 });
 
 test('a signal does not travel', () => {

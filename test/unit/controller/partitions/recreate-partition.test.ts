@@ -25,7 +25,7 @@ test('a partition that is lost gets as many empty replicas on other brokers', ()
   cluster.fence(3);
   cluster.fence(4);
   expect(partition(1)).toMatchObject({ leader: null, isr: [4], leaderEpoch: 2 });
-  const { replicas, lost } = begin(1);
+  const { replicaIds: replicas, lostIds: lost } = begin(1);
   expect({ replicas: replicas.toSorted(), lost }).toEqual({ replicas: [1, 2], lost: [4, 3] });
   expect(partition(1)).toMatchObject({
     ...{ replicas, isr: replicas, eligible: [], adding: [], removing: [] },
@@ -48,7 +48,7 @@ test('nothing is given up that is led, or that a replica in service has some of'
   expect(() => begin(2)).toThrow('save them with "varve partition elect t 2 --unclean"');
 });
 
-test('nothing begins anew elsewhere while released nodes may be there that cannot read of it', () => {
+test('nothing is recreated elsewhere while released nodes may be there that cannot read of it', () => {
   cluster.fence(4);
   const features = cluster.image.features.set(METADATA_VERSION, 2);
   cluster.image = { ...cluster.image, features };
@@ -59,7 +59,7 @@ test('a broker in service whose only copy is damaged gives the partition away', 
   const { topicId } = [...cluster.image.topics.values()][0];
   cluster.heartbeat(4, { damaged: [{ topicId, partition: 0, isReadable: false }] });
   expect(partition(0)).toMatchObject({ isr: [4], leader: null });
-  const { replicas, lost } = begin(0);
+  const { replicaIds: replicas, lostIds: lost } = begin(0);
   expect(lost).toEqual([4]);
   expect(replicas).not.toContain(4);
   expect(partition(0)).toMatchObject({ replicas, leader: replicas[0] });

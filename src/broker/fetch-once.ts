@@ -10,7 +10,7 @@ import {
   type TopicPartition,
 } from '../model/ids.ts';
 import { hasRecordFrom } from '../records/compacted-batches.ts';
-import type { Partition, PartitionMarks } from '../replication/partition.ts';
+import type { Isolation, Partition, PartitionOffsets } from '../replication/partition.ts';
 import {
   type PartitionClaim,
   type PartitionLookup,
@@ -33,6 +33,7 @@ export interface FetchTerms {
   readonly maxBytes: number;
   /** How long it waits at most; from 0. */
   readonly maxWaitMs: number;
+  readonly isolation: Isolation;
 }
 
 /** The answer for one partition. */
@@ -40,7 +41,7 @@ export interface FetchAnswer {
   readonly error: ProtocolError;
   readonly detail: string;
   /** Null on an error. */
-  readonly marks: PartitionMarks | null;
+  readonly offsets: PartitionOffsets | null;
   /** Whole batches; the first may begin before the offset that was asked for. */
   readonly batches: readonly Uint8Array[];
   /** Of all batches together. */
@@ -64,6 +65,9 @@ interface Reading {
   /** There was more to read. */
   readonly hasMore: boolean;
 }
+
+/** The result of a read, or the question with which to read on because it brought no record. */
+type Step = Reading | FetchQuestion;
 
 /**
  * The use case of reading by one question and one answer (Kafka's Fetch). It is answered as soon as
@@ -152,11 +156,14 @@ export class FetchOnce {
     let bytes = 0;
     try {
       for (const question of this.#questions) {
-        if (this.#isCancelled) break;
-        const reading = this.#read(question, bytes);
-        const done = reading instanceof Promise ? await reading : reading;
-        readings.push(done);
-        bytes += done.answer.bytes;
+        let step: Step = question;
+        while (!('answer' in step)) {
+          if (this.#isCancelled) return readings;
+          const next: Step | Promise<Step> = this.#read(step, bytes);
+          step = next instanceof Promise ? await next : next;
+        }
+        readings.push(step);
+        bytes += step.answer.bytes;
       }
     } catch (error) {
       release(readings);
@@ -166,7 +173,7 @@ export class FetchOnce {
   }
 
   // Hot path: recent batches come in the same turn, and no promise is made for them.
-  #read(question: FetchQuestion, bytesBefore: number): Reading | Promise<Reading> {
+  #read(question: FetchQuestion, bytesBefore: number): Step | Promise<Step> {
     const found = this.#lookup(question);
     if ('refusal' in found) return refused(found.refusal);
     const { partition, nearbyId } = found;
@@ -185,24 +192,26 @@ export class FetchOnce {
     const { logStartOffset, logEndOffset } = partition.log;
     const isInside = from >= logStartOffset && from <= logEndOffset;
     const mayExceed = bytesBefore === 0;
-    if (maxBytes === 0 && isInside && !mayExceed) return nothing(partition, from);
-    const { highWatermark } = partition;
-    const outcome = partition.read(from, maxBytes);
-    const take = (read: Awaited<typeof outcome>): Reading | Promise<Reading> => {
+    const { isolation } = this.#terms;
+    if (maxBytes === 0 && isInside && !mayExceed) return nothing(partition, from, isolation);
+    const endOffset = partition.readableEnd(isolation);
+    const outcome = partition.read(from, { maxBytes, isolation });
+    const take = (read: Awaited<typeof outcome>): Step => {
       if (!read.ok) return this.#refuse(question, read);
       const { batches, bytes, nextOffset, release: giveBack } = read;
-      if (nextOffset < highWatermark && bytes > 0 && !hasRecordFrom(batches, from)) {
+      const hasMore = nextOffset < endOffset;
+      if (hasMore && nextOffset > from && !hasRecordFrom(batches, from)) {
         // Some clients, such as kafkajs, would ask for the same offset again.
         giveBack?.();
-        return this.#read({ ...question, offset: nextOffset }, bytesBefore);
+        return { ...question, offset: nextOffset };
       }
       if (bytes > maxBytes && !mayExceed) {
         giveBack?.();
-        return nothing(partition, from);
+        return nothing(partition, from, isolation);
       }
       const source = partition.topicPartition;
       const answer = { ...success(partition), source, batches, bytes, release: giveBack };
-      return { answer, end: { partition, nextOffset }, hasMore: nextOffset < highWatermark };
+      return { answer, end: { partition, nextOffset, isolation }, hasMore };
     };
     return outcome instanceof Promise ? outcome.then(take) : take(outcome);
   }
@@ -218,13 +227,13 @@ const NO_LEADER = { leaderId: -1, leaderEpoch: NO_LEADER_EPOCH };
 
 function success(partition: Partition): FetchAnswer {
   const nobody = { batches: [], bytes: 0, ...NO_LEADER };
-  return { error: Errors.NONE, detail: '', marks: partition.marks, ...nobody };
+  return { error: Errors.NONE, detail: '', offsets: partition.offsets, ...nobody };
 }
 
-const nothing = (partition: Partition, from: Offset): Reading => ({
+const nothing = (partition: Partition, from: Offset, isolation: Isolation): Reading => ({
   answer: success(partition),
-  end: { partition, nextOffset: from },
-  hasMore: from < partition.highWatermark,
+  end: { partition, nextOffset: from, isolation },
+  hasMore: from < partition.readableEnd(isolation),
 });
 
 function refused(
@@ -232,7 +241,7 @@ function refused(
 ): Reading {
   const { detail, leaderId = -1, leaderEpoch = NO_LEADER_EPOCH } = why;
   const error = readerError(why.error);
-  const answer = { error, detail, marks: null, batches: [], bytes: 0, leaderId, leaderEpoch };
+  const answer = { error, detail, offsets: null, batches: [], bytes: 0, leaderId, leaderEpoch };
   return { answer, end: null, hasMore: false };
 }
 

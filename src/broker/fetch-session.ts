@@ -10,7 +10,7 @@ import {
   offsetAfter,
 } from '../model/ids.ts';
 import type { OffsetWaiter } from '../replication/offset-waiters.ts';
-import type { Partition, PartitionMarks } from '../replication/partition.ts';
+import type { Isolation, Partition, PartitionOffsets } from '../replication/partition.ts';
 import type { PartitionClaim, PartitionLookup } from '../replication/partition-lookup.ts';
 import type { MemoryBudget } from './memory-budget.ts';
 
@@ -24,7 +24,7 @@ export interface FetchedRecords {
   readonly error: ProtocolError;
   readonly detail: string;
   /** Null on an error. */
-  readonly marks: PartitionMarks | null;
+  readonly offsets: PartitionOffsets | null;
   readonly batches: readonly Uint8Array[];
   /** Of all batches together. */
   readonly bytes: number;
@@ -55,6 +55,7 @@ export interface FetchStart extends PartitionClaim {
   readonly correlationId: number;
   /** Most bytes of one read, unless the first batch is larger. */
   readonly maxBytes: number;
+  readonly isolation: Isolation;
 }
 
 export interface FetchLimits {
@@ -270,7 +271,7 @@ export class FetchSession {
     // way together do not overdraw it. However little is asked for, it brings one batch.
     const largestBytes = Math.max(maxBytes, partition.log.config.maxMessageBytes);
     const reservedBytes = Math.min(largestBytes, this.#creditBytes);
-    const outcome = partition.read(reader.nextOffset, maxBytes);
+    const outcome = partition.read(reader.nextOffset, { maxBytes, isolation: start.isolation });
     if (!(outcome instanceof Promise)) {
       this.#memory.give(heldBytes);
       this.#deliver(reader, outcome);
@@ -315,16 +316,29 @@ export class FetchSession {
         fromOffset: reader.nextOffset,
         error: Errors.NONE,
         detail: '',
-        marks: reader.partition.marks,
+        offsets: reader.partition.offsets,
         batches,
         bytes,
         release,
       });
       reader.answered = true;
-      reader.nextOffset = nextOffset;
+    } else {
+      release?.();
     }
+    const hasAdvanced = nextOffset > reader.nextOffset;
+    reader.nextOffset = nextOffset;
     if (bytes > 0) this.#ready.add(reader);
+    else if (hasAdvanced) this.#readOnLater(reader);
     else this.#park(reader);
+  }
+
+  /** Reads without bytes use no credit, so a long run of them would block the event loop. */
+  #readOnLater(reader: Reader): void {
+    this.#timers.nextTurn(() => {
+      if (reader.closed) return;
+      this.#ready.add(reader);
+      this.#pumpSoon();
+    });
   }
 
   /** Waits until there is something beyond the end. */
@@ -398,6 +412,6 @@ const sizeOf = (fetched: FetchedRecords): number => fetched.bytes + ANSWER_OVERH
 
 function refused(start: FetchStart, error: ProtocolError, detail: string): FetchedRecords {
   const { topic, partition, correlationId, offset: fromOffset } = start;
-  const nothing = { marks: null, batches: [], bytes: 0 };
+  const nothing = { offsets: null, batches: [], bytes: 0 };
   return { topic, partition, correlationId, fromOffset, error, detail, ...nothing };
 }

@@ -3,12 +3,13 @@ import type { LogReadOutcome } from '../log/read/log-reader.ts';
 import { type Offset, offsetAfter } from '../model/ids.ts';
 import { BATCH_HEADER_BYTES } from '../records/batch-view.ts';
 import type { OffsetWaiter } from '../replication/offset-waiters.ts';
-import type { Partition } from '../replication/partition.ts';
+import type { Isolation, Partition } from '../replication/partition.ts';
 
 /** A partition that was read to its end. */
 export interface PartitionEnd {
   readonly partition: Partition;
   readonly nextOffset: Offset;
+  readonly isolation: Isolation;
 }
 
 /**
@@ -46,6 +47,7 @@ export class FetchWait {
   }
 
   #park(end: PartitionEnd): void {
+    if (this.#isOver) return;
     const { partition, nextOffset } = end;
     const waiter: OffsetWaiter = {
       offset: offsetAfter(nextOffset, 1),
@@ -63,7 +65,8 @@ export class FetchWait {
   }
 
   #count(end: PartitionEnd): void {
-    const outcome = end.partition.read(end.nextOffset, this.#missingBytes);
+    const { partition, nextOffset, isolation } = end;
+    const outcome = partition.read(nextOffset, { maxBytes: this.#missingBytes, isolation });
     if (!(outcome instanceof Promise)) {
       this.#counted(end, outcome);
       return;
@@ -75,12 +78,18 @@ export class FetchWait {
     );
   }
 
-  #counted({ partition }: PartitionEnd, outcome: LogReadOutcome): void {
+  #counted(end: PartitionEnd, outcome: LogReadOutcome): void {
     if (outcome.ok) outcome.release?.();
     if (this.#isOver) return;
     if (outcome.ok) this.#missingBytes -= outcome.bytes;
-    if (!outcome.ok || this.#missingBytes <= 0) this.#stopSoon();
-    else if (outcome.bytes > 0) this.#park({ partition, nextOffset: outcome.nextOffset });
+    if (!outcome.ok || this.#missingBytes <= 0) {
+      this.#stopSoon();
+    } else if (outcome.nextOffset > end.nextOffset) {
+      const next = { ...end, nextOffset: outcome.nextOffset };
+      if (outcome.bytes > 0) this.#park(next);
+      // `#park` may read again at once, and a long run of reads without bytes would overflow the stack.
+      else this.#timers.nextTurn(() => this.#park(next));
+    }
   }
 
   #stopSoon(): void {

@@ -85,7 +85,7 @@ export async function listOffset(
 ): Promise<OffsetResult> {
   const found = lookup(claim(topic, partition, known));
   if ('refusal' in found) return refusedOffset(found.refusal.error, found.refusal.detail);
-  const { log, marks } = found.partition;
+  const { log, offsets } = found.partition;
   if (spec !== 'earliest' && !found.partition.knowsSafeRecords) return unknownEnd(topic, partition);
   if (spec === 'confirmed-latest') {
     const isCurrent = await found.partition.isCurrent();
@@ -97,7 +97,7 @@ export async function listOffset(
   }
   const success = { error: Errors.NONE, detail: '', ...noOffset };
   if (spec === 'earliest') {
-    const { logStartOffset: start } = marks;
+    const { logStartOffset: start } = offsets;
     const { tombstonesFrom, compactedTo } = log;
     const leaderEpoch = log.leaderEpochs.epochAt(start);
     return { ...success, offset: start, leaderEpoch, tombstonesFrom, compactedTo };
@@ -105,11 +105,11 @@ export async function listOffset(
   if (spec === 'latest') {
     // As Kafka does: the epoch of the leader that says so, not of a record.
     const { leaderEpoch } = found.partition;
-    return { ...success, offset: marks.highWatermark, leaderEpoch };
+    return { ...success, offset: offsets.highWatermark, leaderEpoch };
   }
   const time = spec === 'max-timestamp' ? 'largest' : spec.timestampMs;
   return await unlessOver(found.partition, async () => {
-    const record = await log.offsetForTime(time, marks.highWatermark);
+    const record = await log.offsetForTime(time, offsets.highWatermark);
     return { ...success, ...record };
   });
 }
@@ -180,18 +180,18 @@ export async function deleteRecords(
 ): Promise<OffsetResult> {
   const found = lookup(claim(topic, partition));
   if ('refusal' in found) return refusedOffset(found.refusal.error, found.refusal.detail);
-  const { log, marks } = found.partition;
+  const { log, offsets } = found.partition;
   if (!isRepair && !log.config.cleanupPolicy.includes('delete')) {
     return refusedOffset(Errors.POLICY_VIOLATION, `topic ${topic} has no cleanup.policy=delete`);
   }
-  const isAtEnd = beforeOffset === -1 || beforeOffset > marks.highWatermark;
+  const isAtEnd = beforeOffset === -1 || beforeOffset > offsets.highWatermark;
   if (isAtEnd && !found.partition.knowsSafeRecords) return unknownEnd(topic, partition);
-  const before = beforeOffset === -1 ? marks.highWatermark : beforeOffset;
-  if (before < 0 || before > marks.highWatermark) {
+  const before = beforeOffset === -1 ? offsets.highWatermark : beforeOffset;
+  if (before < 0 || before > offsets.highWatermark) {
     if (before >= 0 && !(await found.partition.isCurrent())) {
       return refusedOffset(UNCONFIRMED.error, UNCONFIRMED.detail);
     }
-    const detail = `records of ${topic}-${partition} can be deleted before ${marks.highWatermark} at most, not before ${beforeOffset}`;
+    const detail = `records of ${topic}-${partition} can be deleted before ${offsets.highWatermark} at most, not before ${beforeOffset}`;
     return refusedOffset(Errors.OFFSET_OUT_OF_RANGE, detail);
   }
   return await unlessOver(found.partition, async () => {

@@ -31,7 +31,7 @@ interface ReadBatches {
 export interface PartitionListener {
   appended(): void;
   /** The high watermark has moved. */
-  marksMoved(): void;
+  offsetsMoved(): void;
   /** This broker leads the partition no more. */
   ended(error: ProtocolError): void;
 }
@@ -51,7 +51,10 @@ export interface LedPartition {
     records: Uint8Array,
     origin: 'client',
   ): { readonly ok: true; readonly lastOffset: Offset } | Refused;
-  read(from: Offset, maxBytes: number): ReadBatches | Refused | Promise<ReadBatches | Refused>;
+  read(
+    from: Offset,
+    options: { readonly maxBytes: number; readonly isolation: 'read_uncommitted' },
+  ): ReadBatches | Refused | Promise<ReadBatches | Refused>;
   subscribe(listener: PartitionListener): void;
   unsubscribe(listener: PartitionListener): void;
 }

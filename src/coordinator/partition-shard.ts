@@ -72,11 +72,11 @@ export class PartitionShard<State, Rec> {
     this.#parts = parts;
     this.#listener = {
       appended: () => {},
-      marksMoved: () => this.#marksMoved(),
+      offsetsMoved: () => this.#offsetsMoved(),
       ended: (error) => this.end(error),
     };
     partition.subscribe(this.#listener);
-    this.#marksMoved();
+    this.#offsetsMoved();
     this.loaded = this.#load();
   }
 
@@ -127,7 +127,7 @@ export class PartitionShard<State, Rec> {
     this.#parts.onEnded();
   }
 
-  #marksMoved(): void {
+  #offsetsMoved(): void {
     if (this.#unreadable !== null) {
       const isMended = this.#partition.log.logStartOffset > this.#unreadable.logStartOffset;
       if (isMended) this.end(Errors.COORDINATOR_LOAD_IN_PROGRESS);
@@ -146,7 +146,10 @@ export class PartitionShard<State, Rec> {
     const end = log.logEndOffset;
     let state = this.#shard.initial;
     for (let from = log.logStartOffset; from < end; ) {
-      const read = await this.#partition.read(from, READ_BYTES);
+      const read = await this.#partition.read(from, {
+        maxBytes: READ_BYTES,
+        isolation: 'read_uncommitted',
+      });
       if (this.#endedBy !== null) throw ended(this.#endedBy);
       if (!read.ok) throw new ApiError(read.error, read.detail);
       try {

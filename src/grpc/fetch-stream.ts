@@ -5,6 +5,7 @@ import { CorruptError } from '../codec/reader.ts';
 import type { Caller } from '../model/caller.ts';
 import { Errors, type ProtocolError } from '../model/errors.ts';
 import { NO_LEADER_EPOCH } from '../model/ids.ts';
+import type { Isolation } from '../replication/partition.ts';
 import {
   type FetchedPartition,
   type FetchRequest,
@@ -32,6 +33,8 @@ export class FetchStream implements TypedStreamEvents<FetchRequest> {
   /** Missing until the first request, which says in which form records leave. */
   #session: OpenFetch | undefined;
   #plain = false;
+  /** Fixed by the first request. */
+  #isolation: Isolation | undefined;
   #closed = false;
 
   constructor(
@@ -54,6 +57,8 @@ export class FetchStream implements TypedStreamEvents<FetchRequest> {
       return;
     }
     this.#session ??= this.#open(request.plainRecords === true);
+    const isCommitted = request.isolationLevel === IsolationLevel.readCommitted;
+    this.#isolation ??= isCommitted ? 'read_committed' : 'read_uncommitted';
     const session = this.#session;
     for (const { topic, partition } of request.stops) session.end(topic, partition);
     for (const position of request.positions) {
@@ -69,6 +74,7 @@ export class FetchStream implements TypedStreamEvents<FetchRequest> {
         correlationId: request.correlationId,
         // One batch at a time is decoded: a small one can come to very much.
         maxBytes: this.#plain ? 1 : request.maxPartitionBytes || DEFAULT_PARTITION_BYTES,
+        isolation: this.#isolation,
       });
     }
     if (session.size > this.#config.fetchPartitions) {
@@ -149,7 +155,7 @@ export class FetchStream implements TypedStreamEvents<FetchRequest> {
       if (!(thrown instanceof CorruptError)) throw thrown;
       const error = Errors.CORRUPT_MESSAGE;
       const detail = `the records of ${topic}-${partition} from ${fromOffset} on cannot be read: ${thrown.message}`;
-      const refusal = inBatches({ ...fetched, error, detail, marks: null, batches: [] });
+      const refusal = inBatches({ ...fetched, error, detail, offsets: null, batches: [] });
       keepsUp = this.#stream.send({ partitions: [refusal] });
       // Trying on would not help; meanwhile the client may have moved elsewhere, which is left alone.
       this.#session?.end(topic, partition, correlationId);
@@ -187,15 +193,15 @@ function whatIsBroken(request: FetchRequest): string | null {
 }
 
 function inBatches(fetched: FetchedRecords): FetchedPartition {
-  const { topic, partition, correlationId, error, detail, marks, batches } = fetched;
+  const { topic, partition, correlationId, error, detail, offsets, batches } = fetched;
   return {
     topic,
     partition,
     correlationId,
     error: error === Errors.NONE ? undefined : toErrorMessage(error, detail),
-    highWatermark: marks?.highWatermark ?? -1,
-    lastStableOffset: marks?.lastStableOffset ?? -1,
-    logStartOffset: marks?.logStartOffset ?? -1,
+    highWatermark: offsets?.highWatermark ?? -1,
+    lastStableOffset: offsets?.lastStableOffset ?? -1,
+    logStartOffset: offsets?.logStartOffset ?? -1,
     records: batches,
     ...(fetched.resumeOffset === undefined ? {} : { resumeOffset: fetched.resumeOffset }),
     ...(fetched.nearbyId === undefined ? {} : { preferredReplicaId: fetched.nearbyId }),

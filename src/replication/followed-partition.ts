@@ -56,14 +56,14 @@ export class FollowedPartition {
    * none of the leader's.
    */
   async prepare(): Promise<void> {
-    await this.partition.whenWhole();
+    await this.partition.follower.whenTruncated();
     // Meanwhile this broker may lead.
     if (this.#isOver) return;
     const { log } = this.partition;
     const { entries } = log.leaderEpochs;
     const end = log.logEndOffset;
     if (entries.length === 0 || entries.at(-1)!.startOffset < end) return;
-    await this.partition.cut(() => log.truncateTo(end));
+    await this.partition.follower.truncate(() => log.truncateTo(end));
   }
 
   /** Takes in what the leader has sent in the current session, all but its divergence. */
@@ -82,7 +82,7 @@ export class FollowedPartition {
       }
       this.#unflushed.push({ endOffset: partition.log.logEndOffset, bytes: bytes.length });
     }
-    partition.learnHighWatermark(highWatermark);
+    partition.follower.learnHighWatermark(highWatermark);
     this.#leaderLogStart = logStartOffset;
     this.raiseStart();
     this.failures = 0;
@@ -91,10 +91,10 @@ export class FollowedPartition {
 
   #append(bytes: Uint8Array, hasClaimedTimes: boolean): AppendOutcome {
     const { partition } = this;
-    const outcome = partition.follow(bytes, hasClaimedTimes);
+    const outcome = partition.follower.append(bytes, hasClaimedTimes);
     if (outcome.ok || outcome.error !== Errors.OFFSET_OUT_OF_RANGE) return outcome;
     const missing = batchesFrom(bytes, partition.log.logEndOffset);
-    return missing === undefined ? outcome : partition.follow(missing, hasClaimedTimes);
+    return missing === undefined ? outcome : partition.follower.append(missing, hasClaimedTimes);
   }
 
   /** Said once: a full disk refuses whatever comes, for thousands of partitions. */
@@ -112,9 +112,9 @@ export class FollowedPartition {
   async beginWith({ records, hasClaimedTimes }: ReplicaPush): Promise<void> {
     const { partition } = this;
     const { baseOffset } = new BatchView(records[0]!, 0);
-    await partition.cut(() => partition.log.beginAt(baseOffset));
+    await partition.follower.truncate(() => partition.log.beginAt(baseOffset));
     // Meanwhile this broker may lead: then it refuses them, and has nothing to miss.
-    for (const bytes of records) partition.follow(bytes, hasClaimedTimes);
+    for (const bytes of records) partition.follower.append(bytes, hasClaimedTimes);
   }
 
   /** Changes the log so that it can be a beginning of the leader's. */
@@ -131,13 +131,13 @@ export class FollowedPartition {
         { ...fields, startOffset: divergence.endOffset },
         'a replica begins anew: its records do not go with those of its leader',
       );
-      await partition.cut(() => log.beginAt(divergence.endOffset));
+      await partition.follower.truncate(() => log.beginAt(divergence.endOffset));
       return;
     }
     const isSafeCut = target >= highWatermark;
     if (isSafeCut) this.#logger.info(fields, 'a replica cuts off records that were never safe');
     else this.#logger.warn(fields, 'a replica cuts off records that its leader does not have');
-    await partition.cut(() => log.truncateTo(target));
+    await partition.follower.truncate(() => log.truncateTo(target));
   }
 
   /** Bytes of records that are flushed now, and were not when that was asked last. */
@@ -168,7 +168,7 @@ export class FollowedPartition {
     const { logStartOffset, logEndOffset } = this.partition.log;
     // The leader has no epochs below its start, so it cannot tell where the logs part down there.
     const hasRecords = logEndOffset > Math.max(logStartOffset, leaderLogStart);
-    if (hasRecords || this.partition.isCutting) return false;
+    if (hasRecords || this.partition.follower.isTruncating) return false;
     const first = new BatchView(batches, 0);
     return first.baseOffset < logEndOffset && first.nextOffset > logEndOffset;
   }

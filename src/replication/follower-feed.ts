@@ -118,7 +118,7 @@ export class FollowerFeed {
     if (before !== undefined) this.#drop(before);
     const parting =
       divergence(found.log, position) ??
-      (found.mayContinue(this.#follower, position) ? undefined : anewFrom(found.log));
+      (found.leader!.mayContinue(this.#follower, position) ? undefined : anewFrom(found.log));
     if (parting !== undefined) {
       this.#end(position.session, { divergence: parting });
       return;
@@ -175,7 +175,7 @@ export class FollowerFeed {
         if (!session.isReading) this.#ready.add(session);
         this.#pumpSoon();
       },
-      marksMoved: () => {
+      offsetsMoved: () => {
         session.isBehindMarks = true;
         this.#marked.add(session);
         this.#tellMarksLater();
@@ -194,7 +194,7 @@ export class FollowerFeed {
   ): void {
     this.#releaseCopies(id, flushedOffset);
     const report = { brokerEpoch: this.#brokerEpoch, flushedOffset, logStartOffset };
-    partition.followerIsAt(this.#follower, report);
+    partition.leader?.followerIsAt(this.#follower, report);
     this.#parts.reported(partition);
   }
 
@@ -279,7 +279,8 @@ export class FollowerFeed {
   /** Whether a session has to wait for its turn to copy old records; then it is in the queue. */
   #isHeldBack(session: Session): boolean {
     const { throttle } = this.#parts;
-    if (!throttle?.hasLimit || !session.partition.canWaitFor(session.nextOffset)) return false;
+    if (!throttle?.hasLimit || !session.partition.leader?.mayThrottle(session.nextOffset))
+      return false;
     if (session.isQueued) return true;
     session.isQueued = true;
     throttle.queue(() => {
@@ -376,7 +377,7 @@ export class FollowerFeed {
 
 /** Whether nobody waits for the next records of a session, and it catches up fast enough. */
 function mayYield({ partition, nextOffset, lastTurn }: Session): boolean {
-  if (!partition.canWaitFor(nextOffset)) return false;
+  if (!partition.leader?.mayThrottle(nextOffset)) return false;
   const appended = partition.log.logEndOffset - lastTurn.leader;
   return nextOffset - lastTurn.follower >= LEAST_COPY_SPEED * appended;
 }
@@ -391,6 +392,6 @@ const NOTHING = {
 
 function pushOf(session: Session, records: readonly Uint8Array[]): ReplicaPush {
   session.isBehindMarks = false;
-  const { highWatermark, logStartOffset } = session.partition.marks;
+  const { highWatermark, logStartOffset } = session.partition.offsets;
   return { ...NOTHING, session: session.id, highWatermark, logStartOffset, records };
 }

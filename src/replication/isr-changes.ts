@@ -69,9 +69,9 @@ export class IsrChanges {
   }
 
   #wanted(partition: Partition): IsrProposal | undefined {
-    const { epochStartOffset, inSync, marks } = partition;
+    const { epochStartOffset, inSync, offsets } = partition;
     const { canJoin } = this.#parts;
-    return inSync?.wanted({ ...marks, epochStartOffset, canJoin });
+    return inSync?.wanted({ ...offsets, epochStartOffset, canJoin });
   }
 
   #askAfter(ms: number): void {

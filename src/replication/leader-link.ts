@@ -95,7 +95,7 @@ export class LeaderLink {
     if (before !== undefined) this.unfollow(partition);
     const followed = new FollowedPartition(partition, leaderEpoch, this.#parts.logger);
     this.#followed.set(partition, followed);
-    partition.onProgress = () => this.#progressed(followed);
+    partition.follower.onProgress = () => this.#progressed(followed);
     if (this.#connection !== null) this.#begin(followed);
     else this.#connectSoon();
   }
@@ -104,7 +104,7 @@ export class LeaderLink {
     const followed = this.#followed.get(partition);
     if (followed === undefined) return;
     this.#followed.delete(partition);
-    partition.onProgress = () => {};
+    partition.follower.onProgress = () => {};
     this.#endSession(followed, true);
     const unflushedBytes = followed.end();
     this.#connection?.window.taken(unflushedBytes);
@@ -252,7 +252,7 @@ export class LeaderLink {
     const { session } = followed;
     if (session === 0) return;
     followed.session = 0;
-    followed.partition.leaderIsSilent();
+    followed.partition.follower.disconnected();
     this.#progress.delete(followed);
     this.#connection?.sessions.delete(session);
     if (!isToBeTold || this.#connection === null) return;
@@ -349,7 +349,7 @@ export class LeaderLink {
     this.#progress.clear();
     for (const followed of sessions.values()) {
       followed.session = 0;
-      followed.partition.leaderIsSilent();
+      followed.partition.follower.disconnected();
       followed.forgetUnflushed();
     }
     this.#parts.background('close a connection to a leader', channel.close());

@@ -1,19 +1,29 @@
 import type { ProtocolError } from '../model/errors.ts';
 import type { Offset } from '../model/ids.ts';
 
-/** Somebody who waits until an offset mark (flushed offset or high watermark) has reached `offset`. */
+/** The requests that wait in a partition, by the offset that they wait for. */
+export interface PartitionWaiters {
+  /** Produce requests with acks=leader. */
+  readonly flushed: OffsetWaiters;
+  /** Produce requests with acks=all, and readers at the end. */
+  readonly highWatermark: OffsetWaiters;
+  /** Deletions of records, which wait for the log start of all in-sync replicas. */
+  readonly logStart: OffsetWaiters;
+}
+
+/** A request that waits until an offset of a partition, such as the high watermark, reaches `offset`. */
 export interface OffsetWaiter {
-  /** The mark that is waited for, exclusive: one past the last record of interest. */
+  /** Exclusive: one past the last record of interest. */
   readonly offset: Offset;
   /** Monotonic time at which waiting ends with an error; `Infinity` for never. */
   readonly deadlineMs: number;
-  /** Called once: with null when the mark was reached, else with why it never will be. */
+  /** Called once: with null when the offset was reached, else with why it never will be. */
   settle(error: ProtocolError | null): void;
 }
 
 /**
- * The waiters of one mark of one partition, in order of offset. Pure: time comes in from outside.
- * `settle` may add waiters again; what it adds is looked at by the next call.
+ * The waiters for one rising offset of a partition, in order. Pure: time comes in from outside.
+ * `settle` may add waiters again; the next call looks at those.
  */
 export class OffsetWaiters {
   /** Sorted by offset; equal ones in order of arrival. */
@@ -36,15 +46,15 @@ export class OffsetWaiters {
     if (at >= 0) this.#waiters.splice(at, 1);
   }
 
-  /** The mark has moved to `mark`: settles everybody who waited for it. */
-  release(mark: Offset): void {
+  /** Settles the waiters whose offset is at most `reached`. */
+  release(reached: Offset): void {
     let count = 0;
-    while (count < this.#waiters.length && this.#waiters[count]!.offset <= mark) count++;
+    while (count < this.#waiters.length && this.#waiters[count]!.offset <= reached) count++;
     if (count === 0) return;
     for (const waiter of this.#waiters.splice(0, count)) waiter.settle(null);
   }
 
-  /** Settles everybody with an error: the mark will not move any more. */
+  /** Fails all waiters, as the offset will not move any more. */
   failAll(error: ProtocolError): void {
     const failed = this.#waiters;
     this.#waiters = [];

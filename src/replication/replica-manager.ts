@@ -247,11 +247,11 @@ export class ReplicaManager implements LookupState {
     const found = [...this.#partitions.values()].flatMap((ofTopic) =>
       ofTopic.filter((replica): replica is Partition => replica?.log.isDamaged === true),
     );
-    const damaged = found.filter(({ log, topicId, topicPartition, followedEpoch }) => {
+    const damaged = found.filter(({ log, topicId, topicPartition, follower }) => {
       const state = topics.get(topicId)!.partitions[topicPartition.partition]!;
       const { isr, eligible, leader, leaderEpoch } = state;
       const safe = [...isr, ...eligible];
-      if (!safe.includes(this.nodeId)) return followedEpoch === leaderEpoch;
+      if (!safe.includes(this.nodeId)) return follower.newestEpoch === leaderEpoch;
       return log.corruption === null
         ? safe.some((node) => isOther(node) && isActive(brokers.get(node)))
         : safe.some(isOther) || leader === this.nodeId;
@@ -346,7 +346,7 @@ export class ReplicaManager implements LookupState {
       const isCutOff = !hasStoodStill && this.#isCutOff(nowMs);
       this.#lookAt(this.partitions()[Symbol.iterator](), (partition) => {
         partition.expire(nowMs);
-        if (isCutOff) partition.releaseProducers();
+        if (isCutOff) partition.leader?.releaseProducers();
         const { inSync, log } = partition;
         if (inSync === null || inSync.sets.replicas.length === 1) return;
         inSync.look(nowMs, log.logEndOffset, this.#settings.lagMaxMs, hasStoodStill);
@@ -476,11 +476,11 @@ export class ReplicaManager implements LookupState {
     }
     if (leader === null || partition.log.isDamaged) this.#network?.unfollow(partition);
     else {
-      partition.followedEpoch = leaderEpoch;
+      partition.follower.newestEpoch = leaderEpoch;
       this.#network?.follow(partition, leader, leaderEpoch);
     }
     const isServed = this.#settings.servesNearby && isr.includes(this.nodeId);
-    partition.serveReaders(isServed ? leaderEpoch : null);
+    partition.follower.serveReaders(isServed ? leaderEpoch : null);
   }
 
   /**
@@ -492,7 +492,7 @@ export class ReplicaManager implements LookupState {
     if (log?.topicId !== topicId || !log.isDamaged) return false;
     const { leader, leaderEpoch, isr, eligible } = partitions[index]!;
     if (leader === null || [leader, ...isr, ...eligible].includes(this.nodeId)) return false;
-    return this.partition(name, index)?.followedEpoch !== leaderEpoch;
+    return this.partition(name, index)?.follower.newestEpoch !== leaderEpoch;
   }
 
   #removeReplica({ name, topicId }: TopicImage, index: number, reason: string): void {

@@ -172,7 +172,7 @@ export class TailChecks {
       ({ partition, state, reports }) =>
         state.replicas.includes(nodeId) &&
         reports.get(nodeId)?.brokerEpoch !== brokerEpoch &&
-        !partition.isCutting,
+        !partition.follower.isTruncating,
     );
     if (open.length === 0) return;
     const questions = open.map(({ partition: { topicPartition, topicId, log } }) => ({

@@ -261,8 +261,11 @@ export class ReplicationRun {
     const partition = manager.partition(TOPIC, 0);
     if (partition?.topicId !== this.#topicId || !isRunning(logs)) return;
     if (partition.readableEpoch === null) return;
-    const { logStartOffset, highWatermark } = partition.marks;
-    const outcome = partition.read(this.#random.between(logStartOffset, highWatermark), 1_000);
+    const { logStartOffset, highWatermark } = partition.offsets;
+    const outcome = partition.read(this.#random.between(logStartOffset, highWatermark), {
+      maxBytes: 1_000,
+      isolation: 'read_uncommitted',
+    });
     if (outcome instanceof Promise || !outcome.ok) return;
     for (const { lastOffset, maxTimestamp, recordCount } of batchesOf(outcome.batches))
       if (recordCount > 0) this.#promise({ offset: lastOffset, timestampMs: maxTimestamp });
@@ -292,7 +295,7 @@ export class ReplicationRun {
   #delete({ manager, logs }: Node): void {
     const partition = manager.partition(TOPIC, 0);
     if (partition?.topicId !== this.#topicId || !isRunning(logs) || !partition.isLed) return;
-    const { logStartOffset, highWatermark } = partition.marks;
+    const { logStartOffset, highWatermark } = partition.offsets;
     const before = offset(this.#random.between(logStartOffset, highWatermark));
     const settle = (error: unknown): void => {
       if (error === null && isRunning(logs) && partition.topicId === this.#topicId)

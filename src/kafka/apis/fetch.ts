@@ -128,17 +128,18 @@ export const fetch: Api = api(
     if (!FULL.has(given.sessionEpoch)) return sessionUnknown;
     const { broker, config } = context;
     const questions = questionsOf(given, context);
+    const isCommitted = given.isolationLevel === READ_COMMITTED;
     const fetching = broker.fetchOnce(questions, {
       minBytes: given.minBytes,
       maxBytes: Math.min(given.maxBytes, config.fetchMaxBytes),
       maxWaitMs: given.maxWaitMs,
+      isolation: isCommitted ? 'read_committed' : 'read_uncommitted',
     });
     context.whenClosed(() => fetching.cancel());
     const answers = await fetching.answered;
     // The client has gone and the fetch was cancelled.
     if (answers.length < questions.length) return nothing;
     for (const { release } of answers) if (release !== undefined) context.whenSent(release);
-    const isCommitted = given.isolationLevel === READ_COMMITTED;
     let next = 0;
     const responses = given.topics.map(({ topic, topicId, partitions }) => ({
       topic,
@@ -185,7 +186,7 @@ function questionsOf(
 
 function answerOf(
   partitionIndex: number,
-  { error, marks, batches, leaderId, leaderEpoch, nearbyId }: FetchAnswer,
+  { error, offsets, batches, leaderId, leaderEpoch, nearbyId }: FetchAnswer,
   version: number,
   isCommitted: boolean,
 ): PartitionAnswer {
@@ -193,9 +194,9 @@ function answerOf(
   return {
     partitionIndex,
     errorCode: codeOf(isOld ? Errors.NOT_LEADER_OR_FOLLOWER : error),
-    highWatermark: marks?.highWatermark ?? -1,
-    lastStableOffset: marks?.lastStableOffset ?? -1,
-    logStartOffset: marks?.logStartOffset ?? -1,
+    highWatermark: offsets?.highWatermark ?? -1,
+    lastStableOffset: offsets?.lastStableOffset ?? -1,
+    logStartOffset: offsets?.logStartOffset ?? -1,
     divergingEpoch: null,
     currentLeader: leaderId === -1 ? null : { leaderId, leaderEpoch },
     snapshotId: null,

@@ -75,7 +75,12 @@ class Fetches {
   }
 }
 
-const AT_ONCE: FetchTerms = { minBytes: 1, maxBytes: 50 * MIB, maxWaitMs: 0 };
+const AT_ONCE: FetchTerms = {
+  minBytes: 1,
+  maxBytes: 50 * MIB,
+  maxWaitMs: 0,
+  isolation: 'read_uncommitted',
+};
 const PATIENT: Partial<FetchTerms> = { maxWaitMs: 500 };
 
 const ask = (
@@ -111,7 +116,7 @@ test.for([{}, NO_CACHE])('what is there is answered at once, whole, with %o', as
   const answers = await t.fetch([ask(2, 1), ask(0, 0), ask(1, 0)], { maxWaitMs: 60_000 });
   expect(told(answers)).toEqual(['NONE 1-1', 'NONE 0-2', 'NONE']);
   expect(answers[1]).toMatchObject({
-    marks: { highWatermark: 3, lastStableOffset: 3, logStartOffset: 0 },
+    offsets: { highWatermark: 3, lastStableOffset: 3, logStartOffset: 0 },
     leaderId: -1,
     leaderEpoch: -1,
   });
@@ -122,7 +127,7 @@ test('the first partition with something gives a batch however large, the others
   for (const partition of [1, 2]) await t.produce(partition, 3);
   const tiny = await t.fetch([ask(0, 0), ask(1, 0), ask(2, 0)], { maxBytes: 10 });
   expect(told(tiny)).toEqual(['NONE', 'NONE 0-0', 'NONE']);
-  expect(tiny[2]!.marks!.highWatermark).toBe(3);
+  expect(tiny[2]!.offsets!.highWatermark).toBe(3);
   const small = await t.fetch([ask(1, 0, { maxBytes: 0 }), ask(2, 0, { maxBytes: BATCH - 1 })]);
   expect(told(small)).toEqual(['NONE 0-0', 'NONE']);
   const some = await t.fetch([ask(1, 0), ask(2, 0), ask(1, 1)], { maxBytes: 5 * BATCH + 1 });
@@ -155,7 +160,7 @@ test('without anything to read it waits, and answers what comes', async () => {
   const { answers, afterMs } = await t.timed(waiting);
   expect(told(answers)).toEqual(['NONE', 'NONE 0-0']);
   expect(afterMs).toBeLessThan(10);
-  expect(answers[1]!.marks!.highWatermark).toBe(1);
+  expect(answers[1]!.offsets!.highWatermark).toBe(1);
 });
 
 test('what becomes readable in one turn is answered together', async () => {
@@ -258,7 +263,7 @@ test('an error is answered at once, and others with what they have', async () =>
     'NONE',
   ]);
   expect(afterMs).toBeLessThan(10);
-  expect(answers[0]).toMatchObject({ marks: null, leaderId: -1 });
+  expect(answers[0]).toMatchObject({ offsets: null, leaderId: -1 });
   expect(answers[4]).toMatchObject({ leaderId: 1, leaderEpoch: 0 });
 });
 

@@ -71,6 +71,7 @@ const start = (partition: number, offset: number, more: Partial<FetchStart> = {}
   offset,
   correlationId: 1,
   maxBytes: MIB,
+  isolation: 'read_uncommitted',
   ...more,
 });
 
@@ -81,7 +82,7 @@ test('what is there is sent, then what arrives, without being asked again', asyn
   session.begin(start(0, 0));
   session.grant(MIB);
   await t.world.pass(10);
-  expect(t.fetched.at(-1)).toMatchObject({ fromOffset: 0, marks: { highWatermark: 2 } });
+  expect(t.fetched.at(-1)).toMatchObject({ fromOffset: 0, offsets: { highWatermark: 2 } });
   const before = t.bytes;
   await t.produce(0, 1);
   await t.world.pass(10);
@@ -95,7 +96,7 @@ test('the first answer comes at once, also when there is nothing to read', async
   session.begin(start(0, 0));
   session.grant(MIB);
   await t.world.pass(1);
-  expect(t.fetched).toMatchObject([{ bytes: 0, marks: { highWatermark: 0 }, batches: [] }]);
+  expect(t.fetched).toMatchObject([{ bytes: 0, offsets: { highWatermark: 0 }, batches: [] }]);
 });
 
 test('a record that is not durable yet is not sent', async () => {
@@ -128,7 +129,7 @@ test('nothing is sent without credit, and reading goes on when there is more', a
   expect(t.bytes).toBeLessThan(2500 + 1100);
   session.grant(100 * 1100);
   await t.world.pass(100);
-  expect(t.fetched.at(-1)!.marks!.highWatermark).toBe(20);
+  expect(t.fetched.at(-1)!.offsets!.highWatermark).toBe(20);
   expect(t.bytes).toBeGreaterThan(20_000);
 });
 

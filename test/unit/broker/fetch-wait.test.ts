@@ -14,7 +14,11 @@ async function waiting(missingBytes: number, waitMs = 1000) {
   await world.pass(10);
   const { scheduler, env } = world.logs.machine;
   const began = scheduler.nowMs;
-  const end = { partition: world.partition, nextOffset: offset(1) };
+  const end = {
+    partition: world.partition,
+    nextOffset: offset(1),
+    isolation: 'read_uncommitted',
+  } as const;
   const wait = new FetchWait(env.timers, [end], missingBytes, waitMs);
   let endedMs = -1;
   void wait.ended.then(() => {

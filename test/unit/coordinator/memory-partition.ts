@@ -48,7 +48,7 @@ export class MemoryPartition {
 
   async commit(to = this.batches.length) {
     this.highWatermark = to;
-    for (const listener of this.listeners) listener.marksMoved();
+    for (const listener of this.listeners) listener.offsetsMoved();
     await settled();
   }
 

@@ -18,7 +18,7 @@ async function withRecords(
   return grpc;
 }
 
-test('batches are sent with the marks of their partition and the correlation id of the position', async () => {
+test('batches are sent with the offsets of their partition and the correlation id of the position', async () => {
   const grpc = await withRecords(3);
   const client = grpc.fetch();
   client.send({ 0: 0, 1: 0 }, { correlationId: 9 });
@@ -65,7 +65,7 @@ test('what arrives later is sent without being asked for', async () => {
   expect(client.partitions.at(-1)).toMatchObject({ highWatermark: 1 });
 });
 
-test('a partition that cannot be read is refused by name, without marks, and can be asked for again', async () => {
+test('a partition that cannot be read is refused by name, without offsets, and can be asked for again', async () => {
   const grpc = await withRecords(1);
   const client = grpc.fetch();
   client.send({ 0: 100, 9: 0 });

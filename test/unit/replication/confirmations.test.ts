@@ -9,7 +9,9 @@ async function led(sets = {}) {
   await world.replicated(1);
   const { partition } = world.replica(1);
   const read = async (from) => {
-    const outcome = await world.scheduler.complete(Promise.resolve(partition.read(from, 1_000)));
+    const outcome = await world.scheduler.complete(
+      Promise.resolve(partition.read(from, { maxBytes: 1_000, isolation: 'read_uncommitted' })),
+    );
     return outcome.ok ? 'ok' : outcome.error.name;
   };
   return { world, partition, read };
@@ -36,7 +38,8 @@ test('the echo of a follower that has left the partition confirms nothing', asyn
   world.controller.isReached = false;
   const { network, partition: followed } = world.replica(2);
   // Another partition keeps the stream open.
-  const other = Object.create(followed, { whenWhole: { value: () => new Promise(() => {}) } });
+  const follower = { whenTruncated: () => new Promise(() => {}), disconnected() {} };
+  const other = Object.create(followed, { follower: { value: follower } });
   network.follow(other, 1, 1);
   network.unfollow(followed);
   expect(await read(5)).toBe('NOT_LEADER_OR_FOLLOWER');
@@ -56,7 +59,11 @@ test('the controller confirms a leader that is alone in sync, or has a silent fo
 test('requests share a round, and after a failure they fail at once for a while', async () => {
   const { world, partition, read } = await led({ isr: [1], minInSync: 1 });
   world.controller.isReached = false;
-  await world.scheduler.complete(Promise.all([5, 6, 7].map((from) => partition.read(from, 1))));
+  await world.scheduler.complete(
+    Promise.all(
+      [5, 6, 7].map((from) => partition.read(from, { maxBytes: 1, isolation: 'read_uncommitted' })),
+    ),
+  );
   expect(await read(5)).toBe('NOT_LEADER_OR_FOLLOWER');
   expect(world.controller.asked).toBe(1);
   world.controller.isReached = true;

@@ -108,7 +108,9 @@ test('a leader that has not heard of its successor makes nothing safe any more',
   world.replica(1).partition.whenSafe('all', { offset: end, deadlineMs: Infinity, settle });
   await world.pass(30_000);
   expect(told).toEqual([]);
-  const read = world.replica(1).partition.read(offset(1), 1_000);
+  const read = world
+    .replica(1)
+    .partition.read(offset(1), { maxBytes: 1_000, isolation: 'read_uncommitted' });
   expect(read, 'nor does anybody read it').toMatchObject({ bytes: 0 });
   world.elect(2, 2);
   expect(told).toEqual(['NOT_LEADER_OR_FOLLOWER']);
@@ -126,7 +128,9 @@ test('a reader ahead of the high watermark of a new leader waits, and goes on wi
   const { partition } = world.replica(2);
   expect(partition.highWatermark).toBe(0);
   expect(partition.knowsSafeRecords).toBe(false);
-  expect(partition.read(offset(2), 1_000)).toMatchObject({ ok: true, bytes: 0 });
+  expect(
+    partition.read(offset(2), { maxBytes: 1_000, isolation: 'read_uncommitted' }),
+  ).toMatchObject({ ok: true, bytes: 0 });
   await world.until(() => partition.knowsSafeRecords);
   expect(partition.highWatermark).toBe(2);
 });
@@ -154,7 +158,7 @@ test('a replica whose disk was emptied is filled, and counts for nothing before 
   const { partition, logs } = world.replica(2);
   partition.resign(Errors.NOT_LEADER_OR_FOLLOWER);
   world.replica(2).network.unfollow(partition);
-  await logs.run(partition.cut(() => partition.log.beginAt(offset(0))));
+  await logs.run(partition.follower.truncate(() => partition.log.beginAt(offset(0))));
   const end = world.append(1);
   world.elect(1, 1);
   await world.until(() => partition.log.flushedOffset > 10);

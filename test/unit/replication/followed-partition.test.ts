@@ -140,7 +140,7 @@ test('a leader keeps its epoch when it was about to follow while its log was cut
   world.append(makeBatch());
   world.append(makeBatch());
   partition.resign(Errors.NOT_LEADER_OR_FOLLOWER);
-  const cut = partition.cut(() => partition.log.truncateTo(offset(1)));
+  const cut = partition.follower.truncate(() => partition.log.truncateTo(offset(1)));
   const followed = new FollowedPartition(partition, leaderEpoch(2), silentLogger);
   const prepared = followed.prepare();
   followed.end();

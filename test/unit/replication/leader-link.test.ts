@@ -105,7 +105,7 @@ test('a follower of 40,000 partitions sends only requests that a leader can deco
   });
   const partitions = Array.from({ length: 40_000 }, (_, partition) => ({
     ...{ log, topicIdBytes, topicPartition: { partition } },
-    ...{ async whenWhole() {}, leaderIsSilent() {} },
+    follower: { async whenTruncated() {}, disconnected() {} },
   }));
   const received = async () => {
     await scheduler.run(scheduler.nowMs + 100);

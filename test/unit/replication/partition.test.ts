@@ -59,18 +59,22 @@ test('nothing is readable before it is durable, and everything after', async () 
   const world = await PartitionWorld.open();
   world.stallDisk();
   const end = world.append(makeBatch());
-  expect(world.partition.read(offset(0), 1000)).toMatchObject({ ok: true, bytes: 0 });
+  expect(
+    world.partition.read(offset(0), { maxBytes: 1000, isolation: 'read_uncommitted' }),
+  ).toMatchObject({ ok: true, bytes: 0 });
   world.partition.whenReadable(world.waiter('reader', end));
   await world.untilTold();
-  expect(await world.partition.read(offset(0), 1000)).toMatchObject({ ok: true, nextOffset: end });
+  expect(
+    await world.partition.read(offset(0), { maxBytes: 1000, isolation: 'read_uncommitted' }),
+  ).toMatchObject({ ok: true, nextOffset: end });
 });
 
-test('the marks say up to where records are safe, and where the log starts', async () => {
+test('the offsets say up to where records are safe, and where the log starts', async () => {
   const world = await PartitionWorld.open();
   world.wait('append', 'all', world.append(makeBatch({ count: 3 })));
   await world.untilTold();
   await world.logs.run(world.partition.log.advanceLogStart(offset(2)));
-  expect(world.partition.marks).toEqual({
+  expect(world.partition.offsets).toEqual({
     highWatermark: 3,
     lastStableOffset: 3,
     logStartOffset: 2,
@@ -119,7 +123,9 @@ test('a partition that is not led refuses everything at once, with the reason it
   const refused = { ok: false, error: Errors.KAFKA_STORAGE_ERROR };
   expect(world.partition.refusal).toBe(Errors.KAFKA_STORAGE_ERROR);
   expect(world.partition.append(makeBatch(), 'client')).toMatchObject(refused);
-  expect(world.partition.read(offset(0), 1000)).toMatchObject(refused);
+  expect(
+    world.partition.read(offset(0), { maxBytes: 1000, isolation: 'read_uncommitted' }),
+  ).toMatchObject(refused);
   world.wait('late', 'all', 9);
   expect(world.told.at(-1)).toBe('late KAFKA_STORAGE_ERROR');
 });
@@ -139,7 +145,7 @@ test('a read from the disk during which the leadership ends is refused', async (
   // Too much for the cache of this world, so that the first batch is on the disk alone.
   for (let i = 0; i < 50; i++) world.append(makeBatch({ valueBytes: 100, tag: i }));
   await world.pass(1000);
-  const read = world.partition.read(offset(0), 1000);
+  const read = world.partition.read(offset(0), { maxBytes: 1000, isolation: 'read_uncommitted' });
   expect(read).toBeInstanceOf(Promise);
   world.partition.resign(Errors.NOT_LEADER_OR_FOLLOWER);
   expect(await world.logs.run(Promise.resolve(read))).toMatchObject({

@@ -11,14 +11,15 @@ async function followed(ids = [1, 2]) {
   for (let count = 0; count < 3; count++) world.append(1);
   await world.replicated(1);
   const { partition } = world.replica(2);
-  partition.serveReaders(leaderEpoch(1));
+  partition.follower.serveReaders(leaderEpoch(1));
   const told = [];
   const wait = (at) =>
     partition.whenReadable({
       ...{ offset: offset(at), deadlineMs: Number.POSITIVE_INFINITY },
       settle: (error) => told.push(error?.name ?? 'readable'),
     });
-  const read = (from) => partition.read(offset(from), 100_000);
+  const read = (from) =>
+    partition.read(offset(from), { maxBytes: 100_000, isolation: 'read_uncommitted' });
   const fromFile = (from) => world.scheduler.complete(read(from));
   return { world, partition, told, wait, read, fromFile };
 }
@@ -52,10 +53,10 @@ test('readers are sent away when the leader is not heard, and when the replica i
   const { world, partition, told, wait, read, fromFile } = await followed();
   const refused = { ok: false, error: Errors.NOT_LEADER_OR_FOLLOWER };
   wait(4);
-  partition.serveReaders(null);
+  partition.follower.serveReaders(null);
   expect(told).toEqual(['NOT_LEADER_OR_FOLLOWER']);
   expect(read(0)).toMatchObject(refused);
-  partition.serveReaders(leaderEpoch(1));
+  partition.follower.serveReaders(leaderEpoch(1));
   expect(await fromFile(0)).toMatchObject({ ok: true });
   wait(4);
   world.cut(1, 2);
@@ -71,7 +72,7 @@ test('a follower is found by readers that come for it, in its leader epoch, whil
   const nearby = { rack: 'b', offset: 0 };
   const found = (more = {}) => world.found('t', { nearby, ...more });
   expect(found()).toBe('NOT_LEADER_OR_FOLLOWER');
-  world.manager.partition('t', 0).learnHighWatermark(offset(0));
+  world.manager.partition('t', 0).follower.learnHighWatermark(offset(0));
   expect(found()).toBe('led');
   expect(found({ nearby: undefined })).toBe('NOT_LEADER_OR_FOLLOWER');
   expect(found({ leaderEpoch: 0 })).toBe('led');
@@ -102,7 +103,7 @@ test('a follower keeps written records in memory only once it is read, or leads'
   expect(await keepsNext()).toBe(false);
   await read(partition.highWatermark);
   expect(await keepsNext()).toBe(true);
-  partition.serveReaders(null);
+  partition.follower.serveReaders(null);
   expect(await keepsNext()).toBe(false);
   world.elect(2, 2);
   expect(await keepsNext(2)).toBe(true);

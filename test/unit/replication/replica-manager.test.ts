@@ -43,7 +43,9 @@ test('a leader that hears of its successor serves nobody any more', async () => 
   expect(world.found('t')).toBe('NOT_LEADER_OR_FOLLOWER');
   const refused = { error: Errors.NOT_LEADER_OR_FOLLOWER };
   expect(partition.append(makeBatch(), 'client')).toMatchObject(refused);
-  expect(partition.read(offset(0), 1_000)).toMatchObject(refused);
+  expect(
+    partition.read(offset(0), { maxBytes: 1_000, isolation: 'read_uncommitted' }),
+  ).toMatchObject(refused);
 });
 
 test('an append is refused while fewer replicas are in sync than the topic needs', async () => {
@@ -128,7 +130,7 @@ test('a damaged replica that is out of sync is made anew when its leader does no
   metadata.topic('t', [2, 1, 3]);
   world.follow();
   const replica = manager.partition('t', 0)!;
-  replica.follow(makeBatch(), false);
+  replica.follower.append(makeBatch(), false);
   await world.logs.settle(100);
   metadata.fence(1);
   world.follow();

@@ -1,0 +1,125 @@
+import type { AppendOutcome, Log } from '../log/log.ts';
+import type { AppendRefused } from '../log/write/log-appender.ts';
+import type { ProtocolError } from '../model/errors.ts';
+import { type LeaderEpoch, NO_LEADER_EPOCH, type Offset, offset } from '../model/ids.ts';
+import type { OffsetWaiters } from './offset-waiters.ts';
+
+/** What the follower role needs of its partition. */
+export interface FollowerHost {
+  readonly log: Log;
+  /** Null while this broker leads. */
+  readonly refusal: ProtocolError | null;
+  refused(): AppendRefused;
+}
+
+/**
+ * What a replica does while it does not lead: it appends the leader's batches, truncates where the logs diverge, and
+ * may serve readers. Unlike the leader role it lasts as long as the partition, because a truncation outlasts epochs.
+ */
+export class FollowerRole {
+  /** The newest leader epoch in which this log was followed. That leader may rely on what the log reported. */
+  newestEpoch: LeaderEpoch = NO_LEADER_EPOCH;
+  /** Called when more of the log is flushed, or its start has risen. */
+  onProgress: () => void = () => {};
+  /** A reader has come since this follower last began to serve. */
+  hasReaders = false;
+  /** Settles when the newest truncation is done. Each truncation replaces it. */
+  lastTruncation: Promise<void> = Promise.resolve();
+  readonly #host: FollowerHost;
+  readonly #readers: OffsetWaiters;
+  readonly #onTruncated: () => void;
+  /** The leader epoch in which this replica is in sync and may serve readers; null for none. */
+  #servedEpoch: LeaderEpoch | null = null;
+  /** The leader sends the high watermark as it moves. */
+  #isConnected = false;
+  #pendingTruncations = 0;
+
+  /**
+   * @param readers wait for the high watermark
+   * @param onTruncated called when no truncation is pending any more
+   */
+  constructor(host: FollowerHost, readers: OffsetWaiters, onTruncated: () => void) {
+    this.#host = host;
+    this.#readers = readers;
+    this.#onTruncated = onTruncated;
+    this.#setHighWatermark(host.log.highWatermark);
+  }
+
+  /** The leader epoch in which readers are served; null while they are not. */
+  get readableEpoch(): LeaderEpoch | null {
+    return this.#isConnected && !this.isTruncating ? this.#servedEpoch : null;
+  }
+
+  get isTruncating(): boolean {
+    return this.#pendingTruncations > 0;
+  }
+
+  /**
+   * Appends batches of the leader. They keep their offsets and epochs.
+   *
+   * @param hasClaimedTimes their headers may have other timestamps than their records
+   */
+  append(records: Uint8Array, hasClaimedTimes: boolean): AppendOutcome {
+    const host = this.#host;
+    if (host.refusal === null || this.isTruncating) return host.refused();
+    // Batches that no client reads would push others out of the cache, and cause full collections of the heap.
+    host.log.keepWritten(this.hasReaders);
+    return host.log.append(records, NO_LEADER_EPOCH, hasClaimedTimes ? 'leader-of-old' : 'leader');
+  }
+
+  /** Takes in the leader's high watermark. */
+  learnHighWatermark(highWatermark: Offset): void {
+    const { log } = this.#host;
+    this.#isConnected = true;
+    if (highWatermark <= log.highWatermark) return;
+    this.#setHighWatermark(highWatermark);
+    this.#readers.release(log.highWatermark);
+  }
+
+  /** The session with the leader has ended. Readers must leave, or they would wait for records that the leader has. */
+  disconnected(): void {
+    this.#isConnected = false;
+    this.#endReaders();
+  }
+
+  /** Sets the leader epoch in which readers are served; null while this replica is not in sync. */
+  serveReaders(leaderEpoch: LeaderEpoch | null): void {
+    this.#servedEpoch = leaderEpoch;
+    if (leaderEpoch === null) this.#endReaders();
+  }
+
+  /** The partition has resigned. It serves no reader before the next `serveReaders`. */
+  endEpoch(): void {
+    this.#servedEpoch = null;
+  }
+
+  /** Runs a truncation of the log, after those that are pending. */
+  truncate(truncation: () => Promise<void>): Promise<void> {
+    this.#pendingTruncations++;
+    this.lastTruncation = this.whenTruncated()
+      .then(truncation)
+      .finally(() => {
+        this.#pendingTruncations--;
+        this.#setHighWatermark(this.#host.log.highWatermark);
+        if (!this.isTruncating) this.#onTruncated();
+      });
+    return this.lastTruncation;
+  }
+
+  /** Resolves when the truncations that are pending now are done, or have failed. */
+  whenTruncated(): Promise<void> {
+    return this.lastTruncation.catch(() => {});
+  }
+
+  #endReaders(): void {
+    this.hasReaders = false;
+    const { refusal } = this.#host;
+    if (refusal !== null) this.#readers.failAll(refusal);
+  }
+
+  /** Keeps the high watermark between the start and the end of the log. */
+  #setHighWatermark(wanted: Offset): void {
+    const { log } = this.#host;
+    log.highWatermark = offset(Math.max(log.logStartOffset, Math.min(wanted, log.logEndOffset)));
+  }
+}

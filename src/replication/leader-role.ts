@@ -1,0 +1,150 @@
+import type { AppendOrigin, AppendOutcome, Log } from '../log/log.ts';
+import { Errors, type ProtocolError } from '../model/errors.ts';
+import {
+  type LeaderEpoch,
+  NO_LEADER_EPOCH,
+  type NodeId,
+  type Offset,
+  partitionName,
+} from '../model/ids.ts';
+import type { LogEnd } from './divergence.ts';
+import { type FollowerReport, InSyncReplicas, type ReplicaSets } from './in-sync-replicas.ts';
+import type { PartitionWaiters } from './offset-waiters.ts';
+
+/** The right to append to a partition, as the controller granted it to this broker's incarnation. */
+export interface Leadership extends ReplicaSets {
+  readonly leaderEpoch: LeaderEpoch;
+}
+
+/** How safe an append must be: in the ISR (`all`) or on the leader. Both as durable as the topic is. */
+export type RequiredAcks = 'all' | 'leader';
+
+/** Follows the leader's log, as the feed of a follower does. It is never called inside one of its own calls. */
+export interface Subscription {
+  /** The first offset that the subscriber has not passed on yet. */
+  readonly nextOffset: Offset;
+  /** The log has new records. */
+  appended(): void;
+  /** The high watermark or the log start offset has moved. */
+  offsetsMoved(): void;
+  /** This broker no longer leads in that epoch. */
+  ended(error: ProtocolError): void;
+}
+
+/** What a replica does in one leader epoch in which it leads: it appends, and raises the high watermark. */
+export class LeaderRole {
+  readonly leaderEpoch: LeaderEpoch;
+  /** Where the log ended when the leadership began. */
+  readonly epochStartOffset: Offset;
+  readonly inSync: InSyncReplicas;
+  readonly subscriptions: Set<Subscription> = new Set();
+  readonly #log: Log;
+  readonly #waiters: PartitionWaiters;
+  /** For each follower that began with an empty log, the log's `tombstoneDrops` at that time. */
+  readonly #refills = new Map<NodeId, number>();
+
+  constructor(self: NodeId, leadership: Leadership, log: Log, waiters: PartitionWaiters) {
+    this.leaderEpoch = leadership.leaderEpoch;
+    this.epochStartOffset = log.logEndOffset;
+    this.inSync = new InSyncReplicas(self, leadership);
+    this.#log = log;
+    this.#waiters = waiters;
+    // The log records even an epoch without records. A follower that has records of another leader
+    // finds by it where the logs diverge.
+    log.beginLeaderEpoch(this.leaderEpoch);
+    log.keepWritten(true);
+  }
+
+  /**
+   * Whether the high watermark covers all that was safe when the leadership began. Until then it may be lower than
+   * the previous leader's, and a reader that reads to the end would miss acknowledged records.
+   */
+  get knowsSafeRecords(): boolean {
+    return this.#log.highWatermark >= this.epochStartOffset;
+  }
+
+  append(records: Uint8Array, origin: AppendOrigin, acks: RequiredAcks): AppendOutcome {
+    if (acks === 'all' && !this.inSync.isEnough) return this.#tooFewInSync();
+    const outcome = this.#log.append(records, this.leaderEpoch, origin);
+    if (outcome.ok && !outcome.duplicate) {
+      for (const subscription of this.subscriptions) subscription.appended();
+    }
+    return outcome;
+  }
+
+  /** Takes in a change of the replicas within the epoch. */
+  changeReplicas(sets: ReplicaSets): void {
+    this.inSync.committed(sets);
+    // With too few replicas in sync, the feeds must send at once what they have held back (`mayThrottle`).
+    if (!this.inSync.isEnough)
+      for (const subscription of this.subscriptions) subscription.appended();
+  }
+
+  /**
+   * Whether a follower whose log is a prefix of this one may go on from its end. It may not if it can have records
+   * whose tombstones are gone from this log. It must then empty its log, or deleted keys would come back.
+   */
+  mayContinue(node: NodeId, { nextOffset, lastEpoch }: LogEnd): boolean {
+    const { tombstonesFrom, tombstoneDrops } = this.#log;
+    // An empty follower gets only records that are still here after the tombstones went.
+    if (lastEpoch === NO_LEADER_EPOCH) this.#refills.set(node, tombstoneDrops);
+    return nextOffset >= tombstonesFrom || this.#refills.get(node) === tombstoneDrops;
+  }
+
+  /** Takes in the progress of a follower whose log agrees with this one. */
+  followerIsAt(node: NodeId, report: FollowerReport): void {
+    this.inSync.report(node, report);
+    this.advance();
+  }
+
+  /**
+   * Whether the records from `from` on may be sent slowly. A follower that lacks records below the high watermark is
+   * neither in sync nor about to be, so no producer waits for it. While too few are in sync, every follower is needed.
+   */
+  mayThrottle(from: Offset): boolean {
+    return from < this.#log.highWatermark && this.inSync.isEnough;
+  }
+
+  /** Whether every subscriber has passed on the tombstones before `endOffset`. */
+  mayDropTombstones(endOffset: Offset): boolean {
+    for (const { nextOffset } of this.subscriptions) if (nextOffset < endOffset) return false;
+    return true;
+  }
+
+  /** This broker is cut off, and another one probably leads. Sends the producers that wait for followers there. */
+  releaseProducers(): void {
+    if (!this.inSync.hasOthers) return;
+    // Readers have no deadline. They stay, as the last survivor still serves them.
+    this.#waiters.highWatermark.expire(Number.MAX_VALUE, Errors.NOT_LEADER_OR_FOLLOWER);
+  }
+
+  /** Raises the high watermark as far as the in-sync replicas allow, and settles the waiters. */
+  advance(): void {
+    const log = this.#log;
+    const waiters = this.#waiters;
+    if (waiters.logStart.size > 0) {
+      waiters.logStart.release(this.inSync.lowestLogStart(log.logStartOffset));
+    }
+    const before = log.highWatermark;
+    const highWatermark = this.inSync.highWatermark(before, log.flushedOffset);
+    if (highWatermark === before) return;
+    log.highWatermark = highWatermark;
+    waiters.highWatermark.release(highWatermark);
+    this.offsetsMoved();
+  }
+
+  offsetsMoved(): void {
+    for (const subscription of this.subscriptions) subscription.offsetsMoved();
+  }
+
+  end(error: ProtocolError): void {
+    for (const subscription of this.subscriptions) subscription.ended(error);
+  }
+
+  #tooFewInSync(): AppendOutcome {
+    const { isr, minInSync } = this.inSync.sets;
+    const name = partitionName(this.#log.topicPartition);
+    const detail = `${isr.length} replicas of ${name} are in sync, acks=all needs ${minInSync} (min.insync.replicas); nothing was stored`;
+    return { ok: false, error: Errors.NOT_ENOUGH_REPLICAS, detail };
+  }
+}

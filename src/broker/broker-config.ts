@@ -12,7 +12,7 @@ export interface BrokerConfig {
   readonly replicaSelector: (typeof REPLICA_SELECTORS)[number];
 }
 
-/** The last is the name of Kafka's class of that name. */
+/** Kafka's settings name the selector by its class, so the full class name is valid, too. */
 const REPLICA_SELECTORS = [
   'leader',
   'RackAwareReplicaSelector',

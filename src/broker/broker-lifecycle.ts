@@ -4,26 +4,26 @@ import { ApiError, Errors } from '../model/errors.ts';
 import type { BrokerEpoch, DamagedReplica, NodeId } from '../model/ids.ts';
 import type { Logger } from '../telemetry/logger.ts';
 
-/** While it is not in service it asks more often: clients wait. */
+/** A broker that is not in service sends heartbeats this often, as clients wait for it. */
 const IMPATIENT_MS = 100;
 
 export interface LifecycleParts {
   readonly timers: Timers;
   readonly logger: Logger;
   heartbeat(beat: BrokerHeartbeat): Promise<HeartbeatAnswer>;
-  /** How far the metadata are carried out here. */
+  /** The position of the metadata that this broker has applied. */
   position(): number;
-  /** Whether others should take over for now. */
+  /** Whether the broker asks to be fenced, so that other brokers lead its partitions. */
   wantsFence(): boolean;
-  /** Replicas here that others can take the place of. */
+  /** The damaged replicas of this broker that other replicas can replace. */
   damaged(): readonly DamagedReplica[];
   /** Another process has taken this broker's place: it must serve nothing any more. Called once. */
   onReplaced(error: Error): void;
 }
 
 /**
- * The life of a broker as the controller sees it (KIP-631): registered and fenced, in service while its
- * heartbeats come, out of service before it stops. Runs from the registration on.
+ * The heartbeats of a registered broker (KIP-631). The broker begins fenced, is in service while
+ * its heartbeats arrive, and asks to be fenced before it stops.
  */
 export class BrokerLifecycle {
   readonly #identity: { readonly nodeId: NodeId; readonly brokerEpoch: BrokerEpoch };
@@ -44,7 +44,7 @@ export class BrokerLifecycle {
     this.#identity = identity;
     this.#intervalMs = intervalMs;
     this.#parts = parts;
-    // Callers that wait are told. If there are none, that is no failure.
+    // A rejection that no caller waits for must not end the process.
     this.#inService.promise.catch(() => {});
   }
 
@@ -54,7 +54,10 @@ export class BrokerLifecycle {
     return this.#inService.promise;
   }
 
-  /** Asks to be taken out of service; resolves when that is done, or after `patienceMs`. */
+  /**
+   * Asks the controller to take the broker out of service. Resolves when it has, or after
+   * `patienceMs`.
+   */
   async leave(patienceMs: number): Promise<void> {
     if (this.#isOver) return;
     this.#wantsShutdown = true;
@@ -65,7 +68,6 @@ export class BrokerLifecycle {
     this.stop();
   }
 
-  /** Sends nothing any more. */
   stop(): void {
     this.#isOver = true;
     this.#timer?.cancel();
@@ -88,7 +90,7 @@ export class BrokerLifecycle {
     } catch (error) {
       this.#failed(error);
     }
-    // Meanwhile it may have been stopped, or be about to stop.
+    // The broker may have stopped, or begun to leave, during the heartbeat.
     this.#isBeating = false;
     if (this.#isOver) return;
     const waitMs = isSettled && this.#wantsShutdown === asked ? this.#intervalMs : IMPATIENT_MS;
@@ -105,7 +107,9 @@ export class BrokerLifecycle {
     };
   }
 
-  /** True if there is no hurry to ask again. */
+  /**
+   * Takes the controller's answer. Returns true if the next heartbeat can wait for its usual time.
+   */
   #took({ isFenced, shouldShutdown }: HeartbeatAnswer, asked: boolean): boolean {
     if (asked) {
       if (shouldShutdown) this.#left.resolve();

@@ -6,7 +6,6 @@ import type { Counter, Family, Histogram, Metrics } from '../telemetry/metrics.t
 import type { PartitionMeters } from './partition-meters.ts';
 import type { ProduceItem, ProduceResult } from './produce.ts';
 
-/** Counters of the use cases. */
 export class BrokerMeters {
   readonly #clock: Clock;
   readonly #partitions: PartitionMeters;
@@ -37,7 +36,7 @@ export class BrokerMeters {
       .labels();
   }
 
-  /** A produce request was taken; the result is for `produceEnded`. */
+  /** Counts a produce request, and returns the start time for `produceEnded`. */
   produceBegun(items: readonly ProduceItem[]): number {
     let bytes = 0;
     for (const { records } of items) bytes += records.length;

@@ -45,13 +45,19 @@ export interface BrokerParts {
   readonly background: Background;
   readonly authorizer: Authorizer;
   readonly groupConfig: GroupConfig;
-  /** The controller fences a broker that it has not heard of for so long. */
+  /** The controller fences a broker that has sent no heartbeat for this long. */
   readonly sessionTimeoutMs: number;
   /** All settings of the node, for clients that ask for them. */
   readonly settings: readonly SettingValue[];
-  /** A connection of its own to another node; undefined while it is not known where that is. */
+  /**
+   * Opens a connection to another node, which the caller closes. Undefined if the node's address is
+   * not known.
+   */
   connect(nodeId: NodeId): Channel | undefined;
-  /** Another process has taken this broker's place; it serves nothing any more. Called once. */
+  /**
+   * Called once, when another process has registered under this node id. This broker has stopped by
+   * then.
+   */
   onReplaced(error: Error): void;
 }
 

@@ -22,11 +22,11 @@ export class Broker {
   /** For the server, which serves other nodes from them. The listeners of clients get only `api`. */
   readonly services: BrokerServices;
   #unfollow: (() => void) | undefined;
-  /** Of this incarnation, once it follows. */
+  /** The broker epoch that the registration gave to this process. */
   #brokerEpoch: BrokerEpoch = NO_BROKER_EPOCH;
   /** Missing while the broker is alone in its cluster. */
   #lifecycle: BrokerLifecycle | undefined;
-  /** Ends what a start still waits for. */
+  /** Aborts a start that still waits for the controller. */
   readonly #ending = new AbortController();
   #hasLeftService = false;
   #controllerHeardMs = Number.POSITIVE_INFINITY;
@@ -45,7 +45,6 @@ export class Broker {
     return this.services.replicas.image;
   }
 
-  /** Number of partitions that this broker leads. */
   get leaderCount(): number {
     let count = 0;
     for (const partition of this.services.replicas.partitions()) {
@@ -69,7 +68,7 @@ export class Broker {
     if (brokerEpoch !== undefined) {
       await metadata.reached(brokerEpoch + 1, signal).catch(unlessAborted(signal));
     }
-    // Meanwhile the disk may have failed, or the broker been stopped: then it does not come into service.
+    // The disk may have failed, or the broker may have stopped, during the registration.
     if (this.#hasLeftService || brokerEpoch === undefined) return;
     this.#brokerEpoch = brokerEpoch;
     if (this.#isReplaced(metadata.image)) return;
@@ -91,19 +90,25 @@ export class Broker {
     await this.#lifecycle?.leave(patienceMs);
   }
 
-  /** Up to where retention may delete records: only the leader does, and the others come after. */
+  /**
+   * The offset below which retention may delete. Only the leader deletes; followers take over its
+   * log start.
+   */
   highWatermark(log: Log): Offset {
     const { topic, partition } = log.topicPartition;
     const replica = this.services.replicas.partition(topic, partition);
     return replica?.log === log && replica.isLed ? replica.highWatermark : log.logStartOffset;
   }
 
-  /** The disk is out of service: nothing can be led any more. */
+  /** Stops the broker, because its disk has failed. */
   storageFailed(): void {
     this.#leaveService(Errors.KAFKA_STORAGE_ERROR);
   }
 
-  /** Stops leading; who waits is told to try elsewhere. */
+  /**
+   * Stops leading. Waiting requests get NOT_LEADER_OR_FOLLOWER, so their clients try another
+   * broker.
+   */
   stop(): void {
     this.#leaveService(Errors.NOT_LEADER_OR_FOLLOWER);
   }
@@ -133,7 +138,9 @@ export class Broker {
     this.services.onReplaced(error);
   }
 
-  /** For good: the metadata is not followed any more, or it could make this broker lead again. */
+  /**
+   * The broker stops following the metadata, too, or a later change could make it a leader again.
+   */
   #leaveService(error: ProtocolError): void {
     this.#hasLeftService = true;
     this.#ending.abort();
@@ -145,8 +152,8 @@ export class Broker {
   }
 
   /**
-   * Whether the metadata know another incarnation of this broker; then it ends. What they grant to that one is not for
-   * this one: only one of the two may append.
+   * Stops the broker, and returns true, if another process has registered under its node id.
+   * Leadership in the metadata then belongs to that process, and only one of the two may append.
    */
   #isReplaced(image: MetadataImage): boolean {
     const known = image.brokers.get(this.nodeId)?.brokerEpoch ?? NO_BROKER_EPOCH;
@@ -157,7 +164,7 @@ export class Broker {
   }
 }
 
-/** A start that was ended is no failure. */
+/** A start that was aborted has not failed. */
 const unlessAborted =
   (signal: AbortSignal) =>
   (error: unknown): undefined => {

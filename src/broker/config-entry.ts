@@ -30,9 +30,9 @@ export type ConfigType =
   | 'CLASS'
   | 'PASSWORD';
 
-/** One of the values that a setting has in several places; the first of them is in force. */
+/** The value that one source gives to a setting. */
 export interface ConfigSynonym<Source = ConfigSource> {
-  /** The key under which it is given there. */
+  /** The key that the setting has in that source. */
   readonly name: string;
   /** Null if it is sensitive. */
   readonly value: string | null;
@@ -45,11 +45,10 @@ export interface ConfigEntry<Value extends string | null = string, Source = Conf
   readonly value: Value;
   readonly type: ConfigType;
   readonly source: Source;
-  /** All values that there are, the one in force first. */
+  /** The values of all sources, the one in force first. */
   readonly synonyms: readonly ConfigSynonym<Source>[];
-  /** It cannot be changed by a request. */
   readonly isReadOnly: boolean;
-  /** Its value is told to nobody. */
+  /** The broker never shows the value of a sensitive setting. */
   readonly isSensitive: boolean;
   readonly documentation: string;
 }
@@ -57,13 +56,12 @@ export interface ConfigEntry<Value extends string | null = string, Source = Conf
 const MAX_INT32 = 2 ** 31 - 1;
 
 /**
- * A value as Kafka's tools know it: they say "for ever" by the largest number of 64 bits, and would take
- * ours, which is the largest that is exact in JavaScript, for a change.
+ * Kafka's tools write "for ever" as the largest 64-bit number. They would take ours, the largest
+ * safe integer of JavaScript, for a changed value.
  */
 export const shownValue = (value: string): string =>
   value === `${Number.MAX_SAFE_INTEGER}` ? `${2n ** 63n - 1n}` : value;
 
-/** Kafka's type of a setting. */
 export function configTypeOf({ type, max, isSecret }: Setting<unknown>): ConfigType {
   if (max !== undefined) return max <= MAX_INT32 ? 'INT' : 'LONG';
   if (type === 'boolean') return 'BOOLEAN';

@@ -2,7 +2,10 @@ import type { Clock } from '../env/ports.ts';
 import { fencedBrokers, type MetadataImage } from '../metadata/image.ts';
 import type { NodeId } from '../model/ids.ts';
 
-/** Kafka's default `broker.session.timeout.ms`: so long it takes to notice a dead broker. */
+/**
+ * Kafka's default `broker.session.timeout.ms`, which is how long Kafka takes to notice a dead
+ * broker.
+ */
 const RECENT_MS = 9_000;
 
 /** Remembers when brokers left service without handing over their partitions. */

@@ -6,19 +6,19 @@ import type { TopicPartition } from '../model/ids.ts';
 export interface LogDirDescription {
   readonly path: string;
   readonly error: ProtocolError;
-  /** None if the directory is out of service. */
+  /** Empty if the directory is out of service. */
   readonly partitions: readonly PartitionSize[];
-  /** Of its disk; -1 if not known. */
+  /** The size of the disk, or -1 if it is not known. */
   readonly totalBytes: number;
   readonly freeBytes: number;
 }
 
 export interface PartitionSize extends TopicPartition {
-  /** Of all segments, with what is on its way to the disk; without indexes. */
+  /** The size of all segments, with bytes that are not flushed yet, and without indexes. */
   readonly sizeInBytes: number;
 }
 
-/** The data directories of this broker, of which there is one, and what is in them. */
+/** Describes the one data directory of this broker. */
 export async function describeLogDirs(logs: LogDirectory): Promise<LogDirDescription[]> {
   const { path, failure } = logs;
   if (failure !== null) {

@@ -2,7 +2,7 @@ import { Errors, type ProtocolError } from '../model/errors.ts';
 import { NO_LEADER_EPOCH, type ProducerId, type TopicPartition } from '../model/ids.ts';
 import { type PartitionLookup, readerError } from '../replication/partition-lookup.ts';
 
-/** An idempotent producer, as far as a partition knows it; -1 where it knows nothing. */
+/** An idempotent producer of a partition. A number that is not known is -1. */
 export interface ProducerDescription {
   readonly producerId: ProducerId;
   readonly producerEpoch: number;
@@ -18,11 +18,11 @@ export interface ProducerDescription {
 export interface ProducersAnswer {
   readonly error: ProtocolError;
   readonly detail: string;
-  /** None on an error. */
+  /** Empty after an error. */
   readonly producers: readonly ProducerDescription[];
 }
 
-/** The use case of asking who writes to a partition (Kafka's DescribeProducers): its leader answers. */
+/** The leader lists the producers of a partition, as Kafka's DescribeProducers does. */
 export function describeProducers(
   lookup: PartitionLookup,
   topicPartition: TopicPartition,

@@ -9,11 +9,11 @@ export interface ReplicasAnswer {
   readonly logStartOffset: Offset;
   readonly logEndOffset: Offset;
   readonly sizeBytes: number;
-  /** All but the leader; none on an error. */
+  /** The followers. Empty after an error. */
   readonly replicas: readonly ReplicaProgress[];
 }
 
-/** The use case of asking how much of a partition its replicas have: its leader answers. */
+/** The leader reports how far each replica of a partition has come. */
 export function describeReplicas(
   lookup: PartitionLookup,
   topicPartition: TopicPartition,

@@ -1,10 +1,10 @@
 import { assert } from '../model/assert.ts';
 
 /**
- * Memory that requests and answers may take, of all connections together. Requests are
- * taken up to the limit. What arrives may take a quarter more: so a request that is too much is refused
- * by an answer, and only beyond that is its stream ended. What leaves may take another quarter: if that
- * is not enough, it is by answers which nobody reads, and not by requests.
+ * The memory that the requests and answers of all connections may take. The broker accepts requests
+ * up to the limit. Arriving bytes may take a quarter more, so that it can refuse a request with an
+ * answer before it has to end the stream. Outgoing bytes may take another quarter. Only answers
+ * that their clients do not read can exceed that.
  */
 export class MemoryBudget {
   readonly limitBytes: number;
@@ -25,14 +25,14 @@ export class MemoryBudget {
     return this.#usedBytes;
   }
 
-  /** Whether half of it is free. */
+  /** Whether half of the budget is free. */
   get hasRoom(): boolean {
     return this.#usedBytes <= this.limitBytes / 2;
   }
 
   /**
-   * Takes memory for a request to be worked on. False if it does not fit; one larger than the whole
-   * budget fits when nothing else is there.
+   * Takes memory for a request, or returns false. A request larger than the whole budget fits while
+   * no memory is in use.
    */
   tryTake(bytes: number): boolean {
     if (this.#usedBytes > 0 && this.#usedBytes + bytes > this.limitBytes) return false;
@@ -41,10 +41,11 @@ export class MemoryBudget {
   }
 
   /**
-   * Calls back once when half of it is free: at once, or inside a `give`. False if that would never come:
-   * those who wait may not hold half of it themselves, or they would wait for each other.
+   * Calls `proceed` once, when half of the budget is free: at once, or inside a `give`. Returns
+   * false instead if the waiting callers would hold half of the budget, as they would then wait for
+   * each other.
    *
-   * @param heldBytes what the caller keeps of it while it waits
+   * @param heldBytes the memory that the caller keeps while it waits
    */
   whenRoom(proceed: () => void, heldBytes = 0): boolean {
     if (this.hasRoom) {
@@ -58,20 +59,21 @@ export class MemoryBudget {
     return true;
   }
 
-  /** Forgets who no longer waits. */
   stopWaiting(proceed: () => void): void {
     this.#waitingBytes -= this.#waiting.get(proceed) ?? 0;
     this.#waiting.delete(proceed);
   }
 
-  /** Takes memory for what arrives. False if it does not fit. */
+  /** Takes memory for arriving bytes, or returns false. */
   tryHold(bytes: number): boolean {
     if (this.#usedBytes + bytes > this.#arrivingLimitBytes) return false;
     this.#usedBytes += bytes;
     return true;
   }
 
-  /** Takes memory for what is there already. False if that is too much: something has to go. */
+  /**
+   * Takes memory for bytes that exist already. If it returns false, the caller must drop something.
+   */
   hold(bytes: number): boolean {
     this.#usedBytes += bytes;
     return this.#usedBytes <= this.#leavingLimitBytes;

@@ -6,13 +6,15 @@ import { type LeaderEpoch, NO_LEADER_EPOCH, offset, type TopicPartition } from '
 import { type Partition, UNCONFIRMED } from '../replication/partition.ts';
 import type { PartitionClaim, PartitionLookup } from '../replication/partition-lookup.ts';
 
-/** One request works on so many partitions at a time: each reads from the disk, or syncs it. */
+/**
+ * One request works on this many partitions at a time, as each one reads from the disk or syncs it.
+ */
 export const PARTITIONS_AT_A_TIME = 8;
 
 /**
- * Which offset of a partition is wanted: its first, its end, that of the record with the largest
- * timestamp, or of the first one not before a time. A leader that has been replaced without knowing tells an old
- * end for `latest`, and none for `confirmed-latest`.
+ * The offset that a client asks for. A timestamp means the first record that is not older. A leader
+ * that has been deposed without knowing answers `latest` with an old end, and refuses
+ * `confirmed-latest`.
  */
 export type OffsetSpec =
   | 'earliest'
@@ -21,14 +23,14 @@ export type OffsetSpec =
   | 'max-timestamp'
   | { readonly timestampMs: number };
 
-/** An offset, or why there is none. Numbers are -1 where there is nothing to say. */
+/** An offset, or the reason why there is none. A number that does not apply is -1. */
 export interface OffsetResult {
   readonly error: ProtocolError;
   readonly detail: string;
   readonly offset: number;
   readonly timestampMs: number;
   readonly leaderEpoch: number;
-  /** With `earliest`: what the log says under these names. */
+  /** Only with `earliest`. `Log` explains both fields. */
   readonly tombstonesFrom?: number;
   readonly compactedTo?: number;
 }
@@ -37,13 +39,13 @@ export interface OffsetResult {
 export interface EpochEnd {
   readonly error: ProtocolError;
   readonly detail: string;
-  /** The largest epoch not above the one asked for; -1 if there is none, or nothing is known. */
+  /** The largest epoch that is not above the requested one, or -1. */
   readonly leaderEpoch: LeaderEpoch;
-  /** Exclusive; -1 as with `leaderEpoch`. */
+  /** Exclusive, or -1. */
   readonly endOffset: number;
 }
 
-/** What the asker knows of a partition, so that it gets no answer for another one. */
+/** What the client knows of a partition. The broker refuses the request if that is outdated. */
 export interface KnownPartition {
   /** Missing or empty for "whatever topic has that name". */
   readonly topicId?: Uint8Array;
@@ -65,7 +67,7 @@ export const refusedOffset = (error: ProtocolError, detail: string): OffsetResul
   ...noOffset,
 });
 
-/** True if the disk, or what is on it, did not let the work be done; anything else is a bug. */
+/** True if the disk has failed or its data is damaged. Any other error is a bug. */
 export const isStorageFailure = (error: unknown): boolean =>
   error instanceof StorageError ||
   error instanceof LogCorruptError ||
@@ -73,8 +75,8 @@ export const isStorageFailure = (error: unknown): boolean =>
   error instanceof FileError;
 
 /**
- * The use case of asking for offsets (Kafka's ListOffsets): the leader answers, up to the high
- * watermark. Rejects if the log cannot be read.
+ * Answers Kafka's ListOffsets on the leader, up to the high watermark. Rejects if the log cannot be
+ * read.
  */
 export async function listOffset(
   lookup: PartitionLookup,
@@ -89,7 +91,7 @@ export async function listOffset(
   if (spec !== 'earliest' && !found.partition.knowsSafeRecords) return unknownEnd(topic, partition);
   if (spec === 'confirmed-latest') {
     const isCurrent = await found.partition.isCurrent();
-    // Meanwhile the end may have risen, or the leadership ended.
+    // The end may have risen, or the leadership may have ended, during the wait.
     const result = await listOffset(lookup, topic, partition, 'latest', known);
     if (isCurrent || result.error !== Errors.NONE) return result;
     const detail = `the broker cannot confirm that it still leads ${topic}-${partition}`;
@@ -103,7 +105,7 @@ export async function listOffset(
     return { ...success, offset: start, leaderEpoch, tombstonesFrom, compactedTo };
   }
   if (spec === 'latest') {
-    // As Kafka does: the epoch of the leader that says so, not of a record.
+    // Kafka, too, answers with the leader's current epoch, not with that of a record.
     const { leaderEpoch } = found.partition;
     return { ...success, offset: offsets.highWatermark, leaderEpoch };
   }
@@ -114,14 +116,19 @@ export async function listOffset(
   });
 }
 
-/** What a new leader takes for the end at first may be lower than what the leader before has told. */
+/**
+ * The first high watermark of a new leader may be lower than the one that its predecessor reported.
+ */
 const unknownEnd = (topic: string, partition: number): OffsetResult =>
   refusedOffset(
     Errors.OFFSET_NOT_AVAILABLE,
     `${topic}-${partition} has a new leader, which does not know yet up to where records are safe`,
   );
 
-/** Meanwhile the leadership may end, and the log be changed or gone: then what comes of `work` means nothing. */
+/**
+ * Discards the result of `work` if the leadership ends meanwhile, as the log may then be truncated
+ * or deleted.
+ */
 async function unlessOver(
   partition: Partition,
   work: () => Promise<OffsetResult>,
@@ -139,10 +146,10 @@ async function unlessOver(
 }
 
 /**
- * The use case of asking where a leader epoch ends (Kafka's OffsetForLeaderEpoch): so a reader learns
- * whether what it has read is still there after a change of the leader.
+ * Answers Kafka's OffsetForLeaderEpoch. By it a reader learns whether its records have survived a
+ * change of the leader.
  *
- * @param currentLeaderEpoch the epoch that the asker knows; -1 for "whatever epoch it is"
+ * @param currentLeaderEpoch the epoch that the client knows, or -1 for any
  */
 export function offsetForLeaderEpoch(
   lookup: PartitionLookup,
@@ -163,11 +170,10 @@ export function offsetForLeaderEpoch(
 }
 
 /**
- * The use case of deleting the first records of a partition: afterwards `beforeOffset` is its first
- * offset, for good, also if another broker leads it then. -1 stands for the high watermark. Rejects if the disk
- * cannot do it.
+ * Deletes the records below `beforeOffset`; -1 means the high watermark. The new log start survives
+ * a change of the leader. Rejects if the disk fails.
  *
- * @param deadlineMs monotonic time until which the other replicas are waited for
+ * @param deadlineMs the monotonic time until which the leader waits for its followers
  */
 export async function deleteRecords(
   lookup: PartitionLookup,
@@ -175,7 +181,10 @@ export async function deleteRecords(
   partition: number,
   beforeOffset: number,
   deadlineMs: number,
-  /** A coordinator cannot read the partition. Then records may go although it is compacted. */
+  /**
+   * True if a coordinator cannot read the partition. Then records may be deleted although it is
+   * compacted.
+   */
   isRepair = false,
 ): Promise<OffsetResult> {
   const found = lookup(claim(topic, partition));

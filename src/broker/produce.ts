@@ -7,7 +7,10 @@ import type { PartitionLookup } from '../replication/partition-lookup.ts';
 import type { MemoryBudget } from './memory-budget.ts';
 import type { PartitionMeters } from './partition-meters.ts';
 
-/** Batches for one partition; `records`, a view into a request, is taken over and written into. */
+/**
+ * The batches for one partition. The log takes `records` over, which is a view of the request, and
+ * writes into it.
+ */
 export interface ProduceItem {
   readonly topic: string;
   readonly partition: number;
@@ -16,7 +19,7 @@ export interface ProduceItem {
   readonly records: Uint8Array;
 }
 
-/** The outcome for the batches of one partition. Numbers are -1 where there is nothing to say. */
+/** The outcome for the batches of one partition. A number that does not apply is -1. */
 export interface ProduceResult {
   error: ProtocolError;
   detail: string;
@@ -37,8 +40,8 @@ export interface ProduceOptions {
 }
 
 /**
- * The use case of appending. One answer an item, in order, when all are as safe as `acks` asks or
- * have failed.
+ * Appends batches. It answers each item, in order, when all are as safe as `acks` asks or have
+ * failed.
  */
 export class Produce {
   readonly #clock: Clock;
@@ -70,14 +73,15 @@ export class Produce {
     return this.#appendAll(items, options).finally(() => budget.give(bytes));
   }
 
-  /** Whoever waits here keeps no item alive: with it would stay the message that it is part of. */
+  /** The waiters must not refer to an item, or its whole request would stay in memory. */
   async #appendAll(
     items: readonly ProduceItem[],
     options: ProduceOptions,
   ): Promise<ProduceResult[]> {
     const answer = Promise.withResolvers<ProduceResult[]>();
     const results: ProduceResult[] = [];
-    // One more than the items, so that answers that come at once do not end the request early.
+    // The count is one higher than the items, so that answers that come at once do not end the
+    // request early.
     let pending = items.length + 1;
     const settle = (): void => {
       pending--;
@@ -148,8 +152,8 @@ export class Produce {
 }
 
 /**
- * Why something that was appended is not known to be safe. By UNKNOWN_TOPIC_OR_PARTITION producers know
- * that nothing was: it is answered by the look-up alone, never when the topic goes away after the append.
+ * The error for batches that were appended, but may not be safe. It is never
+ * UNKNOWN_TOPIC_OR_PARTITION, which tells producers that nothing was appended.
  */
 const afterAppend = (error: ProtocolError): ProtocolError =>
   error === Errors.UNKNOWN_TOPIC_OR_PARTITION ? Errors.NOT_LEADER_OR_FOLLOWER : error;

@@ -1,6 +1,6 @@
 import { type ProducerId, producerId } from '../model/ids.ts';
 
-/** How many ids the controller is asked for at a time. */
+/** The number of ids that the broker reserves at a time. */
 const BLOCK = 1000;
 
 /**
@@ -11,7 +11,7 @@ export class ProducerIds {
   readonly #allocate: (count: number) => Promise<ProducerId>;
   #next = 0;
   #end = 0;
-  /** The request for the next block that is under way, shared by all who need it. */
+  /** The running request for the next block, which all callers share. */
   #refill: Promise<void> | null = null;
 
   constructor(allocate: (count: number) => Promise<ProducerId>) {

@@ -3,9 +3,12 @@ import { Errors, errorByCode, type ProtocolError } from '../model/errors.ts';
 import { partitionName, type TopicPartition } from '../model/ids.ts';
 import type { Logger } from '../telemetry/logger.ts';
 
-/** At most one line so often for each kind of request and error, so that no client can fill the disk. */
+/**
+ * The least time between two lines for one kind of request and error, so that no client can fill
+ * the disk.
+ */
 const LINE_INTERVAL_MS = 10_000;
-/** So much of a text from a client goes into a line. */
+/** A line holds at most this much of a client's text. */
 const MAX_TEXT = 500;
 
 /** Steps of the protocol that a client handles by itself. */

@@ -15,7 +15,7 @@ import type { ReplicaEnd } from '../replication/tail-checks.ts';
 import type { Background } from '../telemetry/background.ts';
 import type { Logger } from '../telemetry/logger.ts';
 
-/** How often topics with `unclean.leader.election.enable` are looked at. */
+/** How often the broker checks topics with `unclean.leader.election.enable`. */
 const LOOK_MS = 10_000;
 /** The most partitions that one request ranks. The controller tells the caller to repeat it for others. */
 const RANKED_MAX = 1_000;
@@ -38,13 +38,13 @@ interface Candidate extends ReplicaEnd {
 }
 
 interface Ranked extends Ranking {
-  /** The setting alone does not allow the election of the best replica. */
+  /** True if electing the best replica needs an operator's command, whatever the setting says. */
   readonly needsOperator: boolean;
 }
 
 /**
- * Elections of a replica that may lack records. All others will cut their logs to match, so the
- * brokers are first asked which replica has the most (as in KIP-966).
+ * Elects a replica that may lack records. The other replicas will truncate their logs to match, so
+ * it first asks the brokers which replica has the most (KIP-966).
  */
 export class UncleanElections {
   readonly #parts: UncleanElectionParts;
@@ -55,7 +55,10 @@ export class UncleanElections {
     this.#parts = parts;
   }
 
-  /** From now on the active controller's node elects by itself where a topic allows it. */
+  /**
+   * Starts the automatic elections for topics that allow them. Only the active controller's node
+   * holds them.
+   */
   start(): void {
     this.#timer = this.#parts.timers.after(LOOK_MS, () => {
       this.start();
@@ -132,7 +135,8 @@ export class UncleanElections {
       .filter(({ nodes, answers }) => nodes.length > 0 && answers.length === nodes.length)
       .map(({ topic, partition, answers }) => {
         const ranked = bestFirst(answers);
-        // An empty leader gives up all records. A new one can end the move, which deletes the old replicas.
+        // An empty leader loses all records. One that a reassignment is adding can complete it,
+        // which deletes the old replicas.
         const needsOperator = isEmpty(ranked[0]!) || ranked[0]!.isAdding;
         return { topic, partition, replicas: ranked.map(({ nodeId }) => nodeId), needsOperator };
       });

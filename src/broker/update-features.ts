@@ -4,8 +4,8 @@ import type { MetadataImage } from '../metadata/image.ts';
 import type { Refusal } from '../model/refusal.ts';
 
 /**
- * What an upgrade of the cluster has to do with levels that are asked for by number, as Kafka's UpdateFeatures does:
- * whether it is needed for them, or why they cannot be had.
+ * Says whether the levels that Kafka's UpdateFeatures asks for need an upgrade of the cluster, or
+ * why they are refused.
  */
 export function checkFeatureUpdates(
   image: MetadataImage,

@@ -14,7 +14,6 @@ import { errorOf, nodeIdOf, nothing } from './admin-values.ts';
 import { replicaTranslations } from './replica-handlers.ts';
 import { type UnaryCall, unaryCalls } from './unary-calls.ts';
 
-/** Facts about the server itself. */
 export interface ServerFacts {
   readonly serverVersion: string;
   readonly maxMessageBytes: number;
@@ -181,7 +180,7 @@ const outcomes = (
 ): { name: string; error: ErrorMessage | undefined }[] =>
   results.map(({ name, error }) => ({ name, error: errorOf(error) }));
 
-/** No spec at all means the latest offset, as an empty message would. */
+/** A query that names no offset means the latest one. */
 const offsetSpec = (query: messages.OffsetQuery): OffsetSpec => {
   if (query.timestampMs !== undefined) return { timestampMs: query.timestampMs };
   return query.earliest === true ? 'earliest' : 'latest';

@@ -18,10 +18,10 @@ import type { GrpcConfig } from './grpc-config.ts';
 import { portionsOf } from './plain-records.ts';
 
 const DEFAULT_PARTITION_BYTES = 1024 * 1024;
-/** Answers of one turn share a message of at most this, unless one read is larger. */
+/** The answers of one turn share a message of at most this size, unless one read is larger. */
 const MESSAGE_BYTES = 1024 * 1024;
 
-/** A batch that comes to more is refused: the client reads it in another form. */
+/** A batch that is larger when decompressed is refused. The client must then read it as a batch. */
 const plainLimits = { batchBytes: 64 * 1024 * 1024, portionBytes: MESSAGE_BYTES };
 
 /** One `Fetch` stream: a fetch session whose sink is the stream. */
@@ -30,7 +30,7 @@ export class FetchStream implements TypedStreamEvents<FetchRequest> {
   readonly #stream: TypedStream<FetchResponse>;
   readonly #broker: BrokerApi;
   readonly #useCases: UseCases;
-  /** Missing until the first request, which says in which form records leave. */
+  /** Undefined until the first request, which says whether the client wants plain records. */
   #session: OpenFetch | undefined;
   #plain = false;
   /** Fixed by the first request. */
@@ -72,7 +72,8 @@ export class FetchStream implements TypedStreamEvents<FetchRequest> {
         lastEpoch: position.lastEpoch ?? NO_LEADER_EPOCH,
         nearby: rack === '' ? undefined : { rack, offset },
         correlationId: request.correlationId,
-        // One batch at a time is decoded: a small one can come to very much.
+        // Plain records are decoded one batch at a time, as a small batch can decompress to a large
+        // one.
         maxBytes: this.#plain ? 1 : request.maxPartitionBytes || DEFAULT_PARTITION_BYTES,
         isolation: this.#isolation,
       });
@@ -99,7 +100,7 @@ export class FetchStream implements TypedStreamEvents<FetchRequest> {
     else this.#session.finish();
   }
 
-  /** The broker stops; a reader finds another one, or this one again. */
+  /** The broker stops. The reader goes to another broker, or comes back later. */
   shutdown(): void {
     this.#fail(Errors.BROKER_STOPPING, Errors.BROKER_STOPPING.message);
   }
@@ -131,7 +132,8 @@ export class FetchStream implements TypedStreamEvents<FetchRequest> {
     if (!this.#plain) keepsUp = this.#sendBatches(fetched);
     else for (const each of fetched) keepsUp = this.#sendPlain(each);
     if (keepsUp) return true;
-    // Also refusals wait in memory: nothing more is asked for until the client reads on.
+    // Error answers take memory, too, so the stream reads no request until the client has caught
+    // up.
     this.#stream.pause();
     return false;
   }
@@ -157,7 +159,8 @@ export class FetchStream implements TypedStreamEvents<FetchRequest> {
       const detail = `the records of ${topic}-${partition} from ${fromOffset} on cannot be read: ${thrown.message}`;
       const refusal = inBatches({ ...fetched, error, detail, offsets: null, batches: [] });
       keepsUp = this.#stream.send({ partitions: [refusal] });
-      // Trying on would not help; meanwhile the client may have moved elsewhere, which is left alone.
+      // The next batch would be a gap. The correlation id spares a position that the client has
+      // sent since.
       this.#session?.end(topic, partition, correlationId);
     }
     return keepsUp;
@@ -176,7 +179,7 @@ export class FetchStream implements TypedStreamEvents<FetchRequest> {
   }
 }
 
-/** The mistake in a request that makes no sense; null if there is none. */
+/** Says what is wrong with a request, or returns null. */
 function whatIsBroken(request: FetchRequest): string | null {
   const { creditBytes, maxPartitionBytes, correlationId, isolationLevel, positions } = request;
   if (creditBytes < 0 || maxPartitionBytes < 0) {
@@ -185,7 +188,7 @@ function whatIsBroken(request: FetchRequest): string | null {
   if (positions.length > 0 && correlationId <= 0) {
     return `correlation id ${correlationId} is not above 0`;
   }
-  // One of a newer version may promise more than this broker keeps.
+  // An isolation level of a newer version may promise more than this broker does.
   if (isolationLevel < 0 || isolationLevel > IsolationLevel.readCommitted) {
     return `isolation level ${isolationLevel} is not known; the highest is ${IsolationLevel.readCommitted}`;
   }

@@ -15,7 +15,7 @@ import type {
 } from '../rpc/generated/group-messages.ts';
 import type { TypedStream, TypedStreamEvents } from '../rpc/method.ts';
 
-/** More unanswered messages than a member ever has. */
+/** A member that follows the protocol never has this many unanswered messages. */
 const MAX_UNANSWERED = 1_000;
 
 /** One `Join` stream: a member of a group. Messages are carried out and answered in order. */
@@ -47,7 +47,7 @@ export class GroupStream implements TypedStreamEvents<JoinRequest> {
     this.#last = this.#last.then(() => this.#answer(request)).catch((error) => this.#fail(error));
   }
 
-  /** Members are told little: what does not fit waits in the stream. */
+  /** Messages to a member are small and rare, so they may wait in the stream. */
   onDrain(): void {}
 
   onEnd(): void {
@@ -72,7 +72,7 @@ export class GroupStream implements TypedStreamEvents<JoinRequest> {
       commits.length === 0
         ? []
         : await this.#useCases.commitAsMember(member, commits.map(offsetOf));
-    // Nobody would ever end a member that joins after its stream has closed.
+    // A member that joined now would never be closed, as its stream has closed already.
     if (this.#isClosed) return;
     const ownedPartitions = owned === undefined ? null : owned.partitions.map(ownedOf);
     const isFirst = this.#member === undefined;

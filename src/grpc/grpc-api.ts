@@ -14,9 +14,8 @@ import { GroupStream } from './group-stream.ts';
 import type { GrpcConfig } from './grpc-config.ts';
 import { ProduceStream } from './produce-stream.ts';
 
-/** An open stream, as the listener uses it. */
 interface OpenStream<In> extends TypedStreamEvents<In> {
-  /** Ends the stream as soon as what was taken is answered. */
+  /** Ends the stream as soon as it has answered the requests that it has read. */
   shutdown(): void;
 }
 
@@ -71,8 +70,9 @@ export class GrpcApi {
   }
 
   /**
-   * The broker is in service. Calls that came before have waited: what they would have been told about
-   * topics was nothing. Streams need not, their partitions are refused until they are led.
+   * Starts to answer calls. They have waited, as a broker that is not in service would tell them
+   * that no topic exists. Streams do not wait: they get a retriable error for a partition until it
+   * is led.
    */
   begin(): void {
     this.#begun.resolve();

@@ -8,12 +8,12 @@ import type { PlainRecord, PlainRecords } from '../rpc/api/log-messages.ts';
 import { malformedRequest } from '../rpc/method.ts';
 
 /**
- * Batches for clients that do not build or read them: convenient, not fast. Everything per record
- * that the broker otherwise never does happens here.
+ * Builds and decodes batches for clients that do not. This is convenient, but slow, as the broker
+ * must handle every record.
  */
 
 /**
- * One batch of records as a client sent them; `nowMs` for those without a time.
+ * Builds one batch of a client's records. A record without a timestamp gets `nowMs`.
  *
  * @throws ApiError INVALID_TIMESTAMP, or INVALID_REQUEST for a record that is malformed
  */
@@ -51,10 +51,10 @@ export interface PortionLimits {
 }
 
 /**
- * The records of whole batches from `fromOffset` on, without control records, in order and in portions;
- * at least one portion, perhaps an empty one.
+ * Yields the records of whole batches from `fromOffset` on, without control records. There is at
+ * least one portion, which may be empty.
  *
- * @throws CorruptError if a batch does not hold what it claims, or too much; what comes before is given
+ * @throws CorruptError if a batch is damaged or too large, after the portions before it
  */
 export function* portionsOf(
   batches: readonly Uint8Array[],

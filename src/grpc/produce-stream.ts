@@ -17,22 +17,22 @@ import type { GrpcConfig } from './grpc-config.ts';
 import { batchOf } from './plain-records.ts';
 
 const DEFAULT_TIMEOUT_MS = 30_000;
-/** A client that was refused is read again after so long, even if there is no room yet. */
+/** The stream reads from a refused client again after this long, even if memory is still short. */
 const HOLD_OFF_MS = 1_000;
 
-/** A request that is not answered yet, without its records: the log has those now. */
+/** A request that is not answered yet. It keeps no records, as the log has them. */
 interface Unanswered {
   readonly correlationId: number;
   readonly partitions: readonly { readonly topic: string; readonly partition: number }[];
   /** The memory that it takes meanwhile. */
   readonly bytes: number;
-  /** The credit of the client that it took: plain records take none. */
+  /** The client's credit that the request has used. Plain records use none. */
   readonly creditBytes: number;
 }
 
 /**
- * One `Produce` stream. What it holds is bounded: reading pauses while more than the credit is
- * unanswered, while the client does not take its answers, or while the broker has no room.
+ * One `Produce` stream. Its memory is bounded: it stops reading while more than the credit is
+ * unanswered, while the client does not read its answers, and while the broker is short of memory.
  */
 export class ProduceStream implements TypedStreamEvents<ProduceRequest> {
   readonly #config: GrpcConfig;
@@ -45,7 +45,7 @@ export class ProduceStream implements TypedStreamEvents<ProduceRequest> {
   #unansweredBytes = 0;
   #unansweredRequests = 0;
   #answersWait = false;
-  /** While it runs, the client is not read, as it was refused. */
+  /** Runs while the stream reads nothing from a client that was refused. */
   #holdOffTimer: Timer | undefined;
   #paused = false;
   #ended = false;
@@ -120,7 +120,10 @@ export class ProduceStream implements TypedStreamEvents<ProduceRequest> {
     this.#endWhenAnswered();
   }
 
-  /** The broker stops: nothing more is read, and the stream ends when all that was is answered. */
+  /**
+   * The broker stops. The stream reads no more requests, and ends when it has answered the earlier
+   * ones.
+   */
   shutdown(): void {
     this.#isStopping = true;
     this.#regulate();
@@ -147,9 +150,9 @@ export class ProduceStream implements TypedStreamEvents<ProduceRequest> {
   }
 
   /**
-   * Reads nothing from a client that was refused until there is room. A request that is refused was
-   * received and decoded first, which takes the time that others needed to be stored
-   * (`npm run stress -- --overload` shows it).
+   * Reads nothing from a refused client until memory is free. Even a refused request must be
+   * received and decoded, which takes time from those that are stored (`npm run stress --
+   * --overload` shows it).
    */
   #holdOff(): void {
     if (this.#holdOffTimer !== undefined) return;
@@ -168,7 +171,11 @@ export class ProduceStream implements TypedStreamEvents<ProduceRequest> {
     this.#regulate();
   };
 
-  /** The partitions with batches made of those that came as plain records. Throws `ApiError`. */
+  /**
+   * Turns plain records into batches.
+   *
+   * @throws ApiError
+   */
   #inBatches(partitions: readonly ProducePartition[]): readonly ProducePartition[] {
     if (partitions.every(({ plainRecords = [] }) => plainRecords.length === 0)) return partitions;
     return partitions.map((item) => {
@@ -186,7 +193,7 @@ export class ProduceStream implements TypedStreamEvents<ProduceRequest> {
     if (!this.#stream.send(response)) this.#answersWait = true;
   }
 
-  /** Reads on only while what is unanswered, in either sense, stays small. */
+  /** Pauses or resumes reading, by how much is unanswered and how much the client has not read. */
   #regulate(): void {
     const mustPause =
       this.#isStopping ||
@@ -221,7 +228,7 @@ function unansweredOf(request: ProduceRequest, items: readonly ProducePartition[
   return { correlationId: request.correlationId, partitions, bytes, creditBytes };
 }
 
-/** An entry whose partition had one before: in which order both would be appended is not defined. */
+/** Finds an entry that repeats a partition. The order of their appends would be undefined. */
 function firstTwice(partitions: readonly ProducePartition[]): ProducePartition | undefined {
   if (partitions.length < 2) return undefined;
   const seen = new Map<string, Set<number>>();

@@ -2,7 +2,7 @@ import type { ErrorName, ProtocolError } from '../model/errors.ts';
 
 type Rewording = readonly [ours: RegExp, kafkas: string];
 
-/** The first that matches counts. Where our text says what would be right, that part stays. */
+/** The first matching entry counts. The part of our text that says what would be right stays. */
 const rewordings: { readonly [name in ErrorName]?: readonly Rewording[] } = {
   TOPIC_ALREADY_EXISTS: [[/^topic "(\S+)" exists$/, "Topic '$1' already exists."]],
   UNKNOWN_TOPIC_OR_PARTITION: [[/^there is no topic "(\S+)"$/, "The topic '$1' does not exist."]],

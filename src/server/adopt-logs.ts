@@ -32,7 +32,7 @@ import { DataDirectory } from './data-directory.ts';
 import { describeLog } from './describe-log.ts';
 
 export interface AdoptOptions {
-  /** That of a node which is stopped. */
+  /** The data directory of a stopped node. */
   readonly dataDir: string;
   readonly nodeId: NodeId;
 }
@@ -44,19 +44,18 @@ export interface AdoptedLog {
   readonly logEndOffset: number;
 }
 
-/** The defaults: what else is set for the node decides nothing here. */
+/** Adopting uses the default settings, as none of the node's settings matters to it. */
 const SETTINGS: GivenSettings = new Map();
 const IO_THREADS = 4;
 
 /**
- * Makes logs this node's own that were copied into its data directory: folders of partitions of a Kafka,
- * in the place of those of a topic that was made before, by the same name. All batches are checked, indexes
- * are made anew, and the metadata catch up with the leader epochs and producer ids in them. May be
- * repeated.
+ * Adopts partition folders that were copied from Kafka into the data directory, over those of an
+ * existing topic of the same name. It checks all batches, rebuilds the indexes, and raises the
+ * leader epochs and producer ids in the metadata to those of the logs. It may be repeated.
  *
- * @returns what was adopted; nothing if no folder was copied in
- * @throws Error if the folder is no data directory, is in use, or holds a log that is damaged, is of no
- * topic or takes the place of one with records; then the metadata are as they were
+ * @returns the adopted logs; none if no folder was copied in
+ * @throws Error if the folder is no data directory or is in use, or if a log is damaged, belongs to no
+ *   topic or replaces one with records. The metadata are then unchanged
  */
 export async function adoptLogs(
   { dataDir: path, nodeId }: AdoptOptions,
@@ -103,13 +102,13 @@ export async function adoptLogs(
 
 const nameOf = ({ topicPartition }: Log): string => partitionName(topicPartition);
 
-/** A folder that is of a topic of another cluster, or says of none, and has the name of a known one. */
+/** A folder that has the name of a known topic, but another topic id or none. */
 interface ForeignFolder {
   readonly name: string;
   readonly topicId: TopicId;
 }
 
-/** The folders that were copied in. Nothing is written yet. */
+/** Finds the folders that were copied in, and writes nothing. */
 async function foreignFolders(
   path: string,
   image: MetadataImage,
@@ -144,10 +143,7 @@ async function foreignFolders(
   return found;
 }
 
-/**
- * What marks and journal hold of a log that was there before would be taken for what the new one should
- * have, and be written into it.
- */
+/** Recovery would apply the checkpoint and the journal of an earlier log to the new one. */
 function hasHadRecords(
   key: TopicPartition & { readonly topicId: TopicId },
   marks: DurableMarks,
@@ -158,7 +154,7 @@ function hasHadRecords(
   return hasEnded || journal.writesOf(key).length > 0;
 }
 
-/** Says in each folder that it is of the topic of its name. */
+/** Writes into each folder the id of the topic of its name. */
 async function takeFolders(
   path: string,
   folders: readonly ForeignFolder[],
@@ -180,7 +176,7 @@ async function openLogs(
   const directory = await data.openLogs(
     {
       describe: (partition, topicId) => describeLog(image, partition, topicId, defaults),
-      // Retention has to wait for a node that serves.
+      // Retention must delete nothing before the node serves.
       highWatermark: (log) => log.logStartOffset,
       onFailure,
       onFlushStall() {},
@@ -194,7 +190,7 @@ async function openLogs(
   return logs;
 }
 
-/** Whether a log has seen leaders that the metadata do not know of. */
+/** Whether a log has leader epochs that the metadata do not know. */
 function isAhead({ topicId, topicPartition, leaderEpochs }: Log, image: MetadataImage): boolean {
   const known = image.topics.get(topicId)?.partitions[topicPartition.partition];
   return known !== undefined && leaderEpochs.latestEpoch > known.leaderEpoch;

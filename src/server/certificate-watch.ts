@@ -6,7 +6,7 @@ import type { Certificates } from './tls-files.ts';
 /** How often the files are read again. */
 const LOOK_MS = 60_000;
 const DAY_MS = 86_400_000;
-/** From then on a certificate that expires is told of, once a day. */
+/** From this many days before a certificate expires, the node warns once a day. */
 const WARNING_DAYS = 30;
 
 export interface CertificateWatchParts {
@@ -19,12 +19,12 @@ export interface CertificateWatchParts {
 interface Watched {
   readonly certificates: Certificates;
   readonly expiry: Gauge;
-  /** Why the files could not be taken over, as it was logged last. */
+  /** The last logged reason why the files could not be loaded. */
   trouble: string;
   warnedMs: number;
 }
 
-/** Takes renewed certificates over while the node runs, and tells in time of those that are not renewed. */
+/** Loads renewed certificates while the node runs, and warns of those that will soon expire. */
 export class CertificateWatch {
   readonly #parts: CertificateWatchParts;
   readonly #watched: readonly Watched[];
@@ -46,7 +46,6 @@ export class CertificateWatch {
     this.#lookLater();
   }
 
-  /** Reads all files now. */
   async renew(): Promise<void> {
     await Promise.all(this.#watched.map((each) => this.#renew(each)));
   }

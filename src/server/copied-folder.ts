@@ -4,14 +4,14 @@ import type { ProducerId } from '../model/ids.ts';
 import { readControlRecord } from '../records/control-batch.ts';
 
 /**
- * Reads all batches in the folder of a partition that was copied from a Kafka.
+ * Checks all batches in the folder of a partition that was copied from Kafka.
  *
- * @throws Error for what a node could not serve as it is: an unsound batch, also at the end, where a node
- * takes it for the work of a crash and cuts it off; and records of transactions that were not committed,
- * which readers would not tell from others, as this version has no transactions
+ * @throws Error for a damaged batch, also at the end, which recovery would truncate as a torn
+ *   write; and for records of transactions that were not committed, which readers could not tell
+ *   from others
  */
 export async function checkCopiedFolder(folder: string, files: FileSystem): Promise<void> {
-  /** Producers whose last transaction has records here and no end. */
+  /** The producers that have an open transaction. */
   const open = new Set<ProducerId>();
   for await (const found of readBatches(files, folder)) {
     const { file, position } = found;

@@ -22,7 +22,7 @@ const ASK_AGAIN_MS = 3_000;
 export interface CopyGuardParts {
   readonly files: FileSystem;
   readonly timers: Timers;
-  /** Asks who runs at an address, and does not tell it where this node is. */
+  /** Asks which node runs at an address, without telling it this node's address. */
   ask(address: string): Promise<Introduction | undefined>;
 }
 
@@ -54,7 +54,7 @@ export class CopyGuard {
     const error = isMoved || isRelisted ? await this.#ask() : undefined;
     if (error !== undefined) throw error;
     const path = `${this.#directory}/${MOVED_FILE}`;
-    // A node that has never registered cannot know that it is where it was.
+    // A node that has never registered has no recorded address to compare.
     if (isRelisted && (isMoved || !this.#where.recorded.has(this.#where.self.id))) {
       await replaceFile(files, this.#directory, MOVED_FILE, Buffer.from(`${lastIndex}\n`));
     }

@@ -19,25 +19,26 @@ import { checkRefused, refuseOlderCopy } from './older-copy.ts';
 export interface DataDirectoryOptions {
   readonly path: string;
   readonly nodeId: NodeId;
-  /** Empty: whatever cluster the folder is of. */
+  /** Empty to accept the cluster id that the folder has. */
   readonly clusterId: string;
-  /** A new folder is part of a cluster with others: it forms none by itself. */
+  /** True if a new folder joins other nodes, and must not form a cluster by itself. */
   readonly hasPeers?: boolean;
   readonly settings: GivenSettings;
   /** Threads of the pool that does file I/O. */
   readonly ioThreads: number;
 }
 
-/** The threads that the flusher leaves to everything else. */
+/** The flusher leaves this many threads to other work. */
 const RESERVED_THREADS = 2;
 
 /**
- * The folder of a node: locked, known to be this node's, its metadata loaded, its logs recovered; in
- * this order, so that nothing is written to a folder that is in use or somebody else's.
+ * The folder of a node. It is locked first, then its identity is checked, then its metadata are
+ * loaded, then its logs are recovered. So nothing is written to a folder that is in use or belongs
+ * to another node.
  */
 export class DataDirectory {
   readonly quorum: MetadataQuorum;
-  /** Whether its file system takes names that differ only in case for the same. */
+  /** Whether the file system ignores the case of names. */
   readonly ignoresCase: boolean;
   readonly #options: DataDirectoryOptions;
   readonly #env: Env;
@@ -90,7 +91,7 @@ export class DataDirectory {
           `${path} holds the metadata of a cluster, but ${IDENTITY_FILE} is missing; restore it from a backup of this folder`,
         );
       }
-      // A folder that was used before had its name made durable then.
+      // An earlier start has synced the name of a folder that was used before.
       if (!quorum.isBegun) await syncNames(env.files, path);
       if (!quorum.isBegun && (await env.files.stat(`${path}/${MARKS_FILE}`)) !== undefined) {
         throw new IdentityError(
@@ -117,8 +118,8 @@ export class DataDirectory {
   }
 
   /**
-   * Leads the metadata as the only node of its cluster, which a new folder becomes. Resolves when `machine`
-   * has all that was committed before.
+   * Leads the metadata as the only node of the cluster, and forms that cluster in a new folder.
+   * Resolves when `machine` has applied all committed entries.
    */
   async leadAlone(machine: MetadataMachine): Promise<void> {
     const { identity, quorum } = this;
@@ -145,7 +146,7 @@ export class DataDirectory {
     return this.#identity;
   }
 
-  /** The folder is part of this cluster from now on, durably. */
+  /** Stores the cluster id durably. */
   async nameCluster(clusterId: string): Promise<void> {
     const { path } = this.#options;
     this.#identity = await nameCluster(path, this.#identity, clusterId, this.#env);
@@ -193,7 +194,7 @@ export class DataDirectory {
     return this.#logs;
   }
 
-  /** Leaves everything durable and clean, and lets the folder go. */
+  /** Flushes everything, records a clean stop, and unlocks the folder. */
   async close(): Promise<void> {
     try {
       await this.#logs?.close();
@@ -219,7 +220,7 @@ async function openQuorum(
   }
 }
 
-/** Makes a folder and those above it, as far as they are not there. */
+/** Makes a folder and its missing parents. */
 async function makeDirectories(files: FileSystem, path: string): Promise<void> {
   const found = await files.stat(path);
   if (found?.kind === 'directory') return;
@@ -230,8 +231,8 @@ async function makeDirectories(files: FileSystem, path: string): Promise<void> {
 }
 
 /**
- * Makes durable that a folder and those above it are there. Not only what this start has made: the
- * one before may have died right after it made them.
+ * Syncs the names of a folder and of all its parents, also those that existed. An earlier start may
+ * have died right after it made them.
  */
 async function syncNames(files: FileSystem, path: string): Promise<void> {
   const parent = dirname(path);
@@ -239,7 +240,7 @@ async function syncNames(files: FileSystem, path: string): Promise<void> {
   try {
     await files.syncDirectory(parent);
   } catch (error) {
-    // A process that may not even read a folder has made nothing in it, nor in those above.
+    // This process cannot have made anything in a folder that it may not read, or above it.
     if (error instanceof FileError && error.code === 'EACCES') return;
     throw error;
   }

@@ -4,7 +4,10 @@ import { firstLeaderEpoch } from '../metadata/recovery-gaps.ts';
 import type { TopicId, TopicPartition } from '../model/ids.ts';
 import { logConfigOf } from '../replication/dynamic-settings.ts';
 
-/** What the metadata say of a log that was found: the settings of its topic, or why it has none. */
+/**
+ * Gives the topic settings for a log that was found on disk, or the reason why the metadata have
+ * none.
+ */
 export function describeLog(
   image: MetadataImage,
   { topic, partition }: TopicPartition,

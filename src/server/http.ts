@@ -6,15 +6,18 @@ import { formatAddress, parseAddress } from '../rpc/address.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import type { Metrics } from '../telemetry/metrics.ts';
 
-// An import would ask the module for all that it exports, `WebSocket` among it, and Node would load its
-// whole web client for that: 40 ms of every start.
+// An import would read all exports of the module. For `WebSocket`, Node would then load its whole
+// web client, which costs 40 ms of every start.
 const { createServer } = process.getBuiltinModule('node:http');
 
 /** Whether the node should get traffic, and what keeps it from being ready. */
 export interface Readiness {
   readonly ready: boolean;
   readonly reasons: readonly string[];
-  /** Partitions that the node should serve and cannot, at most a hundred. It is ready all the same, for the others. */
+  /**
+   * At most a hundred partitions that the node should serve and cannot. They do not keep it from
+   * being ready.
+   */
   readonly unservedPartitions?: readonly string[];
   /** How many replicas of the node have to catch up; missing if none. */
   readonly laggingReplicas?: number;
@@ -32,7 +35,7 @@ export interface HttpSources {
 export interface HttpEndpoint {
   /** `host:port` with the port that was picked. */
   readonly address: string;
-  /** Stops listening and ends all connections at once: a scrape cut short is scraped again. */
+  /** Stops listening and ends all connections at once. Prometheus repeats a scrape that fails. */
   close(): Promise<void>;
 }
 
@@ -66,9 +69,9 @@ export async function serveHttp(address: string, sources: HttpSources): Promise<
   return { address: formatAddress({ host, port: bound }), close: () => closeServer(server) };
 }
 
-/** Nobody needs more to scrape a node, and a connection is a file descriptor that segments need. */
+/** This is enough for scraping. Each connection takes a file descriptor that segments need. */
 const MAX_CONNECTIONS = 64;
-/** A connection on which nothing moves for so long is cut. */
+/** The server closes a connection that is idle for this long. */
 const IDLE_MS = 30_000;
 
 const limits: ServerOptions = {

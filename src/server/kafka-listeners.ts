@@ -6,7 +6,7 @@ import type { ServerConfig } from './server-config.ts';
 export interface KafkaListenerPlan {
   readonly name: string;
   readonly address: string;
-  /** The address that its clients are told; null for the one where it listens. */
+  /** The address that clients are told, or null for the address where it listens. */
   readonly advertised: Address | null;
   readonly isTls: boolean;
 }
@@ -16,7 +16,7 @@ type KafkaSettings = Pick<
   'kafkaListeners' | 'kafkaAdvertisedListeners' | 'kafkaSecurityProtocols'
 >;
 
-/** The name of a listener whose address stands alone. */
+/** The name of a listener that is given as a bare address. */
 const DEFAULT_NAME = 'PLAINTEXT';
 
 /**

@@ -17,8 +17,8 @@ export interface KafkaServerParts {
 }
 
 /**
- * The Kafka API with all its listeners. They are open before the broker registers, as its registration
- * says where they are; who connects is served from `begin` on, when there is something to be told.
+ * The Kafka API with all its listeners. They open before the broker registers, as the registration
+ * holds their addresses. Clients wait until `begin`, when the broker knows the metadata.
  */
 export class KafkaServer {
   readonly #parts: KafkaServerParts;
@@ -32,7 +32,7 @@ export class KafkaServer {
     this.#connections = new KafkaConnections({ ...parts.env, onRefused: parts.onRefused });
   }
 
-  /** Rejects if one of the listeners cannot be opened; then none is. */
+  /** Opens all listeners, or closes them again and rejects. */
   static async open(
     plans: readonly KafkaListenerPlan[],
     tls: ListenerTls | undefined,
@@ -62,12 +62,12 @@ export class KafkaServer {
     return this.#listeners.reduce((sum, { connectionCount }) => sum + connectionCount, 0);
   }
 
-  /** Lets clients in. */
+  /** Starts to serve clients. */
   begin(): void {
     this.#begun.resolve();
   }
 
-  /** Ends when all that was asked is answered, or after `timeoutMs`. */
+  /** Resolves when all requests are answered, or after `timeoutMs`. */
   async close(timeoutMs: number): Promise<void> {
     this.#connections.stop();
     const closed = Promise.all(this.#listeners.map((listener) => listener.close()));

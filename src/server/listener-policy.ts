@@ -7,12 +7,12 @@ import type { KafkaListenerPlan } from './kafka-listeners.ts';
 export const isLoopback = (host: string): boolean =>
   host === 'localhost' || host === '::1' || /^127(\.\d{1,3}){3}$/.test(host);
 
-/** How the settings of a listener are called. */
+/** The keys of a listener's settings. */
 export interface ListenerKeys {
   readonly key: string;
   readonly advertisedKey: string;
   readonly tlsPrefix: string;
-  /** The setting of the authorities, if it is not `client.ca.file` behind the prefix. */
+  /** The key for the certificate authorities, if it is not the prefix with `client.ca.file`. */
   readonly caKey?: string;
 }
 
@@ -23,8 +23,7 @@ const GRPC_KEYS: ListenerKeys = {
 };
 
 /**
- * Refuses to listen where strangers could do anything: beyond loopback a listener asks
- * for client certificates, or somebody has said in so many words that it need not.
+ * Refuses a listener beyond loopback, unless it requires client certificates or `insecure` is set.
  */
 export function checkListener(
   listener: string,
@@ -48,7 +47,7 @@ const KAFKA_KEYS: ListenerKeys = {
   tlsPrefix: 'kafka.tls',
 };
 
-/** The same for a listener of the Kafka API, and that one with TLS has certificates. */
+/** Checks a Kafka listener as `checkListener` does. One with TLS also needs certificates. */
 export function checkKafkaListener(
   { name, address, advertised, isTls }: KafkaListenerPlan,
   tls: TlsOptions | undefined,
@@ -71,7 +70,9 @@ const PEER_KEYS: ListenerKeys = {
   caKey: 'peer.tls.ca.file',
 };
 
-/** The same for the listener for other nodes; and whoever speaks TLS with them knows whom to trust. */
+/**
+ * Checks the peer listener as `checkListener` does. With TLS it also needs an authority to trust.
+ */
 export function checkPeerListener(
   listener: string,
   advertised: string,
@@ -87,7 +88,10 @@ export function checkPeerListener(
   checkAdvertised(advertised, PEER_KEYS);
 }
 
-/** The same for metrics and health, which have neither TLS nor passwords. */
+/**
+ * Refuses an HTTP listener beyond loopback unless `insecure` is set, as it has neither TLS nor
+ * passwords.
+ */
 export function checkHttpListener(listener: string, insecure: boolean): void {
   if (isLoopback(parseAddress(listener).host) || insecure) return;
   throw new SettingError(
@@ -98,7 +102,7 @@ export function checkHttpListener(listener: string, insecure: boolean): void {
 
 const WILDCARDS: ReadonlySet<string> = new Set(['0.0.0.0', '::']);
 
-/** Refuses to tell clients an address that only a listener can have. */
+/** Refuses to advertise an address, such as 0.0.0.0, to which clients cannot connect. */
 export function checkAdvertised(
   address: string,
   { advertisedKey }: ListenerKeys = GRPC_KEYS,

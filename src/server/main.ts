@@ -15,18 +15,21 @@ import { Server } from './server.ts';
 
 /** Options with which a process starts a node. */
 export interface StartServerOptions {
-  /** Folder of everything the node keeps; made if it is not there. */
+  /** The folder for all data of the node. It is made if it is missing. */
   readonly dataDir: string;
-  /** By key, such as `log.segment.bytes`; what is left out has its default. */
+  /** Settings by key, such as `log.segment.bytes`. Others have their defaults. */
   readonly settings?: GivenSettings | { readonly [key: string]: string };
-  /** Where it logs; JSON lines on standard error if left out. A pino logger will do. */
+  /** The node logs JSON lines to standard error by default. A pino logger will do. */
   readonly logger?: Logger;
   /**
-   * Called once when the node cannot go on because its disk failed. The process must end; it does
-   * if this is left out.
+   * Called once, when the disk has failed and the node cannot go on. The process must then end, and
+   * by default it does.
    */
   readonly onFatal?: (error: unknown) => void;
-  /** Ends a start, which waits for the other nodes of its cluster; it then rejects with the reason. */
+  /**
+   * Aborts a start that waits for the other nodes of its cluster. The start rejects with the
+   * signal's reason.
+   */
   readonly signal?: AbortSignal;
 }
 
@@ -42,7 +45,7 @@ export interface RunningServer extends AsyncDisposable {
   readonly kafkaAddresses: readonly string[];
   readonly clusterId: string;
   readonly nodeId: number;
-  /** Reads the files of its certificates again at once; it does so every minute anyhow. */
+  /** Reloads the certificate files now. The node also does so every minute. */
   renewCertificates(): Promise<void>;
   /** Stops gracefully; the next start then has nothing to recover. */
   close(): Promise<void>;

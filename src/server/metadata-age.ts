@@ -3,9 +3,9 @@ import type { MetadataImage } from '../metadata/image.ts';
 import { partitionName } from '../model/ids.ts';
 
 /**
- * Refuses metadata that is older than the logs: a restored copy of half a data directory. With it
- * leader epochs would fall, and producer ids be handed out again. (Ids themselves tell nothing:
- * clients may choose their own.)
+ * Refuses metadata that are older than the logs, as after restoring half a data directory. Leader
+ * epochs would fall, and producer ids would be given out twice. The check uses epochs only, as
+ * clients may choose their own producer ids.
  */
 export function checkMetadataAge(image: MetadataImage, logs: Iterable<Log>): void {
   for (const { topicPartition, topicId, leaderEpochs } of logs) {

@@ -14,12 +14,12 @@ import { type BrokerEpoch, NO_BROKER_EPOCH } from '../model/ids.ts';
 import type { DataDirectory } from './data-directory.ts';
 import type { PeerServer } from './peer-server.ts';
 
-/** How long a node that stops waits until another one leads the metadata. */
+/** How long a stopping node waits for another one to lead the metadata. */
 const HAND_OVER_MS = 2_000;
 
 /**
- * The part of this node in the metadata of its cluster: it holds a replica, may be the active controller,
- * and asks the active one, wherever that is. Without peers it is a cluster by itself.
+ * This node's part in the metadata. It holds a replica, may be the active controller, and forwards
+ * requests to the active one. Without peers it is a cluster by itself.
  */
 export class MetadataNode {
   /** The active controller, wherever it is. */
@@ -66,7 +66,6 @@ export class MetadataNode {
     this.controller = peers?.forwarding(this.#local) ?? localController(this.#local);
   }
 
-  /** The metadata as they are here. */
   get replica(): MetadataReplica {
     return this.#local.controller.replica;
   }
@@ -77,8 +76,8 @@ export class MetadataNode {
   }
 
   /**
-   * Forms or joins a cluster if the directory is of none, however long that takes, and resolves when all
-   * that is committed has come here. Rejects after `giveUp`.
+   * Forms or joins a cluster if the directory belongs to none, without a time limit. Resolves when
+   * this node has all committed metadata. Rejects after `giveUp`.
    */
   async enter(broker: () => Broker | undefined): Promise<void> {
     const { quorum, identity } = this.#data;
@@ -102,7 +101,7 @@ export class MetadataNode {
     );
   }
 
-  /** Why this node cannot do its part in a cluster of several, although nothing is wrong with itself. */
+  /** The reasons why a healthy node cannot take part in its cluster. */
   apartFromCluster(isStarted: boolean): string[] {
     if (this.#peers === undefined) return [];
     const { leaderId, image } = this.replica;
@@ -113,7 +112,7 @@ export class MetadataNode {
     }
     if (!isStarted) return [];
     const self = image.brokers.get(this.#data.identity.nodeId);
-    // That it has come into service reaches this node a moment after the answer that says so.
+    // The record that unfences the broker reaches this node a moment after the controller's answer.
     const isFenced = !isActive(self) && self?.servedEpoch === self?.brokerEpoch;
     return isFenced ? ['the active controller has this broker out of service'] : [];
   }
@@ -130,13 +129,13 @@ export class MetadataNode {
     timer.cancel();
   }
 
-  /** Waits for no other node any more: `enter` rejects. */
+  /** Stops waiting for other nodes, so that `enter` rejects. */
   giveUp(): void {
     this.#closing.abort(new ApiError(Errors.BROKER_STOPPING, 'the node has stopped'));
     this.#peers?.giveUp();
   }
 
-  /** Speaks to no peers any more; the data directory is the caller's to close. */
+  /** Closes the connections to peers. The caller closes the data directory. */
   async close(): Promise<void> {
     this.giveUp();
     await this.#peers?.close();

@@ -7,8 +7,9 @@ import type { BrokerEpoch } from '../model/ids.ts';
 const FILE = 'older-copy';
 
 /**
- * Refuses a data directory that was in service after it was copied: records that it had acknowledged are
- * not in it. That is written down in it, because the metadata, which tell it, are newer already at the next start.
+ * Refuses an old copy of a data directory, which lacks records that the node acknowledged later. It
+ * stores the refusal in the directory: by the next start the metadata have caught up, and no longer
+ * show the age.
  *
  * @param known this node as the cluster knows it
  * @param lastEpoch the last broker epoch that the directory knew of when the node started
@@ -24,7 +25,7 @@ export async function refuseOlderCopy(
   throw refusal(directory);
 }
 
-/** Refuses a data directory again. */
+/** Throws if an earlier start has refused this data directory. */
 export async function checkRefused(directory: string, files: FileSystem): Promise<void> {
   if ((await files.stat(`${directory}/${FILE}`)) !== undefined) throw refusal(directory);
 }

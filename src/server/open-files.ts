@@ -1,4 +1,4 @@
-/** Metadata, indexes, journal, sockets that listen. */
+/** The handles reserved for metadata, indexes, the journal and listening sockets. */
 const OTHER_FILES = 128;
 const FEWEST_WRITERS = 16;
 
@@ -9,7 +9,7 @@ export function openFileLimit(limits: string): number | undefined {
 }
 
 /**
- * How many partitions keep their file open for writing: of the files that a process may have open, half are left to
+ * How many partitions may keep a file open for writing. Half of the process's handles are left for
  * connections.
  */
 export function writersWithin(

@@ -2,17 +2,18 @@ import type { Clock } from '../env/ports.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import type { Counter, Family, Metrics } from '../telemetry/metrics.ts';
 
-/** At most one line so often for each limit: who abuses the listener must not fill the disk, too. */
+/**
+ * The least time between two lines for one limit, so that an abusive client cannot fill the disk.
+ */
 const LINE_INTERVAL_MS = 10_000;
 
-/** Of one limit. */
 interface Refused {
   readonly counter: Counter;
   nextLineMs: number;
   sinceLine: number;
 }
 
-/** Tells of connections and calls that a limit has ended: each in a metric, some in the log. */
+/** Counts the connections and calls that a limit has ended, and logs some of them. */
 export class PeerRefusals {
   readonly #clock: Clock;
   readonly #logger: Logger;
@@ -29,7 +30,10 @@ export class PeerRefusals {
     );
   }
 
-  /** @param detail what is not the same each time; it is for the log only, as every `limit` is kept */
+  /**
+   * @param detail the part that varies. It must not be in `limit`, as each distinct `limit` stays
+   *   in memory
+   */
   note(limit: string, peer: string, detail?: string): void {
     const refused = this.#of(limit);
     refused.counter.add(1);

@@ -41,9 +41,9 @@ import type { DataDirectory } from './data-directory.ts';
 import { listening } from './listening.ts';
 import { serveRelay } from './relay.ts';
 
-/** Memory for everything that arrives from peers: the pieces of two snapshots, and what goes with them. */
+/** The memory for messages from peers. It fits the chunks of two snapshots, and other traffic. */
 const MEMORY_BYTES = 4 * PEER_MESSAGE_BYTES_MAX;
-/** A peer opens a few streams, and calls for its clients. */
+/** A peer opens a few streams of its own, and forwards the calls of its clients. */
 const STREAMS_PER_CONNECTION = 1_000;
 const MAX_CONNECTIONS = 1_000;
 const HANDSHAKE_TIMEOUT_MS = 10_000;
@@ -55,13 +55,13 @@ export interface PeerServerOptions {
   /** Where the nodes that form the cluster listen. */
   readonly voters: ReadonlyMap<NodeId, string>;
   readonly listener: string;
-  /** Empty: as the voters say, or else where it listens. */
+  /** If empty, the node advertises its address in `voters`, or else the one where it listens. */
   readonly advertised: string;
-  /** Of which cluster this node is to be; empty for any. */
+  /** The cluster that this node must belong to, or empty for any. */
   readonly clusterId: string;
   readonly heartbeatIntervalMs: number;
   readonly tls: TlsOptions | undefined;
-  /** Under which the broker of this process registers. */
+  /** The id under which the broker of this process registers. */
   readonly incarnationId: string;
   /** See `sharedSettings`. */
   readonly settings: ReadonlyMap<string, string>;
@@ -74,7 +74,7 @@ export interface PeerServerParts {
   readonly onRefused: OnRefused;
   /** The handlers of the gRPC listener, once it is open. */
   readonly grpcHandlers: () => ServerHandlers | undefined;
-  /** The node must give up its start. */
+  /** Makes the node give up its start. */
   endStart(reason: string, error: Error): void;
 }
 
@@ -91,7 +91,7 @@ export class PeerServer {
   readonly #bootstrap: Bootstrap;
   #listener: Listener | undefined;
   #image: () => MetadataImage | undefined = () => undefined;
-  /** That of this node, once it takes part. */
+  /** This node's controller, once the node takes part in the quorum. */
   #controller: Controller | undefined;
   #hasKnownLeader = false;
   /** Missing on a node that has started empty. */
@@ -218,7 +218,7 @@ export class PeerServer {
     const ask = (address: string) => this.#bootstrap.identify(address);
     this.#guard = new CopyGuard(path, where, { ...this.#parts.env, ask });
     await this.#guard.check(quorum.storage.hardState.last.index);
-    // The questions end without an answer when the start is given up.
+    // A start that was given up leaves the guard without answers, which must not count as a pass.
     this.#bootstrap.throwIfClosed();
     if (hasMoved(where)) await this.#data.noteMove();
   }
@@ -233,7 +233,8 @@ export class PeerServer {
       if (this.#hasKnownLeader) this.#guard?.close();
     });
     this.#guard?.watch((error) => this.#parts.endStart('its folder is a copy', error));
-    // Not at the election already: only an active controller can fence the nodes that it finds gone.
+    // This waits until the controller is active, as only then can it fence the nodes that it finds
+    // gone.
     replica.whenActive((isActive) => {
       if (isActive) this.#peers.retry();
     });
@@ -250,13 +251,12 @@ export class PeerServer {
     });
   }
 
-  /** Waits for a cluster no longer, and looks for none. */
+  /** Stops looking and waiting for a cluster. */
   giveUp(): void {
     this.#bootstrap.close();
     this.#guard?.close();
   }
 
-  /** Ends what is open, and the wait for a cluster. */
   async close(): Promise<void> {
     this.giveUp();
     await this.#peers.close();
@@ -296,7 +296,8 @@ export class PeerServer {
   #formed(current: Configuration, leader: Member | null): FormedCluster {
     const { quorum, identity } = this.#data;
     const { snapshot } = quorum.storage;
-    // Later the log has forgotten whom it was formed of; whoever begins so late is sent a snapshot.
+    // After a later snapshot the first members are not known any more. A node that begins so late
+    // gets that snapshot.
     const initial = snapshot?.last.index === 0 ? snapshot.configuration : current;
     return { clusterId: identity.clusterId, initial, current, leader: this.#known(leader) };
   }
@@ -308,7 +309,7 @@ export class PeerServer {
   }
 }
 
-/** Makes a node a learner: it is sent the log, and counts for nothing. */
+/** Adds a node as a learner, which receives the log and does not vote. */
 async function letIn(quorum: MetadataQuorum, member: Member): Promise<void> {
   const { configuration } = quorum.status;
   if (isMember(configuration, member)) return;
@@ -318,7 +319,7 @@ async function letIn(quorum: MetadataQuorum, member: Member): Promise<void> {
       const detail = `node ${member.id} is a voter with data directory ${namesake.directoryId}, this one is ${member.directoryId}: ${lostDisk(member.id)}`;
       throw new ApiError(Errors.INVALID_REQUEST, detail);
     }
-    // A learner counts for nothing, whatever its disk has forgotten.
+    // A learner has no vote, so it can be replaced even if its disk has lost data.
     await change(quorum, { kind: 'remove', member: namesake });
   }
   await change(quorum, { kind: 'add-learner', member });

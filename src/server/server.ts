@@ -58,12 +58,12 @@ import { SERVER_VERSION } from './version.ts';
 import { parseVoters } from './voters.ts';
 
 export interface ServerOptions {
-  /** Folder of everything the node keeps, as an absolute path; made if it is not there. */
+  /** The folder for all data of the node, as an absolute path. It is made if it is missing. */
   readonly dataDir: string;
   readonly settings: GivenSettings;
   /** Threads of the pool that does file I/O; the flusher never takes the last two. */
   readonly ioThreads?: number;
-  /** Ends a start, which may wait for other nodes for as long as they take; it rejects with the reason. */
+  /** Aborts a start that waits for other nodes. The start rejects with the signal's reason. */
   readonly signal?: AbortSignal;
   /**
    * For a node that shares its process with others: closes its listeners at once, and hands nothing
@@ -79,8 +79,8 @@ export interface ServerParts {
   readonly logger: Logger;
   readonly metrics: Metrics;
   /**
-   * Called once when the node cannot go on: its disk failed, and nothing is known about what is on
-   * it. It serves nothing any more; the process has to end.
+   * Called once, when the disk has failed and its content is unknown. The node serves nothing any
+   * more, and the process must end.
    */
   onFatal(error: unknown): void;
 }
@@ -92,11 +92,11 @@ const PROTOS: readonly string[] = [
   'varve/v1/group.proto',
 ];
 const DEFAULT_IO_THREADS = 4;
-/** Partitions that `/readyz` names. */
+/** `/readyz` names at most this many partitions. */
 const UNSERVED_MAX = 100;
 /** How long a stop waits until the controller has taken the broker out of service. */
 const LEAVE_MS = 2_000;
-/** The least that a stop waits for the disk. */
+/** A stop waits at least this long for the disk. */
 const MIN_CLOSE_MS = 10_000;
 
 /** A node: controller and broker on one data directory, and their listeners. */
@@ -117,7 +117,7 @@ export class Server {
   #recovery: RecoveryState | undefined;
   #closing: Promise<void> | undefined;
   #isFailed = false;
-  /** The start has no sense any more. */
+  /** True once the node is to stop. A start that is under way then gives up. */
   #isEnding = false;
   #failure: unknown;
   #peers: PeerServer | undefined;
@@ -151,7 +151,7 @@ export class Server {
   static async start(given: ServerOptions, parts: ServerParts): Promise<Server> {
     const groups = Object.values(allSettings);
     const options = { ...given, settings: withoutUnitKeys(given.settings, groups) };
-    // All of them, before anything is touched: a node with a bad setting leaves no trace.
+    // All settings are checked first, so that a node with a bad one leaves nothing on disk.
     checkUnknown(options.settings, groups);
     for (const group of groups) parseSettings(group, options.settings);
     const config = parseSettings(serverSettings, options.settings);
@@ -272,7 +272,8 @@ export class Server {
     this.#throwIfEnding();
     const topicDefaults = parseSettings(topicLogDefaultSettings, options.settings);
     this.#notReady = ['recovering the logs'];
-    // The metadata go on to change while the logs are opened; the broker carries out what was changed.
+    // The metadata change while the logs are opened. The broker applies those changes when it
+    // starts.
     const { image } = replica;
     const owner: LogDirectoryOwner = {
       describe: (partition, topicId) => describeLog(image, partition, topicId, topicDefaults),
@@ -323,7 +324,8 @@ export class Server {
       isFenced: this.#peers !== undefined,
     });
     logs.lossIsKnown();
-    // Meanwhile the disk may have failed, too: then the node must not say that it is ready.
+    // The disk may have failed during the registration. Then the node must not report that it is
+    // ready.
     this.#throwIfEnding();
     this.#grpcApi?.begin();
     this.#kafka?.begin();
@@ -333,8 +335,8 @@ export class Server {
   }
 
   /**
-   * A start that is to end opens nothing more, and waits for no other node; what it has opened is closed when it
-   * has stopped, not before: it may be in the middle of opening more.
+   * Makes a running start open nothing more, and stop waiting for other nodes. Its resources are
+   * closed only after it has ended, as it may be opening one right now.
    */
   #endStart(): void {
     this.#isEnding = true;
@@ -346,7 +348,7 @@ export class Server {
     void Promise.all([this.#kafka?.close(0), this.#grpc?.close(0), this.#http?.close()]);
   }
 
-  /** After each wait of a start: it may be over. */
+  /** A start calls this after each `await`. */
   #throwIfEnding(): void {
     if (this.#isEnding) throw new Error('the start was ended');
   }
@@ -365,7 +367,7 @@ export class Server {
       } = this.#config;
       const { heartbeatIntervalMs } = parseSettings(quorumSettings, settings);
       this.#notReady = ['waiting for the other nodes'];
-      // A node that is alone need not load it.
+      // A node without peers starts faster without this module.
       const { PeerServer } = await import('./peer-server.ts');
       this.#peers = new PeerServer(
         this.#data!,
@@ -489,7 +491,6 @@ export class Server {
     this.#grpc = await listening('grpc.listener', grpcListener, listener);
   }
 
-  /** Reads the files of certificates again, which happens every minute anyhow. */
   async renewCertificates(): Promise<void> {
     await this.#certificates?.renew();
   }
@@ -520,7 +521,7 @@ export class Server {
     await this.#metadata?.handOver();
   }
 
-  /** False if the disk did not let it: an fsync can hang for ever, and nobody can wait for that. */
+  /** Returns false if the disk does not finish in time, as an fsync can hang for ever. */
   async #closeData(): Promise<boolean> {
     const limitMs = Math.max(this.#config.shutdownTimeoutMs, MIN_CLOSE_MS);
     const late = Promise.withResolvers<false>();
@@ -531,7 +532,7 @@ export class Server {
     } finally {
       timer.cancel();
     }
-    // Nobody waits for the outcome any more.
+    // A failure after the time limit must not end the process.
     closed.catch(() => {});
     this.#parts.logger.error(
       { waitedMs: limitMs },

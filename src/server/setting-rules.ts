@@ -6,7 +6,7 @@ import { topicLogDefaultSettings } from '../log/topic-config.ts';
 import { quorumSettings } from '../quorum/quorum-config.ts';
 import { allSettings } from './all-settings.ts';
 
-/** `key` is of use only while it is no larger than `limit`. */
+/** The setting `key` must not be larger than the setting `limit`. */
 interface Rule {
   readonly key: string;
   readonly limit: string;
@@ -32,7 +32,8 @@ const batches: readonly Rule[] = [
 ];
 
 /**
- * Looks for settings that do not work together; returns what is allowed and of no use, as sentences.
+ * Checks settings against each other. Returns a warning for each combination that is allowed, but
+ * useless.
  *
  * @throws SettingError if a node of a cluster could not stay in service with them
  */
@@ -57,8 +58,8 @@ const described = ({ declared, value }: SettingValue): string =>
   declared.describe(declared.parse(value));
 
 /**
- * The settings that each node applies to what belongs to the cluster, by key: if they differ it depends on
- * who leads how long records are kept, for instance.
+ * The settings that should be equal on all nodes, by key. If retention differed, for example, the
+ * current leader would decide how long records are kept.
  */
 export function sharedSettings(given: GivenSettings): ReadonlyMap<string, string> {
   const { electionTimeoutMs, heartbeatIntervalMs } = quorumSettings;

@@ -21,8 +21,8 @@ interface Content {
 }
 
 /**
- * What a listener shows, in PEM, as its files were read last; with `ca` it asks every client for a certificate.
- * A new connection takes the newest ones.
+ * The certificates of a listener in PEM, as last read from their files. With `ca` the listener
+ * requires a client certificate. A new connection uses the newest ones.
  */
 export class Certificates {
   readonly settings: TlsSettings;
@@ -57,7 +57,10 @@ export class Certificates {
     this.#listeners.add(listener);
   }
 
-  /** Reads the files again; true if they have changed. If it rejects, what was read before stays. */
+  /**
+   * Reads the files again, and returns true if they have changed. After a rejection the old
+   * certificates stay.
+   */
   async renew(): Promise<boolean> {
     const before = this.#content;
     const content = await readContent(this.settings, this.#files);
@@ -116,7 +119,7 @@ async function readContent(
   return { cert, key, ca, expiresMs: Date.parse(certificate.validTo) };
 }
 
-/** Nodes are both, server and client. */
+/** A node is both server and client of its peers, so their authority has a key without `client`. */
 const caKeyOf = (prefix: string): string =>
   prefix === 'peer.tls' ? `${prefix}.ca.file` : `${prefix}.client.ca.file`;
 

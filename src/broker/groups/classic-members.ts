@@ -11,13 +11,13 @@ import { Errors, type ProtocolError } from '../../model/errors.ts';
 import type { GroupConfig } from './group-config.ts';
 import type { GroupRuntime, GroupShardParts } from './group-runtime.ts';
 
-/** A group with members, and the timer for those who are silent. */
+/** A group with members, and the timer that expires their sessions. */
 interface Active {
   readonly group: ClassicGroup;
   timer: Timer | undefined;
   /** When the timer fires. */
   timerMs: number;
-  /** Since when members wait for their part; null while all have it. */
+  /** Since when members have waited for their assignments, or null if none waits. */
   unsettledSinceMs: number | null;
 }
 
@@ -36,13 +36,14 @@ export class ClassicMembers {
     this.#config = config;
     this.#runtime = runtime;
     this.#parts = parts;
-    // Members that have died meanwhile must be found out without anybody asking.
+    // The timers must run without any request, to expire members that died before the shard was
+    // loaded.
     for (const [groupId, { members }] of runtime.latest.classic) {
       if (members.length > 0) this.#activate(groupId);
     }
   }
 
-  /** Members wait no longer: this broker does not coordinate them any more. */
+  /** Answers all waiting members, as this broker no longer coordinates them. */
   end(): void {
     this.#isEnded = true;
     for (const { group, timer } of this.#active.values()) {
@@ -84,8 +85,8 @@ export class ClassicMembers {
   }
 
   /**
-   * Asks a group. The answer leaves when all is committed that was stored before it. If the log refuses what the group wants
-   * to store, all its members start again from what is there.
+   * Puts a request to a group. The answer leaves when all earlier writes are committed. If the log
+   * refuses the group's write, the group starts again from its stored state.
    */
   async ask<Answer>(
     groupId: string,
@@ -158,7 +159,7 @@ export class ClassicMembers {
     this.#active.delete(groupId);
   }
 
-  /** After each change of a group: it may have ended, or need its timer earlier. */
+  /** Call this after each change of a group, which may have ended or need its timer earlier. */
   settle(groupId: string): void {
     const active = this.#active.get(groupId);
     if (active === undefined) return;
@@ -176,7 +177,7 @@ export class ClassicMembers {
     }
   }
 
-  /** A timer that fires too early does no harm: heartbeats need not move it. */
+  /** A timer that fires too early does no harm, so heartbeats need not move it. */
   #arm(groupId: string, active: Active): void {
     const { deadlineMs } = active.group;
     if (deadlineMs >= active.timerMs || this.#isEnded) return;

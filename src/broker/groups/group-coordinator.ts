@@ -37,7 +37,7 @@ import { GroupShard, type ListedGroup } from './group-shard.ts';
 
 /** Longest id of a group, in UTF-16 units. */
 const MAX_GROUP_ID = 1_024;
-/** So much of a client's name goes into the ids of its members. */
+/** A member id holds at most this much of the client id. */
 const MAX_NAME = 200;
 
 export interface GroupCoordinatorParts extends Pick<GroupLagParts, 'endOffsets'> {
@@ -47,7 +47,7 @@ export interface GroupCoordinatorParts extends Pick<GroupLagParts, 'endOffsets'>
   readonly random: Random;
   readonly controller: Pick<ControllerApi, 'createTopics'>;
   readonly background: Background;
-  /** The metadata as far as this broker has carried them out. */
+  /** The metadata that this broker has applied. */
   image(): MetadataImage;
   /** The replica of a partition of `__consumer_offsets` on this broker. */
   partition(index: number): Partition | undefined;
@@ -63,7 +63,7 @@ export class GroupCoordinator {
   readonly #host: ShardHost<GroupState, GroupRecord, GroupShard>;
   /** For heartbeats, of which a large group sends hundreds at once. */
   readonly #slices: TimeSlices;
-  /** As they were when the groups last heard of them. */
+  /** The topics as the groups last saw them. */
   #topics: MetadataImage['topics'] | undefined;
   #sweep: Timer | undefined;
   #lagTimer: Timer | undefined;
@@ -114,7 +114,8 @@ export class GroupCoordinator {
   }
 
   /**
-   * Makes somebody a member of a group. This and all below is answered by the group's coordinator alone.
+   * Adds a member to a classic group. Only the group's coordinator serves this and the methods
+   * below.
    *
    * @throws ApiError here and below: NOT_COORDINATOR or COORDINATOR_LOAD_IN_PROGRESS
    */
@@ -145,7 +146,7 @@ export class GroupCoordinator {
   }
 
   /**
-   * A member whose connection stays open; `join` makes it one.
+   * Makes a member whose connection stays open. Its `join` adds it to the group.
    *
    * @param membership the member id is empty for a new member
    */
@@ -264,7 +265,7 @@ export class GroupCoordinator {
       this.#parts.background(
         'delete offsets of groups that have expired',
         expired.catch((error: unknown) => {
-          // A coordinator that has moved meanwhile does it elsewhere, later.
+          // If the shard has moved, its new coordinator will expire these offsets.
           if (!(error instanceof ApiError)) throw error;
         }),
       );

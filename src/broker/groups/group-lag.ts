@@ -18,7 +18,7 @@ export interface GroupLagParts {
   nextTurn(): Promise<void>;
 }
 
-/** Some milliseconds of work. */
+/** This many offsets take a few milliseconds. */
 const OFFSETS_PER_TURN = 5_000;
 
 /** The `limit` largest lags of all groups in these shards, the largest first. */

@@ -9,7 +9,7 @@ import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
 import type { TopicId, TopicPartition } from '../../model/ids.ts';
 import type { GroupShard } from './group-shard.ts';
 
-/** How somebody joins a group, or goes on after its connection was lost. */
+/** What a member sends to join a group, or to go on after it has lost its connection. */
 export interface Membership
   extends Omit<HeartbeatRequest, 'ownedPartitions' | 'serverAssignor' | 'rebalanceTimeoutMs'> {
   readonly rebalanceTimeoutMs: number;
@@ -22,7 +22,7 @@ export interface Membership
 /** A partition that a member may read. */
 export interface AssignedPartition extends TopicPartition {
   readonly topicId: TopicId;
-  /** Where the group goes on; -1 if it has committed nothing. */
+  /** The offset at which the group goes on, or -1 if it has committed none. */
   readonly committedOffset: number;
   readonly committedMetadata: string;
 }
@@ -31,22 +31,22 @@ export interface AssignedPartition extends TopicPartition {
 export interface MemberNews {
   readonly memberId: string;
   readonly memberEpoch: number;
-  /** All that the member may read; null if that is as before. */
+  /** All partitions that the member may read, or null if they have not changed. */
   readonly assignment: readonly AssignedPartition[] | null;
-  /** How many assignments this connection has been told. */
+  /** The number of assignments that were sent on this connection. */
   readonly assignmentNumber: number;
 }
 
 export interface MemberSink {
   /** The member has other partitions or another epoch now. */
   changed(news: MemberNews): void;
-  /** It is no member any more, or its coordinator has moved. */
+  /** The member was removed from the group, or its coordinator has moved. */
   failed(error: unknown): void;
 }
 
 /**
- * A member whose connection stays open: it is told of changes when they happen. By the rules it is a member as others, for
- * which the coordinator asks itself.
+ * A member whose connection stays open, so that it hears of changes at once. The group treats it as
+ * any KIP-848 member: after a change, this class sends a heartbeat in its name.
  */
 export class GroupMember {
   readonly #shard: GroupShard;
@@ -92,9 +92,9 @@ export class GroupMember {
   }
 
   /**
-   * The member is there.
+   * Takes a heartbeat of the member.
    *
-   * @param owned what it reads, if that has changed
+   * @param owned the partitions that it reads, if they have changed
    * @param assignmentNumber the assignment that `owned` follows from; 0 for the newest
    * @throws ApiError if it is no member any more
    */
@@ -119,7 +119,10 @@ export class GroupMember {
     return isOwned.map((owned) => (owned ? errors.next().value! : Errors.STALE_MEMBER_EPOCH));
   }
 
-  /** Others get its partitions at once. Those of a static member wait for it until its session ends. */
+  /**
+   * Other members get its partitions at once. Those of a static member stay reserved until its
+   * session ends.
+   */
   async leave(): Promise<void> {
     this.close();
     const epoch = this.#membership.instanceId === null ? LEAVE_EPOCH : AWAY_EPOCH;
@@ -178,7 +181,7 @@ export class GroupMember {
     const { groupId } = this.#membership;
     return [...assignment].flatMap(([topicId, partitions]) => {
       const topic = this.#shard.topicName(topicId);
-      // It was deleted a moment ago; the group will hear of it.
+      // The topic was deleted a moment ago. The group will get a new assignment.
       if (topic === undefined) return [];
       return partitions.map((partition) => {
         const { offset = -1, metadata = '' } =
@@ -207,7 +210,7 @@ export class GroupMember {
     };
   }
 
-  /** Changes of one turn are told together. */
+  /** The member gets one message for all changes of a turn. */
   #lookSoon(): void {
     if (this.#isLookDue || this.#isClosed) return;
     this.#isLookDue = true;

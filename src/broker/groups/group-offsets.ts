@@ -39,7 +39,7 @@ export interface OffsetsAsker {
   readonly memberEpoch: number;
 }
 
-/** So many records go into one entry of the log, which has room for them however long their names are. */
+/** One entry of the log takes this many deletions. They fit even with the longest names. */
 const DELETIONS_AT_A_TIME = 100;
 
 /** The committed offsets of the groups of one shard. They are all in the log. */
@@ -168,9 +168,9 @@ export class GroupOffsets {
   }
 
   /**
-   * Deletes what has expired.
+   * Deletes expired offsets and groups.
    *
-   * @param nextTurn resolves when it is the turn of the next group: to look at all at once would stop everything else
+   * @param nextTurn is awaited between groups, so that they do not block the event loop
    */
   async expire(nextTurn: () => Promise<void>): Promise<void> {
     const retentionMs = this.#config.retentionMinutes * 60_000;

@@ -22,6 +22,5 @@ export interface GroupShardParts {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly meters: GroupMeters;
-  /** The metadata as they are now. */
   image(): MetadataImage;
 }

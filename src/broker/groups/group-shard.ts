@@ -25,12 +25,11 @@ import { GroupOffsets } from './group-offsets.ts';
 import type { GroupRuntime, GroupShardParts } from './group-runtime.ts';
 import { type HeartbeatOrigin, ModernMembers } from './modern-members.ts';
 
-/** A group in a list. */
 export interface ListedGroup {
   readonly groupId: string;
   readonly protocolType: string;
   readonly state: string;
-  /** By which protocol its members share their work. */
+  /** The group's protocol: `consumer` is that of KIP-848. */
   readonly type: 'classic' | 'consumer';
 }
 
@@ -42,7 +41,7 @@ export class GroupShard {
   readonly #runtime: GroupRuntime;
   readonly #parts: GroupShardParts;
   readonly #classic: ClassicMembers;
-  /** Members of groups by the newer protocol. */
+  /** The members of groups that use KIP-848. */
   readonly modern: ModernMembers;
   readonly offsets: GroupOffsets;
 
@@ -58,7 +57,7 @@ export class GroupShard {
     return this.#runtime.committed;
   }
 
-  /** Members wait no longer: this broker does not coordinate them any more. */
+  /** Answers all waiting members, as this broker no longer coordinates them. */
   end(): void {
     this.offsets.end();
     this.#classic.end();
@@ -128,7 +127,7 @@ export class GroupShard {
     const { groupId, memberEpoch } = request;
     const classic = this.#classic.active(groupId);
     if (memberEpoch === JOIN_EPOCH && classic?.state.endsWith('Rebalance')) {
-      // Nobody knows yet who reads what. All clients try again after this error.
+      // The assignment is not known during a classic rebalance. All clients retry after this error.
       const detail = `the classic members of group ${groupId} are rebalancing; try again`;
       return Promise.reject(new ApiError(Errors.COORDINATOR_LOAD_IN_PROGRESS, detail));
     }
@@ -146,7 +145,7 @@ export class GroupShard {
     return isModern ? unknownGroup(groupId) : this.#classic.describe(groupId);
   }
 
-  /** Undefined if the group is none by the newer protocol. */
+  /** Undefined unless the group uses KIP-848. */
   describeModern(groupId: string): DescribedModernGroup | undefined {
     const group = this.#runtime.committed.modern.get(groupId);
     return group && describe(group, 'uniform');

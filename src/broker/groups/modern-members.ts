@@ -42,17 +42,20 @@ type Decide<Response> = (
 interface Session {
   /** Ends the session of a member that is silent. */
   silent: Timer | undefined;
-  /** Ends it if the member does not give up partitions in time, which begins anew with each member epoch. */
+  /**
+   * Ends the session of a member that does not give up partitions in time. Each member epoch
+   * restarts it.
+   */
   slow: { readonly timer: Timer; readonly memberEpoch: number } | undefined;
 }
 
-/** From this size on, a group gets new targets at most once in so many ms for each member. */
+/** From this size on, a group gets new target assignments at intervals that grow with its size. */
 const LARGE_GROUP = 32;
 const TARGET_INTERVAL_MS_PER_MEMBER = 1;
 
 /** Tells whether the member or the broker caused a heartbeat. */
 export interface HeartbeatOrigin {
-  /** The broker asks for a member that has an open connection. That does not say that it is alive. */
+  /** The broker sent it in the name of a member with an open connection. It is no sign of life. */
   readonly isLook?: boolean;
 }
 
@@ -60,7 +63,10 @@ export interface HeartbeatOrigin {
 export interface MemberWatcher {
   /** The group has changed, or this broker no longer coordinates it. */
   changed(): void;
-  /** The member has another connection now. This one would take its assignments away, and bring old commits. */
+  /**
+   * The member has a newer connection. This one must end, or it would take its assignments and send
+   * old commits.
+   */
   replaced(): void;
 }
 
@@ -105,7 +111,10 @@ export class ModernMembers {
     for (const watcher of watchers) watcher.changed();
   }
 
-  /** A member that joins a classic group turns it into a modern one. The caller sees to it that the group is at rest. */
+  /**
+   * A member that joins a classic group turns it into a modern one. The caller makes sure that the
+   * group is not rebalancing.
+   */
   heartbeat(request: HeartbeatRequest, origin?: HeartbeatOrigin): Promise<HeartbeatResponse> {
     const { groupId, memberId, memberEpoch } = request;
     const decide: Decide<HeartbeatResponse> = (state, topics) => {
@@ -187,7 +196,7 @@ export class ModernMembers {
     return answer;
   }
 
-  /** Registers the one connection of a member. The result ends that. */
+  /** Registers the one connection of a member, and returns a function that removes it. */
   watch(groupId: string, memberId: string, watcher: MemberWatcher): () => void {
     this.#watchers.get(groupId)?.get(memberId)?.replaced();
     const known = this.#watchers.get(groupId) ?? new Map<string, MemberWatcher>();
@@ -220,7 +229,7 @@ export class ModernMembers {
     return owners?.get(partition) === memberId;
   }
 
-  /** Groups whose topics have changed share them anew. */
+  /** Reassigns the partitions of groups whose topics have changed. */
   topicsChanged(): void {
     const topics = this.#topicsNow();
     for (const [groupId, group] of this.#runtime.latest.modern) {
@@ -228,7 +237,9 @@ export class ModernMembers {
     }
   }
 
-  /** These records were appended: sessions begin and end, and members may get other partitions. */
+  /**
+   * Follows appended records: it starts and ends sessions, and notifies members with a connection.
+   */
   #changed(groupId: string, records: readonly GroupRecord[]): void {
     for (const record of records) {
       if (record.type !== 'modern-member') continue;
@@ -299,7 +310,9 @@ export class ModernMembers {
     });
   }
 
-  /** A member that is to give up partitions has its time for that once, however often it is heard of meanwhile. */
+  /**
+   * Starts the time in which a member must give up partitions. Further heartbeats do not extend it.
+   */
   #expectRevocation(groupId: string, memberId: string): void {
     const session = this.#sessions.get(groupId)?.get(memberId);
     const deadline = revocationDeadline(this.#runtime.latest.modern.get(groupId), memberId);
@@ -309,7 +322,7 @@ export class ModernMembers {
     if (deadline === null) return;
     const { memberEpoch, timeoutMs } = deadline;
     const timer = this.#parts.timers.after(timeoutMs, () => {
-      // If the log refuses it, the next heartbeat begins the time anew.
+      // If the log refuses the removal, the next heartbeat restarts this timer.
       session.slow = undefined;
       this.#change(groupId, (state, topics) =>
         fenceSlowMember(state.modern.get(groupId), memberId, memberEpoch, topics),
@@ -327,7 +340,7 @@ export class ModernMembers {
     if (sessions?.size === 0) this.#sessions.delete(groupId);
   }
 
-  /** Writes what no member has asked for. Returns false if the log refuses it. */
+  /** Writes a change that no request has caused. Returns false if the log refuses it. */
   #change(
     groupId: string,
     change: (state: GroupState, topics: GroupTopics) => readonly GroupRecord[],

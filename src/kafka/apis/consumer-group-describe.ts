@@ -5,10 +5,9 @@ import { type Api, api } from '../api.ts';
 import { array, arrayOf, bool, int8, int16, int32, string, struct, uuid } from '../fields.ts';
 import { codeOf, outcomeOf, textOf } from '../kafka-errors.ts';
 import type { RequestContext } from '../request-context.ts';
+import { UNKNOWN_OPERATIONS } from '../topics.ts';
 import { INT32, STRING } from '../wire-types.ts';
 
-/** There are no rights, so nobody can say who has them. */
-const NOT_TOLD = -2_147_483_648;
 /** The protocols that a member may speak. */
 const CLASSIC = 0;
 const CONSUMER = 1;
@@ -46,7 +45,7 @@ const response = {
       targetAssignment: struct('0+', assignment),
       memberType: int8('1+', { default: -1 }),
     }),
-    authorizedOperations: int32('0+', { default: NOT_TOLD }),
+    authorizedOperations: int32('0+', { default: UNKNOWN_OPERATIONS }),
   }),
 };
 
@@ -59,7 +58,7 @@ const shown = (of: Assignment, broker: UseCases) => ({
 });
 
 async function described(groupId: string, { broker }: RequestContext) {
-  const base = { groupId, authorizedOperations: NOT_TOLD };
+  const base = { groupId, authorizedOperations: UNKNOWN_OPERATIONS };
   try {
     const group = await broker.describeModernGroup(groupId);
     return {

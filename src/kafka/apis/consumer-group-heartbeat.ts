@@ -32,7 +32,7 @@ const response = {
 
 const idOf = (bytes: Uint8Array): TopicId => Buffer.from(bytes).toString('base64url') as TopicId;
 
-/** By this alone a member joins a group, hears what to read, and leaves (KIP-848). */
+/** With this one request a member joins a group, gets its assignment, and leaves (KIP-848). */
 export const consumerGroupHeartbeat: Api = api(
   { key: 68, name: 'ConsumerGroupHeartbeat', versions: '0-1', flexible: '0+', request, response },
   async (asked, { broker, clientId, clientHost }) => {

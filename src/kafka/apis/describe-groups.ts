@@ -2,10 +2,8 @@ import { Errors } from '../../model/errors.ts';
 import { type Api, api } from '../api.ts';
 import { array, arrayOf, bool, bytes, int16, int32, string } from '../fields.ts';
 import { codeOf, textOf } from '../kafka-errors.ts';
+import { UNKNOWN_OPERATIONS } from '../topics.ts';
 import { STRING } from '../wire-types.ts';
-
-/** There are no rights, so nobody can say who has them. */
-const NOT_TOLD = -2_147_483_648;
 
 const request = { groups: arrayOf('0+', STRING), includeAuthorizedOperations: bool('3+') };
 
@@ -26,7 +24,7 @@ const response = {
       memberMetadata: bytes('0+'),
       memberAssignment: bytes('0+'),
     }),
-    authorizedOperations: int32('3+', { default: NOT_TOLD }),
+    authorizedOperations: int32('3+', { default: UNKNOWN_OPERATIONS }),
   }),
 };
 
@@ -40,7 +38,7 @@ export const describeGroups: Api = api(
     return {
       throttleTimeMs: 0,
       groups: described.map((group) => {
-        // Earlier versions call a group dead that nobody knows.
+        // Earlier versions report an unknown group as dead, without an error.
         const isUnknown = version >= 6 && group.state === 'Dead';
         const error = isUnknown ? Errors.GROUP_ID_NOT_FOUND : group.error;
         return {
@@ -58,7 +56,7 @@ export const describeGroups: Api = api(
             memberMetadata: member.metadata,
             memberAssignment: member.assignment,
           })),
-          authorizedOperations: NOT_TOLD,
+          authorizedOperations: UNKNOWN_OPERATIONS,
         };
       }),
     };

@@ -12,7 +12,7 @@ const request = {
 
 const response = { throttleTimeMs: int32('1+'), errorCode: int16('0+') };
 
-/** A member of a group says that it is there, and hears whether it has to join again. */
+/** Keeps a member's session alive, and tells the member whether it must join again. */
 export const heartbeat: Api = api(
   { key: 12, name: 'Heartbeat', versions: '0-4', flexible: '4+', request, response },
   async ({ groupId, generationId, memberId, groupInstanceId: instanceId }, { broker }) => {

@@ -39,7 +39,7 @@ export const joinGroup: Api = api(
       ...{ memberId, instanceId: asked.groupInstanceId, clientId, clientHost, sessionTimeoutMs },
       rebalanceTimeoutMs: version === 0 ? sessionTimeoutMs : asked.rebalanceTimeoutMs,
       protocolType: asked.protocolType,
-      // Views of the request would keep all of it.
+      // A view would keep the whole request in memory.
       protocols: protocols.map(({ name, metadata }) => ({ name, metadata: metadata.slice() })),
       needsKnownId: version >= 4,
       canSkipAssignment: version >= 9,

@@ -21,7 +21,7 @@ const response = {
   assignment: bytes('0+'),
 };
 
-/** Gives a member what the leader of its group has assigned to it. The leader brings that along. */
+/** Gives a member its assignment. The request of the group's leader carries all assignments. */
 export const syncGroup: Api = api(
   { key: 14, name: 'SyncGroup', versions: '0-5', flexible: '4+', request, response },
   async (asked, { broker }) => {

@@ -3,7 +3,7 @@ import { type SettingGroup, setting } from '../config/setting.ts';
 /** Settings of a broker for all logs of its data directory. */
 export interface LogConfig {
   readonly retentionCheckIntervalMs: number;
-  readonly marksIntervalMs: number;
+  readonly checkpointIntervalMs: number;
   readonly tailCacheBytes: number;
   readonly unwrittenMaxBytes: number;
   readonly diskFreeMinBytes: number;
@@ -32,7 +32,7 @@ export const logSettings: SettingGroup<LogConfig> = {
     min: 1,
     doc: 'How often the broker looks for segments that retention may delete.',
   }),
-  marksIntervalMs: setting.ms({
+  checkpointIntervalMs: setting.ms({
     key: 'log.marks.interval.ms',
     default: 1000,
     min: 1,

@@ -15,26 +15,26 @@ import { DiskHealth } from './disk/disk-health.ts';
 import { DiskSpace } from './disk/disk-space.ts';
 import { patientFiles } from './disk/patient-files.ts';
 import { RetiredFolders } from './disk/retired-folders.ts';
-import type { LogMark } from './format/durable-marks.ts';
+import type { LogCheckpoint } from './format/durable-marks.ts';
 import { retiredFolder } from './format/file-names.ts';
 import { Log } from './log.ts';
 import type { LogConfig } from './log-config.ts';
 import { type LogIdentity, logIdentity } from './log-identity.ts';
 import type { LogReporter } from './log-reporter.ts';
 import { LogReports } from './log-reports.ts';
-import type { LogShared, Markable } from './log-shared.ts';
+import type { Checkpointable, LogShared } from './log-shared.ts';
 import { emptyLog, type LogContent, newDerived } from './log-state.ts';
 import { ReadAhead } from './read/read-ahead.ts';
 import { ReadBuffers } from './read/read-buffers.ts';
 import { TailCache } from './read/tail-cache.ts';
-import type { CutTails } from './recovery/cut-tails.ts';
+import type { TruncatedTails } from './recovery/cut-tails.ts';
 import { type LoaderOwner, LogLoader } from './recovery/log-loader.ts';
 import { Scrubber } from './recovery/scrubber.ts';
 import { SegmentReaders } from './segment/segment-readers.ts';
 import type { TopicLogConfig } from './topic-config.ts';
 import { CommitJournal } from './write/commit-journal.ts';
 import { Flusher } from './write/flusher.ts';
-import { MarksFile, type MarksSource } from './write/marks-file.ts';
+import { CheckpointFile, type CheckpointSource } from './write/marks-file.ts';
 import { hasClockJumped } from './write/retention.ts';
 import { UnsyncedTopics } from './write/unsynced-topics.ts';
 import { WriteHandles } from './write/write-handles.ts';
@@ -69,7 +69,7 @@ export interface LogDirectoryOwner extends LoaderOwner {
 const CLOCK_TOLERANCE_MS = 60_000;
 /** Some milliseconds of work. A log with nothing to delete waits for no disk. */
 const RETAINED_PER_TURN = 1_000;
-/** How many logs save their indexes at a time before the marks are written. */
+/** How many logs save their indexes at a time before the checkpoints are written. */
 const PREPARE_LIMIT = 2;
 /** How many logs are closed at a time. The disk does many fsyncs in the time of a few. */
 const CLOSED_AT_A_TIME = 64;
@@ -89,10 +89,10 @@ export class LogDirectory {
   readonly #owner: LogDirectoryOwner;
   readonly #reporter: LogReports;
   readonly #shared: LogShared;
-  readonly #marksFile: MarksFile;
+  readonly #checkpointFile: CheckpointFile;
   readonly #logs = new Map<string, Log>();
-  /** Logs whose marks have changed since the timer last wrote the marks. */
-  readonly #changed = new Set<Markable>();
+  /** Logs whose checkpoints have changed since the timer last wrote the checkpoints. */
+  readonly #changed = new Set<Checkpointable>();
   /** Folders that are being renamed for deletion, by name in lower case: a disk may ignore case. */
   readonly #leaving = new Map<string, Promise<void>>();
   readonly #retired: RetiredFolders;
@@ -102,7 +102,7 @@ export class LogDirectory {
   #lastRetention = { wallMs: 0, monotonicMs: 0 };
   #isClosed = false;
   #lossyTopics: readonly TopicId[] = [];
-  #cutTails!: CutTails;
+  #truncatedTails!: TruncatedTails;
 
   private constructor(
     settings: LogDirectorySettings,
@@ -131,16 +131,18 @@ export class LogDirectory {
     const { journalPartitionsMin: journalFrom, journalBytes: maxBytes } = config;
     const flushing = { concurrency, stallMs, maxQueuedBytes, journalFrom };
     const journaling = { directory: path, maxBytes, stallMs };
-    const marking = { directory: path, intervalMs: config.marksIntervalMs };
-    this.#marksFile = new MarksFile(marking, { files, timers }, health, {
-      prepare: () => this.#prepareMarks(),
-      collect: () => this.#collectMarks(),
+    const checkpointing = { directory: path, intervalMs: config.checkpointIntervalMs };
+    this.#checkpointFile = new CheckpointFile(checkpointing, { files, timers }, health, {
+      prepare: () => this.#prepareCheckpoints(),
+      collect: () => this.#collectCheckpoints(),
     });
     const { diskFreeMinBytes: reserveBytes } = config;
     const space = new DiskSpace(
       { directory: path, reserveBytes },
       {
-        ...{ files, clock, reporter },
+        files,
+        clock,
+        reporter,
         owedBytes: () => this.#shared.flusher.queuedBytes + this.#shared.journal.heldBytes,
       },
     );
@@ -158,7 +160,7 @@ export class LogDirectory {
       reporter,
       flusher: new Flusher(flushing, timers, health, (ms) => owner.onFlushStall(ms)),
       journal: new CommitJournal(journaling, { files, timers }, health, {
-        onCommit: () => this.#marksFile.changed(),
+        onCommit: () => this.#checkpointFile.changed(),
         onStall: (ms) => owner.onFlushStall(ms),
       }),
       readers: new SegmentReaders({ limit: config.openSegmentsMax }, files, reporter),
@@ -166,13 +168,13 @@ export class LogDirectory {
       readAhead: new ReadAhead(clock, timers),
       writers: new WriteHandles(config.openWritersMax),
       cache: new TailCache(config.tailCacheBytes),
-      unsynced: new UnsyncedTopics(() => this.#marksFile.save()),
-      marks: {
+      unsynced: new UnsyncedTopics(() => this.#checkpointFile.save()),
+      checkpoints: {
         changed: (log) => {
           this.#changed.add(log);
-          this.#marksFile.changed();
+          this.#checkpointFile.changed();
         },
-        save: () => this.#marksFile.save(),
+        save: () => this.#checkpointFile.save(),
       },
     };
     const { scrubIntervalMs: intervalMs, scrubBytesPerSecond: bytesPerSecond } = config;
@@ -224,17 +226,17 @@ export class LogDirectory {
   lossIsKnown(): void {
     if (this.#lossyTopics.length === 0) return;
     this.#lossyTopics = [];
-    this.#marksFile.changed();
+    this.#checkpointFile.changed();
   }
 
-  /** Whether the end of a log may lack acknowledged records; see `CutTails`. */
-  hasCutTail(topicPartition: TopicPartition): boolean {
-    return this.#cutTails.has(partitionName(topicPartition));
+  /** Whether the end of a log may lack acknowledged records; see `TruncatedTails`. */
+  hasTruncatedTail(topicPartition: TopicPartition): boolean {
+    return this.#truncatedTails.has(partitionName(topicPartition));
   }
 
   /** Every log with a cut tail was compared with other replicas. */
   async tailsAreChecked(): Promise<void> {
-    if (!this.#isClosed) await this.#cutTails.clear();
+    if (!this.#isClosed) await this.#truncatedTails.clear();
   }
 
   /** Why the directory is out of service; `null` if it is in service. */
@@ -305,7 +307,7 @@ export class LogDirectory {
       if (!isKept) await this.#retired.retire(name, topicId, 'delete');
       // This also makes the new folder name durable. If a power cut keeps only one of the two, the
       // next start removes the rest, as the owner says that the topic is deleted.
-      await this.#marksFile.save();
+      await this.#checkpointFile.save();
     });
     this.#leaving.set(folded, retired);
     try {
@@ -332,9 +334,9 @@ export class LogDirectory {
     this.#retentionTimer?.cancel();
     await this.#scrubber.stop();
     await this.#cleaner.stop();
-    await this.#marksFile.stop();
+    await this.#checkpointFile.stop();
     // Running deletions would otherwise change the folder after another process has taken it over.
-    await Promise.allSettled([...this.#leaving.values(), this.#cutTails.settled()]);
+    await Promise.allSettled([...this.#leaving.values(), this.#truncatedTails.settled()]);
     // The largest first, as the next start would take longest to read those.
     const logs = [...this.#logs.values()].sort((a, b) => b.sizeInBytes - a.sizeInBytes);
     const { clock } = this.#ports;
@@ -345,7 +347,7 @@ export class LogDirectory {
       );
       await this.#retired.settled();
       // Last, so that a crash before this point counts as an unclean stop.
-      await this.#marksFile.save();
+      await this.#checkpointFile.save();
       await this.#shared.journal.clear();
     } catch (error) {
       for (const log of logs) await log.abandon();
@@ -364,11 +366,11 @@ export class LogDirectory {
       add: (...log) => this.#add(...log),
     }).load();
     this.#lossyTopics = loaded.lossyTopics;
-    this.#cutTails = loaded.cutTails;
-    // From here on the marks no longer call the logs clean. Nothing is served before that is
+    this.#truncatedTails = loaded.truncatedTails;
+    // From here on the checkpoints no longer call the logs clean. Nothing is served before that is
     // durable. This also makes the renames of folders durable.
     this.#shared.journal.begin(loaded.nextJournalNumber);
-    await this.#marksFile.save();
+    await this.#checkpointFile.save();
     await loaded.cleanUp();
     await this.#shared.space.look();
     this.#lastRetention = { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() };
@@ -378,7 +380,10 @@ export class LogDirectory {
     const damaged = this.#damagedCount();
     this.#reporter.info(
       {
-        ...{ path, logs: this.#logs.size, damaged, scannedBytes: loaded.scannedBytes },
+        path,
+        logs: this.#logs.size,
+        damaged,
+        scannedBytes: loaded.scannedBytes,
         ms: clock.monotonicMs() - beganMs,
       },
       'opened the data directory',
@@ -404,17 +409,17 @@ export class LogDirectory {
     return this.failure === null;
   }
 
-  async #prepareMarks(): Promise<void> {
+  async #prepareCheckpoints(): Promise<void> {
     const changed = [...this.#changed];
     this.#changed.clear();
-    await forEachLimited(changed, PREPARE_LIMIT, (log) => log.prepareMark());
+    await forEachLimited(changed, PREPARE_LIMIT, (log) => log.prepareCheckpoint());
   }
 
-  #collectMarks(): ReturnType<MarksSource['collect']> {
-    const logs: LogMark[] = [];
+  #collectCheckpoints(): ReturnType<CheckpointSource['collect']> {
+    const logs: LogCheckpoint[] = [];
     for (const log of this.#logs.values()) {
-      const mark = log.mark();
-      if (mark !== null) logs.push(mark);
+      const checkpoint = log.checkpoint();
+      if (checkpoint !== null) logs.push(checkpoint);
     }
     const unsyncedTopics = [...new Set([...this.#lossyTopics, ...this.#shared.unsynced.ids])];
     return { logs, journal: this.#shared.journal.point, unsyncedTopics };

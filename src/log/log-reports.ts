@@ -5,7 +5,7 @@ import type { LogReporter } from './log-reporter.ts';
 
 /** The part that found damage: a reader, the scrubber, or recovery at start. */
 export type FoundBy = 'read' | 'scrub' | 'start';
-/** Files that can be rebuilt from batches or marks. */
+/** Files that can be rebuilt from batches or checkpoints. */
 export type DerivedFile = 'index' | 'producers' | 'topic-id';
 
 /** How many damaged places are remembered, so that each is reported once. */

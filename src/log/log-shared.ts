@@ -13,10 +13,10 @@ import type { Flusher } from './write/flusher.ts';
 import type { UnsyncedTopics } from './write/unsynced-topics.ts';
 import type { WriteHandles } from './write/write-handles.ts';
 
-/** A log with an entry in the marks. */
-export interface Markable {
-  /** Saves indexes and derived state, so that the mark can vouch for them. */
-  prepareMark(): Promise<void>;
+/** A log with an entry in the checkpoints. */
+export interface Checkpointable {
+  /** Saves indexes and derived state, so that the checkpoint can vouch for them. */
+  prepareCheckpoint(): Promise<void>;
 }
 
 /** The parts that all logs of a data directory share. */
@@ -37,10 +37,10 @@ export interface LogShared {
   readonly cache: TailCache;
   readonly reporter: LogReports;
   readonly unsynced: UnsyncedTopics;
-  readonly marks: {
-    /** Reports a changed mark. It is written within `log.marks.interval.ms`. */
-    changed(log: Markable): void;
-    /** Writes the current marks of all logs. They are durable when this resolves. */
+  readonly checkpoints: {
+    /** Reports a changed checkpoint. It is written within `log.checkpoints.interval.ms`. */
+    changed(log: Checkpointable): void;
+    /** Writes the current checkpoints of all logs. They are durable when this resolves. */
     save(): Promise<void>;
   };
 }

@@ -3,7 +3,7 @@ import { type Offset, offset } from '../model/ids.ts';
 import { DerivedStates } from './derived/derived-states.ts';
 import { DerivedProducers } from './derived/producers/derived-producers.ts';
 import type { ProducerStates } from './derived/producers/producer-states.ts';
-import type { DurablePoint, LogMark } from './format/durable-marks.ts';
+import type { DurablePoint, LogCheckpoint } from './format/durable-marks.ts';
 import { LeaderEpochs } from './format/leader-epochs.ts';
 import type { LogIdentity } from './log-identity.ts';
 import type { LogShared } from './log-shared.ts';
@@ -17,7 +17,7 @@ export interface CorruptLog {
   /** What is damaged, with file and position. */
   readonly problem: string;
   /** Kept unchanged, so that the next start finds the same damage. */
-  readonly mark: LogMark | null;
+  readonly checkpoint: LogCheckpoint | null;
 }
 
 /** What a log begins with. */
@@ -41,17 +41,17 @@ export class LogState {
   derived: DerivedStates;
   config: TopicLogConfig;
   corrupt: CorruptLog | null;
-  /** The first offset for readers. It rises only after the marks have it durably. */
+  /** The first offset for readers. It rises only after the checkpoints have it durably. */
   logStartOffset: Offset;
-  /** The log start for the next marks. `logStartOffset` follows when they are durable. */
-  markedStartOffset: Offset;
+  /** The log start for the next checkpoints. `logStartOffset` follows when they are durable. */
+  checkpointedStartOffset: Offset;
   logEndOffset: Offset;
   flushedOffset: Offset;
   /** `null` while the log has no folder. */
   durable: DurablePoint | null;
   /** Exclusive. Everything below is durable, in the files or in the commit journal. */
   journaledOffset: Offset;
-  /** See `LogMark`. */
+  /** See `LogCheckpoint`. */
   uncheckedBefore: Offset;
   highWatermark: Offset;
   /** Everything before this offset was compacted. */
@@ -80,7 +80,7 @@ export class LogState {
     this.corrupt = corrupt ?? null;
     this.tail = new LogTail(cache, endOffset);
     this.logStartOffset = recovered.logStartOffset;
-    this.markedStartOffset = recovered.logStartOffset;
+    this.checkpointedStartOffset = recovered.logStartOffset;
     this.logEndOffset = endOffset;
     this.flushedOffset = endOffset;
     this.durable = recovered.durable;
@@ -121,7 +121,7 @@ export class LogState {
 
   /**
    * Whether the records are still those that recovery found. Leader epochs without records are
-   * ignored, as only the marks contain them.
+   * ignored, as only the checkpoints contain them.
    */
   isStill({ logStartOffset, durable }: RecoveredLog): boolean {
     return (
@@ -132,8 +132,8 @@ export class LogState {
     );
   }
 
-  /** The mark of the log; `null` while it has no folder. */
-  mark(): Omit<LogMark, 'topicPartition' | 'topicId' | 'isClean'> | null {
+  /** The checkpoint of the log; `null` while it has no folder. */
+  checkpoint(): Omit<LogCheckpoint, 'topicPartition' | 'topicId' | 'isClean'> | null {
     const { durable, segments, epochs } = this;
     if (durable === null) return null;
     // A flush that was overtaken by a truncation may finish segments beyond the durable end.
@@ -143,9 +143,9 @@ export class LogState {
       segments.at(-1)!;
     return {
       ...durable,
-      logStartOffset: this.markedStartOffset,
+      logStartOffset: this.checkpointedStartOffset,
       finishedBefore: unfinished.baseOffset,
-      index: this.segmentOf(durable.segmentBase).indexMark,
+      index: this.segmentOf(durable.segmentBase).indexCheckpoint,
       uncheckedBefore: this.uncheckedBefore,
       highWatermark: this.highWatermark,
       firstDirtyOffset: this.firstDirtyOffset,
@@ -179,6 +179,9 @@ export const emptyLog = (derived: DerivedStates): RecoveredLog => ({
   epochs: new LeaderEpochs(),
   derived,
   durable: null,
-  ...{ uncheckedBefore: offset(0), highWatermark: offset(0), isSaved: false },
-  ...{ firstDirtyOffset: offset(0), tombstonesFrom: offset(0) },
+  uncheckedBefore: offset(0),
+  highWatermark: offset(0),
+  isSaved: false,
+  firstDirtyOffset: offset(0),
+  tombstonesFrom: offset(0),
 });

@@ -10,14 +10,14 @@ import {
   type TopicPartition,
 } from '../model/ids.ts';
 import {
-  type CleaningMeans,
+  type CleaningContext,
   CompactionPass,
   type CompactionResult,
 } from './compaction/compaction-pass.ts';
 import { type DirtyPart, findDirtyPart, isActiveSegmentDue } from './compaction/dirty-part.ts';
 import type { ProducerState } from './derived/producers/producer-states.ts';
 import { LogCorruptError, StorageError } from './disk/disk-health.ts';
-import type { LogMark } from './format/durable-marks.ts';
+import type { LogCheckpoint } from './format/durable-marks.ts';
 import type { LeaderEpochs } from './format/leader-epochs.ts';
 import type { TimedOffset } from './format/time-lookup.ts';
 import type { LogIdentity } from './log-identity.ts';
@@ -195,7 +195,7 @@ export class Log {
   /** Starts a new leader epoch at the end of the log, even if no record follows in it. */
   beginLeaderEpoch(epoch: LeaderEpoch): void {
     this.#state.epochs.assign(epoch, this.#state.logEndOffset);
-    if (this.#state.durable !== null) this.#shared.marks.changed(this.writer);
+    if (this.#state.durable !== null) this.#shared.checkpoints.changed(this.writer);
   }
 
   /**
@@ -330,18 +330,18 @@ export class Log {
    * everything that is not in the dirty part or before it. Throws `CorruptError` or `FileError` if
    * the log cannot be read.
    */
-  async compact(dirty: DirtyPart, means: CleaningMeans): Promise<CompactionResult> {
+  async compact(dirty: DirtyPart, context: CleaningContext): Promise<CompactionResult> {
     const lane = {
       run: (work: () => Promise<void>) => this.writer.run(work),
       settle: async () => {
         await this.writer.sync();
         await this.writer.voidJournal();
       },
-      marked: () => this.#shared.marks.changed(this.writer),
+      checkpointed: () => this.#shared.checkpoints.changed(this.writer),
       mayDropTombstones: (endOffset: Offset) => this.mayDropTombstones(endOffset),
     };
     const log = { folder: this.#folder, shared: this.#shared, state: this.#state, lane };
-    return await new CompactionPass(log, this.#state.config, means).run(dirty);
+    return await new CompactionPass(log, this.#state.config, context).run(dirty);
   }
 
   /**
@@ -364,7 +364,7 @@ export class Log {
     await this.writer.run(async () => {
       // Even the batches that go next are written first, so that files and memory agree.
       await this.writer.drain();
-      await this.#cutEnd(target);
+      await this.#truncateEnd(target);
       this.#state.isTruncating = false;
     });
   }
@@ -375,7 +375,7 @@ export class Log {
    * empty log too. Nothing may be appended until this resolves. Throws `StorageError` if the log is
    * out of service.
    */
-  async beginAt(startOffset: Offset): Promise<void> {
+  async truncateFullyAndStartAt(startOffset: Offset): Promise<void> {
     const refusal = this.#refusal(Errors.KAFKA_STORAGE_ERROR);
     if (refusal !== null) throw new StorageError(refusal.detail);
     const state = this.#state;
@@ -384,17 +384,17 @@ export class Log {
     await this.writer.run(async () => {
       // None of the queued batches stays, but the flusher and the journal must forget them.
       await this.writer.drain();
-      await this.#trimmer.beginAt(startOffset);
+      await this.#trimmer.truncateFullyAndStartAt(startOffset);
       await this.writer.sync();
       this.#state.isTruncating = false;
     });
   }
 
-  /** The mark of this log; `null` while it has no folder. */
-  mark(): LogMark | null {
-    if (this.#state.corrupt !== null) return this.#state.corrupt.mark;
+  /** The checkpoint of this log; `null` while it has no folder. */
+  checkpoint(): LogCheckpoint | null {
+    if (this.#state.corrupt !== null) return this.#state.corrupt.checkpoint;
     const { topicPartition, topicId } = this;
-    const known = this.#state.mark();
+    const known = this.#state.checkpoint();
     return known === null ? null : { ...known, topicPartition, topicId, isClean: this.#isClean };
   }
 
@@ -421,7 +421,7 @@ export class Log {
       if (this.#recovered.isSaved && this.#state.isStill(this.#recovered)) {
         this.#isClean = true;
       } else if (!isInHurry && this.#state.corrupt === null && active !== undefined) {
-        // The next start ignores segments before the log start, so the mark must not count them.
+        // The next start ignores segments before the log start, so the checkpoint must not count them.
         await this.#trimmer.raiseStart(this.#state.logStartOffset);
         const snapshot = derived.snapshot();
         this.#state.durable = await this.writer.disk.closeCleanly(
@@ -462,21 +462,24 @@ export class Log {
     const last = epochs.entries.at(-1);
     if (last === undefined || last.startOffset < logEndOffset) return;
     epochs.truncateFromEnd(logEndOffset);
-    // Must be durable before the next append. After a crash the marks would otherwise assign the
+    // Must be durable before the next append. After a crash the checkpoints would otherwise assign the
     // new records to that epoch.
-    if (durable !== null) await this.writer.run(() => this.#shared.marks.save());
+    if (durable !== null) await this.writer.run(() => this.#shared.checkpoints.save());
   }
 
-  async #cutEnd(target: Offset): Promise<void> {
+  async #truncateEnd(target: Offset): Promise<void> {
     try {
-      const endOffset = await this.#trimmer.cutEnd(target, this.#state.config.indexIntervalBytes);
+      const endOffset = await this.#trimmer.truncateEnd(
+        target,
+        this.#state.config.indexIntervalBytes,
+      );
       this.#endAt(endOffset);
       const { baseOffset: segmentBase, syncedBytes: position } = this.#state.active!;
       this.writer.flushed(endOffset, { endOffset, segmentBase, position });
     } catch (error) {
       if (!(error instanceof CorruptError || error instanceof LogCorruptError)) throw error;
       // The log now ends somewhere between its old and its new end.
-      this.#state.corrupt = { problem: error.message, mark: this.mark() };
+      this.#state.corrupt = { problem: error.message, checkpoint: this.checkpoint() };
     }
   }
 

@@ -50,7 +50,7 @@ export class Confirmations {
    */
   async #askFollowers(partition: Partition): Promise<boolean> {
     const { inSync } = partition;
-    if (inSync === null || !inSync.isEnough || !inSync.hasOthers) return false;
+    if (inSync === null || !inSync.hasMinInSync || !inSync.hasOthers) return false;
     const late = Promise.withResolvers<boolean[]>();
     const timer = this.#parts.timers.after(FOLLOWERS_MS, () => late.resolve([false]));
     const echoes = [...inSync.mayLead].map((node) => this.#parts.echo(node, partition));

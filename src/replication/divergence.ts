@@ -19,7 +19,7 @@ export function endOf({ leaderEpochs, logStartOffset, logEndOffset }: EpochLog):
 }
 
 /** Has a follower drop all that it has, and begin where the leader's log begins. */
-export const anewFrom = ({ logStartOffset }: EpochLog): Divergence => ({
+export const startOverAt = ({ logStartOffset }: EpochLog): Divergence => ({
   epoch: NO_LEADER_EPOCH,
   endOffset: logStartOffset,
 });
@@ -32,11 +32,11 @@ export const anewFrom = ({ logStartOffset }: EpochLog): Divergence => ({
 export function divergence(leader: EpochLog, follower: LogEnd): Divergence | undefined {
   const { logStartOffset, logEndOffset, leaderEpochs } = leader;
   const { nextOffset, lastEpoch } = follower;
-  const anew = anewFrom(leader);
-  if (nextOffset < logStartOffset) return anew;
-  if (lastEpoch === NO_LEADER_EPOCH) return nextOffset > logEndOffset ? anew : undefined;
+  const startOver = startOverAt(leader);
+  if (nextOffset < logStartOffset) return startOver;
+  if (lastEpoch === NO_LEADER_EPOCH) return nextOffset > logEndOffset ? startOver : undefined;
   const end = leaderEpochs.endOffsetFor(lastEpoch, logEndOffset);
-  if (end === undefined) return anew;
+  if (end === undefined) return startOver;
   if (end.epoch === lastEpoch && end.endOffset >= nextOffset) return undefined;
   return end;
 }
@@ -49,7 +49,10 @@ export const continues = (log: EpochLog, end: LogEnd): boolean =>
  * Where a follower is to end after the leader's answer, before it asks again; `undefined` if it has to begin
  * anew, as nothing of its log is known to be the leader's.
  */
-export function cutFor(follower: EpochLog, { epoch, endOffset }: Divergence): Offset | undefined {
+export function truncationOffset(
+  follower: EpochLog,
+  { epoch, endOffset }: Divergence,
+): Offset | undefined {
   const { leaderEpochs, logStartOffset, logEndOffset } = follower;
   if (epoch === NO_LEADER_EPOCH) return undefined;
   const own = leaderEpochs.endOffsetFor(epoch, logEndOffset);

@@ -4,7 +4,7 @@ import { type LeaderEpoch, type Offset, offset, partitionName } from '../model/i
 import { BatchView } from '../records/batch-view.ts';
 import { batchesFrom } from '../records/compacted-batches.ts';
 import type { Logger } from '../telemetry/logger.ts';
-import { cutFor, endOf } from './divergence.ts';
+import { endOf, truncationOffset } from './divergence.ts';
 import type { Partition } from './partition.ts';
 import type { Divergence, ReplicaPosition, ReplicaPush } from './replicate-messages.ts';
 
@@ -46,8 +46,13 @@ export class FollowedPartition {
     const { log, topicIdBytes, topicPartition } = this.partition;
     const { flushedOffset, logStartOffset } = log;
     return {
-      ...{ session, topicId: topicIdBytes, partition: topicPartition.partition },
-      ...{ leaderEpoch: this.leaderEpoch, ...endOf(log), flushedOffset, logStartOffset },
+      session,
+      topicId: topicIdBytes,
+      partition: topicPartition.partition,
+      leaderEpoch: this.leaderEpoch,
+      ...endOf(log),
+      flushedOffset,
+      logStartOffset,
     };
   }
 
@@ -112,7 +117,7 @@ export class FollowedPartition {
   async beginWith({ records, hasClaimedTimes }: ReplicaPush): Promise<void> {
     const { partition } = this;
     const { baseOffset } = new BatchView(records[0]!, 0);
-    await partition.follower.truncate(() => partition.log.beginAt(baseOffset));
+    await partition.follower.truncate(() => partition.log.truncateFullyAndStartAt(baseOffset));
     // Meanwhile this broker may lead: then it refuses them, and has nothing to miss.
     for (const bytes of records) partition.follower.append(bytes, hasClaimedTimes);
   }
@@ -121,21 +126,25 @@ export class FollowedPartition {
   async mend(divergence: Divergence): Promise<void> {
     const { partition } = this;
     const { log, highWatermark } = partition;
-    const target = cutFor(log, divergence);
+    const target = truncationOffset(log, divergence);
     const fields = {
-      ...{ partition: partitionName(partition.topicPartition), leaderEpoch: this.leaderEpoch },
-      ...{ from: target ?? log.logStartOffset, to: log.logEndOffset, highWatermark },
+      partition: partitionName(partition.topicPartition),
+      leaderEpoch: this.leaderEpoch,
+      from: target ?? log.logStartOffset,
+      to: log.logEndOffset,
+      highWatermark,
     };
     if (target === undefined) {
       this.#logger.warn(
         { ...fields, startOffset: divergence.endOffset },
         'a replica begins anew: its records do not go with those of its leader',
       );
-      await partition.follower.truncate(() => log.beginAt(divergence.endOffset));
+      await partition.follower.truncate(() => log.truncateFullyAndStartAt(divergence.endOffset));
       return;
     }
-    const isSafeCut = target >= highWatermark;
-    if (isSafeCut) this.#logger.info(fields, 'a replica cuts off records that were never safe');
+    const keepsSafeRecords = target >= highWatermark;
+    if (keepsSafeRecords)
+      this.#logger.info(fields, 'a replica cuts off records that were never safe');
     else this.#logger.warn(fields, 'a replica cuts off records that its leader does not have');
     await partition.follower.truncate(() => log.truncateTo(target));
   }

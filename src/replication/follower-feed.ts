@@ -5,7 +5,7 @@ import type { BrokerEpoch, NodeId, Offset } from '../model/ids.ts';
 import { Credit } from '../rpc/credit.ts';
 import type { CopyThrottle } from './copy-throttle.ts';
 import { CopyWindow } from './copy-window.ts';
-import { anewFrom, divergence } from './divergence.ts';
+import { divergence, startOverAt } from './divergence.ts';
 import type { Partition, Subscription } from './partition.ts';
 import type {
   Divergence,
@@ -27,7 +27,7 @@ const LEAST_COPY_SPEED = 2;
 /** Partitions whose old records are read from the disk at a time. */
 const DISK_READS_MAX = 4;
 /** A high watermark that no records follow is told after so long: only readers of the follower wait for it. */
-const MARKS_DELAY_MS = 50;
+const OFFSETS_DELAY_MS = 50;
 
 /** Where a feed finds partitions, and tells what it has heard. */
 export interface FeedParts {
@@ -57,7 +57,7 @@ interface Session extends Subscription {
   /** The ends of both logs at its last turn in the copy window, or at its start. */
   lastTurn: { readonly follower: Offset; readonly leader: Offset };
   /** The follower does not know the newest marks. */
-  isBehindMarks: boolean;
+  hasStaleOffsets: boolean;
   isReading: boolean;
   /** It waits for its turn to copy old records. */
   isQueued: boolean;
@@ -78,7 +78,7 @@ export class FollowerFeed {
   /** Partitions with something to send, in the order in which they get their turn. */
   readonly #ready = new Set<Session>();
   /** Partitions whose follower needs only the newest marks. */
-  readonly #marked = new Set<Session>();
+  readonly #withStaleOffsets = new Set<Session>();
   /** Partitions with old records to send, which get their turn after the ready ones. */
   readonly #copying = new Set<Session>();
   readonly #copyWindow = new CopyWindow();
@@ -90,7 +90,7 @@ export class FollowerFeed {
   #copier: Session | undefined;
   #diskReads = 0;
   #isPumpDue = false;
-  #areMarksDue = false;
+  #areOffsetsDue = false;
   #isSinkFull = false;
   #isClosed = false;
 
@@ -118,7 +118,7 @@ export class FollowerFeed {
     if (before !== undefined) this.#drop(before);
     const parting =
       divergence(found.log, position) ??
-      (found.leader!.mayContinue(this.#follower, position) ? undefined : anewFrom(found.log));
+      (found.leader!.mayContinue(this.#follower, position) ? undefined : startOverAt(found.log));
     if (parting !== undefined) {
       this.#end(position.session, { divergence: parting });
       return;
@@ -159,7 +159,13 @@ export class FollowerFeed {
       session.isOver = true;
       session.partition.unsubscribe(session);
     }
-    for (const all of [this.#sessions, this.#newest, this.#ready, this.#marked, this.#copying]) {
+    for (const all of [
+      this.#sessions,
+      this.#newest,
+      this.#ready,
+      this.#withStaleOffsets,
+      this.#copying,
+    ]) {
       all.clear();
     }
     for (const release of this.#releases) release();
@@ -168,17 +174,22 @@ export class FollowerFeed {
 
   #sessionOf({ session: id, nextOffset }: ReplicaPosition, partition: Partition): Session {
     const session: Session = {
-      ...{ id, partition, nextOffset },
+      id,
+      partition,
+      nextOffset,
       lastTurn: { follower: nextOffset, leader: partition.log.logEndOffset },
-      ...{ isBehindMarks: true, isReading: false, isQueued: false, isOver: false },
+      hasStaleOffsets: true,
+      isReading: false,
+      isQueued: false,
+      isOver: false,
       appended: () => {
         if (!session.isReading) this.#ready.add(session);
         this.#pumpSoon();
       },
       offsetsMoved: () => {
-        session.isBehindMarks = true;
-        this.#marked.add(session);
-        this.#tellMarksLater();
+        session.hasStaleOffsets = true;
+        this.#withStaleOffsets.add(session);
+        this.#sendOffsetsLater();
       },
       ended: ({ code }) => {
         this.#drop(session);
@@ -210,7 +221,7 @@ export class FollowerFeed {
     this.#sessions.delete(session.id);
     if (this.#newest.get(session.partition) === session) this.#newest.delete(session.partition);
     this.#ready.delete(session);
-    this.#marked.delete(session);
+    this.#withStaleOffsets.delete(session);
     this.#copying.delete(session);
     this.#releaseCopies(session.id, Number.POSITIVE_INFINITY);
   }
@@ -230,14 +241,14 @@ export class FollowerFeed {
     });
   }
 
-  #tellMarksLater(): void {
-    if (this.#areMarksDue) return;
-    this.#areMarksDue = true;
-    this.#parts.timers.after(MARKS_DELAY_MS, () => {
-      this.#areMarksDue = false;
+  #sendOffsetsLater(): void {
+    if (this.#areOffsetsDue) return;
+    this.#areOffsetsDue = true;
+    this.#parts.timers.after(OFFSETS_DELAY_MS, () => {
+      this.#areOffsetsDue = false;
       if (this.#isClosed) return;
-      for (const session of this.#marked) this.#gather(pushOf(session, []), 0);
-      this.#marked.clear();
+      for (const session of this.#withStaleOffsets) this.#gather(pushOf(session, []), 0);
+      this.#withStaleOffsets.clear();
       this.#pumpSoon();
     });
   }
@@ -342,7 +353,7 @@ export class FollowerFeed {
     }
     const { batches, bytes, nextOffset, release } = outcome;
     if (bytes === 0) {
-      if (session.isBehindMarks) this.#gather(pushOf(session, []), 0);
+      if (session.hasStaleOffsets) this.#gather(pushOf(session, []), 0);
       return 0;
     }
     const hasClaimedTimes = session.nextOffset < session.partition.log.uncheckedBefore;
@@ -391,7 +402,7 @@ const NOTHING = {
 } as const;
 
 function pushOf(session: Session, records: readonly Uint8Array[]): ReplicaPush {
-  session.isBehindMarks = false;
+  session.hasStaleOffsets = false;
   const { highWatermark, logStartOffset } = session.partition.offsets;
   return { ...NOTHING, session: session.id, highWatermark, logStartOffset, records };
 }

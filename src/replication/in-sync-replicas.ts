@@ -59,7 +59,7 @@ export interface LeaderView {
 }
 
 /** Since when a follower has not reached an offset that the log had then. */
-interface Pursuit {
+interface CatchUp {
   readonly offset: Offset;
   readonly sinceMs: number;
 }
@@ -76,7 +76,7 @@ export class InSyncReplicas {
   readonly #self: NodeId;
   #sets: ReplicaSets;
   readonly #reports = new Map<NodeId, FollowerReport>();
-  readonly #pursuits = new Map<NodeId, Pursuit>();
+  readonly #catchUps = new Map<NodeId, CatchUp>();
   /** In sync by the metadata, and behind for too long. */
   readonly #slow = new Set<NodeId>();
   /** Members of the sets that were proposed since the committed one. */
@@ -96,7 +96,7 @@ export class InSyncReplicas {
   }
 
   /** Whether what is appended now can become safe. */
-  get isEnough(): boolean {
+  get hasMinInSync(): boolean {
     return this.#sets.isr.length >= this.#sets.minInSync;
   }
 
@@ -133,7 +133,7 @@ export class InSyncReplicas {
 
   /** Up to where every replica that is, or may be, in sync has flushed; `current` if that is not known. */
   highWatermark(current: Offset, ownFlushedOffset: Offset): Offset {
-    if (!this.isEnough) return current;
+    if (!this.hasMinInSync) return current;
     const flushed = [ownFlushedOffset];
     for (const node of this.mayLead) {
       const report = this.#reports.get(node);
@@ -148,7 +148,7 @@ export class InSyncReplicas {
    * they are too few: then others may lead next, which were in sync before.
    */
   lowestLogStart(ownLogStart: Offset): Offset {
-    if (!this.isEnough) return offset(0);
+    if (!this.hasMinInSync) return offset(0);
     const starts = [...this.mayLead].map((node) => this.#reports.get(node)?.logStartOffset ?? 0);
     return offset(Math.min(ownLogStart, ...starts));
   }
@@ -158,15 +158,15 @@ export class InSyncReplicas {
    *
    * @param hasStoodStill the process did not run for a while: what the followers have reported is not read yet
    */
-  look(nowMs: number, logEndOffset: Offset, lagMaxMs: number, hasStoodStill: boolean): void {
+  checkLag(nowMs: number, logEndOffset: Offset, lagMaxMs: number, hasStoodStill: boolean): void {
     for (const node of this.#sets.isr) {
       if (node === this.#self) continue;
-      const pursuit = this.#pursuits.get(node);
+      const catchUp = this.#catchUps.get(node);
       const flushedOffset = this.#reports.get(node)?.flushedOffset ?? -1;
-      if (pursuit === undefined || hasStoodStill || flushedOffset >= pursuit.offset) {
-        this.#pursuits.set(node, { offset: logEndOffset, sinceMs: nowMs });
+      if (catchUp === undefined || hasStoodStill || flushedOffset >= catchUp.offset) {
+        this.#catchUps.set(node, { offset: logEndOffset, sinceMs: nowMs });
         this.#slow.delete(node);
-      } else if (nowMs - pursuit.sinceMs > lagMaxMs) {
+      } else if (nowMs - catchUp.sinceMs > lagMaxMs) {
         this.#slow.add(node);
       }
     }
@@ -182,7 +182,8 @@ export class InSyncReplicas {
     const followers = [...stays, ...joins]
       .filter((node) => node !== this.#self)
       .map((nodeId) => ({
-        ...{ nodeId, brokerEpoch: this.#reports.get(nodeId)?.brokerEpoch ?? NO_BROKER_EPOCH },
+        nodeId,
+        brokerEpoch: this.#reports.get(nodeId)?.brokerEpoch ?? NO_BROKER_EPOCH,
       }));
     return { partitionEpoch, followers };
   }

@@ -18,7 +18,7 @@ export class IncomingStream implements TypedStreamEvents<ReplicateRequest> {
   #echoed: (isEchoed: boolean) => void = () => {};
   #isClosed = false;
   /** Since its last message. */
-  silentLooks = 0;
+  silentTicks = 0;
 
   constructor(
     stream: TypedStream<ReplicateResponse>,
@@ -45,7 +45,7 @@ export class IncomingStream implements TypedStreamEvents<ReplicateRequest> {
 
   onMessage(request: ReplicateRequest): void {
     if (this.#isClosed) return;
-    this.silentLooks = 0;
+    this.silentTicks = 0;
     const feed = this.#feed ?? this.#open(request);
     if (feed === undefined) return;
     const { creditBytes, positions, progress, round = 0 } = request;

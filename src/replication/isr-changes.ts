@@ -58,7 +58,7 @@ export class IsrChanges {
   }
 
   /** Something has changed by which the in-sync set of a partition may be wrong. */
-  look(partition: Partition): void {
+  check(partition: Partition): void {
     if (this.#partitions.has(partition) || this.#wanted(partition) === undefined) return;
     this.#partitions.add(partition);
     if (!this.#isAsking) this.#askAfter(0);
@@ -80,7 +80,7 @@ export class IsrChanges {
   }
 
   async #ask(): Promise<void> {
-    const asked = this.#takeUp();
+    const asked = this.#takeWanted();
     if (asked.length > 0 && !this.#isStopped) {
       try {
         const changes = asked.map(({ partition, proposal }) => changeOf(partition, proposal));
@@ -101,7 +101,7 @@ export class IsrChanges {
     this.#askAfter(backoffMs(BETWEEN_ATTEMPTS, this.#failures, this.#parts.random));
   }
 
-  #takeUp(): Asked[] {
+  #takeWanted(): Asked[] {
     const asked: Asked[] = [];
     for (const partition of this.#partitions) {
       if (asked.length === CHANGES_MAX) break;

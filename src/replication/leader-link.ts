@@ -23,7 +23,7 @@ import type {
 const WINDOW_BYTES = 16 * 1024 * 1024;
 const BETWEEN_ATTEMPTS: Backoff = { firstMs: 20, mostMs: 1_000 };
 /** How often a look is taken whether the leader is there, and how many in a row may find nothing. */
-const LOOK_MS = 1_000;
+const TICK_MS = 1_000;
 const MISSES_MAX = 3;
 /** The most positions and reports of progress in a request. A leader's decoder refuses about 16,000. */
 const PARTS_PER_REQUEST = 2_000;
@@ -64,7 +64,7 @@ export class LeaderLink {
   #connection: Connection | null = null;
   /** Not null while the next attempt to connect waits. */
   #retry: Timer | null = null;
-  #look: Timer | null = null;
+  #tickTimer: Timer | null = null;
   #attempts = 0;
   #nextSession = 1;
   /** To be sent with the next request. */
@@ -73,7 +73,7 @@ export class LeaderLink {
   #ended: ReplicaProgress[] = [];
   #isSendDue = false;
   /** The last problem that was logged, so that it is logged once. */
-  #trouble = '';
+  #lastProblem = '';
 
   constructor(leader: NodeId, parts: LinkParts) {
     this.#leader = leader;
@@ -169,7 +169,7 @@ export class LeaderLink {
       progress: [],
     });
     this.#beginAll(connection, [...this.#followed.values()]);
-    this.#lookLater(connection);
+    this.#scheduleTick(connection);
   }
 
   #beginAll(connection: Connection, waiting: FollowedPartition[]): void {
@@ -218,7 +218,7 @@ export class LeaderLink {
   #received(connection: Connection, pushes: readonly ReplicaPush[]): void {
     connection.misses = 0;
     this.#attempts = 0;
-    this.#trouble = '';
+    this.#lastProblem = '';
     for (const push of pushes) {
       const followed = connection.sessions.get(push.session);
       if (followed === undefined) {
@@ -306,8 +306,8 @@ export class LeaderLink {
     connection.stream.send({ creditBytes, positions, progress, round });
   }
 
-  #lookLater(connection: Connection): void {
-    this.#look = this.#parts.timers.after(LOOK_MS, () => {
+  #scheduleTick(connection: Connection): void {
+    this.#tickTimer = this.#parts.timers.after(TICK_MS, () => {
       if (this.#connection !== connection) return;
       if (connection.misses++ >= MISSES_MAX) {
         connection.stream.fail(SILENT);
@@ -316,14 +316,14 @@ export class LeaderLink {
       }
       // Asks for an answer.
       connection.stream.send({ creditBytes: 0, positions: [], progress: [] });
-      this.#lookLater(connection);
+      this.#scheduleTick(connection);
     });
   }
 
   #lost(connection: Connection, { message }: RpcStatus): void {
     if (this.#connection !== connection) return;
-    if (this.#trouble !== message) {
-      this.#trouble = message;
+    if (this.#lastProblem !== message) {
+      this.#lastProblem = message;
       const fields = { leader: this.#leader, reason: message };
       this.#parts.logger.warn(fields, 'the stream from a leader has ended');
     }
@@ -343,7 +343,7 @@ export class LeaderLink {
 
   #forget({ channel, sessions }: Connection): void {
     this.#connection = null;
-    this.#look?.cancel();
+    this.#tickTimer?.cancel();
     this.#positions = [];
     this.#ended = [];
     this.#progress.clear();

@@ -64,7 +64,7 @@ export class LeaderRole {
   }
 
   append(records: Uint8Array, origin: AppendOrigin, acks: RequiredAcks): AppendOutcome {
-    if (acks === 'all' && !this.inSync.isEnough) return this.#tooFewInSync();
+    if (acks === 'all' && !this.inSync.hasMinInSync) return this.#tooFewInSync();
     const outcome = this.#log.append(records, this.leaderEpoch, origin);
     if (outcome.ok && !outcome.duplicate) {
       for (const subscription of this.subscriptions) subscription.appended();
@@ -76,7 +76,7 @@ export class LeaderRole {
   changeReplicas(sets: ReplicaSets): void {
     this.inSync.committed(sets);
     // With too few replicas in sync, the feeds must send at once what they have held back (`mayThrottle`).
-    if (!this.inSync.isEnough)
+    if (!this.inSync.hasMinInSync)
       for (const subscription of this.subscriptions) subscription.appended();
   }
 
@@ -102,7 +102,7 @@ export class LeaderRole {
    * neither in sync nor about to be, so no producer waits for it. While too few are in sync, every follower is needed.
    */
   mayThrottle(from: Offset): boolean {
-    return from < this.#log.highWatermark && this.inSync.isEnough;
+    return from < this.#log.highWatermark && this.inSync.hasMinInSync;
   }
 
   /** Whether every subscriber has passed on the tombstones before `endOffset`. */

@@ -51,9 +51,9 @@ import {
 } from './tail-checks.ts';
 
 /** How often all who wait are looked through for passed deadlines, in ms: an answer is at most so late. */
-const LOOK_INTERVAL_MS = 500;
+const TICK_MS = 500;
 /** Some milliseconds of work. */
-const LOOKED_PER_TURN = 5_000;
+const VISITED_PER_TURN = 5_000;
 
 export interface ReplicaManagerSettings {
   readonly nodeId: NodeId;
@@ -119,8 +119,8 @@ export class ReplicaManager implements LookupState {
   #image: MetadataImage = emptyImage;
   #network: ReplicaNetwork | undefined;
   #outOfService: ProtocolError | null = NOT_STARTED;
-  #look: Timer | undefined;
-  #lookedMs = 0;
+  #tickTimer: Timer | undefined;
+  #lastTickMs = 0;
 
   constructor(settings: ReplicaManagerSettings, parts: ReplicaManagerParts) {
     this.nodeId = settings.nodeId;
@@ -146,7 +146,7 @@ export class ReplicaManager implements LookupState {
         const broker = this.#image.brokers.get(nodeId);
         const isSame = isActive(broker) && broker?.brokerEpoch === brokerEpoch;
         // What it has told may be old: a follower that cannot reach this leader would hold up every record.
-        return isSame && this.#network?.hears(nodeId) === true;
+        return isSame && this.#network?.isFollowerAlive(nodeId) === true;
       },
     });
   }
@@ -170,16 +170,19 @@ export class ReplicaManager implements LookupState {
     this.#network = new ReplicaNetwork(
       { clusterId, nodeId: this.nodeId, brokerEpoch, servesReaders },
       {
-        ...{ timers, random, logger, background },
+        timers,
+        random,
+        logger,
+        background,
         throttle: this.#throttle,
         connect: (to) => this.#parts.connect(to),
         find: (position) => this.#findForFollower(position),
         incarnationOf: (nodeId) => this.#image.brokers.get(nodeId),
-        reported: (partition) => this.#isrChanges.look(partition),
+        reported: (partition) => this.#isrChanges.check(partition),
       },
     );
-    this.#lookedMs = this.#parts.clock.monotonicMs();
-    this.#lookLater();
+    this.#lastTickMs = this.#parts.clock.monotonicMs();
+    this.#scheduleTick();
     this.#removeForgotten(image);
     this.follow(image);
     this.#backlog.finishAll();
@@ -328,7 +331,7 @@ export class ReplicaManager implements LookupState {
   stop(error: ProtocolError): void {
     this.#backlog.finishAll();
     this.#outOfService = error;
-    this.#look?.cancel();
+    this.#tickTimer?.cancel();
     this.#isrChanges.stop();
     this.#tailChecks.stop();
     this.#network?.close();
@@ -336,43 +339,43 @@ export class ReplicaManager implements LookupState {
     this.#partitions.clear();
   }
 
-  #lookLater(): void {
-    this.#look = this.#parts.timers.after(LOOK_INTERVAL_MS, () => {
+  #scheduleTick(): void {
+    this.#tickTimer = this.#parts.timers.after(TICK_MS, () => {
       const nowMs = this.#parts.clock.monotonicMs();
-      const hasStoodStill = nowMs - this.#lookedMs > 4 * LOOK_INTERVAL_MS;
-      this.#lookedMs = nowMs;
-      this.#network?.look();
+      const hasStoodStill = nowMs - this.#lastTickMs > 4 * TICK_MS;
+      this.#lastTickMs = nowMs;
+      this.#network?.tick();
       this.#parts.logs.removeDamaged((id) => this.#isCatchingUp(id));
       const isCutOff = !hasStoodStill && this.#isCutOff(nowMs);
-      this.#lookAt(this.partitions()[Symbol.iterator](), (partition) => {
+      this.#visitInTurns(this.partitions()[Symbol.iterator](), (partition) => {
         partition.expire(nowMs);
         if (isCutOff) partition.leader?.releaseProducers();
         const { inSync, log } = partition;
         if (inSync === null || inSync.sets.replicas.length === 1) return;
-        inSync.look(nowMs, log.logEndOffset, this.#settings.lagMaxMs, hasStoodStill);
-        this.#isrChanges.look(partition);
+        inSync.checkLag(nowMs, log.logEndOffset, this.#settings.lagMaxMs, hasStoodStill);
+        this.#isrChanges.check(partition);
       });
     });
   }
 
   /** Visits the partitions, some thousand in a turn, and then waits for the next look. */
-  #lookAt(partitions: Iterator<Partition>, visit: (partition: Partition) => void): void {
-    for (let left = LOOKED_PER_TURN; left > 0; left--) {
+  #visitInTurns(partitions: Iterator<Partition>, visit: (partition: Partition) => void): void {
+    for (let left = VISITED_PER_TURN; left > 0; left--) {
       const next = partitions.next();
       if (next.done === true) {
-        this.#lookLater();
+        this.#scheduleTick();
         return;
       }
       visit(next.value);
     }
-    this.#look = this.#parts.timers.after(0, () => this.#lookAt(partitions, visit));
+    this.#tickTimer = this.#parts.timers.after(0, () => this.#visitInTurns(partitions, visit));
   }
 
   /** Whether this broker has heard neither the controller nor a follower for a session. */
   #isCutOff(nowMs: number): boolean {
     const { sessionTimeoutMs } = this.#settings;
     if (nowMs - this.#parts.controllerHeardMs() <= sessionTimeoutMs) return false;
-    return this.#network?.hearsAny(Math.ceil(sessionTimeoutMs / LOOK_INTERVAL_MS)) === false;
+    return this.#network?.isAnyFollowerAlive(Math.ceil(sessionTimeoutMs / TICK_MS)) === false;
   }
 
   #isCatchingUp({ topicId, partition }: PartitionId): boolean {
@@ -432,7 +435,7 @@ export class ReplicaManager implements LookupState {
 
   #configOf({ name, configs }: TopicImage): TopicLogConfig {
     const { config, problems } = logConfigOf(this.#image, configs, this.#settings.topicDefaults);
-    this.#problemsAre(name, problems);
+    this.#setProblems(name, problems);
     return config;
   }
 
@@ -442,7 +445,7 @@ export class ReplicaManager implements LookupState {
       this.#removeReplica(topic, index, 'it has moved to other brokers');
       return;
     }
-    if (this.#isToBeMadeAnew(topic, index)) {
+    if (this.#mustBeRefilled(topic, index)) {
       this.#removeReplica(topic, index, 'it is damaged, and is made anew from its leader');
     }
     const partition = this.#replica(topic, index, config);
@@ -450,7 +453,7 @@ export class ReplicaManager implements LookupState {
   }
 
   /** Only clients are refused. The replicas keep their roles, so the topic is whole as soon as it is mended. */
-  #problemsAre(topic: string, problems: readonly string[]): void {
+  #setProblems(topic: string, problems: readonly string[]): void {
     const { logger } = this.#parts;
     if (problems.length === 0) {
       if (this.#unusable.delete(topic)) logger.info({ topic }, 'a topic is in service again');
@@ -487,7 +490,7 @@ export class ReplicaManager implements LookupState {
    * Whether a damaged replica can be filled again: another broker leads, and nobody counts on this one, nor takes it in
    * for what it had.
    */
-  #isToBeMadeAnew({ name, topicId, partitions }: TopicImage, index: number): boolean {
+  #mustBeRefilled({ name, topicId, partitions }: TopicImage, index: number): boolean {
     const log = this.#parts.logs.log({ topic: name, partition: index });
     if (log?.topicId !== topicId || !log.isDamaged) return false;
     const { leader, leaderEpoch, isr, eligible } = partitions[index]!;

@@ -20,7 +20,7 @@ import {
   type Subscriber,
 } from './replicate-messages.ts';
 
-const SILENT_LOOKS_MAX = 6;
+const SILENT_TICKS_MAX = 6;
 
 /** This broker as the others know it. */
 export interface BrokerIdentity {
@@ -88,19 +88,19 @@ export class ReplicaNetwork {
   }
 
   /** To be called twice a second: whoever has said nothing in six of them is not heard any more. */
-  look(): void {
-    for (const feed of this.#feeds.values()) feed.silentLooks++;
+  tick(): void {
+    for (const feed of this.#feeds.values()) feed.silentTicks++;
   }
 
   /** Whether a broker follows this one and is still there: it says something every second. */
-  hears(node: NodeId): boolean {
+  isFollowerAlive(node: NodeId): boolean {
     const feed = this.#feeds.get(node);
-    return feed !== undefined && !feed.isClosed && feed.silentLooks <= SILENT_LOOKS_MAX;
+    return feed !== undefined && !feed.isClosed && feed.silentTicks <= SILENT_TICKS_MAX;
   }
 
   /** Whether any follower has said something within so many looks. */
-  hearsAny(looks: number): boolean {
-    return [...this.#feeds.values()].some((feed) => feed.silentLooks <= looks);
+  isAnyFollowerAlive(ticks: number): boolean {
+    return [...this.#feeds.values()].some((feed) => feed.silentTicks <= ticks);
   }
 
   /** See `IncomingStream.echo`. */
@@ -110,7 +110,7 @@ export class ReplicaNetwork {
 
   /** Whether readers can be sent to a broker that follows this one. */
   servesReaders(node: NodeId): boolean {
-    return this.hears(node) && this.#feeds.get(node)!.servesReaders;
+    return this.isFollowerAlive(node) && this.#feeds.get(node)!.servesReaders;
   }
 
   /** A broker wants to follow partitions that this one leads. */
@@ -129,7 +129,9 @@ export class ReplicaNetwork {
 
   #subscriber(leaderId: NodeId): Subscriber {
     return {
-      ...{ protocolVersion: REPLICATE_VERSION, ...this.#self, leaderId },
+      protocolVersion: REPLICATE_VERSION,
+      ...this.#self,
+      leaderId,
       incarnationId: this.#incarnationId(this.#self.nodeId),
       leaderIncarnationId: this.#incarnationId(leaderId),
     };
@@ -173,7 +175,10 @@ export class ReplicaNetwork {
     this.#feeds.set(nodeId, incoming);
     const { timers, throttle, logger, find, reported } = this.#parts;
     return new FollowerFeed(nodeId, brokerEpoch, {
-      ...{ timers, throttle, find, reported },
+      timers,
+      throttle,
+      find,
+      reported,
       failed: (err) => logger.error({ err, follower: nodeId }, 'unexpected error'),
       send: (pushes, sent) => incoming.send(pushes, sent),
     });

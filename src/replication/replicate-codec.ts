@@ -158,9 +158,14 @@ function readSubscriber(reader: ProtobufReader): Subscriber {
   }
   reader.leave(outer);
   return {
-    ...{ protocolVersion, clusterId },
-    ...{ nodeId: nodeId(node), brokerEpoch: brokerEpoch(epoch), leaderId: nodeId(leader) },
-    ...{ servesReaders, incarnationId, leaderIncarnationId },
+    protocolVersion,
+    clusterId,
+    nodeId: nodeId(node),
+    brokerEpoch: brokerEpoch(epoch),
+    leaderId: nodeId(leader),
+    servesReaders,
+    incarnationId,
+    leaderIncarnationId,
   };
 }
 
@@ -212,7 +217,9 @@ function readPosition(reader: ProtobufReader): ReplicaPosition {
     throw new CorruptError(`a topic id has ${TOPIC_ID_BYTES} bytes, not ${topicId.length}`);
   }
   return {
-    ...{ session, topicId, partition },
+    session,
+    topicId,
+    partition,
     leaderEpoch: leaderEpoch(epoch),
     nextOffset: offset(nextOffset),
     lastEpoch: leaderEpoch(lastEpochPlusOne - 1),
@@ -243,8 +250,10 @@ function readProgress(reader: ProtobufReader): ReplicaProgress {
   }
   reader.leave(outer);
   return {
-    ...{ session, ended },
-    ...{ flushedOffset: offset(flushedOffset), logStartOffset: offset(logStartOffset) },
+    session,
+    ended,
+    flushedOffset: offset(flushedOffset),
+    logStartOffset: offset(logStartOffset),
   };
 }
 

@@ -48,7 +48,7 @@ export interface TailCheckParts {
   readonly timers: Timers;
   readonly logger: Logger;
   readonly background: Background;
-  readonly logs: Pick<LogDirectory, 'hasCutTail' | 'tailsAreChecked'>;
+  readonly logs: Pick<LogDirectory, 'hasTruncatedTail' | 'tailsAreChecked'>;
   image(): MetadataImage;
   /** Fewer answers than questions if the broker does not answer. */
   logEnds(nodeId: NodeId, questions: readonly LogEndQuestion[]): Promise<readonly ReplicaEnd[]>;
@@ -91,7 +91,7 @@ export class TailChecks {
 
   /** The broker has opened a replica. One that it makes after `start` is empty on purpose. */
   add(partition: Partition): void {
-    if (!this.#isStarted && this.#parts.logs.hasCutTail(partition.topicPartition))
+    if (!this.#isStarted && this.#parts.logs.hasTruncatedTail(partition.topicPartition))
       this.#unchecked.add(partition);
   }
 
@@ -139,7 +139,7 @@ export class TailChecks {
         reports: before?.reports ?? new Map(),
       });
     }
-    this.#lookAfter(0);
+    this.#checkAfter(0);
     return true;
   }
 
@@ -153,14 +153,14 @@ export class TailChecks {
     this.#parts.background('forget the cut tails', this.#parts.logs.tailsAreChecked());
   }
 
-  #lookAfter(ms: number): void {
+  #checkAfter(ms: number): void {
     this.#timer ??= this.#parts.timers.after(ms, () => {
       this.#timer = undefined;
       this.#decideAll();
       for (const { nodeId } of this.#parts.image().brokers.values()) {
         this.#parts.background('compare logs', this.#ask(nodeId));
       }
-      if (this.#candidates.size > 0) this.#lookAfter(ASK_AGAIN_MS);
+      if (this.#candidates.size > 0) this.#checkAfter(ASK_AGAIN_MS);
     });
   }
 
@@ -176,7 +176,8 @@ export class TailChecks {
     );
     if (open.length === 0) return;
     const questions = open.map(({ partition: { topicPartition, topicId, log } }) => ({
-      ...{ ...topicPartition, end: { topicId, ...endOf(log) } },
+      ...topicPartition,
+      end: { topicId, ...endOf(log) },
     }));
     this.#asked.add(nodeId);
     const ends = await this.#parts
@@ -225,7 +226,9 @@ export class TailChecks {
     logger.info(fields, 'a replica that has cut its tail lets a longer one lead');
     const { topicId, topicPartition } = partition;
     candidate.handOver = {
-      ...{ topicId, partition: topicPartition.partition, leaderEpoch: state.leaderEpoch },
+      topicId,
+      partition: topicPartition.partition,
+      leaderEpoch: state.leaderEpoch,
       successor: { nodeId: successor, brokerEpoch: brokers.get(successor)!.brokerEpoch },
     };
   }

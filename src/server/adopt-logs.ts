@@ -3,7 +3,7 @@ import { Controller } from '../controller/controller.ts';
 import { controllerSettings } from '../controller/controller-config.ts';
 import type { Env } from '../env/ports.ts';
 import { replaceFile } from '../env/replace-file.ts';
-import type { DurableMarks } from '../log/format/durable-marks.ts';
+import type { Checkpoints } from '../log/format/durable-marks.ts';
 import {
   formatTopicId,
   IDENTITY_FILE,
@@ -15,7 +15,7 @@ import type { Log } from '../log/log.ts';
 import { type FoundJournal, readJournal } from '../log/recovery/journal-replay.ts';
 import { readIfThere } from '../log/segment/index-files.ts';
 import { topicLogDefaultSettings, topicLogSettings } from '../log/topic-config.ts';
-import { readMarks } from '../log/write/marks-file.ts';
+import { readCheckpoints } from '../log/write/marks-file.ts';
 import { type MetadataImage, topicByName } from '../metadata/image.ts';
 import {
   NO_PRODUCER_ID,
@@ -115,8 +115,8 @@ async function foreignFolders(
   { files }: Env,
 ): Promise<ForeignFolder[]> {
   const found: ForeignFolder[] = [];
-  const marks = await readMarks(files, path);
-  const journal = await readJournal(files, path, marks.journal);
+  const checkpoints = await readCheckpoints(files, path);
+  const journal = await readJournal(files, path, checkpoints.journal);
   for (const name of await files.list(path)) {
     const folder = parseFolder(name);
     if (folder?.kind !== 'partition') continue;
@@ -132,7 +132,7 @@ async function foreignFolders(
       );
     }
     const { topicId } = known;
-    if (hasHadRecords({ ...folder.topicPartition, topicId }, marks, journal)) {
+    if (hasHadRecords({ ...folder.topicPartition, topicId }, checkpoints, journal)) {
       throw new Error(
         `${path}/${name} takes the place of a log that has had records here; move the folder away, delete topic ${topic} and make it anew, and copy the folder in again`,
       );
@@ -146,11 +146,11 @@ async function foreignFolders(
 /** Recovery would apply the checkpoint and the journal of an earlier log to the new one. */
 function hasHadRecords(
   key: TopicPartition & { readonly topicId: TopicId },
-  marks: DurableMarks,
+  checkpoints: Checkpoints,
   journal: FoundJournal,
 ): boolean {
-  const mark = marks.logs.get(partitionName(key));
-  const hasEnded = mark?.topicId === key.topicId && mark.endOffset > 0;
+  const checkpoint = checkpoints.logs.get(partitionName(key));
+  const hasEnded = checkpoint?.topicId === key.topicId && checkpoint.endOffset > 0;
   return hasEnded || journal.writesOf(key).length > 0;
 }
 

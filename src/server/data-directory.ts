@@ -2,10 +2,10 @@ import { dirname } from 'node:path';
 import { type GivenSettings, parseSettings } from '../config/parse-settings.ts';
 import { type Env, FileError, type FileSystem, StoreLockedError } from '../env/ports.ts';
 import { type Identity, IdentityError, nameCluster, openIdentity } from '../log/disk/identity.ts';
-import { IDENTITY_FILE, MARKS_FILE } from '../log/format/file-names.ts';
+import { CHECKPOINT_FILE, IDENTITY_FILE } from '../log/format/file-names.ts';
 import { logSettings } from '../log/log-config.ts';
 import { LogDirectory, type LogDirectoryOwner } from '../log/log-directory.ts';
-import { ALL_LOGS, CutTails } from '../log/recovery/cut-tails.ts';
+import { ALL_LOGS, TruncatedTails } from '../log/recovery/cut-tails.ts';
 import type { BrokerImage } from '../metadata/image.ts';
 import { decodeMetadataRecord } from '../metadata/metadata-record-codec.ts';
 import type { BrokerEpoch, NodeId } from '../model/ids.ts';
@@ -93,7 +93,7 @@ export class DataDirectory {
       }
       // An earlier start has synced the name of a folder that was used before.
       if (!quorum.isBegun) await syncNames(env.files, path);
-      if (!quorum.isBegun && (await env.files.stat(`${path}/${MARKS_FILE}`)) !== undefined) {
+      if (!quorum.isBegun && (await env.files.stat(`${path}/${CHECKPOINT_FILE}`)) !== undefined) {
         throw new IdentityError(
           `${path} holds logs of a cluster, but its metadata is gone; restore metadata/ and hard-state from a backup of this folder, or give an empty folder`,
         );
@@ -174,7 +174,7 @@ export class DataDirectory {
   /** A folder at a new address may be a copy that lacks the newest records. Call this before `openLogs`. */
   async noteMove(): Promise<void> {
     const { files } = this.#env;
-    const cuts = await CutTails.open(files, this.path, await files.list(this.path));
+    const cuts = await TruncatedTails.open(files, this.path, await files.list(this.path));
     await cuts.note(ALL_LOGS);
   }
 

@@ -13,9 +13,9 @@ import {
 import { LogCorruptError, StorageError } from '../../src/log/disk/disk-health.ts';
 import { IdentityError, openIdentity } from '../../src/log/disk/identity.ts';
 import {
-  decodeMarks,
-  encodeMarks,
-  type LogMark,
+  decodeCheckpoints,
+  encodeCheckpoints,
+  type LogCheckpoint,
   NO_INDEX,
 } from '../../src/log/format/durable-marks.ts';
 import {
@@ -90,7 +90,7 @@ function mendChecked(bytes: Uint8Array): void {
   mendCrc(bytes, 10, crc32c(bytes.subarray(0, 10)));
 }
 
-const mark = (partition: number): LogMark => ({
+const mark = (partition: number): LogCheckpoint => ({
   topicPartition: { topic: 'orders', partition },
   topicId: topic,
   logStartOffset: offset(5),
@@ -155,10 +155,10 @@ const logTargets: readonly Target[] = [
     name: 'durable marks',
     weight: 2,
     corpus: [
-      encodeMarks([], NO_JOURNAL),
-      encodeMarks([mark(0), mark(1)], { part: 2, position: 99 }),
+      encodeCheckpoints([], NO_JOURNAL),
+      encodeCheckpoints([mark(0), mark(1)], { part: 2, position: 99 }),
     ],
-    run: (bytes) => void decodeMarks(bytes),
+    run: (bytes) => void decodeCheckpoints(bytes),
     refuses: isCorrupt,
     mend: mendChecked,
   },

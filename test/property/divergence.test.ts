@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { LeaderEpochs } from '../../src/log/format/leader-epochs.ts';
-import { cutFor, divergence, endOf } from '../../src/replication/divergence.ts';
+import { divergence, endOf, truncationOffset } from '../../src/replication/divergence.ts';
 
 /** A log is the leader epoch of each of its records. */
 const logOf = (records) => {
@@ -14,7 +14,7 @@ const logOf = (records) => {
 function agreed(leader, follower) {
   const parting = divergence(logOf(leader), endOf(logOf(follower)));
   if (parting === undefined) return follower;
-  const end = cutFor(logOf(follower), parting) ?? 0;
+  const end = truncationOffset(logOf(follower), parting) ?? 0;
   expect(end, 'each answer takes something away').toBeLessThan(follower.length);
   return agreed(leader, follower.slice(0, end));
 }

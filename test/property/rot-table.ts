@@ -1,4 +1,4 @@
-import { decodeMarks } from '../../src/log/format/durable-marks.ts';
+import { decodeCheckpoints } from '../../src/log/format/durable-marks.ts';
 import { SimulatedRandom } from '../simulation/env/simulated-random.ts';
 import type { Reaction } from './rot-observation.ts';
 import type { Directory, Image } from './rotten-directory.ts';
@@ -32,7 +32,7 @@ const all = (...reactions: Reaction[]): Reactions => ({
 });
 
 const markedPosition = ({ killed }: Directory): number =>
-  decodeMarks(killed.get('durable-marks')!).logs.get('orders-0')!.position;
+  decodeCheckpoints(killed.get('durable-marks')!).logs.get('orders-0')!.position;
 
 /** The last byte of each field of a batch's header. */
 const headerFields = [7, 11, 15, 16, 20, 22, 26, 34, 42, 50, 52, 56, 60];
@@ -125,7 +125,7 @@ export const rotRows: readonly RotRow[] = [
 ];
 
 const journaledPosition = ({ killed }: Directory): number =>
-  decodeMarks(killed.get('durable-marks')!).journal.position;
+  decodeCheckpoints(killed.get('durable-marks')!).journal.position;
 
 /** Of a directory with a journal, which a clean stop does not leave. */
 export const journalRows: readonly RotRow[] = [

@@ -2,10 +2,10 @@ import { CorruptError } from '../../src/codec/reader.ts';
 import { FileTree } from '../../src/env/file-tree.ts';
 import { MemoryFiles } from '../../src/env/memory-files.ts';
 import type { Clock, FileSystem } from '../../src/env/ports.ts';
-import { decodeMarks, type LogMark } from '../../src/log/format/durable-marks.ts';
+import { decodeCheckpoints, type LogCheckpoint } from '../../src/log/format/durable-marks.ts';
 import {
+  CHECKPOINT_FILE,
   EPOCHS_FILE,
-  MARKS_FILE,
   offsetFile,
   parseFolder,
   parseOffsetFile,
@@ -38,7 +38,7 @@ export class DiskInspection {
     return file.state.last.index;
   }
 
-  /** What the marks vouch for and is not on the disk, and small files that are neither old nor new. */
+  /** What the checkpoints vouch for and is not on the disk, and small files that are neither old nor new. */
   async afterCrash(): Promise<string[]> {
     if ((await this.#files.stat(this.#path)) === undefined) return [];
     await this.#finishSwaps();
@@ -46,11 +46,11 @@ export class DiskInspection {
     for (const name of await this.#files.list(this.#path)) {
       if (parseFolder(name)?.kind === 'partition') findings.push(...(await this.#epochs(name)));
     }
-    for (const mark of await this.#marks(findings)) {
-      const name = partitionName(mark.topicPartition);
-      // Its topic was deleted, and the marks are written after that.
+    for (const checkpoint of await this.#checkpoints(findings)) {
+      const name = partitionName(checkpoint.topicPartition);
+      // Its topic was deleted, and the checkpoints are written after that.
       if ((await this.#files.stat(`${this.#path}/${name}`)) === undefined) continue;
-      findings.push(...(await this.#belowMark(name, mark)));
+      findings.push(...(await this.#belowMark(name, checkpoint)));
     }
     return findings;
   }
@@ -96,21 +96,21 @@ export class DiskInspection {
     this.#files = copy;
   }
 
-  async #marks(findings: string[]): Promise<LogMark[]> {
-    const path = `${this.#path}/${MARKS_FILE}`;
+  async #checkpoints(findings: string[]): Promise<LogCheckpoint[]> {
+    const path = `${this.#path}/${CHECKPOINT_FILE}`;
     if ((await this.#files.stat(path)) === undefined) return [];
     try {
-      return [...decodeMarks(await this.#files.readFile(path)).logs.values()];
+      return [...decodeCheckpoints(await this.#files.readFile(path)).logs.values()];
     } catch (error) {
       if (!(error instanceof CorruptError)) throw error;
-      findings.push(`${MARKS_FILE} is torn: ${error.message}`);
+      findings.push(`${CHECKPOINT_FILE} is torn: ${error.message}`);
       return [];
     }
   }
 
-  async #belowMark(name: string, mark: LogMark): Promise<string[]> {
+  async #belowMark(name: string, checkpoint: LogCheckpoint): Promise<string[]> {
     const folder = `${this.#path}/${name}`;
-    const first = await this.#firstBase(name, mark);
+    const first = await this.#firstBase(name, checkpoint);
     const findings: string[] = [];
     let nextOffset: Offset | undefined;
     let markedBytes = 0;
@@ -118,8 +118,8 @@ export class DiskInspection {
     const timed = new Set<Offset>();
     for await (const found of readBatches(this.#files, folder)) {
       const base = parseOffsetFile(found.file)!.at;
-      const isAbove = base === mark.segmentBase && found.position >= mark.position;
-      if (base < first || base > mark.segmentBase || isAbove) continue;
+      const isAbove = base === checkpoint.segmentBase && found.position >= checkpoint.position;
+      if (base < first || base > checkpoint.segmentBase || isAbove) continue;
       if ('problem' in found) {
         findings.push(describe(name, found));
         continue;
@@ -131,31 +131,34 @@ export class DiskInspection {
       nextOffset = next;
       if (found.batch.recordCount > 0) timed.add(base);
       if (found.position > SURELY_INDEXED_POSITION) indexed.add(base);
-      if (base === mark.segmentBase) markedBytes = found.position + sizeInBytes;
+      if (base === checkpoint.segmentBase) markedBytes = found.position + sizeInBytes;
     }
-    const end = nextOffset ?? mark.endOffset;
-    if (end !== mark.endOffset || markedBytes !== mark.position) {
+    const end = nextOffset ?? checkpoint.endOffset;
+    if (end !== checkpoint.endOffset || markedBytes !== checkpoint.position) {
       findings.push(
-        `${name} is marked durable up to offset ${mark.endOffset}, byte ${mark.position} of segment ${mark.segmentBase}, and ends at offset ${end}, byte ${markedBytes}`,
+        `${name} is marked durable up to offset ${checkpoint.endOffset}, byte ${checkpoint.position} of segment ${checkpoint.segmentBase}, and ends at offset ${end}, byte ${markedBytes}`,
       );
     }
-    return [...findings, ...(await this.#finishedSegments(name, mark, { first, indexed, timed }))];
+    return [
+      ...findings,
+      ...(await this.#finishedSegments(name, checkpoint, { first, indexed, timed })),
+    ];
   }
 
-  /** The first segment that the mark leans on; those before it were being deleted. */
-  async #firstBase(name: string, mark: LogMark): Promise<Offset> {
-    const start = Math.min(mark.logStartOffset, mark.segmentBase);
+  /** The first segment that the checkpoint leans on; those before it were being deleted. */
+  async #firstBase(name: string, checkpoint: LogCheckpoint): Promise<Offset> {
+    const start = Math.min(checkpoint.logStartOffset, checkpoint.segmentBase);
     const bases = (await this.#files.list(`${this.#path}/${name}`))
       .map(parseOffsetFile)
       .filter((parsed) => parsed?.suffix === '.log' && parsed.at <= start)
       .map((parsed) => parsed!.at);
-    return bases.at(-1) ?? mark.segmentBase;
+    return bases.at(-1) ?? checkpoint.segmentBase;
   }
 
   /** Indexes and producer snapshots of segments that are marked as finished. */
   async #finishedSegments(
     name: string,
-    mark: LogMark,
+    checkpoint: LogCheckpoint,
     {
       first,
       indexed,
@@ -169,12 +172,12 @@ export class DiskInspection {
     const folder = `${this.#path}/${name}`;
     const names = await this.#files.list(folder);
     const findings: string[] = [];
-    const isFinished = (base: Offset): boolean => base >= first && base < mark.finishedBefore;
+    const isFinished = (base: Offset): boolean => base >= first && base < checkpoint.finishedBefore;
     const bases = names.map(parseOffsetFile).filter((parsed) => parsed?.suffix === '.log');
     for (const [at, parsed] of bases.entries()) {
       if (!isFinished(parsed!.at)) continue;
       const base = parsed!.at;
-      const end = bases[at + 1]?.at ?? mark.finishedBefore;
+      const end = bases[at + 1]?.at ?? checkpoint.finishedBefore;
       const least: [string, number][] = [
         [offsetFile(base, '.timeindex'), timed.has(base) ? 1 : 0],
         [offsetFile(base, '.index'), indexed.has(base) ? 1 : 0],

@@ -16,7 +16,7 @@ import type { DirtyPart } from './dirty-part.ts';
 import { OffsetMap, type OffsetMapSeed } from './offset-map.ts';
 
 /** What the cleaner of the data directory gives to a pass. */
-export interface CleaningMeans {
+export interface CleaningContext {
   /** Wall clock time; -1 if the clock cannot be trusted, so that no tombstone goes. */
   readonly nowMs: number;
   readonly maxMapBytes: number;
@@ -32,8 +32,8 @@ export interface CompactionLane {
   run(work: () => Promise<void>): Promise<void>;
   /** Inside the lane: writes all that is queued, and cancels the entries in the journal. */
   settle(): Promise<void>;
-  /** The mark of the log has changed. */
-  marked(): void;
+  /** The checkpoint of the log has changed. */
+  checkpointed(): void;
   /** Whether nobody needs the tombstones before an offset any more. */
   mayDropTombstones(endOffset: Offset): boolean;
 }
@@ -76,7 +76,7 @@ export class CompactionPass {
   readonly #state: LogState;
   readonly #lane: CompactionLane;
   readonly #config: TopicLogConfig;
-  readonly #means: CleaningMeans;
+  readonly #context: CleaningContext;
   readonly #generation: number;
   #turnBeganMs = 0;
   #readBytes = 0;
@@ -90,28 +90,31 @@ export class CompactionPass {
       readonly lane: CompactionLane;
     },
     config: TopicLogConfig,
-    means: CleaningMeans,
+    context: CleaningContext,
   ) {
     this.#folder = log.folder;
     this.#shared = log.shared;
     this.#state = log.state;
     this.#lane = log.lane;
     this.#config = config;
-    this.#means = means;
+    this.#context = context;
     this.#generation = log.state.generation;
   }
 
   /** Throws `CorruptError` or `FileError` if the log cannot be read. What is done by then is good. */
   async run({ firstDirtyOffset, endOffset: wantedEnd }: DirtyPart): Promise<CompactionResult> {
-    const { maxMapBytes, seed } = this.#means;
-    const nowMs = this.#lane.mayDropTombstones(firstDirtyOffset) ? this.#means.nowMs : -1;
+    const { maxMapBytes, seed } = this.#context;
+    const nowMs = this.#lane.mayDropTombstones(firstDirtyOffset) ? this.#context.nowMs : -1;
     const { deleteRetentionMs } = this.#config;
     const state = this.#state;
     const mapBytes = Math.min(maxMapBytes, OffsetMap.bytesFor(wantedEnd - firstDirtyOffset));
     const newestOffsets = new OffsetMap(mapBytes, firstDirtyOffset, seed);
     const endOffset = await this.#readKeys(newestOffsets, { firstDirtyOffset, wantedEnd });
     const cleaner = new BatchCleaner({
-      ...{ newestOffsets, firstDirtyOffset, endOffset, nowMs },
+      newestOffsets,
+      firstDirtyOffset,
+      endOffset,
+      nowMs,
       deleteHorizonMs: Math.min(this.#shared.clock.wallMs() + deleteRetentionMs, MAX_HORIZON_MS),
       lastOffset: state.active!.baseOffset - 1,
       pinnedBatches: state.derived.pinnedBatches(),
@@ -119,14 +122,14 @@ export class CompactionPass {
     const isDone = await this.#rewrite(cleaner, endOffset);
     if (isDone) {
       state.firstDirtyOffset = endOffset;
-      this.#lane.marked();
+      this.#lane.checkpointed();
     }
     return { isDone, readBytes: this.#readBytes, writtenBytes: this.#writtenBytes };
   }
 
   get #isOver(): boolean {
     const { isReleased, generation } = this.#state;
-    return this.#means.isStopped() || isReleased || generation !== this.#generation;
+    return this.#context.isStopped() || isReleased || generation !== this.#generation;
   }
 
   /** Fills the map, and returns the offset up to which it has all keys. */
@@ -168,7 +171,7 @@ export class CompactionPass {
   async #shareTurn(): Promise<void> {
     const { clock } = this.#shared;
     if (clock.monotonicMs() - this.#turnBeganMs < TURN_MS) return;
-    await this.#means.pace(0);
+    await this.#context.pace(0);
     this.#turnBeganMs = clock.monotonicMs();
   }
 
@@ -251,7 +254,7 @@ export class CompactionPass {
         const readBytes = survey.position - position;
         position = survey.position;
         this.#readBytes += readBytes;
-        await this.#means.pace(readBytes + this.#writtenBytes - before);
+        await this.#context.pace(readBytes + this.#writtenBytes - before);
       }
     });
   }
@@ -280,7 +283,7 @@ export class CompactionPass {
   /** Returns false if the old segments stay, and the pass must end. */
   async #swapIn(output: Output, cleaner: BatchCleaner): Promise<boolean> {
     const { segment, file, sources } = output;
-    const { files, marks, readers, readAhead, health } = this.#shared;
+    const { files, checkpoints, readers, readAhead, health } = this.#shared;
     const state = this.#state;
     this.#writtenBytes += await health.guard(() => segment.finish());
     const isTooLarge = segment.sizeInBytes > MAX_INT32;
@@ -303,8 +306,8 @@ export class CompactionPass {
       state.tombstonesFrom = offset(Math.max(state.tombstonesFrom, tombstonesFrom));
       // The journal may hold bytes of the old segments, which must not be written into the new one.
       await this.#lane.settle();
-      // The marks on disk may still refer to a segment that is about to go.
-      await marks.save();
+      // The checkpoints on disk may still refer to a segment that is about to go.
+      await checkpoints.save();
       await commitSwap(files, this.#folder, range);
       isCommitted = true;
       const fresh = this.#segmentOf(output, range.to);

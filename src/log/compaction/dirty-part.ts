@@ -57,7 +57,7 @@ export async function findDirtyPart(
   let cleanBytes = 0;
   let dirtyBytes = 0;
   for (const segment of [...state.segments]) {
-    // The marks must be able to do without the segment.
+    // The checkpoints must be able to do without the segment.
     const isClosed = segment.isFinished && segment.endOffset <= (durable?.segmentBase ?? 0);
     if (!isClosed || segment.endOffset > highWatermark) break;
     if (segment.endOffset <= firstDirtyOffset) {

@@ -6,14 +6,14 @@ import { LogCorruptError, StorageError } from '../disk/disk-health.ts';
 import type { LogConfig } from '../log-config.ts';
 import type { LogReporter } from '../log-reporter.ts';
 import { hasClockJumped } from '../write/retention.ts';
-import type { CleaningMeans, CompactionResult } from './compaction-pass.ts';
+import type { CleaningContext, CompactionResult } from './compaction-pass.ts';
 import type { DirtyPart } from './dirty-part.ts';
 
 /** A log that the cleaner compacts. */
 export interface Cleanable {
   readonly topicPartition: TopicPartition;
   dirtyPart(nowMs: number): Promise<DirtyPart | null>;
-  compact(dirty: DirtyPart, means: CleaningMeans): Promise<CompactionResult>;
+  compact(dirty: DirtyPart, context: CleaningContext): Promise<CompactionResult>;
 }
 
 export interface CleanerPorts {

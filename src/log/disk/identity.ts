@@ -3,7 +3,7 @@ import { FileError, type FileSystem, type Random } from '../../env/ports.ts';
 import { randomId } from '../../env/random-id.ts';
 import { replaceFile, swapFile } from '../../env/replace-file.ts';
 import { type NodeId, nodeId } from '../../model/ids.ts';
-import { IDENTITY_FILE, MARKS_FILE } from '../format/file-names.ts';
+import { CHECKPOINT_FILE, IDENTITY_FILE } from '../format/file-names.ts';
 
 /** The cluster and node that a data directory belongs to. */
 export interface Identity {
@@ -103,7 +103,9 @@ async function createIdentity(
   const foreign = names.find((name) => !namesBeforeIdentity.test(name));
   if (foreign !== undefined) {
     const hint =
-      foreign === MARKS_FILE ? 'restore it from a backup of this folder' : 'give an empty folder';
+      foreign === CHECKPOINT_FILE
+        ? 'restore it from a backup of this folder'
+        : 'give an empty folder';
     throw new IdentityError(
       `${directory} holds ${foreign}, but no ${IDENTITY_FILE} says whose it is; ${hint}`,
     );

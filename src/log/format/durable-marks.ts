@@ -28,21 +28,26 @@ export function isBeyond(point: DurablePoint, other: DurablePoint): boolean {
 }
 
 /** The durable entries of the index files of the marked segment, with their checksums. */
-export interface IndexMark {
+export interface IndexCheckpoint {
   readonly offsetEntries: number;
   readonly offsetCrc: number;
   readonly timeEntries: number;
   readonly timeCrc: number;
 }
 
-/** Marks no index entry as good. */
-export const NO_INDEX: IndexMark = { offsetEntries: 0, offsetCrc: 0, timeEntries: 0, timeCrc: 0 };
+/** Checkpoints no index entry as good. */
+export const NO_INDEX: IndexCheckpoint = {
+  offsetEntries: 0,
+  offsetCrc: 0,
+  timeEntries: 0,
+  timeCrc: 0,
+};
 
 /**
  * What the data directory remembers of a log: where it starts, and its recovery point. After an
  * unclean stop every batch above the point is checked. A bad batch below it is corruption.
  */
-export interface LogMark extends DurablePoint {
+export interface LogCheckpoint extends DurablePoint {
   readonly topicPartition: TopicPartition;
   readonly topicId: TopicId;
   readonly logStartOffset: Offset;
@@ -50,7 +55,7 @@ export interface LogMark extends DurablePoint {
    * The indexes and producer snapshots of all segments that begin before this offset are durable.
    */
   readonly finishedBefore: Offset;
-  readonly index: IndexMark;
+  readonly index: IndexCheckpoint;
   /** The base offsets of the segments with `hasClaimedTimes`; `null` means all segments. */
   readonly claimedTimes: readonly Offset[] | null;
   /**
@@ -64,7 +69,7 @@ export interface LogMark extends DurablePoint {
   readonly firstDirtyOffset: Offset;
   /** The log has every tombstone from this offset on. Earlier ones may be gone. */
   readonly tombstonesFrom: Offset;
-  /** The log was closed cleanly: nothing lies above the mark, and the two sizes below are exact. */
+  /** The log was closed cleanly: nothing lies above the checkpoint, and the two sizes below are exact. */
   readonly isClean: boolean;
   readonly segmentCount: number;
   readonly totalBytes: number;
@@ -73,9 +78,9 @@ export interface LogMark extends DurablePoint {
 }
 
 /** The content of `durable-marks`. */
-export interface DurableMarks {
+export interface Checkpoints {
   /** By partition name. */
-  readonly logs: Map<string, LogMark>;
+  readonly logs: Map<string, LogCheckpoint>;
   /** The commit journal is durable up to here. Anything bad before it is corruption. */
   readonly journal: JournalPoint;
   /** The topics that may lack acknowledged records after a crash. */
@@ -100,19 +105,19 @@ const VERSION = 2;
 const MIN_ENTRY_BYTES = 97;
 const TOPIC_ID_BYTES = 22;
 
-export function encodeMarks(
-  marks: readonly LogMark[],
+export function encodeCheckpoints(
+  checkpoints: readonly LogCheckpoint[],
   journal: JournalPoint,
   unsyncedTopics: readonly TopicId[] = [],
 ): Uint8Array {
-  const out = new ByteWriter(20 + marks.length * 2 * MIN_ENTRY_BYTES);
-  out.int32(marks.length);
-  for (const mark of marks) encodeMark(out, mark);
+  const out = new ByteWriter(20 + checkpoints.length * 2 * MIN_ENTRY_BYTES);
+  out.int32(checkpoints.length);
+  for (const checkpoint of checkpoints) encodeCheckpoint(out, checkpoint);
   out.int64(journal.part);
   out.int64(journal.position);
   // These fields are last because older programs do not read that far. They drop the fields when
   // they write the file.
-  for (const { claimedTimes, uncheckedBefore, highWatermark } of marks) {
+  for (const { claimedTimes, uncheckedBefore, highWatermark } of checkpoints) {
     out.int32(claimedTimes?.length ?? -1);
     for (const base of claimedTimes ?? []) out.int64(base);
     out.int64(uncheckedBefore ?? -1);
@@ -120,68 +125,72 @@ export function encodeMarks(
   }
   out.int32(unsyncedTopics.length);
   for (const id of unsyncedTopics) out.utf8(id);
-  for (const { firstDirtyOffset, tombstonesFrom } of marks) {
+  for (const { firstDirtyOffset, tombstonesFrom } of checkpoints) {
     out.int64(firstDirtyOffset);
     out.int64(tombstonesFrom);
   }
   return encodeChecked(MAGIC, VERSION, out.toBytes());
 }
 
-function encodeMark(out: ByteWriter, mark: LogMark): void {
-  const { topic, partition } = mark.topicPartition;
+function encodeCheckpoint(out: ByteWriter, checkpoint: LogCheckpoint): void {
+  const { topic, partition } = checkpoint.topicPartition;
   out.int16(topic.length);
   out.utf8(topic);
   out.int32(partition);
-  out.utf8(mark.topicId);
-  out.int64(mark.logStartOffset);
-  out.int64(mark.endOffset);
-  out.int64(mark.segmentBase);
-  out.int32(mark.position);
-  out.int64(mark.finishedBefore);
-  out.int32(mark.index.offsetEntries);
-  out.uint32(mark.index.offsetCrc);
-  out.int32(mark.index.timeEntries);
-  out.uint32(mark.index.timeCrc);
-  out.int8(mark.isClean ? 1 : 0);
-  out.int32(mark.segmentCount);
-  out.int64(mark.totalBytes);
-  out.int32(mark.epochs.length);
-  for (const { epoch, startOffset } of mark.epochs) {
+  out.utf8(checkpoint.topicId);
+  out.int64(checkpoint.logStartOffset);
+  out.int64(checkpoint.endOffset);
+  out.int64(checkpoint.segmentBase);
+  out.int32(checkpoint.position);
+  out.int64(checkpoint.finishedBefore);
+  out.int32(checkpoint.index.offsetEntries);
+  out.uint32(checkpoint.index.offsetCrc);
+  out.int32(checkpoint.index.timeEntries);
+  out.uint32(checkpoint.index.timeCrc);
+  out.int8(checkpoint.isClean ? 1 : 0);
+  out.int32(checkpoint.segmentCount);
+  out.int64(checkpoint.totalBytes);
+  out.int32(checkpoint.epochs.length);
+  for (const { epoch, startOffset } of checkpoint.epochs) {
     out.int32(epoch);
     out.int64(startOffset);
   }
 }
 
 /** Throws `CorruptError`. */
-export function decodeMarks(bytes: Uint8Array): DurableMarks {
+export function decodeCheckpoints(bytes: Uint8Array): Checkpoints {
   const reader = decodeChecked(MAGIC, VERSION, bytes);
   const count = reader.count(reader.int32(), MIN_ENTRY_BYTES);
-  const marks: Omit<LogMark, keyof LaterFields | keyof CompactionFields>[] = [];
-  for (let i = 0; i < count; i++) marks.push(corruptIfBroken(() => decodeMark(reader)));
+  const checkpoints: Omit<LogCheckpoint, keyof LaterFields | keyof CompactionFields>[] = [];
+  for (let i = 0; i < count; i++) checkpoints.push(corruptIfBroken(() => decodeCheckpoint(reader)));
   const journal = { part: reader.int64(), position: reader.int64() };
-  const later = marks.map((mark) =>
+  const later = checkpoints.map((checkpoint) =>
     reader.remaining === 0
-      ? { claimedTimes: null, uncheckedBefore: null, highWatermark: mark.logStartOffset }
+      ? { claimedTimes: null, uncheckedBefore: null, highWatermark: checkpoint.logStartOffset }
       : corruptIfBroken(() => decodeLaterFields(reader)),
   );
   const unsynced = reader.remaining === 0 ? 0 : reader.count(reader.int32(), TOPIC_ID_BYTES);
   const unsyncedTopics = Array.from({ length: unsynced }, () =>
     corruptIfBroken(() => topicId(reader.utf8(TOPIC_ID_BYTES))),
   );
-  const logs = new Map<string, LogMark>();
-  for (const [at, mark] of marks.entries()) {
+  const logs = new Map<string, LogCheckpoint>();
+  for (const [at, checkpoint] of checkpoints.entries()) {
     const compaction =
       reader.remaining === 0 ? NOT_COMPACTED : corruptIfBroken(() => decodeCompaction(reader));
-    logs.set(partitionName(mark.topicPartition), { ...mark, ...later[at]!, ...compaction });
+    logs.set(partitionName(checkpoint.topicPartition), {
+      ...checkpoint,
+      ...later[at]!,
+      ...compaction,
+    });
   }
   return { logs, journal, unsyncedTopics };
 }
 
 /** Fields that the first released version does not write. */
-type LaterFields = Pick<LogMark, 'claimedTimes' | 'uncheckedBefore' | 'highWatermark'>;
+type LaterFields = Pick<LogCheckpoint, 'claimedTimes' | 'uncheckedBefore' | 'highWatermark'>;
 
 /** Fields that no version writes that cannot compact logs. */
-type CompactionFields = Pick<LogMark, 'firstDirtyOffset' | 'tombstonesFrom'>;
+type CompactionFields = Pick<LogCheckpoint, 'firstDirtyOffset' | 'tombstonesFrom'>;
 
 const NOT_COMPACTED: CompactionFields = { firstDirtyOffset: offset(0), tombstonesFrom: offset(0) };
 
@@ -204,7 +213,9 @@ function decodeLaterFields(reader: ByteReader): LaterFields {
   };
 }
 
-function decodeMark(reader: ByteReader): Omit<LogMark, keyof LaterFields | keyof CompactionFields> {
+function decodeCheckpoint(
+  reader: ByteReader,
+): Omit<LogCheckpoint, keyof LaterFields | keyof CompactionFields> {
   return {
     topicPartition: { topic: reader.utf8(reader.int16()), partition: reader.int32() },
     topicId: topicId(reader.utf8(TOPIC_ID_BYTES)),

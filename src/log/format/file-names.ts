@@ -12,8 +12,8 @@ import {
  * Kafka's, except for `.producers`.
  */
 export const IDENTITY_FILE = 'identity.json';
-export const MARKS_FILE = 'durable-marks';
-export const CUT_TAILS_FILE = 'cut-tails';
+export const CHECKPOINT_FILE = 'durable-marks';
+export const TRUNCATED_TAILS_FILE = 'cut-tails';
 export const TOPIC_ID_FILE = 'partition.metadata';
 export const EPOCHS_FILE = 'leader-epoch-checkpoint';
 

@@ -15,7 +15,7 @@ interface Truncatable {
 }
 
 /** A range that a reader will probably ask for next. It is being read, or ready. */
-interface Stretch {
+interface AheadRange {
   readonly log: Truncatable;
   readonly range: BatchRange;
   /** The generation of the log when the read began. */
@@ -37,7 +37,7 @@ export class ReadAhead {
   readonly #clock: Clock;
   readonly #timers: Timers;
   /** Oldest first. */
-  #stretches: Stretch[] = [];
+  #ranges: AheadRange[] = [];
 
   constructor(clock: Clock, timers: Timers) {
     this.#clock = clock;
@@ -49,14 +49,14 @@ export class ReadAhead {
    * it is no longer valid.
    */
   take(log: Truncatable, range: BatchRange): Promise<LentSegmentRead | null> | undefined {
-    const at = this.#stretches.findIndex(
+    const at = this.#ranges.findIndex(
       (stretch) =>
         stretch.log === log &&
         stretch.range.from === range.from &&
         stretch.range.maxBytes <= range.maxBytes,
     );
     if (at === -1) return undefined;
-    const [taken] = this.#stretches.splice(at, 1) as [Stretch];
+    const [taken] = this.#ranges.splice(at, 1) as [AheadRange];
     // A truncation may have replaced the batches. The new request may also end earlier than the old
     // one.
     const isGood = taken.generation === log.generation && taken.range.endOffset <= range.endOffset;
@@ -68,25 +68,25 @@ export class ReadAhead {
   /** Starts to read a range in advance, if there is a free place. */
   begin(log: Truncatable, range: BatchRange, read: () => Promise<LentSegmentRead | null>): void {
     const nowMs = this.#clock.monotonicMs();
-    if (this.#stretches.length === MOST_STRETCHES) {
-      if (nowMs - this.#stretches[0]!.beganMs < KEEP_MS) return;
-      discard(this.#stretches.shift()!);
+    if (this.#ranges.length === MOST_STRETCHES) {
+      if (nowMs - this.#ranges[0]!.beganMs < KEEP_MS) return;
+      discard(this.#ranges.shift()!);
     }
     const { generation } = log;
     // Waits for the next turn, so that the current answer is sent first.
     const begun = new Promise<void>((resolve) => this.#timers.nextTurn(resolve)).then(() =>
       generation === log.generation ? read() : null,
     );
-    this.#stretches.push({ log, range, generation, beganMs: nowMs, read: begun });
+    this.#ranges.push({ log, range, generation, beganMs: nowMs, read: begun });
   }
 
   /** Drops the ranges of a log that is closed or compacted. */
   forget(log: Truncatable): void {
-    for (const stretch of this.#stretches) if (stretch.log === log) discard(stretch);
-    this.#stretches = this.#stretches.filter((stretch) => stretch.log !== log);
+    for (const stretch of this.#ranges) if (stretch.log === log) discard(stretch);
+    this.#ranges = this.#ranges.filter((stretch) => stretch.log !== log);
   }
 }
 
-function discard({ read }: Stretch): void {
+function discard({ read }: AheadRange): void {
   void read.then((brought) => brought?.release?.());
 }

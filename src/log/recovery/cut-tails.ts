@@ -1,7 +1,7 @@
 import type { FileSystem } from '../../env/ports.ts';
 import { replaceFile } from '../../env/replace-file.ts';
 import { SerialLane } from '../../env/serial-lane.ts';
-import { CUT_TAILS_FILE } from '../format/file-names.ts';
+import { TRUNCATED_TAILS_FILE } from '../format/file-names.ts';
 
 /** Stands for every partition of the node. */
 export const ALL_LOGS = '*';
@@ -13,7 +13,7 @@ const NAMES_MAX = 100;
  * from damage in the newest bytes, and a folder at a new address may be an older copy. The file
  * `cut-tails` has one partition name a line.
  */
-export class CutTails {
+export class TruncatedTails {
   readonly #files: FileSystem;
   readonly #directory: string;
   readonly #names: Set<string>;
@@ -30,10 +30,12 @@ export class CutTails {
     files: FileSystem,
     directory: string,
     listing: readonly string[],
-  ): Promise<CutTails> {
-    if (!listing.includes(CUT_TAILS_FILE)) return new CutTails(files, directory, []);
-    const names = Buffer.from(await files.readFile(`${directory}/${CUT_TAILS_FILE}`)).toString();
-    return new CutTails(files, directory, names.split('\n'));
+  ): Promise<TruncatedTails> {
+    if (!listing.includes(TRUNCATED_TAILS_FILE)) return new TruncatedTails(files, directory, []);
+    const names = Buffer.from(
+      await files.readFile(`${directory}/${TRUNCATED_TAILS_FILE}`),
+    ).toString();
+    return new TruncatedTails(files, directory, names.split('\n'));
   }
 
   has(name: string): boolean {
@@ -46,7 +48,7 @@ export class CutTails {
       if (this.has(name)) return;
       this.#names.add(this.#names.size < NAMES_MAX ? name : ALL_LOGS);
       const content = Buffer.from([...this.#names].join('\n'));
-      await replaceFile(this.#files, this.#directory, CUT_TAILS_FILE, content);
+      await replaceFile(this.#files, this.#directory, TRUNCATED_TAILS_FILE, content);
     });
   }
 
@@ -55,7 +57,7 @@ export class CutTails {
     return this.#lane.run(async () => {
       if (this.#names.size === 0) return;
       this.#names.clear();
-      await this.#files.removeFile(`${this.#directory}/${CUT_TAILS_FILE}`);
+      await this.#files.removeFile(`${this.#directory}/${TRUNCATED_TAILS_FILE}`);
     });
   }
 

@@ -3,7 +3,7 @@ import type { FileSystem } from '../../env/ports.ts';
 import { type Offset, offset } from '../../model/ids.ts';
 import { splitBatches } from '../../records/validate-batch.ts';
 import { LogCorruptError, StorageError } from '../disk/disk-health.ts';
-import { type LogMark, NO_INDEX } from '../format/durable-marks.ts';
+import { type LogCheckpoint, NO_INDEX } from '../format/durable-marks.ts';
 import { offsetFile, offsetsOf, parseJournalFile } from '../format/file-names.ts';
 import {
   chainOfHeader,
@@ -33,12 +33,12 @@ export interface FoundJournal {
 /**
  * Reads the commit journal of a data directory. Bytes after the last sound frame were never
  * acknowledged, so they count as torn. Throws `StorageError` if durable frames are missing: below
- * the mark, or in a part that another part follows.
+ * the checkpoint, or in a part that another part follows.
  */
 export async function readJournal(
   files: FileSystem,
   directory: string,
-  marked: JournalPoint,
+  checkpointed: JournalPoint,
 ): Promise<FoundJournal> {
   const numbered: { readonly name: string; readonly number: number }[] = [];
   for (const name of await files.list(directory)) {
@@ -52,8 +52,11 @@ export async function readJournal(
     const path = `${directory}/${name}`;
     const bytes = await files.readFile(path);
     const part = readPart(path, number, bytes, writes);
-    if (number === marked.part && part.end < marked.position) {
-      throw damaged(path, `it is sound up to byte ${part.end}, ${marked.position} were durable`);
+    if (number === checkpointed.part && part.end < checkpointed.position) {
+      throw damaged(
+        path,
+        `it is sound up to byte ${part.end}, ${checkpointed.position} were durable`,
+      );
     }
     // The header of a part is durable once it has a frame. Then a different chain proves that the
     // part before has lost frames.
@@ -71,7 +74,7 @@ export async function readJournal(
   return {
     torn,
     parts: numbered.map(({ name }) => name),
-    nextNumber: Math.max(marked.part, numbered.at(-1)?.number ?? 0) + 1,
+    nextNumber: Math.max(checkpointed.part, numbered.at(-1)?.number ?? 0) + 1,
     writesOf: (key) => writes.get(nameOf(key)) ?? [],
   };
 }
@@ -151,7 +154,7 @@ const damaged = (path: string, problem: string): StorageError =>
     `${path} is damaged: ${problem}; it holds acknowledged records of partitions that are not in their own files yet. Restore it, or remove all commit-journal files to go on with what those files hold`,
   );
 
-/** What the journal and the marks know of a log. */
+/** What the journal and the checkpoints know of a log. */
 export interface JournaledLog {
   readonly writes: readonly JournalWrite[];
   readonly logStartOffset: Offset;
@@ -202,17 +205,17 @@ export async function replayJournal(
 }
 
 /**
- * Raises the mark of a damaged log to the end that the journal proved durable. The next start has
+ * Raises the checkpoint of a damaged log to the end that the journal proved durable. The next start has
  * no journal, and must still find the damage.
  */
-export function raisedMark(
-  mark: LogMark | null,
-  log: Pick<LogMark, 'topicPartition' | 'topicId'>,
+export function raisedCheckpoint(
+  checkpoint: LogCheckpoint | null,
+  log: Pick<LogCheckpoint, 'topicPartition' | 'topicId'>,
   writes: readonly JournalWrite[],
-): LogMark | null {
+): LogCheckpoint | null {
   const last = writes.at(-1);
-  if (last === undefined) return mark;
-  const epochs = new LeaderEpochs(mark?.epochs);
+  if (last === undefined) return checkpoint;
+  const epochs = new LeaderEpochs(checkpoint?.epochs);
   let endOffset = last.segmentBase;
   for (const { leaderEpoch, baseOffset, nextOffset } of writes
     .flatMap(({ chunks }) => chunks)
@@ -221,23 +224,23 @@ export function raisedMark(
     endOffset = nextOffset;
   }
   const { segmentBase, position, bytes } = last;
-  if (mark !== null && mark.endOffset >= endOffset) return mark;
+  if (checkpoint !== null && checkpoint.endOffset >= endOffset) return checkpoint;
   return {
     ...log,
     endOffset,
     segmentBase,
     position: position + bytes,
-    logStartOffset: mark?.logStartOffset ?? offset(0),
-    finishedBefore: mark?.finishedBefore ?? offset(0),
+    logStartOffset: checkpoint?.logStartOffset ?? offset(0),
+    finishedBefore: checkpoint?.finishedBefore ?? offset(0),
     index: NO_INDEX,
-    claimedTimes: mark === null ? [] : mark.claimedTimes,
-    uncheckedBefore: mark === null ? offset(0) : mark.uncheckedBefore,
-    highWatermark: mark?.highWatermark ?? offset(0),
-    firstDirtyOffset: mark?.firstDirtyOffset ?? offset(0),
-    tombstonesFrom: mark?.tombstonesFrom ?? offset(0),
+    claimedTimes: checkpoint === null ? [] : checkpoint.claimedTimes,
+    uncheckedBefore: checkpoint === null ? offset(0) : checkpoint.uncheckedBefore,
+    highWatermark: checkpoint?.highWatermark ?? offset(0),
+    firstDirtyOffset: checkpoint?.firstDirtyOffset ?? offset(0),
+    tombstonesFrom: checkpoint?.tombstonesFrom ?? offset(0),
     isClean: false,
-    segmentCount: mark?.segmentCount ?? 1,
-    totalBytes: mark?.totalBytes ?? 0,
+    segmentCount: checkpoint?.segmentCount ?? 1,
+    totalBytes: checkpoint?.totalBytes ?? 0,
     epochs: epochs.entries,
   };
 }

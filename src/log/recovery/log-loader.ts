@@ -2,19 +2,19 @@ import { forEachLimited } from '../../env/serial-lane.ts';
 import { offset, partitionName, type TopicId, type TopicPartition } from '../../model/ids.ts';
 import { LogCorruptError } from '../disk/disk-health.ts';
 import type { RetiredFolders } from '../disk/retired-folders.ts';
-import type { LogMark } from '../format/durable-marks.ts';
+import type { LogCheckpoint } from '../format/durable-marks.ts';
 import { parseFolder, retiredFolder } from '../format/file-names.ts';
 import { type LogIdentity, logIdentity } from '../log-identity.ts';
 import type { LogReports } from '../log-reports.ts';
 import type { LogShared } from '../log-shared.ts';
 import { type CorruptLog, emptyLog, type LogContent, newDerived } from '../log-state.ts';
 import type { TopicLogConfig } from '../topic-config.ts';
-import { readMarks } from '../write/marks-file.ts';
-import { ALL_LOGS, CutTails } from './cut-tails.ts';
+import { readCheckpoints } from '../write/marks-file.ts';
+import { ALL_LOGS, TruncatedTails } from './cut-tails.ts';
 import {
   type FoundJournal,
   type JournaledLog,
-  raisedMark,
+  raisedCheckpoint,
   readJournal,
   removeJournal,
   replayJournal,
@@ -47,15 +47,15 @@ export interface OpeningDirectory {
 export interface LoadedDirectory {
   /** Topics that may have lost acknowledged records when an earlier process crashed. */
   readonly lossyTopics: readonly TopicId[];
-  readonly cutTails: CutTails;
+  readonly truncatedTails: TruncatedTails;
   readonly nextJournalNumber: number;
   readonly scannedBytes: number;
-  /** Removes the old journal and the deleted folders. The new marks must be durable first. */
+  /** Removes the old journal and the deleted folders. The new checkpoints must be durable first. */
   cleanUp(): Promise<void>;
 }
 
 /**
- * Loads a data directory at start. It reads the marks and the commit journal, decides what each
+ * Loads a data directory at start. It reads the checkpoints and the commit journal, decides what each
  * folder is, and recovers the logs of the topics that exist.
  */
 export class LogLoader {
@@ -65,7 +65,7 @@ export class LogLoader {
   readonly #directory: OpeningDirectory;
   readonly #retired: RetiredFolders;
   readonly #reporter: LogReports;
-  #cutTails!: CutTails;
+  #truncatedTails!: TruncatedTails;
 
   constructor(path: string, shared: LogShared, owner: LoaderOwner, directory: OpeningDirectory) {
     this.#path = path;
@@ -80,10 +80,14 @@ export class LogLoader {
   async load(): Promise<LoadedDirectory> {
     const path = this.#path;
     const { config, files, clock } = this.#shared;
-    // The previous process may have died after it replaced the marks, but before that was durable.
-    // The steps below delete files by what the marks say.
+    // The previous process may have died after it replaced the checkpoints, but before that was durable.
+    // The steps below delete files by what the checkpoints say.
     await files.syncDirectory(path);
-    const { logs: marks, journal: journaled, unsyncedTopics } = await readMarks(files, path);
+    const {
+      logs: checkpoints,
+      journal: journaled,
+      unsyncedTopics,
+    } = await readCheckpoints(files, path);
     const journal = await readJournal(files, path, journaled);
     if (journal.torn !== null) this.#reporter.warn(journal.torn, TORN_TAIL);
     // Folders are emptied only after their new names are durable. An emptied folder under its old
@@ -92,8 +96,8 @@ export class LogLoader {
     this.#retired.holdUntil(renamed.promise);
     const folders: { name: string; topicPartition: TopicPartition }[] = [];
     const names = await files.list(path);
-    this.#cutTails = await CutTails.open(files, path, names);
-    if (journal.torn !== null) await this.#cutTails.note(ALL_LOGS);
+    this.#truncatedTails = await TruncatedTails.open(files, path, names);
+    if (journal.torn !== null) await this.#truncatedTails.note(ALL_LOGS);
     for (const name of names) {
       const folder = parseFolder(name);
       if (folder?.kind === 'partition') folders.push({ name, ...folder });
@@ -107,19 +111,23 @@ export class LogLoader {
       this.#owner.onRecovery?.(state),
     );
     await forEachLimited(folders, config.recoveryThreads, async ({ name, topicPartition }) => {
-      const found = { mark: marks.get(name), journal };
+      const found = { checkpoint: checkpoints.get(name), journal };
       await this.#openFolder(name, topicPartition, found, progress);
-      marks.delete(name);
+      checkpoints.delete(name);
       progress.partitionDone();
     });
-    for (const mark of marks.values()) {
-      const deleted = retiredFolder(partitionName(mark.topicPartition), mark.topicId, 'delete');
-      // If that folder exists, the log was being deleted, and the marks did not know it yet.
-      if (!names.includes(deleted)) this.#addMissing(mark);
+    for (const checkpoint of checkpoints.values()) {
+      const deleted = retiredFolder(
+        partitionName(checkpoint.topicPartition),
+        checkpoint.topicId,
+        'delete',
+      );
+      // If that folder exists, the log was being deleted, and the checkpoints did not know it yet.
+      if (!names.includes(deleted)) this.#addMissing(checkpoint);
     }
     return {
       lossyTopics: unsyncedTopics,
-      cutTails: this.#cutTails,
+      truncatedTails: this.#truncatedTails,
       nextJournalNumber: journal.nextNumber,
       scannedBytes: progress.state.scannedBytes,
       cleanUp: () => {
@@ -132,13 +140,13 @@ export class LogLoader {
   async #openFolder(
     name: string,
     topicPartition: TopicPartition,
-    found: { readonly mark: LogMark | undefined; readonly journal: FoundJournal },
+    found: { readonly checkpoint: LogCheckpoint | undefined; readonly journal: FoundJournal },
     progress: RecoveryProgress,
   ): Promise<void> {
-    const topicId = await this.#readTopicId(name, topicPartition, found.mark);
+    const topicId = await this.#readTopicId(name, topicPartition, found.checkpoint);
     if (topicId === undefined) return;
-    // The mark may belong to an older topic of the same name.
-    const mark = found.mark?.topicId === topicId ? found.mark : undefined;
+    // The checkpoint may belong to an older topic of the same name.
+    const checkpoint = found.checkpoint?.topicId === topicId ? found.checkpoint : undefined;
     const { partition } = topicPartition;
     const journaled = found.journal.writesOf({ topicId, partition });
     const { files, clock } = this.#shared;
@@ -152,29 +160,31 @@ export class LogLoader {
     }
     if (config === 'unknown') {
       this.#reporter.warn({ folder: name, topicId }, 'set aside a folder of an unknown topic');
-      const logStartOffset = mark?.logStartOffset ?? offset(0);
+      const logStartOffset = checkpoint?.logStartOffset ?? offset(0);
       await this.#completeStray(folder, { writes: journaled, logStartOffset });
       await this.#retired.retire(name, topicId, 'stray');
       return;
     }
     const settings = {
-      ...{ folder, journaled },
+      folder,
+      journaled,
       indexIntervalBytes: config.indexIntervalBytes,
       derived: newDerived(identity, config, this.#shared),
       nowMs: clock.wallMs(),
     };
     try {
-      const recovered = await recoverLog(mark, settings, {
-        ...{ files, reporter: this.#reporter },
+      const recovered = await recoverLog(checkpoint, settings, {
+        files,
+        reporter: this.#reporter,
         onScanned: (bytes) => progress.scanned(bytes),
-        beforeCut: () => this.#cutTails.note(name),
+        beforeTruncate: () => this.#truncatedTails.note(name),
       });
       this.#directory.add(identity, config, { recovered });
     } catch (error) {
       if (!(error instanceof LogCorruptError)) throw error;
       this.#addDamaged(identity, config, {
         problem: error.message,
-        mark: raisedMark(mark ?? null, { topicPartition, topicId }, journaled),
+        checkpoint: raisedCheckpoint(checkpoint ?? null, { topicPartition, topicId }, journaled),
       });
     }
   }
@@ -196,36 +206,36 @@ export class LogLoader {
   async #readTopicId(
     name: string,
     topicPartition: TopicPartition,
-    mark: LogMark | undefined,
+    checkpoint: LogCheckpoint | undefined,
   ): Promise<TopicId | undefined> {
     const { files } = this.#shared;
     const describe = (id: TopicId) => {
       const config = this.#owner.describe(topicPartition, id);
       return typeof config === 'string' ? config : 'here';
     };
-    const hints = { marked: mark?.topicId, describe };
+    const hints = { checkpointed: checkpoint?.topicId, describe };
     const ports = { files, reporter: this.#reporter };
     const topicId = await readTopicId(`${this.#path}/${name}`, hints, ports);
     if (topicId === undefined) await this.#retired.remove(name);
     return topicId;
   }
 
-  /** Handles a mark without a folder. If the topic still exists, its log is lost. */
-  #addMissing(mark: LogMark): void {
-    const config = this.#owner.describe(mark.topicPartition, mark.topicId);
+  /** Handles a checkpoint without a folder. If the topic still exists, its log is lost. */
+  #addMissing(checkpoint: LogCheckpoint): void {
+    const config = this.#owner.describe(checkpoint.topicPartition, checkpoint.topicId);
     if (typeof config === 'string') return;
-    const identity = logIdentity(this.#path, mark.topicPartition, mark.topicId);
-    const problem = `folder ${identity.folder} is missing, it was durable up to offset ${mark.endOffset}`;
-    this.#addDamaged(identity, config, { problem, mark });
+    const identity = logIdentity(this.#path, checkpoint.topicPartition, checkpoint.topicId);
+    const problem = `folder ${identity.folder} is missing, it was durable up to offset ${checkpoint.endOffset}`;
+    this.#addDamaged(identity, config, { problem, checkpoint });
   }
 
   #addDamaged(identity: LogIdentity, config: TopicLogConfig, corrupt: CorruptLog): void {
     const partition = partitionName(identity.topicPartition);
-    const { problem, mark } = corrupt;
+    const { problem, checkpoint } = corrupt;
     this.#reporter.outOfService(partition, problem);
     const recovered = {
       ...emptyLog(newDerived(identity, config, this.#shared)),
-      logStartOffset: mark?.logStartOffset ?? offset(0),
+      logStartOffset: checkpoint?.logStartOffset ?? offset(0),
     };
     this.#directory.add(identity, config, { recovered, corrupt });
   }

@@ -8,7 +8,7 @@ import {
 } from '../derived/derived-states.ts';
 import { saveSnapshot } from '../derived/snapshot-files.ts';
 import { LogCorruptError } from '../disk/disk-health.ts';
-import type { DurablePoint, LogMark } from '../format/durable-marks.ts';
+import type { DurablePoint, LogCheckpoint } from '../format/durable-marks.ts';
 import { offsetFile, offsetsOf, parseOffsetFile } from '../format/file-names.ts';
 import type { JournalWrite } from '../format/journal-format.ts';
 import { LeaderEpochs } from '../format/leader-epochs.ts';
@@ -30,12 +30,12 @@ export interface RecoveredLog {
   readonly derived: DerivedStates;
   /** `null` if there are no segments. */
   readonly durable: DurablePoint | null;
-  /** See `LogMark`. */
+  /** See `LogCheckpoint`. */
   readonly uncheckedBefore: Offset;
   readonly highWatermark: Offset;
-  /** See `LogMark`. */
+  /** See `LogCheckpoint`. */
   readonly firstDirtyOffset: Offset;
-  /** See `LogMark`. */
+  /** See `LogCheckpoint`. */
   readonly tombstonesFrom: Offset;
   /** The files are as a clean stop left them. Without a change there is nothing to save. */
   readonly isSaved: boolean;
@@ -61,40 +61,40 @@ export interface RecoveryPorts {
   /** Called with the number of bytes checked since the last call. */
   readonly onScanned: (bytes: number) => void;
   /** Awaited before a tail is cut. */
-  readonly beforeCut: () => Promise<void>;
+  readonly beforeTruncate: () => Promise<void>;
 }
 
 /**
  * Opens the folder of a log, after writing its journaled bytes back to its files. After a clean
- * stop it reads only what is needed. Otherwise it checks every batch above the mark:
+ * stop it reads only what is needed. Otherwise it checks every batch above the checkpoint:
  *
- * - A bad batch in the last segment, above both the mark and the journaled bytes, is a torn tail.
+ * - A bad batch in the last segment, above both the checkpoint and the journaled bytes, is a torn tail.
  * It is cut off. It may also be damage in acknowledged records, so the cut is noted first.
  * - A bad or missing batch anywhere else is corruption. Recovery throws `LogCorruptError` and cuts
  * nothing.
- * - Sound batches above the mark are written again and fsynced before they count. They may have
+ * - Sound batches above the checkpoint are written again and fsynced before they count. They may have
  * been only in the page cache, and a failed fsync before the crash may have marked those pages as
  * clean.
  * - Indexes and derived state that are not known to be good are rebuilt from the batches.
  *
- * A segment that is followed by another one must be complete, whatever the mark says: its successor
- * is made only after it is fsynced. A crash during recovery does no harm, as the mark stays.
+ * A segment that is followed by another one must be complete, whatever the checkpoint says: its successor
+ * is made only after it is fsynced. A crash during recovery does no harm, as the checkpoint stays.
  */
 export function recoverLog(
-  mark: LogMark | undefined,
+  checkpoint: LogCheckpoint | undefined,
   settings: RecoverySettings,
   ports: RecoveryPorts,
 ): Promise<RecoveredLog> {
-  return new Recovery(mark, settings, ports).run();
+  return new Recovery(checkpoint, settings, ports).run();
 }
 
 class Recovery {
-  readonly #mark: LogMark | undefined;
+  readonly #checkpoint: LogCheckpoint | undefined;
   readonly #settings: RecoverySettings;
   readonly #files: FileSystem;
   readonly #reporter: LogReports;
   readonly #onScanned: (bytes: number) => void;
-  readonly #beforeCut: () => Promise<void>;
+  readonly #beforeTruncate: () => Promise<void>;
   readonly #epochs: LeaderEpochs;
   #segments: Segment[] = [];
   #logStartOffset: Offset = offset(0);
@@ -102,26 +102,30 @@ class Recovery {
   #replay!: Replay;
   #journaledEnd: JournaledEnd | null = null;
   #isSaved = false;
-  /** From the batches above the mark; see `LogMark`. */
+  /** From the batches above the checkpoint; see `LogCheckpoint`. */
   #tombstonesFrom = 0;
   /** The offsets of the snapshots that this recovery has written. */
   readonly #savedSnapshots = new Set<Offset>();
 
-  constructor(mark: LogMark | undefined, settings: RecoverySettings, ports: RecoveryPorts) {
-    this.#mark = mark;
+  constructor(
+    checkpoint: LogCheckpoint | undefined,
+    settings: RecoverySettings,
+    ports: RecoveryPorts,
+  ) {
+    this.#checkpoint = checkpoint;
     this.#settings = settings;
     this.#files = ports.files;
     this.#reporter = ports.reporter;
     this.#onScanned = ports.onScanned;
-    this.#beforeCut = ports.beforeCut;
-    this.#epochs = new LeaderEpochs(mark?.epochs);
+    this.#beforeTruncate = ports.beforeTruncate;
+    this.#epochs = new LeaderEpochs(checkpoint?.epochs);
   }
 
   async run(): Promise<RecoveredLog> {
-    const mark = this.#mark;
+    const checkpoint = this.#checkpoint;
     const { folder, journaled, indexIntervalBytes } = this.#settings;
     await recoverSwaps(this.#files, folder, indexIntervalBytes);
-    const log = { writes: journaled, logStartOffset: mark?.logStartOffset ?? offset(0) };
+    const log = { writes: journaled, logStartOffset: checkpoint?.logStartOffset ?? offset(0) };
     this.#journaledEnd = await replayJournal(this.#files, folder, log);
     const names = await this.#files.list(folder);
     await this.#findSegments(names);
@@ -129,14 +133,14 @@ class Recovery {
     const last = this.#segments.at(-1);
     if (first === undefined || last === undefined) return this.#recovered(null);
 
-    const isClean = mark !== undefined && this.#isAsMarked(mark);
-    // A snapshot above the mark may contain batches that are lost.
-    const range = { from: first.baseOffset, to: mark?.endOffset ?? first.baseOffset };
+    const isClean = checkpoint !== undefined && this.#matchesCheckpoint(checkpoint);
+    // A snapshot above the checkpoint may contain batches that are lost.
+    const range = { from: first.baseOffset, to: checkpoint?.endOffset ?? first.baseOffset };
     this.#replay = await this.#settings.derived.load(range);
     const isIndexed = await this.#adoptIndexes(last);
-    if (isClean && isIndexed && this.#replay.from === mark.endOffset) {
+    if (isClean && isIndexed && this.#replay.from === checkpoint.endOffset) {
       this.#isSaved = this.#replay.isWhole;
-      last.endOffset = mark.endOffset;
+      last.endOffset = checkpoint.endOffset;
       last.firstTimestampMs = await this.#firstTimestamp(last);
     } else {
       if (isClean && !isIndexed) {
@@ -154,27 +158,31 @@ class Recovery {
     });
   }
 
-  /** Lists the segments and checks that those named by the mark exist. */
+  /** Lists the segments and checks that those named by the checkpoint exist. */
   async #findSegments(names: readonly string[]): Promise<void> {
-    const mark = this.#mark;
+    const checkpoint = this.#checkpoint;
     const { folder } = this.#settings;
     const bases = offsetsOf(names, '.log');
-    this.#logStartOffset = mark?.logStartOffset ?? bases[0] ?? offset(0);
+    this.#logStartOffset = checkpoint?.logStartOffset ?? bases[0] ?? offset(0);
     // Segments wholly before the log start were being deleted when the process died. A segment that
     // is not finished stays, as its derived state is saved nowhere else.
     const isLeftOver = (base: Offset, next: Offset): boolean =>
       next <= this.#logStartOffset &&
-      base !== mark?.segmentBase &&
-      base < (mark?.finishedBefore ?? offset(0));
+      base !== checkpoint?.segmentBase &&
+      base < (checkpoint?.finishedBefore ?? offset(0));
     while (bases.length > 1 && isLeftOver(bases[0]!, bases[1]!)) bases.shift();
     // The log was being emptied to begin at a new offset, and the other segments were about to go.
-    if (mark !== undefined && isEmpty(mark) && !bases.includes(mark.segmentBase)) {
-      bases.splice(0, bases.length, mark.segmentBase);
-      await this.#makeSegment(mark.segmentBase);
+    if (
+      checkpoint !== undefined &&
+      isEmpty(checkpoint) &&
+      !bases.includes(checkpoint.segmentBase)
+    ) {
+      bases.splice(0, bases.length, checkpoint.segmentBase);
+      await this.#makeSegment(checkpoint.segmentBase);
     }
-    if (mark !== undefined && !bases.includes(mark.segmentBase)) {
+    if (checkpoint !== undefined && !bases.includes(checkpoint.segmentBase)) {
       throw new LogCorruptError(
-        `${folder}: segment ${offsetFile(mark.segmentBase, '.log')} is missing, it was durable up to offset ${mark.endOffset}`,
+        `${folder}: segment ${offsetFile(checkpoint.segmentBase, '.log')} is missing, it was durable up to offset ${checkpoint.endOffset}`,
       );
     }
     if (bases.length > 0 && bases[0]! > this.#logStartOffset) {
@@ -193,13 +201,13 @@ class Recovery {
   }
 
   async #addSegment(base: Offset, lastBase: Offset): Promise<void> {
-    const mark = this.#mark;
+    const checkpoint = this.#checkpoint;
     const segment = new Segment(this.#settings.folder, base);
     const stat = await this.#files.stat(segment.path('.log'));
     const size = stat?.size ?? 0;
-    if (base === mark?.segmentBase && size < mark.position) {
+    if (base === checkpoint?.segmentBase && size < checkpoint.position) {
       throw new LogCorruptError(
-        `${segment.path('.log')} has ${size} bytes, ${mark.position} were durable`,
+        `${segment.path('.log')} has ${size} bytes, ${checkpoint.position} were durable`,
       );
     }
     if (size === 0 && base !== lastBase) {
@@ -209,42 +217,42 @@ class Recovery {
     segment.writtenBytes = size;
     segment.syncedBytes = size;
     segment.isNamed = true;
-    const claimed = mark === undefined ? [] : mark.claimedTimes;
+    const claimed = checkpoint === undefined ? [] : checkpoint.claimedTimes;
     segment.hasClaimedTimes = claimed === null || claimed.includes(base);
     const previous = this.#segments.at(-1);
     if (previous !== undefined) previous.endOffset = base;
     // The last segment is active. That holds even if it was closed but its successor has no file
     // yet.
-    if (mark !== undefined && base < mark.finishedBefore && base !== lastBase) {
+    if (checkpoint !== undefined && base < checkpoint.finishedBefore && base !== lastBase) {
       segment.indexes = null;
       segment.isFinished = true;
     }
     this.#segments.push(segment);
   }
 
-  /** Whether the log was closed cleanly and its files still have the sizes in the mark. */
-  #isAsMarked(mark: LogMark): boolean {
+  /** Whether the log was closed cleanly and its files still have the sizes in the checkpoint. */
+  #matchesCheckpoint(checkpoint: LogCheckpoint): boolean {
     let totalBytes = 0;
     for (const segment of this.#segments) totalBytes += segment.sizeInBytes;
     const last = this.#segments.at(-1)!;
     return (
-      mark.isClean &&
-      mark.segmentCount === this.#segments.length &&
-      mark.totalBytes === totalBytes &&
-      mark.segmentBase === last.baseOffset &&
-      mark.position === last.sizeInBytes
+      checkpoint.isClean &&
+      checkpoint.segmentCount === this.#segments.length &&
+      checkpoint.totalBytes === totalBytes &&
+      checkpoint.segmentBase === last.baseOffset &&
+      checkpoint.position === last.sizeInBytes
     );
   }
 
   /**
-   * Loads the index entries that the mark vouches for. Returns false if the files do not have them
-   * or the mark belongs to another segment. The indexes then begin empty.
+   * Loads the index entries that the checkpoint vouches for. Returns false if the files do not have them
+   * or the checkpoint belongs to another segment. The indexes then begin empty.
    */
   async #adoptIndexes(segment: Segment): Promise<boolean> {
-    const mark = this.#mark;
-    if (mark === undefined || segment.baseOffset !== mark.segmentBase) return false;
+    const checkpoint = this.#checkpoint;
+    if (checkpoint === undefined || segment.baseOffset !== checkpoint.segmentBase) return false;
     const content = await readIndexFiles(this.#files, segment);
-    const { offsetEntries, offsetCrc, timeEntries, timeCrc } = mark.index;
+    const { offsetEntries, offsetCrc, timeEntries, timeCrc } = checkpoint.index;
     const hasEntries =
       content !== undefined &&
       content.offsets.length >= offsetEntries * 8 &&
@@ -257,23 +265,23 @@ class Recovery {
     const isSound =
       indexes.offsets.table.crc() === offsetCrc && indexes.times.table.crc() === timeCrc;
     if (!isSound) return false;
-    // Entries may point beyond the mark, where batches are still to be checked.
-    indexes.truncateTo(mark.position, mark.endOffset);
+    // Entries may point beyond the checkpoint, where batches are still to be checked.
+    indexes.truncateTo(checkpoint.position, checkpoint.endOffset);
     segment.indexes = indexes;
     segment.savedOffsetEntries = indexes.offsets.count;
     segment.savedTimeEntries = indexes.times.count;
-    segment.indexMark = mark.index;
+    segment.indexCheckpoint = checkpoint.index;
     return true;
   }
 
   /** Checks all segments that need it, in order, and repairs what it can. */
   async #walkAll(): Promise<void> {
     const { folder } = this.#settings;
-    this.#reporter.info({ folder, mark: this.#mark?.endOffset ?? -1 }, 'recovering a log');
+    this.#reporter.info({ folder, mark: this.#checkpoint?.endOffset ?? -1 }, 'recovering a log');
     const last = this.#segments.at(-1)!;
     for (const segment of this.#segments) {
       // The indexes of the last segment were tried before. A closed one may have been active when
-      // the mark was made.
+      // the checkpoint was made.
       if (segment !== last && !segment.isFinished) await this.#adoptIndexes(segment);
       const from = this.#walkFrom(segment);
       if (from === null) continue;
@@ -286,7 +294,7 @@ class Recovery {
       if (segment !== last && !segment.isFinished) await this.#finish(segment);
     }
     last.firstTimestampMs = await this.#firstTimestamp(last);
-    // Removes entries of lost batches. The next mark holds the checksum of the rest.
+    // Removes entries of lost batches. The next checkpoint holds the checksum of the rest.
     if (last.indexes !== null) {
       await saveIndexes(this.#files, last, last.indexes, { sync: false });
     }
@@ -296,17 +304,17 @@ class Recovery {
   #walkFrom(segment: Segment): number | null {
     const mustReplay = segment === this.#segments.at(-1) || this.#replay.from < segment.endOffset;
     if (segment.indexes === null) return mustReplay ? 0 : null;
-    // Index entries end below the mark, so this also checks everything above the mark.
+    // Index entries end below the checkpoint, so this also checks everything above the checkpoint.
     const { lastIndexedPosition } = segment.indexes;
     if (!mustReplay) return lastIndexedPosition;
     return Math.min(lastIndexedPosition, segment.indexes.floorPosition(this.#replay.from));
   }
 
   async #walk(segment: Segment, from: number, file: File): Promise<void> {
-    const mark = this.#mark;
+    const checkpoint = this.#checkpoint;
     const isLast = segment === this.#segments.at(-1);
     const walk = new RecoveryWalk(segment, file, {
-      mark,
+      checkpoint,
       intervalBytes: this.#settings.indexIntervalBytes,
       nowMs: this.#settings.nowMs,
       logStartOffset: this.#logStartOffset,
@@ -333,7 +341,7 @@ class Recovery {
     if (walk.problem !== null) {
       const lost = segment.sizeInBytes - walk.position;
       this.#reporter.warn({ where, bytes: lost, problem: walk.problem }, TORN_TAIL);
-      await this.#beforeCut();
+      await this.#beforeTruncate();
       await file.truncate(walk.position);
     }
     if (isLast) {
@@ -381,13 +389,13 @@ class Recovery {
   }
 
   /**
-   * Removes files that belong to no segment, and snapshots above the mark. Such snapshots
+   * Removes files that belong to no segment, and snapshots above the checkpoint. Such snapshots
    * may be torn. They must be gone durably before the log grows past their offsets again.
    */
   async #removeSuperfluous(): Promise<void> {
     const names = await this.#files.list(this.#settings.folder);
     const bases = new Set(this.#segments.map((segment) => segment.baseOffset));
-    const trustedEnd = this.#mark?.endOffset ?? offset(0);
+    const trustedEnd = this.#checkpoint?.endOffset ?? offset(0);
     const newest = newestSnapshots(names, trustedEnd);
     let hasRemoved = false;
     for (const name of names) {
@@ -407,7 +415,7 @@ class Recovery {
   }
 
   #recovered(durable: DurablePoint | null): RecoveredLog {
-    const mark = this.#mark;
+    const checkpoint = this.#checkpoint;
     const endOffset = durable?.endOffset ?? this.#logStartOffset;
     return {
       segments: this.#segments,
@@ -415,19 +423,20 @@ class Recovery {
       epochs: this.#epochs,
       derived: this.#settings.derived,
       durable,
-      uncheckedBefore: mark === undefined ? offset(0) : (mark.uncheckedBefore ?? endOffset),
-      highWatermark: offset(Math.min(mark?.highWatermark ?? 0, endOffset)),
-      firstDirtyOffset: offset(Math.min(mark?.firstDirtyOffset ?? 0, endOffset)),
+      uncheckedBefore:
+        checkpoint === undefined ? offset(0) : (checkpoint.uncheckedBefore ?? endOffset),
+      highWatermark: offset(Math.min(checkpoint?.highWatermark ?? 0, endOffset)),
+      firstDirtyOffset: offset(Math.min(checkpoint?.firstDirtyOffset ?? 0, endOffset)),
       // Never higher than needed: followers that end before this offset drop all that they have, and
       // only those that are not in sync may.
       tombstonesFrom: offset(
-        Math.min(Math.max(mark?.tombstonesFrom ?? 0, this.#tombstonesFrom), endOffset),
+        Math.min(Math.max(checkpoint?.tombstonesFrom ?? 0, this.#tombstonesFrom), endOffset),
       ),
       isSaved: this.#isSaved,
     };
   }
 }
 
-/** Whether the log had no records when its mark was made. Then only its start offset matters. */
-const isEmpty = ({ endOffset, logStartOffset, segmentBase, position }: LogMark): boolean =>
+/** Whether the log had no records when its checkpoint was made. Then only its start offset matters. */
+const isEmpty = ({ endOffset, logStartOffset, segmentBase, position }: LogCheckpoint): boolean =>
   endOffset === logStartOffset && endOffset === segmentBase && position === 0;

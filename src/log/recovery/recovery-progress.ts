@@ -18,7 +18,7 @@ export class RecoveryProgress {
   readonly #reporter: LogReporter;
   readonly #onState: (state: RecoveryState) => void;
   #state: RecoveryState;
-  #toldMs: number;
+  #reportedMs: number;
 
   constructor(
     partitions: number,
@@ -30,7 +30,7 @@ export class RecoveryProgress {
     this.#reporter = reporter;
     this.#onState = onState;
     this.#state = { partitions, partitionsDone: 0, scannedBytes: 0 };
-    this.#toldMs = clock.monotonicMs();
+    this.#reportedMs = clock.monotonicMs();
     onState(this.#state);
   }
 
@@ -50,8 +50,8 @@ export class RecoveryProgress {
     this.#state = state;
     this.#onState(state);
     const nowMs = this.#clock.monotonicMs();
-    if (nowMs - this.#toldMs < LINE_INTERVAL_MS) return;
-    this.#toldMs = nowMs;
+    if (nowMs - this.#reportedMs < LINE_INTERVAL_MS) return;
+    this.#reportedMs = nowMs;
     this.#reporter.info({ ...state }, 'opening the logs');
   }
 }

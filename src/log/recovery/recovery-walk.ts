@@ -4,14 +4,14 @@ import type { Offset } from '../../model/ids.ts';
 import type { BatchView } from '../../records/batch-view.ts';
 import type { DerivedState } from '../derived/derived-state.ts';
 import { BatchScanner } from '../format/batch-scanner.ts';
-import type { LogMark } from '../format/durable-marks.ts';
+import type { LogCheckpoint } from '../format/durable-marks.ts';
 import { latestTimestampOf } from '../format/latest-timestamp.ts';
 import type { LeaderEpochs } from '../format/leader-epochs.ts';
 import type { Segment } from '../segment/segment.ts';
 
 /** What the walk needs to know, and the epochs and derived state that it fills in. */
 export interface WalkContext {
-  readonly mark: LogMark | undefined;
+  readonly checkpoint: LogCheckpoint | undefined;
   readonly intervalBytes: number;
   readonly nowMs: number;
   readonly logStartOffset: Offset;
@@ -22,13 +22,13 @@ export interface WalkContext {
 }
 
 /**
- * Checks one segment during recovery. It compares every batch with the one before, the mark and the
- * leader epochs. It fills in indexes, epochs and derived state, and rewrites the bytes above the mark.
+ * Checks one segment during recovery. It compares every batch with the one before, the checkpoint and the
+ * leader epochs. It fills in indexes, epochs and derived state, and rewrites the bytes above the checkpoint.
  * It stops at the first problem and leaves the decision to its caller.
  */
 export class RecoveryWalk {
   /**
-   * The bytes from this position on are above the mark. Infinite if the whole segment is below it.
+   * The bytes from this position on are above the checkpoint. Infinite if the whole segment is below it.
    */
   readonly rewriteFrom: number;
   readonly #segment: Segment;
@@ -46,9 +46,10 @@ export class RecoveryWalk {
     this.#file = file;
     this.#context = context;
     this.#nextOffset = segment.baseOffset;
-    const { mark } = context;
-    if (mark === undefined || segment.baseOffset > mark.segmentBase) this.rewriteFrom = 0;
-    else if (segment.baseOffset === mark.segmentBase) this.rewriteFrom = mark.position;
+    const { checkpoint } = context;
+    if (checkpoint === undefined || segment.baseOffset > checkpoint.segmentBase)
+      this.rewriteFrom = 0;
+    else if (segment.baseOffset === checkpoint.segmentBase) this.rewriteFrom = checkpoint.position;
     else this.rewriteFrom = Number.POSITIVE_INFINITY;
   }
 
@@ -66,7 +67,7 @@ export class RecoveryWalk {
     return this.#problem;
   }
 
-  /** Where the last batch above the mark ends that is not whole: a tombstone may be missing there. */
+  /** Where the last batch above the checkpoint ends that is not whole: a tombstone may be missing there. */
   get tombstonesFrom(): number {
     return this.#tombstonesFrom;
   }
@@ -101,7 +102,7 @@ export class RecoveryWalk {
   }
 
   #problemOf(batch: BatchView, end: number, isFirst: boolean): string | null {
-    const { mark, epochs, logStartOffset } = this.#context;
+    const { checkpoint, epochs, logStartOffset } = this.#context;
     const { baseOffset, nextOffset } = batch;
     if (isFirst) {
       if (this.#segment.indexes?.agreesWith(this.#position, batch.lastOffset) !== true) {
@@ -111,8 +112,8 @@ export class RecoveryWalk {
       return `a batch from offset ${baseOffset} where ${this.#nextOffset} is next`;
     }
     if (this.#position < this.rewriteFrom && end >= this.rewriteFrom) {
-      if (end !== this.rewriteFrom || nextOffset !== mark?.endOffset) {
-        return `a batch that ends at byte ${end} before offset ${nextOffset} does not fit the mark at byte ${this.rewriteFrom}, offset ${mark?.endOffset}`;
+      if (end !== this.rewriteFrom || nextOffset !== checkpoint?.endOffset) {
+        return `a batch that ends at byte ${end} before offset ${nextOffset} does not fit the mark at byte ${this.rewriteFrom}, offset ${checkpoint?.endOffset}`;
       }
     }
     if (this.#position < this.rewriteFrom) {
@@ -148,7 +149,7 @@ export class RecoveryWalk {
     if (!isWhole && this.#position >= this.rewriteFrom) this.#tombstonesFrom = batch.nextOffset;
   }
 
-  /** Writes the sound bytes above the mark again, at the same position. */
+  /** Writes the sound bytes above the checkpoint again, at the same position. */
   async #rewrite(scanner: BatchScanner, chunkPosition: number): Promise<void> {
     const from = Math.max(chunkPosition, this.rewriteFrom);
     if (from >= this.#position) return;

@@ -8,16 +8,16 @@ import { readIfThere } from '../segment/index-files.ts';
 
 /** What other files know about the topic of a folder. */
 export interface TopicIdHints {
-  /** The topic id in the marks. It may belong to an older topic of the same name. */
-  readonly marked: TopicId | undefined;
+  /** The topic id in the checkpoints. It may belong to an older topic of the same name. */
+  readonly checkpointed: TopicId | undefined;
   /** Whether the metadata has the topic, has deleted it, or does not know it. */
   readonly describe: (topicId: TopicId) => 'here' | 'deleted' | 'unknown';
 }
 
 /**
  * Reads the topic id of a log's folder. `undefined` if the folder was never finished, so that it
- * has no records. The file has no checksum. If its topic is unknown but the marks name an existing
- * one, the file is rewritten from the marks. Throws `StorageError` if the topic cannot be found
+ * has no records. The file has no checksum. If its topic is unknown but the checkpoints name an existing
+ * one, the file is rewritten from the checkpoints. Throws `StorageError` if the topic cannot be found
  * out.
  */
 export async function readTopicId(
@@ -26,20 +26,20 @@ export async function readTopicId(
   ports: { readonly files: FileSystem; readonly reporter: LogReports },
 ): Promise<TopicId | undefined> {
   const { files, reporter } = ports;
-  const { marked, describe } = hints;
+  const { checkpointed, describe } = hints;
   const path = `${folder}/${TOPIC_ID_FILE}`;
   const bytes = await readIfThere(files, path);
   const found = bytes === undefined ? undefined : parseTopicId(new TextDecoder().decode(bytes));
   const isUseless = found === undefined || describe(found) === 'unknown';
-  if (isUseless && marked !== undefined && describe(marked) === 'here') {
+  if (isUseless && checkpointed !== undefined && describe(checkpointed) === 'here') {
     await replaceFile(
       files,
       folder,
       TOPIC_ID_FILE,
-      new TextEncoder().encode(formatTopicId(marked)),
+      new TextEncoder().encode(formatTopicId(checkpointed)),
     );
-    reporter.rebuilt('topic-id', path, `it says ${found ?? 'nothing'}, the marks ${marked}`);
-    return marked;
+    reporter.rebuilt('topic-id', path, `it says ${found ?? 'nothing'}, the marks ${checkpointed}`);
+    return checkpointed;
   }
   if (found !== undefined) return found;
   const names = await files.list(folder);

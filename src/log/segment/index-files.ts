@@ -1,6 +1,6 @@
 import { type File, FileError, type FileSystem } from '../../env/ports.ts';
 import type { Offset } from '../../model/ids.ts';
-import type { IndexMark } from '../format/durable-marks.ts';
+import type { IndexCheckpoint } from '../format/durable-marks.ts';
 import type { EntryTable } from '../format/entry-table.ts';
 import { latestTimestampOf } from '../format/latest-timestamp.ts';
 import { type IndexContent, SegmentIndexes } from '../format/segment-indexes.ts';
@@ -78,7 +78,7 @@ function parseIndexes(segment: Segment, content: IndexContent): SegmentIndexes |
 /**
  * Writes new entries to the index files and cuts entries that the indexes no longer have. With
  * `sync` the content is durable afterwards, but not the names of new files. The index files of the
- * active segment need no sync: the marks keep their checksums, and files that fail them are
+ * active segment need no sync: the checkpoints keep their checksums, and files that fail them are
  * rebuilt.
  */
 export async function saveIndexes(
@@ -90,7 +90,7 @@ export async function saveIndexes(
   // Entries that are added during the writes are saved the next time.
   const offsets = indexes.offsets.count;
   const times = indexes.times.count;
-  const mark: IndexMark = {
+  const checkpoint: IndexCheckpoint = {
     offsetEntries: offsets,
     offsetCrc: indexes.offsets.table.crc(),
     timeEntries: times,
@@ -103,7 +103,7 @@ export async function saveIndexes(
   const offsetSave = { from: segment.savedOffsetEntries, count: offsets, sync };
   await saveTable(files, segment.path('.index'), indexes.offsets.table, offsetSave);
   segment.savedOffsetEntries = offsets;
-  segment.indexMark = mark;
+  segment.indexCheckpoint = checkpoint;
 }
 
 interface TableSave {
@@ -159,7 +159,10 @@ export async function addBatches(
   const from = indexes.lastIndexedPosition;
   const lastOffset = offsets.count === 0 ? -1 : offsets.offsetAt(offsets.count - 1);
   const survey = new SegmentSurvey(log, {
-    ...{ from, to: end.position, endOffset: end.offset, epochs: null },
+    from,
+    to: end.position,
+    endOffset: end.offset,
+    epochs: null,
     nextOffset: indexes.baseOffset,
     ...(lastOffset < 0 ? {} : { isFirst: (batch) => batch.lastOffset === lastOffset }),
   });

@@ -188,7 +188,10 @@ async function readBehindDamage(
   const entry = indexes.offsets.floor(range.from) - 1;
   const from = entry < 0 ? 0 : indexes.offsets.positionAt(entry);
   const survey = new SegmentSurvey(file, {
-    ...{ from, to: end, endOffset: segment.endOffset, epochs },
+    from,
+    to: end,
+    endOffset: segment.endOffset,
+    epochs,
     nextOffset:
       entry < 1 ? segment.baseOffset : offsetAfter(indexes.offsets.offsetAt(entry - 1), 1),
     ...(entry < 0 ? {} : { isFirst: ({ lastOffset }) => indexes.agreesWith(from, lastOffset) }),

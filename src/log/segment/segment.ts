@@ -1,7 +1,7 @@
 import type { Offset } from '../../model/ids.ts';
 import { SNAPSHOT_SUFFIXES } from '../derived/derived-states.ts';
 import type { Snapshot } from '../derived/snapshot-files.ts';
-import { type IndexMark, NO_INDEX } from '../format/durable-marks.ts';
+import { type IndexCheckpoint, NO_INDEX } from '../format/durable-marks.ts';
 import { type OffsetFileSuffix, offsetFile } from '../format/file-names.ts';
 import { SegmentIndexes } from '../format/segment-indexes.ts';
 
@@ -45,7 +45,7 @@ export class Segment {
   savedOffsetEntries = 0;
   savedTimeEntries = 0;
   /** The state of the index files after the last save. */
-  indexMark: IndexMark = NO_INDEX;
+  indexCheckpoint: IndexCheckpoint = NO_INDEX;
   /** An earlier version built the time index from batch headers. Rebuild it before use. */
   hasClaimedTimes = false;
   /** The largest timestamp of the first batch; -1 if there is none. */

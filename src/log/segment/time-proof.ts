@@ -94,7 +94,10 @@ function surveyFrom(
 ): SegmentSurvey {
   const from = indexes.floorPosition(target);
   return new SegmentSurvey(file, {
-    ...{ from, to: segment.sizeInBytes, endOffset: segment.endOffset, epochs: null },
+    from,
+    to: segment.sizeInBytes,
+    endOffset: segment.endOffset,
+    epochs: null,
     nextOffset: segment.baseOffset,
     ...(from === 0 ? {} : { isFirst: ({ lastOffset }) => indexes.agreesWith(from, lastOffset) }),
   });

@@ -125,7 +125,7 @@ export class LogDisk {
     await this.#files.syncDirectory(folder);
   }
 
-  /** Writes `leader-epoch-checkpoint` for Kafka. Varve reads the epochs from its own marks. */
+  /** Writes `leader-epoch-checkpoint` for Kafka. Varve reads the epochs from its own checkpoints. */
   saveEpochs(text: string): Promise<void> {
     const content = new TextEncoder().encode(text);
     return replaceFile(this.#files, this.#place.folder, EPOCHS_FILE, content);
@@ -147,7 +147,7 @@ export class LogDisk {
   }
 
   /** Truncates a segment. The segments after it must have been removed before. */
-  async cut(segment: Segment, position: number, endOffset: Offset): Promise<void> {
+  async truncate(segment: Segment, position: number, endOffset: Offset): Promise<void> {
     const file = await this.#openFor(segment);
     // Snapshots beyond the end would look valid once the log has grown past them again.
     await this.#removeSnapshotsAbove(endOffset);
@@ -246,7 +246,7 @@ export class LogDisk {
 
   /**
    * Removes old snapshots. It keeps those at the base offsets of segments, the newest, and
-   * the one before it: the marks may not have reached the newest yet, and a whole segment would
+   * the one before it: the checkpoints may not have reached the newest yet, and a whole segment would
    * then be replayed after a crash.
    */
   async #removeOldSnapshots(newest: Offset): Promise<void> {
@@ -289,7 +289,10 @@ function takeQueued(segments: readonly Segment[]): SegmentWrite[] {
     segment.journaledBytes = 0;
     const { endOffset } = segment;
     writes.push({
-      ...{ segment, chunks, journaledBytes, endOffset },
+      segment,
+      chunks,
+      journaledBytes,
+      endOffset,
       bytes: totalLength(chunks),
       isClosed: segment !== active,
     });

@@ -48,8 +48,8 @@ export class LogTrimmer {
     // The log may have been truncated since the caller chose the offset.
     const startOffset = offset(Math.min(wanted, state.flushedOffset));
     if (startOffset > state.logStartOffset) {
-      state.markedStartOffset = startOffset;
-      await this.#shared.marks.save();
+      state.checkpointedStartOffset = startOffset;
+      await this.#shared.checkpoints.save();
       state.logStartOffset = startOffset;
       state.epochs.truncateFromStart(startOffset);
       state.tail.dropBefore(startOffset);
@@ -99,14 +99,14 @@ export class LogTrimmer {
 
   /**
    * Truncates the log before the batch that holds `target`, and returns its new end. Each step is
-   * durable before the next, so that a crash always leaves a sound log. First the marks are
+   * durable before the next, so that a crash always leaves a sound log. First the checkpoints are
    * lowered, then segments are deleted from the last one back, and then the file is cut.
    */
-  async cutEnd(target: Offset, intervalBytes: number): Promise<Offset> {
-    const { marks, readers } = this.#shared;
+  async truncateEnd(target: Offset, intervalBytes: number): Promise<Offset> {
+    const { checkpoints, readers } = this.#shared;
     const state = this.#state;
     const segment = state.segmentOf(target);
-    const { cut, indexes } = await readers.use(segment, intervalBytes, async (open) => {
+    const { batch, indexes } = await readers.use(segment, intervalBytes, async (open) => {
       const found = await findBatch(open, segment, target);
       // Removes the entries at and after the cut. Adding the batches before it again finds the
       // largest timestamp.
@@ -118,37 +118,37 @@ export class LogTrimmer {
         const { position, problem } = damage;
         throw new LogCorruptError(`${segment.path('.log')} at byte ${position}: ${problem}`);
       }
-      return { cut: found, indexes: open.indexes };
+      return { batch: found, indexes: open.indexes };
     });
     segment.isFinished = false;
     segment.indexes = indexes;
     segment.savedOffsetEntries = Math.min(segment.savedOffsetEntries, indexes.offsets.count);
     segment.savedTimeEntries = Math.min(segment.savedTimeEntries, indexes.times.count);
-    segment.indexMark = NO_INDEX;
-    const { position, baseOffset: endOffset } = cut;
-    // Changed together with the durable end, as the marks contain the epochs below it.
+    segment.indexCheckpoint = NO_INDEX;
+    const { position, baseOffset: endOffset } = batch;
+    // Changed together with the durable end, as the checkpoints contain the epochs below it.
     state.epochs.truncateFromEnd(endOffset);
-    const isMarkedBeyond = state.durable !== null && state.durable.endOffset > endOffset;
-    if (isMarkedBeyond) {
+    const isCheckpointBeyond = state.durable !== null && state.durable.endOffset > endOffset;
+    if (isCheckpointBeyond) {
       state.durable = { endOffset, segmentBase: segment.baseOffset, position };
     }
     if (state.logStartOffset > endOffset) {
       // The log started inside the batch that is cut. It then starts at its new end, as in Kafka.
       // The leader sends the right start later.
       state.logStartOffset = endOffset;
-      state.markedStartOffset = endOffset;
+      state.checkpointedStartOffset = endOffset;
     }
     state.firstDirtyOffset = offset(Math.min(state.firstDirtyOffset, endOffset));
     state.tombstonesFrom = offset(Math.min(state.tombstonesFrom, endOffset));
-    // Needed even if the marks end below the cut: they may name segments beyond it as finished.
-    if (state.durable !== null) await marks.save();
+    // Needed even if the checkpoints end below the cut: they may name segments beyond it as finished.
+    if (state.durable !== null) await checkpoints.save();
     while (state.active !== segment) {
       const last = state.segments.pop()!;
       await readers.forget(last);
       await this.#disk.remove(last, { sync: true });
     }
     await readers.forget(segment);
-    await this.#disk.cut(segment, position, endOffset);
+    await this.#disk.truncate(segment, position, endOffset);
     if (position === 0) segment.firstTimestampMs = -1;
     await state.derived.truncate({
       from: state.segments[0]!.baseOffset,
@@ -159,17 +159,17 @@ export class LogTrimmer {
   }
 
   /**
-   * Deletes all records and restarts the log at `startOffset`. The marks change first. A crash
+   * Deletes all records and restarts the log at `startOffset`. The checkpoints change first. A crash
    * after that leaves either the old log or an empty one at the new offset.
    */
-  async beginAt(startOffset: Offset): Promise<void> {
-    const { marks, readers } = this.#shared;
+  async truncateFullyAndStartAt(startOffset: Offset): Promise<void> {
+    const { checkpoints, readers } = this.#shared;
     const state = this.#state;
     const fresh = new Segment(this.#folder, startOffset);
     const removed = state.segments.splice(0, state.segments.length, fresh);
     state.epochs.truncateFromEnd(offset(0));
     state.derived = state.derived.empty();
-    state.markedStartOffset = startOffset;
+    state.checkpointedStartOffset = startOffset;
     state.logStartOffset = startOffset;
     state.logEndOffset = startOffset;
     state.flushedOffset = startOffset;
@@ -182,7 +182,7 @@ export class LogTrimmer {
     state.tail.written(startOffset);
     if (state.durable === null) return;
     state.durable = { endOffset: startOffset, segmentBase: startOffset, position: 0 };
-    await marks.save();
+    await checkpoints.save();
     for (const segment of removed) {
       await readers.forget(segment);
       await this.#disk.remove(segment, { sync: false });
@@ -190,7 +190,7 @@ export class LogTrimmer {
     // Removes any other files that are named after the offset. All are gone durably before the new
     // file is made.
     await this.#disk.remove(fresh, { sync: true });
-    await this.#disk.cut(fresh, 0, startOffset);
+    await this.#disk.truncate(fresh, 0, startOffset);
     fresh.isNamed = true;
   }
 
@@ -209,7 +209,7 @@ export class LogTrimmer {
   }
 
   async #removeBeforeStart(): Promise<void> {
-    const { marks, readers, reporter } = this.#shared;
+    const { checkpoints, readers, reporter } = this.#shared;
     const state = this.#state;
     const removed = this.#takeBeforeStart();
     if (removed.length === 0) return;
@@ -217,8 +217,8 @@ export class LogTrimmer {
     if (state.durable !== null && state.durable.segmentBase < first) {
       state.durable = { endOffset: first, segmentBase: first, position: 0 };
     }
-    // The marks on disk may still refer to a segment that is about to be deleted.
-    await marks.save();
+    // The checkpoints on disk may still refer to a segment that is about to be deleted.
+    await checkpoints.save();
     for (const segment of removed) {
       await readers.forget(segment);
       await this.#disk.remove(segment, { sync: false });

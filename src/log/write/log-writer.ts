@@ -2,7 +2,7 @@ import { SerialLane } from '../../env/serial-lane.ts';
 import type { Offset, TopicId } from '../../model/ids.ts';
 import { type DurablePoint, isBeyond } from '../format/durable-marks.ts';
 import type { LogIdentity } from '../log-identity.ts';
-import type { LogShared, Markable } from '../log-shared.ts';
+import type { Checkpointable, LogShared } from '../log-shared.ts';
 import type { LogState } from '../log-state.ts';
 import type { JournalUser } from './commit-journal.ts';
 import type { Flushable } from './flusher.ts';
@@ -16,7 +16,7 @@ import type { HandleHolder } from './write-handles.ts';
  *
  * All work on the files of the log runs in the writer's lane, one piece at a time.
  */
-export class LogWriter implements Flushable, Markable, HandleHolder, JournalUser {
+export class LogWriter implements Flushable, Checkpointable, HandleHolder, JournalUser {
   readonly topicId: TopicId;
   /** Only work in the lane may use it. */
   readonly disk: LogDisk;
@@ -74,8 +74,8 @@ export class LogWriter implements Flushable, Markable, HandleHolder, JournalUser
     }
   }
 
-  /** Saves derived state and indexes before the marks are written. */
-  async prepareMark(): Promise<void> {
+  /** Saves derived state and indexes before the checkpoints are written. */
+  async prepareCheckpoint(): Promise<void> {
     await this.run(async () => {
       const { active, derived, logEndOffset } = this.#state;
       if (active === undefined || !active.isNamed || this.#state.isIdle) return;
@@ -175,7 +175,7 @@ export class LogWriter implements Flushable, Markable, HandleHolder, JournalUser
       const isComplete = segment.queue.length === 0 && segment.syncedBytes === segment.sizeInBytes;
       if (segment === state.active || segment.isFinished || !isComplete) continue;
       await this.disk.finish(segment, state.epochs.format());
-      this.#shared.marks.changed(this);
+      this.#shared.checkpoints.changed(this);
     }
   }
 
@@ -183,7 +183,7 @@ export class LogWriter implements Flushable, Markable, HandleHolder, JournalUser
     if (!this.#isUnsynced) return;
     this.#isUnsynced = false;
     this.#shared.unsynced.delete(this);
-    this.#shared.marks.changed(this);
+    this.#shared.checkpoints.changed(this);
   }
 
   /** In the lane: all below `endOffset` is in the files, and fsynced up to `point`. */
@@ -192,11 +192,11 @@ export class LogWriter implements Flushable, Markable, HandleHolder, JournalUser
     if (state.durable === null) {
       const { baseOffset } = state.segments[0]!;
       state.durable = { endOffset: baseOffset, segmentBase: baseOffset, position: 0 };
-      this.#shared.marks.changed(this);
+      this.#shared.checkpoints.changed(this);
     }
     if (point !== null && isBeyond(point, state.durable)) {
       state.durable = point;
-      this.#shared.marks.changed(this);
+      this.#shared.checkpoints.changed(this);
     }
     state.tail.written(endOffset);
     this.#raiseFlushed(endOffset);

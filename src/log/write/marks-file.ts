@@ -3,23 +3,23 @@ import type { FileSystem, Timer, Timers } from '../../env/ports.ts';
 import { replaceFile } from '../../env/replace-file.ts';
 import { type DiskHealth, StorageError } from '../disk/disk-health.ts';
 import {
-  type DurableMarks,
-  decodeMarks,
-  encodeMarks,
-  type LogMark,
+  type Checkpoints,
+  decodeCheckpoints,
+  encodeCheckpoints,
+  type LogCheckpoint,
 } from '../format/durable-marks.ts';
-import { MARKS_FILE } from '../format/file-names.ts';
+import { CHECKPOINT_FILE } from '../format/file-names.ts';
 import { NO_JOURNAL } from '../format/journal-format.ts';
 import { readIfThere } from '../segment/index-files.ts';
 
-export interface MarksSource {
-  /** Called before the timer writes the marks. What it saves is then covered by them. */
+export interface CheckpointSource {
+  /** Called before the timer writes the checkpoints. What it saves is then covered by them. */
   prepare(): Promise<void>;
-  /** The current marks. */
-  collect(): Omit<DurableMarks, 'logs'> & { readonly logs: readonly LogMark[] };
+  /** The current checkpoints. */
+  collect(): Omit<Checkpoints, 'logs'> & { readonly logs: readonly LogCheckpoint[] };
 }
 
-export interface MarksFileSettings {
+export interface CheckpointFileSettings {
   readonly directory: string;
   /** The longest time until a change is written, in ms. */
   readonly intervalMs: number;
@@ -30,12 +30,12 @@ export interface MarksFileSettings {
  * something must wait until it is durable. There is one write at a time; requests during a write
  * share the next one.
  */
-export class MarksFile {
-  readonly #settings: MarksFileSettings;
+export class CheckpointFile {
+  readonly #settings: CheckpointFileSettings;
   readonly #files: FileSystem;
   readonly #timers: Timers;
   readonly #health: DiskHealth;
-  readonly #source: MarksSource;
+  readonly #source: CheckpointSource;
   #timer: Timer | null = null;
   /** The write that the timer started last. */
   #timedSave: Promise<void> = Promise.resolve();
@@ -44,10 +44,10 @@ export class MarksFile {
   #next: Promise<void> | null = null;
 
   constructor(
-    settings: MarksFileSettings,
+    settings: CheckpointFileSettings,
     ports: { readonly files: FileSystem; readonly timers: Timers },
     health: DiskHealth,
-    source: MarksSource,
+    source: CheckpointSource,
   ) {
     this.#settings = settings;
     this.#files = ports.files;
@@ -56,7 +56,7 @@ export class MarksFile {
     this.#source = source;
   }
 
-  /** Reports a changed mark. It is durable within the interval. */
+  /** Reports a changed checkpoint. It is durable within the interval. */
   changed(): void {
     if (this.#timer !== null || this.#isStopped) return;
     this.#timer = this.#timers.after(this.#settings.intervalMs, () => {
@@ -64,9 +64,9 @@ export class MarksFile {
     });
   }
 
-  /** Resolves when the current marks, or later ones, are durable. */
+  /** Resolves when the current checkpoints, or later ones, are durable. */
   save(): Promise<void> {
-    // A running write may have collected its marks before the change, so this waits for the next
+    // A running write may have collected its checkpoints before the change, so this waits for the next
     // one.
     this.#next ??= this.#running
       .catch(() => undefined)
@@ -100,19 +100,19 @@ export class MarksFile {
     const { directory } = this.#settings;
     return this.#health.guard(() => {
       const { logs, journal, unsyncedTopics } = this.#source.collect();
-      const bytes = encodeMarks(logs, journal, unsyncedTopics);
-      return replaceFile(this.#files, directory, MARKS_FILE, bytes);
+      const bytes = encodeCheckpoints(logs, journal, unsyncedTopics);
+      return replaceFile(this.#files, directory, CHECKPOINT_FILE, bytes);
     });
   }
 }
 
-/** Reads the marks of a data directory; empty if they were never written. Throws `StorageError`. */
-export async function readMarks(files: FileSystem, directory: string): Promise<DurableMarks> {
-  const path = `${directory}/${MARKS_FILE}`;
+/** Reads the checkpoints of a data directory; empty if they were never written. Throws `StorageError`. */
+export async function readCheckpoints(files: FileSystem, directory: string): Promise<Checkpoints> {
+  const path = `${directory}/${CHECKPOINT_FILE}`;
   const bytes = await readIfThere(files, path);
   if (bytes === undefined) return { logs: new Map(), journal: NO_JOURNAL, unsyncedTopics: [] };
   try {
-    return decodeMarks(bytes);
+    return decodeCheckpoints(bytes);
   } catch (cause) {
     if (!(cause instanceof CorruptError)) throw cause;
     throw new StorageError(

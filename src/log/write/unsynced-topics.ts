@@ -7,19 +7,19 @@ export interface Unsynced {
 
 interface UnsyncedTopic {
   readonly logs: Set<Unsynced>;
-  /** Resolves when the marks on disk name the topic. */
+  /** Resolves when the checkpoints on disk name the topic. */
   readonly isNoted: Promise<void>;
 }
 
 /**
- * The topics that may lose acknowledged records in a power cut. The marks on disk name a topic
+ * The topics that may lose acknowledged records in a power cut. The checkpoints on disk name a topic
  * before that can happen, because afterwards nothing else may show that there were records.
  */
 export class UnsyncedTopics {
   readonly #note: () => Promise<void>;
   readonly #topics = new Map<TopicId, UnsyncedTopic>();
 
-  /** @param note writes the marks, but not before the next turn */
+  /** @param note writes the checkpoints, but not before the next turn */
   constructor(note: () => Promise<void>) {
     this.#note = note;
   }

@@ -1,6 +1,6 @@
 import { MemoryFiles } from '../../../src/env/memory-files.ts';
-import { decodeMarks, type LogMark } from '../../../src/log/format/durable-marks.ts';
-import { MARKS_FILE } from '../../../src/log/format/file-names.ts';
+import { decodeCheckpoints, type LogCheckpoint } from '../../../src/log/format/durable-marks.ts';
+import { CHECKPOINT_FILE } from '../../../src/log/format/file-names.ts';
 import { readBatches } from '../../../src/log/recovery/inspect.ts';
 import { isInternalTopic } from '../../../src/metadata/image.ts';
 import { partitionName } from '../../../src/model/ids.ts';
@@ -11,7 +11,7 @@ import { TABLE, type Table, wrongKeys } from './compacted-table.ts';
 /** A replica on the disk of a node that has stopped in order. */
 interface Copy {
   readonly id: number;
-  readonly mark: LogMark;
+  readonly mark: LogCheckpoint;
   /** By base offset. */
   readonly batches: ReadonlyMap<number, string>;
 }
@@ -32,7 +32,7 @@ export async function compareReplicas(
   for (const id of ids) {
     const { disk } = cluster.node(id).machine;
     const files = new MemoryFiles(disk.clock, disk.tree);
-    const { logs } = decodeMarks(await files.readFile(`${DATA_DIR}/${MARKS_FILE}`));
+    const { logs } = decodeCheckpoints(await files.readFile(`${DATA_DIR}/${CHECKPOINT_FILE}`));
     for (const mark of logs.values()) {
       const name = partitionName(mark.topicPartition);
       const copy = { id, mark, batches: await batchesOf(files, name, findings) };

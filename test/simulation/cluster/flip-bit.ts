@@ -1,5 +1,5 @@
-import { decodeMarks } from '../../../src/log/format/durable-marks.ts';
-import { MARKS_FILE, parseOffsetFile } from '../../../src/log/format/file-names.ts';
+import { decodeCheckpoints } from '../../../src/log/format/durable-marks.ts';
+import { CHECKPOINT_FILE, parseOffsetFile } from '../../../src/log/format/file-names.ts';
 import { DATA_DIR } from '../../support/server-cluster.ts';
 import { rotFile } from '../env/bit-rot.ts';
 import type { DiskState } from '../env/disk-state.ts';
@@ -19,7 +19,7 @@ export interface SegmentFile {
   readonly topic: string;
   readonly path: string;
   readonly bytes: Uint8Array;
-  /** So many bytes lie below the durable marks. */
+  /** So many bytes lie below the durable checkpoints. */
   readonly marked: number;
 }
 
@@ -27,7 +27,7 @@ export function flipBit(disk: DiskState, { path, position }: Place, random: Simu
   rotFile(disk, path, { type: 'flip', position, bit: random.below(8) });
 }
 
-/** A place below the marks in each segment. Recovery takes damage there for what it is. */
+/** A place below the checkpoints in each segment. Recovery takes damage there for what it is. */
 export const oldPlaces = (disk: DiskState, random: SimulatedRandom): Place[] =>
   [...segmentsOf(disk)]
     .filter(({ topic, marked }) => marked > 0 && !SPARED.includes(topic))
@@ -38,31 +38,37 @@ export const oldPlaces = (disk: DiskState, random: SimulatedRandom): Place[] =>
       },
     }));
 
-/** A place in the first batch above the marks of each log. After a crash, damage there passes for a torn write. */
+/** A place in the first batch above the checkpoints of each log. After a crash, damage there passes for a torn write. */
 export const newPlaces = (disk: DiskState): Place[] =>
   [...segmentsOf(disk)]
     .filter(({ topic }) => !SPARED.includes(topic))
     .map(({ path, bytes, marked }) => ({ path, bytes, position: marked + 2 * UNCHECKED_BYTES }))
     .filter(({ bytes, position }) => position < bytes.length);
 
-/** The segments up to the one that the durable marks name. */
+/** The segments up to the one that the durable checkpoints name. */
 export function* segmentsOf(disk: DiskState, only?: string): Iterable<SegmentFile> {
   const data = disk.tree.find(DATA_DIR, 'rot');
   if (data?.kind !== 'directory') return;
-  const marks = data.entries.get(MARKS_FILE);
-  // A power cut would bring back older marks while the rename of these is not durable.
-  if (marks?.kind !== 'file' || marks !== disk.names.durableEntries(data).get(MARKS_FILE)) return;
-  for (const [name, mark] of decodeMarks(marks.content.read(0, marks.content.size)).logs) {
-    const { topic } = mark.topicPartition;
+  const checkpoints = data.entries.get(CHECKPOINT_FILE);
+  // A power cut would bring back older checkpoints while the rename of these is not durable.
+  if (
+    checkpoints?.kind !== 'file' ||
+    checkpoints !== disk.names.durableEntries(data).get(CHECKPOINT_FILE)
+  )
+    return;
+  for (const [name, checkpoint] of decodeCheckpoints(
+    checkpoints.content.read(0, checkpoints.content.size),
+  ).logs) {
+    const { topic } = checkpoint.topicPartition;
     const folder = data.entries.get(name);
     if (folder?.kind !== 'directory' || topic !== (only ?? topic)) continue;
     for (const [file, node] of folder.entries) {
       const parsed = parseOffsetFile(file);
       if (node.kind !== 'file' || parsed?.suffix !== '.log') continue;
-      if (parsed.at > mark.segmentBase) continue;
+      if (parsed.at > checkpoint.segmentBase) continue;
       const bytes = node.content.read(0, node.content.size);
       const marked = Math.min(
-        parsed.at === mark.segmentBase ? mark.position : Infinity,
+        parsed.at === checkpoint.segmentBase ? checkpoint.position : Infinity,
         bytes.length,
       );
       yield { topic, path: `${DATA_DIR}/${name}/${file}`, bytes, marked };

@@ -46,9 +46,9 @@ export class LogSubject implements Subject<Expected> {
 }
 
 /** Marks are written as soon as they change. */
-const eager = { marksIntervalMs: 1 };
+const eager = { checkpointIntervalMs: 1 };
 /** Marks are written only when something must not go on without them. */
-const lazy = { marksIntervalMs: 3_600_000 };
+const lazy = { checkpointIntervalMs: 3_600_000 };
 
 /** All use the journal; its parts hold a batch or two. */
 const journaling = { ...lazy, journalPartitionsMin: 1, journalBytes: 500 };

@@ -38,7 +38,7 @@ const drawSettings = (random: SimulatedRandom): SessionSettings => ({
   },
   broker: {
     tailCacheBytes: random.pick([0, 500, 100_000]),
-    marksIntervalMs: random.pick([1, 20, 1000]),
+    checkpointIntervalMs: random.pick([1, 20, 1000]),
     producerSnapshotBytes: random.pick([300, 3000, 100_000]),
     openSegmentsMax: random.pick([1, 3]),
     journalPartitionsMin: random.pick([1, 2, 16]),

@@ -124,7 +124,7 @@ class Stage {
 const from = (id: number, baseSequence: number): Uint8Array =>
   makeBatch({ producer: { id: producerId(id), epoch: 0, baseSequence } });
 
-const marksFile = /durable-marks\.tmp$/;
+const checkpointFile = /durable-marks\.tmp$/;
 const dataDirectory = new RegExp(`^${ROOT}$`);
 const logFolder = new RegExp(`^${FOLDER}$`);
 
@@ -269,7 +269,7 @@ export const syncScenarios: readonly SyncScenario[] = [
       world.crash('process');
       await stage.crashAt('power', { path: /\.log$/, count: 1 }, () => world.beginOpening());
       await world.open();
-      const isKnown = world.directory.hasCutTail({ topic: 'orders', partition: 0 });
+      const isKnown = world.directory.hasTruncatedTail({ topic: 'orders', partition: 0 });
       return isKnown ? undefined : 'the cut is forgotten';
     },
   },
@@ -334,7 +334,7 @@ export const syncScenarios: readonly SyncScenario[] = [
       await stage.crashAt('process', { path: dataDirectory, count: 1 }, () =>
         world.log.advanceLogStart(offset(8)),
       );
-      await stage.crashAt('power', { path: marksFile, count: 1 }, () => world.beginOpening());
+      await stage.crashAt('power', { path: checkpointFile, count: 1 }, () => world.beginOpening());
       await world.open();
       return await stage.check({ least: 12, most: 12 });
     },
@@ -413,7 +413,7 @@ export const syncScenarios: readonly SyncScenario[] = [
     name: 'a producer snapshot inside a segment',
     async play({ world }) {
       // So that after a crash no more than this is read for the producers.
-      world.config = { ...world.config, producerSnapshotBytes: 1, marksIntervalMs: 5 };
+      world.config = { ...world.config, producerSnapshotBytes: 1, checkpointIntervalMs: 5 };
       world.topicConfig = { ...world.topicConfig, segmentBytes: 100_000 };
       await world.start();
       for (let i = 0; i < 3; i++) await world.appendDurably(from(1, i));

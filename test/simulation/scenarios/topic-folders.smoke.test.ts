@@ -48,7 +48,7 @@ test('power cuts at any time while a start removes a deleted topic leave a folde
   for (let seed = 0; seed < 150; seed++) {
     const world = new LogWorld(seed);
     // No mark is written meanwhile: then only the folder itself says of which topic it is.
-    world.config = { ...world.config, marksIntervalMs: 3_600_000 };
+    world.config = { ...world.config, checkpointIntervalMs: 3_600_000 };
     await world.start();
     await world.appendDurably(makeBatch());
     world.crash('process');

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { crc32c } from '../../../src/codec/crc32c.ts';
-import { decodeMarks, encodeMarks } from '../../../src/log/format/durable-marks.ts';
+import { decodeCheckpoints, encodeCheckpoints } from '../../../src/log/format/durable-marks.ts';
 import { SegmentIndexes } from '../../../src/log/format/segment-indexes.ts';
 import { type Finding, verifyFolder } from '../../../src/log/recovery/inspect.ts';
 import { leaderEpoch, offset } from '../../../src/model/ids.ts';
@@ -91,21 +91,23 @@ describe('segments of a version that believed such headers', () => {
       await write(`${FOLDER}/${base}.timeindex`, indexes.times.table.bytesFrom(0));
       times = { timeEntries: indexes.times.count, timeCrc: indexes.times.table.crc() };
     }
-    const { logs, journal } = decodeMarks(await world.run(files.readFile(`${ROOT}/durable-marks`)));
-    const marks = [...logs.values()].map((mark) => {
+    const { logs, journal } = decodeCheckpoints(
+      await world.run(files.readFile(`${ROOT}/durable-marks`)),
+    );
+    const checkpoints = [...logs.values()].map((checkpoint) => {
       return {
-        ...mark,
-        index: { ...mark.index, ...times },
+        ...checkpoint,
+        index: { ...checkpoint.index, ...times },
         claimedTimes: null,
         uncheckedBefore: null,
       };
     });
-    await write(`${ROOT}/durable-marks`, encodeMarks(marks, journal));
+    await write(`${ROOT}/durable-marks`, encodeCheckpoints(checkpoints, journal));
   }
 
   const claimed = async (): Promise<readonly number[] | null> => {
     const bytes = await world.run(world.env.files.readFile(`${ROOT}/durable-marks`));
-    return decodeMarks(bytes).logs.get('orders-0')!.claimedTimes;
+    return decodeCheckpoints(bytes).logs.get('orders-0')!.claimedTimes;
   };
 
   beforeEach(async () => {

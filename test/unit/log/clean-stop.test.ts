@@ -24,7 +24,7 @@ const changes = [
   ['an append', (world) => world.appendDurably(makeBatch())],
   ['a raised start', (world) => world.run(world.log.advanceLogStart(offset(2)))],
   ['a cut', (world) => world.run(world.log.truncateTo(offset(2)))],
-  ['a new beginning', (world) => world.run(world.log.beginAt(offset(3)))],
+  ['a new beginning', (world) => world.run(world.log.truncateFullyAndStartAt(offset(3)))],
   ['a new segment', (world) => world.log.roll()],
   ['a leader epoch', (world) => world.log.beginLeaderEpoch(4)],
   [

@@ -43,7 +43,7 @@ test('the echo of a follower that has left the partition confirms nothing', asyn
   network.follow(other, 1, 1);
   network.unfollow(followed);
   expect(await read(5)).toBe('NOT_LEADER_OR_FOLLOWER');
-  expect(partition.isLed && world.replica(1).network.hears(2)).toBe(true);
+  expect(partition.isLed && world.replica(1).network.isFollowerAlive(2)).toBe(true);
 });
 
 test('the controller confirms a leader that is alone in sync, or has a silent follower', async () => {

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { LeaderEpochs } from '../../../src/log/format/leader-epochs.ts';
 import { leaderEpoch, offset } from '../../../src/model/ids.ts';
-import { cutFor, divergence, endOf } from '../../../src/replication/divergence.ts';
+import { divergence, endOf, truncationOffset } from '../../../src/replication/divergence.ts';
 
 /** A log of leader epochs, each with where it begins: `log(10, [1, 0], [3, 6])` ends at 10. */
 const log = (end: number, ...epochs: [epoch: number, start: number][]) => ({
@@ -20,7 +20,7 @@ function settle(leader: EpochLog, follower: EpochLog): { end: number | 'anew'; q
   for (let questions = 1; ; questions++) {
     const parting = divergence(leader, endOf(own));
     if (parting === undefined) return { end: own.logEndOffset, questions };
-    const cut = cutFor(own, parting);
+    const cut = truncationOffset(own, parting);
     if (cut === undefined) return { end: 'anew', questions };
     expect(cut, 'each answer takes something away').toBeLessThan(own.logEndOffset);
     const left = own.leaderEpochs.entries.filter(({ startOffset }) => startOffset < cut);

@@ -158,7 +158,9 @@ test('a replica whose disk was emptied is filled, and counts for nothing before 
   const { partition, logs } = world.replica(2);
   partition.resign(Errors.NOT_LEADER_OR_FOLLOWER);
   world.replica(2).network.unfollow(partition);
-  await logs.run(partition.follower.truncate(() => partition.log.beginAt(offset(0))));
+  await logs.run(
+    partition.follower.truncate(() => partition.log.truncateFullyAndStartAt(offset(0))),
+  );
   const end = world.append(1);
   world.elect(1, 1);
   await world.until(() => partition.log.flushedOffset > 10);

@@ -18,9 +18,9 @@ async function following(...counts: number[]) {
   const batches = await world.replica(1).logs.readAll();
   const { partition, lines } = world.replica(2);
   const followed = new FollowedPartition(partition, leaderEpoch(1), recordingLogger(lines));
-  const push = (records: readonly Uint8Array[], marks: object = {}) => ({
+  const push = (records: readonly Uint8Array[], offsets: object = {}) => ({
     ...{ session: 1, records, errorCode: 0, hasClaimedTimes: false },
-    ...{ highWatermark: offset(0), logStartOffset: offset(0), ...marks },
+    ...{ highWatermark: offset(0), logStartOffset: offset(0), ...offsets },
   });
   return { world, partition, followed, batches, push, log: partition.log };
 }
@@ -75,8 +75,8 @@ test('a replica that goes on to refuse what comes says so once', async () => {
 
 test('a log that starts within a batch at the leader gets that batch, and starts there, too', async () => {
   const { world, followed, batches, push, log } = await following(10, 1);
-  const anew = { epoch: leaderEpoch(-1), endOffset: offset(7) };
-  await world.scheduler.complete(followed.mend(anew));
+  const startOver = { epoch: leaderEpoch(-1), endOffset: offset(7) };
+  await world.scheduler.complete(followed.mend(startOver));
   expect(log.logEndOffset).toBe(7);
   const first = push(batches, { logStartOffset: offset(7), highWatermark: offset(11) });
   expect(followed.take(first)).toBe('begin with it');

@@ -62,9 +62,9 @@ test('the high watermark stays while a replica in sync has not been heard of, or
 test('too few replicas in sync make nothing safe, at an append and after it', () => {
   const known = new Known([1, 2]);
   known.report(2, 7);
-  expect(known.inSync.isEnough).toBe(true);
+  expect(known.inSync.hasMinInSync).toBe(true);
   known.commit([1]);
-  expect(known.inSync.isEnough).toBe(false);
+  expect(known.inSync.hasMinInSync).toBe(false);
   expect(known.watermark(9)).toBe(0);
 });
 
@@ -124,7 +124,7 @@ test('nothing is proposed after a change until the metadata tell of it', () => {
 test('who has not reached for too long what the log had then is to leave', () => {
   const known = new Known([1, 2, 3]);
   const look = (ms: number, end: number, hasStoodStill = false) =>
-    known.inSync.look(ms, offset(end), 1_000, hasStoodStill);
+    known.inSync.checkLag(ms, offset(end), 1_000, hasStoodStill);
   known.report(2, 10);
   known.report(3, 10);
   look(0, 20);
@@ -141,10 +141,10 @@ test('who has not reached for too long what the log had then is to leave', () =>
 test('a leader that stood still itself does not take its followers for slow', () => {
   const known = new Known([1, 2]);
   known.report(2, 10);
-  known.inSync.look(0, offset(20), 1_000, false);
-  known.inSync.look(9_000, offset(20), 1_000, true);
+  known.inSync.checkLag(0, offset(20), 1_000, false);
+  known.inSync.checkLag(9_000, offset(20), 1_000, true);
   expect(known.wanted()).toBeUndefined();
-  known.inSync.look(10_100, offset(20), 1_000, false);
+  known.inSync.checkLag(10_100, offset(20), 1_000, false);
   expect(known.wanted()).toEqual([]);
 });
 

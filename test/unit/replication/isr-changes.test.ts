@@ -29,10 +29,10 @@ async function withReplicaToJoin() {
 
 test('a replica that has caught up is proposed, once', async () => {
   const { world, partition, changes, asked } = await withReplicaToJoin();
-  changes.look(partition);
-  changes.look(partition);
+  changes.check(partition);
+  changes.check(partition);
   await world.pass(5_000);
-  changes.look(partition);
+  changes.check(partition);
   await world.pass(5_000);
   expect(asked).toEqual(['2,3']);
 });
@@ -40,9 +40,9 @@ test('a replica that has caught up is proposed, once', async () => {
 test('a change that the controller has made is not asked for again before the metadata tell of it', async () => {
   const { world, partition, changes, asked, answers } = await withReplicaToJoin();
   answers.push(async () => [Errors.NONE]);
-  changes.look(partition);
+  changes.check(partition);
   await world.pass(5_000);
-  changes.look(partition);
+  changes.check(partition);
   await world.pass(5_000);
   expect(asked).toEqual(['2,3']);
 });
@@ -51,7 +51,7 @@ test('a refused change is asked for again after a while', async () => {
   const { world, partition, changes, asked, answers } = await withReplicaToJoin();
   answers.push(async () => [Errors.INELIGIBLE_REPLICA]);
   answers.push(async () => [Errors.NONE]);
-  changes.look(partition);
+  changes.check(partition);
   await world.pass(5_000);
   expect(asked).toEqual(['2,3', '2,3']);
 });
@@ -59,7 +59,7 @@ test('a refused change is asked for again after a while', async () => {
 test('while it is not known what became of a change its new member holds up the high watermark', async () => {
   const { world, partition, changes, answers } = await withReplicaToJoin();
   answers.push(() => Promise.reject(new Error('the answer was lost')));
-  changes.look(partition);
+  changes.check(partition);
   await world.pass(10);
   world.crash(3);
   const before = partition.highWatermark;
@@ -72,7 +72,7 @@ test('while it is not known what became of a change its new member holds up the 
 
 test('nobody is asked after the stop', async () => {
   const { world, partition, changes, asked } = await withReplicaToJoin();
-  changes.look(partition);
+  changes.check(partition);
   changes.stop();
   await world.pass(5_000);
   expect(asked).toEqual([]);

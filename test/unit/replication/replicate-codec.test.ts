@@ -13,7 +13,7 @@ const int32 = fc.nat({ max: 2 ** 31 - 2 });
 const count = fc.oneof(int32, fc.maxSafeInteger().map(Math.abs), fc.constantFrom(0, 127, 2 ** 32));
 const epoch = int32.map((value) => leaderEpoch(value - 1));
 const bytes = (length: number) => fc.uint8Array({ minLength: length, maxLength: length });
-const marks = {
+const offsets = {
   flushedOffset: count.map(offset),
   logStartOffset: count.map(offset),
 };
@@ -25,9 +25,9 @@ const subscriber = fc.record({
 });
 const position = fc.record({
   ...{ session: int32, topicId: bytes(16), partition: int32, leaderEpoch: int32.map(leaderEpoch) },
-  ...{ nextOffset: count.map(offset), lastEpoch: epoch, ...marks },
+  ...{ nextOffset: count.map(offset), lastEpoch: epoch, ...offsets },
 });
-const progress = fc.record({ session: int32, ...marks, ended: fc.boolean() });
+const progress = fc.record({ session: int32, ...offsets, ended: fc.boolean() });
 const round = fc.option(fc.integer({ min: 1 }), { nil: undefined });
 const requests = fc.record({
   subscriber: fc.option(subscriber, { nil: undefined }),

@@ -1,14 +1,14 @@
 import { describe, expect, it } from 'vitest';
 import { CorruptError } from '../../../../src/codec/reader.ts';
 import {
-  decodeMarks,
-  encodeMarks,
-  type LogMark,
+  decodeCheckpoints,
+  encodeCheckpoints,
+  type LogCheckpoint,
 } from '../../../../src/log/format/durable-marks.ts';
 import { NO_JOURNAL } from '../../../../src/log/format/journal-format.ts';
 import { leaderEpoch, offset, topicId } from '../../../../src/model/ids.ts';
 
-const mark = (topic: string, partition: number): LogMark => ({
+const checkpoint = (topic: string, partition: number): LogCheckpoint => ({
   topicPartition: { topic, partition },
   topicId: topicId('AAAAAAAAAAAAAAAAAAAAAQ'),
   logStartOffset: offset(5),
@@ -31,22 +31,22 @@ const mark = (topic: string, partition: number): LogMark => ({
 
 describe('durable marks', () => {
   it('are read as they were written', () => {
-    const marks = [mark('a', 0), mark('orders.eu', 1)];
+    const checkpoints = [checkpoint('a', 0), checkpoint('orders.eu', 1)];
     const point = { part: 3, position: 2 ** 33 };
-    const { logs, journal } = decodeMarks(encodeMarks(marks, point));
+    const { logs, journal } = decodeCheckpoints(encodeCheckpoints(checkpoints, point));
     expect([...logs.keys()]).toEqual(['a-0', 'orders.eu-1']);
-    expect([...logs.values()]).toEqual(marks);
+    expect([...logs.values()]).toEqual(checkpoints);
     expect(journal).toEqual(point);
-    expect(decodeMarks(encodeMarks([], NO_JOURNAL)).logs.size).toBe(0);
+    expect(decodeCheckpoints(encodeCheckpoints([], NO_JOURNAL)).logs.size).toBe(0);
   });
 
   it('are not believed with any bit flipped or any byte missing', () => {
-    const bytes = encodeMarks([mark('a', 0)], NO_JOURNAL);
+    const bytes = encodeCheckpoints([checkpoint('a', 0)], NO_JOURNAL);
     for (let at = 0; at < bytes.length; at++) {
       const flipped = bytes.slice();
       flipped[at]! ^= 16;
-      expect(() => decodeMarks(flipped)).toThrow(CorruptError);
-      expect(() => decodeMarks(bytes.subarray(0, at))).toThrow(CorruptError);
+      expect(() => decodeCheckpoints(flipped)).toThrow(CorruptError);
+      expect(() => decodeCheckpoints(bytes.subarray(0, at))).toThrow(CorruptError);
     }
   });
 });

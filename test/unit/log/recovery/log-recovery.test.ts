@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import {
-  decodeMarks,
-  encodeMarks,
-  type LogMark,
+  decodeCheckpoints,
+  encodeCheckpoints,
+  type LogCheckpoint,
 } from '../../../../src/log/format/durable-marks.ts';
 import { offset, producerId } from '../../../../src/model/ids.ts';
 import { FOLDER, LogWorld, makeBatch, ROOT } from '../log-world.ts';
@@ -20,7 +20,7 @@ async function tenBatches(): Promise<void> {
     const producer = { id: producerId(1), epoch: 0, baseSequence: i };
     await world.appendDurably(makeBatch({ valueBytes: 150, tag: i, producer }));
   }
-  // The marks are written within a second.
+  // The checkpoints are written within a second.
   await world.settle(2000);
 }
 
@@ -233,7 +233,7 @@ describe('recovery', () => {
   it('forgets a producer snapshot for good that is ahead of what is left', async () => {
     for (let seed = 1; seed <= 60; seed++) {
       world = new LogWorld(seed);
-      world.config = { ...world.config, producerSnapshotBytes: 1, marksIntervalMs: 5 };
+      world.config = { ...world.config, producerSnapshotBytes: 1, checkpointIntervalMs: 5 };
       world.topicConfig = { ...world.topicConfig, segmentBytes: 100_000 };
       await world.start();
       const batch = (id: number, baseSequence: number) =>
@@ -260,18 +260,18 @@ describe('recovery', () => {
     let lost = 0;
     for (let seed = 1; seed <= 30; seed++) {
       world = new LogWorld(seed);
-      world.config = { ...world.config, marksIntervalMs: 5 };
+      world.config = { ...world.config, checkpointIntervalMs: 5 };
       world.topicConfig = { ...world.topicConfig, segmentBytes: 100_000 };
       await world.start();
       for (let i = 0; i < 8; i++) await world.appendDurably(makeBatch({ valueBytes: 150 }));
-      // The marks are written between two fsyncs and know index entries of batches that only wait.
+      // The checkpoints are written between two fsyncs and know index entries of batches that only wait.
       world.machine.disk.plan({ operation: 'sync', path: /\.log$/, delayMs: 500, times: 2 });
       world.append(makeBatch({ valueBytes: 150 }));
       await world.settle(100);
       for (let i = 0; i < 8; i++) world.append(makeBatch({ valueBytes: 50, count: 3 }));
       await world.settle(700);
-      // From now on marks are written only when something waits for them, and prepare nothing.
-      world.config = { ...world.config, marksIntervalMs: 3_600_000, tailCacheBytes: 0 };
+      // From now on checkpoints are written only when something waits for them, and prepare nothing.
+      world.config = { ...world.config, checkpointIntervalMs: 3_600_000, tailCacheBytes: 0 };
       await world.crashAndOpen('power');
       if (world.log.logEndOffset < 33) lost++;
       for (let i = 0; i < 8; i++) await world.appendDurably(makeBatch({ valueBytes: 150 }));
@@ -315,15 +315,21 @@ describe('recovery', () => {
   });
 });
 
-/** Changes what the marks of a dead process say of `orders-0`. */
-async function editMark(world: LogWorld, edit: (mark: LogMark) => Partial<LogMark>): Promise<void> {
+/** Changes what the checkpoints of a dead process say of `orders-0`. */
+async function editMark(
+  world: LogWorld,
+  edit: (checkpoint: LogCheckpoint) => Partial<LogCheckpoint>,
+): Promise<void> {
   const { files } = world.env;
   const path = `${ROOT}/durable-marks`;
-  const { logs, journal } = decodeMarks(await world.run(files.readFile(path)));
-  const marks = [...logs.values()].map((mark) => ({ ...mark, ...edit(mark) }));
+  const { logs, journal } = decodeCheckpoints(await world.run(files.readFile(path)));
+  const checkpoints = [...logs.values()].map((checkpoint) => ({
+    ...checkpoint,
+    ...edit(checkpoint),
+  }));
   const file = await world.run(files.open(path, 'write'));
   await world.run(file.truncate(0));
-  await world.run(file.write(0, [encodeMarks(marks, journal)]));
+  await world.run(file.write(0, [encodeCheckpoints(checkpoints, journal)]));
   await world.run(file.sync());
   await world.run(file.close());
 }

@@ -56,7 +56,7 @@ async function fill(batches: number): Promise<LogWorld> {
     await world.appendDurably(makeBatch({ count: 2, valueBytes: 60, tag: i }));
     await world.settle(100);
   }
-  // The marks are written within a second.
+  // The checkpoints are written within a second.
   await world.settle(2000);
   expect(world.log.segmentCount).toBeGreaterThan(2);
   return world;
@@ -74,7 +74,7 @@ describe('a start', () => {
   });
 
   it('after a crash reads what may not be flushed, and for producers what follows their snapshot', async () => {
-    // With the later ones the active segment was closed after the last mark.
+    // With the later ones the active segment was closed after the last checkpoint.
     for (const [batches, files] of [
       [56, 1],
       [60, 2],

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { type LogMark, NO_INDEX } from '../../../../src/log/format/durable-marks.ts';
+import { type LogCheckpoint, NO_INDEX } from '../../../../src/log/format/durable-marks.ts';
 import { LeaderEpochs } from '../../../../src/log/format/leader-epochs.ts';
 import { SegmentIndexes } from '../../../../src/log/format/segment-indexes.ts';
 import { RecoveryWalk } from '../../../../src/log/recovery/recovery-walk.ts';
@@ -10,8 +10,8 @@ import { flip, INTERVAL_BYTES, type WrittenSegment, writeSegment } from '../segm
 
 let written: WrittenSegment;
 
-/** A mark after `count` batches of the segment. */
-const markAfter = (count: number): LogMark => ({
+/** A checkpoint after `count` batches of the segment. */
+const markAfter = (count: number): LogCheckpoint => ({
   topicPartition,
   topicId: orders,
   logStartOffset: offset(10),
@@ -29,7 +29,7 @@ const markAfter = (count: number): LogMark => ({
   epochs: [{ epoch: leaderEpoch(0), startOffset: offset(10) }],
 });
 
-async function walk(mark: LogMark | undefined) {
+async function walk(checkpoint: LogCheckpoint | undefined) {
   const { segment, file } = written;
   segment.indexes = new SegmentIndexes(segment.baseOffset);
   const writes: number[] = [];
@@ -39,11 +39,11 @@ async function walk(mark: LogMark | undefined) {
     return write(position, buffers);
   };
   const found = new RecoveryWalk(segment, file, {
-    mark,
+    checkpoint,
     intervalBytes: INTERVAL_BYTES,
     nowMs: 1,
     logStartOffset: offset(10),
-    epochs: new LeaderEpochs(mark?.epochs),
+    epochs: new LeaderEpochs(checkpoint?.epochs),
     derived: { apply: () => {} },
     onScanned: () => {},
   });
@@ -92,8 +92,8 @@ describe('a walk through a segment', () => {
   });
 
   it('stops at a batch that lies across the mark', async () => {
-    const mark = { ...markAfter(3), position: written.positions[3]! + 1 };
-    expect(await walk(mark)).toMatchObject({
+    const checkpoint = { ...markAfter(3), position: written.positions[3]! + 1 };
+    expect(await walk(checkpoint)).toMatchObject({
       position: written.positions[3],
       problem: expect.stringContaining('does not fit the mark'),
     });

@@ -119,7 +119,7 @@ describe('the scrubber', () => {
 
   it('leaves a log alone while it begins anew', async () => {
     world.machine.disk.plan({ operation: 'syncDirectory', path: /./, delayMs: 1_000, times: 9 });
-    await world.run(world.log.beginAt(offset(100)));
+    await world.run(world.log.truncateFullyAndStartAt(offset(100)));
     expect(world.log.isDamaged).toBe(false);
   });
 

@@ -68,7 +68,7 @@ describe('index files', () => {
     segment.savedOffsetEntries = 1;
     await saveIndexes(files, segment, indexes, { sync: false });
     expect((await files.stat(segment.path('.index')))?.size).toBe(16);
-    expect(segment.indexMark).toMatchObject({ offsetEntries: 2 });
+    expect(segment.indexCheckpoint).toMatchObject({ offsetEntries: 2 });
   });
 
   it('tell of batches that are damaged or missing, and lead to all others', async () => {

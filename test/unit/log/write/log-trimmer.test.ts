@@ -174,7 +174,7 @@ describe('the truncation of a log', () => {
     world.append(makeBatch(), leaderEpoch(2));
     await world.settle(20);
     world.log.truncateTo(offset(4)).catch(() => {});
-    // Makes the directory write the marks of all logs.
+    // Makes the directory write the checkpoints of all logs.
     await world.run(other.advanceLogStart(offset(1)));
     await world.crashAndOpen('power');
     expect(world.log.corruption).toBe(null);

@@ -1,8 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { DiskHealth } from '../../../../src/log/disk/disk-health.ts';
-import { decodeMarks, type LogMark, NO_INDEX } from '../../../../src/log/format/durable-marks.ts';
+import {
+  decodeCheckpoints,
+  type LogCheckpoint,
+  NO_INDEX,
+} from '../../../../src/log/format/durable-marks.ts';
 import { NO_JOURNAL } from '../../../../src/log/format/journal-format.ts';
-import { MarksFile } from '../../../../src/log/write/marks-file.ts';
+import { CheckpointFile } from '../../../../src/log/write/marks-file.ts';
 import { offset } from '../../../../src/model/ids.ts';
 import { simulatedEnv } from '../../../simulation/env/simulated-env.ts';
 import { orders, topicPartition } from '../log-world.ts';
@@ -12,7 +16,7 @@ function world() {
   const { env, scheduler } = machine;
   const failures: Error[] = [];
   const state = { endOffset: 1, prepared: 0 };
-  const logs = (): LogMark[] => [
+  const logs = (): LogCheckpoint[] => [
     {
       topicPartition,
       topicId: orders,
@@ -35,7 +39,7 @@ function world() {
     state.prepared++;
   };
   const health = new DiskHealth((error) => failures.push(error));
-  const marks = new MarksFile({ directory: '.', intervalMs: 1000 }, env, health, {
+  const checkpoints = new CheckpointFile({ directory: '.', intervalMs: 1000 }, env, health, {
     prepare,
     collect: () => ({ logs: logs(), journal: NO_JOURNAL }),
   });
@@ -43,18 +47,18 @@ function world() {
     const { files } = machine.env;
     if ((await scheduler.complete(files.stat('durable-marks'))) === undefined) return undefined;
     const bytes = await scheduler.complete(files.readFile('durable-marks'));
-    return decodeMarks(bytes).logs.get('orders-0')?.endOffset;
+    return decodeCheckpoints(bytes).logs.get('orders-0')?.endOffset;
   };
-  return { machine, scheduler, marks, state, failures, onDisk };
+  return { machine, scheduler, checkpoints, state, failures, onDisk };
 }
 
 describe('the marks file', () => {
   it('is written within the interval after a change, once for many', async () => {
-    const { scheduler, marks, state, onDisk } = world();
-    marks.changed();
+    const { scheduler, checkpoints, state, onDisk } = world();
+    checkpoints.changed();
     await scheduler.run(500);
     state.endOffset = 2;
-    marks.changed();
+    checkpoints.changed();
     expect(await onDisk()).toBe(undefined);
     await scheduler.run(1100);
     expect(await onDisk()).toBe(2);
@@ -63,11 +67,11 @@ describe('the marks file', () => {
   });
 
   it('is durable when a save resolves, also if another was under way with older marks', async () => {
-    const { machine, scheduler, marks, state, onDisk } = world();
-    const first = marks.save();
+    const { machine, scheduler, checkpoints, state, onDisk } = world();
+    const first = checkpoints.save();
     await scheduler.run(0.05);
     state.endOffset = 2;
-    const second = marks.save();
+    const second = checkpoints.save();
     expect(second).not.toBe(first);
     await scheduler.complete(second);
     machine.crash('power');
@@ -76,10 +80,10 @@ describe('the marks file', () => {
   });
 
   it('takes the directory out of service when it cannot be written', async () => {
-    const { machine, scheduler, marks, failures } = world();
+    const { machine, scheduler, checkpoints, failures } = world();
     machine.disk.plan({ operation: 'sync', path: /durable-marks/, code: 'EIO' });
-    await expect(scheduler.complete(marks.save())).rejects.toThrow('EIO');
+    await expect(scheduler.complete(checkpoints.save())).rejects.toThrow('EIO');
     expect(failures.length).toBe(1);
-    await expect(scheduler.complete(marks.save())).rejects.toThrow('out of service');
+    await expect(scheduler.complete(checkpoints.save())).rejects.toThrow('out of service');
   });
 });

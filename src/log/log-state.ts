@@ -3,7 +3,7 @@ import { type Offset, offset } from '../model/ids.ts';
 import { DerivedStates } from './derived/derived-states.ts';
 import { DerivedProducers } from './derived/producers/derived-producers.ts';
 import type { ProducerStates } from './derived/producers/producer-states.ts';
-import type { DurablePoint, LogCheckpoint } from './format/durable-marks.ts';
+import type { DurablePoint, LogCheckpoint } from './format/checkpoints.ts';
 import { LeaderEpochs } from './format/leader-epochs.ts';
 import type { LogIdentity } from './log-identity.ts';
 import type { LogShared } from './log-shared.ts';

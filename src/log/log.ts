@@ -17,7 +17,7 @@ import {
 import { type DirtyPart, findDirtyPart, isActiveSegmentDue } from './compaction/dirty-part.ts';
 import type { ProducerState } from './derived/producers/producer-states.ts';
 import { LogCorruptError, StorageError } from './disk/disk-health.ts';
-import type { LogCheckpoint } from './format/durable-marks.ts';
+import type { LogCheckpoint } from './format/checkpoints.ts';
 import type { LeaderEpochs } from './format/leader-epochs.ts';
 import type { TimedOffset } from './format/time-lookup.ts';
 import type { LogIdentity } from './log-identity.ts';

@@ -3,7 +3,7 @@ import { Controller } from '../controller/controller.ts';
 import { controllerSettings } from '../controller/controller-config.ts';
 import type { Env } from '../env/ports.ts';
 import { replaceFile } from '../env/replace-file.ts';
-import type { Checkpoints } from '../log/format/durable-marks.ts';
+import type { Checkpoints } from '../log/format/checkpoints.ts';
 import {
   formatTopicId,
   IDENTITY_FILE,
@@ -15,7 +15,7 @@ import type { Log } from '../log/log.ts';
 import { type FoundJournal, readJournal } from '../log/recovery/journal-replay.ts';
 import { readIfThere } from '../log/segment/index-files.ts';
 import { topicLogDefaultSettings, topicLogSettings } from '../log/topic-config.ts';
-import { readCheckpoints } from '../log/write/marks-file.ts';
+import { readCheckpoints } from '../log/write/checkpoint-file.ts';
 import { type MetadataImage, topicByName } from '../metadata/image.ts';
 import {
   NO_PRODUCER_ID,

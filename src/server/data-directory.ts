@@ -5,7 +5,7 @@ import { type Identity, IdentityError, nameCluster, openIdentity } from '../log/
 import { CHECKPOINT_FILE, IDENTITY_FILE } from '../log/format/file-names.ts';
 import { logSettings } from '../log/log-config.ts';
 import { LogDirectory, type LogDirectoryOwner } from '../log/log-directory.ts';
-import { ALL_LOGS, TruncatedTails } from '../log/recovery/cut-tails.ts';
+import { ALL_LOGS, TruncatedTails } from '../log/recovery/truncated-tails.ts';
 import type { BrokerImage } from '../metadata/image.ts';
 import { decodeMetadataRecord } from '../metadata/metadata-record-codec.ts';
 import type { BrokerEpoch, NodeId } from '../model/ids.ts';

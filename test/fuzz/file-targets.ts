@@ -17,7 +17,7 @@ import {
   encodeCheckpoints,
   type LogCheckpoint,
   NO_INDEX,
-} from '../../src/log/format/durable-marks.ts';
+} from '../../src/log/format/checkpoints.ts';
 import {
   IDENTITY_FILE,
   journalFile,

@@ -1,4 +1,4 @@
-import { decodeCheckpoints } from '../../src/log/format/durable-marks.ts';
+import { decodeCheckpoints } from '../../src/log/format/checkpoints.ts';
 import { SimulatedRandom } from '../simulation/env/simulated-random.ts';
 import type { Reaction } from './rot-observation.ts';
 import type { Directory, Image } from './rotten-directory.ts';

@@ -2,7 +2,7 @@ import { CorruptError } from '../../src/codec/reader.ts';
 import { FileTree } from '../../src/env/file-tree.ts';
 import { MemoryFiles } from '../../src/env/memory-files.ts';
 import type { Clock, FileSystem } from '../../src/env/ports.ts';
-import { decodeCheckpoints, type LogCheckpoint } from '../../src/log/format/durable-marks.ts';
+import { decodeCheckpoints, type LogCheckpoint } from '../../src/log/format/checkpoints.ts';
 import {
   CHECKPOINT_FILE,
   EPOCHS_FILE,

@@ -3,7 +3,7 @@ import type { FileSystem } from '../../env/ports.ts';
 import { type Offset, offset } from '../../model/ids.ts';
 import { splitBatches } from '../../records/validate-batch.ts';
 import { LogCorruptError, StorageError } from '../disk/disk-health.ts';
-import { type LogCheckpoint, NO_INDEX } from '../format/durable-marks.ts';
+import { type LogCheckpoint, NO_INDEX } from '../format/checkpoints.ts';
 import { offsetFile, offsetsOf, parseJournalFile } from '../format/file-names.ts';
 import {
   chainOfHeader,

@@ -2,15 +2,14 @@ import { forEachLimited } from '../../env/serial-lane.ts';
 import { offset, partitionName, type TopicId, type TopicPartition } from '../../model/ids.ts';
 import { LogCorruptError } from '../disk/disk-health.ts';
 import type { RetiredFolders } from '../disk/retired-folders.ts';
-import type { LogCheckpoint } from '../format/durable-marks.ts';
+import type { LogCheckpoint } from '../format/checkpoints.ts';
 import { parseFolder, retiredFolder } from '../format/file-names.ts';
 import { type LogIdentity, logIdentity } from '../log-identity.ts';
 import type { LogReports } from '../log-reports.ts';
 import type { LogShared } from '../log-shared.ts';
 import { type CorruptLog, emptyLog, type LogContent, newDerived } from '../log-state.ts';
 import type { TopicLogConfig } from '../topic-config.ts';
-import { readCheckpoints } from '../write/marks-file.ts';
-import { ALL_LOGS, TruncatedTails } from './cut-tails.ts';
+import { readCheckpoints } from '../write/checkpoint-file.ts';
 import {
   type FoundJournal,
   type JournaledLog,
@@ -22,6 +21,7 @@ import {
 import { recoverLog, TORN_TAIL } from './log-recovery.ts';
 import { RecoveryProgress, type RecoveryState } from './recovery-progress.ts';
 import { readTopicId } from './topic-id-file.ts';
+import { ALL_LOGS, TruncatedTails } from './truncated-tails.ts';
 
 /** Tells the loader which topics exist. */
 export interface LoaderOwner {

@@ -8,7 +8,7 @@ import {
 } from '../derived/derived-states.ts';
 import { saveSnapshot } from '../derived/snapshot-files.ts';
 import { LogCorruptError } from '../disk/disk-health.ts';
-import type { DurablePoint, LogCheckpoint } from '../format/durable-marks.ts';
+import type { DurablePoint, LogCheckpoint } from '../format/checkpoints.ts';
 import { offsetFile, offsetsOf, parseOffsetFile } from '../format/file-names.ts';
 import type { JournalWrite } from '../format/journal-format.ts';
 import { LeaderEpochs } from '../format/leader-epochs.ts';

@@ -4,7 +4,7 @@ import type { Offset } from '../../model/ids.ts';
 import type { BatchView } from '../../records/batch-view.ts';
 import type { DerivedState } from '../derived/derived-state.ts';
 import { BatchScanner } from '../format/batch-scanner.ts';
-import type { LogCheckpoint } from '../format/durable-marks.ts';
+import type { LogCheckpoint } from '../format/checkpoints.ts';
 import { latestTimestampOf } from '../format/latest-timestamp.ts';
 import type { LeaderEpochs } from '../format/leader-epochs.ts';
 import type { Segment } from '../segment/segment.ts';

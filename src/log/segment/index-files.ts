@@ -1,6 +1,6 @@
 import { type File, FileError, type FileSystem } from '../../env/ports.ts';
 import type { Offset } from '../../model/ids.ts';
-import type { IndexCheckpoint } from '../format/durable-marks.ts';
+import type { IndexCheckpoint } from '../format/checkpoints.ts';
 import type { EntryTable } from '../format/entry-table.ts';
 import { latestTimestampOf } from '../format/latest-timestamp.ts';
 import { type IndexContent, SegmentIndexes } from '../format/segment-indexes.ts';

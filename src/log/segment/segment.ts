@@ -1,7 +1,7 @@
 import type { Offset } from '../../model/ids.ts';
 import { SNAPSHOT_SUFFIXES } from '../derived/derived-states.ts';
 import type { Snapshot } from '../derived/snapshot-files.ts';
-import { type IndexCheckpoint, NO_INDEX } from '../format/durable-marks.ts';
+import { type IndexCheckpoint, NO_INDEX } from '../format/checkpoints.ts';
 import { type OffsetFileSuffix, offsetFile } from '../format/file-names.ts';
 import { SegmentIndexes } from '../format/segment-indexes.ts';
 

@@ -5,7 +5,7 @@ import { assert } from '../../model/assert.ts';
 import type { Offset } from '../../model/ids.ts';
 import { SNAPSHOT_SUFFIXES } from '../derived/derived-states.ts';
 import { type Snapshot, saveSnapshot } from '../derived/snapshot-files.ts';
-import type { DurablePoint } from '../format/durable-marks.ts';
+import type { DurablePoint } from '../format/checkpoints.ts';
 import {
   EPOCHS_FILE,
   formatTopicId,

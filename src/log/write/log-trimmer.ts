@@ -3,7 +3,7 @@ import { type Offset, offset, partitionName, type TopicPartition } from '../../m
 import type { DerivedState } from '../derived/derived-state.ts';
 import { LogCorruptError } from '../disk/disk-health.ts';
 import { BatchScanner } from '../format/batch-scanner.ts';
-import { NO_INDEX } from '../format/durable-marks.ts';
+import { NO_INDEX } from '../format/checkpoints.ts';
 import type { LogShared } from '../log-shared.ts';
 import type { LogState } from '../log-state.ts';
 import { addBatches } from '../segment/index-files.ts';

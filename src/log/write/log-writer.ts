@@ -1,6 +1,6 @@
 import { SerialLane } from '../../env/serial-lane.ts';
 import type { Offset, TopicId } from '../../model/ids.ts';
-import { type DurablePoint, isBeyond } from '../format/durable-marks.ts';
+import { type DurablePoint, isBeyond } from '../format/checkpoints.ts';
 import type { LogIdentity } from '../log-identity.ts';
 import type { Checkpointable, LogShared } from '../log-shared.ts';
 import type { LogState } from '../log-state.ts';

@@ -1,5 +1,5 @@
 import { MemoryFiles } from '../../../src/env/memory-files.ts';
-import { decodeCheckpoints, type LogCheckpoint } from '../../../src/log/format/durable-marks.ts';
+import { decodeCheckpoints, type LogCheckpoint } from '../../../src/log/format/checkpoints.ts';
 import { CHECKPOINT_FILE } from '../../../src/log/format/file-names.ts';
 import { readBatches } from '../../../src/log/recovery/inspect.ts';
 import { isInternalTopic } from '../../../src/metadata/image.ts';

@@ -1,4 +1,4 @@
-import { decodeCheckpoints } from '../../../src/log/format/durable-marks.ts';
+import { decodeCheckpoints } from '../../../src/log/format/checkpoints.ts';
 import { CHECKPOINT_FILE, parseOffsetFile } from '../../../src/log/format/file-names.ts';
 import { DATA_DIR } from '../../support/server-cluster.ts';
 import { rotFile } from '../env/bit-rot.ts';

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { crc32c } from '../../../src/codec/crc32c.ts';
-import { decodeCheckpoints, encodeCheckpoints } from '../../../src/log/format/durable-marks.ts';
+import { decodeCheckpoints, encodeCheckpoints } from '../../../src/log/format/checkpoints.ts';
 import { SegmentIndexes } from '../../../src/log/format/segment-indexes.ts';
 import { type Finding, verifyFolder } from '../../../src/log/recovery/inspect.ts';
 import { leaderEpoch, offset } from '../../../src/model/ids.ts';

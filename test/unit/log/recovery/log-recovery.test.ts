@@ -3,7 +3,7 @@ import {
   decodeCheckpoints,
   encodeCheckpoints,
   type LogCheckpoint,
-} from '../../../../src/log/format/durable-marks.ts';
+} from '../../../../src/log/format/checkpoints.ts';
 import { offset, producerId } from '../../../../src/model/ids.ts';
 import { FOLDER, LogWorld, makeBatch, ROOT } from '../log-world.ts';
 

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { type LogCheckpoint, NO_INDEX } from '../../../../src/log/format/durable-marks.ts';
+import { type LogCheckpoint, NO_INDEX } from '../../../../src/log/format/checkpoints.ts';
 import { LeaderEpochs } from '../../../../src/log/format/leader-epochs.ts';
 import { SegmentIndexes } from '../../../../src/log/format/segment-indexes.ts';
 import { RecoveryWalk } from '../../../../src/log/recovery/recovery-walk.ts';

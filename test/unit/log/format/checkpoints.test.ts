@@ -4,7 +4,7 @@ import {
   decodeCheckpoints,
   encodeCheckpoints,
   type LogCheckpoint,
-} from '../../../../src/log/format/durable-marks.ts';
+} from '../../../../src/log/format/checkpoints.ts';
 import { NO_JOURNAL } from '../../../../src/log/format/journal-format.ts';
 import { leaderEpoch, offset, topicId } from '../../../../src/model/ids.ts';
 

@@ -7,7 +7,7 @@ import {
   decodeCheckpoints,
   encodeCheckpoints,
   type LogCheckpoint,
-} from '../format/durable-marks.ts';
+} from '../format/checkpoints.ts';
 import { CHECKPOINT_FILE } from '../format/file-names.ts';
 import { NO_JOURNAL } from '../format/journal-format.ts';
 import { readIfThere } from '../segment/index-files.ts';

@@ -4,9 +4,9 @@ import {
   decodeCheckpoints,
   type LogCheckpoint,
   NO_INDEX,
-} from '../../../../src/log/format/durable-marks.ts';
+} from '../../../../src/log/format/checkpoints.ts';
 import { NO_JOURNAL } from '../../../../src/log/format/journal-format.ts';
-import { CheckpointFile } from '../../../../src/log/write/marks-file.ts';
+import { CheckpointFile } from '../../../../src/log/write/checkpoint-file.ts';
 import { offset } from '../../../../src/model/ids.ts';
 import { simulatedEnv } from '../../../simulation/env/simulated-env.ts';
 import { orders, topicPartition } from '../log-world.ts';

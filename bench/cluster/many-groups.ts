@@ -5,7 +5,7 @@ import { partitionOfKey } from '../../src/coordinator/shard-topic.ts';
 import { nodeEnv } from '../../src/env/node-env.ts';
 import { mapLimited } from '../../src/env/serial-lane.ts';
 import { GROUPS_TOPIC } from '../../src/metadata/image.ts';
-import { groupMethods } from '../../src/rpc/generated/group-service.ts';
+import { groupMethods } from '../../src/rpc/api/services.ts';
 import { GrpcTransport } from '../../src/rpc/grpc/grpc-transport.ts';
 import { call, type Method } from '../../src/rpc/method.ts';
 import type { Channel } from '../../src/rpc/transport.ts';

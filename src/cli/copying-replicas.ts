@@ -1,7 +1,7 @@
 import { type Admin, VarveError } from '../client/main.ts';
 import { delay } from '../env/abortable.ts';
 import { partitionName } from '../model/ids.ts';
-import type { PartitionDescription } from '../rpc/generated/admin-messages.ts';
+import type { PartitionDescription } from '../rpc/generated/varve/v1/admin.ts';
 import type { CommandContext } from './command-context.ts';
 import { successes } from './outcomes.ts';
 import { formatCount } from './progress.ts';

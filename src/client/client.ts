@@ -1,4 +1,4 @@
-import { adminMethods } from '../rpc/generated/admin-service.ts';
+import { adminMethods } from '../rpc/api/services.ts';
 import type { TlsOptions, Transport } from '../rpc/transport.ts';
 import { type Logger, silentLogger } from '../telemetry/logger.ts';
 import { Admin } from './admin/admin.ts';

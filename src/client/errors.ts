@@ -1,6 +1,6 @@
 import { type ErrorName, Errors, type ProtocolError } from '../model/errors.ts';
 import { errorOfRpcStatus, fromErrorMessage } from '../rpc/error-message.ts';
-import type { ErrorMessage } from '../rpc/generated/error-messages.ts';
+import type { Error as ErrorMessage } from '../rpc/generated/varve/v1/error.ts';
 import { RpcError, type RpcStatus } from '../rpc/transport.ts';
 
 /** Codes of errors that no broker answers: the client itself makes them. */

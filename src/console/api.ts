@@ -1,7 +1,7 @@
 import type { ConfigEntry, QuorumDescription } from '../client/admin/admin.ts';
 import type { GroupDescription, GroupListing } from '../client/admin/group-admin.ts';
 import type { Ailment } from '../metadata/partition-health.ts';
-import type { PartitionDescription } from '../rpc/generated/admin-messages.ts';
+import type { PartitionDescription } from '../rpc/generated/varve/v1/admin.ts';
 
 /**
  * The calls of the page: `POST api/NAME` with JSON in both directions. Page and node come from one

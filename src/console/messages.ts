@@ -7,7 +7,7 @@ import { VarveError } from '../client/errors.ts';
 import type { Clock } from '../env/ports.ts';
 import { forEachLimited } from '../env/serial-lane.ts';
 import { partitionName } from '../model/ids.ts';
-import type { PartitionDescription } from '../rpc/generated/admin-messages.ts';
+import type { PartitionDescription } from '../rpc/generated/varve/v1/admin.ts';
 import type { Input, Message, MessagePage, MessageQuery } from './api.ts';
 import { partitionsOf } from './inputs.ts';
 import { PartitionScan, type ScanParts } from './partition-scan.ts';

@@ -3,7 +3,7 @@ import type { TopicDescription } from '../client/admin/admin-calls.ts';
 import type { GroupDescription } from '../client/admin/group-admin.ts';
 import { VarveError } from '../client/errors.ts';
 import { partitionName } from '../model/ids.ts';
-import type { PartitionReplicas } from '../rpc/generated/admin-messages.ts';
+import type { PartitionReplicas } from '../rpc/generated/varve/v1/admin.ts';
 import type { Usage } from './api.ts';
 import { PAGE_PARTITIONS } from './topic-pages.ts';
 

@@ -2,7 +2,7 @@ import type { TopicDescription } from '../client/admin/admin-calls.ts';
 import { ailments, problemsOf } from '../metadata/partition-health.ts';
 import { partitionName } from '../model/ids.ts';
 import { formatAddress } from '../rpc/address.ts';
-import type { Broker } from '../rpc/generated/admin-messages.ts';
+import type { Broker } from '../rpc/generated/varve/v1/admin.ts';
 import type {
   BrokerRow,
   ClusterView,

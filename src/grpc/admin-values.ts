@@ -3,7 +3,7 @@ import { ApiError, Errors } from '../model/errors.ts';
 import { type NodeId, nodeId } from '../model/ids.ts';
 import type { Refusal } from '../model/refusal.ts';
 import { toErrorMessage } from '../rpc/error-message.ts';
-import type { ErrorMessage } from '../rpc/generated/error-messages.ts';
+import type { Error as ErrorMessage } from '../rpc/generated/varve/v1/error.ts';
 
 /** An outcome without an error is success, and so is one with the error NONE. */
 export const errorOf = (outcome: Refusal | OffsetResult | undefined): ErrorMessage | undefined =>

@@ -2,9 +2,9 @@ import type { UseCases } from '../broker/broker-api.ts';
 import { assignedPartitions, CONSUMER_PROTOCOL } from '../group/consumer-protocol.ts';
 import { ApiError, Errors, type ProtocolError } from '../model/errors.ts';
 import type { TopicPartition } from '../model/ids.ts';
+import { groupMethods } from '../rpc/api/services.ts';
 import { toErrorMessage } from '../rpc/error-message.ts';
-import type { CommittedOffset, GroupMember } from '../rpc/generated/group-messages.ts';
-import { groupMethods } from '../rpc/generated/group-service.ts';
+import type { CommittedOffset, GroupMember } from '../rpc/generated/varve/v1/group.ts';
 import { offsetOf } from './group-stream.ts';
 import { type UnaryCall, unaryCalls } from './unary-calls.ts';
 

@@ -12,7 +12,7 @@ import type {
   JoinResponse,
   OffsetCommit,
   OwnedPartition,
-} from '../rpc/generated/group-messages.ts';
+} from '../rpc/generated/varve/v1/group.ts';
 import type { TypedStream, TypedStreamEvents } from '../rpc/method.ts';
 
 /** A member that follows the protocol never has this many unanswered messages. */

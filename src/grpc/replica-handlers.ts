@@ -1,4 +1,4 @@
-import type { adminMethods } from '../rpc/generated/admin-service.ts';
+import type { adminMethods } from '../rpc/api/services.ts';
 import { errorOf, nodeIdOf, nothing } from './admin-values.ts';
 import type { Translations } from './unary-calls.ts';
 

@@ -20,10 +20,3 @@ export const nodeCaller: Caller = {
   host: '',
   signal: new AbortController().signal,
 };
-
-/** A caller of whom nothing is known. */
-export const anonymousCaller = (signal: AbortSignal = nodeCaller.signal): Caller => ({
-  ...nodeCaller,
-  principal: ANONYMOUS,
-  signal,
-});

@@ -1,4 +1,4 @@
-import type { ErrorMessage } from './generated/error-messages.ts';
+import type { Error as ErrorMessage } from './generated/varve/v1/error.ts';
 import {
   boolFieldSize,
   bytesTag,

@@ -1,5 +1,5 @@
 import { ApiError, Errors, errorByCode, type ProtocolError } from '../model/errors.ts';
-import type { ErrorMessage } from './generated/error-messages.ts';
+import type { Error as ErrorMessage } from './generated/varve/v1/error.ts';
 import { RpcCode, RpcError, type RpcStatus } from './transport.ts';
 
 /**

@@ -88,7 +88,7 @@ export interface CallOptions {
   readonly timeoutMs: number;
   readonly signal?: AbortSignal;
   /** Names the caller whose request a node passes on (`callers.ts`). It travels as a header. */
-  readonly onBehalfOf?: string;
+  readonly onBehalfOf?: string | undefined;
 }
 
 export interface Channel {

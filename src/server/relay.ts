@@ -1,8 +1,7 @@
 import { ApiError, Errors } from '../model/errors.ts';
 import { fetchMethod, produceMethod } from '../rpc/api/log-service.ts';
+import { adminMethods, groupMethods } from '../rpc/api/services.ts';
 import { forwardedCaller } from '../rpc/callers.ts';
-import { adminMethods } from '../rpc/generated/admin-service.ts';
-import { groupMethods } from '../rpc/generated/group-service.ts';
 import type { HandlerTable } from '../rpc/method.ts';
 import type { CallContext, ServerHandlers } from '../rpc/transport.ts';
 

@@ -7,7 +7,7 @@ import {
   MAX_ENTRIES,
   produceRequestCodec,
 } from '../../src/rpc/api/log-codecs.ts';
-import { adminMethods } from '../../src/rpc/generated/admin-service.ts';
+import { adminMethods } from '../../src/rpc/api/services.ts';
 
 /**
  * How much memory a request takes when it is decoded, and nothing has yet said that it is taken:

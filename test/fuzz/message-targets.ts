@@ -10,7 +10,7 @@ import {
   produceResponseCodec,
 } from '../../src/rpc/api/log-codecs.ts';
 import type { ProduceRequest } from '../../src/rpc/api/log-messages.ts';
-import { adminMethods } from '../../src/rpc/generated/admin-service.ts';
+import { adminMethods } from '../../src/rpc/api/services.ts';
 import type { MessageCodec } from '../../src/rpc/method.ts';
 import type { Target } from './target.ts';
 

@@ -1,4 +1,4 @@
-import { adminMethods } from '../../src/rpc/generated/admin-service.ts';
+import { adminMethods } from '../../src/rpc/api/services.ts';
 import { Server } from '../../src/server/server.ts';
 import type { LogFields, Logger } from '../../src/telemetry/logger.ts';
 import { noMetrics } from '../../src/telemetry/no-metrics.ts';

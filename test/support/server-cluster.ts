@@ -1,5 +1,5 @@
 import { nodeId } from '../../src/model/ids.ts';
-import { adminMethods } from '../../src/rpc/generated/admin-service.ts';
+import { adminMethods } from '../../src/rpc/api/services.ts';
 import { call, type Method } from '../../src/rpc/method.ts';
 import { RpcError, type Transport } from '../../src/rpc/transport.ts';
 // Loaded before: a server loads it itself, which takes time that no scheduler knows of.

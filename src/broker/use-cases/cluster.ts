@@ -11,7 +11,7 @@ import type { Refusal } from '../../model/refusal.ts';
 import type {
   BeginPartitionAnewRequest,
   BeginPartitionAnewResponse,
-} from '../../rpc/generated/admin-messages.ts';
+} from '../../rpc/generated/varve/v1/admin.ts';
 import { describeLogDirs, type LogDirDescription } from '../describe-logs.ts';
 import { describeReplicas, type ReplicasAnswer } from '../describe-replicas.ts';
 import { checkFeatureUpdates } from '../update-features.ts';

@@ -1,5 +1,5 @@
 import { formatAddress } from '../../rpc/address.ts';
-import type { Broker } from '../../rpc/generated/admin-messages.ts';
+import type { Broker } from '../../rpc/generated/varve/v1/admin.ts';
 import { formatColumns } from '../columns.ts';
 import type { CommandContext } from '../command-context.ts';
 import { type ConnectionOptions, withClient } from '../connection.ts';

@@ -1,5 +1,5 @@
 import { type Ailment, ailments, problemsOf } from '../../metadata/partition-health.ts';
-import type { PartitionDescription } from '../../rpc/generated/admin-messages.ts';
+import type { PartitionDescription } from '../../rpc/generated/varve/v1/admin.ts';
 import { formatColumns } from '../columns.ts';
 import type { CommandContext } from '../command-context.ts';
 import { type ConnectionOptions, withClient } from '../connection.ts';

@@ -1,5 +1,5 @@
 import type { TopicPartition } from '../../model/ids.ts';
-import type { PartitionDescription } from '../../rpc/generated/admin-messages.ts';
+import type { PartitionDescription } from '../../rpc/generated/varve/v1/admin.ts';
 import type { VarveError } from '../errors.ts';
 
 export interface CallOptions {

@@ -1,14 +1,14 @@
 import type { ErrorName } from '../../model/errors.ts';
 import type { TopicPartition } from '../../model/ids.ts';
+import { adminMethods } from '../../rpc/api/services.ts';
 import type {
   Broker,
   ConfigEntry as ConfigEntryMessage,
   OffsetAnswer,
   PartitionReplicas,
   TopicListing,
-} from '../../rpc/generated/admin-messages.ts';
-import { adminMethods } from '../../rpc/generated/admin-service.ts';
-import type { ErrorMessage } from '../../rpc/generated/error-messages.ts';
+} from '../../rpc/generated/varve/v1/admin.ts';
+import type { Error as ErrorMessage } from '../../rpc/generated/varve/v1/error.ts';
 import type { Method } from '../../rpc/method.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';

@@ -1,10 +1,9 @@
 import { delay } from '../../env/abortable.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
-import type { Broker } from '../../rpc/generated/admin-messages.ts';
-import { adminMethods } from '../../rpc/generated/admin-service.ts';
-import type { ErrorMessage } from '../../rpc/generated/error-messages.ts';
-import type { DescribeGroupResponse } from '../../rpc/generated/group-messages.ts';
-import { groupMethods } from '../../rpc/generated/group-service.ts';
+import { adminMethods, groupMethods } from '../../rpc/api/services.ts';
+import type { Broker } from '../../rpc/generated/varve/v1/admin.ts';
+import type { Error as ErrorMessage } from '../../rpc/generated/varve/v1/error.ts';
+import type { DescribeGroupResponse } from '../../rpc/generated/varve/v1/group.ts';
 import type { Method } from '../../rpc/method.ts';
 import { retryMs } from '../backoff.ts';
 import type { ClientEnv } from '../client-env.ts';

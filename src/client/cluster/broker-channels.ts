@@ -1,7 +1,7 @@
 import { delay, orAbort } from '../../env/abortable.ts';
 import { formatAddress } from '../../rpc/address.ts';
 import { errorOfRpcStatus } from '../../rpc/error-message.ts';
-import type { Broker } from '../../rpc/generated/admin-messages.ts';
+import type { Broker } from '../../rpc/generated/varve/v1/admin.ts';
 import { call, type Method } from '../../rpc/method.ts';
 import {
   type Channel,

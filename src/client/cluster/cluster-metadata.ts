@@ -1,7 +1,7 @@
 import { delay, orAbort } from '../../env/abortable.ts';
 import type { Timer } from '../../env/ports.ts';
-import type { TopicDescription } from '../../rpc/generated/admin-messages.ts';
-import { adminMethods } from '../../rpc/generated/admin-service.ts';
+import { adminMethods } from '../../rpc/api/services.ts';
+import type { TopicDescription } from '../../rpc/generated/varve/v1/admin.ts';
 import { retryMs } from '../backoff.ts';
 import type { ClientEnv } from '../client-env.ts';
 import { closedError, errorOfMessage, VarveError } from '../errors.ts';

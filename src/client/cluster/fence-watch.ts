@@ -1,5 +1,5 @@
 import type { Timer } from '../../env/ports.ts';
-import { adminMethods } from '../../rpc/generated/admin-service.ts';
+import { adminMethods } from '../../rpc/api/services.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { BrokerChannels } from './broker-channels.ts';
 

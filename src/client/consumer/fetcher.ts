@@ -4,7 +4,7 @@ import { Errors } from '../../model/errors.ts';
 import { partitionName } from '../../model/ids.ts';
 import type { FetchedPartition, FetchPosition } from '../../rpc/api/log-messages.ts';
 import { errorOfRpcStatus } from '../../rpc/error-message.ts';
-import type { ErrorMessage } from '../../rpc/generated/error-messages.ts';
+import type { Error as ErrorMessage } from '../../rpc/generated/varve/v1/error.ts';
 import type { RpcStatus } from '../../rpc/transport.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import { retryMs } from '../backoff.ts';

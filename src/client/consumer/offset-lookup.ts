@@ -1,6 +1,6 @@
 import type { TopicPartition } from '../../model/ids.ts';
-import type { OffsetAnswer, OffsetQuery } from '../../rpc/generated/admin-messages.ts';
-import { adminMethods } from '../../rpc/generated/admin-service.ts';
+import { adminMethods } from '../../rpc/api/services.ts';
+import type { OffsetAnswer, OffsetQuery } from '../../rpc/generated/varve/v1/admin.ts';
 import { type ClusterMetadata, isHopeless } from '../cluster/cluster-metadata.ts';
 import type { LeaderCalls, Waited } from '../cluster/leader-calls.ts';
 import { errorOfMessage, VarveError } from '../errors.ts';

@@ -1,7 +1,7 @@
 import { type Caller, currentCallers, runAs } from '../../env/callers.ts';
 import type { Timer } from '../../env/ports.ts';
 import type { TopicPartition } from '../../model/ids.ts';
-import type { AssignedPartition } from '../../rpc/generated/group-messages.ts';
+import type { AssignedPartition } from '../../rpc/generated/varve/v1/group.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { BatchSource } from '../consumer/consumer-pullers.ts';
 import { Fetcher } from '../consumer/fetcher.ts';

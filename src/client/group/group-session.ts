@@ -1,6 +1,7 @@
 import { delay } from '../../env/abortable.ts';
 import type { Timer } from '../../env/ports.ts';
 import { Errors, type ProtocolError } from '../../model/errors.ts';
+import { groupMethods } from '../../rpc/api/services.ts';
 import { errorOfRpcStatus } from '../../rpc/error-message.ts';
 import type {
   AssignedPartition,
@@ -9,8 +10,7 @@ import type {
   JoinResponse,
   OffsetCommit,
   OwnedPartition,
-} from '../../rpc/generated/group-messages.ts';
-import { groupMethods } from '../../rpc/generated/group-service.ts';
+} from '../../rpc/generated/varve/v1/group.ts';
 import { openStream, type TypedStream, type TypedStreamEvents } from '../../rpc/method.ts';
 import { RpcCode, type RpcStatus } from '../../rpc/transport.ts';
 import type { Logger } from '../../telemetry/logger.ts';

@@ -1,7 +1,7 @@
 import { types } from 'node:util';
 import type { Timer } from '../../env/ports.ts';
 import type { TopicPartition } from '../../model/ids.ts';
-import type { AssignedPartition } from '../../rpc/generated/group-messages.ts';
+import type { AssignedPartition } from '../../rpc/generated/varve/v1/group.ts';
 import type { Admin } from '../admin/admin.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { TopicMetadata } from '../cluster/cluster-metadata.ts';

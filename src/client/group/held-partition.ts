@@ -1,4 +1,4 @@
-import type { AssignedPartition } from '../../rpc/generated/group-messages.ts';
+import type { AssignedPartition } from '../../rpc/generated/varve/v1/group.ts';
 import { PartitionReader } from '../consumer/partition-reader.ts';
 import { fromStored, type GroupOffset, type StoredOffset } from './group-offset.ts';
 

@@ -1,5 +1,5 @@
 import { type ErrorName, Errors } from '../../model/errors.ts';
-import type { ErrorMessage } from '../../rpc/generated/error-messages.ts';
+import type { Error as ErrorMessage } from '../../rpc/generated/varve/v1/error.ts';
 
 /**
  * What a producer does with a batch that was refused:

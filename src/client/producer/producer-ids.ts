@@ -1,6 +1,6 @@
 import type { Clock, Random } from '../../env/ports.ts';
 import { producerId } from '../../model/ids.ts';
-import { adminMethods } from '../../rpc/generated/admin-service.ts';
+import { adminMethods } from '../../rpc/api/services.ts';
 import { retryMs } from '../backoff.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';
 import { errorOfCall, VarveError } from '../errors.ts';

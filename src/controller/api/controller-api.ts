@@ -2,7 +2,7 @@ import type { Caller } from '../../model/caller.ts';
 import type { ProtocolError } from '../../model/errors.ts';
 import type { BrokerEpoch, NodeId, ProducerId } from '../../model/ids.ts';
 import type { HandOver } from '../../replication/tail-checks.ts';
-import type { AdminMethods } from '../../rpc/generated/admin-service.ts';
+import type { AdminMethods } from '../../rpc/api/services.ts';
 import type { Method } from '../../rpc/method.ts';
 import { allocateProducerIds } from '../brokers/allocate-producer-ids.ts';
 import { type BrokerHeartbeat, type HeartbeatAnswer, heartbeat } from '../brokers/heartbeat.ts';

@@ -15,9 +15,9 @@ import {
 import type { Refusal } from '../../model/refusal.ts';
 import type { HandOver } from '../../replication/tail-checks.ts';
 import { fromErrorMessage, toErrorMessage } from '../../rpc/error-message.ts';
-import type * as admin from '../../rpc/generated/admin-messages.ts';
-import type * as messages from '../../rpc/generated/controller-messages.ts';
-import type { ErrorMessage } from '../../rpc/generated/error-messages.ts';
+import type * as messages from '../../rpc/generated/varve/internal/v1/controller.ts';
+import type * as admin from '../../rpc/generated/varve/v1/admin.ts';
+import type { Error as ErrorMessage } from '../../rpc/generated/varve/v1/error.ts';
 import type { BrokerHeartbeat } from '../brokers/heartbeat.ts';
 import type { BrokerRegistration } from '../brokers/register-broker.ts';
 import type { IsrRequest } from '../partitions/change-isr.ts';

@@ -1,13 +1,11 @@
-import { anonymousCaller, type Caller } from '../../model/caller.ts';
-import { adminService } from '../../rpc/generated/admin-service.ts';
-import { controllerService } from '../../rpc/generated/controller-service.ts';
+import type { AdminMethods } from '../../rpc/api/services.ts';
+import { forwardedCaller } from '../../rpc/callers.ts';
+import type { ControllerService } from '../../rpc/generated/varve/internal/v1/controller.ts';
 import type { HandlerTable, MessageCodec, Method } from '../../rpc/method.ts';
-import { toBytes } from '../../rpc/plain-bytes.ts';
 import {
-  protoTypes,
+  type MethodsOf,
   type RequestBudget,
   reflectedMethods,
-  reflectedRequestCodec,
 } from '../../rpc/protobuf/proto-codec.ts';
 import {
   type ArgumentsOf,
@@ -30,11 +28,12 @@ const PEER_BUDGET: RequestBudget = {
   heapBytes: (messageBytes) => 4 * MIB + 16 * messageBytes,
 };
 
-const messageType = protoTypes(controllerService.file, 'varve.internal.v1');
-
 const wireMethods: Record<OperationName, Method<object, object>> = {
-  ...reflectedMethods(adminService, PEER_BUDGET),
-  ...reflectedMethods(controllerService, PEER_BUDGET),
+  ...reflectedMethods<AdminMethods>('varve/v1/admin.proto', PEER_BUDGET),
+  ...reflectedMethods<MethodsOf<ControllerService>>(
+    'varve/internal/v1/controller.proto',
+    PEER_BUDGET,
+  ),
 };
 
 /** For an operation that takes its request and returns its response as they are. */
@@ -53,37 +52,11 @@ export const controllerMethods: {
   const { path, request, response } = wireMethods[name];
   const mapping = (mappings as Partial<Record<OperationName, typeof UNMAPPED>>)[name] ?? UNMAPPED;
   return {
-    path: path.replace(adminService.name, controllerService.name),
+    path: path.replace('varve.v1.AdminService', 'varve.internal.v1.ControllerService'),
     request: mapped(mapping.request, request),
     response: mapped(mapping.response, response),
   };
 });
-
-interface Envelope {
-  readonly caller?: Omit<Caller, 'signal'> | undefined;
-}
-
-export interface ForwardedRequest extends Envelope {
-  readonly args: readonly unknown[];
-}
-
-const envelope = reflectedRequestCodec<Envelope>(() => messageType('Envelope'), PEER_BUDGET);
-
-/**
- * A method whose requests name their caller. Protobuf reads two joined messages as one, so the
- * envelope is just one more field of the request, and older nodes skip it.
- */
-export function forwardedMethod(name: OperationName): Method<ForwardedRequest, unknown> {
-  const { request, ...method }: Method<readonly unknown[], unknown> = controllerMethods[name];
-  return {
-    ...method,
-    request: {
-      encode: ({ args, caller }) =>
-        toBytes(Buffer.concat([request.encode(args), envelope.encode({ caller })])),
-      decode: (bytes) => ({ args: request.decode(bytes), ...envelope.decode(bytes) }),
-    },
-  };
-}
 
 /**
  * Serves the methods. This node carries out a request or refuses it with NOT_CONTROLLER. It never
@@ -91,8 +64,9 @@ export function forwardedMethod(name: OperationName): Method<ForwardedRequest, u
  */
 export function serveController(table: HandlerTable, node: ControllerNode): void {
   mapOperations((name, operation) => {
-    table.onCall(forwardedMethod(name), ({ args, caller }, { signal }) =>
-      operation.run({ ...node, caller: { ...anonymousCaller(signal), ...caller } }, ...args),
+    const method: Method<readonly unknown[], unknown> = controllerMethods[name];
+    table.onCall(method, (args, context) =>
+      operation.run({ ...node, caller: forwardedCaller(context) }, ...args),
     );
   });
 }

@@ -1,8 +1,10 @@
 import { type Caller, nodeCaller } from '../../model/caller.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { NodeId } from '../../model/ids.ts';
+import { onBehalfOf } from '../../rpc/callers.ts';
+import type { Method } from '../../rpc/method.ts';
 import { type ControllerApi, type ControllerNode, mapOperations } from './controller-api.ts';
-import { forwardedMethod } from './controller-service.ts';
+import { controllerMethods } from './controller-service.ts';
 import { Forwarding, type ForwardingParts } from './forwarding.ts';
 
 /** The longest time that an answer waits until its change has reached this node. */
@@ -48,8 +50,9 @@ export function forwardingController(
         const isEndless = isPatient && caller !== nodeCaller;
         try {
           const answer = await forwarding.ask({
-            method: forwardedMethod(name),
-            request: { args, caller },
+            method: controllerMethods[name] as Method<readonly unknown[], unknown>,
+            request: args,
+            onBehalfOf: onBehalfOf(caller),
             signal: caller.signal,
             here: () => operation.run({ ...node, caller }, ...args),
             isRepeatable: operation.isRepeatable(...args),

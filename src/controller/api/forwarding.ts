@@ -22,6 +22,8 @@ export interface ForwardingParts {
 export interface Forwarded<Request, Response> {
   readonly method: Method<Request, Response>;
   readonly request: Request;
+  /** Names the caller to the active controller. */
+  readonly onBehalfOf?: string;
   /** Runs the operation on this node if it is the active controller. */
   here(): Promise<Response>;
   /** Whether repeating the operation does no harm. */
@@ -114,7 +116,7 @@ export class Forwarding {
   async #attemptAt<Request, Response>(
     leaderId: NodeId,
     channel: Channel,
-    { method, request, isRepeatable, signal }: Forwarded<Request, Response>,
+    { method, request, onBehalfOf, isRepeatable, signal }: Forwarded<Request, Response>,
     leftMs: number,
   ): Promise<Attempt<Response>> {
     const timeoutMs = Math.max(1, isRepeatable ? Math.min(leftMs, ATTEMPT_MS) : leftMs);
@@ -123,7 +125,7 @@ export class Forwarding {
     const release = this.#whenReplaced(leaderId, giveUp);
     signal?.addEventListener('abort', giveUp, { once: true });
     try {
-      const options = { timeoutMs, signal: given.signal };
+      const options = { timeoutMs, signal: given.signal, onBehalfOf };
       return { answer: await call(channel, method, request, options) };
     } catch (error) {
       if (!(error instanceof RpcError)) throw error;

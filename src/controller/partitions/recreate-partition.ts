@@ -1,7 +1,7 @@
 import { isActive, topicByName } from '../../metadata/image.ts';
 import { ApiError, type ErrorName, Errors } from '../../model/errors.ts';
 import { type NodeId, partitionName, type TopicPartition } from '../../model/ids.ts';
-import type { BeginPartitionAnewResponse } from '../../rpc/generated/admin-messages.ts';
+import type { BeginPartitionAnewResponse } from '../../rpc/generated/varve/v1/admin.ts';
 import { cordonHint } from '../brokers/cordon.ts';
 import type { ChangePlan } from '../change-plan.ts';
 import { changePartition } from './partition-changes.ts';

@@ -1,7 +1,7 @@
 import { totalLength } from '../../codec/pieces.ts';
 import { CorruptError } from '../../codec/reader.ts';
 import { errorFieldSize, readError, writeError } from '../error-codec.ts';
-import type { ErrorMessage } from '../generated/error-messages.ts';
+import type { Error as ErrorMessage } from '../generated/varve/v1/error.ts';
 import type { MessageCodec } from '../method.ts';
 import {
   boolFieldSize,

@@ -54,27 +54,36 @@ export function protoTypes(file: string, packageName: string): (name: string) =>
   };
 }
 
-/** A service as `npm run generate` describes it. */
-export interface ServiceDefinition<Methods> {
-  readonly file: string;
-  /** With its package. */
-  readonly name: string;
-  readonly calls: readonly (keyof Methods & string)[];
-}
+type Message<T> = T extends AsyncIterable<infer Each> | Promise<infer Each> ? Each : T;
 
-/** The methods of a service, with codecs by reflection. */
+/** The methods of a service, from its generated interface. */
+export type MethodsOf<Service> = {
+  readonly [name in keyof Service]: Service[name] extends (request: infer In) => infer Out
+    ? Method<Message<In>, Message<Out>>
+    : never;
+};
+
+/**
+ * The methods of the one service of a `.proto` file, with codecs by reflection. It finds their names in the
+ * text, as protobufjs is not loaded yet. `buf lint` makes sure that the messages of a call are named after it.
+ */
 export function reflectedMethods<Methods>(
-  { file, name, calls }: ServiceDefinition<Methods>,
+  file: string,
   budget: RequestBudget = ADMIN_BUDGET,
 ): Methods {
-  const messageType = protoTypes(file, name.slice(0, name.lastIndexOf('.')));
-  const method = (rpc: string): Method<object, object> => ({
-    path: `/${name}/${rpc}`,
-    request: reflectedRequestCodec(() => messageType(`${rpc}Request`), budget),
-    response: reflectedCodec(() => messageType(`${rpc}Response`)),
-  });
-  const methods = calls.map((call) => [call, method(call[0]!.toUpperCase() + call.slice(1))]);
-  return Object.fromEntries(methods) as Methods;
+  const text = protoText(file);
+  const packageName = /^package ([\w.]+);/m.exec(text)![1]!;
+  const service = /^service (\w+)/m.exec(text)![1]!;
+  const messageType = protoTypes(file, packageName);
+  const methods: Record<string, Method<object, object>> = {};
+  for (const [rpc] of text.matchAll(/(?<=^ +rpc )\w+/gm)) {
+    methods[rpc[0]!.toLowerCase() + rpc.slice(1)] = {
+      path: `/${packageName}.${service}/${rpc}`,
+      request: reflectedRequestCodec(() => messageType(`${rpc}Request`), budget),
+      response: reflectedCodec(() => messageType(`${rpc}Response`)),
+    };
+  }
+  return methods as Methods;
 }
 
 /** A codec by reflection, for everything that is not the hot path. */

@@ -1,5 +1,5 @@
-import type { JoinRequest, JoinResponse } from '../../../src/rpc/generated/group-messages.ts';
-import { groupMethods } from '../../../src/rpc/generated/group-service.ts';
+import { groupMethods } from '../../../src/rpc/api/services.ts';
+import type { JoinRequest, JoinResponse } from '../../../src/rpc/generated/varve/v1/group.ts';
 import type {
   Channel,
   MessageStream,

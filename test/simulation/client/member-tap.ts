@@ -1,5 +1,5 @@
 import { partitionName } from '../../../src/model/ids.ts';
-import { groupMethods } from '../../../src/rpc/generated/group-service.ts';
+import { groupMethods } from '../../../src/rpc/api/services.ts';
 import type {
   Channel,
   MessageStream,

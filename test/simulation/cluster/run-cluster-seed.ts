@@ -1,4 +1,4 @@
-import { adminMethods } from '../../../src/rpc/generated/admin-service.ts';
+import { adminMethods } from '../../../src/rpc/api/services.ts';
 import { RpcError } from '../../../src/rpc/transport.ts';
 import { hostOf, type ServerCluster } from '../../support/server-cluster.ts';
 import { type Violation, violationsOf } from '../checkers/all.ts';

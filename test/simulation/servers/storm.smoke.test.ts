@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { adminMethods } from '../../../src/rpc/generated/admin-service.ts';
+import { adminMethods } from '../../../src/rpc/api/services.ts';
 import { RpcError } from '../../../src/rpc/transport.ts';
 import { ServerCluster } from '../../support/server-cluster.ts';
 import { SimulatedRandom } from '../env/simulated-random.ts';

@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest';
-import { adminMethods } from '../../../src/rpc/generated/admin-service.ts';
-import { groupMethods } from '../../../src/rpc/generated/group-service.ts';
+import { adminMethods, groupMethods } from '../../../src/rpc/api/services.ts';
 import { ApiWorld } from '../grpc/api-world.ts';
 import { ConnectionWorld } from '../kafka/connection-world.ts';
 import { makeBatch } from '../log/log-world.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { adminMethods } from '../../../src/rpc/generated/admin-service.ts';
-import type { ErrorMessage } from '../../../src/rpc/generated/error-messages.ts';
+import { adminMethods } from '../../../src/rpc/api/services.ts';
+import type { Error as ErrorMessage } from '../../../src/rpc/generated/varve/v1/error.ts';
 import { RpcError } from '../../../src/rpc/transport.ts';
 import { item } from '../broker/broker-world.ts';
 import { makeBatch } from '../log/log-world.ts';

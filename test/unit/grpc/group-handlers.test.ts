@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { groupMethods } from '../../../src/rpc/generated/group-service.ts';
+import { groupMethods } from '../../../src/rpc/api/services.ts';
 import { ApiWorld } from './api-world.ts';
 
 const groupId = 'g';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { GroupStream } from '../../../src/grpc/group-stream.ts';
-import { groupMethods } from '../../../src/rpc/generated/group-service.ts';
+import { groupMethods } from '../../../src/rpc/api/services.ts';
 import { ApiWorld, StreamClient } from './api-world.ts';
 
 const membership = {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { adminMethods } from '../../../src/rpc/generated/admin-service.ts';
+import { adminMethods } from '../../../src/rpc/api/services.ts';
 import { call } from '../../../src/rpc/method.ts';
 import { BrokerWorld } from '../broker/broker-world.ts';
 import { makeBatch } from '../log/log-world.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { adminMethods } from '../../../src/rpc/generated/admin-service.ts';
+import { adminMethods } from '../../../src/rpc/api/services.ts';
 import { ServerCluster } from '../../support/server-cluster.ts';
 
 test('no change is begun for a caller that has gone before there was a controller', async () => {

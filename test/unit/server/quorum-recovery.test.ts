@@ -3,7 +3,7 @@ import { newPartitions } from '../../../src/controller/change-plan.ts';
 import { replayed } from '../../../src/controller/metadata-replica.ts';
 import { emptyImage, topicByName } from '../../../src/metadata/image.ts';
 import { MetadataQuorum } from '../../../src/quorum/metadata-quorum.ts';
-import { adminMethods } from '../../../src/rpc/generated/admin-service.ts';
+import { adminMethods } from '../../../src/rpc/api/services.ts';
 import { Survivor } from '../../../src/server/quorum-recovery.ts';
 import { silentLogger } from '../../../src/telemetry/logger.ts';
 import { DATA_DIR, ServerCluster } from '../../support/server-cluster.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { adminMethods } from '../../../src/rpc/generated/admin-service.ts';
+import { adminMethods } from '../../../src/rpc/api/services.ts';
 import { ServerCluster } from '../../support/server-cluster.ts';
 
 const replace = (cluster, nodeId) => cluster.call(1, adminMethods.replaceBroker, { nodeId });

@@ -1,6 +1,6 @@
 import type { Env } from '../../../src/env/ports.ts';
 import { produceMethod } from '../../../src/rpc/api/log-service.ts';
-import { adminMethods } from '../../../src/rpc/generated/admin-service.ts';
+import { adminMethods } from '../../../src/rpc/api/services.ts';
 import { InProcessTransport } from '../../../src/rpc/in-process/in-process-transport.ts';
 import { call, type Method, openStream } from '../../../src/rpc/method.ts';
 import type { Channel, RpcStatus } from '../../../src/rpc/transport.ts';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { memoryEnv } from '../../../src/env/memory-env.ts';
 import type { Env } from '../../../src/env/ports.ts';
-import { adminMethods } from '../../../src/rpc/generated/admin-service.ts';
+import { adminMethods } from '../../../src/rpc/api/services.ts';
 import { InProcessTransport } from '../../../src/rpc/in-process/in-process-transport.ts';
 import { Server } from '../../../src/server/server.ts';
 import { silentLogger } from '../../../src/telemetry/logger.ts';

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { BrokerChannels } from '../../../../src/client/cluster/broker-channels.ts';
 import { ApiError, Errors } from '../../../../src/model/errors.ts';
+import { adminMethods } from '../../../../src/rpc/api/services.ts';
 import { rpcStatusOf } from '../../../../src/rpc/error-message.ts';
-import { adminMethods } from '../../../../src/rpc/generated/admin-service.ts';
 import {
   type Channel,
   type ConnectOptions,

@@ -2,8 +2,8 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { GroupSession } from '../../../../src/client/group/group-session.ts';
 import { nodeEnv } from '../../../../src/env/node-env.ts';
 import { Errors } from '../../../../src/model/errors.ts';
+import { groupMethods } from '../../../../src/rpc/api/services.ts';
 import { rpcStatusOfError } from '../../../../src/rpc/error-message.ts';
-import { groupMethods } from '../../../../src/rpc/generated/group-service.ts';
 import { silentLogger } from '../../../../src/telemetry/logger.ts';
 
 /** A coordinator whose answers the test gives. */

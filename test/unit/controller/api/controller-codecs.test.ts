@@ -11,7 +11,7 @@ import {
   topicId,
 } from '../../../../src/model/ids.ts';
 import { refuse } from '../../../../src/model/refusal.ts';
-import { adminMethods } from '../../../../src/rpc/generated/admin-service.ts';
+import { adminMethods } from '../../../../src/rpc/api/services.ts';
 import type { MessageCodec } from '../../../../src/rpc/method.ts';
 import { registrationOf } from '../../../support/broker-registration.ts';
 

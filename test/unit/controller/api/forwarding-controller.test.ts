@@ -2,7 +2,6 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { operations } from '../../../../src/controller/api/controller-api.ts';
 import {
   controllerMethods,
-  forwardedMethod,
   serveController,
 } from '../../../../src/controller/api/controller-service.ts';
 import { nodeCaller } from '../../../../src/model/caller.ts';
@@ -56,13 +55,10 @@ test('the node that decides learns the caller, whichever node was asked', async 
   expect(callers()).toMatchObject([alice, alice, { principal: nodeCaller.principal }]);
 });
 
-test('an older node skips the caller, and its own requests are anonymous', async () => {
+test('the requests of an older node are anonymous', async () => {
   const { cluster, leader } = await withBroker();
   const { path, request: older } = controllerMethods.createTopics;
   const args = [[newTopic('a')], false];
-  const named = forwardedMethod('createTopics').request.encode({ args, caller: alice });
-  expect(older.decode(named)).toEqual(older.decode(older.encode(args)));
-
   const callers = watchCallers();
   const table = new HandlerTable();
   serveController(table, { controller: leader.controller, quorum: leader.admin });

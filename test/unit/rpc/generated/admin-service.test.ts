@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { adminMethods } from '../../../../src/rpc/generated/admin-service.ts';
+import { adminMethods } from '../../../../src/rpc/api/services.ts';
 import { bytes } from '../transport-world.ts';
 
 const { createTopics, listOffsets } = adminMethods;

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { groupMethods } from '../../../../src/rpc/generated/group-service.ts';
+import { groupMethods } from '../../../../src/rpc/api/services.ts';
 
 test('a commit keeps whether it has a leader epoch, also the first one', () => {
   const { request } = groupMethods.resetOffsets;

@@ -1,7 +1,7 @@
 import protobuf from 'protobufjs';
 import { describe, expect, test } from 'vitest';
 import { CorruptError } from '../../../../src/codec/reader.ts';
-import { adminMethods } from '../../../../src/rpc/generated/admin-service.ts';
+import { adminMethods } from '../../../../src/rpc/api/services.ts';
 import { loadProto } from '../../../../src/rpc/protobuf/proto-codec.ts';
 import { bytes } from '../transport-world.ts';
 

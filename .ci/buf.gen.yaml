@@ -1,0 +1,26 @@
+# `npm run generate` writes the TypeScript types of these files, in the form that
+# src/rpc/protobuf/proto-codec.ts decodes. The other files have hand-written codecs.
+version: v2
+inputs:
+  - directory: proto
+    paths:
+      - proto/varve/v1/error.proto
+      - proto/varve/v1/admin.proto
+      - proto/varve/v1/group.proto
+      - proto/varve/internal/v1/controller.proto
+plugins:
+  - local: [node, node_modules/ts-proto/protoc-gen-ts_proto]
+    out: src/rpc/generated
+    opt:
+      - onlyTypes=true
+      - useReadonlyTypes=true
+      - useOptionals=messages
+      - stringEnums=true
+      - enumsAsLiterals=true
+      - unrecognizedEnum=false
+      - lowerCaseServiceMethods=true
+      - useAsyncIterable=true
+      - importSuffix=.ts
+      - exportCommonSymbols=false
+      - comments=false
+      - annotateFilesWithVersion=false

@@ -1,21 +1,37 @@
+import { availableParallelism } from 'node:os';
+import { fileURLToPath } from 'node:url';
 import { defineConfig } from 'vitest/config';
+
+// Workers, and the programs that tests start, inherit this. Each would otherwise strip the types of all sources again.
+process.env['NODE_COMPILE_CACHE'] ??= fileURLToPath(
+  new URL('../node_modules/.cache/varve/compiled', import.meta.url),
+);
 
 /**
  * One project a kind of test. Within a kind, what takes seconds has the tag `slow`: `npm run ok`
- * leaves that out, `npm test` leaves nothing out.
+ * leaves that out. `support/effort.ts` says what `.ci/run` adds to `npm test`.
  *
- * The files of a project share processes, for to load the sources anew takes longer than most tests do: what
- * a file changes for all, it puts back.
+ * The files of a project share processes, as loading the sources takes longer than most tests do. So a file
+ * must restore any global state that it changes.
  */
 const project = (name: string, include: string, setupFiles: string[] = []) => ({
   extends: true as const,
   test: { name, include: [include], setupFiles, isolate: false },
 });
 
-/** Each file has a process of its own, whose memory and handles it looks at. */
+/**
+ * Each file has a process of its own, whose memory and handles it looks at. These tests often wait for a time-out or
+ * another process, so more of them run at a time than there are processors.
+ */
 const alone = (name: string, include: string) => ({
   extends: true as const,
-  test: { name, include: [include], isolate: true },
+  test: {
+    name,
+    include: [include],
+    isolate: true,
+    maxWorkers: availableParallelism() + 2,
+    sequence: { groupOrder: 1 },
+  },
 });
 
 /** Much more than a test takes: other work may share the machine. */
@@ -28,6 +44,8 @@ export default defineConfig({
   test: {
     reporters: results === undefined ? ['default'] : ['default', ['json', { outputFile: results }]],
     pool: 'forks',
+    // Node loads the sources itself, as in production. Vite's runner makes every imported name a getter.
+    experimental: { viteModuleRunner: false, nodeLoader: false },
     testTimeout: PATIENCE_MS,
     hookTimeout: PATIENCE_MS,
     // What is asked for again and again comes at once, if the machine has time for it.

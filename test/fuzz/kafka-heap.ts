@@ -21,9 +21,11 @@ export interface KafkaHeapMeasure {
  * Requests that are cheap to send and dear to hold: of the newest version of every API, one for each of its
  * lists, with a great many of its smallest elements.
  */
-export async function measureKafkaHeap(): Promise<KafkaHeapMeasure[]> {
+export async function measureKafkaHeap(
+  apis: readonly Api[] = servedApis,
+): Promise<KafkaHeapMeasure[]> {
   const measures: KafkaHeapMeasure[] = [];
-  for (const api of servedApis) {
+  for (const api of apis) {
     const version = api.versions.last;
     for (const path of lists(api.request, version)) {
       measures.push(await measure(api, version, path));

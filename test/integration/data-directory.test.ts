@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { ClusterProcesses, until } from '../support/cluster-processes.ts';
+import { isFull } from '../support/effort.ts';
 import {
   allocateProducerId,
   type DirectoryContent,
@@ -78,6 +79,7 @@ for (const [which, level, name] of released) {
     await expectContent(cluster, content);
 
     // And once more, as this version leaves them.
+    if (!isFull && level < 4) return;
     await cluster.stop();
     await cluster.start(...ids);
     expect(logOf(cluster)).not.toContain('"recovering a log"');

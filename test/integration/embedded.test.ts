@@ -5,9 +5,10 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { expect, test } from 'vitest';
 import { startBroker, type TestBroker } from '../../src/testing/main.ts';
+import { effort } from '../support/effort.ts';
 import { TemporaryFolder } from '../support/processes.ts';
 
-const BROKERS = 100;
+const BROKERS = effort(100, 30);
 const MIB = 1024 ** 2;
 
 /** Makes a topic if it is not there, writes a record and reads all. Everything is closed again. */

@@ -5,6 +5,7 @@ import { createServer } from 'node:net';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { freePort } from '../support/cluster-processes.ts';
+import { command } from '../support/command.ts';
 import {
   BrokerProcess,
   type Finished,
@@ -38,7 +39,7 @@ const startAgain = (...options: readonly string[]): Promise<Finished> =>
 
 /** A command that talks to the broker; it must succeed. */
 async function ask(args: readonly string[], input?: string): Promise<string> {
-  const { code, stdout, stderr } = await run([...args, '--brokers', broker.address], input);
+  const { code, stdout, stderr } = await command([...args, '--brokers', broker.address], input);
   expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
   return stdout;
 }
@@ -92,9 +93,9 @@ test('after SIGTERM under load nothing is lost, and the next start recovers noth
 async function startByShell(): Promise<ChildProcess> {
   const entry = fileURLToPath(new URL('../../src/cli/main.ts', import.meta.url));
   const words = [process.execPath, entry, 'start', '--json', '--data-dir', dataDir, ...anyPort];
-  const command = words.map((word) => `'${word}'`).join(' ');
+  const line = words.map((word) => `'${word}'`).join(' ');
   // The second command keeps the shell from taking its own place.
-  const shell = spawn('sh', ['-c', `${command}; true`], {
+  const shell = spawn('sh', ['-c', `${line}; true`], {
     env: { ...process.env, npm_lifecycle_event: 'npx' },
     stdio: ['ignore', 'pipe', 'ignore'],
   });

@@ -3,9 +3,11 @@ import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import type { Client } from '../../src/client/main.ts';
 import { ClusterProcesses, until } from '../support/cluster-processes.ts';
+import { effort } from '../support/effort.ts';
 import { BrokerProcess, LineOutput, run, TemporaryFolder, varve } from '../support/processes.ts';
 
-const KILLS = 10;
+const FLIGHTS = effort(200_000, 40_000);
+const KILLS = effort(10, 3);
 const PARTITIONS = 6;
 const SEPARATOR = '\t';
 
@@ -17,10 +19,10 @@ interface Line {
 const dataset = (name: string): unknown =>
   JSON.parse(readFileSync(`node_modules/vega-datasets/data/${name}`, 'utf8'));
 
-/** The 200,000 flights, each with its row number, keyed by its distance in steps of 50. */
+/** The flights, each with its row number, keyed by its distance in steps of 50. */
 function flights(): Line[] {
   const rows = dataset('flights-200k.json') as { distance: number }[];
-  return rows.map((row, number) => ({
+  return rows.slice(0, FLIGHTS).map((row, number) => ({
     key: String(Math.floor(row.distance / 50)),
     value: JSON.stringify({ row: number, ...row }),
   }));
@@ -103,7 +105,7 @@ async function sendFlights(
   expect(created).toMatchObject({ code: 0, stderr: '' });
 
   const lines = flights();
-  expect(lines).toHaveLength(200_000);
+  expect(lines).toHaveLength(FLIGHTS);
   const producer = varve(
     ...['produce', 'flights', '--brokers', brokers, '--key-separator', SEPARATOR, '--json'],
   );
@@ -138,7 +140,7 @@ async function sendFlights(
 const partitionsOf = async (client: Client) =>
   (await client.admin().describeTopics(['flights']))[0]!.partitions;
 
-test('200,000 flights go in once and in order while the broker is killed ten times', async () => {
+test(`${FLIGHTS} flights go in once and in order while the broker is killed ${KILLS} times`, async () => {
   using folder = new TemporaryFolder();
   await using broker = new BrokerProcess(`${folder.path}/data`);
   await broker.start();
@@ -148,7 +150,7 @@ test('200,000 flights go in once and in order while the broker is killed ten tim
   });
 });
 
-test('200,000 flights go in once and in order while each of three brokers is killed once', async () => {
+test(`${FLIGHTS} flights go in once and in order while each of three brokers is killed once`, async () => {
   await using cluster = await ClusterProcesses.started();
   const nodes = [...cluster.nodes.values()];
   const brokers = nodes.map(({ address }) => address).join(',');

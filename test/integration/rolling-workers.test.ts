@@ -6,12 +6,14 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
 import { startBroker } from '../../src/testing/main.ts';
+import { effort } from '../support/effort.ts';
 
 const FLIGHTS = new URL('../../node_modules/vega-datasets/data/flights-200k.json', import.meta.url);
+const FLIGHT_COUNT = effort(200_000, 60_000);
 /** Each line of the file is the number of a flight. */
 const LINE_BYTES = 8;
 /** A worker gets its signal when all workers together have done so many more flights. */
-const FLIGHTS_A_LIFE = 45_000;
+const FLIGHTS_A_LIFE = FLIGHT_COUNT * 0.225;
 
 /** All workers append to one file, so its lines are in the order in which the flights were done. */
 const WORKER = `
@@ -38,7 +40,9 @@ test('workers that get SIGTERM again and again do each flight once, and each key
   await using broker = await startBroker();
   await using client = await broker.connect();
   onTestFinished(() => rmSync(folder, { recursive: true }));
-  const keys = JSON.parse(readFileSync(FLIGHTS, 'utf8')).map(({ distance }) => `${distance}`);
+  const keys = JSON.parse(readFileSync(FLIGHTS, 'utf8'))
+    .slice(0, FLIGHT_COUNT)
+    .map(({ distance }) => `${distance}`);
   await client.admin().createTopic({ name: 'flights', partitionCount: 6 });
   const records = keys.map((key, value) => ({ topic: 'flights', key, value }));
   await client.producer({ value: 'json' }).sendBatch(records);
@@ -61,7 +65,7 @@ test('workers that get SIGTERM again and again do each flight once, and each key
   await Promise.all([1, 2, 3].map(keepWorker));
 
   const done = readFileSync(path, 'utf8').trimEnd().split('\n').map(Number);
-  expect([done.length, new Set(done).size]).toEqual([200_000, 200_000]);
+  expect([done.length, new Set(done).size]).toEqual([FLIGHT_COUNT, FLIGHT_COUNT]);
   const ofKeys = [...Map.groupBy(done, (flight) => keys[flight]).values()];
   expect(ofKeys.filter((all) => all.some((flight, at) => flight < all[at - 1]))).toEqual([]);
   expect([exitCodes.length > 6, new Set(exitCodes)]).toEqual([true, new Set([0])]);

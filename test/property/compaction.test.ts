@@ -1,11 +1,12 @@
 import { expect, test } from 'vitest';
 import { offset } from '../../src/model/ids.ts';
 import { SimulatedRandom } from '../simulation/env/simulated-random.ts';
+import { effort } from '../support/effort.ts';
 import { firstSeed } from '../support/property-seed.ts';
 import { keyedBatch, LogWorld, recordsIn } from '../unit/log/log-world.ts';
 import { CompactionRun } from './compaction-run.ts';
 
-const SEEDS = 60;
+const SEEDS = effort(60);
 
 test('compaction changes nothing for who reads all of a log, through restarts and crashes', async () => {
   const did = new Map<string, number>();

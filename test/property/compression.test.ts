@@ -6,6 +6,7 @@ import { crc32c } from '../../src/codec/crc32c.ts';
 import { decodeLz4Frame } from '../../src/codec/lz4-frame.ts';
 import { CorruptError } from '../../src/codec/reader.ts';
 import { decodeSnappy } from '../../src/codec/snappy.ts';
+import { effort } from '../support/effort.ts';
 import { foreignLz4, foreignSnappy } from '../support/foreign-codecs.ts';
 
 const MAX = 512 * 1024;
@@ -79,7 +80,7 @@ describe.each(COMPRESSED)('codec %i', (type) => {
         if (bytes.length === 0) return;
         expect(() => decompress(type, block, bytes.length - 1)).toThrow(DecompressedTooLargeError);
       }),
-      { numRuns: 50 },
+      { numRuns: effort(50) },
     );
   });
 
@@ -98,7 +99,7 @@ describe.each(COMPRESSED)('codec %i', (type) => {
           }
         },
       ),
-      { numRuns: 15 },
+      { numRuns: effort(15) },
     );
   });
 
@@ -113,7 +114,7 @@ describe.each(COMPRESSED)('codec %i', (type) => {
         for (const [position, mask] of at) block[position % block.length]! ^= mask;
         decodeHostile(() => decompress(type, block, maxBytes), maxBytes);
       }),
-      { numRuns: 400 },
+      { numRuns: effort(400) },
     );
   });
 
@@ -124,7 +125,7 @@ describe.each(COMPRESSED)('codec %i', (type) => {
         const block = Buffer.concat([sound.subarray(0, kept), noise]);
         decodeHostile(() => decompress(type, block, 10_000), 10_000);
       }),
-      { numRuns: 400 },
+      { numRuns: effort(400) },
     );
   });
 });

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { runCrashStates } from '../simulation/crash-states/run-crash-states.ts';
+import { effort } from '../support/effort.ts';
 
 const common = { firstSeed: 1, orders: 1, print: () => {} };
 
@@ -12,12 +13,13 @@ describe('what is acknowledged, and nothing else, is there', {
       ...common,
       mostWays: [400],
       samples: 40,
+      oneMomentIn: effort(1, 6),
       mixedSeeds: 0,
     });
     expect(violations).toEqual([]);
     // What a run must have tried, else it proves nothing.
-    expect(short.states).toBeGreaterThan(1500);
-    expect(short.mostPending).toBeGreaterThan(6);
+    expect(short.states).toBeGreaterThan(effort(1500, 200));
+    expect(short.mostPending).toBeGreaterThan(effort(6, 3));
   });
 
   test('after a second crash during the recovery from the first', async () => {
@@ -25,10 +27,11 @@ describe('what is acknowledged, and nothing else, is there', {
       ...common,
       mostWays: [6, 4],
       samples: 2,
+      oneMomentIn: effort(1, 16),
       mixedSeeds: 0,
     });
     expect(violations).toEqual([]);
-    expect(short.states).toBeGreaterThan(1500);
+    expect(short.states).toBeGreaterThan(effort(1500, 200));
   });
 
   test('after crashes in long scripts of everything', async () => {
@@ -36,9 +39,9 @@ describe('what is acknowledged, and nothing else, is there', {
       ...common,
       orders: 0,
       mostWays: [0],
-      mixedSeeds: 40,
+      mixedSeeds: effort(40),
     });
     expect(violations).toEqual([]);
-    expect(mixed.states).toBeGreaterThan(1000);
+    expect(mixed.states).toBeGreaterThan(effort(1000));
   });
 });

@@ -3,9 +3,10 @@ import { supportedFeatures } from '../../src/metadata/features.ts';
 import { ApiError } from '../../src/model/errors.ts';
 import { NO_BROKER_EPOCH, nodeId } from '../../src/model/ids.ts';
 import { ControllerCluster, type ControllerNode } from '../support/controller-cluster.ts';
+import { effort } from '../support/effort.ts';
 import { firstSeed } from '../support/property-seed.ts';
 
-const SEEDS = 30;
+const SEEDS = effort(30);
 const ROUNDS = 12;
 const REQUESTS = 25;
 

@@ -1,9 +1,10 @@
 import { expect, test } from 'vitest';
 import { violationsOf } from '../simulation/checkers/all.ts';
+import { effort } from '../support/effort.ts';
 import { firstSeed } from '../support/property-seed.ts';
 import { runGroupCluster } from './group-cluster-run.ts';
 
-const SEEDS = 5;
+const SEEDS = effort(5, 2);
 
 test('members and coordinators come and go, and the group keeps its promises', {
   tags: ['slow'],

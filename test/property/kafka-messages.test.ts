@@ -9,6 +9,7 @@ import { includes } from '../../src/kafka/versions.ts';
 import { kafkaCorpus } from '../fuzz/kafka-corpus.ts';
 import { mutate } from '../fuzz/mutate.ts';
 import { SimulatedRandom } from '../simulation/env/simulated-random.ts';
+import { effort } from '../support/effort.ts';
 import {
   codecOf,
   decoded,
@@ -20,7 +21,7 @@ import {
   shapeProblems,
 } from '../support/kafka-messages.ts';
 
-const RUNS = { numRuns: 25 };
+const RUNS = { numRuns: effort(25) };
 
 /** Where a step ends, or that it refuses; any other error is thrown on. */
 function endOf(bytes: Uint8Array, step: (reader: ByteReader) => unknown): number | 'refused' {

@@ -12,6 +12,7 @@ import {
 import { EncodedRecords } from '../../src/rpc/api/plain-record-codec.ts';
 import type { MessageCodec } from '../../src/rpc/method.ts';
 import { loadProto } from '../../src/rpc/protobuf/proto-codec.ts';
+import { effort } from '../support/effort.ts';
 
 /** The hand-written codecs against protobufjs, on messages of every kind and on bytes of none. */
 const root = loadProto('varve/v1/log.proto');
@@ -258,7 +259,7 @@ describe.each(kinds)('$name', ({ name, codec, message }) => {
       fc.property(message, (value) => {
         expect(understood(type, codec.encode(value))).toMatchObject(comparable(value) as object);
       }),
-      { numRuns: 500 },
+      { numRuns: effort(500) },
     );
   });
 
@@ -268,7 +269,7 @@ describe.each(kinds)('$name', ({ name, codec, message }) => {
         const pieces = codec.encodePieces?.(value) ?? [codec.encode(value)];
         expect(new Uint8Array(Buffer.concat(pieces))).toEqual(new Uint8Array(codec.encode(value)));
       }),
-      { numRuns: 200 },
+      { numRuns: effort(200) },
     );
   });
 
@@ -277,7 +278,7 @@ describe.each(kinds)('$name', ({ name, codec, message }) => {
       fc.property(message, (value) => {
         expect(comparable(codec.decode(written(type, value)))).toEqual(comparable(value));
       }),
-      { numRuns: 500 },
+      { numRuns: effort(500) },
     );
   });
 
@@ -288,7 +289,7 @@ describe.each(kinds)('$name', ({ name, codec, message }) => {
         const decoded = type.toObject(type.decode(encoded), { longs: Number, bytes: Array });
         expect(encoded.length).toBe(type.encode(type.fromObject(decoded)).finish().length);
       }),
-      { numRuns: 200 },
+      { numRuns: effort(200) },
     );
   });
 
@@ -307,7 +308,7 @@ describe.each(kinds)('$name', ({ name, codec, message }) => {
         const encoded = Buffer.concat(mixed);
         expect(comparable(codec.decode(encoded))).toEqual(comparable(value));
       }),
-      { numRuns: 300 },
+      { numRuns: effort(300) },
     );
   });
 
@@ -323,7 +324,7 @@ describe.each(kinds)('$name', ({ name, codec, message }) => {
         });
         expect(comparable(codec.decode(Buffer.concat(grown)))).toEqual(comparable(value));
       }),
-      { numRuns: 300 },
+      { numRuns: effort(300) },
     );
   });
 
@@ -335,7 +336,7 @@ describe.each(kinds)('$name', ({ name, codec, message }) => {
         // What was understood can be written again.
         if (decoded !== undefined) codec.encode(decoded);
       }),
-      { numRuns: 2000 },
+      { numRuns: effort(2000) },
     );
   });
 
@@ -344,7 +345,7 @@ describe.each(kinds)('$name', ({ name, codec, message }) => {
       fc.property(fc.uint8Array({ maxLength: 200 }), (encoded) => {
         decodeOrRefuse(codec, encoded);
       }),
-      { numRuns: 3000 },
+      { numRuns: effort(3000) },
     );
   });
 

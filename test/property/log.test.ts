@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { effort } from '../support/effort.ts';
 import { firstSeed } from '../support/property-seed.ts';
 import { LogRun } from '../unit/log/log-run.ts';
 
@@ -10,7 +11,7 @@ const deeds = [
 ];
 
 describe('a log', () => {
-  const seeds = Number(process.env['LOG_SEEDS'] ?? 200);
+  const seeds = Number(process.env['LOG_SEEDS'] ?? effort(200));
   const first = Number(process.env['LOG_SEED'] ?? firstSeed);
 
   it('keeps what it flushed through restarts, crashes and power cuts', {

@@ -8,6 +8,7 @@ import { exchangeMethod, type PeerFrame } from '../../src/quorum/peer-frames.ts'
 import type { Entry } from '../../src/raft/entry.ts';
 import type { RaftMessage } from '../../src/raft/messages.ts';
 import { loadProto } from '../../src/rpc/protobuf/proto-codec.ts';
+import { effort } from '../support/effort.ts';
 
 /** The codecs between nodes against protobufjs, on messages of every kind and on bytes of none. */
 const root = loadProto('varve/internal/v1/raft.proto');
@@ -197,7 +198,7 @@ describe('frames between nodes', () => {
         // Only what says nothing can have changed, as the length of a varint.
         if (decoded !== undefined) expect(decoded).toEqual(sent);
       }),
-      { numRuns: 2_000 },
+      { numRuns: effort(2_000) },
     );
   });
 
@@ -226,7 +227,7 @@ describe('frames between nodes', () => {
           }
         }
       }),
-      { numRuns: 2_000 },
+      { numRuns: effort(2_000) },
     );
   });
 });

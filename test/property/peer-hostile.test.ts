@@ -10,9 +10,10 @@ import {
 import type { Channel, MessageStream, StreamEvents } from '../../src/rpc/transport.ts';
 import { SimulatedMachine } from '../simulation/env/simulated-env.ts';
 import { NodeWorld } from '../simulation/quorum/node-world.ts';
+import { effort } from '../support/effort.ts';
 import { firstSeed } from '../support/property-seed.ts';
 
-const SEEDS = 6;
+const SEEDS = effort(6);
 const STREAMS = 60;
 
 const quiet: StreamEvents = { onMessage() {}, onDrain() {}, onEnd() {}, onClose() {} };

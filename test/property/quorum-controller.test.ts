@@ -9,9 +9,10 @@ import { simulatedEnv } from '../simulation/env/simulated-env.ts';
 import { SimulatedRandom } from '../simulation/env/simulated-random.ts';
 import { type AskedController, asked } from '../support/asked-controller.ts';
 import { registrationOf } from '../support/broker-registration.ts';
+import { effort } from '../support/effort.ts';
 import { firstSeed } from '../support/property-seed.ts';
 
-const SEEDS = 100;
+const SEEDS = effort(100);
 const LIVES = 8;
 
 /** What clients were told, over all lives of the controller. */

@@ -10,6 +10,7 @@ import { readControlRecord } from '../../src/records/control-batch.ts';
 import type { NewRecord } from '../../src/records/record.ts';
 import { RecordCursor } from '../../src/records/record-cursor.ts';
 import { checkClientBatch, splitBatches } from '../../src/records/validate-batch.ts';
+import { effort } from '../support/effort.ts';
 
 const MAX = 1024 * 1024;
 const LIMITS = {
@@ -139,7 +140,7 @@ describe('record batches', () => {
         expect(checkClientBatch(view, LIMITS)).toBeNull();
         expect(walk(view)).toEqual(records);
       }),
-      { numRuns: 200 },
+      { numRuns: effort(200) },
     );
   });
 
@@ -150,7 +151,7 @@ describe('record batches', () => {
         const views = splitBatches(Buffer.concat(parts));
         expect(views.map((view) => walk(view))).toEqual(given.map(([records]) => records));
       }),
-      { numRuns: 50 },
+      { numRuns: effort(50) },
     );
   });
 
@@ -162,7 +163,7 @@ describe('record batches', () => {
           expect(readHostile(batch.subarray(0, end))).toBeUndefined();
         }
       }),
-      { numRuns: 20 },
+      { numRuns: effort(20) },
     );
   });
 
@@ -181,7 +182,7 @@ describe('record batches', () => {
           if (read !== undefined) expect(read).toEqual(records);
         }
       }),
-      { numRuns: 20 },
+      { numRuns: effort(20) },
     );
   });
 
@@ -196,7 +197,7 @@ describe('record batches', () => {
         const refusal = checkClientBatch(new BatchView(batch, 0), LIMITS);
         expect(refusal?.error.name).toBe('CORRUPT_MESSAGE');
       }),
-      { numRuns: 200 },
+      { numRuns: effort(200) },
     );
   });
 
@@ -211,7 +212,7 @@ describe('record batches', () => {
         const isRight = claimed === records.length;
         expect(readHostile(batch)).toEqual(isRight ? records : undefined);
       }),
-      { numRuns: 200 },
+      { numRuns: effort(200) },
     );
   });
 
@@ -230,7 +231,7 @@ describe('record batches', () => {
         mendCrc(batch);
         readHostile(batch);
       }),
-      { numRuns: 2000 },
+      { numRuns: effort(2000) },
     );
   });
 
@@ -251,7 +252,7 @@ describe('record batches', () => {
         const view = new BatchView(batch, 0);
         expect(orCorrupt(() => walk(view))).toEqual(orCorrupt(() => walkPlainly(view)));
       }),
-      { numRuns: 500 },
+      { numRuns: effort(500) },
     );
   });
 
@@ -270,7 +271,7 @@ describe('record batches', () => {
         readHostile(batch);
         readHostile(noise);
       }),
-      { numRuns: 2000 },
+      { numRuns: effort(2000) },
     );
   });
 });

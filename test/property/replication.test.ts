@@ -1,9 +1,10 @@
 import { expect, test } from 'vitest';
+import { effort } from '../support/effort.ts';
 import { firstSeed } from '../support/property-seed.ts';
 import { ReplicationRun } from './replication-run.ts';
 
-const SEEDS = 150;
-const COMPACTED_SEEDS = 60;
+const SEEDS = effort(150);
+const COMPACTED_SEEDS = effort(60);
 
 test(`replicas under ${SEEDS} seeds keep what was promised, and come to hold the same`, async () => {
   let acknowledged = 0;

@@ -1,10 +1,11 @@
 import { expect, test } from 'vitest';
 import { Survivor } from '../../src/server/quorum-recovery.ts';
 import { SimulatedRandom } from '../simulation/env/simulated-random.ts';
+import { effort } from '../support/effort.ts';
 import { firstSeed } from '../support/property-seed.ts';
 import { DATA_DIR, hostOf, ServerCluster } from '../support/server-cluster.ts';
 
-const SEEDS = 16;
+const SEEDS = effort(16);
 const RESTORED = [1, 2];
 
 /**

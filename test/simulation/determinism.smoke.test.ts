@@ -1,10 +1,11 @@
 import { expect, test } from 'vitest';
+import { effort } from '../support/effort.ts';
 import { runSeed } from './run-seed.ts';
 
 const LIVES = 5;
 
 test('the same seed gives the same trace and the same history', { tags: ['slow'] }, async () => {
-  for (const seed of [3, 14]) {
+  for (const seed of [3, 14].slice(0, effort(2, 1))) {
     const [first, second] = [
       await runSeed({ seed, lives: LIVES }),
       await runSeed({ seed, lives: LIVES }),

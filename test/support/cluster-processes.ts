@@ -3,7 +3,8 @@ import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Client, connect } from '../../src/client/main.ts';
-import { BrokerProcess, type Finished, run, TemporaryFolder } from './processes.ts';
+import { command } from './command.ts';
+import { BrokerProcess, type Finished, TemporaryFolder } from './processes.ts';
 
 /** Much more than anything here takes. */
 const PATIENCE_MS = 60_000;
@@ -115,7 +116,10 @@ export class ClusterProcesses implements AsyncDisposable {
 
   /** The same, whatever comes of it. */
   try(id: number, ...args: readonly string[]): Promise<Finished> {
-    return within(run([...args, '--brokers', this.node(id).address]), `varve ${args.join(' ')}`);
+    return within(
+      command([...args, '--brokers', this.node(id).address]),
+      `varve ${args.join(' ')}`,
+    );
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -165,10 +169,20 @@ export async function within<T>(promise: Promise<T>, what: string): Promise<T> {
 /** Given out before: nobody may listen there yet. */
 const given = new Set<number>();
 
-/** Below those that systems give to outgoing connections: nobody has it while a node is down. */
+const PORTS = { from: 10_000, count: 22_000 };
+/** Test files that run side by side each draw from a slice of their own. */
+const SLICES = 22;
+
+function drawPort(): number {
+  const worker = process.env['VITEST_POOL_ID'];
+  if (worker === undefined) return PORTS.from + randomInt(PORTS.count);
+  return PORTS.from + SLICES * randomInt(PORTS.count / SLICES) + (Number(worker) % SLICES);
+}
+
+/** Below the ports that systems give to outgoing connections, so no connection takes it while a node is down. */
 export async function freePort(): Promise<number> {
   for (;;) {
-    const port = randomInt(10_000, 32_000);
+    const port = drawPort();
     if (!(await isFree(port)) || given.has(port)) continue;
     given.add(port);
     return port;

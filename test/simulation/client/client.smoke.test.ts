@@ -1,9 +1,10 @@
 import { expect, test } from 'vitest';
+import { effort } from '../../support/effort.ts';
 import { firstSeed } from '../../support/property-seed.ts';
 import { drawPlan } from './client-plan.ts';
 import { runPlan, voidReason } from './run-client-seed.ts';
 
-const SEEDS = 4;
+const SEEDS = effort(4, 2);
 
 test(`the client keeps its promises to drawn programs under ${SEEDS} seeds`, {
   tags: ['slow'],

@@ -1,9 +1,10 @@
 import { expect, test } from 'vitest';
+import { effort } from '../../support/effort.ts';
 import { firstSeed } from '../../support/property-seed.ts';
 import { drawPlan } from './cluster-plan.ts';
 import { runPlan, voidReason } from './run-cluster-seed.ts';
 
-const SEEDS = 20;
+const SEEDS = effort(20, 2);
 
 test(`clusters under ${SEEDS} seeds lose nothing that was answered, and are whole when they are healed`, {
   tags: ['slow'],

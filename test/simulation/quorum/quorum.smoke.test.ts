@@ -1,10 +1,11 @@
 import { expect, test } from 'vitest';
+import { effort, isFull } from '../../support/effort.ts';
 import { firstSeed } from '../../support/property-seed.ts';
 import { drawPlan } from './plan.ts';
 import { QuorumTotals } from './quorum-totals.ts';
 import { runPlan, voidReason } from './run-quorum-seed.ts';
 
-const SEEDS = 300;
+const SEEDS = effort(300, 20);
 
 test(`clusters of whole nodes under ${SEEDS} seeds break no promise and serve when they are healed`, {
   timeout: 300_000,
@@ -19,7 +20,8 @@ test(`clusters of whole nodes under ${SEEDS} seeds break no promise and serve wh
     expect(voidReason(result), `seed ${seed}`).toBeNull();
     totals.add(result);
   }
-  expect(totals.missing, 'what did not occur').toEqual([]);
+  // Rare events need all seeds.
+  if (isFull) expect(totals.missing, 'what did not occur').toEqual([]);
 });
 
 test('the same seed gives the same trace, another seed another', async () => {

@@ -1,9 +1,10 @@
 import { expect, test } from 'vitest';
+import { effort, isFull } from '../../support/effort.ts';
 import { firstSeed } from '../../support/property-seed.ts';
 import { runCluster } from './random-cluster.ts';
 import { addCounts, missingCounts, STEPS } from './totals.ts';
 
-const SEEDS = 300;
+const SEEDS = effort(300);
 
 test(`clusters of Raft nodes under ${SEEDS} seeds break no invariant and serve when they are healed`, {
   tags: ['slow'],
@@ -17,7 +18,8 @@ test(`clusters of Raft nodes under ${SEEDS} seeds break no invariant and serve w
     }
     addCounts(totals, result);
   }
-  expect(missingCounts(totals), 'what did not occur').toEqual([]);
+  // Rare events need all seeds.
+  if (isFull) expect(missingCounts(totals), 'what did not occur').toEqual([]);
 });
 
 test('the same seed gives the same trace, another seed another', () => {

@@ -1,10 +1,11 @@
 import { expect, test } from 'vitest';
 import { adminMethods } from '../../../src/rpc/api/services.ts';
 import { RpcError } from '../../../src/rpc/transport.ts';
+import { effort } from '../../support/effort.ts';
 import { ServerCluster } from '../../support/server-cluster.ts';
 import { SimulatedRandom } from '../env/simulated-random.ts';
 
-const SEEDS = 30;
+const SEEDS = effort(30, 4);
 const STEPS = 40;
 const VOTERS = [1, 2, 3];
 /** An observer joins them. */
@@ -141,5 +142,5 @@ test(`whole servers under ${SEEDS} seeds keep what they have answered, and all s
     for (const how of ['crashes', 'powerCuts', 'stops'] as const) totals[how] += storm.counts[how];
   }
   // Less would say little.
-  for (const count of Object.values(totals)) expect(count).toBeGreaterThan(SEEDS);
+  for (const count of Object.values(totals)) expect(count).toBeGreaterThan(effort(SEEDS, 0));
 }, 600_000);

@@ -28,10 +28,10 @@ export interface FetchQuestion extends PartitionClaim {
 
 /** Limits for all partitions of a request together. */
 export interface FetchTerms {
-  /** The answer waits until so much is there; never for more than `maxBytes`. */
+  /** The fetch waits for this many bytes, but never for more than `maxBytes`. */
   readonly minBytes: number;
   readonly maxBytes: number;
-  /** How long it waits at most; from 0. */
+  /** The longest wait; 0 or more. */
   readonly maxWaitMs: number;
   readonly isolation: Isolation;
 }
@@ -44,7 +44,7 @@ export interface FetchAnswer {
   readonly offsets: PartitionOffsets | null;
   /** Whole batches; the first may begin before the offset that was asked for. */
   readonly batches: readonly Uint8Array[];
-  /** Of all batches together. */
+  /** The size of all batches together. */
   readonly bytes: number;
   /** The partition of the batches, which a question may name only by its topic id. */
   readonly source?: TopicPartition;
@@ -54,13 +54,13 @@ export interface FetchAnswer {
   readonly leaderId: number;
   /** The current epoch; -1 as with `leaderId`. */
   readonly leaderEpoch: LeaderEpoch;
-  /** The follower that the reader is to go to, which is why there are no records; missing for none. */
+  /** The follower to which the reader is redirected. The answer then has no records. */
   readonly nearbyId?: NodeId | undefined;
 }
 
 interface Reading {
   readonly answer: FetchAnswer;
-  /** Where the partition is to be read on; null if not here. */
+  /** Where the next read of the partition begins; null after an error or a redirect. */
   readonly end: PartitionEnd | null;
   /** There was more to read. */
   readonly hasMore: boolean;
@@ -70,18 +70,17 @@ interface Reading {
 type Step = Reading | FetchQuestion;
 
 /**
- * The use case of reading by one question and one answer (Kafka's Fetch). It is answered as soon as
- * there are `minBytes`, a partition has an error, or the wait is over; nothing that was read is held
- * while it waits.
+ * One fetch request with one response, as in Kafka's Fetch. It answers as soon as there are
+ * `minBytes`, a partition has an error, or the wait is over. It holds no batches while it waits.
  *
- * Partitions are read in the order of the questions. The first one that has something gives its first
- * batch, however large; all else keeps to both limits, and what does not fit is left for the next
- * request, whole.
+ * Partitions are read in the order of the questions. The first one with records returns its first
+ * batch, however large. All other batches keep to both limits, and one that does not fit is left
+ * for the next request.
  */
 export class FetchOnce {
   /**
-   * In the order of the questions; empty after `cancel`. What is lent with the answers is the caller's
-   * to release. Rejects only for what nobody expected.
+   * In the order of the questions; empty after `cancel`. The caller must release the buffers of the
+   * answers. Rejects only for an unexpected error.
    */
   readonly answered: Promise<readonly FetchAnswer[]>;
   readonly #timers: Timers;
@@ -109,7 +108,7 @@ export class FetchOnce {
     this.answered = this.#answer();
   }
 
-  /** Nobody wants the answer any more; nothing happens if it was given. */
+  /** Call it when the client has gone. It does nothing after the answer. */
   cancel(): void {
     this.#isCancelled = true;
     this.#wait?.stop();
@@ -135,7 +134,7 @@ export class FetchOnce {
     return this.#terms.maxWaitMs - (this.#clock.monotonicMs() - this.#beganMs);
   }
 
-  /** How much more is to be waited for; 0 or less for an answer now. */
+  /** How many more bytes to wait for; 0 or less to answer now. */
   #missingBytes(readings: readonly Reading[]): number {
     if (readings.length === 0 || this.#restMs <= 0) return 0;
     let bytes = 0;
@@ -150,7 +149,9 @@ export class FetchOnce {
     return Math.min(this.#terms.minBytes, this.#terms.maxBytes) - bytes;
   }
 
-  /** One after the other: what one may bring is known when those before it are read. */
+  /**
+   * Reads the partitions in turn, as each may use only the bytes that those before it have left.
+   */
   async #readAll(): Promise<Reading[]> {
     const readings: Reading[] = [];
     let bytes = 0;
@@ -201,7 +202,8 @@ export class FetchOnce {
       const { batches, bytes, nextOffset, release: giveBack } = read;
       const hasMore = nextOffset < endOffset;
       if (hasMore && nextOffset > from && !hasRecordFrom(batches, from)) {
-        // Some clients, such as kafkajs, would ask for the same offset again.
+        // Without a record in the answer, some clients, such as kafkajs, would ask for the same
+        // offset again.
         giveBack?.();
         return { ...question, offset: nextOffset };
       }
@@ -216,7 +218,7 @@ export class FetchOnce {
     return outcome instanceof Promise ? outcome.then(take) : take(outcome);
   }
 
-  /** Meanwhile the partition may have moved: then who leads it is known by now. */
+  /** Leadership may have moved during the read. A second lookup then names the new leader. */
   #refuse(question: FetchQuestion, why: Pick<PartitionRefusal, 'error' | 'detail'>): Reading {
     const found = this.#lookup(question);
     return refused('refusal' in found ? found.refusal : why);
@@ -226,8 +228,8 @@ export class FetchOnce {
 const NO_LEADER = { leaderId: -1, leaderEpoch: NO_LEADER_EPOCH };
 
 function success(partition: Partition): FetchAnswer {
-  const nobody = { batches: [], bytes: 0, ...NO_LEADER };
-  return { error: Errors.NONE, detail: '', offsets: partition.offsets, ...nobody };
+  const empty = { batches: [], bytes: 0, ...NO_LEADER };
+  return { error: Errors.NONE, detail: '', offsets: partition.offsets, ...empty };
 }
 
 const nothing = (partition: Partition, from: Offset, isolation: Isolation): Reading => ({

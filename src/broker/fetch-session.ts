@@ -26,32 +26,37 @@ export interface FetchedRecords {
   /** Null on an error. */
   readonly offsets: PartitionOffsets | null;
   readonly batches: readonly Uint8Array[];
-  /** Of all batches together. */
+  /** The size of all batches together. */
   readonly bytes: number;
   /** As in `LogRead`. */
   readonly release?: (() => void) | undefined;
-  /** Where records begin that the reader does not know; set if some are lost that it has read. */
+  /**
+   * Set if records that the reader has read were lost: the offset at which other records replace
+   * them.
+   */
   readonly resumeOffset?: Offset;
-  /** The follower that the reader is to go to; set with NOT_LEADER_OR_FOLLOWER. */
+  /** The follower to which the reader is redirected; set with NOT_LEADER_OR_FOLLOWER. */
   readonly nearbyId?: NodeId;
 }
 
 /** Where a session sends what it read. It is never called inside a call of the session. */
 export interface FetchSink {
-  /** False asks to wait for `FetchSession.drained`. */
+  /** Returns false to pause the session until `FetchSession.drained`. */
   send(fetched: readonly FetchedRecords[]): boolean;
   /** Called once, after `FetchSession.finish`, when nothing more will be sent. */
   end(): void;
-  /** A read failed as no read should; its reader is gone. */
+  /** Called when a read fails with an unexpected error. Its reader is dropped. */
   failed(error: unknown): void;
 }
 
-/** A place to read a partition from. */
+/** The position from which to read a partition. */
 export interface FetchStart extends PartitionClaim {
   readonly offset: number;
-  /** Leader epoch of the last record before it that was read; missing or negative if not known. */
+  /**
+   * The leader epoch of the last record that the client has read; missing or negative if not known.
+   */
   readonly lastEpoch?: number;
-  /** Repeated with all that is read from this start. */
+  /** Every answer for this position repeats it. */
   readonly correlationId: number;
   /** Most bytes of one read, unless the first batch is larger. */
   readonly maxBytes: number;
@@ -59,7 +64,7 @@ export interface FetchStart extends PartitionClaim {
 }
 
 export interface FetchLimits {
-  /** Most credit that is kept. */
+  /** The most credit that a session keeps. */
   readonly creditBytes: number;
   /** The session gathers what it reads in a turn into messages of at most this size, unless one read is larger. */
   readonly messageBytes: number;
@@ -79,16 +84,16 @@ interface Reader {
   /** The first answer is sent at once, also when it is empty. */
   answered: boolean;
   waiter: OffsetWaiter | null;
-  /** Moved elsewhere or dropped: whatever is under way for it is thrown away. */
+  /** The reader was moved or dropped, so the result of a running read is discarded. */
   closed: boolean;
 }
 
 /**
- * The use case of reading: partitions are read from their positions on and sent while there is
- * credit; at the end of a partition its reader is parked until the high watermark moves.
+ * A streaming fetch. It reads partitions from their positions and sends the batches while it has
+ * credit. A reader at the end of its partition is parked until the high watermark moves.
  *
- * The credit is overdrawn by at most one batch. What the session holds is bounded by it, and by one
- * refusal for each position that was asked for while the sink was full.
+ * The credit is overdrawn by at most one batch. It bounds the memory of the session, apart from one
+ * refusal for each position that was requested while the sink was full.
  */
 export class FetchSession {
   readonly #limits: FetchLimits;
@@ -183,8 +188,8 @@ export class FetchSession {
   }
 
   /**
-   * Stops reading a partition; nothing happens if it is not being read, or from another start than
-   * that with the correlation id, if one is given.
+   * Stops reading a partition. With a correlation id, it does so only if the current position has
+   * that id.
    */
   end(topic: string, partition: number, correlationId?: number): void {
     const reader = this.#readers.get(topic)?.get(partition);
@@ -194,13 +199,15 @@ export class FetchSession {
     }
   }
 
-  /** The sink takes more again. */
+  /** The sink accepts messages again. */
   drained(): void {
     this.#sinkIsFull = false;
     this.#pumpSoon();
   }
 
-  /** No more calls will come: the session ends when it has sent what there is credit for. */
+  /**
+   * The client sends no more requests. The session ends when it has sent what it has credit for.
+   */
   finish(): void {
     this.#isFinishing = true;
     this.#pumpSoon();
@@ -243,15 +250,15 @@ export class FetchSession {
     }
   }
 
-  /** Nothing is on its way, and without another call nothing will be. */
+  /** Whether no read or message is pending, and none will be without another request. */
   get #isSpent(): boolean {
     if (this.#gathered.length > 0 || this.#reservedBytes > 0) return false;
     return this.#creditBytes <= 0 || this.#size === 0;
   }
 
   /**
-   * Takes memory for a read before it begins; undefined if there is none now. Many readers of old records would else fill
-   * the memory with answers, and the broker would have to end their streams.
+   * Reserves memory before a read; undefined if there is none now. Otherwise many readers of old
+   * records would fill the memory with answers, and the broker would have to end their streams.
    */
   #takeMemory({ start }: Reader): number | undefined {
     const bytes = Math.min(start.maxBytes, this.#creditBytes, this.#memory.limitBytes / 8);
@@ -263,12 +270,15 @@ export class FetchSession {
     return undefined;
   }
 
-  /** @param heldBytes memory that is given back when the read is done: the message that it becomes part of has its own */
+  /**
+   * @param heldBytes returned when the read is done, as the message that takes the batches reserves
+   *   its own memory
+   */
   #read(reader: Reader, heldBytes: number): void {
     const { start, partition } = reader;
     const maxBytes = Math.min(start.maxBytes, this.#creditBytes);
-    // What the read may bring is taken off the credit before it begins, so that reads that are under
-    // way together do not overdraw it. However little is asked for, it brings one batch.
+    // Credit is reserved before the read, so that concurrent reads do not overdraw it. Even the
+    // smallest read returns a whole batch.
     const largestBytes = Math.max(maxBytes, partition.log.config.maxMessageBytes);
     const reservedBytes = Math.min(largestBytes, this.#creditBytes);
     const outcome = partition.read(reader.nextOffset, { maxBytes, isolation: start.isolation });
@@ -341,7 +351,7 @@ export class FetchSession {
     });
   }
 
-  /** Waits until there is something beyond the end. */
+  /** Waits until the partition has a record at the reader's offset. */
   #park(reader: Reader): void {
     const waiter: OffsetWaiter = {
       offset: offsetAfter(reader.nextOffset, 1),
@@ -394,14 +404,15 @@ export class FetchSession {
 }
 
 /**
- * Where the records begin that a reader does not know, if some are lost that it has read: a partition was given up, or
- * a replica leads that lacked them. `undefined` if all are there, or deleted in order.
+ * Detects that records which a reader has read are lost, because the partition was recreated or an
+ * unclean leader lacked them. Returns the offset at which other records replace them. `undefined`
+ * if none is lost; deleted records do not count.
  */
 function afterLoss(
   { log, isLed }: Partition,
   { offset: position, lastEpoch = NO_LEADER_EPOCH }: FetchStart,
 ): Offset | undefined {
-  // A follower may just not have them yet.
+  // A follower may just not have the records yet.
   if (!isLed) return undefined;
   const end = log.leaderEpochs.endOffsetFor(lastEpoch as LeaderEpoch, log.logEndOffset);
   if (end === undefined || end.endOffset >= position) return undefined;

@@ -13,9 +13,9 @@ export interface PartitionEnd {
 }
 
 /**
- * Waits at the ends of partitions until so many bytes have come in all of them together, one of them
- * is no longer served, or time is over. It keeps nothing of what comes, it only counts: how long a
- * reader waits must not cost memory.
+ * Waits at the ends of partitions until enough bytes have arrived in all of them together, one is
+ * no longer served, or the time is over. It only counts the bytes and keeps none, so that a long
+ * wait costs no memory.
  */
 export class FetchWait {
   /** Resolves at the end of a turn, so that all that came in it is read together. */
@@ -55,7 +55,7 @@ export class FetchWait {
       settle: (error) => {
         this.#parked.delete(waiter);
         if (this.#isOver) return;
-        // Even the smallest batch is enough, or there is something to refuse: no need to count.
+        // Counting is needless after an error, or if even the smallest batch is enough.
         if (error !== null || this.#missingBytes <= BATCH_HEADER_BYTES) this.#stopSoon();
         else this.#count(end);
       },

@@ -1,5 +1,6 @@
 import { createRequire } from 'node:module';
-// By namespace: Node before 22.15 has no zstd, and would not even begin to run what imports it by name.
+// A namespace import: Node before 22.15 has no zstd, and would refuse to load a module that imports
+// it by name.
 import * as zlib from 'node:zlib';
 import { DecompressedTooLargeError } from './bounded-output.ts';
 import { decodeLz4Frame } from './lz4-frame.ts';
@@ -97,7 +98,10 @@ function inflate(decode: ZlibDecoder, bytes: Uint8Array, maxBytes: number): Uint
   return new Uint8Array(content.buffer, content.byteOffset, content.length);
 }
 
-/** The package writes these bytes for empty input, but fails for it once its memory has grown. */
+/**
+ * The LZ4 frame of empty input. The WebAssembly package writes the same bytes, but fails for empty
+ * input once its memory has grown.
+ */
 // biome-ignore format: fields of the frame
 const emptyLz4Frame = Uint8Array.of(
   0x04, 0x22, 0x4d, 0x18, 0x60, 0x40, 0x82, 0, 0, 0, 0);

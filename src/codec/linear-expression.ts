@@ -46,8 +46,8 @@ const PART =
   /\\Q.*?(?:\\E|$)|\\.|\[\^?\]?(?:\\.|[^\]\\])*\]|\{(?<least>\d+)(?:,(?<most>\d*))?\}|./gsu;
 
 /**
- * How many parts an expression has when its counted repetitions are written out, or a little more. The
- * engine writes them out before it can tell.
+ * An upper estimate of how many parts an expression has when its counted repetitions are expanded.
+ * The engine would expand them before it could report the size.
  */
 function stepsOf(expression: string): number {
   const outer: number[] = [];

@@ -67,7 +67,7 @@ export interface LogDirectoryOwner extends LoaderOwner {
 
 /** The wall clock has jumped if it gained more than this between two checks of retention. */
 const CLOCK_TOLERANCE_MS = 60_000;
-/** Some milliseconds of work. A log with nothing to delete waits for no disk. */
+/** This many logs take a few milliseconds. A log with nothing to delete never yields by itself. */
 const RETAINED_PER_TURN = 1_000;
 /** How many logs save their indexes at a time before the checkpoints are written. */
 const PREPARE_LIMIT = 2;
@@ -199,7 +199,7 @@ export class LogDirectory {
     );
     gauge('varve_log_disk_stalled', '1 while a write or fsync hangs.', () => this.isStalled);
     ports.metrics.beforeExpose(() => {
-      // For the next scrape, as appends may not have looked at the disk for long.
+      // Refreshes the value for the next scrape, as no append may have checked the disk for long.
       if (!this.#isClosed) void space.look();
     });
   }
@@ -222,7 +222,7 @@ export class LogDirectory {
     return this.#lossyTopics;
   }
 
-  /** The controller knows `lossyTopics`. The next start need not report them again. */
+  /** Call it when the controller knows `lossyTopics`. The next start need not report them again. */
   lossIsKnown(): void {
     if (this.#lossyTopics.length === 0) return;
     this.#lossyTopics = [];
@@ -234,7 +234,7 @@ export class LogDirectory {
     return this.#truncatedTails.has(partitionName(topicPartition));
   }
 
-  /** Every log with a cut tail was compared with other replicas. */
+  /** Call it when every log with a truncated tail was compared with the other replicas. */
   async tailsAreChecked(): Promise<void> {
     if (!this.#isClosed) await this.#truncatedTails.clear();
   }
@@ -305,8 +305,9 @@ export class LogDirectory {
       await earlier;
       isKept = isDamaged && (await this.#retired.retire(name, topicId, 'damaged'));
       if (!isKept) await this.#retired.retire(name, topicId, 'delete');
-      // This also makes the new folder name durable. If a power cut keeps only one of the two, the
-      // next start removes the rest, as the owner says that the topic is deleted.
+      // This also makes the new folder name durable. If a power cut keeps only the rename or only
+      // the checkpoints, the next start removes the rest, as the owner says that the topic is
+      // deleted.
       await this.#checkpointFile.save();
     });
     this.#leaving.set(folded, retired);
@@ -326,8 +327,8 @@ export class LogDirectory {
   }
 
   /**
-   * Stops cleanly: everything is written and marked as clean, so that the next start is quick. If
-   * the disk is out of service, it only closes the files.
+   * Stops cleanly: everything is written and the checkpoints say so, so that the next start is
+   * quick. If the disk is out of service, it only closes the files.
    */
   async close(): Promise<void> {
     this.#isClosed = true;

@@ -13,7 +13,7 @@ import type { Flusher } from './write/flusher.ts';
 import type { UnsyncedTopics } from './write/unsynced-topics.ts';
 import type { WriteHandles } from './write/write-handles.ts';
 
-/** A log with an entry in the checkpoints. */
+/** A log with an entry in the checkpoint file. */
 export interface Checkpointable {
   /** Saves indexes and derived state, so that the checkpoint can vouch for them. */
   prepareCheckpoint(): Promise<void>;
@@ -26,7 +26,9 @@ export interface LogShared {
   readonly files: FileSystem;
   readonly health: DiskHealth;
   readonly space: DiskSpace;
-  /** Removes the damaged files that are kept of a partition, as its log has no space. */
+  /**
+   * Removes the files that are kept of a partition's damaged log, as its new log needs the space.
+   */
   makeRoom(topicId: TopicId, partition: number): void;
   readonly flusher: Flusher;
   readonly journal: CommitJournal;
@@ -38,7 +40,7 @@ export interface LogShared {
   readonly reporter: LogReports;
   readonly unsynced: UnsyncedTopics;
   readonly checkpoints: {
-    /** Reports a changed checkpoint. It is written within `log.checkpoints.interval.ms`. */
+    /** Reports a changed checkpoint. It is written within `log.marks.interval.ms`. */
     changed(log: Checkpointable): void;
     /** Writes the current checkpoints of all logs. They are durable when this resolves. */
     save(): Promise<void>;

@@ -68,7 +68,7 @@ export class LogState {
   bytesSinceSnapshot = 0;
   /** The files are closed. Another log may use their names by now. */
   isReleased = false;
-  /** Something that was durable is missing. */
+  /** Records that were durable are missing or damaged. */
   isDamaged = false;
 
   constructor({ recovered, corrupt }: LogContent, config: TopicLogConfig, cache: TailCache) {

@@ -52,7 +52,10 @@ export class Log {
   onFlushed: (flushedOffset: Offset) => void = () => {};
   /** Called after `logStartOffset` has risen durably. */
   onStartRaised: () => void = () => {};
-  /** Asked before compaction drops tombstones before an offset: somebody may still need them. */
+  /**
+   * Asked before compaction drops the tombstones before an offset, as a follower may still need
+   * them.
+   */
   mayDropTombstones: (endOffset: Offset) => boolean = () => true;
   readonly writer: LogWriter;
   readonly #folder: string;
@@ -147,8 +150,8 @@ export class Log {
   }
 
   /**
-   * Every tombstone from this offset on is there. Whoever has records before it, and not all that
-   * follow, may miss that their keys were deleted.
+   * The log has every tombstone from this offset on. A replica or reader that has stopped before
+   * this offset may miss that keys were deleted.
    */
   get tombstonesFrom(): Offset {
     return isCompacted(this.#state.config) ? this.#state.tombstonesFrom : offset(0);

@@ -225,7 +225,7 @@ export const topicLogSettings: SettingGroup<TopicLogConfig> = declare((key) => k
 /** The defaults for topics, with the broker's keys (`log.retention.ms`). */
 export const topicLogDefaultSettings: SettingGroup<TopicLogConfig> = {
   ...declare((key) => brokerKeys.get(key) ?? `log.${key}`, brokerUnitKeys),
-  // If brokers had different defaults, one would delete what the other must keep for good.
+  // If brokers had different defaults, one would delete records that the other must keep.
   cleanupPolicy: setting.list<CleanupPolicy>({
     key: 'log.cleanup.policy',
     default: ['delete'],

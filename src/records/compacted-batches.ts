@@ -53,8 +53,8 @@ export function withoutEmptyBatches(pieces: readonly Uint8Array[]): Uint8Array[]
 }
 
 /**
- * The batches in `bytes` from `offset` on, if the first one is empty and holds it: a log that was
- * compacted may have one empty batch where another replica has several. Else undefined.
+ * The batches in `bytes` from `offset` on, if the first batch is empty and holds that offset;
+ * otherwise undefined. A compacted log may have one empty batch where another replica has several.
  */
 export function batchesFrom(bytes: Uint8Array, offset: Offset): Uint8Array | undefined {
   const first = new BatchView(bytes, 0);

@@ -28,14 +28,14 @@ export interface KeptRecords {
 const MAX_DELTA_MS = 2 ** 51;
 
 /**
- * Makes a batch with some records of another one. The records keep their offsets and times, and the
- * batch its first and last offset and its producer. A delete horizon takes the place of the base
- * timestamp, as in Kafka (KIP-534), so the time of each record is then written anew.
+ * Makes a batch with some records of another one. The records keep their offsets and timestamps.
+ * The batch keeps its first and last offset and its producer. A delete horizon replaces the base
+ * timestamp, as in Kafka (KIP-534), so each record then gets a new timestamp delta.
  */
 export function rebuildBatch(batch: BatchView, kept: KeptRecords): Uint8Array {
   const { deleteHorizonMs, latestMs } = kept;
   const isAppendTime = batch.timestampType === 'append';
-  // With a time so far away the batch gets no horizon, and its tombstones stay.
+  // If the deltas would not fit, the batch gets no horizon, and its tombstones stay.
   const hasHorizon = deleteHorizonMs >= 0 && latestMs < MAX_DELTA_MS;
   const baseTimestamp = hasHorizon ? deleteHorizonMs : batch.baseTimestamp;
   const shiftMs = isAppendTime ? 0 : batch.baseTimestamp - baseTimestamp;
@@ -80,7 +80,10 @@ export interface EmptyRange {
   readonly leaderEpoch: LeaderEpoch;
 }
 
-/** Makes a batch without records and without a producer, which fills the place of others. */
+/**
+ * Makes a batch without records and without a producer, which covers the offsets of removed
+ * batches.
+ */
 export function emptyBatch({ baseOffset, lastOffset, leaderEpoch }: EmptyRange): Uint8Array {
   const out = new ByteWriter(BATCH_HEADER_BYTES);
   const lastOffsetDelta = lastOffset - baseOffset;
@@ -122,7 +125,7 @@ function copyRecords(
   return { records: out.toBytes(), count };
 }
 
-/** The fields that a compacted batch has from the one before. */
+/** The fields that a compacted batch keeps from the original. */
 type Origin = Pick<
   BatchView,
   'baseOffset' | 'leaderEpoch' | 'lastOffsetDelta' | 'producerId' | 'producerEpoch' | 'baseSequence'

@@ -61,8 +61,8 @@ export function checkClientBatch(batch: BatchView, limits: ClientBatchLimits): B
       `the batch has ${batch.sizeInBytes} bytes; ${limits.maxBatchBytes} are allowed (max.message.bytes of the topic)`,
     );
   }
-  // First of all checks of the content: if bits were flipped in transit, the client is not to blame
-  // for it.
+  // The checksum is checked before the content: if bits were flipped in transit, the error must let
+  // the client retry.
   if (!batch.isCrcValid()) {
     return refuse(Errors.CORRUPT_MESSAGE, 'the batch fails its checksum');
   }

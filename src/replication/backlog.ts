@@ -1,11 +1,11 @@
 import type { Timers } from '../env/ports.ts';
 
-/** Some milliseconds of work. */
+/** This many steps take a few milliseconds. */
 const STEPS_PER_TURN = 500;
 
 /**
- * Work on the partitions of topics that came or went, a step for each partition. Little work is done
- * at once, and much is spread over turns of the event loop, in order.
+ * Opens and removes the replicas of new and deleted topics, one step for each partition. A small
+ * topic is done at once. A large one is spread over turns of the event loop, in order.
  */
 export class Backlog {
   readonly #timers: Timers;
@@ -17,7 +17,7 @@ export class Backlog {
     this.#timers = timers;
   }
 
-  /** Adds work for a topic, after it has finished older work for that name. */
+  /** Finishes older work for that topic name, and then adds this work. */
   add<T>(topic: string, items: Iterable<T>, step: (item: T) => void): void {
     this.finish(topic);
     this.#work.set(topic, stepsOf(items, step));

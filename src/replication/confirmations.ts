@@ -3,10 +3,13 @@ import type { NodeId } from '../model/ids.ts';
 import type { Partition } from './partition.ts';
 import { SharedRound } from './shared-round.ts';
 
-/** After so long without the echo of a follower, the controller is asked. */
+/** If a follower has not echoed within this time, the leader asks the controller instead. */
 const FOLLOWERS_MS = 200;
 const CONTROLLER_MS = 1_500;
-/** After a failure others fail at once for so long. A request for many partitions would wait for each. */
+/**
+ * After a confirmation has failed, others fail at once for this long. Otherwise a request for many
+ * partitions would wait for each in turn.
+ */
 const REST_MS = 1_000;
 
 export interface ConfirmationParts {
@@ -14,13 +17,13 @@ export interface ConfirmationParts {
   readonly timers: Timers;
   /** True when a follower has said, after this call, that it still follows the partition. */
   echo(follower: NodeId, partition: Partition): Promise<boolean>;
-  /** Resolves when this broker has carried out all metadata that were committed before the call. */
+  /** Resolves when this broker has applied all metadata that were committed before the call. */
   catchUp(signal: AbortSignal): Promise<void>;
 }
 
 /**
  * Finds out whether a replica still has its role. There are no leases, so a leader may have been
- * deposed without knowing, and a follower may have left the in-sync set.
+ * deposed without knowing it, and a follower may have left the ISR.
  */
 export class Confirmations {
   readonly #parts: ConfirmationParts;
@@ -45,8 +48,8 @@ export class Confirmations {
   }
 
   /**
-   * The next leader comes from the in-sync set, and stops following before it leads. Below the
-   * minimum it may come from elsewhere.
+   * The next leader comes from the ISR, and stops following before it leads. With fewer than
+   * `min.insync.replicas` in sync it may come from outside the ISR, so echoes prove nothing.
    */
   async #askFollowers(partition: Partition): Promise<boolean> {
     const { inSync } = partition;

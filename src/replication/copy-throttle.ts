@@ -1,14 +1,16 @@
 import type { Clock, Timer, Timers } from '../env/ports.ts';
 
-/** Reads one stretch of old records for a follower; the bytes that it was, 0 if nothing could be sent. */
+/**
+ * Reads one range of old records for a follower. Returns the bytes that were sent; 0 if none could
+ * be.
+ */
 export type CopyTurn = () => number | Promise<number>;
 
-/** Time that was lost, as a timer came late or nobody copied, is made up for as far as this. */
+/** The throttle makes up for at most this much lost time, after a late timer or an idle period. */
 const MAKE_UP_MS = 100;
 
 /**
- * Lets the followers of this broker that lack old records copy them by turns, so that all of them together take no
- * more than a rate.
+ * Limits the rate at which all followers of this broker together copy old records. They take turns.
  */
 export class CopyThrottle {
   /** 0 for no limit. */
@@ -18,7 +20,7 @@ export class CopyThrottle {
   #waiting: CopyTurn[] = [];
   #isBusy = false;
   #pause: Timer | undefined;
-  /** When the rate allows what was copied so far. */
+  /** The time at which the rate allows the bytes that were copied so far. */
   #allowedAtMs = 0;
 
   constructor(bytesPerSecond: number, clock: Clock, timers: Timers) {
@@ -31,7 +33,7 @@ export class CopyThrottle {
     return this.#bytesPerSecond > 0;
   }
 
-  /** Most that a turn is to read: about a second's worth, so that nobody waits for long. */
+  /** The most bytes of one turn: about a second's worth, so that no follower waits long. */
   get bytesPerTurn(): number {
     return this.#bytesPerSecond || Number.POSITIVE_INFINITY;
   }
@@ -46,7 +48,7 @@ export class CopyThrottle {
     this.#pause = this.#timers.after(0, () => this.#next());
   }
 
-  /** Calls `turn` when all that asked before have had theirs; never inside this call. */
+  /** Calls `turn` after all turns that were queued earlier; never inside this call. */
   queue(turn: CopyTurn): void {
     this.#waiting.push(turn);
     if (this.#isBusy) return;

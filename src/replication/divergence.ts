@@ -5,11 +5,11 @@ import type { Divergence } from './replicate-messages.ts';
 /** Where the log of a follower ends. */
 export interface LogEnd {
   readonly nextOffset: Offset;
-  /** Of its last record; -1 for a log without records. */
+  /** The leader epoch of its last record; -1 for a log without records. */
   readonly lastEpoch: LeaderEpoch;
 }
 
-/** A log as far as leader epochs tell two of them apart. */
+/** The part of a log that is needed to compare two logs by their leader epochs. */
 export type EpochLog = Pick<Log, 'leaderEpochs' | 'logStartOffset' | 'logEndOffset'>;
 
 export function endOf({ leaderEpochs, logStartOffset, logEndOffset }: EpochLog): LogEnd {
@@ -18,16 +18,16 @@ export function endOf({ leaderEpochs, logStartOffset, logEndOffset }: EpochLog):
   return { nextOffset: logEndOffset, lastEpoch };
 }
 
-/** Has a follower drop all that it has, and begin where the leader's log begins. */
+/** Tells a follower to empty its log and start at the leader's log start offset. */
 export const startOverAt = ({ logStartOffset }: EpochLog): Divergence => ({
   epoch: NO_LEADER_EPOCH,
   endOffset: logStartOffset,
 });
 
 /**
- * Where the leader's log parts from that of a follower, `undefined` if the follower's is the beginning of the
- * leader's (KIP-101, KIP-279): records of the same offset and leader epoch are the same, and so are all before
- * them.
+ * Where a follower's log diverges from the leader's; `undefined` if it is a prefix of the leader's.
+ * Two records with the same offset and leader epoch are the same, and so are all records before
+ * them (KIP-101, KIP-279).
  */
 export function divergence(leader: EpochLog, follower: LogEnd): Divergence | undefined {
   const { logStartOffset, logEndOffset, leaderEpochs } = leader;
@@ -41,13 +41,13 @@ export function divergence(leader: EpochLog, follower: LogEnd): Divergence | und
   return end;
 }
 
-/** Whether a log with this end has nothing that `log` lacks or has otherwise, as far as that is not deleted. */
+/** Whether a log with this end is a prefix of `log`, apart from deleted records. */
 export const continues = (log: EpochLog, end: LogEnd): boolean =>
   end.nextOffset < log.logStartOffset || divergence(log, end) === undefined;
 
 /**
- * Where a follower is to end after the leader's answer, before it asks again; `undefined` if it has to begin
- * anew, as nothing of its log is known to be the leader's.
+ * The offset to which a follower truncates after the leader's answer, before it asks again.
+ * `undefined` if it must empty its log, because none of its records is known to match the leader's.
  */
 export function truncationOffset(
   follower: EpochLog,

@@ -22,11 +22,11 @@ export const dynamicSettings: AnySettingGroup = { ...topicLogDefaultSettings, co
 /** What a broker derives from the settings of a topic. */
 export interface DerivedConfig {
   readonly config: TopicLogConfig;
-  /** Why settings cannot be read. While there is a reason, the topic is out of service. */
+  /** Why settings cannot be parsed. The topic is out of service while this is not empty. */
   readonly problems: readonly string[];
 }
 
-/** The value that cannot be read may be the one that keeps the records. So nothing is deleted or compacted. */
+/** The invalid value may be the one that keeps the records, so nothing is deleted or compacted. */
 const KEEP_ALL: Partial<TopicLogConfig> = {
   cleanupPolicy: ['delete'],
   retentionMs: -1,
@@ -58,7 +58,7 @@ export function logConfigOf(
   return { config: Object.freeze({ ...config, ...KEEP_ALL }), problems };
 }
 
-/** The dynamic limit of a broker for copies, if it has one that can be read. */
+/** A broker's dynamic limit on the rate of copies, if it has a valid one. */
 export function copyRateOf({ brokerConfigs }: MetadataImage, nodeId: NodeId): number | undefined {
   const { key } = copyRateSetting;
   const text = brokerConfigs.get(nodeId)?.get(key) ?? brokerConfigs.get(null)?.get(key);

@@ -8,7 +8,10 @@ import { endOf, truncationOffset } from './divergence.ts';
 import type { Partition } from './partition.ts';
 import type { Divergence, ReplicaPosition, ReplicaPush } from './replicate-messages.ts';
 
-/** What becomes of a session after a push: it goes on, or another one begins, later or after `beginWith` that push. */
+/**
+ * What the link does after a push: it continues the session, calls `beginWith` for that push and
+ * starts a new session, or starts one later.
+ */
 export type AfterPush = 'goes on' | 'begin with it' | 'try later';
 
 /** Records that were appended and may still be in memory only. */
@@ -23,7 +26,7 @@ export class FollowedPartition {
   readonly leaderEpoch: LeaderEpoch;
   /** Number of the session with the leader; 0 for none. */
   session = 0;
-  /** How often in a row the leader has refused, or a push could not be taken in. */
+  /** How often in a row the leader has refused a session, or a push could not be appended. */
   failures = 0;
   readonly #logger: Logger;
   #unflushed: Unflushed[] = [];
@@ -41,7 +44,7 @@ export class FollowedPartition {
     return this.#isOver;
   }
 
-  /** The facts with which a leader begins a session. */
+  /** The position that this replica sends to the leader to begin a session. */
   position(session: number): ReplicaPosition {
     const { log, topicIdBytes, topicPartition } = this.partition;
     const { flushedOffset, logStartOffset } = log;
@@ -57,12 +60,12 @@ export class FollowedPartition {
   }
 
   /**
-   * Makes the log ready to take in records of the leader: an epoch in which this broker led and wrote nothing is
-   * none of the leader's.
+   * Prepares the log for the leader's records. It removes a last epoch in which this broker led and
+   * wrote nothing, because the leader's log does not have that epoch.
    */
   async prepare(): Promise<void> {
     await this.partition.follower.whenTruncated();
-    // Meanwhile this broker may lead.
+    // This broker may have become the leader meanwhile.
     if (this.#isOver) return;
     const { log } = this.partition;
     const { entries } = log.leaderEpochs;
@@ -71,8 +74,8 @@ export class FollowedPartition {
     await this.partition.follower.truncate(() => log.truncateTo(end));
   }
 
-  /** Takes in what the leader has sent in the current session, all but its divergence. */
-  // Hot path: once a partition and message; no record is looked at.
+  /** Applies a push of the current session. The caller handles a divergence. */
+  // Hot path: called once for each partition and message. It reads no record.
   take(push: ReplicaPush): AfterPush {
     const { records, errorCode, highWatermark, logStartOffset, hasClaimedTimes } = push;
     const { partition } = this;
@@ -102,7 +105,10 @@ export class FollowedPartition {
     return missing === undefined ? outcome : partition.follower.append(missing, hasClaimedTimes);
   }
 
-  /** Said once: a full disk refuses whatever comes, for thousands of partitions. */
+  /**
+   * Logs only the first refusal in a row: a full disk refuses every push of thousands of
+   * partitions.
+   */
   #refused({ error, detail }: AppendRefused): void {
     if (this.failures > 0) return;
     const partition = partitionName(this.partition.topicPartition);
@@ -111,18 +117,20 @@ export class FollowedPartition {
   }
 
   /**
-   * The leader's log starts within a batch, and this one has no records from there on: takes the batch in whole.
-   * Its first records are deleted here, too, as soon as it is flushed.
+   * Restarts the log with a whole batch, when the leader's log starts inside that batch and this
+   * log has no records from there on. The records before the leader's start are deleted as soon as
+   * the batch is flushed.
    */
   async beginWith({ records, hasClaimedTimes }: ReplicaPush): Promise<void> {
     const { partition } = this;
     const { baseOffset } = new BatchView(records[0]!, 0);
     await partition.follower.truncate(() => partition.log.truncateFullyAndStartAt(baseOffset));
-    // Meanwhile this broker may lead: then it refuses them, and has nothing to miss.
+    // If this broker has become the leader meanwhile, it refuses the batches and does not need
+    // them.
     for (const bytes of records) partition.follower.append(bytes, hasClaimedTimes);
   }
 
-  /** Changes the log so that it can be a beginning of the leader's. */
+  /** Truncates the log so that it can be a prefix of the leader's. */
   async mend(divergence: Divergence): Promise<void> {
     const { partition } = this;
     const { log, highWatermark } = partition;
@@ -149,7 +157,7 @@ export class FollowedPartition {
     await partition.follower.truncate(() => log.truncateTo(target));
   }
 
-  /** Bytes of records that are flushed now, and were not when that was asked last. */
+  /** The bytes of records that were flushed since the last call. */
   takeFlushedBytes(): number {
     const { flushedOffset } = this.partition.log;
     let count = 0;
@@ -161,7 +169,7 @@ export class FollowedPartition {
     return bytes;
   }
 
-  /** Nothing is taken in any more. Returns the bytes of records that were not flushed. */
+  /** Stops following. Returns the bytes of records that were not flushed. */
   end(): number {
     this.#isOver = true;
     return this.forgetUnflushed();
@@ -175,14 +183,17 @@ export class FollowedPartition {
 
   #beginsWithin(batches: Uint8Array, leaderLogStart: Offset): boolean {
     const { logStartOffset, logEndOffset } = this.partition.log;
-    // The leader has no epochs below its start, so it cannot tell where the logs part down there.
+    // The leader has no epochs below its log start, so it cannot find a divergence there.
     const hasRecords = logEndOffset > Math.max(logStartOffset, leaderLogStart);
     if (hasRecords || this.partition.follower.isTruncating) return false;
     const first = new BatchView(batches, 0);
     return first.baseOffset < logEndOffset && first.nextOffset > logEndOffset;
   }
 
-  /** Only the leader moves the start of a log; its followers come after, as far as they have flushed. */
+  /**
+   * Raises the log start to the leader's, but not beyond the flushed offset. Only the leader
+   * decides where a log starts.
+   */
   raiseStart(): void {
     const { log } = this.partition;
     const start = offset(Math.min(this.#leaderLogStart, log.flushedOffset));
@@ -196,7 +207,8 @@ export class FollowedPartition {
       },
       (err: unknown) => {
         this.#isRaisingStart = false;
-        // The data directory is out of service and says so, or the log has gone meanwhile.
+        // The data directory is out of service, which was reported, or the log was deleted
+        // meanwhile.
         this.#logger.warn(
           { err, partition: partitionName(this.partition.topicPartition) },
           'the start of a replica was not raised',

@@ -16,29 +16,35 @@ import type {
 
 /** Pushes of one turn share a message of about this size. */
 const MESSAGE_BYTES = 1024 * 1024;
-/** Most that is read of a partition at a time, unless one batch is larger. */
+/** The most bytes of one read of a partition, unless one batch is larger. */
 const READ_BYTES = 1024 * 1024;
-/** No old records are sent while so many are on their way: new records queue behind them. */
+/**
+ * The feed sends no old records while this many bytes of them are in flight, because new records
+ * queue behind them.
+ */
 const COPY_WINDOW_BYTES = 256 * 1024;
 /** Old records are read in the smallest pieces for which the log reuses buffers and reads ahead. */
 const COPY_READ_BYTES = 576 * 1024;
-/** A copy may pass that limit to stay so many times as fast as its partition grows. */
+/** A copy may exceed the window to stay this many times as fast as its partition grows. */
 const LEAST_COPY_SPEED = 2;
-/** Partitions whose old records are read from the disk at a time. */
+/** How many partitions read old records from the disk at a time. */
 const DISK_READS_MAX = 4;
-/** A high watermark that no records follow is told after so long: only readers of the follower wait for it. */
+/**
+ * A new high watermark without new records is sent after this delay. Only readers of the follower
+ * wait for it.
+ */
 const OFFSETS_DELAY_MS = 50;
 
-/** Where a feed finds partitions, and tells what it has heard. */
+/** What a feed needs of its broker. */
 export interface FeedParts {
   readonly timers: Timers;
-  /** Holds back followers that copy old records; undefined if nothing does. */
+  /** Limits the rate of followers that copy old records; undefined for no limit. */
   readonly throttle: CopyThrottle | undefined;
   /** The partition, or why this broker does not lead it in that epoch. */
   find(position: ReplicaPosition): Partition | ProtocolError;
-  /** A follower has made progress: perhaps it is to join the in-sync set. */
+  /** Called when a follower has made progress, so that it may join the ISR. */
   reported(partition: Partition): void;
-  /** A read failed as no read should. */
+  /** Called when a read fails with an unexpected error. */
   failed(error: unknown): void;
   /**
    * Never called inside a call of the feed.
@@ -54,19 +60,19 @@ interface Session extends Subscription {
   readonly id: number;
   readonly partition: Partition;
   nextOffset: Offset;
-  /** The ends of both logs at its last turn in the copy window, or at its start. */
+  /** The ends of both logs at the session's last turn in the copy window, or at its start. */
   lastTurn: { readonly follower: Offset; readonly leader: Offset };
-  /** The follower does not know the newest marks. */
+  /** The follower does not know the newest high watermark or log start offset. */
   hasStaleOffsets: boolean;
   isReading: boolean;
-  /** It waits for its turn to copy old records. */
+  /** The session waits in the throttle for its turn to copy old records. */
   isQueued: boolean;
   isOver: boolean;
 }
 
 /**
- * The leader's side of a `Replicate` stream: sends to one follower what is appended to the partitions that it
- * follows, as soon as that is in memory, and passes on what it reports.
+ * The leader's side of a `Replicate` stream. It pushes new batches to one follower as soon as they
+ * are in memory, and passes the follower's progress to the partitions.
  */
 export class FollowerFeed {
   readonly #follower: NodeId;
@@ -77,7 +83,7 @@ export class FollowerFeed {
   readonly #newest = new Map<Partition, Session>();
   /** Partitions with something to send, in the order in which they get their turn. */
   readonly #ready = new Set<Session>();
-  /** Partitions whose follower needs only the newest marks. */
+  /** Sessions whose follower lacks only the newest high watermark or log start offset. */
   readonly #withStaleOffsets = new Set<Session>();
   /** Partitions with old records to send, which get their turn after the ready ones. */
   readonly #copying = new Set<Session>();
@@ -100,20 +106,21 @@ export class FollowerFeed {
     this.#parts = parts;
   }
 
-  /** The follower takes so many bytes of records more. */
+  /** The follower grants credit for this many more bytes of records. */
   grant(bytes: number): void {
     this.#credit.grant(bytes);
     this.#pumpSoon();
   }
 
-  /** The follower says where its replica ends, and wants what comes after that. */
+  /** Begins a session. The follower says where its log ends, and gets the records after that. */
   begin(position: ReplicaPosition): void {
     const found = this.#parts.find(position);
     if (!('log' in found)) {
       this.#end(position.session, { errorCode: found.code });
       return;
     }
-    // What an older session of this partition still says does not count: perhaps the log was cut since.
+    // Reports of an older session of this partition must not count: the follower may have truncated
+    // since.
     const before = this.#newest.get(found);
     if (before !== undefined) this.#drop(before);
     const parting =
@@ -132,21 +139,24 @@ export class FollowerFeed {
     this.#pumpSoon();
   }
 
-  /** The follower has made progress, or wants no more of a partition. */
+  /** Takes in the progress of a session, or its end. */
   progressed(progress: ReplicaProgress): void {
     const session = this.#sessions.get(progress.session);
-    // It may have ended here while that was on its way.
+    // The leader may have ended the session while the report was in flight.
     if (session === undefined) return;
     if (progress.ended) this.#drop(session);
     else this.#report(session, progress);
   }
 
-  /** Whether the follower follows a partition in its present leader epoch, as far as it has told. */
+  /**
+   * Whether the follower follows a partition in its current leader epoch, as far as the leader
+   * knows.
+   */
   serves(partition: Partition): boolean {
     return this.#newest.has(partition);
   }
 
-  /** More can be sent again. */
+  /** The stream accepts messages again. */
   drained(): void {
     this.#isSinkFull = false;
     this.#pumpSoon();
@@ -209,7 +219,7 @@ export class FollowerFeed {
     this.#parts.reported(partition);
   }
 
-  /** Ends a session, or refuses it, with a word to the follower. */
+  /** Tells the follower that a session has ended or is refused. */
   #end(id: number, why: { readonly errorCode?: number; readonly divergence?: Divergence }): void {
     this.#gather({ ...NOTHING, session: id, ...why }, 0);
     this.#pumpSoon();
@@ -287,7 +297,10 @@ export class FollowerFeed {
     return !isStuck && this.#diskReads < DISK_READS_MAX;
   }
 
-  /** Whether a session has to wait for its turn to copy old records; then it is in the queue. */
+  /**
+   * Whether a session must wait for its turn to copy old records. If so, it is queued in the
+   * throttle.
+   */
   #isHeldBack(session: Session): boolean {
     const { throttle } = this.#parts;
     if (!throttle?.hasLimit || !session.partition.leader?.mayThrottle(session.nextOffset))
@@ -303,7 +316,7 @@ export class FollowerFeed {
         this.#pumpSoon();
         return bytes;
       }
-      // It asks for another turn when something can be sent again.
+      // The session asks for another turn when the stream accepts messages again.
       this.#ready.add(session);
       return 0;
     });
@@ -317,7 +330,7 @@ export class FollowerFeed {
     if (!(outcome instanceof Promise)) return this.#deliver(session, outcome);
     session.isReading = true;
     this.#diskReads++;
-    // Taken off before the read, so that several together do not overdraw the credit by much.
+    // Credit is spent before the read, so that concurrent reads do not overdraw it by much.
     this.#credit.spend(READ_BYTES);
     const done = (): void => {
       session.isReading = false;
@@ -386,7 +399,10 @@ export class FollowerFeed {
   }
 }
 
-/** Whether nobody waits for the next records of a session, and it catches up fast enough. */
+/**
+ * Whether a session may yield to others: no producer waits for its next records, and it catches up
+ * fast enough.
+ */
 function mayYield({ partition, nextOffset, lastTurn }: Session): boolean {
   if (!partition.leader?.mayThrottle(nextOffset)) return false;
   const appended = partition.log.logEndOffset - lastTurn.leader;

@@ -1,10 +1,10 @@
 import { type Offset, offset } from '../model/ids.ts';
 
 /**
- * The high watermark after replicas have made progress: the lowest flushed offset of those that are or may be
- * in sync. It never moves back.
+ * The new high watermark: the lowest flushed offset of the replicas that are or may be in sync. It
+ * never moves back.
  *
- * @param flushedOffsets exclusive, of each of them, leader included
+ * @param flushedOffsets exclusive; one for each of those replicas, including the leader
  */
 export function nextHighWatermark(current: Offset, flushedOffsets: readonly Offset[]): Offset {
   let lowest = Number.MAX_SAFE_INTEGER;

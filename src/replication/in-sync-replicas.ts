@@ -18,37 +18,40 @@ export interface ReplicaSets {
   readonly minInSync: number;
 }
 
-/** How far a follower has come. */
+/** The progress that a follower reports. */
 export interface FollowerReport {
-  /** The incarnation that says so. */
+  /** The incarnation of the broker that reports it. */
   readonly brokerEpoch: BrokerEpoch;
-  /** Exclusive end of what is as durable on it as the topic asks. */
+  /** Exclusive. All below is as durable on the follower as the topic asks. */
   readonly flushedOffset: Offset;
   readonly logStartOffset: Offset;
 }
 
-/** How much a replica has. */
+/** The progress of a replica, as the leader knows it. */
 export interface ReplicaProgress {
   readonly nodeId: NodeId;
-  /** -1 for one that has not been heard of in this leader epoch. */
+  /** -1 if the replica has not reported in this leader epoch. */
   readonly flushedOffset: Offset | -1;
 }
 
 /** A member of an in-sync set that is proposed to the controller. */
 export interface InSyncMember {
   readonly nodeId: NodeId;
-  /** The incarnation that has caught up; -1 for one that stays and has not been heard of in this leader epoch. */
+  /**
+   * The incarnation that has caught up; -1 for a member that stays and has not reported in this
+   * leader epoch.
+   */
   readonly brokerEpoch: BrokerEpoch;
 }
 
 /** The in-sync set that a leader asks the controller for. */
 export interface IsrProposal {
   readonly partitionEpoch: number;
-  /** The leader is one of them; it is known by the request. */
+  /** The members besides the leader, which the request names anyway. */
   readonly followers: readonly InSyncMember[];
 }
 
-/** The facts by which a leader looks whether its in-sync set is right. */
+/** What a leader needs to know to check its ISR. */
 export interface LeaderView {
   readonly highWatermark: Offset;
   /** Where the log ended when the leadership began. */
@@ -58,32 +61,35 @@ export interface LeaderView {
   canJoin(nodeId: NodeId, brokerEpoch: BrokerEpoch): boolean;
 }
 
-/** Since when a follower has not reached an offset that the log had then. */
+/** The log end offset that a follower has to reach, and since when. */
 interface CatchUp {
   readonly offset: Offset;
   readonly sinceMs: number;
 }
 
 /**
- * The replicas of a partition as its leader sees them during one leader epoch. Pure: time comes in from
- * outside.
+ * The replicas of a partition as its leader sees them during one leader epoch. Pure: time comes in
+ * from outside.
  *
- * A change of the in-sync set that is on its way may be committed already, or never be. So the high watermark
- * waits for the members of the committed set and of every set that was proposed since, and only the committed
- * one counts towards the minimum.
+ * An ISR change in flight may be committed already, or may never be. So the high watermark waits
+ * for the members of the committed ISR and of every ISR that was proposed since (Kafka's maximal
+ * ISR). Only the committed ISR counts towards the minimum.
  */
 export class InSyncReplicas {
   readonly #self: NodeId;
   #sets: ReplicaSets;
   readonly #reports = new Map<NodeId, FollowerReport>();
   readonly #catchUps = new Map<NodeId, CatchUp>();
-  /** In sync by the metadata, and behind for too long. */
+  /** Members of the committed ISR that have lagged for too long. */
   readonly #slow = new Set<NodeId>();
   /** Members of the sets that were proposed since the committed one. */
   readonly #proposed = new Set<NodeId>();
-  /** It is not known what became of a proposal: only another change of the partition rules it out. */
+  /** The outcome of a proposal is unknown. Only another change of the partition rules it out. */
   #isUncertain = false;
-  /** The metadata have changed since the committed set, and the change is on its way here. */
+  /**
+   * The controller has committed a newer change of the partition, which has not reached this broker
+   * yet.
+   */
   #isOutdated = false;
 
   constructor(self: NodeId, sets: ReplicaSets) {
@@ -95,17 +101,17 @@ export class InSyncReplicas {
     return this.#sets;
   }
 
-  /** Whether what is appended now can become safe. */
+  /** Whether the ISR has `min.insync.replicas` members, so that new records can become safe. */
   get hasMinInSync(): boolean {
     return this.#sets.isr.length >= this.#sets.minInSync;
   }
 
-  /** Whether the leader is not the only one in sync. */
+  /** Whether the ISR has a member besides the leader. */
   get hasOthers(): boolean {
     return this.#sets.isr.length > 1;
   }
 
-  /** Whether a follower in sync has what comes from an offset on, as far as there is anything. */
+  /** Whether a follower is in sync and can serve a reader at that offset. */
   canServe(node: NodeId, from: Offset): boolean {
     const report = this.#reports.get(node);
     if (report === undefined || !this.#sets.isr.includes(node)) return false;
@@ -119,19 +125,22 @@ export class InSyncReplicas {
       .map((nodeId) => ({ nodeId, flushedOffset: this.#reports.get(nodeId)?.flushedOffset ?? -1 }));
   }
 
-  /** A change is committed; it rules out everything that was proposed before. */
+  /** Takes in a committed change. It rules out all earlier proposals. */
   committed(sets: ReplicaSets): void {
     if (sets.partitionEpoch > this.#sets.partitionEpoch) this.#forgetProposals();
     this.#sets = sets;
     for (const node of this.#slow) if (!sets.isr.includes(node)) this.#slow.delete(node);
   }
 
-  /** A follower, whose log has not diverged from the leader's, has come so far. */
+  /** Takes in the progress of a follower whose log has not diverged from the leader's. */
   report(node: NodeId, report: FollowerReport): void {
     this.#reports.set(node, report);
   }
 
-  /** Up to where every replica that is, or may be, in sync has flushed; `current` if that is not known. */
+  /**
+   * The lowest flushed offset of the replicas that are or may be in sync; `current` if that is not
+   * known.
+   */
   highWatermark(current: Offset, ownFlushedOffset: Offset): Offset {
     if (!this.hasMinInSync) return current;
     const flushed = [ownFlushedOffset];
@@ -144,8 +153,9 @@ export class InSyncReplicas {
   }
 
   /**
-   * The lowest log start of every replica that is, or may be, in sync; 0 while one of them has not told. And 0 while
-   * they are too few: then others may lead next, which were in sync before.
+   * The lowest log start offset of the replicas that are or may be in sync. It is 0 while one of
+   * them has not reported. It is also 0 while too few are in sync, because a former member may then
+   * lead next.
    */
   lowestLogStart(ownLogStart: Offset): Offset {
     if (!this.hasMinInSync) return offset(0);
@@ -154,9 +164,10 @@ export class InSyncReplicas {
   }
 
   /**
-   * Finds out who has been behind for longer than `lagMaxMs`. To be called several times within that.
+   * Finds the followers that have lagged for longer than `lagMaxMs`. Call it several times within
+   * that time.
    *
-   * @param hasStoodStill the process did not run for a while: what the followers have reported is not read yet
+   * @param hasStoodStill the process was paused, so the reports of the followers are not read yet
    */
   checkLag(nowMs: number, logEndOffset: Offset, lagMaxMs: number, hasStoodStill: boolean): void {
     for (const node of this.#sets.isr) {
@@ -172,7 +183,7 @@ export class InSyncReplicas {
     }
   }
 
-  /** The change of the in-sync set that is needed; `undefined` if it is right. */
+  /** The ISR change that is needed; `undefined` if the ISR is right. */
   wanted(view: LeaderView): IsrProposal | undefined {
     if (this.#isOutdated) return undefined;
     const { replicas, isr, partitionEpoch } = this.#sets;
@@ -188,30 +199,31 @@ export class InSyncReplicas {
     return { partitionEpoch, followers };
   }
 
-  /** The proposal is sent: from now on it may be committed. */
+  /** Call it when the proposal is sent. From then on it may be committed. */
   propose({ followers }: IsrProposal): void {
     for (const { nodeId } of followers) this.#proposed.add(nodeId);
   }
 
-  /** The controller has made the change, or has made another one before: the metadata will say which. */
+  /** The controller has committed this change or an earlier one. The metadata will say which. */
   outdated({ partitionEpoch }: IsrProposal): void {
     if (partitionEpoch === this.#sets.partitionEpoch) this.#isOutdated = true;
   }
 
   /** The controller has refused a proposal for certain. */
   refused({ partitionEpoch }: IsrProposal): void {
-    // An earlier one may still be on its way.
+    // An earlier proposal may still be in flight.
     if (partitionEpoch === this.#sets.partitionEpoch && !this.#isUncertain) this.#proposed.clear();
   }
 
-  /** Nobody can say whether the controller has carried out a proposal. */
+  /** It is not known whether the controller has committed a proposal. */
   uncertain({ partitionEpoch }: IsrProposal): void {
     if (partitionEpoch === this.#sets.partitionEpoch) this.#isUncertain = true;
   }
 
   /**
-   * Only a replica with all that was ever safe may join: that lies below the start of the leader's epoch, or below
-   * the high watermark. And only one without what was deleted.
+   * A replica may join the ISR only with every record that was ever safe. Those lie below the start
+   * of the leader's epoch or below the high watermark. It must also have deleted what the leader
+   * has deleted.
    */
   #hasCaughtUp(
     node: NodeId,

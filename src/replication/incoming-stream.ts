@@ -6,7 +6,7 @@ import type { Partition } from './partition.ts';
 import type { ReplicateRequest, ReplicateResponse, Subscriber } from './replicate-messages.ts';
 import { SharedRound } from './shared-round.ts';
 
-/** A stream of a follower; it says who it is with its first request. */
+/** The stream of one follower, which identifies itself in its first request. */
 export class IncomingStream implements TypedStreamEvents<ReplicateRequest> {
   readonly #stream: TypedStream<ReplicateResponse>;
   readonly #admit: (subscriber: Subscriber, incoming: IncomingStream) => FollowerFeed;
@@ -17,7 +17,7 @@ export class IncomingStream implements TypedStreamEvents<ReplicateRequest> {
   /** Ends the round that is under way. */
   #echoed: (isEchoed: boolean) => void = () => {};
   #isClosed = false;
-  /** Since its last message. */
+  /** Ticks since the follower's last message. */
   silentTicks = 0;
 
   constructor(
@@ -49,12 +49,12 @@ export class IncomingStream implements TypedStreamEvents<ReplicateRequest> {
     const feed = this.#feed ?? this.#open(request);
     if (feed === undefined) return;
     const { creditBytes, positions, progress, round = 0 } = request;
-    // Progress may be that of a session which begins with the same request.
+    // Positions come first, as a request may begin a session and report its progress.
     for (const position of positions) feed.begin(position);
     for (const each of progress) feed.progressed(each);
     if (creditBytes > 0) feed.grant(creditBytes);
     if (round === this.#round) this.#echoed(true);
-    // The follower asks whether anybody is there.
+    // An empty request is a ping.
     const isEmpty = creditBytes + positions.length + progress.length + round === 0;
     if (isEmpty) this.#stream.send({ pushes: [] });
   }

@@ -10,7 +10,7 @@ import type { Partition } from './partition.ts';
 export interface IsrChange {
   readonly topicId: TopicId;
   readonly partition: number;
-  /** Controllers of earlier versions compare it. */
+  /** Controllers of earlier versions compare it with their own. */
   readonly leaderEpoch: LeaderEpoch;
   /** The newest change of the partition that the leader knows. */
   readonly partitionEpoch: number;
@@ -21,7 +21,8 @@ export interface IsrChange {
 /** The requests of replication to the active controller. */
 export interface IsrController {
   /**
-   * Changes in-sync sets; one error a change, in order. Rejects if it is not known whether they were made.
+   * Changes ISRs, and returns one error for each change, in order. Rejects if the outcome is
+   * unknown.
    */
   changeIsr(changes: readonly IsrChange[]): Promise<readonly ProtocolError[]>;
 }
@@ -35,7 +36,7 @@ export interface IsrChangesParts {
   canJoin(nodeId: NodeId, brokerEpoch: BrokerEpoch): boolean;
 }
 
-/** Most changes of one request. Every node carries them out in one turn. */
+/** The most changes in one request. Every node applies them in one turn of the event loop. */
 const CHANGES_MAX = 2_000;
 const BETWEEN_ATTEMPTS: Backoff = { firstMs: 20, mostMs: 500 };
 
@@ -45,7 +46,10 @@ interface Asked {
   readonly proposal: IsrProposal;
 }
 
-/** Has the in-sync sets changed of partitions that this broker leads: one request at a time, for all of them. */
+/**
+ * Asks the controller to change the ISRs of the partitions that this broker leads (Kafka's
+ * AlterPartition). All partitions share one request at a time.
+ */
 export class IsrChanges {
   readonly #parts: IsrChangesParts;
   readonly #partitions = new Set<Partition>();
@@ -57,7 +61,7 @@ export class IsrChanges {
     this.#parts = parts;
   }
 
-  /** Something has changed by which the in-sync set of a partition may be wrong. */
+  /** Call it when the ISR of a partition may have to change. */
   check(partition: Partition): void {
     if (this.#partitions.has(partition) || this.#wanted(partition) === undefined) return;
     this.#partitions.add(partition);
@@ -95,7 +99,8 @@ export class IsrChanges {
     }
     this.#isAsking = false;
     if (this.#isStopped) return;
-    // Refused or not known: looked at again after a while, when the metadata may have moved on.
+    // Partitions with a refused or unknown outcome are checked again later, when the metadata may
+    // be newer.
     for (const { partition } of asked) if (this.#wanted(partition)) this.#partitions.add(partition);
     if (this.#partitions.size === 0) return;
     this.#askAfter(backoffMs(BETWEEN_ATTEMPTS, this.#failures, this.#parts.random));
@@ -116,7 +121,10 @@ export class IsrChanges {
   }
 }
 
-/** Says what the controller has made of a proposal; false if it was refused and may be made again. */
+/**
+ * Passes the controller's answer to the ISR. Returns false if the proposal was refused and may be
+ * made again.
+ */
 function wasTaken({ inSync, proposal }: Asked, error: ProtocolError): boolean {
   const isChanged =
     error === Errors.NONE ||

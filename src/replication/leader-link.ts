@@ -22,12 +22,18 @@ import type {
 /** Bytes of records that a leader may have sent and this broker has not flushed. */
 const WINDOW_BYTES = 16 * 1024 * 1024;
 const BETWEEN_ATTEMPTS: Backoff = { firstMs: 20, mostMs: 1_000 };
-/** How often a look is taken whether the leader is there, and how many in a row may find nothing. */
+/**
+ * How often the link checks that the leader is alive, and how many checks in a row may find no
+ * message.
+ */
 const TICK_MS = 1_000;
 const MISSES_MAX = 3;
 /** The most positions and reports of progress in a request. A leader's decoder refuses about 16,000. */
 const PARTS_PER_REQUEST = 2_000;
-/** Sessions that a new connection begins in one turn of the event loop: some milliseconds of work. */
+/**
+ * How many sessions a new connection begins in one turn of the event loop. They take a few
+ * milliseconds.
+ */
 const BEGUN_PER_TURN = 1_000;
 
 export interface LinkParts {
@@ -35,9 +41,9 @@ export interface LinkParts {
   readonly random: Random;
   readonly logger: Logger;
   readonly background: Background;
-  /** A connection of its own to a node; undefined while it is not known where that is. */
+  /** Opens a separate connection to a node; undefined while its address is unknown. */
   connect(nodeId: NodeId): Channel | undefined;
-  /** How this broker presents itself to a leader. */
+  /** How this broker identifies itself to a leader. */
   subscriber(leader: NodeId): Subscriber;
 }
 
@@ -47,22 +53,22 @@ interface Connection {
   readonly stream: TypedStream<ReplicateRequest>;
   readonly window: CreditWindow;
   readonly sessions: Map<number, FollowedPartition>;
-  /** Nothing has come since the last look. */
+  /** Ticks in a row without a message from the leader. */
   misses: number;
-  /** The round that the leader waits to hear back; 0 for none. */
+  /** The confirmation round that the follower has to echo; 0 for none. */
   round: number;
 }
 
 /**
- * The follower's side of a `Replicate` stream: keeps one open to a broker as long as that leads partitions
- * which this one follows, and takes in what comes.
+ * The follower's side of a `Replicate` stream. It keeps a stream open to one broker while that
+ * broker leads partitions which this one follows, and appends what the leader pushes.
  */
 export class LeaderLink {
   readonly #leader: NodeId;
   readonly #parts: LinkParts;
   readonly #followed = new Map<Partition, FollowedPartition>();
   #connection: Connection | null = null;
-  /** Not null while the next attempt to connect waits. */
+  /** Set while the link waits for its next attempt to connect. */
   #retry: Timer | null = null;
   #tickTimer: Timer | null = null;
   #attempts = 0;
@@ -111,7 +117,7 @@ export class LeaderLink {
     if (this.#followed.size === 0) this.#disconnect();
   }
 
-  /** The leader has come into service: no reason to wait any longer. */
+  /** The leader is in service again, so the link ends its backoff. */
   hasComeBack(): void {
     this.#attempts = 0;
     if (this.#retry !== null) this.#connectSoon();
@@ -124,7 +130,7 @@ export class LeaderLink {
 
   #connectSoon(): void {
     this.#retry?.cancel();
-    // Not in this turn: more partitions will be followed in it.
+    // Connects in a later turn, as more partitions will be added in this one.
     this.#retry = this.#parts.timers.after(0, () => this.#connect());
   }
 
@@ -180,12 +186,12 @@ export class LeaderLink {
     if (waiting.length > 0) this.#parts.timers.nextTurn(() => this.#beginAll(connection, waiting));
   }
 
-  /** Begins a session: the leader is told where the replica ends. */
+  /** Begins a session by telling the leader where the replica ends. */
   #begin(followed: FollowedPartition): void {
     this.#parts.background(
       'follow a partition',
       followed.prepare().then(() => {
-        // Meanwhile the connection may be another one, or the partition have another leader.
+        // The connection or the leader of the partition may have changed meanwhile.
         if (followed.isOver || this.#connection === null || followed.session !== 0) return;
         followed.session = this.#nextSession++;
         this.#connection.sessions.set(followed.session, followed);
@@ -199,7 +205,7 @@ export class LeaderLink {
     if (followed.session === 0 && this.#connection !== null) this.#begin(followed);
   }
 
-  /** After its log was changed, a replica may go on. */
+  /** Begins a new session when a truncation is done. */
   #beginAfter(what: string, followed: FollowedPartition, change: Promise<void>): void {
     const changed = change.then(() => {
       if (!followed.isOver) this.#beginSoon(followed);
@@ -222,7 +228,7 @@ export class LeaderLink {
     for (const push of pushes) {
       const followed = connection.sessions.get(push.session);
       if (followed === undefined) {
-        // Of a session that was ended here while this was on its way.
+        // The follower ended this session while the push was in flight.
         connection.window.taken(totalLength(push.records));
         continue;
       }
@@ -247,7 +253,7 @@ export class LeaderLink {
     else this.#beginAfter('begin a replica', followed, followed.beginWith(push));
   }
 
-  /** @param isToBeTold the leader does not know of it yet */
+  /** @param isToBeTold the leader does not know yet that the session has ended */
   #endSession(followed: FollowedPartition, isToBeTold: boolean): void {
     const { session } = followed;
     if (session === 0) return;
@@ -314,7 +320,7 @@ export class LeaderLink {
         this.#lost(connection, SILENT);
         return;
       }
-      // Asks for an answer.
+      // An empty request is a ping.
       connection.stream.send({ creditBytes: 0, positions: [], progress: [] });
       this.#scheduleTick(connection);
     });

@@ -3,7 +3,7 @@ import { Errors, type ProtocolError } from '../model/errors.ts';
 import { type LeaderEpoch, NO_LEADER_EPOCH, type NodeId, type TopicId } from '../model/ids.ts';
 import type { Partition } from './partition.ts';
 
-/** Why a request for a partition is refused, and who to ask instead. */
+/** Why a request for a partition is refused, and which broker to ask instead. */
 export interface PartitionRefusal {
   readonly error: ProtocolError;
   readonly detail: string;
@@ -17,21 +17,21 @@ export interface PartitionRefusal {
 export interface PartitionClaim {
   readonly topic: string;
   readonly partition: number;
-  /** 16 bytes, or empty for "whatever topic has that name". */
+  /** 16 bytes; empty accepts any topic of that name. */
   readonly topicId: Uint8Array;
-  /** -1 for "whatever epoch it is". */
+  /** -1 accepts any epoch. */
   readonly leaderEpoch: number;
-  /** Only of a reader that can also read from a follower; it comes with all that follows. */
+  /** Set only by a reader that can also fetch from a follower. */
   readonly nearby?: NearbyClaim | undefined;
 }
 
-/** The place of a reader that wants to be served nearby. */
+/** The rack and position of a reader that wants the closest replica. */
 export interface NearbyClaim {
   /** Its rack, not empty. */
   readonly rack: string;
-  /** From where on it reads. */
+  /** The offset from which it reads. */
   readonly offset: number;
-  /** Whether it knows where a node is; missing if it knows all. */
+  /** Whether the reader knows the address of a node; missing if it knows all. */
   readonly canReach?: (node: NodeId) => boolean;
 }
 
@@ -39,7 +39,9 @@ export interface NearbyClaim {
 export type FoundPartition =
   | {
       readonly partition: Partition;
-      /** A follower in the reader's rack that has what it wants: it is to read from there. */
+      /**
+       * A follower in the reader's rack that has the offset. The reader should fetch from there.
+       */
       readonly nearbyId?: NodeId | undefined;
     }
   | { readonly refusal: PartitionRefusal };
@@ -48,8 +50,8 @@ export type FoundPartition =
 export type PartitionLookup = (claim: PartitionClaim) => FoundPartition;
 
 /**
- * The error for who reads through a leader, as Kafka's brokers give it: only metadata says
- * LEADER_NOT_AVAILABLE, and Kafka's own reader dies of it elsewhere.
+ * The error that a fetch gets, as from Kafka's brokers. They give LEADER_NOT_AVAILABLE only in
+ * metadata, and Kafka's Java consumer fails if it gets it elsewhere.
  */
 export const readerError = (error: ProtocolError): ProtocolError =>
   error === Errors.LEADER_NOT_AVAILABLE ? Errors.NOT_LEADER_OR_FOLLOWER : error;
@@ -57,14 +59,14 @@ export const readerError = (error: ProtocolError): ProtocolError =>
 /** The state that a look-up needs. */
 export interface LookupState {
   readonly nodeId: NodeId;
-  /** The metadata as far as this broker has carried them out. */
+  /** The metadata that this broker has applied. */
   readonly image: MetadataImage;
   /** Why no partition at all is served; null while they are. */
   readonly outOfService: ProtocolError | null;
   partition(topic: string, index: number): Partition | undefined;
   /** Why a topic is out of service on this broker; undefined if it is not. */
   whyUnusable(topic: string): string | undefined;
-  /** A follower of a partition that this broker leads to which a reader is to go; undefined if it stays here. */
+  /** The follower to which the leader redirects a reader; undefined if the reader stays here. */
   nearbyReplica(partition: Partition, reader: NearbyClaim): NodeId | undefined;
 }
 
@@ -98,12 +100,12 @@ export function findPartition(state: LookupState, claim: PartitionClaim): FoundP
 }
 
 /**
- * As `findPartition`, for those who go by the id of a topic: the name may be left empty, and an id that no
- * topic has is told from one of another topic.
+ * As `findPartition`, for requests that name a topic by its id. The name may be empty. An unknown
+ * id gets another error than the id of a different topic.
  */
 export function findPartitionById(state: LookupState, claim: PartitionClaim): FoundPartition {
   const found = findPartition(state, claim);
-  // Without registration nothing is known of topics.
+  // A broker that is not registered knows no topics.
   const isById = claim.topicId.length > 0 && state.outOfService === null;
   if (!isById || 'partition' in found) return found;
   const id = Buffer.from(claim.topicId).toString('base64url') as TopicId;
@@ -131,13 +133,14 @@ function notLed(
   }
   const name = `${topic}-${partition}`;
   if (topicId.length > 0 && Buffer.from(topicId).toString('base64url') !== known!.topicId) {
-    // The leader of another topic of that name is of no use: its leader epochs mean something else.
+    // The answer names no leader: the leader epochs of another topic with that name mean something
+    // else.
     const detail = `this node knows another topic of the name ${topic}`;
     return refusal(Errors.NOT_LEADER_OR_FOLLOWER, detail);
   }
   const { leader, leaderEpoch } = state;
   if (leader === null) return refusal(Errors.LEADER_NOT_AVAILABLE, `${name} has no leader`);
-  // Its log is being made to agree with those of the others first.
+  // This broker is elected, but first compares its log with those of the other replicas.
   if (leader === nodeId) return refusal(Errors.LEADER_NOT_AVAILABLE, `${name} begins to be led`);
   const detail = `node ${leader} leads ${name}, not node ${nodeId}`;
   return { ...refusal(Errors.NOT_LEADER_OR_FOLLOWER, detail), leaderId: leader, leaderEpoch };

@@ -50,9 +50,12 @@ import {
   TailChecks,
 } from './tail-checks.ts';
 
-/** How often all who wait are looked through for passed deadlines, in ms: an answer is at most so late. */
+/**
+ * How often waiting requests are checked for passed deadlines, in ms. A timeout is at most this
+ * late.
+ */
 const TICK_MS = 500;
-/** Some milliseconds of work. */
+/** This many partitions take a few milliseconds. */
 const VISITED_PER_TURN = 5_000;
 
 export interface ReplicaManagerSettings {
@@ -61,9 +64,11 @@ export interface ReplicaManagerSettings {
   readonly topicDefaults: TopicLogConfig;
   /** A follower that is behind for longer is no longer in sync. */
   readonly lagMaxMs: number;
-  /** Most that followers which are not in sync are sent of old records in a second, all together; 0 for no limit. */
+  /**
+   * The most bytes of old records a second for all out-of-sync followers together; 0 for no limit.
+   */
   readonly copyBytesPerSecond: number;
-  /** The controller fences a broker that it has not heard of for so long. */
+  /** The controller fences a broker after this long without a heartbeat. */
   readonly sessionTimeoutMs: number;
   /** Readers are served by a follower in their rack. */
   readonly servesNearby: boolean;
@@ -81,13 +86,13 @@ export interface ReplicaManagerParts
   readonly controller: IsrController;
   /** When the controller last answered a heartbeat, in monotonic ms. */
   controllerHeardMs(): number;
-  /** A replica has begun to lead later than the metadata said so. */
+  /** Called when a replica begins to lead some time after the metadata elected it. */
   onLed(): void;
-  /** A connection of its own to a node; undefined while it is not known where that is. */
+  /** Opens a separate connection to a node; undefined while its address is unknown. */
   connect(nodeId: NodeId): Channel | undefined;
 }
 
-/** Ranks below an empty log. */
+/** The end of a missing log. It ranks below an empty log. */
 const NO_LOG: ReplicaEnd = {
   nextOffset: -1 as Offset,
   lastEpoch: NO_LEADER_EPOCH,
@@ -95,12 +100,12 @@ const NO_LOG: ReplicaEnd = {
   continues: false,
 };
 
-/** Until the broker is registered nobody may lead what it led before. */
+/** A broker leads nothing before it is registered, not even what it led before. */
 const NOT_STARTED = Errors.LEADER_NOT_AVAILABLE;
 
 /**
- * The replicas of a broker: it leads and follows what the metadata tell it to, and finds for a request the
- * partition that it may be served from.
+ * The replicas of a broker. It leads and follows partitions as the metadata say, and finds the
+ * partition for a request.
  */
 export class ReplicaManager implements LookupState {
   readonly nodeId: NodeId;
@@ -108,11 +113,11 @@ export class ReplicaManager implements LookupState {
   readonly #parts: ReplicaManagerParts;
   readonly #isrChanges: IsrChanges;
   readonly #throttle: CopyThrottle;
-  /** Replicas of new topics that are not made yet, and those of removed ones that are still there. */
+  /** Opens the replicas of new topics, and removes those of deleted topics. */
   readonly #backlog: Backlog;
   readonly #confirmations: Confirmations;
   readonly #tailChecks: TailChecks;
-  /** By topic name, then by partition index: no key is built on the way of a request. */
+  /** By topic name, then by partition index, so that a request builds no key. */
   readonly #partitions = new Map<string, (Partition | undefined)[]>();
   /** Why topics are out of service, by name. */
   readonly #unusable = new Map<string, string>();
@@ -145,13 +150,14 @@ export class ReplicaManager implements LookupState {
       canJoin: (nodeId, brokerEpoch) => {
         const broker = this.#image.brokers.get(nodeId);
         const isSame = isActive(broker) && broker?.brokerEpoch === brokerEpoch;
-        // What it has told may be old: a follower that cannot reach this leader would hold up every record.
+        // Its last report may be old. In the ISR, a follower that cannot reach this leader would
+        // hold up every record.
         return isSame && this.#network?.isFollowerAlive(nodeId) === true;
       },
     });
   }
 
-  /** The metadata as far as this broker has carried them out. */
+  /** The metadata that this broker has applied. */
   get image(): MetadataImage {
     return this.#image;
   }
@@ -189,7 +195,7 @@ export class ReplicaManager implements LookupState {
     this.#tailChecks.start();
   }
 
-  /** Carries out what has changed since the image before. */
+  /** Applies the changes since the previous image. */
   follow(image: MetadataImage): void {
     const before = this.#image;
     this.#image = image;
@@ -236,17 +242,18 @@ export class ReplicaManager implements LookupState {
   }
 
   /**
-   * The damaged replicas here that the controller is to give up:
+   * The damaged replicas of this broker that the controller should give up:
    *
    * - A readable one, while another broker in service has every safe record. An eligible replica
-   *   counts too: it cannot copy past the damage, so it may never get into the in-sync set.
-   * - An unreadable one, even if nobody has the records, so that everybody sees it.
-   * - One that a leader has heard of and may take into the in-sync set.
+   *   counts too: it cannot copy past the damage, so it may never get into the ISR.
+   * - An unreadable one, even if no other replica has the records, so that the metadata show the
+   *   loss.
+   * - One that has reported to the current leader, which may add it to the ISR.
    */
   damaged(): DamagedReplica[] {
     const { topics, brokers } = this.#image;
     const isOther = (node: NodeId): boolean => node !== this.nodeId;
-    // Each heartbeat asks, so the sound ones must cost little.
+    // Every heartbeat calls this, so sound replicas must cost little.
     const found = [...this.#partitions.values()].flatMap((ofTopic) =>
       ofTopic.filter((replica): replica is Partition => replica?.log.isDamaged === true),
     );
@@ -266,7 +273,9 @@ export class ReplicaManager implements LookupState {
     }));
   }
 
-  /** Partitions with a replica here that nobody leads, or this broker should and cannot. */
+  /**
+   * The partitions of this broker that have no leader, or that this broker should lead and cannot.
+   */
   unserved(): TopicPartition[] {
     const { nodeId } = this;
     const isServed = (topic: string, index: number, { leader, replicas }: PartitionImage) => {
@@ -292,7 +301,7 @@ export class ReplicaManager implements LookupState {
     });
   }
 
-  /** Whether another broker leads, or could lead, something that this one has. */
+  /** Whether another broker leads, or could lead, a partition of this broker. */
   get canBeTakenOver(): boolean {
     const { topics, brokers } = this.#image;
     return [...this.partitions()].some(({ topicId, topicPartition: { partition } }) => {
@@ -301,7 +310,10 @@ export class ReplicaManager implements LookupState {
     });
   }
 
-  /** As Kafka's RackAwareReplicaSelector chooses: the leader if it is in the rack, else somebody there in sync. */
+  /**
+   * Chooses as Kafka's RackAwareReplicaSelector does: the leader if it is in the rack, else an
+   * in-sync follower there.
+   */
   nearbyReplica(
     { inSync }: Partition,
     { rack, offset: from, canReach }: NearbyClaim,
@@ -327,7 +339,7 @@ export class ReplicaManager implements LookupState {
     return findPartitionById(this, claim);
   }
 
-  /** Leaves service for good; who waits is told `error`. */
+  /** Leaves service for good, and fails all waiting requests with `error`. */
   stop(error: ProtocolError): void {
     this.#backlog.finishAll();
     this.#outOfService = error;
@@ -358,7 +370,7 @@ export class ReplicaManager implements LookupState {
     });
   }
 
-  /** Visits the partitions, some thousand in a turn, and then waits for the next look. */
+  /** Visits the partitions, a few thousand in each turn, and then schedules the next tick. */
   #visitInTurns(partitions: Iterator<Partition>, visit: (partition: Partition) => void): void {
     for (let left = VISITED_PER_TURN; left > 0; left--) {
       const next = partitions.next();
@@ -371,7 +383,9 @@ export class ReplicaManager implements LookupState {
     this.#tickTimer = this.#parts.timers.after(0, () => this.#visitInTurns(partitions, visit));
   }
 
-  /** Whether this broker has heard neither the controller nor a follower for a session. */
+  /**
+   * Whether this broker has heard from neither the controller nor a follower for a session timeout.
+   */
   #isCutOff(nowMs: number): boolean {
     const { sessionTimeoutMs } = this.#settings;
     if (nowMs - this.#parts.controllerHeardMs() <= sessionTimeoutMs) return false;
@@ -383,7 +397,9 @@ export class ReplicaManager implements LookupState {
     return state?.replicas.includes(this.nodeId) === true && !state.isr.includes(this.nodeId);
   }
 
-  /** Topics may have been deleted since the logs were opened, and others have their names now. */
+  /**
+   * Topics may have been deleted since the logs were opened, and new topics may have their names.
+   */
   #removeForgotten({ topics }: MetadataImage): void {
     const { logs, background } = this.#parts;
     const forgotten = [...logs.logs()].filter(({ topicId }) => !topics.has(topicId));
@@ -412,7 +428,7 @@ export class ReplicaManager implements LookupState {
     });
   }
 
-  /** A replica that is made in a later turn follows the metadata of that turn. */
+  /** A replica that is opened in a later turn follows the metadata of that turn. */
   #addTopic(added: TopicImage): void {
     let image = this.#image;
     let config = this.#configOf(added);
@@ -424,7 +440,10 @@ export class ReplicaManager implements LookupState {
     });
   }
 
-  /** @param partitions those that have changed; missing if the settings have, for all of them */
+  /**
+   * @param partitions those that have changed; missing if the settings have changed, which concerns
+   *   all
+   */
   #changeTopic(topic: TopicImage, partitions?: readonly number[]): void {
     const config = this.#configOf(topic);
     for (const index of partitions ?? topic.partitions.keys()) {
@@ -452,7 +471,10 @@ export class ReplicaManager implements LookupState {
     this.#takeRole(partition, state, minInSyncOf(this.#image, topic, state));
   }
 
-  /** Only clients are refused. The replicas keep their roles, so the topic is whole as soon as it is mended. */
+  /**
+   * Only clients are refused. The replicas keep their roles, so the topic works as soon as its
+   * settings are valid.
+   */
   #setProblems(topic: string, problems: readonly string[]): void {
     const { logger } = this.#parts;
     if (problems.length === 0) {
@@ -487,8 +509,9 @@ export class ReplicaManager implements LookupState {
   }
 
   /**
-   * Whether a damaged replica can be filled again: another broker leads, and nobody counts on this one, nor takes it in
-   * for what it had.
+   * Whether a damaged replica can be deleted and copied again. Another broker must lead, this
+   * replica must be neither in sync nor eligible, and the leader must have no report by which it
+   * could add it to the ISR.
    */
   #mustBeRefilled({ name, topicId, partitions }: TopicImage, index: number): boolean {
     const log = this.#parts.logs.log({ topic: name, partition: index });
@@ -511,7 +534,8 @@ export class ReplicaManager implements LookupState {
       partition.resign(Errors.NOT_LEADER_OR_FOLLOWER);
       this.#partitions.get(name)![index] = undefined;
     }
-    // The leader may turn out to be damaged too, in records that are sound here.
+    // The files of a damaged log stay for now: the leader may turn out to be damaged in records
+    // that are sound here.
     background('remove a replica', logs.delete(topicPartition, topicId, log.isDamaged));
   }
 

@@ -36,13 +36,13 @@ export interface ReplicaNetworkParts {
   readonly random: Random;
   readonly logger: Logger;
   readonly background: Background;
-  /** Holds back followers that copy old records; undefined if nothing does. */
+  /** Limits the rate of followers that copy old records; undefined for no limit. */
   readonly throttle?: CopyThrottle | undefined;
-  /** A connection of its own to a node; undefined while it is not known where that is. */
+  /** Opens a separate connection to a node; undefined while its address is unknown. */
   connect(nodeId: NodeId): Channel | undefined;
   /** The partition, or why this broker does not lead it in that epoch. */
   find(position: ReplicaPosition): Partition | ProtocolError;
-  /** The process that this broker's metadata know under a node id. */
+  /** The incarnation id that this broker's metadata have for a node. */
   incarnationOf(nodeId: NodeId): Pick<BrokerImage, 'brokerEpoch' | 'incarnationId'> | undefined;
   /** A follower has made progress. */
   reported(partition: Partition): void;
@@ -53,7 +53,7 @@ export class ReplicaNetwork {
   readonly #self: BrokerIdentity;
   readonly #parts: ReplicaNetworkParts;
   readonly #links = new Map<NodeId, LeaderLink>();
-  /** Whom a partition follows. */
+  /** The leader of each followed partition. */
   readonly #leaders = new Map<Partition, NodeId>();
   /** The newest stream of each follower. */
   readonly #feeds = new Map<NodeId, IncomingStream>();
@@ -82,23 +82,25 @@ export class ReplicaNetwork {
     this.#links.get(leader)?.unfollow(partition);
   }
 
-  /** A broker has come into service: whoever waits to reach it need not wait longer. */
+  /** A broker is in service again, so the link to it ends its backoff. */
   hasComeBack(node: NodeId): void {
     this.#links.get(node)?.hasComeBack();
   }
 
-  /** To be called twice a second: whoever has said nothing in six of them is not heard any more. */
+  /** Call it twice a second. A follower that is silent for six ticks counts as dead. */
   tick(): void {
     for (const feed of this.#feeds.values()) feed.silentTicks++;
   }
 
-  /** Whether a broker follows this one and is still there: it says something every second. */
+  /**
+   * Whether a broker follows this one and is alive. A live follower sends a message every second.
+   */
   isFollowerAlive(node: NodeId): boolean {
     const feed = this.#feeds.get(node);
     return feed !== undefined && !feed.isClosed && feed.silentTicks <= SILENT_TICKS_MAX;
   }
 
-  /** Whether any follower has said something within so many looks. */
+  /** Whether any follower has sent a message within this many ticks. */
   isAnyFollowerAlive(ticks: number): boolean {
     return [...this.#feeds.values()].some((feed) => feed.silentTicks <= ticks);
   }
@@ -113,7 +115,7 @@ export class ReplicaNetwork {
     return this.isFollowerAlive(node) && this.#feeds.get(node)!.servesReaders;
   }
 
-  /** A broker wants to follow partitions that this one leads. */
+  /** Accepts the stream of a broker that follows partitions which this one leads. */
   accept(stream: TypedStream<ReplicateResponse>): TypedStreamEvents<ReplicateRequest> {
     return new IncomingStream(stream, (subscriber, incoming) => this.#admit(subscriber, incoming));
   }
@@ -142,8 +144,9 @@ export class ReplicaNetwork {
   }
 
   /**
-   * Whether the metadata of both brokers know the same two processes. A broker epoch is a position in
-   * the metadata log, which a copy of a node can have, too. Earlier versions name nothing else.
+   * Whether the metadata of both brokers have the same incarnation ids for both. A broker epoch is
+   * not enough: it is a position in the metadata log, which a copy of a node can have too. Earlier
+   * versions send only the epoch.
    */
   #isKnown({ nodeId, brokerEpoch, incarnationId, leaderIncarnationId }: Subscriber): boolean {
     if (this.#parts.incarnationOf(nodeId)?.brokerEpoch !== brokerEpoch) return false;
@@ -154,7 +157,7 @@ export class ReplicaNetwork {
     );
   }
 
-  /** @throws ApiError if the two cannot work together */
+  /** @throws ApiError if this broker cannot serve that follower */
   #admit(subscriber: Subscriber, incoming: IncomingStream): FollowerFeed {
     const { protocolVersion, clusterId, nodeId, brokerEpoch, leaderId } = subscriber;
     const self = this.#self;
@@ -192,7 +195,7 @@ export function serveReplicas(
 ): void {
   table.onStream(replicateMethod, (stream) => {
     const current = network();
-    // An outcome: the follower comes again.
+    // This is expected while the broker starts. The follower retries.
     if (current === undefined) throw new ApiError(Errors.LEADER_NOT_AVAILABLE);
     return current.accept(stream);
   });

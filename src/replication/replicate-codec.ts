@@ -26,10 +26,11 @@ import type {
 } from './replicate-messages.ts';
 
 /**
- * The codecs of `proto/varve/internal/v1/replication.proto`, by hand: a first pass reckons the exact size, a
- * second writes into memory taken once. Records are neither copied into a message nor out of it.
+ * Hand-written codecs of `proto/varve/internal/v1/replication.proto`. A first pass computes the
+ * exact size, and a second writes into one allocation. Records are copied neither into a message
+ * nor out of it.
  *
- * Hot path: no allocation beside the messages themselves and arrays of sizes.
+ * Hot path: it allocates only the messages and arrays of sizes.
  */
 
 const NO_BYTES: Uint8Array = new Uint8Array(0);

@@ -33,7 +33,7 @@ export interface ReplicaPosition {
   readonly partition: number;
   readonly leaderEpoch: LeaderEpoch;
   readonly nextOffset: Offset;
-  /** Of the last record; -1 for a replica without records. */
+  /** The leader epoch of the last record; -1 for a replica without records. */
   readonly lastEpoch: LeaderEpoch;
   readonly flushedOffset: Offset;
   readonly logStartOffset: Offset;
@@ -55,17 +55,20 @@ export interface ReplicaPush {
   readonly session: number;
   readonly highWatermark: Offset;
   readonly logStartOffset: Offset;
-  /** One batch after the other, in pieces of whole ones. */
+  /** Consecutive batches. Each piece holds whole ones. */
   readonly records: readonly Uint8Array[];
   readonly errorCode: number;
   readonly divergence?: Divergence | undefined;
-  /** The headers of the batches may say another time than their records. */
+  /** The headers of the batches may have other timestamps than their records. */
   readonly hasClaimedTimes: boolean;
 }
 
-/** Where the log of the leader parts from that of the follower. */
+/** Where the follower's log diverges from the leader's. */
 export interface Divergence {
-  /** -1 if both logs have no epoch in common: the follower begins anew at `endOffset`. */
+  /**
+   * -1 if the logs have no epoch in common. The follower then empties its log and starts at
+   * `endOffset`.
+   */
   readonly epoch: LeaderEpoch;
   readonly endOffset: Offset;
 }

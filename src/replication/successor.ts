@@ -4,9 +4,9 @@ import type { NodeId, Offset } from '../model/ids.ts';
 export interface TailReport {
   readonly nodeId: NodeId;
   readonly nextOffset: Offset;
-  /** The leader's log is the beginning of this one, or all of it. */
+  /** The leader's log is a prefix of this one, or equal to it. */
   readonly continues: boolean;
-  /** It may have fewer records than its end says. */
+  /** The log is damaged, so it may have fewer records than its end says. */
   readonly damaged: boolean;
 }
 
@@ -23,16 +23,16 @@ export interface TailCheck {
 }
 
 export interface TailVerdict {
-  /** The replica that leads in its place; undefined if it leads itself. */
+  /** The replica that should lead instead; undefined if the elected one may lead. */
   readonly successor: NodeId | undefined;
-  /** False while a replica that has not reported may have more. */
+  /** False while a replica that has not reported may have more records. */
   readonly isCertain: boolean;
 }
 
 /**
- * Decides whether a replica that has cut its tail may lead. If it has lost safe records, its log is a
- * shorter beginning of every log that has them. A replica that continues its log has all that it
- * has, so it can lead even if it is not in sync.
+ * Decides whether a replica that has truncated its tail may lead. If it has lost safe records, its
+ * log is a proper prefix of every log that has them. A replica with a longer log of that prefix has
+ * all its records, so that one can lead even if it is not in sync.
  */
 export function findSuccessor({
   nextOffset,
@@ -43,11 +43,11 @@ export function findSuccessor({
 }: TailCheck): TailVerdict {
   const sound = reports.filter(({ damaged }) => !damaged);
   const ofSafe = sound.filter(({ nodeId }) => safe.includes(nodeId));
-  // Other logs may go on with records that were never safe.
+  // Safe replicas come first, as the other logs may continue with records that were never safe.
   const [longest] = (ofSafe.length > 0 ? ofSafe : sound)
     .filter(({ continues }) => continues)
     .toSorted((a, b) => b.nextOffset - a.nextOffset);
-  // The first to answer may have cut its tail, too.
+  // Waits for all brokers in service, as the first to answer may have truncated its tail too.
   const hasWitness = ofSafe.length > 0 && reports.length === active.length;
   return {
     successor:

@@ -17,10 +17,10 @@ import type { InSyncMember } from './in-sync-replicas.ts';
 import type { Partition } from './partition.ts';
 import { findSuccessor, type TailReport } from './successor.ts';
 
-/** How long a leader with a cut waits for the replicas that may have more. */
+/** How long an elected replica with a truncated tail waits for replicas that may have more. */
 const PATIENCE_MS = 30_000;
 const ASK_AGAIN_MS = 100;
-/** Most partitions of one request to the controller. */
+/** The most partitions in one request to the controller. */
 const HAND_OVERS_MAX = 1_000;
 
 /** The leader of a partition asks the controller to let another replica lead. */
@@ -50,9 +50,9 @@ export interface TailCheckParts {
   readonly background: Background;
   readonly logs: Pick<LogDirectory, 'hasTruncatedTail' | 'tailsAreChecked'>;
   image(): MetadataImage;
-  /** Fewer answers than questions if the broker does not answer. */
+  /** Returns fewer answers than questions if the broker does not answer. */
   logEnds(nodeId: NodeId, questions: readonly LogEndQuestion[]): Promise<readonly ReplicaEnd[]>;
-  /** The controller ends each of these leader epochs. Rejects if that is not known. */
+  /** Asks the controller to end each of these leader epochs. Rejects if the outcome is unknown. */
   handOver(handOvers: readonly HandOver[]): Promise<void>;
   /** The replica may lead now. */
   passed(partition: Partition): void;
@@ -64,13 +64,16 @@ interface Candidate {
   state: PartitionImage;
   readonly sinceMs: number;
   readonly reports: Map<NodeId, TailReport & { readonly brokerEpoch: BrokerEpoch }>;
-  /** Once this is asked for, the controller may make it at any time. The replica never leads in that epoch. */
+  /**
+   * Once it is requested, the controller may commit it at any time. So the replica never leads in
+   * that epoch.
+   */
   handOver?: HandOver;
 }
 
 /**
- * Keeps an elected replica that has cut its tail from leading, until it has compared its log with
- * those of the others. They would otherwise cut acknowledged records to match it.
+ * Keeps an elected replica with a truncated tail from leading until it has compared its log with
+ * the other replicas. Otherwise they would truncate acknowledged records to match it.
  */
 export class TailChecks {
   readonly #self: NodeId;
@@ -89,13 +92,16 @@ export class TailChecks {
     this.#parts = parts;
   }
 
-  /** The broker has opened a replica. One that it makes after `start` is empty on purpose. */
+  /**
+   * Adds a replica that the broker has opened. One that is created after `start` is empty on
+   * purpose and needs no check.
+   */
   add(partition: Partition): void {
     if (!this.#isStarted && this.#parts.logs.hasTruncatedTail(partition.topicPartition))
       this.#unchecked.add(partition);
   }
 
-  /** The replicas that the broker had at its start are all added. */
+  /** Call it when all replicas that the broker had at its start are added. */
   start(): void {
     this.#isStarted = true;
     this.#clearIfDone();
@@ -113,7 +119,7 @@ export class TailChecks {
     const { leader, isr, replicas } = state;
     if (leader !== this.#self || partition.log.corruption !== null) {
       this.#candidates.delete(partition);
-      // It has joined the in-sync set of another leader, which takes all safe records.
+      // The replica has joined another leader's ISR, so it has all safe records.
       if (leader !== null && isr.includes(this.#self)) this.remove(partition);
       return false;
     }

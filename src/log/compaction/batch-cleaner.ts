@@ -14,16 +14,16 @@ export interface CleaningRules {
   readonly firstDirtyOffset: Offset;
   /** Exclusive. The pass does not know the keys from here on, so all records stay. */
   readonly endOffset: Offset;
-  /** Until when the tombstones must stay that become clean in this pass. */
+  /** The delete horizon for the tombstones that this pass cleans for the first time. */
   readonly deleteHorizonMs: number;
-  /** Tombstones whose horizon is not after this go. */
+  /** Tombstones whose delete horizon is at most this are removed. */
   readonly nowMs: number;
   /**
-   * The last offset of the closed segments. Its record stays even if it is an old tombstone: some
-   * clients ask for ever for the same offset if no record follows it.
+   * The last offset of the closed segments. Its record stays even if it is an old tombstone,
+   * because some clients fetch the same offset for ever if no record follows it.
    */
   readonly lastOffset: number;
-  /** The last offsets of the batches by which repetitions are recognised. */
+  /** The last offsets of the batches whose headers must stay; see `DerivedState.pinnedBatches`. */
   readonly pinnedBatches: ReadonlySet<number>;
 }
 
@@ -39,7 +39,7 @@ export interface CleanedBatch {
  * were written before the topic was compacted.
  *
  * A tombstone stays until the delete horizon of its batch. A horizon in the dirty part was set by
- * another replica, and says nothing of what is still here, so it is set anew.
+ * another replica and says nothing about this log, so the cleaner sets it again.
  */
 export class BatchCleaner {
   /** Every tombstone from this offset on is still there. */
@@ -89,7 +89,10 @@ export class BatchCleaner {
     return false;
   }
 
-  /** A producer may still repeat its last batches. They are recognised by their headers. */
+  /**
+   * A producer may still retry its last batches, and the log recognises duplicates by their
+   * headers.
+   */
   #emptied(batch: BatchView): CleanedBatch | null {
     if (!batch.hasProducer || !this.#rules.pinnedBatches.has(batch.lastOffset)) return null;
     return { bytes: batch.recordCount === 0 ? batch.bytes : emptiedBatch(batch), latestMs: -1 };

@@ -11,7 +11,7 @@ import type { CleanedBatch } from './batch-cleaner.ts';
  */
 export class CompactedSegment {
   readonly indexes: SegmentIndexes;
-  /** Whether it differs from what it is made of. */
+  /** Whether the new segment differs from its sources. */
   isChanged = false;
   readonly #file: File;
   readonly #intervalBytes: number;

@@ -22,7 +22,7 @@ export interface CleaningContext {
   readonly maxMapBytes: number;
   readonly seed: OffsetMapSeed;
   readonly isStopped: () => boolean;
-  /** Resolves when more may be done after reading and writing so many bytes. */
+  /** Throttles the pass. Call it with the bytes that were read and written, and wait for it. */
   readonly pace: (bytes: number) => Promise<void>;
 }
 
@@ -34,7 +34,7 @@ export interface CompactionLane {
   settle(): Promise<void>;
   /** The checkpoint of the log has changed. */
   checkpointed(): void;
-  /** Whether nobody needs the tombstones before an offset any more. */
+  /** Whether every follower that is connected has the tombstones before an offset. */
   mayDropTombstones(endOffset: Offset): boolean;
 }
 
@@ -48,12 +48,17 @@ export interface CompactionResult {
 
 /** The size of one read, small enough not to delay other work for long. */
 const CHUNK_BYTES = 256 * 1024;
-/** A chunk of compressed batches may hold work for much longer, and so may the first keys of a large map. */
+/**
+ * The pass yields to the event loop after this time. One chunk of compressed batches may take much
+ * longer, and so may the first keys of a large map.
+ */
 const TURN_MS = 10;
 const RECORDS_PER_LOOK = 256;
 /** Indexes store relative offsets and positions in 32 bits. */
 const MAX_INT32 = 2 ** 31 - 1;
-/** "For ever" in a batch: the times of its records are relative to it, and must fit. */
+/**
+ * The largest delete horizon. The timestamps of a batch's records are deltas from it, and must fit.
+ */
 const MAX_HORIZON_MS = 2 ** 51;
 
 /** A new segment that is being written, and those that it replaces. */
@@ -101,7 +106,10 @@ export class CompactionPass {
     this.#generation = log.state.generation;
   }
 
-  /** Throws `CorruptError` or `FileError` if the log cannot be read. What is done by then is good. */
+  /**
+   * Throws `CorruptError` or `FileError` if the log cannot be read. The segments that were swapped
+   * by then stay.
+   */
   async run({ firstDirtyOffset, endOffset: wantedEnd }: DirtyPart): Promise<CompactionResult> {
     const { maxMapBytes, seed } = this.#context;
     const nowMs = this.#lane.mayDropTombstones(firstDirtyOffset) ? this.#context.nowMs : -1;
@@ -186,7 +194,7 @@ export class CompactionPass {
           output = null;
           if (!(await this.#swapIn(full, cleaner))) return false;
         }
-        // Old and new segments are there at the same time.
+        // The old and the new segment need disk space at the same time.
         if (this.#shared.space.take(source.sizeInBytes) !== null) return false;
         output ??= await this.#begin(source.baseOffset);
         if (output === null) return false;
@@ -210,7 +218,7 @@ export class CompactionPass {
     }
   }
 
-  /** Small segments are joined. */
+  /** Whether the next source fits into the output, so that small segments are merged. */
   #hasRoom({ segment }: Output, { sizeInBytes, endOffset }: Segment): boolean {
     const { segmentBytes, segmentIndexBytes } = this.#config;
     return (
@@ -290,7 +298,7 @@ export class CompactionPass {
     if (isTooLarge || (!segment.isChanged && sources.length === 1)) {
       await this.#giveUp(output);
       if (!isTooLarge) return true;
-      // Delete horizons take a few bytes more, and a segment may have been as large as can be.
+      // Delete horizons add a few bytes, and the source may already have had the largest size.
       throw new LogCorruptError(`${sources[0]!.path('.log')} would grow beyond ${MAX_INT32} bytes`);
     }
     await file.close();
@@ -300,7 +308,7 @@ export class CompactionPass {
     await this.#lane.run(async () => {
       if (this.#isOver || !sources.every((source) => state.segments.includes(source))) return;
       const { tombstonesFrom } = cleaner;
-      // Somebody may have come for them since the pass began.
+      // A follower that needs the tombstones may have connected since the pass began.
       if (!this.#lane.mayDropTombstones(offset(tombstonesFrom))) return;
       if (tombstonesFrom > 0) state.tombstoneDrops++;
       state.tombstonesFrom = offset(Math.max(state.tombstonesFrom, tombstonesFrom));
@@ -337,7 +345,7 @@ export class CompactionPass {
     return fresh;
   }
 
-  /** Removes a file that is not needed. What a crash leaves of it goes at the next start. */
+  /** Removes an unused temporary file. After a crash the next start removes it. */
   async #giveUp({ segment, file }: Output): Promise<void> {
     await file.close();
     await this.#lane.run(async () => {

@@ -12,7 +12,7 @@ export interface DirtyPart {
   readonly endOffset: Offset;
   /** The share of these segments among all that may be compacted. */
   readonly dirtyRatio: number;
-  /** It is large or old enough for a pass. */
+  /** The part is large or old enough for a pass. */
   readonly isDue: boolean;
 }
 
@@ -57,7 +57,7 @@ export async function findDirtyPart(
   let cleanBytes = 0;
   let dirtyBytes = 0;
   for (const segment of [...state.segments]) {
-    // The checkpoints must be able to do without the segment.
+    // A segment may be replaced only after the checkpoint has moved past it.
     const isClosed = segment.isFinished && segment.endOffset <= (durable?.segmentBase ?? 0);
     if (!isClosed || segment.endOffset > highWatermark) break;
     if (segment.endOffset <= firstDirtyOffset) {

@@ -23,11 +23,14 @@ export interface CleanerPorts {
   readonly metrics: Metrics;
 }
 
-/** The wall clock has jumped if it gained more than this between two looks. */
+/** The wall clock has jumped if it gained more than this between two checks. */
 const CLOCK_TOLERANCE_MS = 60_000;
-/** A log that could not be compacted is left alone for so long. */
+/** The cleaner skips a log for this long after its compaction has failed. */
 const FAILED_MS = 10 * 60_000;
-/** Some milliseconds of work. A look at a log that is not compacted waits for nothing. */
+/**
+ * This many checks take a few milliseconds. The check of a log that is not compacted never yields
+ * by itself.
+ */
 const LOOKS_PER_TURN = 2_000;
 
 type CleanerSettings = Pick<

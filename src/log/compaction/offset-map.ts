@@ -1,19 +1,21 @@
 import type { Offset } from '../../model/ids.ts';
 
-/** Four words of the hash of a key, and how far its offset lies behind the first, plus 1. */
+/**
+ * An entry has four words of the key's hash, and one for its offset minus the first offset, plus 1.
+ */
 const ENTRY_WORDS = 5;
 const ENTRY_BYTES = ENTRY_WORDS * 4;
-/** With more entries than this share of the places, searches take long. */
+/** Above this load factor, searches take long. */
 const MAX_LOAD = 0.75;
 const MAX_DISTANCE = 2 ** 32 - 2;
 
 /**
- * The newest offset of each key, for compaction (Kafka's SkimpyOffsetMap). It keeps no keys but
- * hashes of 128 bits, so that an entry takes 20 bytes however long the key is. Two keys with the
- * same hash would delete each other's records. With a random seed nobody can make such keys.
+ * The newest offset of each key, for compaction (Kafka's SkimpyOffsetMap). It keeps 128-bit hashes
+ * instead of keys, so an entry takes 20 bytes however long the key is. Two keys with the same hash
+ * would delete each other's records. The random seed keeps a client from constructing such keys.
  *
- * It has its final size from the start, as moving millions of entries would stop the event loop. The
- * system supplies the memory only as far as it is touched.
+ * The map has its final size from the start, as moving millions of entries would block the event
+ * loop. The system supplies the memory only as far as it is touched.
  */
 export class OffsetMap {
   readonly #seed: OffsetMapSeed;
@@ -63,7 +65,7 @@ export class OffsetMap {
     return distance === 0 ? -1 : this.#firstOffset + distance - 1;
   }
 
-  /** The place of a hash, or the free one where it belongs. */
+  /** The slot of a hash, or the free slot where it belongs. */
   // Hot path: called once or twice for every record of a compacted log.
   #find(hash: Uint32Array): number {
     const words = this.#words;

@@ -19,22 +19,25 @@ export interface DiskSpaceParts {
 const GIB = 1024 ** 3;
 /** The reserve is at most this share of the disk. */
 const RESERVED_SHARE = 1 / 20;
-/** The usable share of the free space until the next look. Other brokers may use the disk. */
+/**
+ * The share of the free space that appends may use until the next check. Other brokers may use the
+ * same disk.
+ */
 const SHARE_PER_LOOK = 1 / 4;
 /**
  * After a shortage, records are accepted again when the space beyond the reserve exceeds this share
  * of the reserve.
  */
 const RESUME_SHARE = 1 / 8;
-/** How often appends look at the disk, in ms. */
+/** How often appends check the free space, in ms. */
 const LOOK_MS = 1_000;
 /** The same when space is short. */
 const SHORT_LOOK_MS = 50;
 
 /**
  * Keeps a reserve of the disk free for the metadata and other writes that must not fail: a failed
- * write takes the whole data directory out of service. Each look at the disk allows a number of
- * bytes until the next one.
+ * write takes the whole data directory out of service. Each check of the free space allows a number
+ * of bytes until the next one.
  */
 export class DiskSpace {
   readonly #settings: DiskSpaceSettings;
@@ -42,11 +45,11 @@ export class DiskSpace {
   #freeBytes = Number.POSITIVE_INFINITY;
   #totalBytes = Number.POSITIVE_INFINITY;
   #reserveBytes = 0;
-  /** Allowed by the last look. */
+  /** The bytes that the last check allowed. */
   #allowedBytes = Number.POSITIVE_INFINITY;
-  /** Appended since the last look began. */
+  /** The bytes appended since the last check began. */
   #takenBytes = 0;
-  /** The largest append since the last look for which the disk was too full. */
+  /** The largest append since the last check for which the disk was too full. */
   #refusedBytes = 0;
   #lookedMs = Number.NEGATIVE_INFINITY;
   #isLooking = false;
@@ -57,12 +60,15 @@ export class DiskSpace {
     this.#parts = parts;
   }
 
-  /** The space at the last look, old if nothing was appended since; infinite if unknown. */
+  /**
+   * The space at the last check, which may be long ago if nothing was appended; infinite if
+   * unknown.
+   */
   get lastSeen(): Space {
     return { freeBytes: this.#freeBytes, totalBytes: this.#totalBytes };
   }
 
-  /** Whether the last look found no space for records. */
+  /** Whether the last check found no space for records. */
   get isShort(): boolean {
     return this.#isShort;
   }
@@ -80,8 +86,8 @@ export class DiskSpace {
   }
 
   /**
-   * Reports an append that `take` has refused. Returns true if the disk is too full for it, and false
-   * if others have only used up what the last look allowed.
+   * Reports an append that `take` has refused. Returns true if the disk is too full for it, and
+   * false if other appends have only used up what the last check allowed.
    */
   refused(bytes: number): boolean {
     if (bytes <= this.#allowedBytes) return false;

@@ -7,7 +7,7 @@ import { CHECKPOINT_FILE, IDENTITY_FILE } from '../format/file-names.ts';
 
 /** The cluster and node that a data directory belongs to. */
 export interface Identity {
-  /** Empty until the node has formed or joined a cluster. */
+  /** Empty until the node has bootstrapped or joined a cluster. */
   readonly clusterId: string;
   readonly nodeId: NodeId;
   /** Made when the folder was new. A restored or copied folder keeps the id of its origin. */
@@ -39,10 +39,10 @@ const namesBeforeIdentity = /^(metadata|hard-state|lost\+found|node-1\.log(\.old
  * Reads `identity.json` of a data directory and compares it with the claim. A new directory gets an
  * identity. Throws `IdentityError`.
  *
- * If the node is alone, the name of a new file is not synced here. The node next forms a cluster,
- * which makes the file `hard-state` in the same folder and syncs both names. Nothing relies on the
- * identity before that. If other nodes will learn of the directory earlier, the name is synced at
- * once.
+ * If the node is alone, the name of a new file is not synced here. The node next bootstraps a
+ * cluster, which makes the file `hard-state` in the same folder and syncs both names. Nothing
+ * relies on the identity before that. If other nodes will learn of the directory earlier, the name
+ * is synced at once.
  */
 export async function openIdentity(
   directory: string,

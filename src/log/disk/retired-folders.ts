@@ -48,7 +48,7 @@ export class RetiredFolders {
     if ((await this.#files.stat(from)) === undefined) return false;
     // An earlier replica of the same partition may still be there under this name.
     if (as !== 'stray' && (await this.#files.stat(to)) !== undefined) {
-      // A damaged one stays, as the log that came after it was never in sync.
+      // The earlier damaged folder stays, as the log that replaced it was never in sync.
       if (as === 'damaged') return false;
       await this.remove(retired);
     }
@@ -67,7 +67,8 @@ export class RetiredFolders {
       this.#damaged.delete(name);
       this.#reporter.warn({ folder: name, reason }, 'the files of a damaged replica are removed');
       this.#later(name, async () => {
-        // Otherwise a killed process would leave a part of the files, and the next start would keep that.
+        // Renames first. Otherwise a killed process would leave a part of the files, and the next
+        // start would keep them.
         await this.retire(name, id.topicId, 'delete');
         await this.remove(retiredFolder(name, id.topicId, 'delete'));
       });
@@ -98,7 +99,7 @@ export class RetiredFolders {
   }
 }
 
-/** Ignores that another removal was faster. */
+/** Ignores the error of a file that another removal has already deleted. */
 const ifMissing =
   <T>(instead: T) =>
   (error: unknown): T => {

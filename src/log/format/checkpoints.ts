@@ -27,7 +27,7 @@ export function isBeyond(point: DurablePoint, other: DurablePoint): boolean {
   return point.segmentBase > other.segmentBase;
 }
 
-/** The durable entries of the index files of the marked segment, with their checksums. */
+/** The durable entries of the index files of the checkpoint's segment, with their checksums. */
 export interface IndexCheckpoint {
   readonly offsetEntries: number;
   readonly offsetCrc: number;
@@ -35,7 +35,7 @@ export interface IndexCheckpoint {
   readonly timeCrc: number;
 }
 
-/** Checkpoints no index entry as good. */
+/** Vouches for no index entry. */
 export const NO_INDEX: IndexCheckpoint = {
   offsetEntries: 0,
   offsetCrc: 0,
@@ -51,9 +51,7 @@ export interface LogCheckpoint extends DurablePoint {
   readonly topicPartition: TopicPartition;
   readonly topicId: TopicId;
   readonly logStartOffset: Offset;
-  /**
-   * The indexes and producer snapshots of all segments that begin before this offset are durable.
-   */
+  /** The indexes and snapshots of all segments that begin before this offset are durable. */
   readonly finishedBefore: Offset;
   readonly index: IndexCheckpoint;
   /** The base offsets of the segments with `hasClaimedTimes`; `null` means all segments. */
@@ -189,7 +187,7 @@ export function decodeCheckpoints(bytes: Uint8Array): Checkpoints {
 /** Fields that the first released version does not write. */
 type LaterFields = Pick<LogCheckpoint, 'claimedTimes' | 'uncheckedBefore' | 'highWatermark'>;
 
-/** Fields that no version writes that cannot compact logs. */
+/** Fields that versions without compaction do not write. */
 type CompactionFields = Pick<LogCheckpoint, 'firstDirtyOffset' | 'tombstonesFrom'>;
 
 const NOT_COMPACTED: CompactionFields = { firstDirtyOffset: offset(0), tombstonesFrom: offset(0) };

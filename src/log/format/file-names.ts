@@ -9,7 +9,7 @@ import {
 
 /**
  * File names in a data directory and in the folder of a partition. In a partition folder they are
- * Kafka's, except for `.producers`.
+ * Kafka's, except for Varve's own snapshots.
  */
 export const IDENTITY_FILE = 'identity.json';
 export const CHECKPOINT_FILE = 'durable-marks';
@@ -106,8 +106,8 @@ export function parseFolder(name: string): FolderName | undefined {
 const MAX_NAME_BYTES = 255;
 
 /**
- * The new name of a retired folder. A long topic name is cut, as in Kafka. The partition and the id
- * keep the names distinct.
+ * The new name of a retired folder. A long topic name is shortened, as in Kafka. The partition and
+ * the id keep the names distinct.
  */
 export function retiredFolder(folder: string, id: TopicId, as: Retirement): string {
   const at = folder.lastIndexOf('-');

@@ -22,7 +22,7 @@ export interface LogRead {
   readonly ok: true;
   readonly batches: readonly Uint8Array[];
   readonly bytes: number;
-  /** Where the next read begins. */
+  /** Where the next read begins. It may lie beyond the offset of this read even if `bytes` is 0. */
   readonly nextOffset: Offset;
   /**
    * Call it once when `batches` are no longer needed: other reads may then overwrite their memory.
@@ -89,7 +89,7 @@ export class LogReader {
     const { generation } = this.#state;
     try {
       const ahead = await this.#shared.readAhead.take(this.#state, range);
-      // The log was truncated. Reading on could report damage in bytes that are just being cut.
+      // The log was truncated. Reading on could report damage in bytes that are just being removed.
       if (generation !== this.#state.generation) return await this.read(range, intervalBytes);
       const read = ahead ?? (await this.#readSegment(range, intervalBytes));
       // A truncation during the read may have replaced those bytes.

@@ -3,7 +3,7 @@ import type { BatchRange } from '../format/batch-slice.ts';
 import type { LentSegmentRead } from '../segment/segment-read.ts';
 
 /** Each range occupies one read buffer of a little more than a megabyte. */
-const MOST_STRETCHES = 8;
+const MAX_RANGES = 8;
 /**
  * For this time a range waits for its reader. After that, another reader's range may replace it.
  */
@@ -29,9 +29,9 @@ interface AheadRange {
  * Reads the next range for readers that read a log in order. It is read and checked while they
  * handle the range before.
  *
- * When there are more readers than places, some keep their place and the others read without this
- * help. If a new range always replaced the oldest, many readers that take turns would all find
- * their ranges gone.
+ * When there are more readers than slots, some keep their slot and the others get no read-ahead. If
+ * a new range always replaced the oldest, many readers that take turns would all find their ranges
+ * gone.
  */
 export class ReadAhead {
   readonly #clock: Clock;
@@ -65,10 +65,10 @@ export class ReadAhead {
     return undefined;
   }
 
-  /** Starts to read a range in advance, if there is a free place. */
+  /** Starts to read a range in advance, if there is a free slot. */
   begin(log: Truncatable, range: BatchRange, read: () => Promise<LentSegmentRead | null>): void {
     const nowMs = this.#clock.monotonicMs();
-    if (this.#ranges.length === MOST_STRETCHES) {
+    if (this.#ranges.length === MAX_RANGES) {
       if (nowMs - this.#ranges[0]!.beganMs < KEEP_MS) return;
       discard(this.#ranges.shift()!);
     }

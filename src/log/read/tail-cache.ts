@@ -225,7 +225,8 @@ export class LogTail {
     assert(this.#chunks[this.#head] === chunk, 'the oldest chunk of a log goes first');
     this.#head++;
     this.#cache.drop(chunk);
-    // Soon, as each of thousands of logs holds its dropped chunks outside the budget.
+    // Shrinks the array early, as each of thousands of logs holds its dropped chunks outside the
+    // budget.
     if (this.#head > 16 && this.#head * 2 > this.#chunks.length) {
       this.#chunks = this.#chunks.slice(this.#head);
       this.#head = 0;

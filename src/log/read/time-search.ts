@@ -37,7 +37,10 @@ interface TimedBatch {
   readonly batch: BatchView;
 }
 
-/** Finds records by their timestamps. Indexes lead near the record, batches decide. */
+/**
+ * Finds records by their timestamps. The indexes give a position near the record, and the batches
+ * are scanned from there.
+ */
 export class TimeSearch {
   readonly #shared: LogShared;
   readonly #state: LogState;

@@ -39,7 +39,7 @@ export async function* readBatches(
   }
 }
 
-/** The file of a segment. Its indexes are not right if it is about to take the place of others. */
+/** The file of a segment. A `.swap` file has no valid indexes yet. */
 interface SegmentFile {
   readonly base: Offset;
   readonly file: string;
@@ -47,8 +47,8 @@ interface SegmentFile {
 }
 
 /**
- * The segments of a folder in order. If a broker died while compaction replaced some, the new one
- * counts already.
+ * The segments of a folder in order. If a broker died during a swap of compaction, the new segment
+ * is listed instead of the old ones.
  */
 function segmentFiles(names: readonly string[]): SegmentFile[] {
   const swaps = names.flatMap((file) => {
@@ -66,8 +66,8 @@ function segmentFiles(names: readonly string[]): SegmentFile[] {
 
 /**
  * Finds problems in a partition folder. For tools that run without a broker. It checks every batch,
- * every index entry against its batch, and the checksums of producer snapshots. Gaps between
- * offsets are fine, because Kafka's compaction leaves them.
+ * every index entry against its batch, and the checksums of snapshots. Gaps between offsets are
+ * fine, because Kafka's compaction leaves them.
  */
 export async function* verifyFolder(files: FileSystem, folder: string): AsyncGenerator<Finding> {
   const names = await files.list(folder);
@@ -184,7 +184,7 @@ class IndexCheck {
 }
 
 /**
- * Removes the zeros at the end of an index file. Kafka allocates the full size and cuts the file
+ * Removes the zeros at the end of an index file. Kafka allocates the full size and trims the file
  * only when the segment is closed cleanly.
  */
 function withoutPadding(content: Uint8Array, entryBytes: number): Uint8Array {

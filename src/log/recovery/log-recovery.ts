@@ -41,7 +41,7 @@ export interface RecoveredLog {
   readonly isSaved: boolean;
 }
 
-/** The message that is logged when the end of a file is cut off. */
+/** The message that is logged when recovery truncates a file. */
 export const TORN_TAIL = 'cut a torn tail: bytes that are not known to have been durable';
 
 export interface RecoverySettings {
@@ -60,7 +60,7 @@ export interface RecoveryPorts {
   readonly reporter: LogReports;
   /** Called with the number of bytes checked since the last call. */
   readonly onScanned: (bytes: number) => void;
-  /** Awaited before a tail is cut. */
+  /** Awaited before a torn tail is truncated. */
   readonly beforeTruncate: () => Promise<void>;
 }
 
@@ -68,17 +68,19 @@ export interface RecoveryPorts {
  * Opens the folder of a log, after writing its journaled bytes back to its files. After a clean
  * stop it reads only what is needed. Otherwise it checks every batch above the checkpoint:
  *
- * - A bad batch in the last segment, above both the checkpoint and the journaled bytes, is a torn tail.
- * It is cut off. It may also be damage in acknowledged records, so the cut is noted first.
- * - A bad or missing batch anywhere else is corruption. Recovery throws `LogCorruptError` and cuts
- * nothing.
- * - Sound batches above the checkpoint are written again and fsynced before they count. They may have
- * been only in the page cache, and a failed fsync before the crash may have marked those pages as
- * clean.
+ * - A bad batch in the last segment, above both the checkpoint and the journaled bytes, is a torn
+ *   tail and is truncated. It may also be damage in acknowledged records, so the truncation is
+ *   noted first.
+ * - A bad or missing batch anywhere else is corruption. Recovery throws `LogCorruptError` and
+ *   truncates nothing.
+ * - Sound batches above the checkpoint are written again and fsynced before they count. They may
+ *   have been only in the page cache, and a failed fsync before the crash may have marked those
+ *   pages as clean.
  * - Indexes and derived state that are not known to be good are rebuilt from the batches.
  *
- * A segment that is followed by another one must be complete, whatever the checkpoint says: its successor
- * is made only after it is fsynced. A crash during recovery does no harm, as the checkpoint stays.
+ * A segment that is followed by another one must be complete, whatever the checkpoint says: its
+ * successor is made only after it is fsynced. A crash during recovery does no harm, as the
+ * checkpoint stays.
  */
 export function recoverLog(
   checkpoint: LogCheckpoint | undefined,
@@ -427,8 +429,8 @@ class Recovery {
         checkpoint === undefined ? offset(0) : (checkpoint.uncheckedBefore ?? endOffset),
       highWatermark: offset(Math.min(checkpoint?.highWatermark ?? 0, endOffset)),
       firstDirtyOffset: offset(Math.min(checkpoint?.firstDirtyOffset ?? 0, endOffset)),
-      // Never higher than needed: followers that end before this offset drop all that they have, and
-      // only those that are not in sync may.
+      // It must not be higher than needed. Followers that end before this offset empty their logs,
+      // which only followers outside the ISR may do.
       tombstonesFrom: offset(
         Math.min(Math.max(checkpoint?.tombstonesFrom ?? 0, this.#tombstonesFrom), endOffset),
       ),

@@ -67,7 +67,10 @@ export class RecoveryWalk {
     return this.#problem;
   }
 
-  /** Where the last batch above the checkpoint ends that is not whole: a tombstone may be missing there. */
+  /**
+   * The end of the last batch above the checkpoint that has lost records to compaction. A tombstone
+   * may be missing there.
+   */
   get tombstonesFrom(): number {
     return this.#tombstonesFrom;
   }

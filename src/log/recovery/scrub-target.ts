@@ -9,7 +9,7 @@ export interface ScrubTarget {
    * False if the log was truncated or the segment deleted since. What was read then means nothing.
    */
   readonly isCurrent: () => boolean;
-  /** Reports that something durable is missing. */
+  /** Reports that durable records are missing or damaged. */
   readonly damaged: () => void;
 }
 

@@ -31,15 +31,15 @@ export interface ScrubberPorts {
 
 /** The first pass waits this long, as a broker has more urgent work after its start. */
 const FIRST_PASS_MS = 60_000;
-/** Some milliseconds of work. A log without segments waits for no disk. */
+/** This many logs take a few milliseconds. A log without segments never yields by itself. */
 const LOOKS_PER_TURN = 2_000;
 /** The size of one read, small enough not to delay other reads for long. */
 const CHUNK_BYTES = 256 * 1024;
 
 /**
- * Reads all durable bytes again and again, slowly, and reports damage. Without it, rot in records
- * that nobody reads would be found only when the last good copy has rotted too. It changes nothing.
- * It does one read at a time and pauses after each to keep the rate.
+ * Reads all durable bytes again and again, slowly, and reports damage. Without it, bit rot in
+ * records that no client reads would be found only when the last good copy has rotted too. It
+ * changes nothing. It does one read at a time and pauses after each to keep the rate.
  */
 export class Scrubber {
   readonly #settings: ScrubberSettings;

@@ -5,7 +5,10 @@ import { TRUNCATED_TAILS_FILE } from '../format/file-names.ts';
 
 /** Stands for every partition of the node. */
 export const ALL_LOGS = '*';
-/** With more cuts than this all logs count as cut, so that a start does not spend its time here. */
+/**
+ * With more names than this, all logs count as truncated, so that a start does not keep rewriting
+ * the file.
+ */
 const NAMES_MAX = 100;
 
 /**
@@ -42,7 +45,7 @@ export class TruncatedTails {
     return this.#names.has(name) || this.#names.has(ALL_LOGS);
   }
 
-  /** Must resolve before the cut is made: afterwards nothing else shows it. */
+  /** Must resolve before the truncation, because nothing else shows it afterwards. */
   note(name: string): Promise<void> {
     return this.#lane.run(async () => {
       if (this.has(name)) return;
@@ -52,7 +55,10 @@ export class TruncatedTails {
     });
   }
 
-  /** All logs were compared with other replicas. If a crash undoes this, they are compared again. */
+  /**
+   * Call it when all logs were compared with other replicas. If a crash undoes this, they are
+   * compared again.
+   */
   clear(): Promise<void> {
     return this.#lane.run(async () => {
       if (this.#names.size === 0) return;

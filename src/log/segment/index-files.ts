@@ -76,7 +76,7 @@ function parseIndexes(segment: Segment, content: IndexContent): SegmentIndexes |
 }
 
 /**
- * Writes new entries to the index files and cuts entries that the indexes no longer have. With
+ * Writes new entries to the index files and truncates entries that the indexes no longer have. With
  * `sync` the content is durable afterwards, but not the names of new files. The index files of the
  * active segment need no sync: the checkpoints keep their checksums, and files that fail them are
  * rebuilt.

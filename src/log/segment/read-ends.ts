@@ -7,7 +7,7 @@ const MOST_ENDS = 64;
  * The positions where the last reads of a segment ended. A reader that continues there need not
  * search for its first batch. The index would lead to the batch before, which with large batches is
  * a quarter of what is read. The positions stay valid while the segment is open, as it is closed
- * before it is cut.
+ * before it is truncated.
  */
 export class ReadEnds {
   /** By the offset of the batch that begins there, oldest first. */

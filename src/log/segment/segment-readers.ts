@@ -28,7 +28,7 @@ export interface SegmentReadersSettings {
 
 /**
  * Keeps segments open for reading, and closes the least recently used first. A file is closed only
- * when nobody reads it. So a reader of a segment that is being deleted still gets its bytes, and
+ * after its last read. So a reader of a segment that is being deleted still gets its bytes, and
  * never those of another file with the same handle.
  */
 export class SegmentReaders {
@@ -72,7 +72,7 @@ export class SegmentReaders {
     }
   }
 
-  /** Closes a segment that is deleted or changed, as soon as nobody reads it. */
+  /** Closes a segment that is deleted or changed, as soon as its last read is done. */
   async forget(segment: Segment): Promise<void> {
     const entry = this.#entries.get(segment);
     if (entry === undefined) return;
@@ -81,8 +81,8 @@ export class SegmentReaders {
   }
 
   /**
-   * Runs `swap`, which puts the file of `fresh` in the place of those of `old`. Who reads an old
-   * segment already goes on with its old file. Readers of the new one wait until it is there.
+   * Runs `swap`, which replaces the files of `old` by that of `fresh`. A running read of an old
+   * segment keeps its old file. Reads of the new segment wait until its file is in place.
    */
   async replace(
     old: readonly Segment[],
@@ -92,11 +92,11 @@ export class SegmentReaders {
   ): Promise<void> {
     const swapped = Promise.withResolvers<void>();
     const opened = swapped.promise.then(() => this.#open(fresh, indexIntervalBytes));
-    // Without a reader nobody would handle its error.
+    // Without a reader its rejection would be unhandled.
     opened.catch(() => {});
     const entry: Entry = { opened, users: 1, isRetired: false };
     this.#entries.set(fresh, entry);
-    // A file that is being opened is opened by its name, which is about to mean another one.
+    // Waits for files that are being opened, as their names are about to belong to another file.
     for (const segment of old) await this.#entries.get(segment)?.opened.catch(() => {});
     for (const segment of old) await this.forget(segment);
     try {
@@ -110,7 +110,7 @@ export class SegmentReaders {
     }
   }
 
-  /** Closes all segments that nobody reads, to free their file handles. */
+  /** Closes all segments that are not being read, to free their file handles. */
   closeIdle(): void {
     for (const [segment, entry] of this.#entries) this.#closeIfIdle(segment, entry);
   }

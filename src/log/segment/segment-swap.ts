@@ -12,16 +12,16 @@ import { rebuildIndexes, saveIndexes } from './index-files.ts';
 import { SEGMENT_SUFFIXES, Segment } from './segment.ts';
 
 /**
- * Puts a compacted segment in the place of others, so that a crash leaves the old ones or the new
- * one. The new file is complete and fsynced under a temporary name. From the moment when its name
- * ends in `.swap`, durably, it counts and the others do not. Then they are removed, and only after
- * that is durable the file gets its final name. Recovery finishes what a crash has interrupted.
+ * Replaces segments by a compacted one, so that a crash leaves either the old ones or the new one.
+ * The new file is written and fsynced under a temporary name. Its durable rename to `.swap` is the
+ * commit point. Then the old segments are removed, and only after that is durable the file gets its
+ * final name. Recovery finishes what a crash has interrupted.
  */
 
 /** The name under which the new segment is written. Recovery removes such files. */
 export const temporaryName = (from: Offset): string => `${offsetFile(from, '.log')}.tmp`;
 
-/** From now on the new segment counts. Its temporary file must be durable. */
+/** Commits the swap. The temporary file must be durable. */
 export async function commitSwap(
   files: FileSystem,
   folder: string,
@@ -57,7 +57,8 @@ export async function recoverSwaps(
   intervalBytes: number,
 ): Promise<void> {
   const ranges = (await files.list(folder)).flatMap((name) => parseSwapName(name) ?? []);
-  // The process may have died before the name was durable, and segments are about to go by it.
+  // The process may have died before the `.swap` name was durable. It must be durable before the
+  // old segments are removed.
   if (ranges.length > 0) await files.syncDirectory(folder);
   for (const range of ranges) {
     const file = await files.open(`${folder}/${swapName(range)}`, 'read');

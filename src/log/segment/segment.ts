@@ -35,7 +35,7 @@ export class Segment {
   journaledBytes = 0;
   /** The file exists and its name is durable. Only then does anything in it count as flushed. */
   isNamed = false;
-  /** Compaction has made it, and its name still belongs to the file that it replaces. */
+  /** Compaction has made the segment, and its name still belongs to the file that it replaces. */
   isSwapping = false;
   /** Closed, with everything durable: bytes, indexes and the snapshot at its end. */
   isFinished = false;

@@ -15,7 +15,7 @@ import {
 
 /** A log that can commit its bytes to the journal before they are in its own files. */
 export interface JournalUser {
-  /** Writes and fsyncs to the files of the log what only the journal has. */
+  /** Writes and fsyncs to the log's own files the bytes that only the journal has. */
   settleJournal(): Promise<void>;
 }
 

@@ -24,7 +24,10 @@ export interface FlusherSettings {
   readonly maxQueuedBytes: number;
 }
 
-/** So many waiting logs are offered to the journal again in an average turn. Thousands may wait for seconds. */
+/**
+ * How many waiting logs are offered to the journal again in an average turn. Thousands may wait for
+ * seconds, and offering all in each turn would cost too much.
+ */
 const LOOKS_PER_TURN = 64;
 
 /**
@@ -40,7 +43,7 @@ export class Flusher {
   readonly #stalls: StallWatch;
   /** Logs that wait for a cycle, first come first served. */
   readonly #waiting = new Set<Flushable>();
-  /** Those of them that were not offered to the journal yet. */
+  /** The waiting logs that were not offered to the journal yet. */
   readonly #arrived = new Set<Flushable>();
   #turnsSinceLook = 0;
   readonly #running = new Set<Flushable>();

@@ -123,7 +123,8 @@ export class LogAppender {
     if (refusal !== null) return { ok: false, ...refusal };
     if (this.#mustRoll(appending)) this.closeActive();
     for (const batch of batches) {
-      // What is missing may have been a tombstone that the leader had dropped.
+      // Compaction on the leader has removed records of this batch, and one may have been a
+      // tombstone.
       if (batch.recordCount <= batch.lastOffsetDelta) state.tombstonesFrom = batch.nextOffset;
       state.epochs.learn(batch.leaderEpoch, batch.baseOffset);
     }

@@ -99,8 +99,8 @@ export class LogTrimmer {
 
   /**
    * Truncates the log before the batch that holds `target`, and returns its new end. Each step is
-   * durable before the next, so that a crash always leaves a sound log. First the checkpoints are
-   * lowered, then segments are deleted from the last one back, and then the file is cut.
+   * durable before the next, so that a crash always leaves a sound log. First the checkpoint is
+   * lowered, then segments are deleted from the last one back, and then the file is truncated.
    */
   async truncateEnd(target: Offset, intervalBytes: number): Promise<Offset> {
     const { checkpoints, readers } = this.#shared;
@@ -108,7 +108,7 @@ export class LogTrimmer {
     const segment = state.segmentOf(target);
     const { batch, indexes } = await readers.use(segment, intervalBytes, async (open) => {
       const found = await findBatch(open, segment, target);
-      // Removes the entries at and after the cut. Adding the batches before it again finds the
+      // Removes the entries from the new end on. Adding the batches before it again finds the
       // largest timestamp.
       open.indexes.truncateTo(found.position, found.baseOffset);
       const end = { position: found.position, offset: found.baseOffset };
@@ -133,14 +133,15 @@ export class LogTrimmer {
       state.durable = { endOffset, segmentBase: segment.baseOffset, position };
     }
     if (state.logStartOffset > endOffset) {
-      // The log started inside the batch that is cut. It then starts at its new end, as in Kafka.
-      // The leader sends the right start later.
+      // The log started inside the batch that is removed. It then starts at its new end, as in
+      // Kafka. The leader sends the right start later.
       state.logStartOffset = endOffset;
       state.checkpointedStartOffset = endOffset;
     }
     state.firstDirtyOffset = offset(Math.min(state.firstDirtyOffset, endOffset));
     state.tombstonesFrom = offset(Math.min(state.tombstonesFrom, endOffset));
-    // Needed even if the checkpoints end below the cut: they may name segments beyond it as finished.
+    // Needed even if the checkpoint lies below the new end: it may name segments beyond that as
+    // finished.
     if (state.durable !== null) await checkpoints.save();
     while (state.active !== segment) {
       const last = state.segments.pop()!;
@@ -252,8 +253,8 @@ export class LogTrimmer {
       const claimedMs = await readers.use(segment, intervalBytes, ({ indexes }) =>
         Promise.resolve(indexes.maxTimestampMs),
       );
-      // Times from headers may keep a segment longer, but must not delete it. To delete it, its
-      // records are read, once it is closed.
+      // Timestamps from headers may keep a segment longer, but must not delete it. Before a
+      // deletion the records are read, which needs a closed segment.
       if (claimedMs >= oldestMs || segment.indexes !== null) return Math.max(claimedMs, oldestMs);
     }
     const known =

@@ -169,7 +169,7 @@ export class LogWriter implements Flushable, Checkpointable, HandleHolder, Journ
     this.#shared.flusher.settled(bytes);
     if (options.isDurable && this.#state.config.durability === 'durable') this.#forgetUnsynced();
     // What was appended meanwhile is for the next cycle. If a truncation has begun, this cycle does
-    // not count, as it may have flushed what is being cut.
+    // not count, as it may have flushed batches that are being removed.
     if (generation === state.generation) this.flushed(logEndOffset, point);
     for (const segment of [...state.segments]) {
       const isComplete = segment.queue.length === 0 && segment.syncedBytes === segment.sizeInBytes;

@@ -17,7 +17,7 @@ export class WriteHandles {
   readonly #limit: number;
   /** Least recently used first. */
   readonly #holders = new Set<HandleHolder>();
-  /** These no longer count and will be closed in turn. */
+  /** These logs no longer count against the limit. Their files are closed in turn. */
   readonly #leaving = new Set<HandleHolder>();
   /**
    * Closes one file at a time. Each may need an fsync, and the threads are needed for other work.

@@ -285,7 +285,7 @@ export class Log {
     await this.writer.run(async () => {
       // Fsyncs first, whatever the topic asks. Otherwise a power cut could leave a log that ends
       // before its start.
-      await this.writer.sync();
+      await this.writer.flushDurably();
       await this.#raiseStart(startOffset);
     });
   }
@@ -308,7 +308,7 @@ export class Log {
         // If every segment goes, a new empty one must be durable first. It keeps the end offset of
         // the log.
         if (active !== undefined && before === active.endOffset) this.roll();
-        await this.writer.sync();
+        await this.writer.flushDurably();
       }
       await this.#raiseStart(before);
       // The active segment is next, but its times came from headers. They can be rebuilt only once
@@ -337,7 +337,7 @@ export class Log {
     const lane = {
       run: (work: () => Promise<void>) => this.writer.run(work),
       settle: async () => {
-        await this.writer.sync();
+        await this.writer.flushDurably();
         await this.writer.voidJournal();
       },
       checkpointed: () => this.#shared.checkpoints.changed(this.writer),
@@ -388,7 +388,7 @@ export class Log {
       // None of the queued batches stays, but the flusher and the journal must forget them.
       await this.writer.drain();
       await this.#trimmer.truncateFullyAndStartAt(startOffset);
-      await this.writer.sync();
+      await this.writer.flushDurably();
       this.#state.isTruncating = false;
     });
   }
@@ -419,7 +419,7 @@ export class Log {
     this.#isClosed = true;
     await this.writer.run(async () => {
       if (this.#state.isReleased) return;
-      await this.writer.sync();
+      await this.writer.flushDurably();
       const { active, epochs, derived } = this.#state;
       if (this.#recovered.isSaved && this.#state.isStill(this.#recovered)) {
         this.#isClean = true;

@@ -58,7 +58,7 @@ export class LogWriter implements Flushable, Checkpointable, HandleHolder, Journ
   }
 
   async settleJournal(): Promise<void> {
-    await this.run(() => this.sync());
+    await this.run(() => this.flushDurably());
   }
 
   get isBusy(): boolean {
@@ -97,7 +97,7 @@ export class LogWriter implements Flushable, Checkpointable, HandleHolder, Journ
   }
 
   /** In the lane: writes and fsyncs all that is queued, whatever the topic asks. */
-  sync(): Promise<void> {
+  flushDurably(): Promise<void> {
     return this.#writeCycle({ isDurable: true });
   }
 

@@ -19,6 +19,10 @@ export function delay(ms: number, timers: Timers, signal?: AbortSignal): Promise
   });
 }
 
+/** Resolves in a later turn of the event loop, after pending I/O. */
+export const nextTurn = (timers: Timers): Promise<void> =>
+  new Promise((resolve) => timers.nextTurn(resolve));
+
 /** Like the promise, but rejects if the signal aborts first. The work continues. */
 export function orAbort<T>(promise: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
   if (signal === undefined) return promise;

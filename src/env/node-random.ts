@@ -1,7 +1,6 @@
 import { randomFillSync, randomInt } from 'node:crypto';
 import type { Random } from './ports.ts';
 
-/** Random numbers from the operating system. */
 export class NodeRandom implements Random {
   uint32(): number {
     return randomInt(0x1_0000_0000);

@@ -133,7 +133,7 @@ export interface File {
    */
   read(position: number, length: number, into?: Uint8Array): Promise<Uint8Array>;
   size(): Promise<number>;
-  /** Cuts the file, or extends it with zeros. */
+  /** Shortens the file, or extends it with zeros. */
   truncate(size: number): Promise<void>;
   /**
    * Makes all writes and truncations that ended before this call durable (fdatasync). After an

@@ -1,2 +1,2 @@
-/** Node prints it, unless the program runs with `--no-warnings`. `process.on('warning')` gets it. */
+/** Node prints the warning unless it runs with `--no-warnings`, and emits a `warning` event. */
 export const warnProcess = (message: string): void => process.emitWarning(message, 'VarveWarning');

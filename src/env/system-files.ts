@@ -3,7 +3,6 @@ import { NodeTimers } from './node-timers.ts';
 import type { FileSystem } from './ports.ts';
 import { windowsFiles } from './windows-files.ts';
 
-/** The files of this machine. */
 export const systemFiles = (): FileSystem =>
   process.platform === 'win32'
     ? windowsFiles(new NodeFiles(), new NodeTimers({ keepProcess: true }))

@@ -1,7 +1,7 @@
 import { delay } from './abortable.ts';
 import { FileError, type FileSystem, type Timers } from './ports.ts';
 
-/** How long a change of a name waits for those who have the file open. */
+/** How long a rename or removal waits for open handles to be closed. */
 const PATIENCE_MS = 30_000;
 const LONGEST_PAUSE_MS = 250;
 

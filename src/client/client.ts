@@ -25,13 +25,13 @@ export interface ClientOptions {
   readonly brokers: readonly string[];
   /** Where log lines go; without it `connect` turns warnings into warnings of the process. */
   readonly logger?: Logger;
-  /** How long calls may take that give no time themselves, in ms; 30,000 by default. */
+  /** Default time limit of calls, in ms; 30,000 by default. */
   readonly requestTimeoutMs?: number;
   /** Gives up connecting. */
   readonly signal?: AbortSignal;
 }
 
-/** The base of a client: the machine, and a way to reach brokers. */
+/** The environment and the transport that a client runs on. */
 export interface ClientPorts {
   readonly env: ClientEnv;
   readonly transport: Pick<Transport, 'connect'>;
@@ -40,7 +40,7 @@ export interface ClientPorts {
 
 const METADATA_MAX_AGE_MS = 60_000;
 const FIRST_CALL_TIMEOUT_MS = 10_000;
-/** The bytes of a message beside its batch. */
+/** The size of a message without its batch. */
 const MESSAGE_OVERHEAD_BYTES = 4096;
 
 export interface CloseOptions {
@@ -112,7 +112,7 @@ export class Client {
   consumer<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>(
     options: GroupConsumerOptions<K, V>,
   ): GroupConsumer<K, V>;
-  /** Makes a consumer that reads all partitions, or those that it is told to. */
+  /** Makes a consumer without a group, which reads all partitions or the given ones. */
   consumer<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>(
     options: ConsumerOptions<K, V>,
   ): Consumer<K, V>;
@@ -127,7 +127,7 @@ export class Client {
     });
   }
 
-  /** Reads a topic again, and goes on live when it has caught up. */
+  /** Reads a topic's history, and continues with live records when it has caught up. */
   replay<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>(
     topic: string,
     options: ReplayOptions<K, V> = {},
@@ -135,7 +135,7 @@ export class Client {
     return this.#replay(topic, options, false) as Replay<OutputOf<K>, OutputOf<V>>;
   }
 
-  /** Keeps a state that follows from the records of a topic, and picks it up again after a restart. */
+  /** Builds a state from the records of a topic, and resumes it after a restart. */
   projection<State, K extends Serialization = 'bytes', V extends Serialization = 'bytes'>(
     topic: string,
     options: ProjectionOptions<State, K, V>,
@@ -201,7 +201,7 @@ export class Client {
    */
   close(options?: CloseOptions): Promise<void> {
     this.#unknown.check('`close`', options, { signal: true });
-    // At every call: a member does not wait for a handler that calls this.
+    // Runs on every call, so that a member knows not to wait for the handler that calls `close`.
     const workers = [...this.#open].filter(isWorker).map((one) => one.close(options));
     const outcomes = workers.length === 0 ? undefined : Promise.allSettled(workers);
     this.#closing ??= this.#close(outcomes, options);

@@ -16,7 +16,7 @@ import { warningLogger } from './warnings.ts';
 export interface ClientTls {
   /** Authorities that the broker's certificate may come from. */
   readonly ca?: string | Uint8Array;
-  /** Presented to the broker, if it asks who we are (mTLS); with `key`. */
+  /** The client certificate for mTLS; needs `key`. */
   readonly cert?: string | Uint8Array;
   readonly key?: string | Uint8Array;
 }
@@ -50,7 +50,7 @@ export function connect(options: ConnectOptions): Promise<Client> {
 export async function connectWith(options: ConnectOptions, timers: Timers): Promise<Client> {
   onlyKnown('`connect`', options, names);
   loadHttp2PastFakes();
-  // Only now: a program that imports this and never connects does not pay for it.
+  // Imported lazily: a program that never connects does not pay for it.
   const { GrpcTransport } = await import('../rpc/grpc/grpc-transport.ts');
   // Half of a reader's time goes into checksums without it.
   useNativeCrc32c();

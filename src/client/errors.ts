@@ -13,7 +13,7 @@ const clientCodes = {
   BUFFER_FULL: 'BUFFER_FULL',
   /** The record could not be delivered in time. It is certain that it is not stored. */
   DELIVERY_TIMEOUT: 'DELIVERY_TIMEOUT',
-  /** Nobody can say whether the record is stored: sending it again may store it twice. */
+  /** It is unknown whether the record is stored: sending it again may store it twice. */
   OUTCOME_UNKNOWN: 'OUTCOME_UNKNOWN',
   /** Records or tombstones are gone that a replay or projection never saw. */
   INCOMPLETE_REPLAY: 'INCOMPLETE_REPLAY',
@@ -60,7 +60,7 @@ export class VarveError extends Error {
 
   override readonly name = 'VarveError';
   readonly code: KnownErrorCode | (string & {});
-  /** True if the same call can succeed later. The client has retried already as long as it may. */
+  /** True if the same call can succeed later. The client has used up its own retries. */
   readonly retriable: boolean;
   /** Set if one record could not be read. */
   readonly record: FailedRecord | undefined;
@@ -74,7 +74,7 @@ export class VarveError extends Error {
   }
 }
 
-/** @param subject what failed, such as `orders-3`; stands before the text of the broker */
+/** @param subject what failed, such as `orders-3`; prefixed to the broker's message */
 export function errorOfMessage(message: ErrorMessage, subject: string): VarveError {
   const { error, message: text } = fromErrorMessage(message);
   return varveErrorOf(error, text.startsWith(`${subject} `) ? text : `${subject}: ${text}`);
@@ -88,7 +88,7 @@ export function varveErrorOf(
   return new VarveError(error.name, message, { ...options, retriable: error.retriable });
 }
 
-/** An error of a stream that ended; with OK too, since who asks was not done. */
+/** The error for an ended stream. Status OK is one, too, as the caller was not finished. */
 export function errorOfStatus(status: RpcStatus, subject: string): VarveError {
   const error = errorOfRpcStatus(status);
   const { cause } = status;

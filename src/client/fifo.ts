@@ -1,4 +1,4 @@
-/** A queue whose ends cost the same however long it is; `Array.shift` moves all that is left. */
+/** A queue with O(1) operations at both ends; `Array.shift` moves all remaining items. */
 export class Fifo<T> {
   #items: (T | undefined)[] = [];
   #head = 0;
@@ -20,7 +20,7 @@ export class Fifo<T> {
     const item = this.#items[this.#head];
     this.#items[this.#head] = undefined;
     this.#head++;
-    // What was taken out is dropped in strides that grow with the queue.
+    // Compacts the array once half of it is consumed.
     if (this.#head * 2 > this.#items.length) {
       this.#items = this.#items.slice(this.#head);
       this.#head = 0;
@@ -28,7 +28,7 @@ export class Fifo<T> {
     return item;
   }
 
-  /** Removes what `isUnwanted` says, keeps the order of the rest. */
+  /** Removes the matching items, and keeps the order of the rest. */
   remove(isUnwanted: (item: T) => boolean): void {
     this.#items = this.#items.slice(this.#head).filter((item) => !isUnwanted(item as T));
     this.#head = 0;

@@ -29,13 +29,13 @@ export function text(name: string, value: string): string {
   throw argumentError(`${name} must be a text, not ${shown(value)}`);
 }
 
-/** A text is told from a number, and a date from both. */
+/** Formats a value so that strings, numbers and dates look different. */
 const shown = (value: unknown): string =>
   typeof value === 'string'
     ? `the text ${JSON.stringify(value)}`
     : `${value instanceof Date ? 'a Date: ' : ''}${String(value)}`;
 
-/** A topic name as given; whether it exists is the cluster's to say. */
+/** Validates a topic name. Only the cluster knows whether the topic exists. */
 export function topicName(value: unknown): string {
   if (typeof value === 'string' && value !== '') return value;
   throw argumentError(`a topic is named by a text, not ${JSON.stringify(value)}`);
@@ -64,30 +64,30 @@ export function onlyKnown<T extends object>(what: string, given: T, names: Names
   if (unknown !== undefined) throw argumentError(complaint(what, unknown, names));
 }
 
-/** Warns of options that do not exist, once for each. It serves calls at which programs may have passed such options for long. */
+/** Warns once of each unknown option. Used where a refusal would break existing programs. */
 export class UnknownOptions {
   readonly #logger: Logger;
-  readonly #told = new Set<string>();
+  readonly #warned = new Set<string>();
 
   constructor(logger: Logger) {
     this.#logger = logger;
   }
 
   check<T extends object>(what: string, given: T | undefined, names: Names<T>): void {
-    // A bound `close` that listens to a signal of the process gets its name.
+    // A bound `close` that is used as a process signal listener gets the signal's name.
     if (typeof given !== 'object' || given === null) return;
     for (const name of unknownOf(given, names)) this.tell(complaint(what, name, names));
   }
 
   tell(text: string): void {
-    if (this.#told.has(text) || this.#told.size >= MAX_TOLD) return;
-    this.#told.add(text);
+    if (this.#warned.has(text) || this.#warned.size >= MAX_WARNINGS) return;
+    this.#warned.add(text);
     this.#logger.warn({ err: argumentError(text) }, 'an unknown option is ignored');
   }
 }
 
 /** A program may pass objects with ever new keys. */
-const MAX_TOLD = 100;
+const MAX_WARNINGS = 100;
 
 const unknownOf = (given: object, names: object): string[] =>
   Object.keys(given).filter(

@@ -151,7 +151,7 @@ function schemaEncoder(standard: Standard, what: string): Encoder {
   return (value) => {
     const result = standard.validate(value);
     if (isPromise(result)) {
-      // Nobody waits for it: without this its failure would be an unhandled rejection.
+      // The result is never awaited, so its failure would be an unhandled rejection.
       result.catch(() => {});
       throw new VarveError(
         'SERIALIZATION_FAILED',

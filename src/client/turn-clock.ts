@@ -1,11 +1,11 @@
 import type { Clock, Timers } from '../env/ports.ts';
 
-/** Asking the machine for the time costs about as much as writing a short record. */
+/** Reading the clock costs about as much as writing a short record. */
 const MOST_SHARED = 16;
 
 /**
- * Wall time for those who ask often: a few calls in one turn of the event loop share a look at the
- * clock. It is never older than the turn.
+ * Wall time for hot paths: a few calls in one turn of the event loop share one clock read. The time
+ * is never older than the turn.
  */
 export class TurnClock {
   readonly #clock: Clock;
@@ -15,7 +15,7 @@ export class TurnClock {
     this.#left = 0;
   };
   #wallMs = 0;
-  /** How many more calls are answered without a look. */
+  /** How many more calls reuse the last clock read. */
   #left = 0;
   #turnEndIsDue = false;
 
@@ -24,7 +24,6 @@ export class TurnClock {
     this.#timers = env.timers;
   }
 
-  /** Ms since 1970. */
   wallMs(): number {
     if (this.#left > 0) {
       this.#left--;

@@ -4,11 +4,11 @@ import type { VarveError } from '../errors.ts';
 
 export interface CallOptions {
   readonly signal?: AbortSignal;
-  /** How long the call may take with all its repetitions, in ms; that of the client if not given. */
+  /** Time limit of the call with all its retries, in ms; the client's by default. */
   readonly timeoutMs?: number;
 }
 
-/** The result of one item of a list: with an error, the rest of it says nothing. */
+/** The result of one item of a list. If `error` is set, the other fields have no meaning. */
 export type Outcome<T> = T & { readonly error: VarveError | undefined };
 
 export interface ValidateOption {
@@ -23,7 +23,7 @@ export interface TopicDescription {
   readonly partitions: readonly PartitionDescription[];
 }
 
-/** Which offset is asked for; as where a consumer may begin. */
+/** The offset to look up, given like a consumer's start position. */
 export type OffsetSpec = 'earliest' | 'latest' | { readonly timestampMs: number };
 
 export interface PartitionOffset extends TopicPartition {
@@ -32,13 +32,16 @@ export interface PartitionOffset extends TopicPartition {
   /** Time of the record at `offset`; -1 for earliest and latest. */
   readonly timestampMs: number;
   readonly leaderEpoch: number;
-  /** With `earliest`: compaction has dropped no tombstone from this offset on. 0 if the broker is too old to tell. */
+  /**
+   * With `earliest`: compaction has dropped no tombstone from this offset on. 0 if the broker is
+   * too old to report it.
+   */
   readonly tombstonesFrom: number;
   /** With `earliest`: compaction has left one record for each key before this offset. 0 likewise. */
   readonly compactedTo: number;
 }
 
-/** What `Admin` tells of topics, for the parts that it is made of. */
+/** The topic queries of `Admin` that `GroupAdmin` uses. */
 export interface TopicQueries {
   describeTopics(
     names: readonly string[],

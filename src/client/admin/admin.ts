@@ -32,7 +32,7 @@ import {
   type ResetOffset,
 } from './group-admin.ts';
 
-/** A topic to make; what is not given is the broker's default. */
+/** A topic to create. Omitted fields take the broker's defaults. */
 export interface TopicSpec {
   readonly name: string;
   readonly partitionCount?: number;
@@ -88,7 +88,7 @@ export interface ClusterDescription {
   readonly controllerId: number;
   /** The brokers in service. */
   readonly brokers: readonly Broker[];
-  /** The brokers that are registered, and down or just starting. */
+  /** The brokers that are registered but down or still starting. */
   readonly fencedBrokers: readonly Broker[];
 }
 
@@ -100,7 +100,7 @@ export interface UpgradedCluster {
 
 /** Three ways to say where replicas are to be. */
 export interface ReassignmentRequest {
-  /** Node ids of brokers, the preferred leader first; none take back an unfinished move. */
+  /** Broker ids, the preferred leader first. An empty list cancels an unfinished move. */
   readonly partitions?: readonly (TopicPartition & { readonly replicaIds: readonly number[] })[];
   /** How many replicas each partition of a topic is to have. */
   readonly topics?: readonly { readonly topic: string; readonly replicationFactor: number }[];
@@ -110,12 +110,14 @@ export interface ReassignmentRequest {
 
 /** The nodes that keep the metadata of the cluster: its leader is the active controller. */
 export interface QuorumDescription {
-  /** -1 if no leader answers; then the rest is what the node that was asked knows by itself. */
+  /**
+   * -1 if no leader answers. The other fields are then the local view of the node that answered.
+   */
   readonly leaderId: number;
   readonly leaderEpoch: number;
   /** The last entry of the metadata log that is committed. */
   readonly commitIndex: number;
-  /** The last one that the node which tells this has applied. */
+  /** The last entry that the answering node has applied. */
   readonly appliedIndex: number;
   /** Voters first, each in the order of their ids. */
   readonly members: readonly QuorumMember[];
@@ -126,11 +128,11 @@ export interface QuorumMember {
   readonly directoryId: string;
   /** An observer is sent the log and does not vote. */
   readonly role: 'voter' | 'observer';
-  /** The last entry that it has on its disk, as far as the leader knows; -1 if not known. */
+  /** The last entry on the member's disk, as far as the leader knows; -1 if unknown. */
   readonly matchIndex: number;
   /** How many entries it lacks; -1 if not known. */
   readonly lag: number;
-  /** It was heard of within about the last second; false also if not known. */
+  /** The leader has heard from it within about the last second. False if unknown. */
   readonly heardOf: boolean;
 }
 
@@ -143,9 +145,9 @@ export interface Capabilities {
 }
 
 /**
- * Looks at and changes the cluster. Methods for a list answer item by item and throw only if the call
- * itself fails; methods for one thing throw its error. A call whose answer was lost is made again, so
- * a topic may be said to exist that this very call has made.
+ * Inspects and changes the cluster. Methods that take a list return a result per item and throw
+ * only if the call itself fails. Methods for a single item throw its error. A call whose response
+ * was lost is retried, so it may report "already exists" for a topic that it created.
  */
 export class Admin {
   readonly #timeoutMs: number;
@@ -252,7 +254,7 @@ export class Admin {
     );
   }
 
-  /** The settings of the broker that answers, the first one that the client was given if it is there. */
+  /** The settings of the broker that answers: the first bootstrap broker, if it is reachable. */
   async describeBrokerConfigs(options: CallOptions = {}): Promise<BrokerConfigs> {
     this.#check('describeBrokerConfigs', options);
     const answer = await this.#call(adminMethods.describeBrokerConfigs, {}, options);
@@ -294,8 +296,8 @@ export class Admin {
   }
 
   /**
-   * Offsets of partitions. One whose leader does not answer in time has an error; the others are told. With `confirmed`,
-   * `latest` comes only from a leader that has made sure that it still leads.
+   * Looks up offsets. A partition whose leader does not answer in time gets an error of its own.
+   * With `confirmed`, `latest` comes only from a leader that has confirmed that it still leads.
    */
   async listOffsets(
     partitions: readonly (TopicPartition & { readonly at: OffsetSpec })[],
@@ -342,15 +344,15 @@ export class Admin {
   }
 
   /**
-   * Deletes the records below `beforeOffset`, for good; -1 stands for all that can be read now.
-   * Answers with the first offset that is left.
+   * Permanently deletes the records below `beforeOffset`; -1 means all that are readable now.
+   * Returns the first remaining offset.
    */
   async deleteRecords(
     partitions: readonly (TopicPartition & { readonly beforeOffset: number })[],
     options: CallOptions = {},
   ): Promise<Outcome<TopicPartition & { readonly logStartOffset: number }>[]> {
     this.#check('deleteRecords', options);
-    // The wire would make 0 of a missing one, and nothing would be deleted.
+    // Protobuf would encode a missing offset as 0, and nothing would be deleted.
     for (const { beforeOffset } of partitions)
       if (beforeOffset === undefined) wholeNumber('`beforeOffset`', beforeOffset, { min: -1 });
     const answers = await this.#callLeaders(
@@ -378,8 +380,8 @@ export class Admin {
   }
 
   /**
-   * Makes a node a voter of the quorum. It must run, as an observer, and have caught up: that is waited for
-   * a while. Nothing happens if it is a voter.
+   * Makes a node a voter of the quorum. The node must be a running observer; the call waits a while
+   * for it to catch up. Does nothing if it is a voter already.
    */
   async addVoter(nodeId: number, options: CallOptions = {}): Promise<void> {
     this.#check('addVoter', options);
@@ -387,10 +389,10 @@ export class Admin {
   }
 
   /**
-   * Takes a voter, or an observer that is gone for good, out of the quorum.
+   * Removes a voter, or a permanently lost observer, from the quorum.
    *
-   * @param options with `force` also if those that answer are no majority of the voters that remain:
-   * then nothing can be changed until enough of the others answer
+   * @param options `force` removes it even if no majority of the remaining voters is reachable. The
+   *   metadata cannot change then until a majority is back
    */
   async removeVoter(
     nodeId: number,
@@ -401,15 +403,15 @@ export class Admin {
     await this.#call(adminMethods.removeVoter, request, options);
   }
 
-  /** Makes another voter the leader of the quorum. Nothing happens if it is. */
+  /** Makes another voter the leader of the quorum. Does nothing if it leads already. */
   async transferLeadership(nodeId: number, options: CallOptions = {}): Promise<void> {
     this.#check('transferLeadership', options);
     await this.#call(adminMethods.transferLeadership, { nodeId: checkedNodeId(nodeId) }, options);
   }
 
   /**
-   * Gives up the data directory of a broker that is gone for good, so that its node can be started with an empty one.
-   * Refused while the broker is in service, or has records that no other one has.
+   * Gives up the data directory of a permanently lost broker, so that its node can start with an
+   * empty one. Refused while the broker is in service, or has records that no other broker has.
    */
   async replaceBroker(nodeId: number, options: CallOptions = {}): Promise<void> {
     this.#check('replaceBroker', options);
@@ -417,9 +419,10 @@ export class Admin {
   }
 
   /**
-   * Lets the cluster use all that its version of Varve can do, for good. Refused while an older broker is registered.
+   * Irreversibly enables all features of the cluster's Varve version. Refused while an older broker
+   * is registered.
    *
-   * @param options with `validateOnly` it is only checked
+   * @param options `validateOnly` only checks
    */
   async upgradeCluster(
     options: CallOptions & { readonly validateOnly?: boolean } = {},
@@ -451,8 +454,8 @@ export class Admin {
   }
 
   /**
-   * How much of partitions their replicas have, as the leaders know it: they have what lies between `logStartOffset` and
-   * `logEndOffset`. A broker of an older version refuses it with UNSUPPORTED_VERSION.
+   * The log range of each replica (`logStartOffset` to `logEndOffset`), as its leader knows it. An
+   * older broker refuses the call with UNSUPPORTED_VERSION.
    */
   async describeReplicas(
     partitions: readonly TopicPartition[],
@@ -471,8 +474,9 @@ export class Admin {
   /**
    * Gives partitions their preferred leaders.
    *
-   * @param partitions all that need it if there are none
-   * @param options with `unclean` those get a leader that have none: records that only others have are lost
+   * @param partitions if empty, all partitions that need an election
+   * @param options `unclean` elects a leader for leaderless partitions. Records that only other
+   *   replicas have are lost
    */
   async electLeaders(
     partitions: readonly TopicPartition[] = [],
@@ -520,14 +524,14 @@ export class Admin {
     return this.#groups.list(options);
   }
 
-  /** A consumer group: who reads what, and how far. */
+  /** A consumer group with its members, assignments and offsets. */
   describeGroup(groupId: string, options: CallOptions = {}): Promise<GroupDescription> {
     this.#check('describeGroup', options);
     return this.#groups.describe(groupId, options);
   }
 
   /**
-   * Says where a consumer group without members is to go on. It comes into being with its first offset.
+   * Sets the offsets of a consumer group without members. Creates the group if it does not exist.
    *
    * @param options with `validateOnly` nothing is changed
    */
@@ -548,7 +552,7 @@ export class Admin {
     return this.#groups.resetOffsets(groupId, resets, options);
   }
 
-  /** Lets a consumer group forget how far it was, in partitions of topics that no member reads. */
+  /** Deletes a group's committed offsets, in topics that no member reads. */
   deleteGroupOffsets(
     groupId: string,
     partitions: readonly TopicChoice[],
@@ -580,7 +584,7 @@ export class Admin {
     this.#unknown?.check(`\`${call}\``, options, names);
   }
 
-  /** The first answers tell the client who leads. It asks again for a partition that has no leader for a moment. */
+  /** The first responses name the leaders. A briefly leaderless partition is retried. */
   #callLeaders<
     Item extends TopicPartition,
     Request,
@@ -608,10 +612,10 @@ export class Admin {
   }
 }
 
-/** How long one broker may take for what any other can tell as well. */
+/** Time limit per broker for a read that any broker can answer. */
 const READ_ATTEMPT_MS = 5_000;
 
-/** The partition is led elsewhere, or will be soon. */
+/** Errors that mean that the partition's leader has changed or is about to. */
 const moving: ReadonlySet<string> = new Set<ErrorName>([
   'NOT_LEADER_OR_FOLLOWER',
   'LEADER_NOT_AVAILABLE',
@@ -632,7 +636,7 @@ function only<T>(outcomes: readonly Outcome<T>[]): Omit<T, 'error'> {
   return result;
 }
 
-/** What an error is of: a partition, all of a topic, or a broker, which the error names. */
+/** Names the subject of an error: a partition, a whole topic, or a broker. */
 function subjectOf({ topic, partition }: TopicPartition): string {
   if (topic === '') return 'the cluster';
   return partition < 0 ? `topic ${topic}` : `${topic}-${partition}`;

@@ -45,11 +45,11 @@ export interface GroupList {
 
 export interface GroupMember {
   readonly memberId: string;
-  /** Its lasting name; empty for none. */
+  /** The id of a static member; empty for none. */
   readonly instanceId: string;
-  /** The program. */
+  /** The name that the member's program gives itself. */
   readonly clientId: string;
-  /** Its address. */
+  /** The member's address. */
   readonly host: string;
   /** The partitions that the member reads. */
   readonly partitions: readonly TopicPartition[];
@@ -59,9 +59,9 @@ export interface GroupMember {
 export interface GroupPartition extends TopicPartition {
   /** Offset of the next record to process; -1 if the group has committed none. */
   readonly offset: number;
-  /** The one that the next record of the partition will have; -1 if its leader does not answer. */
+  /** The end offset of the partition; -1 if its leader does not answer. */
   readonly endOffset: number;
-  /** How many records between the two the log still has; -1 if not known. */
+  /** Records that the log still has from `offset` to `endOffset`; -1 if unknown. */
   readonly lag: number;
   /** Text that was stored with the offset. */
   readonly metadata: string;
@@ -77,7 +77,7 @@ export interface GroupDescription extends Omit<GroupListing, 'coordinatorId'> {
   readonly partitions: readonly GroupPartition[];
 }
 
-/** Where a group is to go on. */
+/** A new position for a group. */
 export interface OffsetReset {
   readonly topic: string;
   /** All partitions of the topic if it is missing. */
@@ -90,14 +90,14 @@ export interface OffsetReset {
 /** The offset that a group has from now on. */
 export interface ResetOffset extends TopicPartition {
   readonly offset: number;
-  /** The one that it had; -1 for none. */
+  /** The offset before the reset; -1 for none. */
   readonly previousOffset: number;
 }
 
-/** A coordinator that does not answer so soon may have been replaced. */
+/** A coordinator that takes longer may have been replaced. */
 const ATTEMPT_TIMEOUT_MS = 5_000;
 
-/** By these a broker says that a group is coordinated elsewhere, or will be served soon. */
+/** Errors that mean that the group's coordinator has moved or is not ready yet. */
 const moving: ReadonlySet<string> = new Set([
   'NOT_COORDINATOR',
   'COORDINATOR_LOAD_IN_PROGRESS',
@@ -106,7 +106,7 @@ const moving: ReadonlySet<string> = new Set([
 
 type Limits = Pick<BrokerCallOptions, 'timeoutMs' | 'signal'>;
 
-/** The part of `Admin` for consumer groups: it asks the coordinator of a group, whichever broker that is by then. */
+/** The group calls of `Admin`. Each goes to the group's current coordinator. */
 export class GroupAdmin {
   readonly #timeoutMs: number;
   readonly #env: ClientEnv;
@@ -139,7 +139,7 @@ export class GroupAdmin {
         return [];
       }
     });
-    // A group that moves meanwhile may be told of twice.
+    // A group that moves meanwhile may be listed twice.
     const byId = new Map((await Promise.all(listed)).flat().map((each) => [each.groupId, each]));
     if (errors.length > 0 && errors.length === brokers.length) throw errors[0]!;
     const groups = [...byId.values()].sort((a, b) => (a.groupId < b.groupId ? -1 : 1));
@@ -237,7 +237,7 @@ export class GroupAdmin {
     return this.#ask(groupMethods.describeGroup, { groupId }, options);
   }
 
-  /** A group comes into being with its first offset. */
+  /** A missing group is no error here: its first offset creates it. */
   async #describeIfThere(
     groupId: string,
     options: CallOptions,
@@ -250,7 +250,7 @@ export class GroupAdmin {
     }
   }
 
-  /** -1 for partitions whose leaders do not answer soon: the rest is told without them. */
+  /** -1 for partitions whose leaders do not answer soon, so that they do not delay the rest. */
   async #offsetsAt(
     at: 'earliest' | 'latest',
     places: readonly TopicPartition[],
@@ -269,7 +269,7 @@ export class GroupAdmin {
     }
   }
 
-  /** Each partition once; the last word on it counts. */
+  /** Lists each partition once. The last entry for a partition wins. */
   async #placesOf(
     resets: readonly OffsetReset[],
     options: CallOptions,
@@ -291,7 +291,7 @@ export class GroupAdmin {
     return [...new Map(places.map((each) => [partitionName(each), each])).values()];
   }
 
-  /** The offsets that are meant. One that the partition does not have is refused. */
+  /** Resolves the targets to offsets. Refuses an offset that is out of range. */
   async #resolve(
     places: readonly (OffsetReset & TopicPartition)[],
     options: CallOptions,
@@ -318,9 +318,9 @@ export class GroupAdmin {
   }
 
   /**
-   * Asks the coordinator of a group.
+   * Calls the coordinator of a group.
    *
-   * @param itemsOf outcomes that may say that the group has moved
+   * @param itemsOf the per-item results, whose errors may show that the group has moved
    */
   #ask<Request extends { readonly groupId: string }, Response>(
     method: Method<Request, Response>,
@@ -335,7 +335,7 @@ export class GroupAdmin {
           groupMethods.findCoordinator,
           { groupId },
           // The broker that named the wrong coordinator may be cut off from the other nodes.
-          { ...limits, attemptTimeoutMs: ATTEMPT_TIMEOUT_MS, passedOver: attempt },
+          { ...limits, attemptTimeoutMs: ATTEMPT_TIMEOUT_MS, skipped: attempt },
         );
         const response = await this.#callNode(nodeId, method, request, limits);
         const moved = itemsOf(response).find(({ error }) => moving.has(error?.name ?? ''));
@@ -364,7 +364,7 @@ export class GroupAdmin {
     return await this.#channels.callNode(nodeId, method, request, limits);
   }
 
-  /** The brokers in service, whose addresses are known from then on. */
+  /** Fetches the brokers in service and stores their addresses. */
   async #learnBrokers(limits: Limits): Promise<readonly Broker[]> {
     const { brokers } = await this.#channels.callAny(
       adminMethods.describeCluster,
@@ -375,7 +375,7 @@ export class GroupAdmin {
     return brokers;
   }
 
-  /** Makes attempts until one succeeds, the time is up, or the failure is one that does not pass. */
+  /** Retries until an attempt succeeds, the time is up, or an error is not retriable. */
   async #persist<T>(
     make: (limits: Limits, attempt: number) => Promise<T>,
     passes: (error: VarveError) => boolean,
@@ -398,7 +398,7 @@ export class GroupAdmin {
 }
 
 function lagOf(offset: number, startOffset: number, endOffset: number): number {
-  // Of a partition without records everybody has read all.
+  // An empty partition has no lag.
   if (endOffset >= 0 && endOffset === startOffset) return 0;
   return offset < 0 || endOffset < 0 ? -1 : Math.max(0, endOffset - Math.max(offset, startOffset));
 }

@@ -22,25 +22,25 @@ export interface BrokerChannelsSettings {
 
 export interface BrokerCallOptions {
   readonly timeoutMs: number;
-  /** How long one broker may take before the next is asked; all the time if not given. */
+  /** Time limit per broker before the next is tried; the whole time by default. */
   readonly attemptTimeoutMs?: number;
   /** Nodes that are asked only if there are no others. */
   readonly doubted?: ReadonlySet<number>;
-  /** How many brokers are passed over, from the one on that has answered last. */
-  readonly passedOver?: number;
+  /** How many brokers to skip, starting at the one that answered last. */
+  readonly skipped?: number;
   readonly signal?: AbortSignal | undefined;
 }
 
-/** How long the first broker is waited for until the next one is asked, too. */
+/** How long to wait for one broker before calling the next in parallel. */
 const HEAD_START_MS = 500;
-/** How long a call looks for the client's cluster while a node of another one answers. */
+/** How long a call keeps trying while a node of a different cluster answers. */
 const STRANGER_PATIENCE_MS = 10_000;
 /** Largest answer taken. A broker gathers 1 MiB a message, but one batch may be larger. */
 const MAX_MESSAGE_BYTES = 128 * 1024 * 1024;
 
 /**
- * The connections to the brokers: one an address, shared by all that a client does, made when it is
- * first needed. And calls that any broker can answer, which go on to the next one after a failure.
+ * A client's connections to the brokers: one per address, opened on first use. Also makes the calls
+ * that any broker can answer, and fails over to the next broker.
  */
 export class BrokerChannels {
   readonly #settings: BrokerChannelsSettings;
@@ -51,7 +51,7 @@ export class BrokerChannels {
   #known: readonly string[] = [];
   /** Address of the broker that has answered last. */
   #answered = '';
-  /** Failures since then: after each the next broker is asked. */
+  /** Failures since that answer. Each one moves on to the next broker. */
   #failures = 0;
   /** Empty until an answer has named it. */
   #clusterId = '';
@@ -70,7 +70,7 @@ export class BrokerChannels {
     this.#transport = transport;
   }
 
-  /** Takes over where the brokers of the cluster are to be found. */
+  /** Stores the addresses of the cluster's brokers. */
   learn(brokers: readonly Broker[]): void {
     if (brokers.length === 0) return;
     this.#addresses.clear();
@@ -96,8 +96,8 @@ export class BrokerChannels {
   }
 
   /**
-   * Calls brokers until one answers, the time is up or the failure is one that no repetition mends.
-   * A call whose answer was lost is made again, so what it changes may be done already.
+   * Calls brokers until one answers, the time is up or an error is not retriable. A call whose
+   * response was lost is retried, so its change may have been applied already.
    */
   async callAny<Request, Response>(
     method: Method<Request, Response>,
@@ -166,9 +166,9 @@ export class BrokerChannels {
   }
 
   /**
-   * Asks each broker given once and answers with the first answer: for the first call of a client, which is to
-   * fail at once if the addresses are wrong. The next broker is asked when one has failed, or has not answered for a
-   * moment: it may hang. Who answers is asked first from then on.
+   * Tries each bootstrap broker once and returns the first response, so that a client's first call
+   * fails fast on wrong addresses. The next broker is tried when one fails or is slow, as it may
+   * hang. Later calls start with the broker that answered.
    */
   async callFirst<Request, Response>(
     method: Method<Request, Response>,
@@ -220,12 +220,12 @@ export class BrokerChannels {
     this.#failures = 0;
   }
 
-  /** After those that are known the given ones get a try: all brokers may have moved. */
+  /** The known brokers, then the bootstrap addresses: all brokers may have moved. */
   get #candidates(): readonly string[] {
     return [...new Set([...this.#known, ...this.#settings.bootstrap])];
   }
 
-  #candidate({ doubted = new Set(), passedOver = 0 }: BrokerCallOptions): {
+  #candidate({ doubted = new Set(), skipped = 0 }: BrokerCallOptions): {
     channel: Channel;
     address: string;
   } {
@@ -235,7 +235,7 @@ export class BrokerChannels {
     // A given address may be another name of a doubted node.
     const isAlias = doubted.size > 0 && !this.#known.includes(this.#answered);
     const first = isAlias ? 0 : Math.max(0, all.indexOf(this.#answered));
-    const address = all[(first + passedOver + this.#failures) % all.length]!;
+    const address = all[(first + skipped + this.#failures) % all.length]!;
     return { channel: this.#channelAt(address), address };
   }
 

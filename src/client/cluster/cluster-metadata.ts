@@ -21,14 +21,14 @@ export interface TopicMetadata {
   readonly topicIdBytes: Uint8Array;
   /** By index. */
   readonly partitions: readonly PartitionLeader[];
-  /** Monotonic time in ms at which the cluster was asked for this: what changed later is not in it. */
+  /** Monotonic time in ms of the request. Later changes may be missing. */
   readonly askedMs: number;
 }
 
 export interface LoadOptions {
   readonly timeoutMs: number;
   readonly signal?: AbortSignal | undefined;
-  /** A partition that the topic should have: waited for a few seconds if it lacks it. */
+  /** A partition that the topic should have. If it is missing, `load` waits a few seconds. */
   readonly partition?: number;
 }
 
@@ -38,19 +38,19 @@ export interface ClusterMetadataSettings {
   readonly maxAgeMs: number;
 }
 
-/** How long a topic or partition may be unknown before that is told: it may just have been made. */
+/** How long an unknown topic or partition is no error yet: it may just have been created. */
 export const UNKNOWN_TOPIC_PATIENCE_MS: number = 3000;
 /**
- * After so many answers in a row, over so long, that all know less than the client, the client is
- * wrong: it has heard from a copy of the cluster, or the cluster was restored from a backup.
+ * If this many responses in a row, over this long, are older than the cache, the cache is wrong: it
+ * came from a copy of the cluster, or the cluster was restored from a backup.
  */
 const CONTRADICTIONS = { count: 5, ms: 5000 };
-/** A broker that does not answer so soon is passed over: any other can answer as well. */
+/** A broker that takes longer is skipped: any other can answer as well. */
 const ATTEMPT_TIMEOUT_MS = 5000;
 
 /**
- * Which topics there are and who leads their partitions. It is asked for when a topic is first used,
- * and again when an answer of a broker shows that it is old; one call at a time.
+ * Caches topics and their leaders. A topic is fetched on first use, and again when a broker's
+ * response shows that the cache is stale. One call runs at a time.
  */
 export class ClusterMetadata {
   readonly #settings: ClusterMetadataSettings;
@@ -59,13 +59,13 @@ export class ClusterMetadata {
   readonly #topics = new Map<string, TopicMetadata>();
   readonly #errors = new Map<string, VarveError>();
   readonly #listeners = new Set<() => void>();
-  /** The answers in a row that were older than what is known of a topic. */
+  /** By topic: consecutive responses that were older than the cache. */
   readonly #older = new Map<string, { count: number; readonly sinceMs: number }>();
   readonly #wanted = new Set<string>();
-  /** Nodes whose word on who leads does not count for the next call. */
+  /** Nodes that the next call does not trust to name the leaders. */
   #doubted = new Set<number>();
-  /** Of brokers, by the next call. */
-  #passedOver = 0;
+  /** How many brokers the next call skips. */
+  #skipped = 0;
   #call: { readonly doubted: ReadonlySet<number>; readonly over: AbortController } | undefined;
   #refreshing: Promise<void> | undefined;
   #closed = false;
@@ -92,15 +92,16 @@ export class ClusterMetadata {
   }
 
   /**
-   * Asks for a topic again, soon, and never fails: who needs the topic looks again and waits.
+   * Refreshes a topic soon. Never rejects: the caller checks the cache again afterwards.
    *
-   * @param doubted a leader that may have been replaced: cut off from the other nodes it would not know of that
+   * @param doubted a leader that may have been replaced without knowing, if it is cut off from the
+   *   other nodes
    */
   refresh(name: string, doubted?: number): Promise<void> {
     this.#wanted.add(name);
     if (doubted !== undefined) {
       this.#doubted.add(doubted);
-      // The call that is under way may wait for just that broker.
+      // The running call may be waiting for that very broker.
       if (this.#call?.doubted.has(doubted) === false) this.#call.over.abort();
     }
     this.#refreshing ??= this.#run();
@@ -108,9 +109,8 @@ export class ClusterMetadata {
   }
 
   /**
-   * The topic as it is now: it is asked for in any case, since what is known of it may be older than
-   * who begins to use it. Fails when the cluster says for a few seconds that there is none, and at
-   * once with an error that does not pass.
+   * Always fetches the topic, since the cache may be older than the caller expects. Fails if the
+   * topic stays unknown for a few seconds, and at once on an error that is not retriable.
    */
   async load(name: string, options: LoadOptions): Promise<TopicMetadata> {
     const { signal, partition = 0 } = options;
@@ -133,7 +133,7 @@ export class ClusterMetadata {
     }
   }
 
-  /** A broker said who leads a partition now. False if that is no news or cannot be used. */
+  /** Stores a leader that a broker has named. False if it is known already or unusable. */
   learnLeader(name: string, partition: number, leader: PartitionLeader): boolean {
     const known = this.#topics.get(name);
     const before = known?.partitions[partition];
@@ -145,17 +145,17 @@ export class ClusterMetadata {
     return true;
   }
 
-  /** The next call passes over so many brokers, from the one on that has answered last. */
-  passOver(count: number): void {
-    this.#passedOver = count;
+  /** Makes the next call skip `count` brokers, starting at the one that answered last. */
+  skipBrokers(count: number): void {
+    this.#skipped = count;
   }
 
-  /** Keeps topics fresh that are in use; returns how to stop that. */
+  /** Refreshes the topics in use periodically. Returns a function that stops it. */
   keepFresh(names: () => Iterable<string>): () => void {
     const again = (): Timer => {
       const next = this.#env.timers.after(this.#settings.maxAgeMs, () => {
-        // Whoever has answered last may be cut off from the other nodes, and never hear any news.
-        this.passOver(this.#env.random.uint32());
+        // The broker that answered last may be cut off from the other nodes, and stay stale.
+        this.skipBrokers(this.#env.random.uint32());
         for (const name of names()) void this.refresh(name);
         timer = again();
       });
@@ -175,7 +175,7 @@ export class ClusterMetadata {
   async #run(): Promise<void> {
     // A topic that is asked for while a call is under way goes into the next call: the answer of this one may be too old.
     while (this.#wanted.size > 0 && !this.#closed) await this.#ask();
-    // At once: who wants something a moment later begins anew.
+    // Cleared synchronously, so that the next request starts a new refresh.
     this.#refreshing = undefined;
   }
 
@@ -187,8 +187,8 @@ export class ClusterMetadata {
     this.#wanted.clear();
     const doubted = this.#doubted;
     this.#doubted = new Set();
-    const passedOver = this.#passedOver;
-    this.#passedOver = 0;
+    const skipped = this.#skipped;
+    this.#skipped = 0;
     this.#call = { doubted, over: new AbortController() };
     const { signal } = this.#call.over;
     try {
@@ -198,7 +198,7 @@ export class ClusterMetadata {
         {
           timeoutMs: this.#settings.requestTimeoutMs,
           attemptTimeoutMs: ATTEMPT_TIMEOUT_MS,
-          ...{ doubted, passedOver, signal },
+          ...{ doubted, skipped, signal },
         },
       );
       const answer = await orAbort(asking, signal);
@@ -228,7 +228,7 @@ export class ClusterMetadata {
       before?.topicId === topicId && !this.#isOverruled(before, topic, askedMs)
         ? before
         : undefined;
-    // A broker that lags behind may know less than another has told us already.
+    // A lagging broker may report older leaders than the cache has.
     const told = topic.partitions.map(({ partition, leaderId, leaderEpoch }) => {
       const known = same?.partitions[partition];
       const isOlder = known !== undefined && leaderEpoch < known.leaderEpoch;
@@ -259,7 +259,7 @@ export class ClusterMetadata {
   }
 }
 
-/** A partition in a map that holds topics by their names, too: none is named like this. */
+/** The key of a partition in a map that also has topic names as keys. It is no valid name. */
 export const partitionKey = (topic: string, partition: number): string => `${topic}/${partition}`;
 
 /** Whether waiting longer is of no use. */

@@ -48,7 +48,7 @@ export class FenceWatch {
   }
 
   async #ask(silent: readonly number[]): Promise<void> {
-    // In turn, since the broker that is asked may hang, too. None can tell of its own fence.
+    // Rotates, since the broker that is asked may hang, too. No broker reports its own fencing.
     const witnesses = this.#channels.nodeIds.filter((id) => silent.some((other) => other !== id));
     const witness = witnesses[this.#turn++ % witnesses.length];
     if (witness === undefined) return;

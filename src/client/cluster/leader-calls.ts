@@ -10,11 +10,11 @@ import type { ClusterMetadata } from './cluster-metadata.ts';
 export interface LeaderCallOptions {
   readonly timeoutMs: number;
   readonly signal?: AbortSignal | undefined;
-  /** After each attempt another broker is asked who leads: the last one may be cut off from the other nodes. */
+  /** Refreshes the leaders from another broker after each attempt: the last may be cut off. */
   readonly asksAround?: boolean;
 }
 
-/** When an answer came. */
+/** The state of the retry loop when a response arrived. */
 export interface Waited {
   readonly waitedMs: number;
   /** There is no time to ask again. */
@@ -29,18 +29,18 @@ type PartitionsMethod<Request, Answer> = Method<
 /** A broker refuses requests of more than some ten thousand fields. */
 const MAX_ITEMS = 1_000;
 
-/** Items in as few requests as they may go. */
+/** Splits items into as few requests as possible. */
 export const partsOf = <T>(items: readonly T[]): T[][] =>
   Array.from({ length: Math.ceil(items.length / MAX_ITEMS) }, (_, part) =>
     items.slice(part * MAX_ITEMS, (part + 1) * MAX_ITEMS),
   );
 
-/** A node that does not answer so soon may lead no more: the cluster is asked who does. */
+/** A node that takes longer may no longer lead, so the metadata is refreshed. */
 const ATTEMPT_TIMEOUT_MS = 5000;
 
 /**
- * Calls that only the leaders of partitions can answer: each is asked for its own, and any broker for
- * those whose leader is not known here.
+ * Calls that only partition leaders can answer. Each leader gets its own partitions, and any broker
+ * gets those whose leader is unknown.
  */
 export class LeaderCalls {
   readonly #env: ClientEnv;
@@ -54,8 +54,8 @@ export class LeaderCalls {
   }
 
   /**
-   * The answers in the order of `items`; what `isFinal` refuses is asked again, of who leads by then.
-   * Fails as a call to any broker does, and with what `isFinal` throws.
+   * Returns the answers in the order of `items`. An answer that `isFinal` rejects is retried at the
+   * current leader. Fails like `callAny`, and with any error that `isFinal` throws.
    */
   async call<Item extends TopicPartition, Request, Answer extends object>(
     method: PartitionsMethod<Request, Answer>,
@@ -67,7 +67,7 @@ export class LeaderCalls {
     return (await this.#call(method, items, requestOf, isFinal, options, false)) as Answer[];
   }
 
-  /** The same, but an item whose leader does not serve it in time has the last error in place of an answer. */
+  /** Like `call`, but an item that its leader does not serve in time gets its last error. */
   async callSome<Item extends TopicPartition, Request, Answer extends object>(
     method: PartitionsMethod<Request, Answer>,
     items: readonly Item[],
@@ -117,7 +117,7 @@ export class LeaderCalls {
         }
       }
       if (again.length === 0 || isOver) return answers;
-      if (asksAround) this.#metadata.passOver(attempt);
+      if (asksAround) this.#metadata.skipBrokers(attempt);
       for (const at of again) void this.#metadata.refresh(items[at]!.topic);
       await delay(waitMs, timers, signal);
       left = again;
@@ -164,7 +164,7 @@ export class LeaderCalls {
     }
   }
 
-  /** `undefined` if it is not known, or not how to reach it. */
+  /** `undefined` if the leader or its address is unknown. */
   #leaderOf({ topic, partition }: TopicPartition): number | undefined {
     const leaderId = this.#metadata.topic(topic)?.partitions[partition]?.leaderId ?? -1;
     return this.#channels.channelOf(leaderId) === undefined ? undefined : leaderId;

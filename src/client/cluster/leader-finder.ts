@@ -16,7 +16,7 @@ export type LeaderSearch =
       readonly error: VarveError | undefined;
       /** Waiting longer is of no use. */
       readonly isFinal: boolean;
-      /** When to look again at the latest. */
+      /** When to call `find` again at the latest. */
       readonly againAtMs: number;
     };
 
@@ -27,18 +27,17 @@ interface Search {
   askAtMs: number;
 }
 
-/** A search that nobody has asked about for so long is begun anew. */
+/** A search that was not used for this long starts over. */
 const STALE_MS = 5000;
 
 /**
- * Looks up leaders, and has the metadata refreshed, with growing pauses, as long as one is missing. A
- * topic that the cluster does not have, and a partition that the topic does not have, are given a few
- * seconds: it may be known here before there.
+ * Looks up leaders, and refreshes the metadata with backoff while one is missing. An unknown topic
+ * or partition gets a few seconds: the client may know of it before the broker does.
  */
 export class LeaderFinder {
   readonly #env: { readonly random: Random };
   readonly #metadata: ClusterMetadata;
-  /** For a partition that its topic lacks by both, else by topic, begun for the first one that was missing. */
+  /** Keyed by `partitionKey` if the topic lacks the partition, and otherwise by topic. */
   readonly #searches = new Map<string, Search>();
 
   constructor(env: { readonly random: Random }, metadata: ClusterMetadata) {

@@ -1,7 +1,7 @@
 import type { Random } from '../../env/ports.ts';
 import { retryMs } from '../backoff.ts';
 
-/** When nodes whose stream was lost are tried again: with growing pauses, until one has spoken. */
+/** The reconnect backoff of each node whose stream was lost. */
 export class Reconnects {
   readonly #random: Random;
   readonly #waits = new Map<number, { readonly attempts: number; readonly atMs: number }>();
@@ -10,7 +10,7 @@ export class Reconnects {
     this.#random = random;
   }
 
-  /** Monotonic time in ms before which the node is left alone; in the far past if it need not be. */
+  /** Monotonic time in ms of the next allowed attempt; in the far past without a backoff. */
   atMs(nodeId: number): number {
     return this.#waits.get(nodeId)?.atMs ?? Number.NEGATIVE_INFINITY;
   }
@@ -23,7 +23,7 @@ export class Reconnects {
     return atMs;
   }
 
-  /** The node has spoken: the next loss is the first again. */
+  /** Resets the backoff: the node has sent a message. */
   reached(nodeId: number): void {
     this.#waits.delete(nodeId);
   }

@@ -23,7 +23,7 @@ export type TopicChoice =
 
 /**
  * Where to begin: at the first record there is, after the last one, at an offset, or at the first
- * record of a time or later (after the last one if there is none), or so many offsets before the end.
+ * record of a time or later (after the last one if there is none), or this many offsets before the end.
  */
 export type StartPosition =
   | 'earliest'
@@ -66,7 +66,7 @@ export interface ConsumerOptions<
   readonly checkCrcs?: boolean;
   /** The most that the records of one compressed batch may take when they are unpacked; 64 MiB by default. */
   readonly maxDecompressedBytes?: number;
-  /** How long the start may take to find topics and offsets, in ms; that of the client if not given. */
+  /** Time limit for finding topics and offsets at the start, in ms; the client's by default. */
   readonly requestTimeoutMs?: number;
   /** Ends the iteration: it fails with the signal's reason. */
   readonly signal?: AbortSignal;
@@ -161,9 +161,9 @@ export function chosenOf(
 }
 
 /**
- * Checks a position that was given.
+ * Validates a start position.
  *
- * @param name of the option
+ * @param name the option's name, for errors
  */
 export function startPosition(from: StartPosition, name = 'from'): StartPosition {
   if (typeof from === 'string')

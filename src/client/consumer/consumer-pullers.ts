@@ -33,7 +33,7 @@ export interface ConsumedBatch<K = Uint8Array, V = Uint8Array> {
 /** A batch that is being read. A seek or a pause makes it stale, which drops the rest of it. */
 interface Current extends FetchedBatch {
   readonly cursor: RecordCursor;
-  /** Of the reader, when the batch was taken. */
+  /** The reader's generation when the batch was taken. */
   readonly generation: number;
 }
 
@@ -92,7 +92,6 @@ abstract class DecodingPuller<K, V, T> implements Puller<T> {
   }
 }
 
-/** Pulls record after record. */
 export class RecordPuller<K, V> extends DecodingPuller<K, V, ConsumerRecord<K, V>> {
   pull(): Pulled<ConsumerRecord<K, V>> {
     for (;;) {
@@ -125,9 +124,9 @@ export class RecordPuller<K, V> extends DecodingPuller<K, V, ConsumerRecord<K, V
   }
 }
 
-/** Pulls batch after batch. An unreadable record splits its batch. */
+/** An unreadable record splits its batch. */
 export class BatchPuller<K, V> extends DecodingPuller<K, V, ConsumedBatch<K, V>> {
-  /** The wanted records of the current batch, and how many of them are done with. */
+  /** The wanted records of the current batch, and how many of them are consumed. */
   #decoded: readonly Decoded<K, V>[] = [];
   #done = 0;
 

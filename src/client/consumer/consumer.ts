@@ -30,7 +30,7 @@ import { type ConsumerRecord, RecordDecoder } from './record-decoder.ts';
 /** Leaders that take longer are not waited for, if others have answered. */
 const PATIENCE_MS = 5_000;
 const RETRY_MS = 500;
-/** Partitions that a line of the log names. */
+/** The most partitions that one log line names. */
 const NAMED_MAX = 10;
 
 /** Where to go on in a partition. */
@@ -46,11 +46,11 @@ export interface ConsumerParts extends FetcherParts {
   readonly unknown: UnknownOptions;
   readonly requestTimeoutMs: number;
   readonly onClosed: () => void;
-  /** Called when a loop has got all that is at hand, and asks for more. */
+  /** Called when a loop has consumed all buffered records and asks for more. */
   readonly onWaiting?: () => void;
-  /** Called when a loop ends with an error of the reading. */
+  /** Called when a loop ends with a read error. */
   readonly onFailed?: (error: unknown) => void;
-  /** An empty table to use, for a maker that looks at the readers. */
+  /** An empty table to use, for an owner that inspects the readers. */
   readonly readers?: ReaderTable;
 }
 
@@ -183,7 +183,6 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
     this.#isIterating = true;
   }
 
-  /** The source from which an iterator reads. */
   #source(): BatchSource {
     return {
       take: () => {
@@ -199,7 +198,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
     };
   }
 
-  /** Waits for something to take; false at the end. */
+  /** Waits for the next batch; false at the end. */
   async #wait(): Promise<boolean> {
     if (this.#closed) return false;
     const signal = this.#signal;
@@ -270,12 +269,12 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
     const { untilEnd, readCommitted } = this.#settings;
     const { offsets } = this.#parts;
     const options = { readCommitted, timeoutMs, signal: this.#signal };
-    // The end comes first: what is written between the two calls is beyond it.
+    // The end is fetched first, so records written between the two calls lie beyond it.
     const ends = untilEnd
       ? await offsets.findSome(partitions, 'latest', options)
       : partitions.map(() => Number.POSITIVE_INFINITY);
     const answered = partitions.filter((_, at) => ends[at] !== undefined);
-    // A second question would find a later end, and fewer records would lie before this one.
+    // A second lookup would find a later end, and too few records would precede this one.
     const found =
       untilEnd && typeof from === 'object' && 'last' in from
         ? offsets.countBack(
@@ -300,8 +299,8 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
   }
 
   /**
-   * Begins with late partitions when they have a leader, while a loop reads the others. A loop that is to end at the end
-   * of all of them fails if that takes too long.
+   * Starts the late partitions once they have a leader, while the loop reads the others. With
+   * `until: 'end'` the loop fails if that takes too long.
    */
   async #placeLate(fetcher: Fetcher): Promise<void> {
     const { clock, timers } = this.#env;
@@ -327,7 +326,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
     }
   }
 
-  /** Partitions that a topic got since are read from their beginning. */
+  /** Partitions added to a topic later are read from their beginning. */
   #adoptNewPartitions(): void {
     if (this.#readers.all.length === 0 || this.#settings.untilEnd || this.#closed) return;
     for (const [name, chosen] of this.#settings.subscription) {
@@ -378,7 +377,7 @@ function chosenPartitions(
 export const positionOf = ({ offset, timestampMs }: SeekTarget): StartPosition =>
   startPosition(offset === undefined ? { timestampMs } : { offset });
 
-/** Checks what was given and names it. */
+/** Validates a partition and returns its name. */
 export const nameOf = ({ topic, partition }: TopicPartition): string =>
   partitionName({ topic: topicName(topic), partition: partitionIndex(partition, topic) });
 

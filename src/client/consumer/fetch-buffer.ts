@@ -4,7 +4,7 @@ import { VarveError } from '../errors.ts';
 import { Fifo } from '../fifo.ts';
 import type { PartitionReader } from './partition-reader.ts';
 
-/** Is told when the buffer has let go of bytes. */
+/** Notified when the buffer releases bytes. */
 export interface BytesOwner {
   release(bytes: number): void;
 }
@@ -15,13 +15,13 @@ export interface FetchedBatch {
   readonly batch: BatchView;
 }
 
-/** Batches of one partition that nobody has taken yet, or something to do after those before. */
+/** Unread batches of one partition, or a callback that runs after the earlier arrivals. */
 interface Arrival {
   readonly reader: PartitionReader;
   readonly generation: number;
   readonly owner: BytesOwner | undefined;
   readonly bytes: Uint8Array;
-  /** The checksums of all batches before are right. */
+  /** The batches before this position have valid checksums. */
   readonly soundBytes: number;
   /** How far `bytes` were taken. */
   position: number;
@@ -31,9 +31,8 @@ interface Arrival {
 const NO_BYTES = new Uint8Array(0);
 
 /**
- * What was fetched and not yet taken, in the order of arrival, which is fair between partitions as
- * brokers serve them in turn. What went wrong waits in the same order, so that it comes to light only
- * after all that was read before.
+ * Fetched batches in arrival order, which is fair because brokers serve partitions in turn. Errors
+ * wait in the same queue, so each is thrown only after the records that were fetched before it.
  */
 export class FetchBuffer {
   readonly #checkCrcs: boolean;
@@ -42,13 +41,13 @@ export class FetchBuffer {
   #arrival: PromiseWithResolvers<void> | undefined;
   #isClosed = false;
 
-  /** @param onFinished is told of a reader that has all it wanted */
+  /** @param onFinished called when a reader has reached its end offset */
   constructor(checkCrcs: boolean, onFinished: (reader: PartitionReader) => void) {
     this.#checkCrcs = checkCrcs;
     this.#onFinished = onFinished;
   }
 
-  /** Takes whole batches in. Throws a `VarveError` if they are none; the owner keeps the bytes then. */
+  /** Adds whole batches. Throws a `VarveError` if malformed; the owner then keeps the bytes. */
   push(reader: PartitionReader, bytes: Uint8Array, owner: BytesOwner): void {
     try {
       const { nextOffset, leaderEpoch } = lastBatchOf(bytes);
@@ -57,19 +56,19 @@ export class FetchBuffer {
       throw corruption(error, reader);
     }
     const { generation } = reader;
-    // While they are in the processor's cache. What is wrong comes to light when its turn comes.
+    // Verified now, while the bytes are in the CPU cache. `take` reports a mismatch later.
     const soundBytes = this.#checkCrcs ? soundBytesOf(bytes) : bytes.length;
     this.#add({ reader, generation, owner, bytes, soundBytes, position: 0, reached: undefined });
   }
 
-  /** Has `reached` called by `take` after all that was fetched for the reader before. */
-  pushMark(reader: PartitionReader, reached: () => void): void {
+  /** Queues `reached`, which `take` calls after the reader's earlier batches. */
+  pushCallback(reader: PartitionReader, reached: () => void): void {
     const { generation } = reader;
     const nothing = { owner: undefined, bytes: NO_BYTES, soundBytes: 0, position: 0 };
     this.#add({ reader, generation, ...nothing, reached });
   }
 
-  /** The next batch that is wanted, `undefined` if none is here. Throws what marks throw. */
+  /** The next wanted batch, `undefined` if none is buffered. Throws what a callback throws. */
   take(): FetchedBatch | undefined {
     for (let first = this.#arrivals.peek(); first !== undefined; first = this.#arrivals.peek()) {
       const { reader, bytes } = first;
@@ -94,7 +93,7 @@ export class FetchBuffer {
     this.drop(reader);
   }
 
-  /** Forgets what was fetched for a reader, which goes back to where it was read. */
+  /** Drops a reader's buffered batches, and rewinds it to its position. */
   drop(reader: PartitionReader): void {
     reader.rewind();
     this.#arrivals.remove((arrival) => {
@@ -136,7 +135,7 @@ export class FetchBuffer {
       batch = new BatchView(arrival.bytes, arrival.position);
       if (arrival.position >= arrival.soundBytes)
         throw new CorruptError('the batch fails its checksum');
-      // Read now, so that a batch which is no batch is told of here.
+      // Reads the header now, so that a malformed batch throws here.
       arrival.position += batch.nextOffset > 0 ? batch.sizeInBytes : 0;
     } catch (error) {
       throw corruption(error, reader);
@@ -164,7 +163,7 @@ function lastBatchOf(bytes: Uint8Array): BatchView {
   return new BatchView(bytes, last);
 }
 
-/** How many bytes from the beginning on are batches whose checksums are right. */
+/** The length of the leading batches whose checksums are valid. */
 function soundBytesOf(bytes: Uint8Array): number {
   let at = 0;
   try {

@@ -24,7 +24,7 @@ export interface FetchConnectionSettings {
   readonly budget: PrefetchBudget;
 }
 
-/** So much at least is granted at a time, so that not every batch is followed by a grant. */
+/** The smallest grant, so that not every batch is followed by one. */
 const LEAST_GRANT_BYTES = 1024 * 1024;
 /** Positions in one request. */
 const MAX_POSITIONS = 1000;
@@ -65,14 +65,14 @@ export class FetchConnection implements TypedStreamEvents<FetchResponse>, Prefet
     return this.#hasSpoken;
   }
 
-  /** Lets the broker send more, if it has less than its share and there is something to share. */
+  /** Grants more credit if the stream has less than its share and the budget has bytes left. */
   grant(): void {
     const { shareBytes, freeBytes } = this.#budget;
     const missing = shareBytes - this.#creditBytes - this.#heldBytes;
     const least = Math.min(LEAST_GRANT_BYTES, Math.ceil(shareBytes / 2));
-    // Granted credit cannot be taken back. So a stream that has nothing gets a little even if others
-    // have been given all: those may read partitions to which nothing comes. It has to
-    // cover what a large batch has overdrawn, or the broker would never send again.
+    // Credit cannot be revoked, and other streams may hold the whole budget for idle partitions. So
+    // a stream without any credit always gets a little. The grant must cover what a large batch has
+    // overdrawn, or the broker would never send again.
     const isDry = this.#creditBytes <= 0 && this.#heldBytes === 0;
     const bytes = Math.max(Math.min(missing, freeBytes), isDry ? least - this.#creditBytes : 0);
     if (this.#isClosed || bytes < least) return;

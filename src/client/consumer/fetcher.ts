@@ -31,16 +31,16 @@ export interface FetcherParts {
 
 const NO_BYTES = new Uint8Array(0);
 
-/** After so many followers in a row that do not serve a partition, its leader does for a while. */
+/** After this many follower failures in a row, a partition stays at its leader for a while. */
 const REPLICA_FAILURES_MAX = 3;
-/** As long as Kafka's clients stay with a choice. */
-const LOOK_NEARBY_MS = 5 * 60_000;
-/** A broker that has sent nothing for so long has no new records, or hangs. */
+/** Kafka's clients keep their choice of a replica equally long. */
+const REPLICA_CHECK_MS = 5 * 60_000;
+/** A broker that has sent nothing for this long has no new records, or hangs. */
 const SILENT_MS = 1000;
 
 /**
- * Fetches partitions ahead of who reads them: one stream a leader, opened again after a loss, with
- * the positions of all that is not being read.
+ * Prefetches partitions over one stream per broker. It reopens a lost stream and sends the
+ * positions of all partitions that are not being fetched.
  */
 export class Fetcher {
   readonly #settings: ConsumerSettings;
@@ -54,14 +54,14 @@ export class Fetcher {
   readonly #connections = new Map<number, FetchConnection>();
   readonly #reconnects: Reconnects;
   readonly #watch: FenceWatch;
-  /** The brokers that have sent something since the watch last looked. */
+  /** The brokers that have sent a message since the watch's last check. */
   readonly #heard = new Set<number>();
   readonly #unlisten: () => void;
   #turnIsDue = false;
   #timer: Timer | undefined;
   #closed = false;
 
-  /** @param readers may grow; `wake` tells that they did, or that one was moved */
+  /** @param readers may grow; call `wake` after adding or moving one */
   constructor(
     settings: ConsumerSettings,
     env: ClientEnv,
@@ -100,7 +100,7 @@ export class Fetcher {
     this.buffer.drop(reader);
   }
 
-  /** Looks, at the end of this turn of the event loop, for partitions that are not being read. */
+  /** Starts fetching idle partitions, at the end of this turn of the event loop. */
   wake(): void {
     if (this.#turnIsDue || this.#closed) return;
     this.#turnIsDue = true;
@@ -130,7 +130,7 @@ export class Fetcher {
     const groups = new Map<FetchConnection, PartitionReader[]>();
     let wakeMs = Number.POSITIVE_INFINITY;
     for (const reader of this.#readers.all) {
-      if (nowMs >= reader.lookNearbyAtMs || this.#hasNewLeader(reader)) this.#beginAgain(reader);
+      if (nowMs >= reader.replicaCheckAtMs || this.#hasNewLeader(reader)) this.#beginAgain(reader);
       const { isPlaced, isPaused, isHalted, isFinished } = reader;
       if (reader.link !== undefined || !isPlaced || isPaused || isHalted || isFinished) continue;
       const found = this.#connectionFor(reader, nowMs);
@@ -149,11 +149,13 @@ export class Fetcher {
         const { leaderEpoch } = positions[at]!;
         reader.link = { connection, correlationId: ids[at]!, leaderEpoch };
         const staysAtLeader = this.#settings.rack !== '' && reader.replicaId === undefined;
-        reader.lookNearbyAtMs = staysAtLeader ? nowMs + LOOK_NEARBY_MS : Number.POSITIVE_INFINITY;
+        reader.replicaCheckAtMs = staysAtLeader
+          ? nowMs + REPLICA_CHECK_MS
+          : Number.POSITIVE_INFINITY;
       }
     }
     this.#closeUnneeded();
-    // Only now, when it is known how many streams there are to share.
+    // Granted last, when the number of streams that share the budget is known.
     this.#budget.grantAll();
     this.#timer?.cancel();
     this.#timer = undefined;
@@ -161,7 +163,7 @@ export class Fetcher {
     this.#timer = this.#env.timers.after(Math.max(0, wakeMs - nowMs), () => this.wake());
   }
 
-  /** Readers of a fenced follower go back to the leader. Those of a fenced leader ask who leads now. */
+  /** Readers of a fenced follower go back to the leader. Those of a fenced leader refresh it. */
   #fenced(nodeId: number): void {
     for (const reader of this.#readers.all) {
       if (reader.link?.connection.nodeId !== nodeId) continue;
@@ -173,13 +175,13 @@ export class Fetcher {
     }
   }
 
-  /** The old one does not say so while it is cut off from the other nodes. */
+  /** The old leader does not report the change while it is cut off from the other nodes. */
   #hasNewLeader({ topic, partition, link }: PartitionReader): boolean {
     const known = this.#parts.metadata.topic(topic)?.partitions[partition];
     return link !== undefined && known !== undefined && known.leaderEpoch > link.leaderEpoch;
   }
 
-  /** Lets the leader choose again who serves a partition; it is looked at when the metadata come, too. */
+  /** Stops the fetch, so that it restarts and the leader chooses a replica again. */
   #beginAgain(reader: PartitionReader): void {
     if (reader.link === undefined) return;
     reader.link.connection.stop(reader);
@@ -187,14 +189,14 @@ export class Fetcher {
     reader.replicaFailures = 0;
   }
 
-  /** The stream to the leader or a follower nearby, or when to look again. */
+  /** The stream to the leader or a nearby follower, or the time of the next attempt. */
   #connectionFor(reader: PartitionReader, nowMs: number): FetchConnection | number {
     const { topic, partition } = reader;
     if (nowMs < reader.retryAtMs) return reader.retryAtMs;
-    // Before the leader is looked for: a topic made anew may not have the partition.
+    // Checked before the leader lookup: a recreated topic may not have the partition.
     const known = this.#parts.metadata.topic(topic);
     if (known !== undefined && known.topicId !== reader.topicId) {
-      this.fail(reader, madeAnew(topic));
+      this.fail(reader, topicRecreated(topic));
       return Number.POSITIVE_INFINITY;
     }
     const found = this.#leaders.find(topic, partition, nowMs);
@@ -214,7 +216,7 @@ export class Fetcher {
     return this.#reconnects.postpone(leaderId, nowMs);
   }
 
-  /** The stream to a node, or when it may be tried again; undefined if it is not known where that is. */
+  /** The stream to a node, or the time of the next attempt; undefined without an address. */
   #connectionTo(nodeId: number, nowMs: number): FetchConnection | number | undefined {
     const open = this.#connections.get(nodeId);
     if (open !== undefined) return open;
@@ -268,7 +270,7 @@ export class Fetcher {
     this.#reconnects.reached(connection.nodeId);
     this.#heard.add(connection.nodeId);
     if (link?.connection !== connection || link.correlationId !== correlationId) {
-      // Asked for before a seek or a pause.
+      // These records were requested before a seek or a pause.
       connection.release(bytes.length);
     } else if (error !== undefined) {
       connection.release(bytes.length);
@@ -301,7 +303,7 @@ export class Fetcher {
       this.wake();
       return;
     }
-    // Whatever a follower says, the leader knows better.
+    // A follower's error is never final: the leader decides.
     const isOfFollower = reader.replicaId !== undefined;
     if (isOfFollower) reader.leaveReplica();
     // The caller asked for the records that were there at the start. They cannot be had any more.
@@ -324,10 +326,10 @@ export class Fetcher {
     this.wake();
   }
 
-  /** Records that were read are lost, and their offsets given to others: it goes on with the first of those. */
+  /** The log was truncated below records already read. Resumes at the first replaced offset. */
   #resume(reader: PartitionReader, reason: string, offset: number): void {
     reader.isHalted = true;
-    this.buffer.pushMark(reader, () => {
+    this.buffer.pushCallback(reader, () => {
       this.#parts.logger.warn(
         { partition: partitionName(reader), offset, reason },
         'the log has lost records that were read; reading on with those that have their offsets now',
@@ -345,7 +347,7 @@ export class Fetcher {
     }
     reader.isHalted = true;
     // The caller still reads the records that were fetched before.
-    this.buffer.pushMark(reader, () => this.#reset(reader, this.#settings.onOutOfRange));
+    this.buffer.pushCallback(reader, () => this.#reset(reader, this.#settings.onOutOfRange));
   }
 
   /** Moves a reader to one end of its partition. */
@@ -373,19 +375,19 @@ export class Fetcher {
     );
   }
 
-  /** The reader stops; the error comes to light after what was read before it. */
+  /** Stops the reader. The error is thrown after the records that were fetched before it. */
   fail(reader: PartitionReader, error: unknown): void {
     if (this.#closed) return;
     reader.link = undefined;
     reader.isHalted = true;
-    this.buffer.pushMark(reader, () => {
+    this.buffer.pushCallback(reader, () => {
       throw error;
     });
   }
 
   #lost(connection: FetchConnection, status: RpcStatus): void {
     const { nodeId } = connection;
-    // Nothing is to be done for one that was closed here.
+    // Ignores a stream that the fetcher has closed itself.
     if (this.#closed || this.#connections.get(nodeId) !== connection) return;
     const nowMs = this.#env.clock.monotonicMs();
     const error = errorOfRpcStatus(status);
@@ -409,7 +411,7 @@ export class Fetcher {
   }
 }
 
-const madeAnew = (topic: string): VarveError =>
+const topicRecreated = (topic: string): VarveError =>
   new VarveError(
     'INCONSISTENT_TOPIC_ID',
     `topic ${topic} was deleted and made anew while it was read: its offsets mean other records now; make a new consumer to read it`,

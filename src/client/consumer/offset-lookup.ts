@@ -18,8 +18,8 @@ export type LookupPosition =
   | { readonly last: number; readonly timestampMs: number };
 
 /**
- * Asks the leaders of partitions for offsets, and again for those that have none at the moment or are,
- * for a few seconds, not known.
+ * Asks partition leaders for offsets. Retries partitions without a leader, and unknown partitions
+ * for a few seconds.
  */
 export class OffsetLookup {
   readonly #leaders: LeaderCalls;
@@ -113,10 +113,10 @@ export class OffsetLookup {
     );
   }
 
-  /** False to ask again; throws what asking again does not mend. */
+  /** False to retry. Throws an error that is not retriable. */
   #isAnswered({ topic, partition, error: message }: OffsetAnswer, waited: Waited): boolean {
     if (message === undefined) return true;
-    // Producers and other consumers of the topic use what this broker has told.
+    // The topic's producers and other consumers share the cached metadata.
     if (message.retriable) void this.#metadata.refresh(topic);
     const error = errorOfMessage(message, `offset of ${topic}-${partition}`);
     if (waited.isLate || isHopeless(error, waited.waitedMs)) throw error;

@@ -2,10 +2,10 @@ import type { Clock, Timers } from '../../env/ports.ts';
 
 /** How long readers may keep the event loop. Timers then run at least every second slice. */
 const SLICE_MS = 10;
-/** A look at the clock costs a tenth of reading a short record, so a fast loop looks only at every fourth. */
+/** A clock read costs a tenth of a short record, so a fast loop reads it every fourth record. */
 const FAST_STRIDE = 4;
 const FAST_MS = 0.1;
-const LOOKS_UNTIL_FAST = 64;
+const CHECKS_UNTIL_FAST = 64;
 
 /**
  * Makes the readers of a client return to the event loop. A loop that has records at hand runs on promise reactions alone,
@@ -17,8 +17,8 @@ export class Pacer {
   /** Resolves when the event loop has had its next turn. */
   #turn: Promise<void> | undefined;
   #sliceEndMs = 0;
-  #lookedMs = 0;
-  #fastLooks = 0;
+  #checkedMs = 0;
+  #fastChecks = 0;
   #callsToSkip = 0;
 
   constructor(env: { readonly clock: Clock; readonly timers: Timers }) {
@@ -28,18 +28,18 @@ export class Pacer {
 
   /** What to wait for before the next record; undefined if the reader may go on. */
   pause(): Promise<void> | undefined {
-    if (this.#callsToSkip === 0) return this.#look();
+    if (this.#callsToSkip === 0) return this.#checkClock();
     this.#callsToSkip--;
     return undefined;
   }
 
-  #look(): Promise<void> | undefined {
+  #checkClock(): Promise<void> | undefined {
     const nowMs = this.#clock.monotonicMs();
     if (this.#turn === undefined) this.#beginSlice(nowMs);
     if (nowMs >= this.#sliceEndMs) return this.#turn;
-    this.#fastLooks = nowMs - this.#lookedMs < FAST_MS ? this.#fastLooks + 1 : 0;
-    this.#lookedMs = nowMs;
-    if (this.#fastLooks >= LOOKS_UNTIL_FAST) this.#callsToSkip = FAST_STRIDE - 1;
+    this.#fastChecks = nowMs - this.#checkedMs < FAST_MS ? this.#fastChecks + 1 : 0;
+    this.#checkedMs = nowMs;
+    if (this.#fastChecks >= CHECKS_UNTIL_FAST) this.#callsToSkip = FAST_STRIDE - 1;
     return undefined;
   }
 
@@ -48,7 +48,7 @@ export class Pacer {
     this.#turn = new Promise((resolve) => {
       this.#timers.nextTurn(() => {
         this.#turn = undefined;
-        this.#fastLooks = 0;
+        this.#fastChecks = 0;
         this.#callsToSkip = 0;
         resolve();
       });

@@ -4,9 +4,9 @@ import type { FetchConnection } from './fetch-connection.ts';
 /** Where a partition is being read. */
 export interface ReaderLink {
   readonly connection: FetchConnection;
-  /** Answers with another number belong to the time before a seek. */
+  /** Responses with another id are from before a seek. */
   readonly correlationId: number;
-  /** The newest that was known when it began. */
+  /** The newest known epoch when the fetch began. */
   readonly leaderEpoch: number;
 }
 
@@ -31,7 +31,7 @@ export class PartitionReader implements TopicPartition {
   /** From where it began up to here, every offset had a record that was handed out. */
   unbrokenTo = 0;
   link: ReaderLink | undefined;
-  /** False while its leader has not told where to begin: nothing is fetched. */
+  /** False until the start offset is known. Nothing is fetched before. */
   isPlaced = false;
   isPaused = false;
   /** It waits for an offset, or has failed: nothing is fetched. */
@@ -40,10 +40,10 @@ export class PartitionReader implements TopicPartition {
   attempts = 0;
   /** The follower that it is read from, in the rack of the client; undefined for the leader. */
   replicaId: number | undefined;
-  /** How often in a row a follower was of no use. */
+  /** Consecutive failures to read from a follower. */
   replicaFailures = 0;
-  /** When the leader is asked anew whether a follower is nearby. */
-  lookNearbyAtMs: number = Number.POSITIVE_INFINITY;
+  /** When to ask the leader again for a nearby follower. */
+  replicaCheckAtMs: number = Number.POSITIVE_INFINITY;
 
   constructor({ topic, partition }: TopicPartition, topicId: string, range: ReadRange | undefined) {
     this.topic = topic;
@@ -72,7 +72,7 @@ export class PartitionReader implements TopicPartition {
     return this.#lastEpoch;
   }
 
-  /** Records that were fetched under an older number are dropped. */
+  /** Records that were fetched in an older generation are dropped. */
   get generation(): number {
     return this.#generation;
   }
@@ -118,7 +118,7 @@ export class PartitionReader implements TopicPartition {
     this.replicaFailures++;
   }
 
-  /** Its leader has told where it begins and ends. A seek may have come first. */
+  /** Sets the range that the leader has reported. A seek may have come first. */
   place({ position, endOffset }: ReadRange): void {
     this.#endOffset = endOffset;
     if (this.isPlaced) return;

@@ -1,6 +1,6 @@
 /** A stream that is granted bytes. */
 export interface PrefetchMember {
-  /** Sees whether there is more to grant to it now. */
+  /** Grants the stream more credit, if the budget allows. */
   grant(): void;
 }
 

@@ -1,6 +1,5 @@
 import type { Pacer } from './pacer.ts';
 
-/** Where an iterator gets its items from. */
 export interface Puller<T> {
   /**
    * The next item if it is here; `undefined` if none is, and a promise of either if it takes time to
@@ -77,7 +76,7 @@ export class PullIterator<T> implements AsyncIterator<T, undefined> {
       let item = await first;
       while (item === undefined && !this.#isDone) {
         item = await this.#puller.pull();
-        // While it was waited for, the loop may have been left.
+        // The loop may have been left during the wait.
         if (item !== undefined || this.#isDone) break;
         if (!(await this.#puller.wait())) this.#end();
         // A puller that leaves out record after record never has to wait.

@@ -14,9 +14,9 @@ export interface ConsumerRecord<K = Uint8Array, V = Uint8Array> {
   readonly offset: number;
   /** Ms since 1970; -1 if the record has no time. */
   readonly timestampMs: number;
-  /** `null` if the record has none. As bytes it is a view: who keeps it keeps its whole message. */
+  /** `null` if the record has none. Bytes are a view that keeps the whole response in memory. */
   readonly key: K | null;
-  /** `null` is a tombstone. As bytes it is a view: who keeps it keeps its whole message. */
+  /** `null` is a tombstone. Bytes are a view that keeps the whole response in memory. */
   readonly value: V | null;
   readonly headers: readonly RecordHeader[];
 }
@@ -109,7 +109,7 @@ export class RecordDecoder<K, V> {
       if (keyBytes !== null) key = this.#decodeKey(keyBytes);
       if (valueBytes !== null) value = this.#decodeValue(valueBytes);
     } catch (error) {
-      // The key may still be being checked, and nobody will wait for it.
+      // The key's validation may still be running, and is never awaited now.
       if (key instanceof Promise) key.catch(() => {});
       return new Unreadable(asBytes(cursor, reader), error);
     }

@@ -12,7 +12,7 @@ export class GroupCommits {
   #maxMetadataBytes = MAX_METADATA_BYTES;
   /** Settles when the commits that were asked for are over. */
   #last: Promise<unknown> = Promise.resolve();
-  /** A commit that has not begun yet. All who ask meanwhile share it. */
+  /** A commit that has not begun yet. Callers share it until it does. */
   #next: Promise<void> | undefined;
 
   /** @param held the partitions whose offsets `store` looks at */

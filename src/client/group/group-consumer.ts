@@ -146,9 +146,9 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
   }
 
   /**
-   * Stores offsets now: that all up to this record is processed, or without one, what counts as processed. In `run` the
-   * offset still waits for earlier records whose handlers have not returned. Rejects if the group has given the partition
-   * to another member.
+   * Commits now: up to and including `record`, or without one, everything that is processed. In
+   * `run` the offset still waits for earlier records whose handlers have not returned. Rejects if
+   * the group has given the partition to another member.
    */
   async commit(record?: RecordPlace): Promise<void> {
     if (record === undefined) return await this.#driver.commits.store();
@@ -216,7 +216,7 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
     );
   }
 
-  /** Other clients want the offset of the next record, and here that would pass it. */
+  /** Other clients take the offset of the next record. Here that would skip a record. */
   #warnOfCommitAhead({ topic, partition, offset }: RecordPlace): void {
     if (this.#hasCommittedAhead) return;
     this.#hasCommittedAhead = true;

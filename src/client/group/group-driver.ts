@@ -18,7 +18,7 @@ import { MemberState, type Step } from './member-state.ts';
 type Options = GroupConsumerOptions<Serialization, Serialization>;
 type Hook = Options['onAssigned'];
 
-/** After the signal of `close`, so long is left for `onRevoked` and the last commit. */
+/** Time left for `onRevoked` and the last commit after the signal of `close` aborts. */
 const LAST_STEPS_MS = 2_000;
 
 /** A way of reading: a loop, or `run`. A member has one at a time. */
@@ -32,7 +32,7 @@ export interface View {
   onAbort(reason: unknown, which: 'all' | 'lost'): void;
 }
 
-/** The shell of a member: it carries out the steps of `MemberState`, and tells it what the coordinator and the clock say. */
+/** The I/O shell of a member: runs the steps of `MemberState`, and feeds it events and timeouts. */
 export class GroupDriver {
   readonly state: MemberState;
   readonly start: GroupStart;
@@ -113,7 +113,7 @@ export class GroupDriver {
     };
   }
 
-  /** The view is to end: with the error of `throwIfFailed`, or else quietly. */
+  /** The view must end: with the error of `throwIfFailed`, or else quietly. */
   get isInterrupted(): boolean {
     return (
       this.state.isStopped ||
@@ -127,12 +127,14 @@ export class GroupDriver {
     if (!this.state.isStopped) this.#options.signal?.throwIfAborted();
   }
 
-  /** After the process was frozen, records arrive before any timer fires. They belong to others by now. */
+  /**
+   * After a process freeze, records arrive before any timer fires, but may be reassigned by now.
+   */
   checkSession(): void {
     this.#session?.expireIfSilent();
   }
 
-  /** Follows every change of the state. */
+  /** Must be called after every change of the state. */
   update(): void {
     if (this.#isEnded) return;
     this.#fetcher.wake();
@@ -167,7 +169,7 @@ export class GroupDriver {
       const { settled } = this.lateCommits;
       if (settled !== undefined && (step.kind === 'join' || step.kind === 'end')) await settled;
       if (step.kind === 'end') return this.#end();
-      // At once: the list answers the newest assignment, and the next message may bring another.
+      // Synchronous: the list confirms the newest assignment, which the next message may replace.
       if (step.kind === 'confirm') this.#session!.owns(step.partitions);
       else if (step.kind === 'join') await this.#join();
       else if (step.kind === 'acquire') await this.#acquire(step.partitions);
@@ -220,7 +222,7 @@ export class GroupDriver {
 
   async #release(partitions: readonly HeldPartition[]): Promise<void> {
     await this.#call(this.#options.onRevoked, partitions, false);
-    // Others begin where the last commit was.
+    // The next owners begin at the last commit.
     await this.commits.store().catch((err: unknown) => this.#warnOfCommit(err));
   }
 
@@ -302,7 +304,7 @@ export class GroupDriver {
     else this.#closed.reject(this.#closeFailure.error);
   }
 
-  /** A member that nobody reads gives its partitions back. */
+  /** A member without a loop gives its partitions back. */
   #watchUse(): void {
     if (this.state.isUnused) {
       this.#restTimer ??= this.#env.timers.after(this.#settings.session.sessionTimeoutMs, () => {
@@ -352,7 +354,7 @@ export class GroupDriver {
   }
 
   #warnOfCommit(err: unknown): void {
-    // A member that is expelled or out of time warns of that.
+    // An expelled or timed-out member has logged its own warning.
     const isExpelled = VarveError.is(err) && err.code === 'UNKNOWN_MEMBER_ID';
     if (!isExpelled && !this.#isOutOfTime) this.#warn(err, 'offsets could not be stored');
   }

@@ -38,7 +38,7 @@ export class GroupLoop<T extends Item> implements Puller<T>, View, Caller {
 
   end(): void {
     this.isOver = true;
-    // The loop was left in the middle of it.
+    // The loop was left in the middle of an item.
     this.#putDown(false);
     this.#items.end();
   }
@@ -54,8 +54,9 @@ export class GroupLoop<T extends Item> implements Puller<T>, View, Caller {
   }
 
   /**
-   * Lets `close` recognize the body of the loop. Only the loop itself reads the first result, after it has awaited it. A mark
-   * that was set in `next` would also cover the function that has started the loop.
+   * Lets `close` recognize the body of the loop. Only the loop itself reads the first result, after
+   * it has awaited it. An async context set in `next` would also cover the function that has
+   * started the loop.
    */
   marking(iterator: AsyncIterator<T, undefined>): AsyncIterator<T, undefined> {
     const enter = (): void => continueAs(this);

@@ -8,7 +8,7 @@ export interface GroupOffset {
   readonly pending: readonly number[];
 }
 
-/** The same as the coordinator stores it. */
+/** A `GroupOffset` as the coordinator stores it. */
 export interface StoredOffset {
   /** The first record that is not finished. Other clients go on here, and ignore the text. */
   readonly offset: number;
@@ -25,7 +25,7 @@ export const MAX_METADATA_BYTES: number = 4_000;
 const FORMAT = /^varve:(\d{1,15})\+(\d{1,15})(?:-(.+)|~([\w-]+))$/;
 const LIST = /^0(?:,\d{1,15})*$/;
 const MAX_LIST_BYTES = 1024 * 1024;
-/** So many fit into `MAX_LIST_BYTES`, however long they are. */
+/** This many gaps fit into `MAX_LIST_BYTES`, however long their numbers are. */
 const MAX_GAPS = 65_000;
 
 /** What does not fit into `maxBytes` counts as not finished. */

@@ -36,7 +36,7 @@ export interface GroupConsumerOptions<
   readonly commit?: 'auto' | 'manual';
   /** How often offsets are stored, in ms; 500 by default. */
   readonly commitIntervalMs?: number;
-  /** A member that is silent for so long is out of the group, in ms; 10,000 by default. */
+  /** A member that is silent for this long is out of the group, in ms; 10,000 by default. */
   readonly sessionTimeoutMs?: number;
   /** How long the member may take to finish its work on partitions that it gives up, in ms; by default the maximum, 24 days. */
   readonly rebalanceTimeoutMs?: number;

@@ -40,11 +40,11 @@ export interface GroupSessionParts {
 }
 
 export interface GroupSessionEvents {
-  /** All that the member may read from now on. */
+  /** The member's full new assignment. */
   onAssigned(partitions: readonly AssignedPartition[]): void;
   /** The group goes on without this member: others read its partitions. Called once and last. */
   onExpelled(error: VarveError): void;
-  /** The group does not take the member. Called once and last. */
+  /** The group refuses the member. Called once and last. */
   onFailed(error: unknown): void;
 }
 
@@ -55,24 +55,24 @@ interface Unanswered {
   readonly answered: PromiseWithResolvers<readonly CommittedOffset[]>;
 }
 
-/** So often a member says that it is there, within its session. */
+/** Heartbeats per session timeout. */
 const HEARTBEATS = 4;
 const MAX_HEARTBEAT_MS = 3_000;
 
-/** A broker that takes longer to say who the coordinator is may be frozen: any other can say it, too. */
+/** A broker that takes longer to name the coordinator may be frozen, so another is asked. */
 const ATTEMPT_TIMEOUT_MS = 3_000;
 
-/** Only a stream that lasts so long ends the backoff: a coordinator that cannot write takes a member and then drops it. */
+/** Only a stream that lasts this long ends the backoff: a coordinator that cannot write takes a member and then drops it. */
 const STEADY_MS = 1_000;
 
-/** By these the coordinator says that it has a member no more. */
+/** Errors that mean that the coordinator has removed the member. */
 const expelling: readonly ProtocolError[] = [
   Errors.UNKNOWN_MEMBER_ID,
   Errors.FENCED_MEMBER_EPOCH,
   Errors.STALE_MEMBER_EPOCH,
 ];
 
-/** These pass, too: the former life of a static member is still in the group, until its session ends. */
+/** Also retriable: a static member's previous instance stays until its session expires. */
 const passing: readonly ProtocolError[] = [
   Errors.UNRELEASED_INSTANCE_ID,
   Errors.UNKNOWN_SERVER_ERROR,
@@ -88,9 +88,9 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
   #stream: TypedStream<JoinRequest> | undefined;
   #memberId = '';
   #memberEpoch = 0;
-  /** The partitions that the member reads, and those it was assigned since it last said so. */
+  /** The partitions that the member last confirmed, and those assigned to it since. */
   #owned: readonly OwnedPartition[] = [];
-  /** Of the newest assignment on this stream; undefined before the first. */
+  /** The number of the newest assignment on this stream; undefined before the first. */
   #assignmentNumber: number | undefined;
   #hasWarnedOfTwin = false;
   #correlationId = 0;
@@ -141,7 +141,7 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
     }
   }
 
-  /** Ends the session without a word to the coordinator. */
+  /** Ends the session without notifying the coordinator. */
   abort(): void {
     // A stream that is only ended stays open until a silent coordinator answers.
     this.#over.abort();
@@ -149,7 +149,7 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
     this.#end();
   }
 
-  /** Ends the membership if the coordinator has not been heard for a whole session. Tells whether it did. */
+  /** Ends the membership if the coordinator was silent for a session timeout, and returns true. */
   expireIfSilent(): boolean {
     const { sessionTimeoutMs, group } = this.#settings;
     const silentMs = Math.round(this.#env.clock.monotonicMs() - this.#heardMs);
@@ -248,7 +248,7 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
         if (signal.aborted) return;
         const channel = channels.channelOf(nodeId);
         if (channel === undefined) {
-          // Where brokers are comes with the metadata.
+          // The metadata brings the addresses of the brokers.
           await metadata.refresh(topics[0] ?? '');
           continue;
         }
@@ -270,7 +270,7 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
       membership: { ...settings, groupId, memberId, memberEpoch },
       owned: { partitions: this.#owned, assignmentNumber: 0 },
     });
-    // Whether they have arrived is not known: to store an offset twice does no harm.
+    // These may have arrived already, but storing an offset twice does no harm.
     const again = [...this.#unanswered];
     this.#unanswered.clear();
     for (const [, { answered, ...what }] of again) {

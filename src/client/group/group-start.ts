@@ -16,7 +16,7 @@ export interface GroupParts extends ConsumerParts {
 }
 
 const PATTERN_CHECK_MS = 60_000;
-/** Topics that a warning names. */
+/** The most topics that one warning names. */
 const NAMED_MAX = 10;
 
 /** Finds out what a member reads, and where it begins. */
@@ -100,8 +100,8 @@ export class GroupStart {
   }
 
   /**
-   * Gives a new group an offset in every partition, before anybody reads. From then on a partition without an offset is one
-   * that came later, and begins at its first record.
+   * Gives a new group an offset in every partition, before any member reads. From then on a
+   * partition without an offset was added later, and begins at its first record.
    */
   async #placeAtEnd(): Promise<void> {
     if (await this.#hasOffsets()) return;
@@ -120,7 +120,7 @@ export class GroupStart {
       partition,
       to: { offset: ends[at]! },
     }));
-    // It is refused if the group has members. This member then stores the ends of the partitions that it gets.
+    // The reset fails if the group has members. This member then stores its own partitions' ends.
     await this.#parts.admin
       .resetGroupOffsets(this.#settings.session.group, resets, this.#limits)
       .catch(unless('NON_EMPTY_GROUP'));

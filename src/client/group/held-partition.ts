@@ -5,7 +5,7 @@ import { fromStored, type GroupOffset, type StoredOffset } from './group-offset.
 /** A call of a handler, or a pass through the body of a loop. */
 export interface Work {
   readonly held: HeldPartition;
-  /** Of one record, or of the records of a batch. */
+  /** The offset of one record, or the offsets of a batch. */
   readonly offsets: readonly number[];
 }
 
@@ -166,7 +166,7 @@ export class HeldPartition extends PartitionReader {
   /**
    * The program says that a record is processed.
    *
-   * @param withEarlier so are the open ones before it. Not so in `run`, where other handlers have them
+   * @param withEarlier also approves earlier open records. False in `run`: other handlers have them
    */
   approve(offset: number, withEarlier: boolean): void {
     this.#begun.delete(offset);

@@ -5,14 +5,14 @@ import type { GroupParts } from './group-start.ts';
 import type { HeldPartition } from './held-partition.ts';
 
 /**
- * Stores the offsets of partitions that a member has given back for want of a loop. A program may
- * leave its loop, work for long, and commit then.
+ * Commits for partitions that a member gave back because it had no loop. A program may leave its
+ * loop, work for a long time, and then commit.
  */
 export class LateCommits {
   readonly #group: string;
   readonly #commits: GroupCommits;
   readonly #parts: GroupParts;
-  /** Commits that have not begun yet. All who ask meanwhile share them. */
+  /** Commits that have not begun yet. Callers share them until they do. */
   readonly #next = new Map<HeldPartition, Promise<boolean>>();
   readonly #aborted = new AbortController();
   #last: Promise<unknown> | undefined;

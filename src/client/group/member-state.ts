@@ -9,7 +9,7 @@ export type Step =
   | { readonly kind: 'join' }
   /** Find where the partitions begin, `hold` them, call `onAssigned`, and `start` them. */
   | { readonly kind: 'acquire'; readonly partitions: readonly AssignedPartition[] }
-  /** Call `onRevoked`, and commit. Nobody works on these partitions. */
+  /** Call `onRevoked`, and commit. No work runs on these partitions. */
   | { readonly kind: 'release'; readonly partitions: readonly HeldPartition[] }
   /** Tell the coordinator what the member has. The rest goes to others. */
   | { readonly kind: 'confirm'; readonly partitions: readonly OwnedPartition[] }
@@ -40,7 +40,7 @@ export class MemberState {
   /** The newest loop is a `run`, whose records finish in any order. */
   #wasConcurrent = false;
   #isStopped = false;
-  /** Until a loop has thrown it. */
+  /** Kept until a loop has thrown it. */
   #failure: { readonly error: unknown } | undefined;
   /** After a failure the member neither joins nor takes partitions until the next loop. */
   #isBlocked = false;
@@ -49,7 +49,7 @@ export class MemberState {
   #waitsForBegun = true;
   #hasStoppedWaiting = false;
   readonly #paused = new Set<string>();
-  /** What the member had when it began to rest, until it joins again. */
+  /** The partitions given back when the member went idle, until it joins again. */
   #givenBack: readonly HeldPartition[] = [];
   #recalls = 0;
 
@@ -236,7 +236,7 @@ export class MemberState {
     held.approve(offset, !this.#wasConcurrent);
   }
 
-  /** The program says that a record and all before it are processed. In `run`, other handlers have those. */
+  /** Approves a record and all before it. In `run`, other handlers have the earlier ones. */
   approveThrough(held: HeldPartition, offset: number): void {
     if (!this.#wasConcurrent) held.finishBefore(offset);
     this.approve(held, offset);
@@ -263,7 +263,7 @@ export class MemberState {
       const isIdle = revoked.every((held) => this.#isIdle(held));
       return isIdle ? { kind: 'release', partitions: revoked } : undefined;
     }
-    // Only now: a member that still works on lost partitions would get new ones, and not read them.
+    // Joins last: a member still working on lost partitions would get new ones, and not read them.
     if (!this.#hasSession) return this.#isBlocked || this.#isStopped ? undefined : { kind: 'join' };
     const known = new Set(all.map(partitionKey));
     const added = [...this.#assigned.values()].filter((each) => !known.has(partitionKey(each)));
@@ -286,7 +286,9 @@ export class MemberState {
     return true;
   }
 
-  /** Lets each partition be read if it may be, and otherwise takes back what waits of it. */
+  /**
+   * Resumes each partition that may be read. Pauses the others and recalls their queued records.
+   */
   #openOrClose(): void {
     const step = this.#step;
     const leaving = new Set(
@@ -303,7 +305,8 @@ export class MemberState {
   #remove(held: HeldPartition): void {
     this.held.remove(held);
     held.isLost = true;
-    // The group has given it back already, and told an offset from before the last commit.
+    // The group has reassigned it to this member already, with an offset from before the last
+    // commit.
     const key = partitionKey(held);
     const again = this.#assigned.get(key);
     if (again === undefined || held.stored === undefined) return;

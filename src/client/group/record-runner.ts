@@ -12,7 +12,7 @@ import { Lanes } from './lanes.ts';
 export interface RunOptions {
   /** How many records are worked on at a time; 16 by default. */
   readonly concurrency?: number;
-  /** What waits for what: records with the same key (the default), all of a partition, or nothing. */
+  /** Which records run in order: those with the same key (the default), a partition's, or none. */
   readonly order?: 'key' | 'partition' | 'none';
 }
 
@@ -23,7 +23,7 @@ export interface HandlerContext {
 
 export type Handler<R> = (record: R, context: HandlerContext) => unknown;
 
-/** Records that wait for their turn, for each that is worked on. */
+/** Queued records per running handler. */
 const QUEUE_FACTOR = 8;
 
 /** A record on its way through `run`. */
@@ -126,7 +126,7 @@ export class RecordRunner<R extends AnyRecord> implements View {
 
   onChange(): void {
     const { recalls } = this.#driver.state;
-    // They would keep the records of other partitions out of the queue.
+    // Recalled records would keep those of other partitions out of the queue.
     if (recalls !== this.#recalls) this.#lanes.removeWaiting(({ isRecalled }) => isRecalled);
     this.#recalls = recalls;
     if (this.#isOver) this.#over.resolve();
@@ -167,7 +167,7 @@ export class RecordRunner<R extends AnyRecord> implements View {
         await this.#until(() => this.#lanes.size === 0 || this.#isOver);
         if (this.#isOver) return;
         if (state.recalls === recalls) throw error;
-        // Some were taken back. The error comes again after them.
+        // Some records were recalled. The error comes again after them.
         state.recall();
         this.#driver.update();
       }
@@ -251,7 +251,7 @@ export class RecordRunner<R extends AnyRecord> implements View {
   }
 }
 
-/** Errors that have their `record` from here. A program may throw the same object again. */
+/** Errors to which `withRecord` has added `record`. A program may throw the same object again. */
 const marked = new WeakSet<object>();
 
 /** Adds `record` to an error, unless the program uses that name itself. Loggers do not print it: it holds the value. */

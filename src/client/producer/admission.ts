@@ -30,7 +30,7 @@ export interface AdmissionParts {
 /** The batch that has taken a record as its last one, or the promise of a record that has to wait. */
 export type Admitted = ProducerBatch | Promise<RecordMetadata>;
 
-/** A record that waits for its topic, its partition or room. */
+/** A record that waits for its topic, its partition or buffer space. */
 interface Waiting {
   /** In the order of the calls. */
   readonly serial: number;
@@ -46,16 +46,16 @@ interface Waiting {
   readonly reject: (error: unknown) => void;
 }
 
-/** Calls of `send` that may wait at a time; who does not wait for promises must be stopped somewhere. */
+/** The most `send` calls that may wait. It stops a program that never awaits them. */
 const MAX_WAITING = 1_000_000;
 
 /**
- * The way of records into the accumulator. A record waits here until its topic is known, and the
- * partition if it names one that the topic is not known to have, and while the buffer is full. What it
- * waited for is known to all records at the same moment, and they go in in the order of their calls.
+ * Admits records to the accumulator. A record waits here while its topic or its explicit partition
+ * is unknown, and while the buffer is full. All records that wait for the same thing are released
+ * together, in call order.
  *
- * A topic is asked for when it is first sent to. From then on partitions are picked among those that
- * were known last (`ClusterMetadata.keepFresh`), as Kafka's producer does.
+ * A topic's metadata is fetched on its first send. After that, partitions are picked from the
+ * cached metadata (`ClusterMetadata.keepFresh`), as in Kafka's producer.
  */
 export class Admission {
   readonly #settings: AdmissionSettings;
@@ -63,13 +63,13 @@ export class Admission {
   readonly #metadata: ClusterMetadata;
   readonly #accumulator: RecordAccumulator;
   readonly #sender: Sender;
-  /** Wait for their topic, by name, or for their partition, by `partitionKey`. */
+  /** Keyed by topic name, or by `partitionKey` if only the partition is missing. */
   readonly #waitingForMetadata = new Map<string, Waiting[]>();
-  /** Wait for room, in order. */
+  /** Records that wait for buffer space, in order. */
   readonly #blocked = new Fifo<Waiting>();
   #serial = 0;
   #waitingCount = 0;
-  #awaitsRoom = false;
+  #awaitsSpace = false;
   #timer: Timer | undefined;
 
   constructor(
@@ -85,9 +85,9 @@ export class Admission {
   }
 
   /**
-   * Takes a record in. Throws what can be told at once.
+   * Admits a record. Throws the errors that are known at once.
    *
-   * Hot path: straight into the batch when the topic is known and there is room.
+   * Hot path: straight into the batch when the topic is known and the buffer has space.
    *
    * @param wanted the partition, or -1 to have one picked
    */
@@ -115,11 +115,11 @@ export class Admission {
     return [...this.#accumulator.topics()].map(({ name }) => name);
   }
 
-  /** Takes over what has become known of topics that are sent to, and lets in who waited for it. */
+  /** Applies new metadata to the topics in use, and admits the records that waited for it. */
   refresh(): void {
     for (const topic of this.#accumulator.topics()) {
       const known = this.#metadata.topic(topic.name);
-      // A topic made anew may have fewer; what is here for the others is failed by the sender.
+      // A recreated topic may have fewer partitions. The sender fails the batches of the others.
       if (known !== undefined) topic.metadata = known;
     }
     const ready: Waiting[][] = [];
@@ -132,7 +132,7 @@ export class Admission {
     this.#enter(ready.flat());
   }
 
-  /** Fails all that waits. */
+  /** Fails all waiting records. */
   close(error: VarveError): void {
     this.#timer?.cancel();
     for (const waiting of [
@@ -200,7 +200,7 @@ export class Admission {
     else others.push(waiting);
   }
 
-  /** Asks for what records wait for, the first of them longest. */
+  /** Loads the missing topic or partition. The oldest waiting record sets the time limit. */
   #search(missing: string, arrived: Waiting[]): void {
     this.#waitingForMetadata.set(missing, arrived);
     const { topic: name, wanted, deadlineMs } = arrived[0]!;
@@ -232,8 +232,8 @@ export class Admission {
   }
 
   /**
-   * The cluster has not told of the topic or partition. Records that came later than the first go on waiting until they
-   * have waited for `patienceMs`, too.
+   * The cluster does not report the topic or partition. Records that came later than the first go
+   * on waiting until they have waited for `patienceMs`, too.
    */
   #giveUp(missing: string, error: unknown, patienceMs: number): void {
     const [first, ...others] = this.#waitingForMetadata.get(missing)!;
@@ -251,21 +251,21 @@ export class Admission {
     if (left.length > 0) this.#search(missing, left);
   }
 
-  /** The topics and partitions of these records are known. Records that wait for room may have come later. */
+  /** Admits records whose metadata has arrived. They may be older than those in `#blocked`. */
   #enter(arrived: readonly Waiting[]): void {
     if (arrived.length === 0) return;
     const inOrder = [...this.#blocked.toArray(), ...arrived].sort((a, b) => a.serial - b.serial);
     this.#blocked.remove(() => true);
     for (const waiting of inOrder) this.#blocked.push(waiting);
     this.#admit();
-    // The first may be another one now.
+    // The oldest blocked record may have changed.
     this.#timer?.cancel();
     this.#expireLater();
   }
 
   #block(waiting: Waiting): void {
     this.#blocked.push(waiting);
-    this.#awaitRoom();
+    this.#awaitSpace();
     if (this.#timer === undefined) this.#expireLater();
   }
 
@@ -275,19 +275,19 @@ export class Admission {
       this.#blocked.shift();
       this.#waitingCount--;
     }
-    if (this.#blocked.size > 0) this.#awaitRoom();
+    if (this.#blocked.size > 0) this.#awaitSpace();
   }
 
-  #awaitRoom(): void {
-    if (this.#awaitsRoom) return;
-    this.#awaitsRoom = true;
-    void this.#accumulator.whenRoom().then(() => {
-      this.#awaitsRoom = false;
+  #awaitSpace(): void {
+    if (this.#awaitsSpace) return;
+    this.#awaitsSpace = true;
+    void this.#accumulator.whenSpaceFreed().then(() => {
+      this.#awaitsSpace = false;
       this.#admit();
     });
   }
 
-  /** False if there is no room. */
+  /** False if the buffer is full. */
   #tryAdmit(waiting: Waiting): boolean {
     try {
       waiting.signal?.throwIfAborted();
@@ -301,7 +301,7 @@ export class Admission {
     return true;
   }
 
-  /** One timer for the oldest: they wait in order and all as long. */
+  /** One timer for the oldest record is enough: all wait in order, with the same time limit. */
   #expireLater(): void {
     const first = this.#blocked.peek();
     this.#timer = undefined;
@@ -329,7 +329,7 @@ export class Admission {
 const noPartition = ({ name, partitions }: TopicMetadata, partition: number): VarveError =>
   argumentError(`topic ${name} has partitions 0 to ${partitions.length - 1}, not ${partition}`);
 
-/** How long the same is asked for again after an error. */
+/** How long to retry the metadata after this error. */
 function patienceMs(error: unknown): number {
   if (!VarveError.is(error) || !error.retriable) return 0;
   const isUnknown = error.code === 'UNKNOWN_TOPIC_OR_PARTITION';

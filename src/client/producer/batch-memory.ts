@@ -1,6 +1,6 @@
 /** At most this share of the memory for records is kept for later batches. */
 const KEPT_SHARE = 1 / 2;
-/** A batch gets a kept buffer that is at most so many doublings larger than it needs. */
+/** A batch gets a kept buffer that is at most this many doublings larger than it needs. */
 const MAX_WASTE_DOUBLINGS = 2;
 
 /**
@@ -13,12 +13,12 @@ export class BatchMemory {
   readonly #free: Uint8Array<ArrayBuffer>[][] = Array.from({ length: 32 }, () => []);
   #keptBytes = 0;
 
-  /** @param bufferBytes of all records of the producer */
+  /** @param bufferBytes the size of the producer's whole buffer */
   constructor(bufferBytes: number) {
     this.#mostKeptBytes = bufferBytes * KEPT_SHARE;
   }
 
-  /** At least `capacity` bytes, whatever they hold. */
+  /** Returns at least `capacity` bytes, not zeroed. */
   take(capacity: number): Uint8Array<ArrayBuffer> {
     const power = 32 - Math.clz32(capacity - 1);
     for (let at = power; at <= power + MAX_WASTE_DOUBLINGS; at++) {
@@ -30,13 +30,13 @@ export class BatchMemory {
     return new Uint8Array(2 ** power);
   }
 
-  /** Nobody reads or writes these bytes any more. */
+  /** Takes back a buffer that is no longer read or written. */
   give(bytes: Uint8Array<ArrayBuffer>): void {
     const own = this.#free[31 - Math.clz32(bytes.length)]!;
     own.push(bytes);
     this.#keptBytes += bytes.length;
     while (this.#keptBytes > this.#mostKeptBytes) {
-      // Other sizes go first, so that the kept memory follows the load.
+      // Evicts other sizes first, so that the kept memory follows the load.
       const other = this.#free.findLast((kept) => kept !== own && kept.length > 0);
       this.#keptBytes -= (other ?? own).pop()!.length;
     }

@@ -37,39 +37,38 @@ export interface StoredAt {
 export interface SendUrgency {
   /** All that is there must go: the producer is flushed or closed. */
   readonly isFlushing: boolean;
-  /** Nothing is unanswered at the leader: waiting would only cost time. */
+  /** The leader has no request in flight, so lingering would only cost time. */
   readonly leaderIsIdle: boolean;
-  /** So much is unanswered at the leader that a batch would wait there: here it can grow meanwhile. */
+  /** The leader has so much in flight that a batch would queue there. Here it can still grow. */
   readonly leaderIsBusy: boolean;
 }
 
 /**
- * A broker that has not heard of a producer takes any sequence as its first, and forgets producers in
- * time. So the first batch after so long goes alone, or a second one could be stored before it.
+ * A broker accepts any first sequence from an unknown producer, and forgets idle producers. After
+ * this idle time the first batch is sent alone, or a second one could be stored before it.
  */
 const BROKER_REMEMBERS_MS = 60_000;
 const FIRST_CAPACITY_BYTES = 4096;
 
 /**
- * The batches of one partition, and the rules by which their records neither repeat nor swap. Pure:
- * it is told the time and what happened.
+ * The batches of one partition, and the rules that prevent duplicates and reordering. Pure.
  *
  *     waiting ──take──▶ sent (in flight ◀─▶ to be sent again) ──▶ settled
  *
  * 1. Batches get their sequences in order, when first sent, and are sent in that order.
- * 2. After any failure nothing is sent until all that is in flight has an answer; then everything
- *    that is left goes again in order with the same sequences.
- * 3. A batch that fails for good leaves a gap in the sequences. What is behind it is numbered anew
- *    under the next epoch, which also makes brokers refuse late copies of the old epoch. A batch that
- *    may be stored is never numbered anew: it fails with OUTCOME_UNKNOWN.
- * 4. So many batches as a broker remembers are sent from the oldest unanswered one on, and no more.
- * 5. Under an epoch of which nothing is acknowledged yet, one batch is in flight.
+ * 2. After a failure nothing is sent until all batches in flight are answered. The remaining
+ *    ones are then resent in order with the same sequences.
+ * 3. A batch that fails for good leaves a gap in the sequences. Later batches are renumbered
+ *    under the next epoch, which also makes brokers refuse late copies of the old epoch. A batch
+ *    that may be stored is never renumbered: it fails with OUTCOME_UNKNOWN.
+ * 4. From the oldest unanswered batch on, at most as many are sent as a broker remembers.
+ * 5. Until an epoch has its first acknowledgement, only one batch is in flight.
  */
 export class PartitionQueue {
   readonly topic: string;
   readonly partition: number;
   readonly #settings: PartitionQueueSettings;
-  /** Have a sequence, oldest first. */
+  /** Batches that have a sequence, oldest first. */
   readonly #sent: ProducerBatch[] = [];
   /** Oldest first; only the last may still take records. */
   readonly #waiting: ProducerBatch[] = [];
@@ -86,7 +85,7 @@ export class PartitionQueue {
   #retryAtMs = Number.NEGATIVE_INFINITY;
   #attempts = 0;
   #lastError: VarveError | undefined;
-  /** An id whose epochs are used up here. */
+  /** A producer id whose epochs this partition has used up. */
   #retiredId = -1;
 
   constructor(topic: string, partition: number, settings: PartitionQueueSettings) {
@@ -99,22 +98,21 @@ export class PartitionQueue {
     return this.#sent.length === 0 && this.#waiting.length === 0;
   }
 
-  /** How often in a row attempts have failed. */
+  /** Consecutive failed attempts. */
   get attempts(): number {
     return this.#attempts;
   }
 
-  /** How large the batch before was: so much memory the next one is given to begin with. */
+  /** The size of the previous batch, which is the initial capacity of the next. */
   get lastBatchBytes(): number {
     return this.#lastBatchBytes;
   }
 
-  /** True if an id is needed before anything can be sent. */
-  get needsIdentity(): boolean {
+  get needsProducerId(): boolean {
     return this.#settings.isIdempotent && this.#identity === undefined;
   }
 
-  /** Under which id and epoch batches are sent now. */
+  /** The producer id and epoch in use. */
   get identity(): ProducerIdentity | undefined {
     return this.#identity;
   }
@@ -130,10 +128,10 @@ export class PartitionQueue {
     this.#waiting.push(batch);
   }
 
-  /** Takes an id to send under. False if it has served here before and another one is needed. */
+  /** Sets the producer id. False if this queue has retired that id and needs another. */
   adopt(identity: ProducerIdentity): boolean {
     assert(
-      this.needsIdentity && this.#sent.length === 0,
+      this.needsProducerId && this.#sent.length === 0,
       'an identity is taken when none is there',
     );
     if (identity.id === this.#retiredId) return false;
@@ -141,14 +139,14 @@ export class PartitionQueue {
     return true;
   }
 
-  /** Why nothing can be sent at the moment: told to those who run out of time. */
+  /** Records why nothing can be sent. Batches that time out report this error. */
   blame(error: VarveError): void {
     this.#lastError = error;
   }
 
   /** The batch to send now, if there is one; `take` says that it is being sent. */
   next(nowMs: number, urgency: SendUrgency): ProducerBatch | undefined {
-    if (nowMs < this.#retryAtMs || this.needsIdentity || this.#pending !== 'nothing') {
+    if (nowMs < this.#retryAtMs || this.needsProducerId || this.#pending !== 'nothing') {
       return undefined;
     }
     if (this.#inFlightCount < this.#sent.length) {
@@ -196,12 +194,12 @@ export class PartitionQueue {
     this.#settle();
   }
 
-  /** The batch was not stored, or nobody knows. */
+  /** The batch was not stored, or its outcome is unknown. */
   refused(batch: ProducerBatch, refusal: Refusal): void {
     if (!this.#landed(batch)) return;
     batch.mayBeStored ||= refusal.mayBeStored;
     this.#lastError = refusal.error;
-    // Halving a batch takes many answers, and none of them says that the broker is in trouble.
+    // Splitting takes many responses, and none of them means that the broker is in trouble.
     if (refusal.reaction !== 'split') this.#attempts++;
     this.#retryAtMs = Math.max(this.#retryAtMs, refusal.retryAtMs);
     this.#await('resend');
@@ -221,7 +219,7 @@ export class PartitionQueue {
     this.#settle();
   }
 
-  /** Gives up what is older than the delivery timeout. Returns when to look again. */
+  /** Fails batches older than the delivery timeout. Returns the time of the next expiry. */
   expire(nowMs: number): number {
     const bornMs = nowMs - this.#settings.deliveryTimeoutMs;
     for (let first = this.#sent[0]; first !== undefined && first.place.createdMs <= bornMs; ) {
@@ -249,7 +247,7 @@ export class PartitionQueue {
     return (oldest?.place.createdMs ?? Number.POSITIVE_INFINITY) + this.#settings.deliveryTimeoutMs;
   }
 
-  /** When `next` may answer otherwise although nothing has happened; infinite if it will not. */
+  /** When time alone may change the result of `next`; infinite if never. */
   wakeAtMs(nowMs: number): number {
     if (this.isEmpty || this.#pending !== 'nothing') return Number.POSITIVE_INFINITY;
     if (nowMs < this.#retryAtMs) return this.#retryAtMs;
@@ -259,7 +257,7 @@ export class PartitionQueue {
     return nowMs < dueMs ? dueMs : Number.POSITIVE_INFINITY;
   }
 
-  /** Gives up everything; what may be stored is told so. */
+  /** Fails all batches. Those that may be stored fail with OUTCOME_UNKNOWN. */
   failAll(error: VarveError): void {
     const given = [...this.#sent.splice(0), ...this.#waiting.splice(0)];
     const hadSent = given.some((batch) => batch.baseSequence >= 0);
@@ -274,12 +272,12 @@ export class PartitionQueue {
   #mayPipeline(nowMs: number): boolean {
     const oldest = this.#sent[0];
     if (oldest === undefined) return true;
-    // Not "how many are unanswered": the broker must still recognise the oldest when it comes again.
+    // Counts from the oldest unanswered batch: the broker must still recognise its retry.
     if (this.#ordinal - oldest.ordinal >= this.#settings.maxInFlight) return false;
     return this.#isRemembered(nowMs);
   }
 
-  /** Whether the broker, if it misses a batch, refuses what comes after it. */
+  /** Whether the broker still knows this producer, and so refuses a batch after a gap. */
   #isRemembered(nowMs: number): boolean {
     return !this.#settings.isIdempotent || nowMs - this.#storedMs < BROKER_REMEMBERS_MS;
   }
@@ -295,7 +293,7 @@ export class PartitionQueue {
   #outOfSequence(batch: ProducerBatch, error: VarveError): void {
     // The broker refuses a batch when the one before it is missing. The queue sends it again after that one.
     if (batch !== this.#sent[0]) return;
-    // Stored now, it would come after what was sent later.
+    // If it were stored now, it would follow batches that were sent after it.
     if (batch.wasOvertaken) this.#giveUp(batch, error);
     else this.#await('renumber');
   }
@@ -339,7 +337,7 @@ export class PartitionQueue {
     assert(this.#inFlightCount === 0, 'what is in flight keeps its sequence');
     const again: ProducerBatch[] = [];
     for (const batch of this.#sent.splice(0)) {
-      // An attempt may have been stored and forgotten by the broker since: nobody can know.
+      // The broker may have stored an attempt and forgotten it since: the outcome is unknown.
       if (batch.mayBeStored) {
         const cause = this.#lastError ?? this.#timedOut();
         batch.fail(outcomeUnknown(batch, cause));

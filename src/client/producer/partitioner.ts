@@ -33,7 +33,7 @@ export class StickyPartitioner {
     this.#random = random;
   }
 
-  /** @param hasLeader says of a partition whether it can be written to, as far as is known */
+  /** @param hasLeader whether a partition has a known leader */
   pick(
     key: Uint8Array | null,
     partitionCount: number,
@@ -53,7 +53,7 @@ export class StickyPartitioner {
     this.#current = -1;
   }
 
-  /** A partition at random, not the one before if there are others, with a leader if one has. */
+  /** A random partition. Prefers one that has a leader and differs from the previous one. */
   #another(partitionCount: number, hasLeader: (partition: number) => boolean): number {
     const before = this.#previous;
     const choices: number[] = [];

@@ -29,8 +29,8 @@ export interface ProduceConnectionEvents {
   /** One answer an entry, in order. */
   onAnswer(entries: readonly ProduceEntry[], answers: readonly ProducedPartition[]): void;
   /** More can be sent than before. */
-  onRoom(): void;
-  /** Called once and last, with what has no answer and will get none. */
+  onWritable(): void;
+  /** Called once and last, with the entries that will get no response. */
   onLost(unanswered: readonly ProduceEntry[], status: RpcStatus): void;
 }
 
@@ -39,7 +39,7 @@ interface InFlight {
   readonly sentMs: number;
 }
 
-/** How much longer than a broker, which was told the time, we wait for its answer. */
+/** How much longer than the request's own timeout the client waits for the response. */
 const GRACE_MS = 5000;
 /** How long the broker may take to end a stream that we have ended. */
 const CLOSE_PATIENCE_MS = 1000;
@@ -91,16 +91,16 @@ export class ProduceConnection implements TypedStreamEvents<ProduceResponse> {
     return [...this.#inFlight.values()].flatMap(({ entries }) => entries);
   }
 
-  /** The broker has spoken: it can be reached. */
+  /** The broker has sent its greeting, so it is reachable. */
   get isWelcomed(): boolean {
     return this.#isWelcomed;
   }
 
-  /** Whether a request of so many batches with so many bytes may be sent now. */
-  hasRoomFor(batches: number, bytes: number): boolean {
+  /** Whether a request of this many batches and bytes may be sent now. */
+  canSend(batches: number, bytes: number): boolean {
     if (!this.#isWelcomed || !this.#mayWrite || this.#isClosing) return false;
     if (this.#inFlight.size >= this.#settings.maxInFlight) return false;
-    // A batch larger than all the credit there can be goes alone, instead of never.
+    // A batch that exceeds the whole credit window is sent alone, or it would never be sent.
     const isAlone = this.#inFlight.size === 0 && batches === 1;
     return isAlone || bytes <= this.#credit.availableBytes;
   }
@@ -146,13 +146,13 @@ export class ProduceConnection implements TypedStreamEvents<ProduceResponse> {
     this.#isWelcomed = true;
     if (response.creditBytes > 0) this.#credit.grant(response.creditBytes);
     if (response.correlationId !== 0) this.#answered(response);
-    this.#events.onRoom();
+    this.#events.onWritable();
     this.#endWhenIdle();
   }
 
   onDrain(): void {
     this.#mayWrite = true;
-    this.#events.onRoom();
+    this.#events.onWritable();
   }
 
   onEnd(): void {
@@ -185,7 +185,7 @@ export class ProduceConnection implements TypedStreamEvents<ProduceResponse> {
     if (this.#isClosing && this.#inFlight.size === 0) this.#stream.end();
   }
 
-  /** One timer for the oldest request, or for the broker's first word. */
+  /** One timer covers the oldest request, or the broker's greeting. */
   #keepWatch(): void {
     if (this.#watch !== undefined) return;
     const sinceMs = this.waitingSinceMs;
@@ -194,7 +194,7 @@ export class ProduceConnection implements TypedStreamEvents<ProduceResponse> {
     this.#watch = this.#timers.after(dueMs - this.#clock.monotonicMs(), () => {
       this.#watch = undefined;
       const oldestMs = this.waitingSinceMs;
-      // The answer may have come meanwhile, and the timer stands for another one now.
+      // The response may have come meanwhile, and the oldest request may be a newer one.
       if (oldestMs !== undefined && oldestMs <= sinceMs) this.#timedOut();
       else this.#keepWatch();
     });

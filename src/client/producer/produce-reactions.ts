@@ -12,7 +12,7 @@ import type { Error as ErrorMessage } from '../../rpc/generated/varve/v1/error.t
  */
 export type ProduceReaction = 'retry' | 'refresh' | 'sequence' | 'split' | 'stored' | 'fail';
 
-/** Kafka's clients react like this (Sender, `InvalidMetadataException`); what is not here goes by `retriable`. */
+/** As in Kafka's clients (Sender, `InvalidMetadataException`). Other errors go by `retriable`. */
 const reactions: ReadonlyMap<number, ProduceReaction> = new Map(
   (
     [

@@ -13,7 +13,7 @@ import type { BatchMemory } from './batch-memory.ts';
 export interface RecordMetadata {
   readonly topic: string;
   readonly partition: number;
-  /** -1 if the record is stored at an offset that the broker no longer knows (a late repetition). */
+  /** -1 if the record is stored at an offset that the broker no longer knows (a late retry). */
   readonly offset: number;
   /** Time of the record in ms since 1970: its own, or that of the append if the topic keeps that. */
   readonly timestampMs: number;
@@ -24,7 +24,7 @@ const MOST_RECORD_OVERHEAD_BYTES = 40;
 /** Two lengths at their longest. */
 const MOST_HEADER_OVERHEAD_BYTES = 10;
 
-/** Tells of each record of a batch what became of it; throws for one that failed. */
+/** The result of each record of a batch; throws for one that failed. */
 export interface BatchOutcome {
   metadataOf(index: number): RecordMetadata;
 }
@@ -33,9 +33,9 @@ export interface BatchOutcome {
 export interface ProducerBatchContext {
   readonly compression: Compression;
   readonly memory: BatchMemory;
-  /** Told once, when the records of the batch are stored or have failed. */
+  /** Called once, when the records of the batch are stored or have failed. */
   readonly onSettled: (batch: ProducerBatch) => void;
-  /** Told instead when two halves take the place of the batch. */
+  /** Called instead of `onSettled` when two halves replace the batch. */
   readonly onSplit: (batch: ProducerBatch, halves: readonly ProducerBatch[]) => void;
 }
 
@@ -55,25 +55,25 @@ export interface ProducerIdentity {
 }
 
 /**
- * Records on their way to one partition: written as they will be sent, with the promises of those who
- * wait for them. It is sealed once and sent as often as needed; only its header changes then.
+ * Records for one partition, encoded as they will be sent, with their senders' promises. A batch is
+ * sealed once and sent as often as needed; only its header changes then.
  */
 export class ProducerBatch {
   readonly place: ProducerBatchPlace;
   readonly #context: ProducerBatchContext;
   readonly #writer: ByteWriter;
   readonly #timestamps: number[] = [];
-  /** The promise of a record is made of this one: that costs less than one of its own would. */
+  /** Record promises derive from this one, which is cheaper than separate promises. */
   readonly #settled = Promise.withResolvers<BatchOutcome>();
   /**
-   * One reaction for all of them, instead of a closure each: reactions of a promise run in the order in
-   * which they were added, so its n-th call is for the n-th promise.
+   * One callback for all record promises, instead of a closure each. A promise runs its callbacks
+   * in the order in which they were added, so the n-th call is for the n-th promise.
    */
-  readonly #tellNext = (outcome: BatchOutcome): RecordMetadata =>
-    outcome.metadataOf(this.#promised[this.#toldCount++]!);
+  readonly #resolveNext = (outcome: BatchOutcome): RecordMetadata =>
+    outcome.metadataOf(this.#promised[this.#resolvedCount++]!);
   /** The indexes of the records that have a promise of their own. */
   readonly #promised: number[] = [];
-  #toldCount = 0;
+  #resolvedCount = 0;
   #maxTimestamp = -1;
   #keylessCount = 0;
   #sealed: Uint8Array | undefined;
@@ -83,9 +83,9 @@ export class ProducerBatch {
   #hasHeader = false;
   /** Attempts whose bytes may still wait for a socket. */
   #loans = 0;
-  /** Of its first record; -1 before it has one. */
+  /** The sequence of the first record; -1 until one is assigned. */
   baseSequence = -1;
-  /** Which batch of its partition it was to be given a sequence. */
+  /** The batch's number among those of its partition that were given a sequence. */
   ordinal = -1;
   isInFlight = false;
   /** An attempt ended without an answer that says it was not stored. */
@@ -132,7 +132,7 @@ export class ProducerBatch {
     return this.#timestamps.some((timestampMs) => timestampMs !== this.#maxTimestamp);
   }
 
-  /** The most that `plainBytes` grows by. */
+  /** An upper bound for the bytes that a record adds to `plainBytes`. */
   static boundOf({ key, value, headers }: NewRecord): number {
     let bytes = MOST_RECORD_OVERHEAD_BYTES + (key?.length ?? 0) + (value?.length ?? 0);
     if (headers !== undefined) {
@@ -156,7 +156,7 @@ export class ProducerBatch {
   /** A promise for the record that was appended last. */
   promiseOfLast(): Promise<RecordMetadata> {
     this.#promised.push(this.#timestamps.length - 1);
-    return this.#settled.promise.then(this.#tellNext);
+    return this.#settled.promise.then(this.#resolveNext);
   }
 
   /** One promise for all records. */
@@ -164,7 +164,7 @@ export class ProducerBatch {
     return this.#settled.promise;
   }
 
-  /** No more records: compresses what is there. */
+  /** Closes the batch and compresses it. */
   seal(): void {
     if (this.#sealed !== undefined) return;
     const plain = this.#writer.toBytes();

@@ -73,7 +73,7 @@ export class ProducerIds {
     );
   }
 
-  /** The id is used up somewhere: the next `ask` gets another. */
+  /** A partition has used up the epochs of this id. The next `ask` gets another. */
   retire(identity: ProducerIdentity): void {
     if (this.#current === identity) this.#current = undefined;
   }

@@ -17,14 +17,14 @@ export interface ProducerOptions<
   /** How values are written; `bytes` if not given. */
   readonly value?: V;
   /**
-   * How long a batch that is not full may wait for more records while the broker has others to answer,
-   * in ms; 5 by default. When it has none, the batch leaves at once; while it has two requests to answer,
-   * longer, until it has answered one.
+   * How long a batch that is not full may wait for more records, in ms; 5 by default. It applies
+   * while the broker has one request in flight. With none, the batch is sent at once. With two, it
+   * waits until one of them is answered.
    */
   readonly lingerMs?: number;
   /**
-   * A batch is full at this size, before compression; 256 KiB by default. While as many batches of its
-   * partition are unanswered as may be, it takes records up to four times that, but not beyond 1 MiB.
+   * A batch is full at this size, before compression; 256 KiB by default. While its partition is at
+   * the in-flight limit, it may grow to four times that, but not beyond 1 MiB.
    */
   readonly batchBytes?: number;
   /** `none` by default. */
@@ -41,7 +41,7 @@ export interface ProducerOptions<
   readonly idempotent?: boolean;
   /** After this time a record is given up, in ms; 120,000 by default. */
   readonly deliveryTimeoutMs?: number;
-  /** How long a broker may take for one request, in ms; that of the client if not given. */
+  /** How long a broker may take for one request, in ms; the client's by default. */
   readonly requestTimeoutMs?: number;
   /** Bytes of records that are not yet stored above which `send` waits; 32 MiB by default. */
   readonly bufferBytes?: number;
@@ -54,7 +54,7 @@ export interface ProducerOptions<
 export type ProducerSettings = RecordAccumulatorSettings & SenderSettings & AdmissionSettings;
 
 const MOST_MESSAGE_BYTES = 1024 * 1024;
-/** So many times its size a batch may become while it cannot be sent. */
+/** The factor by which a batch may grow while it cannot be sent. */
 const MOST_GROWTH = 4;
 /** Batches of one producer that a broker remembers, to recognise them when they come again. */
 const REMEMBERED_BATCHES = 5;

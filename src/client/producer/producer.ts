@@ -22,7 +22,7 @@ import { Receipts } from './receipts.ts';
 import { RecordAccumulator } from './record-accumulator.ts';
 import { Sender } from './sender.ts';
 
-/** A record to send. Bytes are copied, but not before there is room: leave them alone until then. */
+/** A record to send. Its bytes are copied once the buffer has space: do not change them before. */
 export interface ProducerRecord<K, V> {
   readonly topic: string;
   /** Records with equal keys go to the same partition; `null` or not given is none. */
@@ -34,7 +34,7 @@ export interface ProducerRecord<K, V> {
     | Readonly<Record<string, Uint8Array | string | null>>
     | ReadonlyMap<string, Uint8Array | string | null>
     | readonly OutgoingHeader[];
-  /** Goes exactly there. */
+  /** Sends the record to this partition, bypassing the partitioner. */
   readonly partition?: number;
   /** Ms since 1970; now, if not given. */
   readonly timestampMs?: number;
@@ -48,8 +48,8 @@ export interface OutgoingHeader {
 
 export interface SendOptions {
   /**
-   * Gives up waiting. A record that still waits for its topic or for room is not sent then; one that
-   * is in a batch may be stored nonetheless.
+   * Gives up waiting. A record that still waits for its topic or for buffer space is not sent then;
+   * one that is in a batch may be stored nonetheless.
    */
   readonly signal?: AbortSignal;
 }
@@ -236,7 +236,7 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
   }
 
   async #close(signal: AbortSignal | undefined): Promise<void> {
-    // Only the signal fails this; what is not done by then fails below.
+    // Only an abort rejects this. Records that are still pending then fail below.
     await orAbort(this.#flush(), signal).catch(() => {});
     for (const stop of this.#stops) stop();
     const error = closedError('producer');
@@ -280,5 +280,5 @@ function headersOf(given: NonNullable<ProducerRecord<never, never>['headers']>):
   });
 }
 
-/** `Array.isArray` does not tell the compiler of arrays that cannot be written to. */
+/** `Array.isArray` does not narrow readonly arrays. */
 const isList = (value: object): value is readonly OutgoingHeader[] => Array.isArray(value);

@@ -9,9 +9,9 @@ import { ProducerBatch, type ProducerBatchContext } from './producer-batch.ts';
 
 export interface RecordAccumulatorSettings extends PartitionQueueSettings {
   readonly compression: Compression;
-  /** A batch takes no more records when it would become larger, not compressed, */
+  /** The uncompressed size at which a batch is full. */
   readonly batchBytes: number;
-  /** or larger than this, while as many batches of its partition are unanswered as may be. */
+  /** The size to which a batch may grow while its partition is at the in-flight limit. */
   readonly mostBatchBytes: number;
   /** Bytes of all records that are not settled. */
   readonly bufferBytes: number;
@@ -20,7 +20,7 @@ export interface RecordAccumulatorSettings extends PartitionQueueSettings {
 /** The queues of one topic. */
 export interface TopicQueues {
   readonly name: string;
-  /** Replaced when the cluster knows better. */
+  /** Replaced when newer metadata arrives. */
   metadata: TopicMetadata;
   readonly queues: PartitionQueue[];
   /** How many batches of each partition are not settled. */
@@ -32,7 +32,7 @@ export interface TopicQueues {
   mostBatchBytes: number;
 }
 
-/** However small the batches are that a topic allows, they are not made smaller than this. */
+/** The lower bound of the batch size, however small a topic's limit is. */
 const LEAST_BATCH_BYTES = 1024;
 
 /** All records of a producer that are not settled, by partition, and the memory they take. */
@@ -44,11 +44,11 @@ export class RecordAccumulator {
   readonly #topics = new Map<string, TopicQueues>();
   readonly #unsettled = new Set<ProducerBatch>();
   readonly #flushes = new Set<{ readonly upTo: number; readonly done: () => void }>();
-  /** Queues with something in them, those served last at the end. */
+  /** The non-empty queues, the most recently served last. */
   readonly active: Set<PartitionQueue> = new Set();
   /** Set when a batch has become full. The sender clears it. */
   hasNewFullBatch = false;
-  #room: PromiseWithResolvers<void> | undefined;
+  #spaceFreed: PromiseWithResolvers<void> | undefined;
   #usedBytes = 0;
   #serial = 0;
 
@@ -72,7 +72,7 @@ export class RecordAccumulator {
     return this.#usedBytes;
   }
 
-  /** True while somebody waits for all to be sent. */
+  /** True while a flush is waiting. */
   get isFlushing(): boolean {
     return this.#flushes.size > 0;
   }
@@ -101,9 +101,9 @@ export class RecordAccumulator {
   }
 
   /**
-   * Takes a record in and returns its batch, or `undefined` if the buffer is full.
+   * Appends a record and returns its batch, or `undefined` if the buffer is full.
    *
-   * Hot path: one look at the topic, one at the batch; the clock only for a new batch.
+   * Hot path: one lookup of the topic, one of the batch; the clock only for a new batch.
    *
    * @param wanted the partition, or -1 to have one picked
    */
@@ -113,7 +113,7 @@ export class RecordAccumulator {
       return undefined;
     }
     let partition = wanted >= 0 ? wanted : this.#pick(topic, record.key);
-    // A record that may go to any partition rather goes to another one than into a larger batch.
+    // A record that may go to any partition switches partition rather than growing a batch.
     const isFree = wanted < 0 && record.key === null && topic.metadata.partitions.length > 1;
     let batch = this.#openBatch(topic, partition, bound, isFree);
     if (batch === undefined) {
@@ -127,9 +127,9 @@ export class RecordAccumulator {
   }
 
   /** Resolves when the next batch is settled, which frees its bytes. */
-  whenRoom(): Promise<void> {
-    this.#room ??= Promise.withResolvers();
-    return this.#room.promise;
+  whenSpaceFreed(): Promise<void> {
+    this.#spaceFreed ??= Promise.withResolvers();
+    return this.#spaceFreed.promise;
   }
 
   /** The batch is being sent. */
@@ -152,7 +152,7 @@ export class RecordAccumulator {
     return topic.partitioner.pick(key, topic.metadata.partitions.length, topic.hasLeader);
   }
 
-  /** The open batch if it has room; closes it if it has none. */
+  /** The open batch if the record fits; otherwise closes it. */
   #openBatch(
     topic: TopicQueues,
     partition: number,
@@ -163,8 +163,8 @@ export class RecordAccumulator {
     if (open === undefined) return undefined;
     const size = open.plainBytes + bytes;
     if (size <= topic.batchBytes) return open;
-    // It could not be sent now: more records in it cost nothing, and without them the broker would soon
-    // have too little to do, as it is sent so many batches and no more.
+    // A batch that cannot be sent yet may grow at no cost. The number of batches in flight is
+    // limited, so small ones would leave the broker idle.
     const mayGrow = !isFree && !this.#mayBeSent(topic, partition);
     if (mayGrow && size <= topic.mostBatchBytes) return open;
     this.#close(topic, open);
@@ -212,8 +212,8 @@ export class RecordAccumulator {
       if (this.#mayBeSent(topic, partition)) this.#close(topic, open);
     }
     if (this.#flushes.size > 0) this.#endFlushes();
-    this.#room?.resolve();
-    this.#room = undefined;
+    this.#spaceFreed?.resolve();
+    this.#spaceFreed = undefined;
   }
 
   #split(batch: ProducerBatch, halves: readonly ProducerBatch[]): void {

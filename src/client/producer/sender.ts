@@ -24,16 +24,16 @@ import { ProducerIds } from './producer-ids.ts';
 import type { RecordAccumulator } from './record-accumulator.ts';
 
 export interface SenderSettings extends ProduceConnectionSettings {
-  /** Batches that go the same way share a message up to this size. */
+  /** Batches for the same leader share a message up to this size. */
   readonly messageBytes: number;
   readonly isIdempotent: boolean;
 }
 
 /** Batches in one message: brokers take no more than 10,000. */
 const MAX_ENTRIES = 1000;
-/** A look at thousands of queues takes milliseconds. After it, new batches and retries wait 1 ms for every so many. */
+/** Scanning thousands of queues takes milliseconds. The next scan waits 1 ms per this many. */
 const QUEUES_PER_REST_MS = 100;
-/** A leader that owes an answer for so long may hang. The sender then asks the other brokers, so often. */
+/** A leader that is silent for this long may hang. Also the interval of the fencing checks. */
 const SILENT_MS = 1000;
 const WATCH_MS = 100;
 
@@ -45,8 +45,8 @@ export interface SenderParts {
 }
 
 /**
- * Brings batches to the leaders of their partitions: once a turn of the event loop in which something
- * happened, and when a time has come (`#pump`).
+ * Sends batches to their leaders. `#pump` runs once per turn of the event loop in which something
+ * happened, and on a timer.
  */
 export class Sender {
   readonly #settings: SenderSettings;
@@ -63,7 +63,7 @@ export class Sender {
   #timer: Timer | undefined;
   /** When `#timer` fires. */
   #timerAtMs = Number.POSITIVE_INFINITY;
-  /** Until then neither a new batch nor a new timer causes a look at the queues. */
+  /** Until then neither a new batch nor a new timer triggers a scan of the queues. */
   #restsUntilMs = Number.NEGATIVE_INFINITY;
   #closed = false;
 
@@ -83,7 +83,7 @@ export class Sender {
     this.#unlisten = parts.metadata.onChange(() => this.wake());
   }
 
-  /** Looks, at the end of this turn of the event loop, at what can be sent. */
+  /** Schedules a scan of the queues for the end of this turn of the event loop. */
   wake(): void {
     if (this.#turnIsDue || this.#closed) return;
     this.#turnIsDue = true;
@@ -114,8 +114,8 @@ export class Sender {
   }
 
   /**
-   * A new batch for a busy leader leaves when it is full, or when an answer has come. A look at all queues
-   * for each of a thousand partitions would find nothing to send.
+   * A new batch for a busy leader leaves when it is full, or when a response has come. Scanning all
+   * queues for each of a thousand partitions would find nothing to send.
    */
   #begun({ topic, partition, createdMs }: ProducerBatchPlace): void {
     const { accumulator } = this.#parts;
@@ -133,7 +133,7 @@ export class Sender {
     const { active } = this.#parts.accumulator;
     const ready = new Map<number, PartitionQueue[]>();
     let wakeMs = Number.POSITIVE_INFINITY;
-    // A set hands out what is added to it during the walk, and each queue once.
+    // Iterating a Set also visits queues that are added meanwhile, each once.
     for (const queue of active) {
       wakeMs = Math.min(wakeMs, queue.expire(nowMs));
       if (queue.isEmpty) {
@@ -144,7 +144,7 @@ export class Sender {
       if (!('leaderId' in found)) {
         wakeMs = Math.min(wakeMs, found.againAtMs);
         this.#blame(queue, found.error, found.isFinal);
-      } else if (!this.#hasIdentity(queue)) {
+      } else if (!this.#hasProducerId(queue)) {
         wakeMs = Math.min(wakeMs, this.#ids!.askAtMs);
       } else {
         wakeMs = Math.min(wakeMs, queue.wakeAtMs(nowMs));
@@ -185,7 +185,7 @@ export class Sender {
     return this.#parts.metadata.topic(topic)?.partitions[partition]?.leaderId ?? -1;
   }
 
-  /** Nothing can be sent for a partition: those who wait are told why, now or when time is up. */
+  /** A partition cannot send. Its records get the error, now or when they time out. */
   #blame(queue: PartitionQueue, error: VarveError | undefined, isFinal: boolean): void {
     if (error === undefined) return;
     if (isFinal) queue.failAll(error);
@@ -193,9 +193,9 @@ export class Sender {
   }
 
   /** False while there is no id to send under. */
-  #hasIdentity(queue: PartitionQueue): boolean {
+  #hasProducerId(queue: PartitionQueue): boolean {
     const ids = this.#ids;
-    if (ids === undefined || !queue.needsIdentity) return true;
+    if (ids === undefined || !queue.needsProducerId) return true;
     const { current } = ids;
     if (current !== undefined) {
       if (queue.adopt(current)) return true;
@@ -219,7 +219,7 @@ export class Sender {
     }
     const connection = new ProduceConnection(this.#settings, this.#env, channel, {
       onAnswer: (entries, answers) => this.#answered(nodeId, entries, answers),
-      onRoom: () => {
+      onWritable: () => {
         if (connection.isWelcomed) this.#reconnects.reached(nodeId);
         this.wake();
       },
@@ -229,7 +229,9 @@ export class Sender {
     return connection;
   }
 
-  /** Sends what these queues have ready, several batches a message, as long as there is room. */
+  /**
+   * Sends the ready batches of these queues, several per message, while the stream accepts more.
+   */
   #fill(connection: ProduceConnection, queues: readonly PartitionQueue[], nowMs: number): void {
     const { accumulator, metadata } = this.#parts;
     for (;;) {
@@ -242,7 +244,7 @@ export class Sender {
         if (batch === undefined) continue;
         const total = bytes + batch.sizeInBytes;
         if (entries.length > 0 && total > this.#settings.messageBytes) continue;
-        if (!connection.hasRoomFor(entries.length + 1, total)) continue;
+        if (!connection.canSend(entries.length + 1, total)) continue;
         accumulator.take(queue, batch);
         const topicId = metadata.topic(queue.topic)!.topicIdBytes;
         entries.push({ queue, batch, topicId });
@@ -299,12 +301,12 @@ export class Sender {
     const nowMs = this.#env.clock.monotonicMs();
     const told = errorOfRpcStatus(status);
     this.#connections.delete(nodeId);
-    // The pause is the node's. A partition that has another leader by then goes on at once.
+    // The backoff applies to the node. A partition that gets another leader continues at once.
     this.#reconnects.postpone(nodeId, nowMs);
     if (this.#closed) return;
     this.#parts.logger.info({ nodeId, code: told.name, reason: status.message }, 'stream lost');
     const error = errorOfStatus(status, this.#parts.channels.streamName(nodeId));
-    // The broker itself may be at fault, and a repetition does no harm.
+    // The broker itself may be at fault, and a retry does no harm.
     const isPassing =
       told.retriable || told.name === 'UNKNOWN_SERVER_ERROR' || told.name === 'NONE';
     for (const { queue, batch } of unanswered) {
@@ -312,7 +314,7 @@ export class Sender {
       const reaction = isPassing ? 'refresh' : 'fail';
       queue.refused(batch, { error, reaction, mayBeStored: true, retryAtMs: nowMs });
     }
-    // Refused although nothing was under way: it is the stream that is refused, for good.
+    // No request was in flight, so the broker refuses the stream itself, permanently.
     if (!isPassing && unanswered.length === 0) this.#failAllTo(nodeId, error);
     if (unanswered.length === 0) void this.#refreshTopicsOf(nodeId);
     this.wake();

@@ -1,5 +1,6 @@
 import { constants } from 'node:buffer';
 import * as nodePath from 'node:path';
+import { nextTurn } from '../../env/abortable.ts';
 import { NodeStores } from '../../env/node-stores.ts';
 import { NodeTimers } from '../../env/node-timers.ts';
 import {
@@ -21,7 +22,7 @@ export interface SavedState<State> {
   readonly state: State;
 }
 
-/** Keeps a state together with its checkpoint: after a crash it has both from before, or both new. */
+/** Stores a state and its checkpoint atomically: after a crash both are old or both are new. */
 export interface CheckpointStore<State> {
   /** Undefined if nothing was saved yet. */
   load(): Promise<SavedState<State> | undefined>;
@@ -45,7 +46,7 @@ function stateEncoder(): Encoder {
     const pieces = [Buffer.from(`{"checkpoint":${JSON.stringify(checkpoint)},"state":`)];
     let length = 0;
     for (const chunk of writer.chunks(state)) {
-      if (length > 0) await new Promise<void>((resolve) => timers.nextTurn(resolve));
+      if (length > 0) await nextTurn(timers);
       pieces.push(Buffer.from(chunk));
       length += pieces.at(-1)!.length;
       if (length + pieces[0]!.length + TAIL.length > constants.MAX_STRING_LENGTH) throw tooLarge();
@@ -71,7 +72,7 @@ function parsed<State>(bytes: Uint8Array, path: string): SavedState<State> {
   try {
     const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString();
     const { checkpoint, state, tagged } = JSON.parse(text);
-    // The next save would overwrite a file of something else.
+    // The next save would overwrite a file that is not a checkpoint.
     if (!Array.isArray(checkpoint?.offsets)) throw new TypeError('it has no checkpoint');
     return { checkpoint, state: tagged === true ? revive(state) : state };
   } catch (cause) {
@@ -100,7 +101,7 @@ export function fileStore<State>(
       } catch (error) {
         if (!(error instanceof FileError && error.code === 'ENOENT')) throw error;
         if ((await files.stat(folder)) !== undefined) return undefined;
-        // Otherwise nobody would hear of it before the first save.
+        // Otherwise the error would show only at the first save.
         throw new VarveError('INVALID_ARGUMENT', `there is no folder ${folder}; make it first`);
       }
     },
@@ -111,7 +112,7 @@ export function fileStore<State>(
 
 const KEY: Uint8Array = Buffer.from('state');
 
-/** Keeps a state in the same form in a LevelDB folder, which nobody else can open meanwhile. */
+/** Like `fileCheckpoints`, but in a LevelDB folder, which is locked while it is open. */
 export const levelCheckpoints = <State>(path: string): CheckpointStore<State> =>
   levelStore(nodePath.resolve(path), new NodeStores(systemFiles()));
 

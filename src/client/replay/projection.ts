@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { orAbort } from '../../env/abortable.ts';
+import { nextTurn, orAbort } from '../../env/abortable.ts';
 import { currentCallers, runAs } from '../../env/callers.ts';
 import type { Timer, Timers } from '../../env/ports.ts';
 import type { Logger } from '../../telemetry/logger.ts';
@@ -59,7 +59,7 @@ const names = {
   ...readerNames,
 };
 
-/** After so long, a save that `apply` has asked for is probably awaited there. */
+/** After this long, a save that `apply` has asked for is probably awaited there. */
 const DEADLOCK_MS = 5_000;
 
 /** A state that follows from the records of a topic, one after the other. */
@@ -83,11 +83,11 @@ export class Projection<State> {
   #isCaughtUp = false;
   /** Records were applied since the last save. */
   #hasChanged = false;
-  /** A record is in hand: the checkpoint is beyond it already, and the state is not. */
+  /** A record is being applied: the checkpoint includes it already, and the state does not. */
   #isApplying = false;
   /** A caller that asks for a save while a record is applied waits until that is done. */
   #due: PromiseWithResolvers<void> | undefined;
-  /** No record is applied meanwhile: state and checkpoint would not fit. */
+  /** No record is applied during a save, or state and checkpoint would not match. */
   #saving: Promise<void> | undefined;
   #timer: Timer | undefined;
   #closing: Promise<void> | undefined;
@@ -145,7 +145,7 @@ export class Projection<State> {
 
   async #saveSoon(): Promise<void> {
     // The replay may have handed out a record that the loop has not got yet. In a new turn it has.
-    if (!this.#isApplying) await this.#nextTurn();
+    if (!this.#isApplying) await nextTurn(this.#parts.timers);
     if (this.#failure !== undefined) throw this.#failure.error;
     if (!this.#isApplying) return await this.#save();
     this.#due ??= Promise.withResolvers();
@@ -187,13 +187,9 @@ export class Projection<State> {
   async #closeFromApply(closing: Promise<void>): Promise<void> {
     // It may fail before the next turn.
     closing.catch(() => {});
-    await this.#nextTurn();
+    await nextTurn(this.#parts.timers);
     if (!this.#isApplying) return await closing;
     closing.catch((err: unknown) => this.#parts.logger.warn({ err }, 'the last save has failed'));
-  }
-
-  #nextTurn(): Promise<void> {
-    return new Promise((resolve) => this.#parts.timers.nextTurn(resolve));
   }
 
   async #run(): Promise<void> {
@@ -289,7 +285,7 @@ export class Projection<State> {
     this.#hasChanged = false;
   }
 
-  /** @param told why the save before has failed: one warning is enough for the same reason */
+  /** @param told why the previous save failed, to warn only once of the same reason */
   #saveLater(told?: string): void {
     this.#timer = this.#parts.timers.after(this.#intervalMs, async () => {
       let reason: string | undefined;
@@ -310,7 +306,7 @@ export class Projection<State> {
 }
 
 /**
- * Gives states to rebuild from, as long as it can. `apply` may change the one that it gets, so it keeps a copy.
+ * Supplies initial states for rebuilds, if it can. It keeps a copy, as `apply` may mutate them.
  *
  * @param isUsed `apply` gets `initial` itself
  */
@@ -325,7 +321,7 @@ function freshStates<State>(
     // The clone of an instance has lost its class.
     if (!isDeepStrictEqual(copy.state, initial)) copy = undefined;
   } catch {
-    // It has functions.
+    // A state with functions cannot be cloned.
   }
   return () => {
     const next = unused ?? structuredClone(copy);

@@ -13,7 +13,7 @@ import { oneOf, topicName } from '../options.ts';
 import type { Serialization } from '../serializer.ts';
 import { TombstoneWatch } from './tombstone-watch.ts';
 
-/** How far a topic was replayed. Plain JSON; keep it together with what was made of the records. */
+/** How far a topic was replayed. Plain JSON; store it with the state built from the records. */
 export interface Checkpoint {
   readonly topic: string;
   /** Another topic of that name has other records. */
@@ -64,8 +64,8 @@ export class MissedTombstones extends VarveError {
   }
 }
 
-/** After so many records it is looked whether the end was reached, also while more are always at hand. */
-const RECORDS_A_LOOK = 256;
+/** Checks for the end after this many records, even if the buffer never runs empty. */
+const RECORDS_PER_CHECK = 256;
 /** Longer than the cluster takes to replace a leader that is cut off. */
 const CONFIRMATION_MS = 5_000;
 const TOMBSTONE_CHECK_MS = 60_000;
@@ -93,13 +93,13 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
   #topicId = '';
   /** By partition: the end that was seen at the start. */
   #ends: readonly number[] = [];
-  #recordsToLook = RECORDS_A_LOOK;
+  #recordsUntilCheck = RECORDS_PER_CHECK;
   /** By partition: what the watch of its tombstones begins with. */
   #seenAtStart: readonly number[] = [];
   readonly #watches: TombstoneWatch[] = [];
   #checkTimer: Timer | undefined;
   #lastCheck = Promise.resolve(true);
-  /** Ends the loop with what a check in the background has found. */
+  /** Ends the loop with the error that a background check has found. */
   readonly #interruption = new AbortController();
 
   /** `Client.replay` makes replays. */
@@ -124,7 +124,7 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
       { ...others, signal, topics: [topic], from: isCheckpoint(from) ? 'earliest' : from },
       {
         readers: this.#readers,
-        onWaiting: () => this.#look(),
+        onWaiting: () => this.#checkCaughtUp(),
         onFailed: (error) => this.#failed(error),
         onClosed: () => this.#closed(),
       },
@@ -187,7 +187,7 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
       // Hot path: no promise beside that of the consumer.
       next: () => {
         if (records === undefined) return begin();
-        if (--this.#recordsToLook <= 0) this.#look();
+        if (--this.#recordsUntilCheck <= 0) this.#checkCaughtUp();
         return records.next();
       },
       return: async () => (await records?.return?.()) ?? { done: true, value: undefined },
@@ -240,13 +240,14 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
       this.#findEnds(indexes),
     ]);
     const known = from?.offsets.slice(0, ends.length) ?? [];
-    // Where the program has asked for everything. A checkpoint that retention has passed is out of range.
+    // The offsets from which the program expects all records. A checkpoint that retention has
+    // passed is out of range.
     const wanted =
       from !== undefined || this.#from === 'earliest' ? firsts.slice(known.length) : [];
     const cut = wanted.find(({ offset }) => offset > 0);
     if (cut !== undefined) this.#incomplete(deletedRecords(cut));
     const seen = known.map((offset, at) => from?.tombstonesSeenTo?.[at] ?? offset);
-    // Who has had no record of a partition needs none of its tombstones.
+    // A replay that has read no record of a partition needs none of its tombstones.
     const missed = firsts.find(
       ({ tombstonesFrom }, at) => known[at]! > 0 && tombstonesFrom > seen[at]!,
     );
@@ -262,7 +263,10 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
     this.#checkLater();
   }
 
-  /** A leader that has been replaced without knowing would tell an old end, and `caughtUp` would come too early. */
+  /**
+   * A leader that was replaced without knowing would report an old end, and `caughtUp` would
+   * resolve too early.
+   */
   async #findEnds(indexes: readonly number[]): Promise<number[]> {
     const { admin, logger } = this.#parts;
     const told = await this.#ask('latest', indexes);
@@ -339,7 +343,7 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
     return this.#watches[partition];
   }
 
-  /** Also of partitions that the topic got since. */
+  /** Includes partitions that were added since the start. */
   #positions(): number[] {
     const offsets: number[] = [];
     for (;;) {
@@ -349,9 +353,9 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
     }
   }
 
-  /** The loop has asked for more: all that it has got is processed. */
-  #look(): void {
-    this.#recordsToLook = RECORDS_A_LOOK;
+  /** The loop has asked for more, so all records handed out so far are processed. */
+  #checkCaughtUp(): void {
+    this.#recordsUntilCheck = RECORDS_PER_CHECK;
     if (this.#isLive || this.#ends.length === 0) return;
     const positions = this.#positions();
     if (this.#ends.some((end, partition) => (positions[partition] ?? -1) < end)) return;

@@ -12,7 +12,7 @@ export class TombstoneWatch {
   /** The reader has passed removed records, and the leader has not said yet that no tombstone was among them. */
   #isInDoubt = false;
 
-  /** @param seenTo the replay has had every tombstone before it that concerns a record which it has had */
+  /** @param seenTo below it, the replay has seen the tombstones of all records that it has read */
   constructor(reader: Pick<PartitionReader, 'position' | 'unbrokenTo'>, seenTo: number) {
     this.#reader = reader;
     this.#seenTo = seenTo;

@@ -170,11 +170,11 @@ test.each(['NOT_COORDINATOR', 'COORDINATOR_LOAD_IN_PROGRESS', 'COORDINATOR_NOT_A
     const { env, scheduler } = simulatedEnv({ seed: 1 });
     const place = { topic: 't', partition: 0 };
     const rows = [Errors[name], Errors[name], Errors.GROUP_SUBSCRIBED_TO_TOPIC].values();
-    const passedOver = [];
+    const skipped = [];
     const channels = {
       channelOf: () => ({}),
       callAny: async (_, __, options) => {
-        passedOver.push(options.passedOver);
+        skipped.push(options.skipped);
         return { nodeId: 1 };
       },
       callNode: async (_, { path }) =>
@@ -185,6 +185,6 @@ test.each(['NOT_COORDINATOR', 'COORDINATOR_LOAD_IN_PROGRESS', 'COORDINATOR_NOT_A
     const groups = new GroupAdmin(30_000, env, channels, {});
     const [refused] = await scheduler.complete(groups.deleteOffsets('g', ['t'], {}));
     expect(refused.error.code).toBe('GROUP_SUBSCRIBED_TO_TOPIC');
-    expect(passedOver).toEqual([0, 0, 1, 2]);
+    expect(skipped).toEqual([0, 0, 1, 2]);
   },
 );

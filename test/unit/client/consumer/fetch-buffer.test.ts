@@ -107,7 +107,7 @@ test('a mark is reached after what was fetched before it', () => {
   const { buffer, makeReader, push } = setUp();
   const reader = makeReader();
   push(reader, batch(0, 2));
-  buffer.pushMark(reader, () => {
+  buffer.pushCallback(reader, () => {
     throw new Error('boom');
   });
   expect(buffer.take()?.batch.baseOffset).toBe(0);
@@ -118,7 +118,7 @@ test('a mark is reached after what was fetched before it', () => {
 test('a mark from before a move is not reached', () => {
   const { buffer, makeReader } = setUp();
   const reader = makeReader();
-  buffer.pushMark(reader, () => {
+  buffer.pushCallback(reader, () => {
     throw new Error('boom');
   });
   reader.moveTo(3);

@@ -72,7 +72,7 @@ function established() {
 test('nothing is sent without an id', () => {
   const { queue, add, send } = setUp();
   const batch = add('a');
-  expect(queue.needsIdentity).toBe(true);
+  expect(queue.needsProducerId).toBe(true);
   expect(send()).toEqual([]);
   queue.adopt(identity);
   expect(send()).toEqual([batch]);
@@ -263,7 +263,7 @@ test('an id whose epochs are used up is not taken again', () => {
   const a = add('a');
   send();
   queue.refused(a, bad);
-  expect(queue.needsIdentity).toBe(true);
+  expect(queue.needsProducerId).toBe(true);
   expect(queue.adopt(identity)).toBe(false);
   expect(queue.adopt({ id: producerId(10), epoch: 0 })).toBe(true);
 });

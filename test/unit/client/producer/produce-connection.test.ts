@@ -45,7 +45,7 @@ function setUp() {
   const settings = { acks: 1 as const, maxInFlight: 3, requestTimeoutMs: 1000 };
   const connection = new ProduceConnection(settings, env, channel, {
     onAnswer: (entries) => answered.push(entries),
-    onRoom: () => state.room++,
+    onWritable: () => state.room++,
     onLost: (entries, status) => lost.push({ entries, status }),
   });
   const queue = new PartitionQueue('orders', 0, queueSettings);
@@ -88,9 +88,9 @@ const stored: ProducedPartition = {
 
 test('nothing is sent before the broker has granted credit', () => {
   const { connection, answer, state } = setUp();
-  expect(connection.hasRoomFor(1, 10)).toBe(false);
+  expect(connection.canSend(1, 10)).toBe(false);
   answer(0, 1000);
-  expect(connection.hasRoomFor(1, 10)).toBe(true);
+  expect(connection.canSend(1, 10)).toBe(true);
   expect(state.room).toBe(1);
 });
 
@@ -99,34 +99,34 @@ test('credit is spent by sending and comes back with answers', () => {
   answer(0, 1000);
   const first = entry(700);
   connection.send([first]);
-  expect(connection.hasRoomFor(1, 500)).toBe(false);
-  expect(connection.hasRoomFor(1, 100)).toBe(true);
+  expect(connection.canSend(1, 500)).toBe(false);
+  expect(connection.canSend(1, 100)).toBe(true);
   expect(sent[0]).toMatchObject({ correlationId: 1, acks: 1, timeoutMs: 1000 });
   answer(1, sent[0]!.partitions[0]!.records.length, [stored]);
   expect(answered).toEqual([[first]]);
-  expect(connection.hasRoomFor(1, 1000)).toBe(true);
+  expect(connection.canSend(1, 1000)).toBe(true);
 });
 
 test('a batch larger than all credit goes alone when nothing is unanswered', () => {
   const { connection, entry, answer } = setUp();
   answer(0, 100);
-  expect(connection.hasRoomFor(1, 5000)).toBe(true);
-  expect(connection.hasRoomFor(2, 5000)).toBe(false);
+  expect(connection.canSend(1, 5000)).toBe(true);
+  expect(connection.canSend(2, 5000)).toBe(false);
   connection.send([entry(5000)]);
-  expect(connection.hasRoomFor(1, 10)).toBe(false);
+  expect(connection.canSend(1, 10)).toBe(false);
 });
 
 test('only so many requests are unanswered, and none while the stream does not keep up', () => {
   const { connection, entry, answer, state, events } = setUp();
   answer(0, 100_000);
   for (let i = 0; i < 3; i++) connection.send([entry()]);
-  expect(connection.hasRoomFor(1, 10)).toBe(false);
+  expect(connection.canSend(1, 10)).toBe(false);
   state.keepsUp = false;
   for (const id of [1, 2, 3]) answer(id, 0, [stored]);
   connection.send([entry()]);
-  expect(connection.hasRoomFor(1, 10)).toBe(false);
+  expect(connection.canSend(1, 10)).toBe(false);
   events().onDrain();
-  expect(connection.hasRoomFor(1, 10)).toBe(true);
+  expect(connection.canSend(1, 10)).toBe(true);
 });
 
 test.each([
@@ -179,7 +179,7 @@ test('the close waits for answers', async () => {
   answer(0, 1000);
   connection.send([entry()]);
   const closed = connection.close();
-  expect(connection.hasRoomFor(1, 1)).toBe(false);
+  expect(connection.canSend(1, 1)).toBe(false);
   expect(state.ended).toBe(false);
   answer(1, 0, [stored]);
   expect(state.ended).toBe(true);

@@ -63,7 +63,7 @@ test('the buffer refuses what does not fit, and has room again when batches are 
   const sent = [0, 1, 2, 3, 4].map(() => send(2800));
   expect(sent.at(-1)).toBeDefined();
   expect(send(2800)).toBeUndefined();
-  const room = accumulator.whenRoom();
+  const room = accumulator.whenSpaceFreed();
   for (const one of drain()) store(one);
   await room;
   expect(send(2800)).toBeDefined();

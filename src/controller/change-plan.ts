@@ -21,7 +21,7 @@ export interface DecisionContext {
 
 /**
  * The most records of one request. A request is one entry of the log, and all others wait while it
- * is processed. It leaves room for the largest topic with all its settings.
+ * is processed. It is enough for the largest topic with all its settings.
  */
 const MAX_RECORDS_PER_REQUEST = 20_000;
 
@@ -48,8 +48,8 @@ export class ChangePlan {
     return this.#records;
   }
 
-  /** Returns an error if `count` more records are too many. Ask before making many. */
-  checkRoom(count: number): Refusal | null {
+  /** Returns an error if `count` more records are too many. Call it before building them. */
+  checkCapacity(count: number): Refusal | null {
     if (this.#records.length + count <= MAX_RECORDS_PER_REQUEST) return null;
     return refuse(
       'POLICY_VIOLATION',
@@ -59,7 +59,7 @@ export class ChangePlan {
 
   /** Adds all records of an item, or none if the request gets too large or nodes could not apply them. */
   add(records: readonly MetadataRecord[]): Refusal | null {
-    const refusal = this.checkRoom(records.length);
+    const refusal = this.checkCapacity(records.length);
     if (refusal !== null) return refusal;
     const tried = tryRecords(this.#image, records, this.#position);
     if ('error' in tried) return tried;

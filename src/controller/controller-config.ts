@@ -1,13 +1,12 @@
 import { type SettingGroup, setting } from '../config/setting.ts';
 
-/** Settings of the controller. */
 export interface ControllerConfig {
   readonly defaultPartitions: number;
   readonly defaultReplicationFactor: number;
   readonly maxPartitionsPerTopic: number;
   readonly sessionTimeoutMs: number;
   readonly balanceIntervalMs: number;
-  /** No setting: the node finds it out. Topics are folders, so their names must then differ in more. */
+  /** Detected, not configured. Topics are folders, so names must then differ in more than case. */
   readonly diskIgnoresCase?: boolean;
 }
 

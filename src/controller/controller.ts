@@ -21,10 +21,9 @@ import { keepTopicDefaults } from './topics/topic-defaults.ts';
 
 /** The most partitions that return to their preferred leader in one step. */
 const BALANCED_AT_A_TIME = 1_000;
-/** The most partitions that a silent broker leaves in one step: every node carries out a step in one turn. */
+/** The most partitions that a silent broker leaves per step. Nodes apply a step in one turn. */
 const RESIGNED_AT_A_TIME = 2_000;
 
-/** The log of the metadata. */
 export interface MetadataLog extends ShardLog {
   /**
    * Resolves when everything that was committed at the time of the call is applied. Rejects with

@@ -25,13 +25,13 @@ type Hindrance = RefusalReason | 'no-majority' | 'given-up';
 const PAUSE_MS = 100;
 const TRIES = 100;
 /**
- * The same for missing voters. The leader checks once in each election timeout which voters are
+ * Tries while voters are missing. The leader checks once in each election timeout which voters are
  * alive, and all live ones answer within a few heartbeats.
  */
 const MAJORITY_TRIES = 10;
-/** The same for the fence of a silent broker; about 8 s. */
+/** Tries while waiting for a silent broker to be fenced; about 8 s. */
 const FENCE_TRIES = 20;
-const LOOKS = 4;
+const DESCRIBE_TRIES = 4;
 
 /**
  * Administers the quorum on the node that leads it. On other nodes it refuses with NOT_CONTROLLER.
@@ -49,18 +49,18 @@ export class QuorumAdmin implements QuorumApi {
 
   async describeQuorum(): Promise<QuorumDescription> {
     const heardOf = new Set<NodeId>([this.#selfId]);
-    for (let look = 1; ; look++) {
+    for (let tries = 1; ; tries++) {
       const { followers } = this.#leading();
       for (const { member, isActive } of followers) if (isActive) heardOf.add(member.id);
-      if (look === LOOKS || heardOf.size > followers.length) break;
+      if (tries === DESCRIBE_TRIES || heardOf.size > followers.length) break;
       await this.#pause();
     }
     const { members, ...rest } = this.here;
-    const looked = members.map((member) => ({
+    const described = members.map((member) => ({
       ...member,
       isHeardOf: heardOf.has(member.nodeId),
     }));
-    return { ...rest, members: looked };
+    return { ...rest, members: described };
   }
 
   /** The quorum as this node knows it, even if it does not lead. */

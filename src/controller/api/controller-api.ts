@@ -100,7 +100,9 @@ export interface ControllerApi extends QuorumApi {
    * change, in order.
    */
   changeIsr(request: IsrRequest): Promise<readonly ProtocolError[]>;
-  /** Ends leader epochs of a broker that has cut its tails, in favour of replicas with more records. */
+  /**
+   * Ends leader epochs of a broker with truncated logs, in favour of replicas with more records.
+   */
   handOver(leader: NodeId, handOvers: readonly HandOver[]): Promise<void>;
   /** Reserves `count` producer ids for good, even after a crash, and returns the first. */
   allocateProducerIds(count: number): Promise<ProducerId>;
@@ -144,9 +146,9 @@ export interface OperationContext extends ControllerNode {
 export interface Operation<Args extends readonly unknown[], Result> {
   /** Whether repeating the operation does no harm. */
   isRepeatable(...args: Args): boolean;
-  /** Only the signal ends the search for a controller, if there is one. */
+  /** The search for a controller has no time limit if the caller gives a signal. */
   readonly isPatient?: boolean;
-  /** The caller may next ask this node what has changed, so the answer waits until it is here. */
+  /** The caller may read the change from this node next, so the answer waits until it is here. */
   readonly isReadBack?: boolean;
   run(context: OperationContext, ...args: Args): Promise<Result>;
   /** The answer that any node gives on its own if it finds no controller within this time. */

@@ -32,8 +32,7 @@ import type { CreatedTopic, NewTopic } from '../topics/create-topics.ts';
 import type { ConfigTexts } from '../topics/topic-configs.ts';
 import type { QuorumDescription, QuorumMember } from './quorum-api.ts';
 
-// Converts requests and answers of the controller to messages and back. A message that makes no
-// sense is a `CorruptError`.
+// Converts controller requests and answers to messages and back. Throws `CorruptError`.
 
 export const toNewTopic = (topic: NewTopic): messages.NewTopic => ({
   name: topic.name,

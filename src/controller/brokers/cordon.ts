@@ -3,10 +3,10 @@ import { hasDynamicSettings, isActive, type MetadataImage } from '../../metadata
 import type { MetadataRecord } from '../../metadata/metadata-records.ts';
 import type { NodeId } from '../../model/ids.ts';
 
-/** A node has one data directory, so of Kafka's values (KIP-1066) only that for all is left. */
+/** A node has one data directory, so only `*` of Kafka's values (KIP-1066) applies. */
 const ALL = '*';
 
-/** Only the metadata hold it: the controller does not know what a node was started with. */
+/** Set only in the metadata: the controller does not know a node's startup settings. */
 export const cordonSetting: Setting<readonly string[]> = setting.list({
   key: 'cordoned.log.dirs',
   default: [],
@@ -23,7 +23,7 @@ export const cordon = (image: MetadataImage, nodeId: NodeId): MetadataRecord[] =
     ? [{ type: 'broker-config', nodeId, key: cordonSetting.key, value: ALL }]
     : [];
 
-/** The end of a refusal for lack of brokers. It names one that would do without its cordon. */
+/** A hint for a "too few brokers" error. It names a broker that only its cordon rules out. */
 export function cordonHint(image: MetadataImage, holders: readonly NodeId[]): string {
   const found = [...image.brokers.values()].find(
     (broker) =>

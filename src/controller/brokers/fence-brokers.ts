@@ -22,7 +22,7 @@ export function fenceBrokers(
 
 /**
  * One step of `fenceBrokers`. While `limit` or more partitions can do without these brokers, it
- * changes only so many, and the response is null. The brokers are fenced by the last step.
+ * changes `limit` of them and the response is null. The last step fences the brokers.
  */
 export function fenceStep(
   image: MetadataImage,

@@ -2,7 +2,7 @@ import { isActive, type MetadataImage } from '../../metadata/image.ts';
 import type { NodeId } from '../../model/ids.ts';
 
 const LONGEST_WAIT_MS = 600_000;
-/** A broker that has not been fenced for so long begins with the shortest wait again. */
+/** After this long without being fenced, a broker starts at the shortest wait again. */
 const FORGOTTEN_MS = 3 * LONGEST_WAIT_MS;
 
 /**

@@ -6,7 +6,6 @@ import type { BrokerEpoch, DamagedReplica, NodeId } from '../../model/ids.ts';
 import { giveUpReplicas } from '../partitions/partition-changes.ts';
 import { recordsOfState } from './fence-brokers.ts';
 
-/** Tells the controller that a broker is alive, and what it wants. */
 export interface BrokerHeartbeat {
   readonly nodeId: NodeId;
   readonly brokerEpoch: BrokerEpoch;

@@ -11,7 +11,6 @@ import {
 } from '../partitions/partition-changes.ts';
 import { checkFeatures } from '../settings/feature-levels.ts';
 
-/** The registration of a broker. */
 export interface BrokerRegistration
   extends Omit<BrokerImage, 'brokerEpoch' | 'state' | 'statePosition' | 'servedEpoch'> {
   /**

@@ -19,7 +19,6 @@ export class SessionKeeper {
   readonly #sessions: BrokerSessions;
   #isActive = false;
   #timer: Timer | null = null;
-  /** When the timer is due. */
   #dueMs = 0;
 
   constructor(timeoutMs: number, parts: SessionKeeperParts) {
@@ -28,7 +27,6 @@ export class SessionKeeper {
     this.#sessions = new BrokerSessions(timeoutMs);
   }
 
-  /** Reports whether this node is the active controller. */
   activeIs(isActive: boolean): void {
     this.#isActive = isActive;
     if (isActive) this.#sessions.begin(this.#parts.image(), this.#parts.clock.monotonicMs());
@@ -58,10 +56,10 @@ export class SessionKeeper {
     if (!this.#isActive || nextExpiryMs === null) return;
     this.#dueMs = nextExpiryMs;
     const waitMs = Math.max(0, nextExpiryMs - this.#parts.clock.monotonicMs());
-    this.#timer = this.#parts.timers.after(waitMs, () => this.#look());
+    this.#timer = this.#parts.timers.after(waitMs, () => this.#expireSessions());
   }
 
-  #look(): void {
+  #expireSessions(): void {
     this.#timer = null;
     const nowMs = this.#parts.clock.monotonicMs();
     // The timer is very late, so this process was paused. Heartbeats of that time are still unread,

@@ -10,7 +10,6 @@ import { type Refusal, refuse } from '../../model/refusal.ts';
 import type { ChangePlan } from '../change-plan.ts';
 import { changeEach, changePartition } from './partition-changes.ts';
 
-/** The partitions for which a leader is to be elected. */
 export interface ElectionRequest {
   /** An empty list means all partitions that need an election. */
   readonly partitions: readonly { readonly topic: string; readonly partition: number }[];

@@ -46,8 +46,8 @@ export function changePartition(
     assignment,
   } = arrived(image, topic, before, wanted);
   const { replicas, adding } = assignment ?? before;
-  const isEnough = isr.length >= minInSyncOf(image, topic, { replicas, adding });
-  const eligible = isEnough
+  const hasMinInSync = isr.length >= minInSyncOf(image, topic, { replicas, adding });
+  const eligible = hasMinInSync
     ? []
     : replicas.filter(
         (node) =>
@@ -61,12 +61,12 @@ export function changePartition(
   const isAnyLogLost = before.replicas.some(
     (node) => !replicas.includes(node) || lost?.has(node) === true,
   );
-  const isLedAnew = leader !== before.leader || isNewIncarnation || isAnyLogLost;
+  const needsNewEpoch = leader !== before.leader || isNewIncarnation || isAnyLogLost;
   const isSame = sameNodes(isr, before.isr) && sameNodes(eligible, before.eligible);
-  if (isSame && !isLedAnew && assignment === undefined) return undefined;
+  if (isSame && !needsNewEpoch && assignment === undefined) return undefined;
   return {
     ...{ type: 'partition-change', topicId: topic.topicId, index, isr, eligible, leader },
-    leaderEpoch: isLedAnew ? leaderEpoch(before.leaderEpoch + 1) : before.leaderEpoch,
+    leaderEpoch: needsNewEpoch ? leaderEpoch(before.leaderEpoch + 1) : before.leaderEpoch,
     partitionEpoch: before.partitionEpoch + 1,
     ...(assignment === undefined ? {} : { assignment }),
   };
@@ -202,7 +202,7 @@ function elected(
 export interface ChangeScope {
   /** Missing for all topics. */
   readonly topics?: Iterable<TopicImage>;
-  /** The most changes. */
+  /** The most changes to make. */
   readonly limit?: number;
 }
 
@@ -229,7 +229,6 @@ export function changeEach(
   return records;
 }
 
-/** Whether a broker has replicas of any partition. */
 export function hasReplicas(image: MetadataImage, nodeId: NodeId): boolean {
   for (const { partitions } of image.topics.values()) {
     if (partitions.some(({ replicas }) => replicas.includes(nodeId))) return true;

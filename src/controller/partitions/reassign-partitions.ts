@@ -18,7 +18,6 @@ import { nextReplica, type PlacementBroker } from '../topics/placement.ts';
 import { checkReplicationFactor } from '../topics/replication-factor.ts';
 import { changePartition } from './partition-changes.ts';
 
-/** The new replicas of a partition. */
 export interface Reassignment {
   readonly topic: string;
   readonly partition: number;

@@ -20,7 +20,7 @@ const followerRateSetting = setting.bytes({
   doc: `No effect: leaders limit copies, by ${copyRateSetting.key}.`,
 });
 
-/** The settings that only the metadata hold: no node is started with them. */
+/** Settings that exist only in the metadata, never in a node's startup settings. */
 export const metadataOnlySettings: readonly Setting<unknown>[] = [
   cordonSetting,
   followerRateSetting,

@@ -8,7 +8,7 @@ import type { ChangedTopic } from '../topics/change-topics.ts';
 import { shownKey, TopicConfigRules } from '../topics/topic-configs.ts';
 import { type ConfigChanges, wantedConfigs } from './config-changes.ts';
 
-/** Every node keeps them in memory, and they outlive their groups, as in Kafka. */
+/** Limited because every node keeps group settings in memory, and they outlive their groups. */
 const MAX_GROUPS = 100_000;
 const MAX_GROUP_ID = 1_024;
 

@@ -16,7 +16,6 @@ import { checkPlaces, placePartitions } from './replication-factor.ts';
 import type { TopicConfigRules } from './topic-configs.ts';
 import { followMinimum } from './topic-defaults.ts';
 
-/** The result for one topic of a request. */
 export interface ChangedTopic {
   readonly name: string;
   readonly error?: Refusal;
@@ -76,7 +75,7 @@ export function createPartitions(
         `topic "${name}" has ${count} partitions, give more than that (${totalCount} were asked for)`,
       );
     }
-    const full = plan.checkRoom(totalCount - count);
+    const full = plan.checkCapacity(totalCount - count);
     if (full !== null) return full;
     const { replicas } = topic.partitions[0]!;
     if (replicaAssignments !== undefined) {

@@ -81,7 +81,7 @@ function createTopic(
   const tooEarly = checkOlderNodes(configs, image);
   if (tooEarly !== null) return tooEarly;
 
-  const full = plan.checkRoom(1 + place.partitionCount + configs.size);
+  const full = plan.checkCapacity(1 + place.partitionCount + configs.size);
   if (full !== null) return full;
   const topicId = drawTopicId(random, image);
   const placed = place.replicas();
@@ -165,7 +165,6 @@ function checkCase(image: MetadataImage, name: string, config: ControllerConfig)
   return null;
 }
 
-/** Checks the number of partitions of a topic. */
 export function checkPartitionCount(
   name: string,
   count: number,

@@ -30,7 +30,7 @@ export function placeReplicas(request: PlacementRequest): (readonly NodeId[])[] 
   const placed: NodeId[][] = [];
   const cycle = brokers.length * Math.max(1, brokers.length - 1);
   for (let partition = 0; partition < partitionCount; partition++) {
-    // Everything is as at the first partition, so the choices repeat from here on.
+    // The state equals that at the first partition, so the choices repeat from here on.
     if (partition > 0 && partition % cycle === 0 && new Set(loads.values()).size === 1) {
       return Array.from({ length: partitionCount }, (_, at) => placed[at % partition]!);
     }

@@ -67,7 +67,6 @@ export function defaultReplicationFactor(
   return Math.max(1, Math.min(wanted, knownPlaces(image, voters).length));
 }
 
-/** Checks the replication factor of a topic. */
 export function checkReplicationFactor(
   name: string,
   factor: number,

@@ -66,7 +66,10 @@ test('an item that does not fit leaves nothing behind', () => {
     error: Errors.POLICY_VIOLATION,
   });
   expect(plan.image).toBe(image);
-  expect([plan.checkRoom(1), plan.checkRoom(2)?.error]).toEqual([null, Errors.POLICY_VIOLATION]);
+  expect([plan.checkCapacity(1), plan.checkCapacity(2)?.error]).toEqual([
+    null,
+    Errors.POLICY_VIOLATION,
+  ]);
   expect(plan.add([topic(20_001)])).toBeNull();
   expect(plan.records).toHaveLength(20_000);
   expect(plan.image.topics.size).toBe(20_000);

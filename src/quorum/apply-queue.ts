@@ -2,7 +2,7 @@ import type { Timers } from '../env/ports.ts';
 import { assert } from '../model/assert.ts';
 import { type Entry, entryBytes, type SnapshotMeta } from '../raft/entry.ts';
 
-/** The most that is applied in one turn of the event loop, which takes some milliseconds. */
+/** The most work per turn of the event loop; it takes some milliseconds. */
 const TURN_ENTRIES = 500;
 const TURN_BYTES = 64 * 1024;
 

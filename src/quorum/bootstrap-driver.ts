@@ -117,21 +117,21 @@ export class Bootstrap {
     table.onCall(introduceMethod, (request) => this.#introduced(request));
   }
 
-  /** The node belongs to a cluster and answers who it is, but does not take part yet. */
+  /** Answers introductions as a member of a cluster, without taking part in it yet. */
   answerAs(formed: FormedCluster): void {
     this.#owner ??= { formed: () => formed };
   }
 
-  /** Asks who runs at an address. That node does not learn where this one is. */
+  /** Asks which node runs at an address, without revealing this node's address. */
   async identify(address: string): Promise<Introduction | undefined> {
     const unplaced = { ...this.#introduction(), address: '' };
     return (await this.#ask(address, false, unplaced))?.introduction;
   }
 
   /**
-   * The node belongs to a cluster, and tells others of it from now on. While it hears from no
-   * leader, it announces its address to the listed voters and asks to join again: it may have been
-   * removed, and nobody would say so.
+   * Starts to announce this node's cluster to others. While the node hears from no leader, it
+   * announces its address to the listed voters and asks to join again: it may have been removed
+   * without notice.
    */
   serve(owner: FormedOwner): void {
     this.#owner = owner;
@@ -154,7 +154,6 @@ export class Bootstrap {
     }
   }
 
-  /** Stops asking. */
   close(): void {
     this.#closing.abort();
     this.#wake();

@@ -23,7 +23,7 @@ export interface KnownLeader {
   readonly address: string;
 }
 
-/** What a node that belongs to a cluster tells about it. */
+/** A node's description of the cluster that it belongs to. */
 export interface FormedCluster {
   readonly clusterId: string;
   /** The members with which the cluster was formed, at index 0 of the log. */
@@ -33,7 +33,7 @@ export interface FormedCluster {
   readonly leader: KnownLeader | undefined;
 }
 
-/** What a node tells about itself. */
+/** A node's description of itself. */
 export interface Introduction {
   readonly self: Member;
   /** The cluster id that it was configured with; empty if none. */
@@ -53,7 +53,7 @@ export interface Introduction {
 export type BootstrapDecision =
   /** Nothing is wrong, and the node asks again. */
   | { readonly kind: 'wait'; readonly reason: string }
-  /** The node cannot go on until somebody changes something. */
+  /** The node cannot go on until an operator intervenes. */
   | { readonly kind: 'refuse'; readonly reason: string }
   /** This node forms the cluster. */
   | { readonly kind: 'form'; readonly clusterId: string | null; readonly initial: Configuration }
@@ -70,7 +70,7 @@ export type BootstrapDecision =
  * empty, have the same list of voters, and have itself reached each of the others as the same
  * member at its listed address. A node that has begun says so. Nothing happens in a cluster before
  * a majority of its voters has begun in it. A node whose disk was wiped is another member, so
- * nobody takes it for the one that has begun.
+ * no node mistakes it for the one that has begun.
  *
  * A node that a formed cluster names, directory id included, may begin there even if much has
  * happened since: its directory is the one that was asked, and it has never voted.

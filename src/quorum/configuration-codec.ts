@@ -40,7 +40,6 @@ export function writeConfiguration(out: ByteWriter, { voters, learners }: Config
   }
 }
 
-/** The inverse of `writeConfiguration`. */
 export const readConfiguration = (reader: ByteReader): Configuration => ({
   voters: readMembers(reader),
   learners: readMembers(reader),

@@ -2,12 +2,12 @@ import type { NodeId } from '../model/ids.ts';
 import { type Member, sameMember } from '../raft/configuration.ts';
 import type { Introduction } from './bootstrap.ts';
 
-/** Where a starting node is told that the nodes are, and where its folder has last seen them. */
+/** The addresses of the nodes: as configured now, and as recorded in the data directory. */
 export interface Whereabouts {
   readonly self: Member;
   readonly clusterId: string;
   readonly processId: string;
-  /** Where others are told to find this node. */
+  /** The address that this node advertises. */
   readonly address: string;
   readonly listed: ReadonlyMap<NodeId, string>;
   /** The addresses under which the nodes have last registered, this one included. */

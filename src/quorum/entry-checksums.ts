@@ -2,14 +2,14 @@ import { crc32c } from '../codec/crc32c.ts';
 import type { Entry, Position } from '../raft/entry.ts';
 
 /**
- * Raft takes entries of one index and epoch for the same. That fails if copies of the voters have
- * elected a leader of their own. So nodes compare their newest entries when they connect.
+ * Raft assumes that entries with the same index and epoch are equal. That fails if copies of the
+ * voters have elected their own leader, so nodes compare their newest entries on connecting.
  */
 export interface EntryChecksum extends Position {
   readonly checksum: number;
 }
 
-/** How many of the newest entries a node tells. */
+/** How many of its newest entries a node sends for comparison. */
 export const COMPARED_ENTRIES = 32;
 /** Only the beginning of an entry is compared, as a node connects again and again to a dead peer. */
 const COMPARED_BYTES = 4096;
@@ -29,7 +29,7 @@ export function newestChecksums(log: EntrySource): EntryChecksum[] {
     .map((entry) => ({ index: entry.index, epoch: entry.epoch, checksum: checksumOf(entry) }));
 }
 
-/** Whether the log has another entry in the place of one of these. */
+/** Whether the log has a different entry at the position of one of these. */
 export const hasOtherEntries = (log: EntrySource, theirs: readonly EntryChecksum[]): boolean =>
   theirs.slice(0, COMPARED_ENTRIES).some(({ index, epoch, checksum }) => {
     const own = log.entryAt(index);

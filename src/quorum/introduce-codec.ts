@@ -17,14 +17,12 @@ import { MAX_ADDRESS_BYTES, MAX_CLUSTER_ID_BYTES, MAX_PROCESS_ID_BYTES } from '.
 
 const MAX_REFUSAL_BYTES = 2_000;
 
-/** The asking node introduces itself. */
 export interface IntroduceRequest {
   readonly introduction: Introduction;
   /** It asks the leader to add it as a learner. */
   readonly wantsToJoin: boolean;
 }
 
-/** The answering node introduces itself in return. */
 export interface IntroduceResponse {
   readonly introduction: Introduction;
   /** Why the asking node was not added; empty otherwise. */

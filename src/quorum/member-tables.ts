@@ -16,5 +16,4 @@ export const configurationTable: MessageTable<Configuration> = new MessageTable(
   learners: repeated(2, memberTable),
 });
 
-/** The key of a member in a map. */
 export const memberKey = ({ id, directoryId }: Member): string => `${id} ${directoryId}`;

@@ -52,7 +52,7 @@ export interface IntakeOwner {
 export interface IntakeParts {
   readonly timers: Timers;
   readonly logger: Logger;
-  /** Told of streams that end with an error before their hello was accepted. */
+  /** Called for streams that end with an error before their hello was accepted. */
   readonly onRefused: OnRefused;
 }
 
@@ -75,7 +75,6 @@ export class PeerIntake {
     this.#logger = parts.logger;
   }
 
-  /** A node has opened a stream. */
   opened(stream: MessageStream, peer: string): StreamEvents {
     return new IncomingStream(stream, peer, this.#timers, {
       hello: (from, hello) => this.#hello(from, hello),
@@ -84,8 +83,7 @@ export class PeerIntake {
     });
   }
 
-  /** True if this member keeps a stream to this node. */
-  hears(member: Member): boolean {
+  hasStreamFrom(member: Member): boolean {
     return this.#streams.has(memberKey(member));
   }
 
@@ -282,7 +280,7 @@ class IncomingStream implements StreamEvents {
 
   /**
    * True if a message has arrived since the last call. If none arrives within `silenceMs`, the
-   * process is gone without a word, and the stream ends.
+   * process counts as dead, and the stream ends.
    */
   isAlive(silenceMs: number): boolean {
     const hasSpoken = this.#hasSpoken;

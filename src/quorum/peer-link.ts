@@ -7,7 +7,7 @@ import type { Logger } from '../telemetry/logger.ts';
 import { type ExchangeResponse, exchangeMethod, type Hello, Refusal } from './peer-frames.ts';
 import { PeerStream } from './peer-stream.ts';
 
-/** Most bytes that wait for a slow peer. A message beyond that is dropped, with all that wait. */
+/** Most bytes queued for a slow peer. Beyond that the whole queue is dropped. */
 const WAITING_BYTES_MAX = 16 * 1024 * 1024;
 const BETWEEN_ATTEMPTS: Backoff = { firstMs: 50, mostMs: 2_000 };
 
@@ -15,7 +15,7 @@ export interface LinkParts {
   readonly timers: Timers;
   readonly random: Random;
   readonly logger: Logger;
-  readonly lookMs: number;
+  readonly checkIntervalMs: number;
   /** The address to try at this attempt, counted from 0; `undefined` if none is known. */
   address(attempt: number): string | undefined;
   connect(address: string): Channel;
@@ -23,7 +23,7 @@ export interface LinkParts {
   /** Never called from within a call of the link. */
   reachable(): void;
   unreachable(): void;
-  /** Nobody listens at the address any more, so the process of the peer has ended. */
+  /** Nothing listens at the address any more, so the process of the peer has ended. */
   gone(address: string): void;
   /** A peer says that the cluster was recovered without this node. */
   superseded(detail: string): void;
@@ -53,8 +53,7 @@ export class PeerLink {
   #waiting: Uint8Array[] = [];
   #waitingBytes = 0;
   /**
-   * Too much waited for the peer, which counts as unreachable until it has received what is under
-   * way.
+   * The queue overflowed. The peer counts as unreachable until it has received what is in flight.
    */
   #hasOverflowed = false;
   #isClosed = false;
@@ -195,7 +194,7 @@ export class PeerLink {
 
   #accepted(address: string): void {
     this.#isAccepted = true;
-    // The failures of its absence no longer count. If it dies now, only the next attempt shows that.
+    // Earlier failures no longer count. If the peer dies now, only the next attempt shows that.
     this.#attempts = this.#unproved++;
     this.#reachedAt = address;
     this.#troubles.clear();
@@ -239,7 +238,7 @@ export class PeerLink {
     this.#waitingBytes = 0;
   }
 
-  /** Logs a warning once until the peer is reached again. `more` makes no difference to that. */
+  /** Logs a warning once until the peer is reached again. `more` is not part of the comparison. */
   #log(what: string, fields: Fields, more: Fields = {}): void {
     const trouble = `${what} ${JSON.stringify(fields)}`;
     if (this.#troubles.has(trouble)) return;

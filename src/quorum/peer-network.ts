@@ -20,12 +20,12 @@ import { PeerLink } from './peer-link.ts';
 import type { PeerNetwork } from './quorum-driver.ts';
 
 /** Heartbeat intervals between two checks that a peer is there. */
-const LOOK_HEARTBEATS = 3;
+const HEARTBEATS_PER_CHECK = 3;
 /**
  * After this many checks without a message, a member's process counts as gone if another process
  * claims to be that member.
  */
-const SILENCE_LOOKS = 4;
+const SILENT_CHECKS = 4;
 /** Most announced addresses that are remembered. */
 const ADDRESSES_MAX = 1_024;
 
@@ -46,14 +46,14 @@ export interface PeersParts {
   readonly random: Random;
   readonly logger: Logger;
   readonly transport: Transport;
-  /** Told of streams that fail before their hello was accepted (`PeerIntake`). */
+  /** Called for streams that fail before their hello was accepted (`PeerIntake`). */
   readonly onRefused: OnRefused;
   /**
    * Where a member may listen, the most likely address first. They are tried in turn, after the
    * address that the member itself has announced since this process started.
    */
   addressesOf(id: NodeId): readonly string[];
-  /** Nobody listens at this address of a node any more, so its process has ended. */
+  /** Nothing listens at this address of a node any more, so its process has ended. */
   gone(id: NodeId, address: string): void;
   /** See `LinkParts`. */
   superseded(detail: string): void;
@@ -100,7 +100,7 @@ export class Peers implements PeerNetwork {
         get clusterId() {
           return clusterId();
         },
-        silenceMs: SILENCE_LOOKS * LOOK_HEARTBEATS * options.heartbeatIntervalMs,
+        silenceMs: SILENT_CHECKS * HEARTBEATS_PER_CHECK * options.heartbeatIntervalMs,
         isInService: ({ from, processId }) =>
           processId !== '' && processId === parts.processInService(from.id),
         hasForgotten: (hello) => this.#hasForgotten(hello),
@@ -132,7 +132,7 @@ export class Peers implements PeerNetwork {
 
   expel(member: Member): void {
     if (!this.#intake.expel(member)) return;
-    // If it has led, the broker must not ask it any more.
+    // If the member was the leader, the broker must stop sending it requests.
     this.#receiver?.gone(member);
     const address = this.#heard.get(member.id);
     this.#heard.delete(member.id);
@@ -159,7 +159,7 @@ export class Peers implements PeerNetwork {
    * already named the address.
    */
   learnAddress(member: Member, address: string): void {
-    if (!this.#intake.hears(member)) this.#rememberAddress(member, address);
+    if (!this.#intake.hasStreamFrom(member)) this.#rememberAddress(member, address);
   }
 
   /** Closes the links to all other nodes, as they are no longer members. */
@@ -186,7 +186,7 @@ export class Peers implements PeerNetwork {
 
   #rememberAddress(member: Member, address: string): void {
     const before = this.#heard.get(member.id);
-    // A copy may have spoken first, and would go on to get the messages for the original.
+    // A copy of the node may have connected first, and would keep getting the original's messages.
     if (before !== undefined && before !== address)
       this.#links.get(memberKey(member))?.leave(before);
     this.#heard.delete(member.id);
@@ -226,12 +226,12 @@ export class Peers implements PeerNetwork {
       };
     };
     return new PeerLink(peer, {
-      ...{ timers, random, logger, lookMs: LOOK_HEARTBEATS * heartbeatIntervalMs },
+      ...{ timers, random, logger, checkIntervalMs: HEARTBEATS_PER_CHECK * heartbeatIntervalMs },
       address: (attempt) => this.#address(peer.id, attempt),
       connect: (to) => transport.connect(to, connectOptions),
       hello,
       superseded: (detail) => this.#parts.superseded(detail),
-      // Only the node with the longer log may be able to tell.
+      // Possibly only the node with the longer log can detect the contradiction.
       contradicted: () => this.expel(peer),
       reachable: () => {
         receiver.reachable(peer);

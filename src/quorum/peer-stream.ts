@@ -27,7 +27,7 @@ export interface PeerStreamEvents {
   /** The peer has answered something that was sent after the hello. */
   proved(): void;
   refused(response: ExchangeResponse): void;
-  /** The window has room again. */
+  /** The send window has space again. */
   drained(): void;
   ended(status: RpcStatus): void;
 }
@@ -42,7 +42,7 @@ export class PeerStream {
   readonly #stream: MessageStream;
   readonly #channel: Channel;
   readonly #timers: Timers;
-  readonly #lookMs: number;
+  readonly #checkIntervalMs: number;
   readonly #events: PeerStreamEvents;
   #sentBytes = 0;
   #receivedBytes = 0;
@@ -54,19 +54,23 @@ export class PeerStream {
   #wasFull = false;
   #timer: Timer;
 
-  /** @param lookMs time between two checks that the peer is there */
+  /** @param checkIntervalMs time between two liveness checks */
   constructor(
     channel: Channel,
     hello: Hello,
-    parts: { readonly timers: Timers; readonly lookMs: number; readonly events: PeerStreamEvents },
+    parts: {
+      readonly timers: Timers;
+      readonly checkIntervalMs: number;
+      readonly events: PeerStreamEvents;
+    },
   ) {
     this.#channel = channel;
     this.#timers = parts.timers;
-    this.#lookMs = parts.lookMs;
+    this.#checkIntervalMs = parts.checkIntervalMs;
     this.#events = parts.events;
     this.#stream = channel.stream(exchangeMethod.path, {
       onMessage: (encoded) => this.#answered(encoded),
-      // The peer's own count of received bytes says more.
+      // Flow control uses the peer's own count of received bytes instead.
       onDrain: () => {},
       onEnd: () => this.#end({ code: RpcCode.UNAVAILABLE, message: 'the peer ended the stream' }),
       onClose: (status) => this.#end(status),
@@ -80,7 +84,7 @@ export class PeerStream {
     return this.#sentBytes - this.#receivedBytes < WINDOW_BYTES;
   }
 
-  /** Sends a frame even if there is no room. Does nothing after the end. */
+  /** Sends a frame even if the window is full. Does nothing after the end. */
   send(frame: Uint8Array): void {
     if (this.#isOver) return;
     this.#sentBytes += frame.length;
@@ -117,7 +121,7 @@ export class PeerStream {
     if (!this.#isAccepted) {
       this.#isAccepted = true;
       this.#timer.cancel();
-      this.#lookLater();
+      this.#checkLater();
       this.#events.accepted();
       return;
     }
@@ -127,17 +131,17 @@ export class PeerStream {
     this.#events.drained();
   }
 
-  #lookLater(): void {
-    this.#timer = this.#timers.after(this.#lookMs, () => this.#look());
+  #checkLater(): void {
+    this.#timer = this.#timers.after(this.#checkIntervalMs, () => this.#checkAlive());
   }
 
-  #look(): void {
+  #checkAlive(): void {
     if (this.#isWaiting) {
       this.#misses++;
       // The peer gets extra time for the bytes that are under way.
       const underWay = this.#sentBytes - this.#receivedBytes;
-      const allowedMs = MISSES_MAX * this.#lookMs + (underWay * 1_000) / SLOWEST_BYTES;
-      if (this.#misses * this.#lookMs >= allowedMs) {
+      const allowedMs = MISSES_MAX * this.#checkIntervalMs + (underWay * 1_000) / SLOWEST_BYTES;
+      if (this.#misses * this.#checkIntervalMs >= allowedMs) {
         this.#end(SILENT);
         return;
       }
@@ -145,7 +149,7 @@ export class PeerStream {
       this.#isWaiting = true;
       this.send(PING);
     }
-    this.#lookLater();
+    this.#checkLater();
   }
 
   #end(status: RpcStatus): void {

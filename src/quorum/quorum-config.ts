@@ -1,7 +1,6 @@
 import { type SettingGroup, setting } from '../config/setting.ts';
 import { DEFAULT_RAFT_CONFIG, type RaftConfig } from '../raft/raft-config.ts';
 
-/** Settings of the quorum. */
 export interface QuorumConfig extends QuorumTiming {
   readonly snapshotIntervalEntries: number;
 }

@@ -1,3 +1,4 @@
+import { nextTurn } from '../env/abortable.ts';
 import type { Random, Timer, Timers } from '../env/ports.ts';
 import { assert } from '../model/assert.ts';
 import { ApiError, Errors } from '../model/errors.ts';
@@ -110,7 +111,7 @@ export class QuorumDriver {
   #timer: Timer | null = null;
   /** The error for every request after the driver has stopped. */
   #stoppedBy: ApiError | null = null;
-  /** Copies of fields in `status`, which is built anew on each call. */
+  /** Copies of fields in `status`, which is rebuilt on each call. */
   #role: RoleName = 'follower';
   #leader: Member | null = null;
   /** The disk has failed or was released, so the driver does nothing any more. */
@@ -133,7 +134,6 @@ export class QuorumDriver {
     return this.#node.status;
   }
 
-  /** Index of the last entry in the log. */
   get lastIndex(): number {
     return this.#node.lastIndex;
   }
@@ -265,7 +265,7 @@ export class QuorumDriver {
     this.#timer?.cancel();
     this.#timer = null;
     while (this.#storing !== null || this.#applying.isBusy) {
-      await (this.#storing ?? this.#nextTurn());
+      await (this.#storing ?? nextTurn(this.#parts.timers));
     }
     this.#isOver = true;
     this.#failAll(this.#stoppedBy);
@@ -358,7 +358,7 @@ export class QuorumDriver {
   }
 
   async #storeNextTurn(): Promise<void> {
-    await this.#nextTurn();
+    await nextTurn(this.#parts.timers);
     try {
       while (this.#writes.length > 0 || this.#dueSnapshot !== null) {
         if (this.#isOver) return;
@@ -378,7 +378,7 @@ export class QuorumDriver {
     const { count, batch } = groupWrites(this.#writes);
     const last = this.#writes.splice(0, count).at(-1)!;
     if (batch !== null) await this.#parts.storage.write(batch);
-    // The node may be in another epoch by now. It knows what this write still proves.
+    // The node may be in another epoch by now. It decides what this write still proves.
     this.#run((node) => node.persisted(last.sequence));
   }
 
@@ -506,12 +506,6 @@ export class QuorumDriver {
       this.#timer = null;
       this.#run((node) => node.tick());
       this.#armTimer();
-    });
-  }
-
-  #nextTurn(): Promise<void> {
-    return new Promise((resolve) => {
-      this.#parts.timers.nextTurn(resolve);
     });
   }
 

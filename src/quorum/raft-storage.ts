@@ -11,7 +11,6 @@ import type { LinkedEntry } from './quorum-entry.ts';
 import { encodeSnapshot, lastIndexOfChunk } from './snapshot-chunks.ts';
 import { type StreamPiece, sliceOfStream } from './snapshot-stream.ts';
 
-/** A complete snapshot from a leader. */
 export interface CompleteSnapshot {
   readonly meta: SnapshotMeta;
   readonly chunks: readonly Uint8Array[];
@@ -59,7 +58,7 @@ type Ports = { readonly files: FileSystem; readonly stores: KeyValueStores };
  *   is lost, the entries that it replaced are back, and say the same.
  *
  * When a process ends, the file may be behind the store. That is allowed, but the batches in
- * between may be only in the page cache, so they are stored again before anybody relies on them
+ * between may be only in the page cache, so they are stored again before the node relies on them
  * (`changedFrom`).
  */
 export class RaftStorage {
@@ -144,7 +143,7 @@ export class RaftStorage {
     if (snapshot !== null) {
       this.#epochs = new Map([[snapshot.meta.last.index, snapshot.meta.last.epoch]]);
     }
-    if (truncateFrom !== null) this.#cut(truncateFrom);
+    if (truncateFrom !== null) this.#truncate(truncateFrom);
     const linked = entries.map((entry) => this.#link(entry));
     const changedFrom = truncateFrom ?? before.last.index + 1;
     const deletedFrom = snapshot === null ? truncateFrom : 1;
@@ -250,7 +249,7 @@ export class RaftStorage {
     return { index: truncateFrom - 1, epoch: this.#epochs.get(truncateFrom - 1)! };
   }
 
-  #cut(from: number): void {
+  #truncate(from: number): void {
     const { index } = this.#hardState.last;
     assert(from > (this.#snapshot?.last.index ?? 0), 'what a snapshot stands for is not cut off');
     for (let at = from; at <= index; at++) this.#epochs.delete(at);

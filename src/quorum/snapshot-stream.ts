@@ -6,7 +6,7 @@ import { decodeSnapshot } from './snapshot-chunks.ts';
 
 /**
  * A snapshot travels to another node as a stream of bytes: its stored chunks, each after its length
- * as uint32. The stream may be cut into pieces anywhere.
+ * as uint32. The stream may be split into pieces anywhere.
  */
 const LENGTH_BYTES = 4;
 /** The largest snapshot that this node accepts from another. */

@@ -1,6 +1,7 @@
+import { nextTurn } from '../env/abortable.ts';
 import type { Timers } from '../env/ports.ts';
 
-/** The most that is made in one turn of the event loop, which takes some milliseconds. */
+/** The most bytes produced per turn of the event loop; that takes some milliseconds. */
 const TURN_BYTES = 64 * 1024;
 
 /**
@@ -19,9 +20,7 @@ export async function takeInTurns(
     bytes += record.length;
     if (bytes < TURN_BYTES) continue;
     bytes = 0;
-    await new Promise<void>((resolve) => {
-      timers.nextTurn(resolve);
-    });
+    await nextTurn(timers);
     if (!isWanted()) return undefined;
   }
   return taken;

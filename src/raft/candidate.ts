@@ -7,8 +7,8 @@ import type { Role, Transitions } from './role.ts';
 
 /**
  * Asks the voters for their votes (paper 5.2). A pre-candidate first asks whether they would vote
- * for it, and stays in its epoch meanwhile (pre-vote, thesis 9.6), so a node that cannot win
- * disturbs nobody.
+ * for it, and stays in its epoch meanwhile (pre-vote, thesis 9.6), so a node that cannot win does
+ * not disrupt the cluster.
  */
 export class Candidate implements Role {
   readonly name: 'pre-candidate' | 'candidate';
@@ -38,8 +38,8 @@ export class Candidate implements Role {
 
   /**
    * A candidate asks the others only when its vote for itself is durable. A node that is the only
-   * member asks at once: a crash may take the new epoch back, as nobody else knows of it. Its vote
-   * is written together with its first entry.
+   * member asks at once: a crash may undo the new epoch, as no other node knows of it. Its vote is
+   * written together with its first entry.
    */
   campaign(): void {
     if (this.#isPreVote || this.#context.isAlone) this.#ask();

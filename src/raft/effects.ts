@@ -15,7 +15,7 @@ export interface Persist {
   /** Counts 1, 2, 3, … from the start of the node. */
   readonly sequence: number;
   readonly hardState: HardState | null;
-  /** This entry and all behind it are deleted before `entries` are written. */
+  /** This entry and all after it are deleted before `entries` are written. */
   readonly truncateFrom: number | null;
   readonly entries: readonly Entry[];
   /**
@@ -57,10 +57,7 @@ export type RaftEffect =
    * order.
    */
   | { readonly kind: 'apply'; readonly entries: readonly Entry[] }
-  /**
-   * The state machine must load the snapshot that was just made durable. The entries behind it
-   * follow.
-   */
+  /** The state machine must load the snapshot that just became durable. Later entries follow. */
   | { readonly kind: 'restore'; readonly snapshot: SnapshotMeta }
   /** The driver may delete entries up to here from the disk, at any time and without a sync. */
   | { readonly kind: 'forget'; readonly throughIndex: number }

@@ -10,7 +10,6 @@ export interface Position {
   readonly epoch: LeaderEpoch;
 }
 
-/** A command for the state machine. */
 export interface CommandEntry extends Position {
   readonly kind: 'command';
   readonly bytes: Uint8Array;
@@ -60,7 +59,7 @@ export interface StoredState {
   readonly hardState: HardState;
   /** `null` on a node that has not received a configuration yet. */
   readonly snapshot: SnapshotMeta | null;
-  /** The entries behind the snapshot, without a gap. Older entries are ignored. */
+  /** The entries after the snapshot, without a gap. Older entries are ignored. */
   readonly entries: readonly Entry[];
 }
 

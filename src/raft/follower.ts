@@ -117,7 +117,7 @@ export class Follower implements Role {
       log.append(added);
       this.#context.writes.append(added);
     }
-    // Entries of this log behind these may differ from the leader's.
+    // Later entries of this log may differ from the leader's.
     const matchIndex = entries.at(-1)?.index ?? prev.index;
     this.#context.commitTo(Math.min(commitIndex, matchIndex));
     this.#acknowledge(from, matchIndex);
@@ -137,7 +137,7 @@ export class Follower implements Role {
     const { log, commitIndex, epoch } = this.#context;
     const { last } = snapshot;
     if (last.index <= commitIndex || log.has(last)) {
-      // The log already has everything in the snapshot. Entries behind it stay (paper 7).
+      // The log already has everything in the snapshot. Entries after it stay (paper 7).
       this.#context.commitTo(last.index);
       this.#acknowledge(from, Math.max(last.index, commitIndex));
       return;

@@ -210,8 +210,7 @@ export class Leader implements Role {
   }
 
   /**
-   * Sends the entries to the others while this node still writes them, so that a slow disk here
-   * delays nobody (thesis 10.2.1).
+   * Replicates the entries while still writing them, so a slow disk adds no delay (thesis 10.2.1).
    */
   #append(entries: readonly Entry[]): void {
     this.#context.log.append(entries);
@@ -231,7 +230,7 @@ export class Leader implements Role {
   /**
    * Commits the entries that are durable on a majority of the voters, if the last of them is of
    * this epoch. An entry of an older epoch can still be overwritten although a majority has it
-   * (paper 5.4.2, figure 8), so it is committed only with a newer entry behind it.
+   * (paper 5.4.2, figure 8), so it is committed only together with a newer entry.
    */
   #advanceCommit(): void {
     const { log, writes, self, epoch, commitIndex } = this.#context;
@@ -250,7 +249,7 @@ export class Leader implements Role {
     // (thesis 4.2.2).
     const isRemoved = log.configurationIndex <= index && !isVoter(log.configuration, self);
     if (!isRemoved) return;
-    // Comes before the resignation, so that whoever asked for the removal is told that it is done.
+    // Runs before the resignation, so that the request for the removal succeeds.
     this.#context.handOver();
     this.#transitions.becomeFollower(epoch, null);
   }
@@ -262,9 +261,9 @@ export class Leader implements Role {
   }
 
   /**
-   * A leader applies only entries that are durable here, so it answers nobody while its disk hangs.
-   * After it resigns it is not elected again before its disk writes, as its own vote has to be
-   * durable. The only voter does not resign, as nobody could take over.
+   * A leader applies only entries that are durable here, so it answers no request while its disk
+   * hangs. After it resigns it is not elected again before its disk writes, as its own vote has to
+   * be durable. The only voter does not resign, as it has no successor.
    */
   #isDiskStuck(): boolean {
     const { log, writes, config } = this.#context;

@@ -1,5 +1,3 @@
-/** The arithmetic of majorities (paper 5.1). */
-
 /** The smallest number that is more than half of `count` voters. */
 export const majorityOf = (count: number): number => Math.floor(count / 2) + 1;
 

@@ -8,7 +8,7 @@ interface Write {
   /** Index of the last log entry after this batch. */
   readonly lastIndex: number;
   /** How often the log had been truncated or replaced by then. */
-  readonly cuts: number;
+  readonly truncations: number;
 }
 
 /** An action that waits until a batch is durable. */
@@ -26,7 +26,7 @@ export class PendingWrites {
   #sequence = 0;
   #writes: Write[] = [];
   #held: Held[] = [];
-  #cuts = 0;
+  #truncations = 0;
   /** The log is durable up to here; `<=` the end of the log. */
   #persistedIndex: number;
   // The contents of the next batch.
@@ -52,13 +52,12 @@ export class PendingWrites {
   }
 
   /**
-   * Truncates the log. When an earlier write completes, that no longer proves this index or any
-   * behind it durable.
+   * Truncates the log. An earlier write that completes no longer proves `index` or later durable.
    */
   truncateFrom(index: number): void {
     assert(this.#entries.length === 0, 'a batch cuts the log before it appends');
     this.#truncateFrom = Math.min(this.#truncateFrom ?? index, index);
-    this.#cuts++;
+    this.#truncations++;
     this.#persistedIndex = Math.min(this.#persistedIndex, index - 1);
   }
 
@@ -72,7 +71,7 @@ export class PendingWrites {
 
   /** A snapshot has replaced the log. The state machine has everything up to `handedIndex`. */
   replaceAll(handedIndex: number): void {
-    this.#cuts++;
+    this.#truncations++;
     this.#persistedIndex = handedIndex;
   }
 
@@ -94,7 +93,7 @@ export class PendingWrites {
       entries: this.#entries,
       chunk: this.#chunk,
     };
-    this.#writes.push({ sequence: this.#sequence, lastIndex, cuts: this.#cuts });
+    this.#writes.push({ sequence: this.#sequence, lastIndex, truncations: this.#truncations });
     this.#hardState = null;
     this.#truncateFrom = null;
     this.#entries = [];
@@ -112,8 +111,9 @@ export class PendingWrites {
     assert(isKnown, 'what is durable was asked for, and is told once');
     const done = this.#writes.filter((write) => write.sequence <= sequence);
     this.#writes = this.#writes.filter((write) => write.sequence > sequence);
-    for (const { cuts, lastIndex } of done) {
-      if (cuts === this.#cuts) this.#persistedIndex = Math.max(this.#persistedIndex, lastIndex);
+    for (const { truncations, lastIndex } of done) {
+      if (truncations === this.#truncations)
+        this.#persistedIndex = Math.max(this.#persistedIndex, lastIndex);
     }
     const held = this.#held.filter((one) => one.sequence <= sequence);
     this.#held = this.#held.filter((one) => one.sequence > sequence);

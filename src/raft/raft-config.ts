@@ -6,7 +6,7 @@ export interface RaftConfig {
    * Shortest election timeout in ticks, several times `heartbeatTicks`. A follower that hears from
    * no leader campaigns after a random time of one to two of these timeouts. A leader that hears
    * from no majority for one timeout resigns. A node that heard from a leader within the last
-   * timeout votes for nobody else.
+   * timeout votes for no other node.
    */
   readonly electionTicks: number;
   /** Ticks between two heartbeats of a leader. */

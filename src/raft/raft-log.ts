@@ -101,7 +101,7 @@ export class RaftLog {
     }
   }
 
-  /** Removes this entry and all behind it, and undoes their membership changes. */
+  /** Removes this entry and all after it, and undoes their membership changes. */
   truncateFrom(index: number): void {
     assert(index > this.#base.index && index <= this.last.index, 'what is cut off is in the log');
     this.#entries.length = index - this.#base.index - 1;
@@ -183,7 +183,7 @@ export class RaftLog {
   }
 
   /**
-   * Where in `entries` the first one is that this log lacks, or -1. The entries must follow an
+   * The index in `entries` of the first one that this log lacks, or -1. The entries must follow an
    * entry that this log has.
    */
   firstMissing(entries: readonly Entry[]): number {

@@ -26,7 +26,6 @@ import { type RaftConfig, validateRaftConfig } from './raft-config.ts';
 import type { LoadedChunk } from './replication.ts';
 import type { Role, Transitions } from './role.ts';
 
-/** A read-only view of a node's state. */
 export interface RaftStatus {
   readonly role: RoleName;
   readonly epoch: LeaderEpoch;

@@ -17,7 +17,7 @@ export interface FinishedReads {
 
 /**
  * The reads of a leader (read index, thesis 6.4). When a majority answers a heartbeat that was sent
- * after a read arrived, nobody else had been elected before the read arrived. Reads that arrive
+ * after a read arrived, no other leader had been elected before the read arrived. Reads that arrive
  * during a round share the next one.
  */
 export class ReadRounds {

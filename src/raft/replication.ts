@@ -70,7 +70,7 @@ export class Replication {
       this.#context.send(progress.member, {
         kind: 'heartbeat',
         epoch,
-        // Behind its match index, the follower's log may differ from the leader's.
+        // Beyond its match index, the follower's log may differ from the leader's.
         commitIndex: Math.min(progress.matchIndex, commitIndex),
         round,
       });

@@ -62,7 +62,7 @@ async function openWorld({ isListening = true } = {}) {
   };
   const transport = wires.endOf('here:1', here.incarnation, here.env.timers);
   const link = new PeerLink(peer, {
-    ...{ ...here.env, logger: recordingLogger(lines), lookMs: 300 },
+    ...{ ...here.env, logger: recordingLogger(lines), checkIntervalMs: 300 },
     address: () => world.address,
     connect: (to) => transport.connect(to, options),
     hello: () => ({

@@ -51,7 +51,7 @@ function openStream() {
   };
   const told: string[] = [];
   const peerStream = new PeerStream(channel, hello, {
-    ...{ timers: env.timers, lookMs: 100 },
+    ...{ timers: env.timers, checkIntervalMs: 100 },
     events: {
       accepted: () => told.push('accepted'),
       proved: () => told.push('proved'),

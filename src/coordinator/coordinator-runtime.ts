@@ -22,7 +22,7 @@ export interface CoordinatorSettings {
   readonly maxWaiting: number;
 }
 
-/** Told of every commit, with the committed states before and after it. Must not throw. */
+/** Called on every commit, with the committed states before and after it. Must not throw. */
 export type CommitListener<State> = (before: State, after: State) => void;
 
 /** An immutable state, and the position after the entry that led to it. */
@@ -61,7 +61,7 @@ export class CoordinatorRuntime<State, Rec, Encoded = Uint8Array> {
   readonly #listeners = new Set<CommitListener<State>>();
   #retiredBy: ApiError | null = null;
 
-  /** @param start what is committed: all of the log, when this node begins to lead it */
+  /** @param start the committed state, which covers the whole log when this node begins to lead */
   constructor(
     settings: CoordinatorSettings,
     log: ShardLog<Encoded>,
@@ -76,7 +76,7 @@ export class CoordinatorRuntime<State, Rec, Encoded = Uint8Array> {
     this.#committed = start;
   }
 
-  /** The state with everything committed: what may be shown outside. */
+  /** The committed state. Only this may be shown to clients. */
   get committed(): State {
     return this.#committed.state;
   }
@@ -115,7 +115,7 @@ export class CoordinatorRuntime<State, Rec, Encoded = Uint8Array> {
   }
 
   /**
-   * Appends records as one entry, for who waits for the commit by other means (`whenLatest`). Throws,
+   * Appends records as one entry, for callers that await the commit through `whenLatest`. Throws,
    * and changes nothing, if this node no longer leads or the log refuses them.
    */
   append(records: readonly Rec[]): void {
@@ -149,7 +149,7 @@ export class CoordinatorRuntime<State, Rec, Encoded = Uint8Array> {
     });
   }
 
-  /** Calls `listener` once for every commit from now on; the result ends that. */
+  /** Calls `listener` for every later commit. The returned function removes it. */
   onCommitted(listener: CommitListener<State>): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
@@ -162,7 +162,7 @@ export class CoordinatorRuntime<State, Rec, Encoded = Uint8Array> {
     if (count === 0) return;
     const before = this.#committed;
     this.#committed = this.#versions.splice(0, count).at(-1)!;
-    // Listeners first: who is answered finds the change wherever the listeners have carried it.
+    // Listeners run first, so that a caller that gets its answer already sees their effects.
     for (const listener of this.#listeners) listener(before.state, this.#committed.state);
     let settled = 0;
     while (

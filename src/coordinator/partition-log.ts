@@ -27,7 +27,7 @@ interface ReadBatches {
   readonly release?: () => void;
 }
 
-/** Somebody who is told what becomes of a partition. */
+/** Receives the events of a partition. */
 export interface PartitionListener {
   appended(): void;
   /** The high watermark has moved. */
@@ -36,7 +36,7 @@ export interface PartitionListener {
   ended(error: ProtocolError): void;
 }
 
-/** A partition that this broker leads, and to which nobody else appends. */
+/** A partition that this broker leads, and to which only the shard appends. */
 export interface LedPartition {
   /** Everything before it is committed. */
   readonly highWatermark: Offset;

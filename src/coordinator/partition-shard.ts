@@ -13,7 +13,7 @@ import {
 /** A shard whose log is a partition. */
 export interface PartitionedShard<State, Rec> extends Shard<State, Rec, KeyedBytes> {
   readonly initial: State;
-  /** Undefined for a record of which this version knows nothing. Keeps no view of the bytes. */
+  /** Undefined for a record of an unknown kind. Must not keep a view of the bytes. */
   decode(record: KeyedBytes): Rec | undefined;
 }
 
@@ -27,9 +27,11 @@ export interface PartitionShardParts {
   readonly timers: Timers;
   /** Called once, when this broker no longer leads the partition. */
   onEnded(): void;
-  /** Called when the shard meets an error that nobody expected. That costs only this shard. */
+  /** Called on an unexpected error, which ends only this shard. */
   onFailed(error: unknown): void;
-  /** Resolves when the shard may go on reading its log: many shards that begin at once would stop everything else. */
+  /**
+   * Resolves when the shard may read on. Many shards loading at once would block the event loop.
+   */
   nextTurn(): Promise<void>;
 }
 
@@ -56,9 +58,9 @@ export class PartitionShard<State, Rec> {
   #endedBy: ProtocolError | null = null;
   /** Set if the log has a record that cannot be replayed. */
   #unreadable: { readonly logStartOffset: Offset } | null = null;
-  #look: Timer | undefined;
-  /** Where the log ended at the last look. */
-  #lookedAt = 0;
+  #timeoutCheck: Timer | undefined;
+  /** The log end offset at the last timeout check. */
+  #checkedEnd = 0;
 
   constructor(
     settings: PartitionShardSettings,
@@ -110,7 +112,7 @@ export class PartitionShard<State, Rec> {
     };
   }
 
-  /** Reports an error that nobody expected, and ends the shard. */
+  /** Reports an unexpected error, and ends the shard. */
   fail(error: unknown): void {
     this.#parts.onFailed(error);
     this.end(Errors.UNKNOWN_SERVER_ERROR);
@@ -120,7 +122,7 @@ export class PartitionShard<State, Rec> {
   end(error: ProtocolError): void {
     if (this.#endedBy !== null) return;
     this.#endedBy = error;
-    this.#look?.cancel();
+    this.#timeoutCheck?.cancel();
     this.#partition.unsubscribe(this.#listener);
     this.#safe.reject(ended(error));
     this.#runtime?.retire(error);
@@ -139,7 +141,7 @@ export class PartitionShard<State, Rec> {
 
   async #load(): Promise<CoordinatorRuntime<State, Rec, KeyedBytes>> {
     await this.#safe.promise;
-    // It may have ended in the turn in which it became safe.
+    // The shard may have ended in the turn in which its log became safe.
     if (this.#endedBy !== null) throw ended(this.#endedBy);
     const { log } = this.#partition;
     // Only this shard appends, and it does not before it is loaded.
@@ -168,8 +170,8 @@ export class PartitionShard<State, Rec> {
       { position: end, state },
       (cause) => ended(cause as ProtocolError),
     );
-    this.#lookedAt = end;
-    this.#lookLater();
+    this.#checkedEnd = end;
+    this.#checkLater();
     return this.#runtime;
   }
 
@@ -193,15 +195,15 @@ export class PartitionShard<State, Rec> {
   }
 
   /** A write times out if it was appended before the last check and is still not committed. */
-  #lookLater(): void {
-    this.#look = this.#parts.timers.after(this.#settings.commitTimeoutMs, () => {
+  #checkLater(): void {
+    this.#timeoutCheck = this.#parts.timers.after(this.#settings.commitTimeoutMs, () => {
       const late = new ApiError(
         Errors.REQUEST_TIMED_OUT,
         'the log of the coordinator has not been committed in time; it may be later',
       );
-      this.#runtime!.expire(this.#lookedAt, late);
-      this.#lookedAt = this.#partition.log.logEndOffset;
-      this.#lookLater();
+      this.#runtime!.expire(this.#checkedEnd, late);
+      this.#checkedEnd = this.#partition.log.logEndOffset;
+      this.#checkLater();
     });
   }
 }

@@ -18,7 +18,6 @@ export function coordinatorError(error: unknown): ProtocolError {
   }
 }
 
-/** Throws what `coordinatorError` makes of an error, with the same message. */
 export function rethrow(cause: unknown): never {
   const error = coordinatorError(cause);
   throw error === (cause as ApiError).error

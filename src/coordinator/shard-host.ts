@@ -1,3 +1,4 @@
+import { nextTurn } from '../env/abortable.ts';
 import type { Clock, Timers } from '../env/ports.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import type { NodeId } from '../model/ids.ts';
@@ -18,7 +19,7 @@ export interface ShardService {
   end(): void;
 }
 
-/** What one kind of coordinator tells its host. */
+/** Defines one kind of coordinator for its host. */
 export interface ShardKind<State, Rec, Service extends ShardService> {
   readonly topic: ShardTopicSettings;
   readonly shard: PartitionedShard<State, Rec>;
@@ -108,10 +109,10 @@ export class ShardHost<State, Rec, Service extends ShardService> {
     return this.#hosted.get(index)?.shard.isUnreadable === true;
   }
 
-  /** In each turn of the event loop one shard goes on with work that takes long. */
+  /** Lets one shard continue its long-running work per turn of the event loop. */
   readonly nextTurn = (): Promise<void> => {
     const { timers } = this.#parts;
-    this.#turns = this.#turns.then(() => new Promise((resolve) => timers.nextTurn(resolve)));
+    this.#turns = this.#turns.then(() => nextTurn(timers));
     return this.#turns;
   };
 

@@ -2,7 +2,7 @@ import { ApiError, Errors } from '../model/errors.ts';
 import type { NodeId } from '../model/ids.ts';
 import type { Refusal } from '../model/refusal.ts';
 
-/** The largest entry of a shard: room for the offsets of tens of thousands of partitions. */
+/** The largest entry of a shard: enough for the offsets of tens of thousands of partitions. */
 const MAX_ENTRY_BYTES = 8 * 1024 * 1024;
 
 export interface ShardTopicSettings {

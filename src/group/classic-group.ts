@@ -17,7 +17,7 @@ import type { StoredGroup } from './group-records.ts';
 export interface ClassicSettings {
   /** Most members of a group. */
   readonly maxSize: number;
-  /** How long a group that was empty waits for more members before it begins. */
+  /** How long an empty group waits for more members before its first rebalance. */
   readonly initialRebalanceDelayMs: number;
 }
 
@@ -28,12 +28,13 @@ const NOTHING = new Uint8Array(0);
 const NEVER = Number.POSITIVE_INFINITY;
 
 /**
- * A group by Kafka's classic protocol. All members join; one of them, the leader, assigns the partitions, and each
- * fetches its part. A member that joins, leaves or is silent for too long starts that again, in a new generation.
+ * A group that uses Kafka's classic protocol. All members join; one of them, the leader, assigns
+ * the partitions, and each fetches its part. A member that joins, leaves or times out starts a
+ * rebalance, with a new generation.
  *
- * Pure: time comes in with each call. The caller asks `deadlineMs` when to call `expire`. The group passes its state to
- * `store`, which may throw; the group is then of no use any more. The caller sends answers when all that was
- * stored before them is committed.
+ * Pure: each call brings the time, and `deadlineMs` says when to call `expire`. The group passes
+ * its state to `store`; if that throws, the group is unusable. The caller sends each answer once
+ * everything stored before it is committed.
  */
 export class ClassicGroup {
   readonly groupId: string;
@@ -44,15 +45,15 @@ export class ClassicGroup {
   #protocolType = '';
   #protocol: string | null = null;
   #leaderId: string | null = null;
-  /** In the order in which they came. */
+  /** In join order. */
   readonly #members = new Map<string, ClassicMember>();
   /** Member ids of static members. */
   readonly #instances = new Map<string, string>();
-  /** Ids that were given out and have not come back yet, with the time until which they may. */
+  /** Member ids that were handed out and have not joined yet, with their deadlines. */
   readonly #pending = new Map<string, number>();
-  /** When to go on without those who have not joined, or have not fetched their part. */
+  /** When to go on without the members that have not joined or synced. */
   #phaseDeadlineMs = NEVER;
-  /** Until when a group that begins may wait for more members; null if it does not. */
+  /** The end of the initial rebalance delay; null outside it. */
   #beginsUntilMs: number | null = null;
 
   constructor(
@@ -80,7 +81,7 @@ export class ClassicGroup {
     return this.#members.size === 0;
   }
 
-  /** Nobody is in the group, nor about to be. */
+  /** The group has no members, not even pending ones. */
   get isAbandoned(): boolean {
     return this.isEmpty && this.#pending.size === 0;
   }
@@ -152,7 +153,7 @@ export class ClassicGroup {
     return errors;
   }
 
-  /** Whether a member may commit offsets now. A commit counts as a sign of life. */
+  /** Whether a member may commit offsets now. A commit counts as a heartbeat. */
   checkCommit(claim: MemberClaim, generation: number, nowMs: number): ProtocolError {
     const isMember = generation >= 0 || claim.memberId !== '' || claim.instanceId !== null;
     // Tools, and consumers that choose their partitions themselves.
@@ -164,7 +165,7 @@ export class ClassicGroup {
     return this.#state === 'CompletingRebalance' ? Errors.REBALANCE_IN_PROGRESS : Errors.NONE;
   }
 
-  /** Goes on without those whose time is over. */
+  /** Removes the members whose deadlines have passed. */
   expire(nowMs: number): void {
     for (const [id, deadlineMs] of this.#pending) if (deadlineMs <= nowMs) this.#pending.delete(id);
     const isOver = this.#phaseDeadlineMs <= nowMs;
@@ -179,7 +180,7 @@ export class ClassicGroup {
     else this.#completeIfAllJoined(nowMs);
   }
 
-  /** Answers everybody who waits, as this group is not coordinated here any more. */
+  /** Fails all waiting requests, as this group is not coordinated here any more. */
   abandon(error: ProtocolError, nowMs: number): void {
     for (const member of this.#members.values()) {
       member.answerJoin(refusedJoin(error, member.memberId), nowMs);
@@ -221,7 +222,7 @@ export class ClassicGroup {
       if (member.instanceId !== null) this.#instances.set(member.instanceId, member.memberId);
     }
     if (this.isEmpty) return;
-    // The coordinator before ended while the leader was assigning: the members have to join again.
+    // The previous coordinator ended while the leader was assigning: the members must rejoin.
     const isAssigned = stored.members.some(({ assignment }) => assignment.length > 0);
     this.#state = isAssigned ? 'Stable' : 'PreparingRebalance';
     if (!isAssigned) this.#phaseDeadlineMs = nowMs + this.#rebalanceTimeoutMs;
@@ -243,7 +244,7 @@ export class ClassicGroup {
     // The leader joins again when it has seen that topics have changed.
     const mustRebalance = changes || (this.#state === 'Stable' && memberId === this.#leaderId);
     if (this.#state !== 'PreparingRebalance' && !mustRebalance) {
-      // The answer was lost.
+      // The member has missed the response, and gets it again.
       member.heardAt(nowMs);
       reply(this.#joined(member));
       return;
@@ -283,12 +284,12 @@ export class ClassicGroup {
       this.#awaitJoin(member, nowMs, reply);
       return;
     }
-    // Its partitions are still its own: nobody else notices.
+    // The member keeps its partitions, so the group does not rebalance.
     this.#save();
     member.awaitJoin(reply, nowMs);
     const answer = this.#joined(member);
     const skips = request.canSkipAssignment && memberId === this.#leaderId;
-    // One that cannot skip the assignment must not take itself for the leader.
+    // A client that cannot skip the assignment must not learn that it is the leader.
     const asFollower = { ...answer, leaderId: oldLeader ?? '', members: [] };
     const told = request.canSkipAssignment ? { ...answer, skipsAssignment: skips } : asFollower;
     member.answerJoin(told, nowMs);
@@ -301,7 +302,7 @@ export class ClassicGroup {
     else this.#completeIfAllJoined(nowMs);
   }
 
-  /** All members have to join again. */
+  /** Starts a rebalance: all members must join again. */
   #prepare(nowMs: number): void {
     const isBeginning = this.#state === 'Empty' && this.#settings.initialRebalanceDelayMs > 0;
     this.#state = 'PreparingRebalance';
@@ -326,7 +327,7 @@ export class ClassicGroup {
     if (this.#pending.size === 0 && this.#all(({ isJoining }) => isJoining)) this.#complete(nowMs);
   }
 
-  /** Begins the next generation with those who have joined. Static members may be away. */
+  /** Begins the next generation with the members that have joined. Static ones may be absent. */
   #complete(nowMs: number): void {
     this.#beginsUntilMs = null;
     for (const member of [...this.#members.values()]) {
@@ -447,7 +448,7 @@ export class ClassicGroup {
     return chosen[0];
   }
 
-  /** @param except a member that is about to say something else */
+  /** @param except a member that is about to change its protocols */
   #commonProtocols(except?: string): ReadonlySet<string> {
     let common: ReadonlySet<string> | undefined;
     for (const { memberId, protocols } of this.#members.values()) {

@@ -10,7 +10,7 @@ import type { StoredMember } from './group-records.ts';
 /** Answers a member. Called once. */
 export type Reply<Answer> = (answer: Answer) => void;
 
-/** A member that has not been heard of since it asked for the first time. Its connection may be gone. */
+/** The timeout of a new member that still waits for its first join. Its connection may be gone. */
 const NEW_MEMBER_MS = 300_000;
 const NOTHING = new Uint8Array(0);
 
@@ -20,7 +20,6 @@ type MemberFacts = Pick<
   'instanceId' | 'clientId' | 'clientHost' | 'rebalanceTimeoutMs' | 'sessionTimeoutMs' | 'protocols'
 >;
 
-/** A member of a classic group. */
 export class ClassicMember {
   readonly memberId: string;
   readonly instanceId: string | null;
@@ -30,13 +29,13 @@ export class ClassicMember {
   sessionTimeoutMs: number;
   protocols: readonly MemberProtocol[];
   assignment: Uint8Array = NOTHING;
-  /** Without a word from it until then, the member is out of the group. */
+  /** The member's session expires then, unless it is heard from. */
   deadlineMs: number = Number.POSITIVE_INFINITY;
-  /** It has got, or waits for, what the leader assigns in this generation. */
+  /** The member has received, or waits for, its assignment in this generation. */
   hasSynced = false;
   #join: Reply<JoinAnswer> | null = null;
   #sync: Reply<SyncAnswer> | null = null;
-  /** It has never been told that it is a member. */
+  /** The member has never received a successful join response. */
   #isNew = true;
 
   constructor(memberId: string, told: MemberFacts) {
@@ -49,7 +48,7 @@ export class ClassicMember {
     this.protocols = told.protocols;
   }
 
-  /** A member that the log knows. It has a new session. */
+  /** Restores a member from the log, with a new session. */
   static stored(member: StoredMember, protocol: string | null, nowMs: number): ClassicMember {
     const restored = new ClassicMember(member.memberId, {
       ...member,
@@ -66,7 +65,7 @@ export class ClassicMember {
     return this.#join !== null;
   }
 
-  /** The member is there: its session begins anew. */
+  /** Restarts the member's session timeout. */
   heardAt(nowMs: number): void {
     if (this.#join === null && this.#sync === null) this.deadlineMs = nowMs + this.sessionTimeoutMs;
   }
@@ -79,7 +78,7 @@ export class ClassicMember {
     this.protocols = request.protocols;
   }
 
-  /** Whether the member says the same as before. */
+  /** Whether the request has the same protocols and metadata as before. */
   saysAgain({ protocols }: JoinRequest): boolean {
     return (
       protocols.length === this.protocols.length &&
@@ -112,7 +111,7 @@ export class ClassicMember {
     };
   }
 
-  /** The member waits until the next generation begins. Returns who has waited in its place. */
+  /** Waits for the next generation. Returns the earlier request's reply that this one replaces. */
   awaitJoin(reply: Reply<JoinAnswer>, nowMs: number): Reply<JoinAnswer> | null {
     const before = this.#join;
     this.#join = reply;
@@ -129,7 +128,7 @@ export class ClassicMember {
     reply(answer);
   }
 
-  /** The member waits for its assignment. Returns who has waited in its place. */
+  /** Waits for the assignment. Returns the earlier request's reply that this one replaces. */
   awaitSync(reply: Reply<SyncAnswer>): Reply<SyncAnswer> | null {
     const before = this.#sync;
     this.#sync = reply;

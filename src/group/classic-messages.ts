@@ -1,6 +1,6 @@
 import { Errors, type ProtocolError } from '../model/errors.ts';
 
-/** A way to assign partitions that a member supports, and what it says under it. */
+/** An assignment protocol that a member supports, with the member's metadata for it. */
 export interface MemberProtocol {
   readonly name: string;
   readonly metadata: Uint8Array;
@@ -10,7 +10,7 @@ export interface MemberProtocol {
 export interface MemberClaim {
   /** Empty if the coordinator has not given it an id yet. */
   readonly memberId: string;
-  /** The lasting name of a static member; null for a dynamic one. */
+  /** The instance id of a static member; null for a dynamic one. */
   readonly instanceId: string | null;
 }
 
@@ -45,7 +45,7 @@ export interface JoinAnswer {
   readonly protocol: string | null;
   readonly leaderId: string;
   readonly skipsAssignment: boolean;
-  /** Everybody, for the leader alone. */
+  /** All members in the leader's answer; empty in the others. */
   readonly members: readonly JoinedMember[];
 }
 
@@ -54,7 +54,7 @@ export interface SyncRequest extends MemberClaim {
   /** Null if the client does not say. */
   readonly protocolType: string | null;
   readonly protocol: string | null;
-  /** From the leader alone, by member id. */
+  /** By member id. Only the leader sends them. */
   readonly assignments: ReadonlyMap<string, Uint8Array>;
 }
 
@@ -104,12 +104,12 @@ export interface DescribedGroup {
   readonly groupId: string;
   readonly state: ClassicState | '';
   readonly protocolType: string;
-  /** Empty unless the group is stable, as is what the members say and are assigned. */
+  /** Empty unless the group is stable, as are the members' metadata and assignments. */
   readonly protocol: string;
   readonly members: readonly DescribedMember[];
 }
 
-/** Kafka describes a group that nobody knows as dead. */
+/** Kafka describes an unknown group as dead. */
 export const unknownGroup = (
   groupId: string,
   error: ProtocolError = Errors.NONE,

@@ -3,7 +3,7 @@ import { ByteWriter } from '../codec/writer.ts';
 import type { TopicPartition } from '../model/ids.ts';
 import { readNullableString, readString, writeString } from './record-strings.ts';
 
-/** The protocol type of groups that read topics. Others share out other work by the same protocol. */
+/** The protocol type of consumer groups. Other types distribute other work by the same protocol. */
 export const CONSUMER_PROTOCOL = 'consumer';
 
 /** The topics that a member of a `consumer` group subscribes to; null if its metadata cannot be read. */
@@ -78,7 +78,7 @@ const readPartitions = (reader: ByteReader): TopicPartition[] =>
 
 const readUserData = (reader: ByteReader): Uint8Array => reader.view(Math.max(0, reader.int32()));
 
-/** Each version begins as the first one. */
+/** Every version begins with the fields of version 0. */
 function versioned<T>(
   bytes: Uint8Array,
   read: (reader: ByteReader, version: number) => T,
@@ -87,7 +87,7 @@ function versioned<T>(
     const reader = new ByteReader(bytes);
     return read(reader, reader.int16());
   } catch {
-    // Members may say what they like.
+    // Members may send arbitrary bytes.
     return null;
   }
 }

@@ -24,7 +24,7 @@ const LAST_VERSION = 4;
 
 const TOPIC_ID_TAG = 0;
 const TOPIC_ID_BYTES = 16;
-/** Our own. Kafka goes back to version 1 for this time, which has no room for the topic id. */
+/** Varve's own tag. Kafka stores this time in version 1, which has no field for the topic id. */
 const EXPIRES_TAG = 10_000;
 const INT64_BYTES = 8;
 

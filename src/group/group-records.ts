@@ -5,7 +5,7 @@ import type { ModernRecord } from './modern-records.ts';
 export interface CommittedOffset {
   /** The record to go on with: one past the last that was processed. */
   readonly offset: number;
-  /** Of the record before it; -1 if the member did not say. */
+  /** The leader epoch of the last processed record; -1 if the member sent none. */
   readonly leaderEpoch: number;
   /** Whatever the member has stored with the offset. */
   readonly metadata: string;
@@ -13,7 +13,7 @@ export interface CommittedOffset {
   readonly committedMs: number;
   /** When it expires, if the commit asked for a retention time of its own. */
   readonly expiresMs?: number | undefined;
-  /** Of the topic that was read: another one of its name begins anew. Null if not known. */
+  /** The id of the topic that was read: a recreated topic has no offsets. Null if unknown. */
   readonly topicId: TopicId | null;
 }
 
@@ -34,7 +34,7 @@ export interface StoredMember {
 
 /** A classic group, as the log keeps it. */
 export interface StoredGroup {
-  /** `consumer`, or whatever else shares out work by the same protocol; empty if only offsets are kept. */
+  /** `consumer`, or another user of the protocol; empty if the group only has offsets. */
   readonly protocolType: string;
   readonly generation: number;
   readonly protocol: string | null;

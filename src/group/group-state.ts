@@ -11,7 +11,7 @@ export interface PartitionOffset extends CommittedOffset {
 /** The offsets of a group, by partition name. */
 export type GroupOffsets = PersistentMap<string, PartitionOffset>;
 
-/** All groups of one partition of the log of groups. Never changed. */
+/** All groups of one partition of the offsets topic. Immutable. */
 export interface GroupState {
   readonly classic: PersistentMap<string, StoredGroup>;
   readonly modern: PersistentMap<string, ModernGroup>;
@@ -36,7 +36,6 @@ export const isKnownGroup = (state: GroupState, groupId: string): boolean =>
 export const groupIds = ({ classic, modern, offsets }: GroupState): ReadonlySet<string> =>
   new Set([...classic.keys(), ...modern.keys(), ...offsets.keys()]);
 
-/** The state after a record. */
 export function replayGroupRecord(state: GroupState, record: GroupRecord): GroupState {
   const { groupId } = record;
   if (record.type === 'classic-group') {

@@ -41,7 +41,7 @@ export function joinMixed(
   const member = request.memberId === '' ? undefined : guestOf(group, request);
   const formerId = member?.memberId ?? group.instances.get(instanceId ?? '');
   const others = [...group.members.values()].filter(({ memberId }) => memberId !== formerId);
-  // The classic members need a protocol in common for the day when they are alone again.
+  // The classic members need a common protocol, in case the group is downgraded later.
   const isSupported =
     protocolType === CONSUMER_PROTOCOL && commonProtocols(protocols, others).length > 0;
   const subscription = isSupported ? readSubscription(protocols[0]!.metadata) : null;
@@ -115,7 +115,7 @@ export function heartbeatMixed(
   return hasStep ? Errors.REBALANCE_IN_PROGRESS : Errors.NONE;
 }
 
-/** Removes members of either protocol, as tools do that by this request. One outcome for each. */
+/** Removes members of either protocol, as admin tools do with LeaveGroup. One outcome for each. */
 export function leaveMixed(
   group: ModernGroup,
   claims: readonly MemberClaim[],
@@ -134,7 +134,7 @@ export function leaveMixed(
   return { records: change.records, response };
 }
 
-/** Those of `protocols` that all classic ones among `members` support. */
+/** The `protocols` that all classic members support. */
 export const commonProtocols = (
   protocols: readonly MemberProtocol[],
   members: readonly ModernMember[],

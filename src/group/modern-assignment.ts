@@ -39,7 +39,6 @@ export function sameAssignment(a: Assignment, b: Assignment): boolean {
   return true;
 }
 
-/** The partitions of `from` that `keep` chooses. */
 export function filterAssignment(
   from: Assignment,
   keep: (topicId: TopicId, partition: number) => boolean,

@@ -4,7 +4,7 @@ import type { ModernRecord } from './modern-records.ts';
 import { matchingTopics } from './subscription-expression.ts';
 import { type GroupTopics, hashOfTopics } from './subscription-topics.ts';
 
-/** Collects the records of a decision, and shows each next step the group as they leave it. */
+/** Collects the records of a decision, and applies them so that later steps see their effect. */
 export class GroupChange {
   readonly records: ModernRecord[] = [];
   #group: ModernGroup;
@@ -42,7 +42,7 @@ export function raiseEpoch(change: GroupChange, topics: GroupTopics): void {
   change.add({ type: 'modern-group', groupId, value });
 }
 
-/** Stores what the expressions match now, as Kafka does, and drops those that nobody uses any more. */
+/** Stores what the expressions match now, as Kafka does, and drops the unused ones. */
 function resolveExpressions(change: GroupChange, topics: GroupTopics): void {
   const { groupId, subscriptions, expressions } = change.group;
   const used = new Set([...subscriptions.values()].map(({ expression }) => expression));

@@ -12,7 +12,7 @@ import type {
 /** Member epochs with a meaning of their own. */
 export const JOIN_EPOCH = 0;
 export const LEAVE_EPOCH = -1;
-/** A static member is away and comes back. */
+/** A static member has left temporarily. */
 export const AWAY_EPOCH = -2;
 
 export interface ModernMember extends MemberMetadata, MemberAssignment {
@@ -28,10 +28,10 @@ export interface Subscription {
   readonly memberCount: number;
 }
 
-/** A modern group. Never changed; only `replayModern` makes another one. */
+/** A modern group. Immutable; only `replayModern` makes a new version. */
 export interface ModernGroup {
   readonly groupId: string;
-  /** Rises when the members, what they subscribe to or those topics change. */
+  /** Rises when the members, their subscriptions or the subscribed topics change. */
   readonly epoch: number;
   readonly metadataHash: bigint;
   /** When the epoch began; 0 if that is not known. */
@@ -41,7 +41,7 @@ export interface ModernGroup {
   readonly members: PersistentMap<string, ModernMember>;
   /** Ids of the static members, by instance id. */
   readonly instances: PersistentMap<string, string>;
-  /** Members mostly subscribe to the same, so there are few of these. */
+  /** Members mostly share their subscription, so there are few of these. */
   readonly subscriptions: PersistentMap<string, Subscription>;
   readonly expressions: PersistentMap<string, ResolvedExpression>;
   /** The target assignment of each member, by member id. */
@@ -119,7 +119,7 @@ const nothingAssigned: MemberAssignment = {
   pendingRevocation: noPartitions,
 };
 
-/** Stands for what a compacted log no longer says of a member. */
+/** A placeholder for member metadata that compaction has removed. */
 const unknownMetadata: MemberMetadata = {
   instanceId: null,
   rackId: null,
@@ -181,7 +181,7 @@ function withAssignment(
   assignment: MemberAssignment | null,
 ): Partial<ModernGroup> {
   const before = group.members.get(memberId);
-  // Of a member that has left, a compacted log may keep this record alone until its deletion follows.
+  // After a member has left, a compacted log may keep only this record until its tombstone.
   if (before === undefined && assignment === null) return {};
   const known = before ?? { ...unknownMetadata, memberId, subscription: '' };
   const member: ModernMember = {
@@ -208,8 +208,8 @@ function withOwner(owners: Owners, member: ModernMember): Owners {
 }
 
 /**
- * Takes the partitions of a member from it. In a compacted log a newer owner may stand before the
- * record that ends the ownership of the older one, so it is only taken from this member.
+ * Releases a member's partitions. In a compacted log a newer owner may precede the record that ends
+ * the older one's ownership, so only partitions that this member still owns are released.
  */
 function withoutOwner(owners: Owners, member: ModernMember): Owners {
   let next = owners;

@@ -32,7 +32,7 @@ export interface HeartbeatResponse {
   readonly memberId: string;
   readonly memberEpoch: number;
   readonly heartbeatIntervalMs: number;
-  /** All that the member may have; null if that is as before. */
+  /** The member's full assignment; null if it is unchanged. */
   readonly assignment: Assignment | null;
 }
 
@@ -90,7 +90,7 @@ export function heartbeat(
   };
 }
 
-/** A member that joins or may have missed an answer sends everything, or the epoch before. */
+/** A member that joins or may have missed a response sends all fields, or its previous epoch. */
 const isUnsure = (request: HeartbeatRequest, member: ModernMember): boolean =>
   request.memberEpoch !== member.memberEpoch ||
   (request.rebalanceTimeoutMs !== null &&
@@ -149,8 +149,8 @@ function knownMember(group: ModernGroup | undefined, request: HeartbeatRequest):
 }
 
 /**
- * A member that has missed the last answer comes with the epoch before. That is right if it has no other
- * partitions than the coordinator believes.
+ * A member that has missed the last response sends its previous epoch. That is accepted if it owns
+ * only partitions that the coordinator has assigned to it.
  */
 function checkEpoch(member: ModernMember, request: HeartbeatRequest): void {
   const { memberEpoch, ownedPartitions } = request;
@@ -173,7 +173,7 @@ const hasAll = (member: ModernMember, owned: readonly TopicPartitions[]): boolea
     ),
   );
 
-/** Puts a static member that comes back in the place of its former self. */
+/** Lets a returning static member replace its previous instance. */
 function replace(change: GroupChange, formerId: string, request: HeartbeatRequest): ModernMember {
   const { groupId, members, targets } = change.group;
   const { memberId } = request;

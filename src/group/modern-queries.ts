@@ -44,10 +44,10 @@ export function describe(group: ModernGroup, defaultAssignor: string): Described
 }
 
 /**
- * Refuses to commit offsets for who is not a member in its current epoch. A commit may have crossed the
- * heartbeat that raised the epoch, so an older one counts for partitions that the member has had since
- * (KIP-1251). Without members anybody who names no epoch (-1) may commit: tools that reset offsets, and
- * consumers that choose their partitions.
+ * Refuses a commit that is not from a member in its current epoch. A commit may have crossed the
+ * heartbeat that raised the epoch, so an older epoch counts for partitions that the member has had
+ * since (KIP-1251). A group without members accepts commits without an epoch (-1): from tools that
+ * reset offsets, and from consumers that choose their partitions.
  */
 export function checkCommit(
   group: ModernGroup,
@@ -67,7 +67,7 @@ export function checkCommit(
   if (!isGood) throw wrongEpoch(member, memberEpoch);
 }
 
-/** Refuses to read offsets for a former member. Anybody who names no member may read them. */
+/** Refuses an offset fetch by a former member. A request that names no member is allowed. */
 export function checkFetch(group: ModernGroup, memberId: string | null, memberEpoch: number): void {
   if (!memberId && memberEpoch < 0) return;
   const member = memberOf(group, memberId ?? '');

@@ -90,7 +90,7 @@ const epochs = (
   previousMemberEpoch: epoch === memberEpoch ? previousMemberEpoch : memberEpoch,
 });
 
-/** Whether a member has some of these partitions. One that does not say still has them all. */
+/** Whether a member owns any of these partitions. If it sends no list, it still owns them all. */
 const ownsAny = (owned: readonly TopicPartitions[] | null, of: Assignment): boolean =>
   owned === null ||
   owned.some(({ topicId, partitions }) =>

@@ -47,7 +47,7 @@ const ASSIGNMENT_EPOCHS_TAG = 0;
 /** Stands before a tagged structure that may be null. */
 const NOT_NULL = 1;
 const INT64_BYTES = 8;
-/** Our own: Kafka passes over tags that it does not know, and will not come so far with its own. */
+/** Varve's own tag. Kafka skips unknown tags, and its own will not reach this number. */
 const CHANGED_MS_TAG = 10_000;
 const SESSION_TIMEOUT_TAG = 10_000;
 const UUID_BYTES = 16;
@@ -102,8 +102,8 @@ function writeValue(out: ByteWriter, record: ModernRecord): void {
 }
 
 /**
- * Reads a record. Undefined for one of another kind, and for what Kafka before 4.1 wrote of the topics of
- * a group, as nobody needs it any more.
+ * Reads a record. Undefined for one of another kind, and for the obsolete topic metadata of a group
+ * that Kafka wrote before 4.1.
  *
  * @throws CorruptError if it is malformed, or in a version that this program does not know
  */

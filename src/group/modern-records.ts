@@ -13,7 +13,7 @@ export interface MemberMetadata {
   readonly subscribedTopicRegex: string | null;
   /** How long the member may take to give up partitions. */
   readonly rebalanceTimeoutMs: number;
-  /** The assignor that the member would like; null if it does not mind. */
+  /** The assignor that the member prefers; null for no preference. */
   readonly serverAssignor: string | null;
   /** How long the member may be silent; missing for the default of the broker. */
   readonly sessionTimeoutMs?: number | undefined;
@@ -37,13 +37,13 @@ export type MemberState = 'stable' | 'unrevoked' | 'unreleased';
 export interface MemberAssignment {
   /** The target that the member has reached; -2 while a static member is away. */
   readonly memberEpoch: number;
-  /** The one before, with which the member comes if it has missed an answer. */
+  /** The previous epoch, which the member sends if it has missed a response. */
   readonly previousMemberEpoch: number;
   readonly state: MemberState;
   readonly assigned: Assignment;
   /** The member must give up these partitions, and has not confirmed that yet. */
   readonly pendingRevocation: Assignment;
-  /** For the partitions of both. Where it is missing, they count from the member epoch on. */
+  /** Covers assigned and revoked partitions. A missing entry means the member epoch. */
   readonly assignmentEpochs?: AssignmentEpochs | undefined;
 }
 
@@ -51,15 +51,12 @@ export interface MemberAssignment {
 export interface ResolvedExpression {
   /** Sorted. */
   readonly topics: readonly string[];
-  /** Version of the metadata that were looked at. */
+  /** The version of the metadata that it was matched against. */
   readonly version: number;
   readonly timestamp: number;
 }
 
-/**
- * A modern group (KIP-848) writes the same records to the log of groups as Kafka does. A null
- * means that there is none any more.
- */
+/** A modern group (KIP-848) writes the same records as Kafka does. A null value is a tombstone. */
 export type ModernRecord =
   | {
       readonly type: 'modern-group';

@@ -6,7 +6,7 @@ import type { ClassicMetadata } from './modern-records.ts';
 /** A heartbeat. Null means "as before", as in Kafka's request. */
 export interface HeartbeatRequest {
   readonly groupId: string;
-  /** The caller makes one up for a member that has none. */
+  /** The caller generates an id for a member that has none. */
   readonly memberId: string;
   /** 0 joins, -1 leaves, -2 leaves for a while (static members). */
   readonly memberEpoch: number;
@@ -16,10 +16,10 @@ export interface HeartbeatRequest {
   readonly clientHost: string;
   readonly rebalanceTimeoutMs: number | null;
   readonly subscribedTopicNames: readonly string[] | null;
-  /** Empty: none any more. */
+  /** An empty string removes the expression. */
   readonly subscribedTopicRegex: string | null;
   readonly serverAssignor: string | null;
-  /** How long the member may be silent. Kafka's members cannot say that. */
+  /** The member's session timeout. Kafka's protocol has no such field. */
   readonly sessionTimeoutMs?: number | undefined;
   /** Only if the heartbeat stands for a JoinGroup request. */
   readonly classic?: ClassicMetadata;

@@ -6,7 +6,7 @@ import { rangeAssignor } from './range-assignor.ts';
 import { type GroupTopic, type GroupTopics, topicsOf } from './subscription-topics.ts';
 import { uniformAssignor } from './uniform-assignor.ts';
 
-/** The assignors that there are, by the names that members choose them with. */
+/** The available assignors, by name. */
 export const assignors: ReadonlyMap<string, PartitionAssignor> = new Map([
   ['uniform', uniformAssignor],
   ['range', rangeAssignor],

@@ -26,7 +26,7 @@ export function revocationDeadline(
   return { memberEpoch: member.memberEpoch, timeoutMs: member.rebalanceTimeoutMs };
 }
 
-/** Removes a member whose session has ended. Without records if it has left before. */
+/** Removes a member whose session has expired. Returns no records if it has left already. */
 export function fenceMember(
   group: ModernGroup | undefined,
   memberId: string,
@@ -39,7 +39,7 @@ export function fenceMember(
   return change.records;
 }
 
-/** Removes a member that still has to give up partitions in an epoch, now that its time for it is over. */
+/** Removes a member whose revocation in this epoch has timed out. */
 export const fenceSlowMember = (
   group: ModernGroup | undefined,
   memberId: string,
@@ -50,11 +50,11 @@ export const fenceSlowMember = (
     ? fenceMember(group, memberId, topics)
     : [];
 
-/** Whether topics that the group subscribes to came, went or changed, so that it needs a new epoch. */
+/** Whether subscribed topics were created, deleted or changed, which needs a new group epoch. */
 export const metadataChanged = (group: ModernGroup, topics: GroupTopics): boolean =>
   hashOfTopics(group, topics) !== group.metadataHash;
 
-/** Begins a new epoch if `metadataChanged`; the next heartbeats then spread the partitions anew. */
+/** Begins a new epoch if `metadataChanged`; the next heartbeats then reassign the partitions. */
 export function updateMetadata(
   group: ModernGroup | undefined,
   topics: GroupTopics,

@@ -46,8 +46,8 @@ export function commitOffsets(
 }
 
 /**
- * A group of which a tool, or consumers that choose their partitions themselves, commit offsets. As in Kafka it is there
- * until somebody deletes it or it expires, also without offsets.
+ * A group that only stores offsets, for a tool or for consumers that choose their partitions. As in
+ * Kafka it stays until it is deleted or expires, also without offsets.
  */
 export const simpleGroup = (groupId: string, changedMs: number): GroupRecord => ({
   ...{ type: 'classic-group', groupId },
@@ -57,7 +57,7 @@ export const simpleGroup = (groupId: string, changedMs: number): GroupRecord => 
   },
 });
 
-/** Whether an offset is of a topic that is still there. Another topic of the same name begins anew. */
+/** Whether the offset's topic still exists. A recreated topic of the same name does not count. */
 export function isCurrent(image: MetadataImage, { partition, topicId }: PartitionOffset): boolean {
   const topic = topicByName(image, partition.topic);
   return topic !== undefined && (topicId === null || topicId === topic.topicId);
@@ -70,7 +70,7 @@ export const withoutOffset = (groupId: string, partition: TopicPartition): Group
   committed: null,
 });
 
-/** Everything that the log has of a group, deleted. */
+/** The tombstones for all records of a group. */
 export function withoutGroup(state: GroupState, groupId: string): GroupRecord[] {
   const records = [...offsetsOf(state, groupId).values()].map(({ partition }) =>
     withoutOffset(groupId, partition),
@@ -81,8 +81,9 @@ export function withoutGroup(state: GroupState, groupId: string): GroupRecord[] 
 }
 
 /**
- * Deletes the expired offsets of a group (KIP-211). The time of an offset begins when the group has no members any more, or no longer
- * reads the topic; a retention time of its own begins with the commit. A group without members and offsets is deleted.
+ * Deletes the expired offsets of a group (KIP-211). Retention counts from when the group became
+ * empty or stopped reading the topic; a retention time given with the commit counts from the
+ * commit. A group without members and offsets is deleted.
  */
 export function expireGroup(
   state: GroupState,
@@ -122,7 +123,7 @@ function keptOffsets(
   );
 }
 
-/** Whether members of a group read a topic. If what they say cannot be read, they may read any. */
+/** Whether members of a group read a topic. True if a subscription cannot be decoded. */
 export function readsTopic(
   { classic, modern }: GroupState,
   groupId: string,

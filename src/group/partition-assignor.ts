@@ -7,7 +7,7 @@ export interface AssignedMember {
   readonly memberId: string;
   readonly instanceId: string | null;
   readonly rackId: string | null;
-  /** The topics that it subscribes to. Members who subscribe to the same have the same array. */
+  /** The subscribed topics. Members with equal subscriptions share the array. */
   readonly topics: readonly GroupTopic[];
   /** The partitions that the assignor last gave to the member. */
   readonly target: Assignment;
@@ -25,7 +25,6 @@ export interface SubscribedTopic {
   readonly subscriptions: readonly (readonly GroupTopic[])[];
 }
 
-/** All topics that members subscribe to. */
 export function subscribedTopics(members: readonly AssignedMember[]): Iterable<SubscribedTopic> {
   const found = new Map<TopicId, { topic: GroupTopic; subscriptions: (readonly GroupTopic[])[] }>();
   for (const subscription of new Set(members.map(({ topics }) => topics))) {

@@ -31,7 +31,7 @@ export function upgradeGroup(
   const members = stored.members.map((member) => readMember(groupId, stored, member));
   const taken = new Set(members.flatMap(({ given }) => given.map(partitionName)));
   for (const { memberId, metadata, given, owned } of members) {
-    // Between the two rounds of a cooperative rebalance, a member may still read what is assigned to nobody.
+    // Between the two rounds of a cooperative rebalance, a member may read unassigned partitions.
     const leaving = owned.filter((each) => !taken.has(partitionName(each)));
     for (const each of leaving) taken.add(partitionName(each));
     const assigned = assignmentOf(byTopicId([...given, ...leaving], topics));

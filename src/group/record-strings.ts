@@ -47,6 +47,6 @@ export function readCompactString(reader: ByteReader): string {
   return text;
 }
 
-/** As Java reads it: what is no UTF-8 becomes replacement characters. */
+/** As in Java, invalid UTF-8 becomes replacement characters. */
 const textOf = (bytes: Uint8Array): string =>
   Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString();

@@ -16,15 +16,15 @@ interface Difference {
   readonly removed: ReadonlySet<string>;
 }
 
-/** The last match of each expression. Most expressions of which it is kept. */
+/** The most expressions whose last match is cached. */
 const MAX_MATCHES = 1000;
 const matches = new Map<string, Match>();
 let lastDifference: Difference | undefined;
 
 /**
- * The names that a regular expression matches as a whole, sorted. It tries only names that are new since
- * it was last asked: a new topic must not cost a look at all others for every group.
- * An internal topic matches only an expression that spells the two underscores of its name.
+ * The names that a regular expression matches as a whole, sorted. It tests only names that are new
+ * since the last call: a new topic must not cost every group a scan of all topics. An internal
+ * topic matches only an expression that contains two underscores.
  *
  * @param names sorted
  * @throws ApiError INVALID_REGULAR_EXPRESSION
@@ -42,7 +42,7 @@ export function matchingTopics(expression: string, names: readonly string[]): re
 function filter(expression: string, names: readonly string[]): readonly string[] {
   try {
     const matching = names.filter(linearExpression(expression));
-    // Whoever subscribes to `.*` does not mean the broker's own records.
+    // A subscription to `.*` does not mean the broker's internal topics.
     return expression.includes('__') ? matching : matching.filter((name) => !isInternalTopic(name));
   } catch (cause) {
     if (!(cause instanceof ExpressionError)) throw cause;

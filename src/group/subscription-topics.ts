@@ -12,8 +12,8 @@ export interface GroupTopic {
 }
 
 /**
- * The topics of the cluster. Give out the same objects and the same list of names as long as nothing
- * in them has changed: what is computed from them is kept with them.
+ * The topics of the cluster. An implementation must return the same objects and list of names while
+ * they are unchanged: derived values are cached by their identity.
  */
 export interface GroupTopics {
   /** Position of the metadata; rises. */
@@ -34,8 +34,8 @@ export function topicsOf(subscription: Subscription, topics: GroupTopics): reado
 }
 
 /**
- * Changes when another set of topics is subscribed to, and when one of them has other partitions, other
- * racks or was made again. 0 without topics. Kafka computes another number for the same purpose.
+ * Changes when the set of subscribed topics changes, and when one of them gets other partitions or
+ * racks, or is recreated. 0 without topics. Kafka computes another hash for the same purpose.
  */
 export function hashOfTopics({ subscriptions }: ModernGroup, topics: GroupTopics): bigint {
   const subscribed = new Map<TopicId, GroupTopic>();

@@ -19,19 +19,19 @@ interface Holder {
   isUnchanged: boolean;
 }
 
-/** Topics with the same subscribers: any of these can have any partition of them. */
+/** Topics with the same subscribers. Any subscriber can take any of their partitions. */
 interface TopicClass {
   readonly topics: GroupTopic[];
   readonly subscribers: readonly Holder[];
   readonly held: Map<Holder, Partition[]>;
-  /** Partitions that nobody has. */
+  /** Unassigned partitions. */
   free: Partition[];
 }
 
 /**
- * Gives all members the same number of partitions, as far as their subscriptions allow: nobody has
- * two more than another member who could take one of them. Members keep what they have, and only what
- * is too much moves. Those partitions go to members in the rack of a replica, if that is as balanced.
+ * Balances the partitions as far as the subscriptions allow: no member has two more than another
+ * that could take one of them. Members keep their partitions, and only the surplus moves. It goes
+ * to members in the rack of a replica, if that is equally balanced.
  */
 export const uniformAssignor: PartitionAssignor = (members) => {
   const holders = members.map((member): Holder => ({ member, load: 0, isUnchanged: true }));
@@ -46,7 +46,7 @@ export const uniformAssignor: PartitionAssignor = (members) => {
   return holders.map((holder) => assignmentTo(holder, classes));
 };
 
-/** Those with the fewest subscribers first, as they leave the least choice. */
+/** The classes with the fewest subscribers come first, as they leave the least choice. */
 function classesOf(holders: readonly Holder[]): readonly TopicClass[] {
   const bySubscription = Map.groupBy(holders, ({ member }) => member.topics);
   const numbers = new Map([...bySubscription.keys()].map((topics, at) => [topics, at]));
@@ -65,7 +65,7 @@ function classesOf(holders: readonly Holder[]): readonly TopicClass[] {
   return [...classes.values()].sort((a, b) => a.subscribers.length - b.subscribers.length);
 }
 
-/** Gives the members what they had, and notes what is left. */
+/** Gives the members their previous partitions, and collects the unassigned ones. */
 function keepTargets(holders: readonly Holder[], classes: readonly TopicClass[]): void {
   const places = new Map(
     classes.flatMap((of) =>
@@ -95,7 +95,7 @@ function keepTargets(holders: readonly Holder[], classes: readonly TopicClass[])
   }
 }
 
-/** Spreads the partitions of a class evenly over what its subscribers have of others. */
+/** Balances the partitions of a class, counting what its subscribers hold of other classes. */
 function level(of: TopicClass): boolean {
   const counts = evenCounts(of);
   const moving = of.free;
@@ -104,7 +104,7 @@ function level(of: TopicClass): boolean {
   for (const [holder, held] of of.held) {
     const surplus = held.length - counts.get(holder)!;
     if (surplus > 0) {
-      // The last ones go, and those are from other racks.
+      // Sorts partitions in other racks last, so that they move first.
       held.sort((a, b) => Number(isNear(holder, b)) - Number(isNear(holder, a)));
       moving.push(...held.splice(held.length - surplus));
       holder.load -= surplus;
@@ -121,8 +121,8 @@ function level(of: TopicClass): boolean {
 }
 
 /**
- * How many partitions of a class each subscriber is to have. As water in a vessel, they fill up the
- * lowest loads to one level. The few that are left over go to those that have more than that already.
+ * How many partitions of a class each subscriber gets, by water-filling: the lowest loads rise to
+ * one level. The remainder goes to subscribers that already hold more than that.
  */
 function evenCounts({ subscribers, held, free }: TopicClass): ReadonlyMap<Holder, number> {
   const others = (holder: Holder): number => holder.load - held.get(holder)!.length;

@@ -30,10 +30,9 @@ export const DYNAMIC_SETTINGS_LEVEL = 4;
 /** From this level on, topics can have all of Kafka's settings, and groups have settings. */
 export const KAFKA_SETTINGS_LEVEL = 5;
 
-/** Nodes that know this level compare their logs after a cut, whatever level the cluster uses. */
+/** Nodes that know this level compare logs after a truncation, whatever the cluster's level. */
 export const HAND_OVER_LEVEL = 5;
 
-/** The range of a feature; undefined if the list does not have it. */
 export const rangeOf = (
   features: readonly FeatureRange[],
   name: string,

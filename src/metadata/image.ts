@@ -184,7 +184,7 @@ export function replay(
   return replayAll(image, [record], position);
 }
 
-/** The same for the records of one entry. It copies the partitions of a topic once, not for each record. */
+/** Like `replay`, for the records of one entry. Copies a topic's partitions only once. */
 export function replayAll(
   before: MetadataImage,
   records: readonly MetadataRecord[],
@@ -208,7 +208,7 @@ export function replayAll(
 /** The lists that one call of `replayAll` has made. No caller has seen them, so they may still change. */
 type PartitionCopies = Set<readonly PartitionImage[]>;
 
-/** The record has changed only such a list, which the image has already. */
+/** The record has changed only one of the `PartitionCopies`, which the image already holds. */
 const IN_PLACE: Partial<MetadataImage> = {};
 
 function ownPartitions({ partitions }: TopicImage, copies: PartitionCopies): PartitionImage[] {

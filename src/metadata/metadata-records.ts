@@ -76,7 +76,6 @@ export interface RegisterBrokerRecord {
   readonly lostAs?: 'voter' | 'observer';
 }
 
-/** Changes the state of a registered broker. */
 export interface BrokerChangeRecord {
   readonly type: 'broker-change';
   readonly nodeId: NodeId;

@@ -9,15 +9,15 @@ export interface Acknowledgement {
 }
 
 export interface ReportEvents {
-  /** So many lines, which had so many bytes, are told. */
-  onTold(lines: number, bytes: number): void;
-  /** The output takes no more, and that is not because its reader has gone. */
+  /** The acknowledgements of this many input lines, with this many bytes, were written. */
+  onWritten(lines: number, bytes: number): void;
+  /** The output has failed for another reason than a closed pipe. */
   onError(error: unknown): void;
 }
 
 /**
- * Writes a JSON line for each acknowledgement, all of a turn at once. Who adds must stop when too
- * many are not told yet: that is how a slow reader slows the command down.
+ * Writes a JSON line per acknowledgement, in one write per turn of the event loop. The caller must
+ * pause while too many are unwritten: that is how a slow reader slows the command down.
  */
 export class AcknowledgementReport {
   readonly #timers: Timers;
@@ -34,7 +34,7 @@ export class AcknowledgementReport {
     this.#events = events;
   }
 
-  /** @param bytes of the line */
+  /** @param bytes the size of the input line */
   add({ line, partition, offset }: Acknowledgement, bytes: number): void {
     this.#text += `{"line":${line},"partition":${partition},"offset":${offset}}\n`;
     this.#lines++;
@@ -56,10 +56,10 @@ export class AcknowledgementReport {
         // More may be added meanwhile.
         await this.#output.write(text);
       } catch (error) {
-        // The records matter more than their report: they are still delivered when nobody reads it.
+        // The records matter more than their report: they are still delivered if its pipe closes.
         if (!(error instanceof OutputClosedError)) this.#events.onError(error);
       }
-      this.#events.onTold(lines, bytes);
+      this.#events.onWritten(lines, bytes);
     }
     this.#isWriting = false;
   }

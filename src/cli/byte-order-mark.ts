@@ -1,9 +1,9 @@
 import { CommandError, ExitCode } from './exit-code.ts';
 
 /**
- * Text without the mark with which editors on Windows begin a file: it is no part of the first line.
+ * Strips the byte order mark that Windows editors write: it is no part of the first line.
  *
- * @throws CommandError if the mark is that of UTF-16, whose lines are none of ours
+ * @throws CommandError for the mark of UTF-16, which is not supported
  */
 export async function* withoutMark(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   let first: Uint8Array | null = new Uint8Array(0);

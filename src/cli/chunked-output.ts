@@ -1,6 +1,6 @@
 import type { Output } from './output.ts';
 
-/** Written at once when so many bytes are there. */
+/** The size at which the buffer counts as full. */
 const CHUNK_BYTES = 256 * 1024;
 
 /** Gathers small pieces into larger writes; what is left at the end is written by `flush`. */

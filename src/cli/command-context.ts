@@ -4,7 +4,7 @@ import type { Env } from '../env/ports.ts';
 import type { RunningServer, StartServerOptions } from '../server/main.ts';
 import type { Output } from './output.ts';
 
-/** All that a command has of its process and of the program; tests give their own. */
+/** A command's view of its process and the program. Tests supply their own. */
 export interface CommandContext {
   readonly input: Readable;
   /** The result of the command, and nothing else. */
@@ -14,9 +14,11 @@ export interface CommandContext {
   /** The environment variables. */
   readonly variables: Readonly<Record<string, string | undefined>>;
   readonly env: Env;
-  /** Fires with an `Interrupted` at the first SIGINT or SIGTERM: the command is to end in order. */
+  /** Aborts with an `Interrupted` at the first SIGINT or SIGTERM, for a graceful shutdown. */
   readonly signal: AbortSignal;
-  /** Calls `reload` at each SIGHUP, which ends a process that does not ask for this; a terminal that closes still does. */
+  /**
+   * Calls `reload` at each SIGHUP instead of ending the process. A closed terminal still ends it.
+   */
   onHangup(reload: () => void): void;
   /** `connect` of the client library, loaded when it is called. */
   connect(options: ConnectOptions): Promise<Client>;
@@ -39,6 +41,6 @@ export interface NodeProcess {
   readonly ended: Promise<number | string>;
   /** The newest line of its log, which says why it has ended. */
   lastLine(): Promise<string>;
-  /** Asks it to stop in order. */
+  /** Requests a graceful shutdown. */
   stop(): void;
 }

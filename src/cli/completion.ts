@@ -17,7 +17,7 @@ interface PlaceOption {
   readonly flag: string;
   readonly description: string;
   readonly takesValue: boolean;
-  /** The values there are; none if it is a file or free text. */
+  /** The allowed values; empty for a file or free text. */
   readonly choices: readonly string[];
 }
 

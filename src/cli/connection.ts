@@ -17,7 +17,7 @@ export const DEFAULT_BROKERS = '127.0.0.1:9095';
 /** The variable that gives the brokers when no option does. */
 export const BROKERS_VARIABLE = 'VARVE_BROKERS';
 
-/** Connects, does the work and closes the connection, whatever becomes of the work. */
+/** Connects, runs the work, and always closes the connection. */
 export async function withClient(
   context: CommandContext,
   options: ConnectionOptions,

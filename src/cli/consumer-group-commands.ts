@@ -18,7 +18,6 @@ Examples:
   varve group describe billing --json > before.json
   varve group reset billing --from-file before.json`;
 
-/** `varve group …`. */
 export function addConsumerGroup(program: Command, context: CommandContext): void {
   const group = addGroup(program, 'group', 'show consumer groups, and say where they go on');
   const list = group

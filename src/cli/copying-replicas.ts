@@ -17,8 +17,8 @@ export interface CopyingReplica {
   readonly totalRecords: number;
 }
 
-const LOOK_MS = 500;
-/** A leader that does not answer so soon is not waited for: what it knows is not needed. */
+const POLL_MS = 500;
+/** The progress is optional, so a slower leader is skipped. */
 const PATIENCE_MS = 2_000;
 
 /** The partitions of all topics. */
@@ -32,7 +32,7 @@ export async function listPartitions(
   );
 }
 
-/** The replicas that are being filled, by the names of their partitions; none where the leader does not tell. */
+/** The replicas that are catching up, by partition name; none if the leader does not answer. */
 export async function copyingReplicas(
   admin: Admin,
   partitions: readonly ListedPartition[],
@@ -41,7 +41,9 @@ export async function copyingReplicas(
   const copying = partitions.filter((each) => each.leaderId >= 0 && copyingIds(each).length > 0);
   const byName = new Map(copying.map((each) => [partitionName(each), each]));
   const byLeader = Map.groupBy(copying, ({ leaderId }) => leaderId);
-  const told = await Promise.all([...byLeader.values()].map((led) => toldOf(admin, led, signal)));
+  const told = await Promise.all(
+    [...byLeader.values()].map((led) => replicasAtLeader(admin, led, signal)),
+  );
   return new Map(
     told.flat().map(({ logStartOffset, logEndOffset, replicas, ...partition }) => {
       const name = partitionName(partition);
@@ -59,8 +61,12 @@ export async function copyingReplicas(
   );
 }
 
-/** The answer of one leader: nothing if it is of an older version, or just gone. */
-async function toldOf(admin: Admin, led: readonly ListedPartition[], signal: AbortSignal) {
+/** One leader's replica states; empty if it runs an older version or is unreachable. */
+async function replicasAtLeader(
+  admin: Admin,
+  led: readonly ListedPartition[],
+  signal: AbortSignal,
+) {
   try {
     return successes(await admin.describeReplicas(led, { signal, timeoutMs: PATIENCE_MS }));
   } catch (error) {
@@ -70,17 +76,13 @@ async function toldOf(admin: Admin, led: readonly ListedPartition[], signal: Abo
   }
 }
 
-/** Whether new replicas are to be in sync yet, or old ones to leave. */
 export const isMoving = ({ addingIds, removingIds }: PartitionDescription): boolean =>
   addingIds.length + removingIds.length > 0;
 
 const copyingIds = ({ replicaIds, isrIds, offlineIds }: PartitionDescription): readonly number[] =>
   replicaIds.filter((id) => !isrIds.includes(id) && !offlineIds.includes(id));
 
-/**
- * Resolves when no partition is left that `isLeft` finds; meanwhile it tells how many there are, and how far their new
- * replicas.
- */
+/** Resolves when no partition matches `isLeft`. Meanwhile it shows their count and progress. */
 export async function untilMoved(
   admin: Admin,
   isLeft: (partition: ListedPartition) => boolean,
@@ -97,7 +99,7 @@ export async function untilMoved(
     const now = { records, atMs: env.clock.monotonicMs() };
     first ??= now;
     errors.tell(`${tell(left.length, formatRemaining(first, now))}\n`);
-    await delay(LOOK_MS, env.timers, signal);
+    await delay(POLL_MS, env.timers, signal);
   }
 }
 
@@ -107,7 +109,7 @@ export interface Remaining {
   readonly atMs: number;
 }
 
-/** `, 12,000 records to copy, about 40 s`: the time as soon as it can be told. */
+/** `, 12,000 records to copy, about 40 s`; the time appears once it can be estimated. */
 export function formatRemaining(first: Remaining, now: Remaining): string {
   if (now.records === 0) return '';
   const copied = first.records - now.records;

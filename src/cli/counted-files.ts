@@ -1,6 +1,6 @@
 import type { File, FileSystem } from '../env/ports.ts';
 
-/** The same files, telling `onRead` of all bytes that are read from those that are opened. */
+/** Wraps `files` so that `onRead` counts all bytes read from opened files. */
 export function countReads(files: FileSystem, onRead: (bytes: number) => void): FileSystem {
   return {
     open: async (path, mode) => countFileReads(await files.open(path, mode), onRead),

@@ -26,7 +26,7 @@ export const exitCodeHelp: readonly (readonly [code: string, meaning: string])[]
   ['130, 143', 'ended by SIGINT, SIGTERM'],
 ];
 
-/** A failure with the one line that people are told and the code that scripts are told. */
+/** A failure with a one-line message for people and an exit code for scripts. */
 export class CommandError extends Error {
   override readonly name = 'CommandError';
   readonly exitCode: number;
@@ -37,7 +37,7 @@ export class CommandError extends Error {
   }
 }
 
-/** The reason with which a command is told to end by a signal. */
+/** The abort reason when a signal ends a command. */
 export class Interrupted extends Error {
   override readonly name = 'Interrupted';
   readonly signalName: InterruptSignal;
@@ -65,10 +65,9 @@ const clientExitCodes: ReadonlyMap<string, number> = new Map([
   ['OUTCOME_UNKNOWN', ExitCode.timeout],
 ]);
 
-/** The exit code for whatever a command threw. */
 export function exitCodeOf(error: unknown): number {
   if (error instanceof CommandError || error instanceof Interrupted) return error.exitCode;
-  // Told by its code, so that nothing of the client is loaded for it.
+  // Recognised by its code, so that the client library need not be loaded.
   const code = error instanceof Error && 'code' in error ? error.code : undefined;
   if (typeof code !== 'string') return ExitCode.failure;
   return clientExitCodes.get(code) ?? exitCodeOfError(code);
@@ -88,7 +87,7 @@ function exitCodeOfError(name: string): number {
     case 'OUT_OF_RANGE':
     case 'PERMISSION_DENIED':
     case 'UNAUTHENTICATED':
-      // A problem that may pass by itself is no refusal.
+      // A retriable error is no refusal.
       return error.retriable ? ExitCode.failure : ExitCode.refused;
     default:
       return ExitCode.failure;

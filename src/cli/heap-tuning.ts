@@ -1,14 +1,14 @@
 import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
 import type { Timers } from '../env/ports.ts';
 
-/** V8 frees young buffers after 64 MB of them. With less room than that, it collects the whole heap first. */
-const WANTED_ROOM_BYTES = 85e6;
+/** V8 frees young buffers after 64 MB. With less headroom it collects the whole heap first. */
+const HEADROOM_BYTES = 85e6;
 const LEAST_GROWTH_PERCENT = 300;
 const EVERY_MS = 1000;
 
-/** By how much a heap with so many old bytes may grow before the next full collection. */
+/** By how much a heap with this many old bytes may grow before the next full collection. */
 const growthPercent = (oldBytes: number): number =>
-  Math.max(LEAST_GROWTH_PERCENT, 100 * Math.round(WANTED_ROOM_BYTES / oldBytes));
+  Math.max(LEAST_GROWTH_PERCENT, 100 * Math.round(HEADROOM_BYTES / oldBytes));
 
 /**
  * V8 counts the bytes of buffers as growth of its heap, and gigabytes of them pass through a small heap

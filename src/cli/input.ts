@@ -13,7 +13,7 @@ export async function* readChunks(
     if (signal.aborted) return;
     for await (const chunk of stream) yield chunk as Uint8Array;
   } catch (error) {
-    // Reading fails when the stream is closed under it, which is what we did.
+    // The read fails after an abort, because the abort has closed the stream.
     if (!signal.aborted) throw error;
   } finally {
     signal.removeEventListener('abort', close);

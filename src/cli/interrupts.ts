@@ -1,10 +1,10 @@
 import type { Clock, Timers } from '../env/ports.ts';
 import { Interrupted, type InterruptSignal, interruptSignals } from './exit-code.ts';
 
-/** How often it is looked whether the parent of this process lives. */
-const LOOK_MS = 250;
+/** How often to check that the parent process is alive. */
+const POLL_MS = 250;
 
-/** The part of `process` that is needed to hear signals. */
+/** The part of `process` that delivers signals. */
 export interface SignalSource {
   on(signal: InterruptSignal, listener: (signal: InterruptSignal) => void): unknown;
 }
@@ -16,8 +16,8 @@ export interface SignalSource {
 const SAME_MS = 250;
 
 /**
- * The first SIGINT or SIGTERM asks for an end in order: the returned signal fires with `Interrupted`.
- * A later SIGINT does not wait for that: `endNow` is called with the exit code.
+ * The first SIGINT or SIGTERM requests a graceful shutdown: the returned signal aborts with
+ * `Interrupted`. A later SIGINT does not wait for that, and calls `endNow` with the exit code.
  */
 export function watchInterrupts(
   source: SignalSource,
@@ -41,20 +41,20 @@ export function watchInterrupts(
 }
 
 /**
- * Calls `onGone` once when this process has another parent than now, which means that its own has ended. npm passes a
- * SIGTERM on to the shell between it and us, and that ends without telling us.
+ * Calls `onGone` once when the parent process changes, which means that it has ended. npm passes a
+ * SIGTERM to the shell between it and this process, and that shell exits without passing it on.
  */
 export function watchParent(parentId: () => number, timers: Timers, onGone: () => void): void {
   const first = parentId();
-  const look = (): void => {
-    if (parentId() === first) timers.after(LOOK_MS, look).unref();
+  const poll = (): void => {
+    if (parentId() === first) timers.after(POLL_MS, poll).unref();
     else onGone();
   };
-  look();
+  poll();
 }
 
 /**
- * What a SIGHUP asks for: to read files again, or to end, if it says that the terminal is gone.
+ * Handles SIGHUP: reloads files, or ends the command if the terminal is gone.
  *
  * @param hasTerminal whether any standard stream is a terminal now
  */

@@ -90,7 +90,7 @@ function headerOf(json: unknown): OutgoingHeader {
   throw new LineError('has a header that is not like {"key":"h","value":"v"}');
 }
 
-/** The bytes of a text, of any other JSON, or of base64 under the other name; `undefined` if neither is there. */
+/** The bytes of a string, of other JSON, or of the `…Base64` field; `undefined` if absent. */
 function bytesOf(fields: Fields, name: 'key' | 'value'): Uint8Array | null | undefined {
   const text = fields[name];
   const base64 = fields[`${name}Base64`];

@@ -3,15 +3,15 @@ const CARRIAGE_RETURN = 0x0d;
 
 export interface LineOptions {
   readonly maxLineBytes: number;
-  /** A carriage return before the line feed is part of the line. Else both are a line end, as Windows writes it. */
+  /** Keeps a carriage return before the line feed. Otherwise CRLF counts as the line end. */
   readonly keepsReturns: boolean;
-  /** Is told the number of each line that is too long, and left out. */
+  /** Called with the number of each line that is skipped as too long. */
   onTooLong(lineNumber: number): void;
 }
 
 /**
- * Cuts bytes into lines, whatever they are: nothing is decoded, only the line end is taken off. The last line counts
- * without one, too. Memory is bounded by the longest line allowed.
+ * Splits bytes into lines. It decodes nothing and strips only the line end, which the last line may
+ * lack. Memory is bounded by the longest line allowed.
  */
 export class LineReader {
   readonly #options: LineOptions;

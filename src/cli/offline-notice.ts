@@ -3,7 +3,7 @@ import { partitionName } from '../model/ids.ts';
 import { nameList } from '../model/name-list.ts';
 import type { CommandContext } from './command-context.ts';
 
-/** Names the partitions without a leader, so that nobody takes the output of a reader for complete. */
+/** Names the leaderless partitions, so that a reader's output is not mistaken for complete. */
 export async function tellOffline(
   client: Client,
   { errors, signal }: CommandContext,

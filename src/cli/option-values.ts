@@ -80,7 +80,7 @@ export function startPosition(text: string): StartPosition {
   throw new InvalidArgumentError(`it must be ${START_POSITION_FORMS}`);
 }
 
-/** The same; `\\t` stands for a tab, as shells make it hard to type one. */
+/** Like `someText`; `\\t` stands for a tab, as shells make it hard to type one. */
 export const separator = (text: string): string => someText(text).replaceAll('\\t', '\t');
 
 /** A text of at least one character. */

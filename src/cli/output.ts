@@ -34,8 +34,8 @@ export class Output {
   }
 
   /**
-   * Resolves when the stream has taken the chunk over, which is the backpressure of whoever reads.
-   * Fails with `OutputClosedError` when nobody reads any more.
+   * Resolves when the stream has accepted the chunk, which gives backpressure. Rejects with
+   * `OutputClosedError` if the reader has closed the pipe.
    */
   write(chunk: string | Uint8Array): Promise<void> {
     return new Promise((resolve, reject) => {
@@ -50,7 +50,7 @@ export class Output {
     await this.write(`${JSON.stringify(value)}\n`);
   }
 
-  /** Writes without waiting; a failure has nobody left to be told to. */
+  /** Writes without waiting, and ignores a failure: there is nowhere left to report it. */
   tell(text: string): void {
     this.#stream.write(text, () => {});
   }

@@ -2,10 +2,10 @@ import type { FileSystem } from '../env/ports.ts';
 import { parseFolder, parseOffsetFile } from '../log/format/file-names.ts';
 import { CommandError, ExitCode } from './exit-code.ts';
 
-/** The folder of a partition, with what its segments come to. */
+/** The folder of a partition, with the totals of its segments. */
 export interface PartitionFolder {
   readonly path: string;
-  /** Of all `.log` files. */
+  /** The size of all `.log` files. */
   readonly bytes: number;
 }
 

@@ -20,7 +20,6 @@ const REPLACE_HELP = `
 For a node that is stopped and whose data directory is gone for good. Start it afterwards as before, with
 an empty one: it gets its place in the quorum back, and its partitions from the other brokers.`;
 
-/** `varve broker …`. */
 export function addBroker(program: Command, context: CommandContext): void {
   const broker = addGroup(program, 'broker', 'show, empty and remove brokers');
   broker.addHelpText('after', BROKER_HELP);
@@ -64,7 +63,6 @@ export function addBroker(program: Command, context: CommandContext): void {
   });
 }
 
-/** `varve partition …`. */
 export function addPartition(program: Command, context: CommandContext): void {
   const partition = addGroup(program, 'partition', 'show and move the replicas of partitions');
   const describe = partition

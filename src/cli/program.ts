@@ -43,10 +43,10 @@ import { addBroker, addPartition } from './placement-commands.ts';
 import { START_POSITION_FORMS } from './start-position.ts';
 
 /**
- * The commands with their arguments and options: what the help shows and the completion knows. What a
- * command does stands in `commands/` and is loaded when it is called: help must not load grpc-js.
+ * Defines the commands, arguments and options, for the help and the completion too. Each command's
+ * code is in `commands/` and is loaded on use: help must not load grpc-js.
  *
- * @param name of the only command that is wanted, if it is one: all of them take a start 4 ms
+ * @param name builds only this command, if it exists: building all adds 4 ms to a start
  */
 export function buildProgram(context: CommandContext, name?: string): Command {
   const program = new Command('varve')
@@ -529,7 +529,7 @@ function addCompletion(program: Command, context: CommandContext): void {
 const exitCodeLines = (): string =>
   exitCodeHelp.map(([code, meaning]) => `  ${code.padEnd(8)}  ${meaning}`).join('\n');
 
-/** Commander's message as one line like ours; it ends sentences, and hints on a line of their own. */
+/** Reformats Commander's message, with its full stops and hint line, as one line. */
 function usageError(text: string): string {
   const line = text
     .trim()

@@ -11,7 +11,7 @@ export async function runProcess(): Promise<void> {
   const env = nodeEnv();
   tuneHeap(env.timers);
   const context: CommandContext = {
-    // Opened when a command reads it: a stream that is open keeps the process.
+    // Opened lazily: an open stream keeps the process alive.
     get input() {
       return process.stdin;
     },
@@ -48,5 +48,5 @@ export async function runProcess(): Promise<void> {
   port1.close();
 }
 
-/** As if somebody had sent a SIGTERM. */
+/** Behaves like a SIGTERM from outside. */
 const terminate = (): void => void process.emit('SIGTERM', 'SIGTERM');

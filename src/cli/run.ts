@@ -20,7 +20,7 @@ export async function runCommandLine(
 }
 
 function reportError(error: unknown, { errors, variables }: CommandContext): number {
-  // It has told already, help and version included: those are no errors.
+  // Commander has printed its message already. Help and version are no errors.
   if (error instanceof CommanderError) return isAnswer(error) ? ExitCode.ok : ExitCode.usage;
   if (error instanceof OutputClosedError) return ExitCode.ok;
   if (error instanceof Interrupted) return error.exitCode;

@@ -4,7 +4,7 @@ import { dirname } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { NodeProcess } from './command-context.ts';
 
-/** A log that has become larger is kept as `….old` when a node starts, in the place of the one before. */
+/** A larger log is renamed to `….old` when a node starts, replacing the previous one. */
 const MAX_LOG_BYTES = 16 * 1024 * 1024;
 
 /** Runs this very program with other arguments. It writes its log into the file itself, also after we have ended. */

@@ -30,7 +30,7 @@ export function parseStartPosition(text: string): StartPosition | undefined {
   return parseTime(text);
 }
 
-/** The position for a client, which knows no time ago. */
+/** Converts a relative time to a timestamp, as the client has no relative positions. */
 export const clientPosition = (
   position: StartPosition,
   nowMs: number,

@@ -16,7 +16,7 @@ export interface PartitionOffsets {
   readonly error: VarveError | undefined;
 }
 
-/** Asks the leaders of these partitions. Those that do not answer have an error, and the others are told. */
+/** Asks the leaders of these partitions. A partition whose leader is silent gets an error. */
 export async function offsetsOf(
   admin: Admin,
   partitions: readonly TopicPartition[],

@@ -36,7 +36,7 @@ export interface NodeView {
   readonly isReadOnly: boolean;
 }
 
-/** What a partition, a topic or the cluster holds, without further replicas. */
+/** What a partition, a topic or the cluster holds, counting one replica. */
 export interface Usage {
   /** The span of offsets; a compacted topic has fewer records. */
   readonly records: number | null;
@@ -138,7 +138,7 @@ export interface Message {
   readonly timestampMs: number;
   readonly key: Payload | null;
   readonly value: Payload | null;
-  /** A page has only their count. */
+  /** A page of messages has only the count of the headers. */
   readonly headers: readonly { readonly key: string; readonly value: Payload | null }[];
   readonly headerCount: number;
 }

@@ -25,7 +25,7 @@ import type { Session } from './session.ts';
 import { topicChanges } from './topic-changes.ts';
 import { clusterView, groupsView, groupView, topicsView, topicView } from './views.ts';
 
-/** What the console has of its node. */
+/** What the console needs from its node. */
 export interface ConsoleParts {
   readonly node: NodeView;
   readonly env: ClientEnv;
@@ -39,7 +39,7 @@ export interface CallContext extends ConsoleParts {
   readonly confirmations: Confirmations;
   /** The address of the browser. */
   readonly peer: string;
-  /** Fires when nobody waits for the answer any more. */
+  /** Aborts when the browser no longer waits for the answer. */
   readonly signal: AbortSignal;
 }
 

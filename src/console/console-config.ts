@@ -1,6 +1,5 @@
 import { type SettingGroup, setting } from '../config/setting.ts';
 
-/** Who may use the console, and for what. */
 export interface ConsoleConfig {
   readonly enable: 'auto' | 'true' | 'false';
   readonly isReadOnly: boolean;

@@ -65,7 +65,7 @@ export const groupChanges: Readonly<Record<GroupChange, Change>> = {
     const { partitions } = await admin.describeGroup(group);
     return {
       summary: `Deletes ${group} and its offsets in ${counted(partitions.length, 'partition')}. The group must have no members.`,
-      // The id of a group may hold characters that nobody can type.
+      // A group id may contain characters that cannot be typed.
       typed: 'delete',
       async apply() {
         await admin.deleteGroup(group);

@@ -4,6 +4,7 @@ import type { Client } from '../client/client.ts';
 import type { ClientEnv } from '../client/client-env.ts';
 import type { Consumer } from '../client/consumer/consumer.ts';
 import { VarveError } from '../client/errors.ts';
+import { nextTurn } from '../env/abortable.ts';
 import type { Clock } from '../env/ports.ts';
 import { forEachLimited } from '../env/serial-lane.ts';
 import { partitionName } from '../model/ids.ts';
@@ -44,7 +45,7 @@ export async function readMessages(query: MessageQuery, reading: Reading): Promi
     firstWindow: Math.max(4, Math.ceil(window / ranges.length)),
     matches: matcherOf(query),
     open: (partition, offset) => consumerAt({ topic, partition, offset }, reading),
-    pause: () => new Promise((resolve) => timers.nextTurn(resolve)),
+    pause: () => nextTurn(timers),
   };
   const scans = ranges.map(({ partition, start, end }) => {
     const low = Math.max(start, since?.[partition] ?? 0);
@@ -60,7 +61,7 @@ export async function readMessages(query: MessageQuery, reading: Reading): Promi
     messages,
     covered: total - remaining(),
     remaining: remaining(),
-    // A partition that is away for this page keeps its place.
+    // A partition that is unavailable for this page keeps its cursor.
     cursor: {
       ...cursor,
       ...Object.fromEntries(scans.map((scan) => [scan.partition, scan.cursor])),

@@ -45,7 +45,7 @@ export class Monitor {
   usageOf(place: TopicPartition): Usage {
     const name = partitionName(place);
     const [log, before] = [this.#logs.get(name), this.#logsBefore.get(name)];
-    // The end moves back when a topic is made anew.
+    // The end moves back when a topic is recreated.
     const added = log && before ? log.logEndOffset - before.logEndOffset : -1;
     return usageOf(log, added < 0 ? null : (added * 1000) / this.#elapsedMs);
   }
@@ -58,7 +58,7 @@ export class Monitor {
   async sampleTopics(): Promise<void> {
     const topics: TopicDescription[] = [];
     for await (const page of topicPages(this.#admin, BRIEFLY)) topics.push(...page);
-    // Healthy leaders answer at once, so the start is their time even if another one hangs.
+    // Samples get the start time: healthy leaders answer at once, even if another one hangs.
     const startMs = this.#clock.monotonicMs();
     const timeMs = this.#clock.wallMs();
     const logs = await measureLogs(this.#admin, topics);

@@ -18,7 +18,7 @@ export interface ScanParts {
 
 type Closable = { close(): Promise<void> };
 
-/** A window grows until it holds so many bytes. */
+/** A window grows until it holds this many bytes. */
 const WINDOW_BYTES = 8 * 1024 * 1024;
 const GROWTH = 8;
 const PAUSE_BYTES = 256 * 1024;

@@ -12,12 +12,12 @@ const FIRST_SAMPLES_MS = [1_000, 1_000, 2_000];
 /** How long the first view waits for figures. After that it is shown without them. */
 const FIRST_VIEW_MS = 300;
 
-/** What the console holds while somebody uses it: a client of the cluster, and a running monitor. */
+/** What the console holds while it is in use: a client of the cluster and a running monitor. */
 export class Session {
   readonly client: Client;
   readonly admin: Admin;
   readonly monitor: Monitor;
-  /** Resolves when the first samples are there, or late. */
+  /** Resolves when the first samples are there, or after `FIRST_VIEW_MS`. */
   readonly sampled: Promise<unknown>;
   readonly #env: ClientEnv;
   readonly #logger: Logger;

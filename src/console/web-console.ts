@@ -15,9 +15,9 @@ const BODY_BYTES_MAX = 1024 * 1024;
 const CALLS_MAX = 24;
 /** Calls that read records take memory and time from the broker. */
 const READS_MAX = 4;
-/** Less than the time after which the HTTP listener cuts a silent connection. */
+/** Shorter than the HTTP listener's idle timeout. */
 const CALL_MS = 25_000;
-/** After so long without a call the console stops sampling and drops its client. */
+/** After this long without a call the console stops sampling and drops its client. */
 const IDLE_MS = 15 * 60_000;
 
 /** Answers the requests of browsers: the files of the page, and its calls. */
@@ -83,7 +83,7 @@ export class WebConsole {
     });
     const signal = AbortSignal.any([gone, late.signal]);
     this.#free[kind]--;
-    // The place is taken until the work ends, even if nobody waits for it.
+    // The slot stays taken until the work ends, even if the browser has gone.
     const work = this.#run(name as keyof Api, request, signal).finally(() => {
       this.#free[kind]++;
       timer.cancel();
@@ -129,7 +129,7 @@ async function readJson(request: IncomingMessage): Promise<unknown> {
   }
 }
 
-/** Throws a bug on, for the listener to log. */
+/** Rethrows a bug, for the listener to log. */
 function refusalOf(error: unknown, gone: AbortSignal): Refusal {
   if (error instanceof Refusal) return error;
   if (gone.aborted && error === gone.reason) return new Refusal(408, 'the browser has gone away');

@@ -9,7 +9,7 @@ export interface BrokerDrainOptions extends ConnectionOptions {
   readonly json?: boolean;
 }
 
-/** `varve broker drain`: the broker holds nothing afterwards. */
+/** `varve broker drain`: moves all replicas off a broker. */
 export async function drainBroker(
   nodeId: number,
   { wait, dryRun = false, json, ...connection }: BrokerDrainOptions,
@@ -19,7 +19,7 @@ export async function drainBroker(
   await withClient(context, connection, async (client) => {
     const admin = client.admin();
     const drained = { drainedIds: [nodeId] };
-    // Checked first: a broker of which one partition has nowhere to go keeps all of them.
+    // Validated first: if one partition has nowhere to go, none is moved.
     const planned = await admin.reassignPartitions(drained, { signal, validateOnly: true });
     throwIfAnyFailed(planned, errors);
     if (!dryRun) throwIfAnyFailed(await admin.reassignPartitions(drained, { signal }), errors);

@@ -5,7 +5,6 @@ export interface BrokerRemoveOptions extends ConnectionOptions {
   readonly json?: boolean;
 }
 
-/** `varve broker remove`. */
 export async function removeBroker(
   nodeId: number,
   options: BrokerRemoveOptions,

@@ -5,7 +5,7 @@ export interface BrokerReplaceOptions extends ConnectionOptions {
   readonly json?: boolean;
 }
 
-/** `varve broker replace`: lets a node begin again whose data directory is lost. */
+/** `varve broker replace`: lets a node whose data directory is lost start with an empty one. */
 export async function replaceBroker(
   nodeId: number,
   options: BrokerReplaceOptions,

@@ -10,7 +10,7 @@ export interface ClusterHealthOptions extends ConnectionOptions {
   readonly json?: boolean;
 }
 
-/** `varve cluster health`: partitions that lack something. Any of them, or no controller, is a failure. */
+/** `varve cluster health`: lists unhealthy partitions. Fails if there are any, or no controller. */
 export async function checkHealth(
   options: ClusterHealthOptions,
   context: CommandContext,

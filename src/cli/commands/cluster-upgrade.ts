@@ -6,7 +6,7 @@ export interface ClusterUpgradeOptions extends ConnectionOptions {
   readonly json?: boolean;
 }
 
-/** `varve cluster upgrade`: the cluster uses what its version can do, when all nodes have that version. */
+/** `varve cluster upgrade`: raises the metadata version once all nodes support it. */
 export async function upgradeCluster(
   options: ClusterUpgradeOptions,
   context: CommandContext,

@@ -7,7 +7,7 @@ export interface ConfigShowOptions extends ConnectionOptions {
   readonly json?: boolean;
 }
 
-/** `varve config show`: what a running broker goes by. */
+/** `varve config show`: the effective settings of a running broker. */
 export async function showConfigs(
   options: ConfigShowOptions,
   context: CommandContext,

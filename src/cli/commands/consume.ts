@@ -10,12 +10,12 @@ import { clientPosition, type StartPosition } from '../start-position.ts';
 import { LEADERS_TIMEOUT_MS } from '../topic-offsets.ts';
 
 export interface ConsumeOptions extends ConnectionOptions, LineFormat {
-  /** Reads as a member of this group, which knows how far it is. */
+  /** Reads as a member of this group, from its committed offsets. */
   readonly group?: string;
   readonly partition?: number;
   /** `latest` if not given, or `earliest` with `untilEnd`. */
   readonly from?: StartPosition;
-  /** Begins so many records before the end of each partition. */
+  /** Begins this many records before the end of each partition. */
   readonly last?: number;
   readonly untilEnd?: boolean;
   readonly rack?: string;
@@ -51,7 +51,7 @@ function membershipOf({ group, from = 'earliest' }: ConsumeOptions): Membership 
   throw new CommandError(ExitCode.usage, message);
 }
 
-/** The records that a group gives to this member. What is written counts as processed. */
+/** Prints the records that a group assigns to this member. A written record is processed. */
 async function copyShare(
   topic: string,
   membership: Membership,
@@ -73,7 +73,7 @@ async function copyShare(
     waiting.begin();
     for await (const record of consumer) {
       addLine(output, record, options);
-      // Who asks for the next record has processed this one.
+      // Flushed first: asking for the next record marks this one as processed.
       await output.flush();
       left--;
       if (left === 0) consumer.stop();
@@ -126,25 +126,25 @@ async function copyRecords(
 
 const QUIET_MS = 1_000;
 
-/** Says on a terminal, once, that a command which shows nothing is not stuck. */
+/** Says once, on a terminal, that a command without output is waiting and not stuck. */
 class WaitingNotice {
   readonly #topic: string;
   readonly #context: CommandContext;
   #timer: Timer | undefined;
-  #isTold: boolean;
+  #isShown: boolean;
 
   constructor(topic: string, context: CommandContext) {
     this.#topic = topic;
     this.#context = context;
-    this.#isTold = !context.errors.isTerminal;
+    this.#isShown = !context.errors.isTerminal;
   }
 
-  /** Nothing has come up to now. */
+  /** Call this while no record has arrived yet. */
   begin(): void {
     this.#timer?.cancel();
-    if (this.#isTold) return;
+    if (this.#isShown) return;
     this.#timer = this.#context.env.timers.after(QUIET_MS, () => {
-      this.#isTold = true;
+      this.#isShown = true;
       this.#context.errors.tell(`waiting for new records of ${this.#topic}; Ctrl-C ends this\n`);
     });
   }
@@ -154,7 +154,7 @@ class WaitingNotice {
   }
 }
 
-/** Nothing would be read, and nothing be wrong: perhaps the offset was to be a time. */
+/** An offset beyond the end would silently read nothing. It may have been meant as a time. */
 async function checkStart(
   topic: string,
   { from, partition: only }: ConsumeOptions,

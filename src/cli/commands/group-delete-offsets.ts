@@ -10,7 +10,6 @@ export interface GroupDeleteOffsetsOptions extends ConnectionOptions {
   readonly json?: boolean;
 }
 
-/** `varve group delete-offsets`. */
 export async function deleteOffsets(
   groupId: string,
   options: GroupDeleteOffsetsOptions,

@@ -6,7 +6,6 @@ export interface GroupDeleteOptions extends ConnectionOptions {
   readonly json?: boolean;
 }
 
-/** `varve group delete`. */
 export async function deleteGroup(
   groupId: string,
   options: GroupDeleteOptions,

@@ -11,9 +11,9 @@ export interface GroupDescribeOptions extends ConnectionOptions {
   readonly json?: boolean;
 }
 
-const LOOK_MS = 2_000;
+const POLL_MS = 2_000;
 
-/** `varve group describe`: who reads what, and how far behind that is. */
+/** `varve group describe`: the members, their partitions and the lag. */
 export async function describeGroup(
   groupId: string,
   { watch, json, ...connection }: GroupDescribeOptions,
@@ -26,7 +26,7 @@ export async function describeGroup(
       if (json) await output.writeJson(groupJson(group));
       else await output.write(groupText(group));
       if (!watch) return;
-      await delay(LOOK_MS, env.timers, signal);
+      await delay(POLL_MS, env.timers, signal);
       if (!json) await output.write('\n');
     }
   });

@@ -7,7 +7,6 @@ export interface GroupListOptions extends ConnectionOptions {
   readonly json?: boolean;
 }
 
-/** `varve group list`. */
 export async function listGroups(
   options: GroupListOptions,
   context: CommandContext,

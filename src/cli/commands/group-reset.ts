@@ -9,7 +9,7 @@ import { printable } from '../printable.ts';
 import { clientPosition, START_POSITION_FORMS, type StartPosition } from '../start-position.ts';
 
 export interface GroupResetOptions extends ConnectionOptions {
-  /** All topics that the group has read if there are none. */
+  /** By default all topics that the group has read. */
   readonly topic?: readonly PartitionChoice[];
   readonly to?: StartPosition;
   readonly fromFile?: string;
@@ -17,7 +17,7 @@ export interface GroupResetOptions extends ConnectionOptions {
   readonly json?: boolean;
 }
 
-/** `varve group reset`: shows for each partition where the group goes on, and where it was. */
+/** `varve group reset`: shows the old and the new offset of each partition. */
 export async function resetGroup(
   groupId: string,
   options: GroupResetOptions,
@@ -67,7 +67,7 @@ async function chosen(
     throw new CommandError(ExitCode.refused, message);
   }
   if (choices !== undefined) return choices.map((each) => ({ ...each, to: position }));
-  // Also partitions that the group has not come to yet.
+  // Includes partitions that the group has not read yet.
   const names = new Set(topics.map(({ topic }) => topic));
   return [...names].map((topic) => ({ topic, to: position }));
 }
@@ -91,7 +91,7 @@ async function readOffsets(path: string, { env }: CommandContext): Promise<Offse
   }
 }
 
-/** A partition as it stands there, if it does. */
+/** A partition entry of that JSON, not validated yet. */
 type Printed = Readonly<Record<'topic' | 'partition' | 'offset' | 'metadata', unknown>>;
 
 const isIndex = (value: unknown): value is number =>

@@ -57,9 +57,9 @@ export async function local(options: LocalCommandOptions, context: CommandContex
     }
     signal.addEventListener('abort', stop, { once: true });
     context.onHangup(stop);
-    // It may have fired before.
+    // The signal may have fired already.
     if (signal.aborted) stop();
-    // Not all of them: the others may wait for the one that did not start.
+    // Does not wait for all nodes to be ready: they may be waiting for one that did not start.
     await Promise.all(
       processes.map(async (process, at) => {
         if ((await process.ready) || signal.aborted) return;
@@ -77,7 +77,7 @@ export async function local(options: LocalCommandOptions, context: CommandContex
   }
 }
 
-/** Why a node has ended. One that was killed had no time to say so: the last line is about something else. */
+/** Why a node has ended. A killed node could not log the reason, so its last line is unrelated. */
 async function reasonOf({ ended, lastLine }: NodeProcess): Promise<string> {
   const how = await ended;
   return typeof how === 'string'
@@ -85,7 +85,7 @@ async function reasonOf({ ended, lastLine }: NodeProcess): Promise<string> {
     : (await lastLine()).replace(/^varve: /, '');
 }
 
-/** Nobody has to know that a cluster from before needs it. Topics keep the replicas that they have. */
+/** Upgrades a cluster of an older version automatically. Topics keep their replicas. */
 async function upgrade(nodes: readonly LocalNode[], context: CommandContext): Promise<void> {
   const { errors, signal } = context;
   const brokers = nodes.map(({ addresses }) => addresses.grpc);
@@ -157,7 +157,7 @@ function startArguments(
     ...['start', '--json', '--data-dir', dataDir, '--node-id', `${id}`],
     ...(nodes.length === 1 ? [] : ['--voters', voters, '--peer', addresses.peer]),
     ...['--grpc', addresses.grpc, '--kafka', addresses.kafka, '--http', addresses.http],
-    // As Kafka does. Options count more than a file, which may say otherwise.
+    // As in Kafka. Flags override a config file, so this is set only without one.
     ...(config === undefined ? ['--set', 'auto.create.topics.enable=true'] : ['--config', config]),
     ...others.flatMap((item) => ['--set', item]),
   ];

@@ -11,7 +11,7 @@ export interface LogAdoptOptions {
   readonly json?: boolean;
 }
 
-/** `varve log adopt`: folders of a Kafka that stand in a data directory become this node's, offline. */
+/** `varve log adopt`: takes over Kafka's partition folders in a data directory, offline. */
 export async function adoptFolders(
   path: string,
   options: LogAdoptOptions,

@@ -18,8 +18,8 @@ export interface LogDumpOptions {
 const MAX_DECOMPRESSED_BYTES = 256 * 1024 * 1024;
 
 /**
- * `varve log dump`: a line for each batch, and one for each record if asked for, offline. What is
- * damaged is told on standard error, the rest is still shown, and the command fails at its end.
+ * `varve log dump`: a line for each batch, and optionally for each record, offline. It reports
+ * damage on standard error, still shows the rest, and fails at the end.
  */
 export async function dumpLog(
   path: string,

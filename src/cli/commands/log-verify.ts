@@ -24,7 +24,7 @@ export async function verifyLog(
   let readBytes = 0;
   const files = countReads(env.files, (bytes) => {
     readBytes += bytes;
-    // At every read, since a folder without findings would not come back to us before its end.
+    // Checked at every read, since a folder without findings yields nothing until its end.
     signal.throwIfAborted();
   });
   const progress = new Progress(

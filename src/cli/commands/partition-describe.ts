@@ -48,7 +48,7 @@ function formatCopying({ nodeId, copiedRecords, totalRecords }: CopyingReplica):
   return `${nodeId}: ${formatCount(copiedRecords)} of ${formatCount(totalRecords)} records, ${percent} %`;
 }
 
-/** `+4 -1`: what comes, and what goes then. */
+/** `+4 -1`: the replicas that a move adds and removes. */
 const moveOf = ({
   addingIds,
   removingIds,

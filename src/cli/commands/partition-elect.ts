@@ -7,7 +7,6 @@ export interface PartitionElectOptions extends ConnectionOptions {
   readonly json?: boolean;
 }
 
-/** `varve partition elect`. */
 export async function electLeaders(
   topic: string | undefined,
   partition: number | undefined,

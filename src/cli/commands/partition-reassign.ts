@@ -12,7 +12,6 @@ export interface PartitionReassignOptions extends ConnectionOptions {
   readonly json?: boolean;
 }
 
-/** `varve partition reassign`. */
 export async function reassignPartition(
   { topic, partition }: TopicPartition,
   nodeIds: readonly number[] | undefined,

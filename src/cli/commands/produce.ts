@@ -29,22 +29,21 @@ export interface ProduceOptions extends ConnectionOptions {
 
 /** The largest message that a broker takes, unless its settings say otherwise. */
 const MAX_LINE_BYTES = 16 * 1024 * 1024;
-/** Space, tab and carriage return. A line of only these is no JSON record, and no mistake either. */
+/** Space, tab and carriage return. A JSON line of only these is skipped without an error. */
 const BLANKS = [0x20, 0x09, 0x0d];
-/** Lines that are read and not acknowledged; above either the input waits. */
+/** Limits on unacknowledged lines. Above either, reading pauses. */
 const MAX_OPEN_LINES = 65_536;
 const MAX_OPEN_BYTES = 16 * 1024 * 1024;
 
 /**
- * How long a signal lets the lines that were read be delivered. Who sends one kills the process soon after;
- * Docker does so after 10 s.
+ * Time to deliver the pending lines after a signal. A SIGKILL often follows: in Docker, after 10 s.
  */
 const LAST_LINES_MS = 5_000;
 
 /**
- * `varve produce`: a record a line. Resolves when all of them are acknowledged. A line that cannot be a record is left
- * out, and told at the end. After any other failure, and after a signal, nothing more is read, and what was read is
- * still delivered if it can be.
+ * `varve produce`: one record per line. Resolves when all are acknowledged. An invalid line is
+ * skipped, and reported at the end. After any other failure, or a signal, the command stops
+ * reading, and still tries to deliver what it has read.
  */
 export async function produce(
   topic: string,
@@ -96,9 +95,9 @@ class ProduceRun {
   #failure: unknown;
   /** The first line, by number, that was not acknowledged. */
   #firstFailedLine = Number.POSITIVE_INFINITY;
-  /** The lines that were read had their time after a signal. */
+  /** The grace period after a signal has expired. */
   #isGivenUp = false;
-  /** Called when lines are no longer open. */
+  /** Called when pending lines are settled. */
   #onProgress: (() => void) | undefined;
 
   constructor(topic: string, options: ProduceOptions, context: CommandContext, producer: Producer) {
@@ -114,13 +113,13 @@ class ProduceRun {
     this.#separator = keySeparator === undefined ? undefined : Buffer.from(keySeparator);
     if (json) {
       this.#report = new AcknowledgementReport(context.env.timers, context.output, {
-        onTold: (lines, bytes) => this.#settle(lines, bytes),
+        onWritten: (lines, bytes) => this.#settle(lines, bytes),
         onError: (error) => this.#fail(error),
       });
     }
   }
 
-  /** Resolves when every line of the input is acknowledged; fails with what came first. */
+  /** Resolves when every line is acknowledged; rejects with the first failure. */
   async run(input: Readable): Promise<void> {
     const { signal, env, errors } = this.#context;
     const progress = new Progress(env, errors, (elapsedMs) => this.#describe(elapsedMs));
@@ -151,7 +150,7 @@ class ProduceRun {
     const chunks = readChunks(input, this.#stop.signal);
     for await (const chunk of this.#options.raw ? chunks : withoutMark(chunks)) {
       for (const line of this.#reader.lines(chunk)) {
-        if (this.#isFull()) await this.#untilRoom();
+        if (this.#isFull()) await this.#untilNotFull();
         if (this.#stop.signal.aborted) return;
         this.#send(line);
       }
@@ -176,7 +175,7 @@ class ProduceRun {
     );
   }
 
-  async #untilRoom(): Promise<void> {
+  async #untilNotFull(): Promise<void> {
     while (this.#isFull()) await this.#nextProgress();
   }
 
@@ -185,7 +184,7 @@ class ProduceRun {
   }
 
   async #finish(): Promise<void> {
-    // The promises of the records say what becomes of them; this only spares the lingering.
+    // The records' own promises report their outcome; the flush only skips the linger time.
     await this.#producer.flush().catch(() => {});
     while (this.#openLines > 0) await this.#nextProgress();
   }
@@ -231,7 +230,7 @@ class ProduceRun {
     this.#failure ??= error;
   }
 
-  /** Throws `LineError` if the line is none. */
+  /** Throws `LineError` if the line is no valid record. */
   #recordOf(line: Uint8Array): ProducerRecord<Uint8Array, Uint8Array> {
     const { partition, format } = this.#options;
     const place = { topic: this.#topic, ...(partition === undefined ? {} : { partition }) };
@@ -242,7 +241,7 @@ class ProduceRun {
 
   #acknowledge(line: number, bytes: number, { partition, offset }: RecordMetadata): void {
     this.#acknowledged++;
-    // A line stays open until it is told of, too.
+    // With a report, a line stays pending until its acknowledgement is written.
     if (this.#report === undefined) this.#settle(1, bytes);
     else this.#report.add({ line, partition, offset }, bytes);
   }
@@ -268,7 +267,7 @@ class ProduceRun {
   }
 }
 
-/** Whether a record was refused for itself: others may be fine. */
+/** Whether the error concerns only one record, so that others may succeed. */
 const isOfOneRecord = (error: unknown): boolean =>
   error instanceof Error && 'code' in error && refusals.has(String(error.code));
 

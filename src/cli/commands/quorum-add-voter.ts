@@ -5,7 +5,6 @@ export interface QuorumAddVoterOptions extends ConnectionOptions {
   readonly json?: boolean;
 }
 
-/** `varve quorum add-voter`. */
 export async function addVoter(
   nodeId: number,
   options: QuorumAddVoterOptions,

@@ -6,7 +6,7 @@ export interface QuorumDescribeOptions extends ConnectionOptions {
   readonly json?: boolean;
 }
 
-/** `varve quorum describe`: who keeps the metadata, and how far each is. */
+/** `varve quorum describe`: the members of the metadata quorum and their lag. */
 export async function describeQuorum(
   options: QuorumDescribeOptions,
   context: CommandContext,

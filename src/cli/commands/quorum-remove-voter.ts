@@ -6,7 +6,6 @@ export interface QuorumRemoveVoterOptions extends ConnectionOptions {
   readonly json?: boolean;
 }
 
-/** `varve quorum remove-voter`. */
 export async function removeVoter(
   nodeId: number,
   options: QuorumRemoveVoterOptions,

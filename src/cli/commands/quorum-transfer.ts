@@ -5,7 +5,6 @@ export interface QuorumTransferOptions extends ConnectionOptions {
   readonly json?: boolean;
 }
 
-/** `varve quorum transfer`. */
 export async function transferLeadership(
   nodeId: number,
   options: QuorumTransferOptions,

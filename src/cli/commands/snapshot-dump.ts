@@ -39,7 +39,7 @@ export async function dumpSnapshot(
   await output.flush();
 }
 
-/** To open a store that is not there would make one. */
+/** Checks first, as opening a missing store would create it. */
 async function findDataDirectory(path: string, { env }: CommandContext): Promise<string> {
   const found = resolve(path);
   const isFolder = async (each: string) => (await env.files.stat(each))?.kind === 'directory';
@@ -110,7 +110,7 @@ function textOf({ type, ...fields }: Line): string {
   return `${type}${words.join('')}\n`;
 }
 
-/** A text stands as it is unless that could be mistaken for something else. */
+/** Prints a string unquoted unless that would be ambiguous. */
 function shown(value: unknown): string {
   if (value === null) return 'none';
   if (Array.isArray(value)) return value.length === 0 ? 'none' : value.map(shown).join(',');

@@ -27,7 +27,7 @@ export interface StartCommandOptions {
   readonly json?: boolean;
 }
 
-/** `varve start`: a broker that runs until the signal of the context fires, and then stops in order. */
+/** `varve start`: runs a broker until the context's signal aborts, then shuts down gracefully. */
 export async function start(options: StartCommandOptions, context: CommandContext): Promise<void> {
   const { signal } = context;
   const logger = commandLogger(context, 'info', options.json);
@@ -40,7 +40,7 @@ export async function start(options: StartCommandOptions, context: CommandContex
   context.onHangup(() => void server.renewCertificates());
   try {
     await announce(server, { ...options, dataDir: resolve(dataDir) }, given, context);
-    // It may have fired while the server started.
+    // The signal may have fired while the server started.
     if (!signal.aborted) {
       await new Promise((stop) => signal.addEventListener('abort', stop, { once: true }));
     }
@@ -80,7 +80,7 @@ async function readConfigFile(path: string, files: FileSystem): Promise<string> 
   }
 }
 
-/** Editors and shells on Windows write UTF-16, with a mark in front. */
+/** Editors and shells on Windows write UTF-16 with a byte order mark. */
 function decode(path: string, bytes: Uint8Array): string {
   const [first, second] = bytes;
   const isLittle = first === 0xff && second === 0xfe;
@@ -149,7 +149,7 @@ async function announce(
   try {
     await output.write(text);
   } catch (error) {
-    // A broker that nobody listens to serves all the same.
+    // The broker keeps serving if its standard output is closed.
     if (!(error instanceof OutputClosedError)) throw error;
   }
 }

@@ -12,7 +12,6 @@ export interface TopicAlterOptions extends ConnectionOptions {
   readonly json?: boolean;
 }
 
-/** `varve topic alter`. */
 export async function alterTopic(
   name: string,
   {

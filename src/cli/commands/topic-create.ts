@@ -9,7 +9,6 @@ export interface TopicCreateOptions extends ConnectionOptions {
   readonly json?: boolean;
 }
 
-/** `varve topic create`. */
 export async function createTopic(
   name: string,
   { partitions, replicationFactor, config = {}, json, ...connection }: TopicCreateOptions,

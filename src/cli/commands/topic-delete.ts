@@ -9,7 +9,6 @@ export interface TopicDeleteOptions extends ConnectionOptions {
   readonly yes?: boolean;
 }
 
-/** `varve topic delete`. */
 export async function deleteTopics(
   names: readonly string[],
   options: TopicDeleteOptions,

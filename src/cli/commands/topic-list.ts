@@ -11,7 +11,6 @@ export interface TopicListOptions extends ConnectionOptions {
 /** A broker that hangs must not hold up the list. */
 const COUNT_TIMEOUT_MS = 3_000;
 
-/** `varve topic list`. */
 export async function listTopics(
   options: TopicListOptions,
   context: CommandContext,
@@ -35,7 +34,7 @@ export async function listTopics(
   });
 }
 
-/** How many records topics have, those whose leaders have all answered. */
+/** The record count of each topic whose leaders have all answered. */
 async function countRecords(
   client: Client,
   topics: readonly { readonly name: string; readonly partitionCount: number }[],

@@ -10,7 +10,7 @@ import { href, type Params } from './route.ts';
 import { type Column, Table } from './table.tsx';
 
 const ROWS_MAX = 500;
-/** A search goes on by itself for so many pages, until it has found enough. */
+/** A search goes on by itself for this many pages, until it has found enough. */
 const SEARCH_PAGES = 15;
 const SEARCH_MATCHES = 50;
 const LIVE_MS = 1_000;

@@ -34,7 +34,7 @@ const settingColumns: readonly Column<ConfigEntry>[] = [
   },
 ];
 
-/** Puts the settings first that somebody has chosen. */
+/** Sorts explicitly configured settings first. */
 const chosenFirst = (entries: readonly ConfigEntry[]): ConfigEntry[] =>
   entries.toSorted((a, b) => Number(a.source === 'default') - Number(b.source === 'default'));
 

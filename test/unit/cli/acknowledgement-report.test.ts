@@ -12,7 +12,7 @@ function report(stream: Captured) {
     new NodeTimers({ keepProcess: false }),
     new Output(stream),
     {
-      onTold: (lines, bytes) => {
+      onWritten: (lines, bytes) => {
         told.push([lines, bytes]);
         resolve();
       },

@@ -1,7 +1,6 @@
 import { type AnySettingGroup, type GivenSettings, parseSettings } from './parse-settings.ts';
 import type { Setting } from './setting.ts';
 
-/** A setting and its value. */
 export interface SettingValue {
   readonly declared: Setting<unknown>;
   /** In the form of `Setting.format`. */

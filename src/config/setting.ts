@@ -12,7 +12,6 @@ import {
 /** A setting has an invalid value, or does not exist. */
 export class SettingError extends Error {
   override readonly name = 'SettingError';
-  /** Key of the setting. */
   readonly key: string;
   /** What is wrong and what would be right, without the key and the origin. */
   readonly problem: string;

@@ -53,7 +53,6 @@ export async function collectSettings(
   return { given: new Map(given), warnings };
 }
 
-/** The name of the environment variable of a setting. */
 export const variableName = (key: string): string =>
   `${PREFIX}${key.toUpperCase().replaceAll('.', '_')}`;
 

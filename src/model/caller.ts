@@ -1,4 +1,4 @@
-/** Who asks for something. Every use case of a broker takes a caller. */
+/** The origin of a request. Every use case of a broker takes a caller. */
 export interface Caller {
   /** In Kafka's form, such as `User:alice`. */
   readonly principal: string;
@@ -13,7 +13,7 @@ export interface Caller {
 /** Kafka's principal for a connection without a login. */
 export const ANONYMOUS = 'User:ANONYMOUS';
 
-/** The caller of what a node does on its own, such as creating an internal topic. It never leaves. */
+/** The caller of a node's own work, such as creating an internal topic. Its signal never aborts. */
 export const nodeCaller: Caller = {
   principal: 'Node:self',
   clientId: '',

@@ -1,4 +1,4 @@
-/** Names of the gRPC status codes that an outcome of ours can be answered with. */
+/** The gRPC status codes that protocol errors map to. */
 export type GrpcStatusName =
   | 'OK'
   | 'INVALID_ARGUMENT'
@@ -16,7 +16,7 @@ export type GrpcStatusName =
   | 'DATA_LOSS'
   | 'INTERNAL';
 
-/** One outcome that a peer can be told about: the only place that pairs codes, names and advice. */
+/** An error that is sent to peers: the only place that pairs codes, names and advice. */
 export interface ProtocolError {
   /** Kafka's number where Kafka has the error; our own from 10000. 0 is "no error". */
   readonly code: number;
@@ -126,7 +126,6 @@ const table = {
   DISK_FULL: [10004, RETRY, 'RESOURCE_EXHAUSTED', 'the disk of the broker is full; nothing was stored'] as Row,
 };
 
-/** Name of an entry of the error table. */
 export type ErrorName = keyof typeof table;
 
 /** The error table by name. */
@@ -146,7 +145,7 @@ export const errorByCode = (code: number): ProtocolError =>
   byCode.get(code) ?? Errors.UNKNOWN_SERVER_ERROR;
 
 /**
- * A protocol outcome on its way through code that throws (administration, clients). The hot path
+ * A protocol error as an exception, for code that throws (administration, clients). The hot path
  * returns a `ProtocolError` instead: a throw with its stack costs a thousand times as much.
  */
 export class ApiError extends Error {

@@ -70,7 +70,7 @@ export interface TopicPartition {
   readonly partition: number;
 }
 
-/** A partition by the id of its topic: another topic of that name is meant no more. */
+/** A partition by the id of its topic, so that a recreated topic does not match. */
 export interface PartitionId {
   readonly topicId: TopicId;
   readonly partition: number;

@@ -1,4 +1,3 @@
-/** A place to listen on or to connect to. */
 export interface Address {
   /** A name or an IP address; IPv6 without brackets. */
   readonly host: string;

@@ -4,7 +4,7 @@ import type { CallContext } from './transport.ts';
 /** A Kafka client may give itself a name of 32 KB, which would not fit into the headers of a call. */
 const MAX_CLIENT_ID = 256;
 
-/** The caller of a call on the gRPC listener. What a client claims in `onBehalfOf` counts for nothing. */
+/** The caller of a call on the gRPC listener. A client's own `onBehalfOf` is ignored. */
 export const callerOf = ({ caller, peer, signal }: CallContext): Caller =>
   caller ?? { principal: ANONYMOUS, clientId: '', host: hostOf(peer), signal };
 

@@ -37,7 +37,7 @@ export function rpcStatusOfError(error: ProtocolError, detail?: string): RpcStat
   return { code: RpcCode[error.grpc], message: detail || error.message, errorCode: error.code };
 }
 
-/** Rows for calls that failed before a handler could choose one. */
+/** The errors for calls that failed before a handler could choose one. */
 const errorByRpcCode: ReadonlyMap<RpcCode, ProtocolError> = new Map([
   [RpcCode.OK, Errors.NONE],
   [RpcCode.CANCELLED, Errors.NETWORK_EXCEPTION],
@@ -56,7 +56,7 @@ export function errorOfRpcStatus(status: RpcStatus): ProtocolError {
   return errorByRpcCode.get(status.code) ?? Errors.UNKNOWN_SERVER_ERROR;
 }
 
-/** The reason with which the signal of a call fires: an outcome, as nothing unexpected has happened. */
+/** The abort reason of a call's signal. It is an `ApiError`, as nothing unexpected has happened. */
 export const callerGone = (): ApiError =>
   new ApiError(Errors.NETWORK_EXCEPTION, 'the caller has gone');
 

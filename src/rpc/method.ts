@@ -76,7 +76,7 @@ export function openStream<Request, Response>(
   return encodingStream(stream, method.request);
 }
 
-/** Told of the response to each call. */
+/** Called with the response to each call. */
 type OnAnswer = (path: string, response: object, peer: string) => void;
 
 /**
@@ -93,7 +93,7 @@ export class HandlerTable implements ServerHandlers {
   readonly #slices: Pick<TimeSlices, 'run'>;
 
   /**
-   * @param onRefused told of requests that cannot be decoded
+   * @param onRefused called for requests that cannot be decoded
    * @param slices spreads calls that come at once over several turns of the event loop
    */
   constructor(
@@ -139,7 +139,6 @@ export class HandlerTable implements ServerHandlers {
   }
 }
 
-/** The error for a request that cannot be decoded. */
 export const malformedRequest = (error: CorruptError): ApiError =>
   new ApiError(Errors.INVALID_REQUEST, `malformed request: ${error.message}`, { cause: error });
 

@@ -1,7 +1,7 @@
 import type { RpcStatus, StreamEvents } from './transport.ts';
 
 /**
- * Stands between a transport and the owner of a stream, and keeps the promises of `StreamEvents`:
+ * Sits between a transport and a stream's owner, and enforces the contract of `StreamEvents`:
  * `onClose` comes once and last, `onEnd` comes once, and exceptions of the owner do not reach the
  * transport.
  */

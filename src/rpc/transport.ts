@@ -6,7 +6,7 @@ import type { Caller } from '../model/caller.ts';
  * simulated one in `test/simulation`.
  */
 export interface Transport {
-  /** A connection that is made when first used and made anew after a failure. */
+  /** A connection that opens on first use and reconnects after a failure. */
   connect(address: string, options: ConnectOptions): Channel;
   /** Starts to serve. `address` is `host:port`; port 0 picks a free one. */
   listen(address: string, service: ServerHandlers, options: ListenOptions): Promise<Listener>;
@@ -53,10 +53,7 @@ export interface ListenOptions extends ConnectOptions {
    * to be sent.
    */
   readonly memory: MemoryAccount;
-  /**
-   * Told of connections and calls that the server has ended, with the name of the limit or another
-   * reason.
-   */
+  /** Called for connections and calls that the server has ended, with the limit or reason. */
   readonly onRefused: OnRefused;
   /**
    * Root `.proto` files, relative to `proto/`, that reflection describes. Without them it is off.
@@ -156,7 +153,7 @@ export interface RpcStatus {
   readonly errorCode?: number;
   /** True if the peer has certainly not seen the call, so that it had no effect. Never sent. */
   readonly neverSent?: boolean;
-  /** True if nobody listens at the address: the process that did has ended. Never sent. */
+  /** True if nothing listens at the address, so its process has ended. Never sent. */
   readonly isRefused?: true;
   /** The transport's own error, where `message` says it in plainer words. Never sent. */
   readonly cause?: Error;
@@ -172,7 +169,6 @@ export class RpcError extends Error {
   }
 }
 
-/** gRPC's status codes. */
 export const RpcCode = {
   OK: 0,
   CANCELLED: 1,
@@ -229,6 +225,6 @@ export interface Listener {
   readonly connectionCount?: number;
   /** Sets the answer of the standard health service. */
   setServing(serving: boolean): void;
-  /** Refuses new calls, gives open ones `graceMs` to end, then cuts them. */
+  /** Refuses new calls, gives open ones `graceMs` to end, then aborts them. */
   close(graceMs: number): Promise<void>;
 }

@@ -2,10 +2,7 @@ import { AssertionError } from '../model/assert.ts';
 import type { Logger } from './logger.ts';
 import type { Metrics } from './metrics.ts';
 
-/**
- * Starts work that nobody waits for. `name` is constant text that says what the work is. A failure
- * is logged and counted under the name, never lost.
- */
+/** Tracks work that is not awaited. A failure is logged and counted under `name`, a constant. */
 export type Background = (name: string, work: Promise<unknown>) => void;
 
 /**

@@ -1,6 +1,6 @@
 /**
- * An error as plain data for a log line: type, message, stack, own fields and causes. The error itself,
- * which may be frozen, is not touched. What is no error stays as it is.
+ * An error as plain data for a log line: type, message, stack, own fields and causes. The error
+ * itself, which may be frozen, is not changed. Other values are returned as they are.
  */
 export function describeError(value: unknown): unknown {
   return describe(value, new Set());

@@ -1,13 +1,13 @@
 import { assert } from '../model/assert.ts';
 
 /**
- * Where a component declares what it counts and measures. Each family is declared once, by the
- * constructor of its owner, which holds the members it needs: looking one up by labels is not for
- * hot paths, adding to one is a plain addition.
+ * Where a component declares its metrics. Each family is declared once, by its owner's constructor,
+ * which keeps the members that it needs: a lookup by labels is too slow for hot paths, while adding
+ * to a member is a plain addition.
  *
- * Names follow Prometheus: `varve_<room>_<what>_<unit>`, base units (seconds, bytes), counters end
- * in `_total`; the name of a histogram ends with its unit, from which its buckets follow. Declaring
- * a name twice is a bug.
+ * Names follow Prometheus: `varve_<module>_<what>_<unit>`, base units (seconds, bytes), counters
+ * end in `_total`; the name of a histogram ends with its unit, from which its buckets follow.
+ * Declaring a name twice is a bug.
  */
 export interface Metrics {
   counter(name: string, help: string, labelNames?: readonly string[]): Family<Counter>;
@@ -37,14 +37,14 @@ export interface Histogram {
   observe(value: number): void;
 }
 
-/** The members of a metric, one a combination of label values; whose thing ends removes its own. */
+/** One member per combination of label values. An owner removes its members when it ends. */
 export interface Family<Member> {
   /**
-   * The member with these label values, one a label name and in their order; the same at every call.
-   * A metric without labels has one member: `labels()`.
+   * The member with these label values, given in the order of the label names. Every call returns
+   * the same object. A metric without labels has one member: `labels()`.
    */
   labels(...values: readonly string[]): Member;
-  /** Ends the member: it is no longer exposed, what is added to it is lost. */
+  /** Stops exposing the member. Later additions to it are lost. */
   remove(...values: readonly string[]): void;
 }
 
@@ -59,7 +59,7 @@ export function readGauge(
   metrics.beforeExpose(() => gauge.set(Number(read())));
 }
 
-/** The same with one label. `read` returns the same few keys each time, as values of the label. */
+/** Like `readGauge`, with one label. `read` returns the same few label values each time. */
 export function readGauges(
   metrics: Metrics,
   name: string,

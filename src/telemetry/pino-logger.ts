@@ -7,14 +7,14 @@ import { unfailingLogger } from './unfailing-logger.ts';
 export const logLevels = ['debug', 'info', 'warn', 'error', 'silent'] as const;
 export type LogLevel = (typeof logLevels)[number];
 
-/** What takes lines; they end with a line feed. */
+/** A sink for log lines, which end with a line feed. */
 export interface LineTaker {
   write(line: string): void;
 }
 
 export interface PinoLoggerOptions {
   readonly level: LogLevel;
-  /** A standard stream of the process, or what takes lines instead. */
+  /** A standard stream of the process, or a custom sink. */
   readonly destination: 'stdout' | 'stderr' | LineTaker;
 }
 
@@ -36,11 +36,11 @@ export function pinoLogger({ level, destination }: PinoLoggerOptions): Logger {
   return unfailingLogger(pino(options, taker));
 }
 
-/** A write that fails, on a full disk for instance, loses its line; the next one begins anew. */
+/** A failed write, on a full disk for instance, loses its line. The next uses a new stream. */
 function standardStream(name: 'stdout' | 'stderr'): LineTaker {
   const open = () =>
     pino.destination({ dest: name === 'stdout' ? 1 : 2, sync: true }).on('error', () => {
-      // It would keep all lines in memory until one can be written.
+      // The failed stream would keep all lines in memory until one can be written.
       stream = open();
     });
   let stream = open();

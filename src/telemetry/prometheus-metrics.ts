@@ -11,8 +11,8 @@ import {
   type Metrics,
 } from './metrics.ts';
 
-// File by file: the whole library brings the OpenTelemetry API and more that the first record does not
-// need, 20 ms of every start.
+// Loads single files: the whole library pulls in the OpenTelemetry API and more, which costs 20 ms
+// at every start.
 const require = createRequire(import.meta.url);
 const ClientCounter: typeof client.Counter = require('@prometheus-io/client/lib/counter.js');
 const ClientGauge: typeof client.Gauge = require('@prometheus-io/client/lib/gauge.js');
@@ -21,22 +21,22 @@ const Registry: typeof client.Registry = require('@prometheus-io/client/lib/regi
 
 export interface PrometheusOptions {
   /**
-   * Adds what Prometheus clients report about their process: CPU, memory, file descriptors, garbage
-   * collection, event loop lag; what it counts, from the first exposure on. For a process of our own
-   * only: it cannot be taken back.
+   * Adds the standard process metrics: CPU, memory, file descriptors, garbage collection, event
+   * loop lag. Counting begins at the first scrape. It cannot be undone, so set it only in a process
+   * that Varve owns.
    */
   readonly processMetrics: boolean;
 }
 
 /**
- * Metrics in a registry of their own, so that several brokers in a process do not meet. Counters and
+ * Metrics in a registry of their own, so that brokers in one process do not clash. Counters and
  * gauges are plain numbers here and reach the client library when they are exposed; histograms live
  * in the client library.
  */
 export class PrometheusMetrics implements Metrics {
   readonly #registry = new Registry(Registry.PROMETHEUS_CONTENT_TYPE);
   readonly #updates: (() => void)[] = [];
-  /** Process metrics are wanted, and nobody has asked for any metrics yet. */
+  /** Process metrics are wanted, and there has been no scrape yet. */
   #lacksProcess: boolean;
 
   constructor(options: PrometheusOptions) {
@@ -111,7 +111,6 @@ export class PrometheusMetrics implements Metrics {
   }
 }
 
-/** A counter or a gauge. */
 class NumberMember implements Counter, Gauge {
   readonly labels: Readonly<Record<string, string>>;
   value = 0;

@@ -15,7 +15,7 @@ export function unfailingLogger(logger: Logger): Logger {
           logger[level](reduce(fields), message);
           return;
         } catch {
-          // The next form of the line may do.
+          // Falls through to the next, simpler form of the line.
         }
       }
     };

@@ -14,7 +14,7 @@ export interface CaughtUpOptions {
   readonly timeoutMs?: number;
 }
 
-/** The last look at a group needs time to say what is missing. */
+/** The last call needs enough time to report what is missing. */
 const MIN_CALL_MS = 1_000;
 const MAX_NAMED = 5;
 

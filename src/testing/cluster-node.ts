@@ -57,7 +57,7 @@ export class ClusterNode {
     return new ClusterNode(id, cluster, await PortForward.open(), await PortForward.open());
   }
 
-  /** Also while it starts. */
+  /** Also true while the node starts. */
   get isRunning(): boolean {
     return this.#run !== undefined;
   }
@@ -139,7 +139,7 @@ export class ClusterNode {
   }
 }
 
-/** Adds `own` to each line. A dead node says nothing. */
+/** Adds `own` to each line, and drops all lines once the node is killed. */
 function untilKilled(logger: Logger, killed: AbortSignal, own: LogFields): Logger {
   const live = (): Logger => (killed.aborted ? silentLogger : logger);
   return {

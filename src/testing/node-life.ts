@@ -8,7 +8,7 @@ const NO_TIMER: Timer = { cancel() {}, unref() {} };
  * timer of the node fires and no operation on its disk returns, so its code stops where it is.
  */
 export class NodeLife {
-  /** For the node to run on. */
+  /** The env that the node runs on. */
   readonly env: Env;
   readonly #killed = new AbortController();
   readonly #timers = new Set<Timer>();
@@ -70,7 +70,7 @@ export class NodeLife {
     };
   }
 
-  /** The same object, with some methods replaced. After the death its methods do nothing, for ever. */
+  /** The same object, with some methods replaced. After `kill` its methods hang for ever. */
   #mortal<T extends object>(target: T, replaced: Partial<T> = {}): T {
     return new Proxy(target, {
       get: (_, name) => {

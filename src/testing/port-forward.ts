@@ -56,7 +56,7 @@ export class PortForward {
     from.on('error', () => to.destroy());
     from.on('close', () => {
       this.#sockets.delete(from);
-      // Nobody would read what `to` still receives, and so it would never see its end.
+      // Data that `to` still receives would stay unread, so it would never see its end.
       to.destroySoon();
     });
     from.pipe(to);

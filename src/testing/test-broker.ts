@@ -15,11 +15,11 @@ import { testLogger } from './test-logger.ts';
 import { createTopics, type TestOptions, testSettings, topicSpecs } from './test-options.ts';
 
 export interface TestBrokerOptions extends TestOptions {
-  /** Keeps its data in this folder, as a daemon would. Without it they are in memory and go with it. */
+  /** The data directory, as for a daemon. Without it the data is in memory and lost on close. */
   readonly dataDir?: string;
   /** `HOST:PORT` of the gRPC API; any free port of the loopback if left out. */
   readonly grpc?: string;
-  /** `HOST:PORT` for Kafka clients, port 0 for any free one; nowhere if left out. */
+  /** `HOST:PORT` for Kafka clients, port 0 for any free one; no Kafka listener if left out. */
   readonly kafka?: string;
 }
 

@@ -16,7 +16,7 @@ interface Closable {
  */
 export class TestClients implements Timers {
   readonly #timers = new NodeTimers({ keepProcess: true });
-  /** Those that keep the process alive. */
+  /** The timers that keep the process alive. */
   readonly #pending = new Set<Timer>();
   #isReleased = false;
 

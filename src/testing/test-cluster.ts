@@ -50,13 +50,13 @@ const MAX_NODES = 9;
 /** Far more than a change takes, because parallel tests may share the machine. */
 const SETTLE_MS = 30_000;
 
-/** Nodes in one process need less patience with each other than nodes on a network. */
+/** Nodes in one process can use shorter timeouts than nodes on a network. */
 const quickSettings = {
   'broker.heartbeat.interval.ms': '50',
   'broker.session.timeout.ms': '500',
   'controller.quorum.heartbeat.interval.ms': '25',
   'controller.quorum.election.timeout.ms': '200',
-  // So long a group waits for a coordinator that is isolated.
+  // How long a group waits for an isolated coordinator.
   'offsets.commit.timeout.ms': '500',
   // The first group would wait for 150 replicas.
   'offsets.topic.num.partitions': '3',

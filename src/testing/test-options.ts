@@ -20,7 +20,7 @@ export interface TestOptions {
 /** Where a node in a test differs from the defaults. */
 export const testSettings: Readonly<Record<string, string>> = {
   'http.listener': '',
-  // Loading it takes longer than everything else.
+  // Loading reflection takes longer than the rest of the start.
   'grpc.reflection.enable': 'false',
   'log.scrub.bytes.per.second': '0',
   // As `varve local` and Kafka do.

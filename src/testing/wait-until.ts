@@ -7,7 +7,7 @@ const clock = new NodeClock();
 const timers = new NodeTimers({ keepProcess: true });
 
 /**
- * Asks again and again, in real time, until nothing is missing.
+ * Polls in real time until nothing is missing.
  *
  * @param failure begins the message of the error after `timeoutMs`
  * @param missing says what is still missing; undefined ends the wait

@@ -4,10 +4,7 @@ export interface ConnectionCounts {
   readonly maxConnectionsPerAddress: number;
 }
 
-/**
- * Counts the connections of listeners. Those beyond a limit get no answer, as nobody has said who
- * they are.
- */
+/** Counts connections. Those beyond a limit are unauthenticated, and get no answer. */
 export class ConnectionLimits {
   readonly #limits: ConnectionCounts;
   readonly #openByAddress = new Map<string, number>();

@@ -57,9 +57,7 @@ export class GrpcChannel implements Channel {
   readonly #timers: Timers;
   readonly #reportUnexpected: (error: unknown) => void;
   readonly #client: Client;
-  /**
-   * The open calls and streams. `fail` ends one, and `done` resolves when its owner has been told.
-   */
+  /** The open calls and streams. `fail` ends one; `done` resolves when its owner is notified. */
   readonly #open = new Set<{ fail(status: RpcStatus): void; readonly done: Promise<void> }>();
   #closed = false;
 
@@ -165,7 +163,6 @@ type Connecting = Pick<ClientUnaryCall, 'getPeer'>;
 /** Until there is a connection, the peer of a call is the target of the channel. */
 const isConnected = (call: Connecting): boolean => !call.getPeer().startsWith('dns:');
 
-/** The client's side of one stream. */
 class GrpcClientStream implements MessageStream {
   readonly #duplex: ClientDuplexStream<Uint8Array, Uint8Array>;
   readonly #owner: StreamOwner;

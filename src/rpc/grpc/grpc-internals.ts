@@ -17,9 +17,9 @@ import { FRAME_BYTES, MessageAssembler } from './message-assembler.ts';
  */
 
 /**
- * Bytes that a client may send on one stream before the server reads them. On a stream that is not
- * read they wait in memory, before anything has checked them. Two MiB carry as much as four, for
- * the same CPU; one costs a tenth more of it, half of one a fifth, HTTP/2's 64 KiB twice as much.
+ * Bytes that a client may send on one stream before the server reads them. On a paused stream they
+ * wait in memory, unchecked. 2 MiB give the throughput of 4 MiB for the same CPU. 1 MiB costs 10 %
+ * more CPU, 512 KiB 20 %, and HTTP/2's default of 64 KiB 100 %.
  */
 export const RECEIVE_WINDOW_BYTES: number = 2 * 1024 * 1024;
 
@@ -34,7 +34,7 @@ interface ServerFields {
 }
 
 /**
- * Limits of Node's HTTP/2, beyond which a connection is cut. Honest peers come nowhere near. (Node
+ * Limits of Node's HTTP/2, beyond which a connection is closed. Honest peers stay far below. (Node
  * itself limits resets in a row, to 1000 and then 33 a second, and unanswered acknowledgements.)
  */
 const PROTOCOL_LIMITS: ServerOptions = {

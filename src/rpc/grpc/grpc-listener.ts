@@ -42,7 +42,7 @@ const MAX_SESSION_MIB = 256;
 const TICKS = 4;
 /** The charge for an answer of health or reflection, which is not encoded yet. None is larger. */
 const STANDARD_ANSWER_BYTES = 64 * 1024;
-/** Time for the status of cut streams to reach the clients, before the connections are cut. */
+/** Time for the status of aborted streams to reach the clients before the connections close. */
 const CUT_GRACE_MS = 200;
 
 export interface GrpcListenerEnv {
@@ -151,7 +151,7 @@ class GrpcListener implements Listener {
     this.setServing(false);
     for (const stop of this.#stops) stop();
     const stopping = rpcStatusOfError(Errors.BROKER_STOPPING);
-    // Clients that watch the health have been told, and `close` does not wait for them.
+    // Health watchers have been notified, and `close` does not wait for them.
     for (const call of this.#standardCalls) call.sendStatus(toGrpcStatus(stopping));
     await new Promise<void>((resolve) => {
       let cut = this.#timers.after(graceMs, () => {

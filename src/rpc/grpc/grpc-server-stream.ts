@@ -19,10 +19,7 @@ import type { MessageIntake } from './message-intake.ts';
 import { SendGauge } from './send-gauge.ts';
 import { Outbox, type SendingCall, type UnsentMessages } from './unsent-messages.ts';
 
-/**
- * How long a peer may take to read the messages before an error status. They stay in memory so
- * long.
- */
+/** How long a peer may take to read the messages before an error status. They use memory. */
 const FAIL_GRACE_MS = 5_000;
 /** How long a peer may take to read the messages before OK. */
 const END_GRACE_MS = 60_000;

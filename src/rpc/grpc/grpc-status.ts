@@ -26,7 +26,7 @@ export function toGrpcStatus(status: RpcStatus): StatusObject {
     metadata.set(NAME_TRAILER, error.name);
     metadata.set(RETRIABLE_TRAILER, String(error.retriable));
   }
-  // Half a surrogate pair, which the cut may leave, would make the percent-encoding throw.
+  // `slice` may leave half a surrogate pair, which would make the percent-encoding throw.
   const details = status.message.slice(0, MESSAGE_CHARACTERS).toWellFormed();
   return { code: status.code, details, metadata };
 }

@@ -12,7 +12,7 @@ import { openGrpcListener } from './grpc-listener.ts';
 
 export interface GrpcTransportSettings {
   /**
-   * Told of exceptions of handlers and stream owners that are not outcomes: bugs, broken disks,
+   * Called for exceptions of handlers and stream owners that are not outcomes: bugs, broken disks,
    * failed assertions. The peer learns only that something unexpected happened.
    */
   readonly onUnexpectedError: (error: unknown) => void;

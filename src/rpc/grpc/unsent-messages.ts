@@ -130,7 +130,7 @@ export class Outbox {
   }
 
   readonly #left = (): void => {
-    // There is none if `close` came first.
+    // The queue is empty if `close` came first.
     const message = this.#messages.shift();
     if (message !== undefined) this.#all.remove(message);
   };

@@ -130,9 +130,7 @@ export class InProcessChannel implements Channel {
     if (this.#closing && this.#open.size === 0) this.#allClosed.resolve();
   }
 
-  /**
-   * Returns the listener if there is one that serves the stream. Otherwise cuts the client's end.
-   */
+  /** Returns the listener that serves the stream. Without one it aborts the client's end. */
   #tryReach(path: string, client: InProcessEnd): InProcessListener | undefined {
     try {
       const listener = this.#network.reach();

@@ -57,7 +57,6 @@ export class InProcessEnd implements MessageStream {
     });
   }
 
-  /** Connects two ends to each other. */
   static connect(client: InProcessEnd, server: InProcessEnd): void {
     client.#peer = server;
     server.#peer = client;

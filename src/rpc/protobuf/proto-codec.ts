@@ -94,9 +94,7 @@ export function reflectedCodec<T extends object>(type: () => protobuf.Type): Mes
   };
 }
 
-/**
- * The same for requests that a server receives. Checks size and number of fields before decoding.
- */
+/** Like `reflectedCodec`, but checks the size and the number of fields before decoding. */
 export function reflectedRequestCodec<T extends object>(
   type: () => protobuf.Type,
   budget: RequestBudget = ADMIN_BUDGET,

@@ -8,7 +8,7 @@ import { toBytes } from '../plain-bytes.ts';
  *     tag     varint: field number * 8 + wire type
  *     value   wire type 0: varint; 1: 8 bytes; 2: varint length, then that many bytes; 5: 4 bytes
  *
- * Groups (wire types 3 and 4) are refused. Nobody has written them since proto2, and skipping them
+ * Groups (wire types 3 and 4) are refused. They are obsolete since proto2, and skipping them
  * is the only way to nest without a limit.
  */
 const WIRE_VARINT = 0;
@@ -30,7 +30,7 @@ const SMALL_MESSAGE_TIMES = 128;
 
 /**
  * How many bytes of memory a decoded request may take beside its own. It gets three for each byte
- * of its own, so four with the message itself, and room for ten thousand partitions with short
+ * of its own, so four with the message itself, plus enough for ten thousand partitions with short
  * names, which a message of 100 KiB can list. A small message cannot need all of that, and gets
  * less.
  */
@@ -44,7 +44,7 @@ export const requestHeapBytes = (messageBytes: number): number =>
 const MESSAGE_HEAP_BYTES = 96;
 const VIEW_HEAP_BYTES = 112;
 const TEXT_HEAP_BYTES = 24;
-/** The memory for a number in an array, which has room for more, and in our copy of the array. */
+/** The memory for a number in an array with spare capacity, and in our copy of the array. */
 const NUMBER_HEAP_BYTES = 20;
 
 /** The tag of a field that holds an integer, a boolean or an enum. */
@@ -165,7 +165,7 @@ export class ProtobufReader {
     return this.#bytes.subarray(this.#enteredAt, this.#end);
   }
 
-  /** Continues behind a message that was entered and read to its end. */
+  /** Continues after a message that was entered and read to its end. */
   leave(outer: number): void {
     assert(this.#position === this.#end, 'a message is left at its end');
     this.#end = outer;

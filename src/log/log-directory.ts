@@ -1,3 +1,4 @@
+import { nextTurn } from '../env/abortable.ts';
 import type { Clock, FileSystem, Random, DiskSpace as Space, Timer, Timers } from '../env/ports.ts';
 import { forEachLimited } from '../env/serial-lane.ts';
 import { assert } from '../model/assert.ts';
@@ -446,7 +447,7 @@ export class LogDirectory {
     try {
       for (const [at, log] of [...this.#logs.values()].entries()) {
         if ((at + 1) % RETAINED_PER_TURN === 0) {
-          await new Promise<void>((resolve) => timers.nextTurn(resolve));
+          await nextTurn(timers);
         }
         // The directory may have been closed meanwhile. A deleted log ignores the call.
         if (this.#isClosed) return;

@@ -1,3 +1,4 @@
+import { nextTurn } from '../../env/abortable.ts';
 import type { Clock, Timers } from '../../env/ports.ts';
 import type { BatchRange } from '../format/batch-slice.ts';
 import type { LentSegmentRead } from '../segment/segment-read.ts';
@@ -74,7 +75,7 @@ export class ReadAhead {
     }
     const { generation } = log;
     // Waits for the next turn, so that the current answer is sent first.
-    const begun = new Promise<void>((resolve) => this.#timers.nextTurn(resolve)).then(() =>
+    const begun = nextTurn(this.#timers).then(() =>
       generation === log.generation ? read() : null,
     );
     this.#ranges.push({ log, range, generation, beganMs: nowMs, read: begun });

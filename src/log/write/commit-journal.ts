@@ -1,4 +1,5 @@
 import { ByteWriter } from '../../codec/writer.ts';
+import { nextTurn } from '../../env/abortable.ts';
 import type { File, FileSystem, Timers } from '../../env/ports.ts';
 import { forEachLimited } from '../../env/serial-lane.ts';
 import type { DiskHealth } from '../disk/disk-health.ts';
@@ -171,7 +172,7 @@ export class CommitJournal {
     // Waits until the frame before is written and the turn ends, so that more commits share this
     // frame.
     const done = this.#running
-      .then(() => new Promise<void>((resolve) => this.#timers.nextTurn(resolve)))
+      .then(() => nextTurn(this.#timers))
       .then(() => this.#health.guard(() => this.#watched()));
     this.#running = done;
     const round = { entries: [], owners: new Set<JournalUser>(), bytes: 0, done };

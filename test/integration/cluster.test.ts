@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { type Client, connect } from '../../src/client/main.ts';
 import { ClusterProcesses, controllerOf, until, within } from '../support/cluster-processes.ts';
+import { effort } from '../support/effort.ts';
 import {
   batchOf,
   fetchRequest,
@@ -115,7 +116,7 @@ for (const fault of ['SIGKILL', 'SIGSTOP'] as const) {
       made.push(name);
     };
     for (const client of all) await make(client);
-    for (let round = 0; round < 2; round++) {
+    for (let round = 0; round < effort(2, 1); round++) {
       const victim = await controllerOf(all);
       if (fault === 'SIGKILL') await cluster.node(victim).kill();
       else cluster.signal(victim, 'SIGSTOP');
@@ -156,12 +157,12 @@ test('a rolling restart fails no call of a producer, a consumer and an admin', a
     for await (const { value } of consumer) received.push(value!);
   })().catch((error: Error) => failures.push(`consume: ${error.message}`));
   const working = Promise.all([
-    repeat('produce', 5, async () => {
+    repeat('produce', effort(5, 20), async () => {
       const value = `${sent.length}`;
       await producer.send({ topic: 'orders', key: value, value });
       sent.push(value);
     }),
-    repeat('create', 50, () => client.admin().createTopic({ name: `t${topics++}` })),
+    repeat('create', effort(50, 250), () => client.admin().createTopic({ name: `t${topics++}` })),
     repeat('describe', 50, () => client.admin().describeCluster()),
   ]);
   for (const id of [1, 2, 3]) {

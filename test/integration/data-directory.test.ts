@@ -79,7 +79,7 @@ for (const [which, level, name] of released) {
     await expectContent(cluster, content);
 
     // And once more, as this version leaves them.
-    if (!isFull && level < 4) return;
+    if (!isFull && (level < 4 || which === 'cluster')) return;
     await cluster.stop();
     await cluster.start(...ids);
     expect(logOf(cluster)).not.toContain('"recovering a log"');

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { offset } from '../../src/model/ids.ts';
 import { SimulatedRandom } from '../simulation/env/simulated-random.ts';
-import { effort } from '../support/effort.ts';
+import { effort, isFull } from '../support/effort.ts';
 import { firstSeed } from '../support/property-seed.ts';
 import { keyedBatch, LogWorld, recordsIn } from '../unit/log/log-world.ts';
 import { CompactionRun } from './compaction-run.ts';
@@ -19,6 +19,8 @@ test('compaction changes nothing for who reads all of a log, through restarts an
     }
     for (const [what, count] of run.did) did.set(what, (did.get(what) ?? 0) + count);
   }
+  // Rare events need all seeds.
+  if (!isFull) return;
   for (const deed of [
     ...['removed', 'tombstones dropped', 'clean', 'power', 'process', 'crash in a pass'],
   ]) {

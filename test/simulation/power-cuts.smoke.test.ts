@@ -6,7 +6,7 @@ import { voidReason } from './totals.ts';
 test('power cuts of the whole broker under mixed load lose nothing acknowledged: some seeds', {
   tags: ['slow'],
 }, async () => {
-  const { totals, red } = await runSeeds(1, ({ seeds }) => seeds >= effort(15, 5));
+  const { totals, red } = await runSeeds(1, ({ seeds }) => seeds >= effort(15, 3));
   expect(red === undefined ? '' : describeRed(red)).toBe('');
   expect(voidReason(totals)).toBeNull();
 });

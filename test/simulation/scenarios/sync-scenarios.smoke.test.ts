@@ -1,9 +1,10 @@
 import { describe, expect, it } from 'vitest';
+import { effort } from '../../support/effort.ts';
 import { playScenario, syncScenarios } from './sync-scenarios.ts';
 
 describe.each(syncScenarios)('$name', (scenario) => {
   it('loses nothing in a power cut', async () => {
-    for (let seed = 1; seed <= 40; seed++) {
+    for (let seed = 1; seed <= effort(40); seed++) {
       const { problem } = await playScenario(scenario, { seed });
       expect(problem, `seed ${seed}`).toBeUndefined();
     }

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { adminMethods } from '../../../src/rpc/api/services.ts';
+import { effort } from '../../support/effort.ts';
 import { ServerCluster } from '../../support/server-cluster.ts';
 
 const replace = (cluster, nodeId) => cluster.call(1, adminMethods.replaceBroker, { nodeId });
@@ -31,7 +32,7 @@ async function loseInStart(cluster, id, ms) {
 test('a replacement that is lost at any moment of its start can be replaced in turn', {
   tags: ['slow'],
 }, async () => {
-  for (let ms = 0, hasServed = false; !hasServed; ms += 3) {
+  for (let ms = 0, hasServed = false; !hasServed; ms += effort(3, 12)) {
     const cluster = await ServerCluster.started(1);
     await cluster.createTopic(1, 't');
     await cluster.pass(500);

@@ -10,7 +10,7 @@ const README = 'src/kafka/README.md';
 const shown = ({ first, last }: VersionRange): string =>
   first === last ? `${first}` : `${first}–${last}`;
 
-/** `npx vitest -u` on this file writes the table anew. */
+/** `npx vitest -u` on this file rewrites the table. */
 test('the README of kafka lists what is served', async () => {
   const lines = servedApis.map(({ key, name, versions, advertised }) => {
     const more = shown(versions) === shown(advertised) ? '' : ` (said to be ${shown(advertised)})`;

@@ -9,6 +9,7 @@ import {
   partitionName,
   type TopicPartition,
 } from '../model/ids.ts';
+import type { Refusal } from '../model/refusal.ts';
 import { hasRecordFrom } from '../records/compacted-batches.ts';
 import type { Isolation, Partition, PartitionOffsets } from '../replication/partition.ts';
 import {
@@ -219,7 +220,7 @@ export class FetchOnce {
   }
 
   /** Leadership may have moved during the read. A second lookup then names the new leader. */
-  #refuse(question: FetchQuestion, why: Pick<PartitionRefusal, 'error' | 'detail'>): Reading {
+  #refuse(question: FetchQuestion, why: Refusal): Reading {
     const found = this.#lookup(question);
     return refused('refusal' in found ? found.refusal : why);
   }
@@ -238,9 +239,7 @@ const nothing = (partition: Partition, from: Offset, isolation: Isolation): Read
   hasMore: from < partition.readableEnd(isolation),
 });
 
-function refused(
-  why: Pick<PartitionRefusal, 'error' | 'detail'> & Partial<PartitionRefusal>,
-): Reading {
+function refused(why: Refusal & Partial<PartitionRefusal>): Reading {
   const { detail, leaderId = -1, leaderEpoch = NO_LEADER_EPOCH } = why;
   const error = readerError(why.error);
   const answer = { error, detail, offsets: null, batches: [], bytes: 0, leaderId, leaderEpoch };

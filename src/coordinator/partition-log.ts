@@ -2,6 +2,7 @@ import { Compression } from '../codec/compression.ts';
 import type { Clock } from '../env/ports.ts';
 import { ApiError, type ProtocolError } from '../model/errors.ts';
 import type { Offset, TopicPartition } from '../model/ids.ts';
+import type { Refused } from '../model/refusal.ts';
 import { BatchBuilder } from '../records/batch-builder.ts';
 import { BatchView } from '../records/batch-view.ts';
 import { RecordCursor } from '../records/record-cursor.ts';
@@ -11,12 +12,6 @@ import type { ShardLog } from './shard-log.ts';
 export interface KeyedBytes {
   readonly key: Uint8Array;
   readonly value: Uint8Array | null;
-}
-
-interface Refused {
-  readonly ok: false;
-  readonly error: ProtocolError;
-  readonly detail: string;
 }
 
 interface ReadBatches {

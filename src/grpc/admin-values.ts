@@ -1,4 +1,3 @@
-import type { OffsetResult } from '../broker/offsets.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import { type NodeId, nodeId } from '../model/ids.ts';
 import type { Refusal } from '../model/refusal.ts';
@@ -6,7 +5,7 @@ import { toErrorMessage } from '../rpc/error-message.ts';
 import type { Error as ErrorMessage } from '../rpc/generated/varve/v1/error.ts';
 
 /** An outcome without an error is success, and so is one with the error NONE. */
-export const errorOf = (outcome: Refusal | OffsetResult | undefined): ErrorMessage | undefined =>
+export const errorOf = (outcome: Refusal | undefined): ErrorMessage | undefined =>
   outcome === undefined || outcome.error === Errors.NONE
     ? undefined
     : toErrorMessage(outcome.error, outcome.detail);

@@ -1,4 +1,5 @@
 import { ApiError, Errors, type ProtocolError } from '../model/errors.ts';
+import type { Refusal } from '../model/refusal.ts';
 import { inKafkaWords } from './kafka-wording.ts';
 
 /** Codes from here on are Varve's own, which Kafka clients do not know. */
@@ -22,17 +23,14 @@ export const textOf = (error: ProtocolError, detail: string = error.message): st
 
 /** The error fields for one item of a request; undefined means success. */
 export const errorFields = (
-  error: { readonly error: ProtocolError; readonly detail: string } | undefined,
+  refusal: Refusal | undefined,
 ): { readonly errorCode: number; readonly errorMessage: string | null } => ({
-  errorCode: codeOf(error?.error ?? Errors.NONE),
-  errorMessage: error === undefined ? null : textOf(error.error, error.detail),
+  errorCode: codeOf(refusal?.error ?? Errors.NONE),
+  errorMessage: refusal === undefined ? null : textOf(refusal.error, refusal.detail),
 });
 
 /** The error to report to the client. Errors that no client should see are thrown again. */
-export function outcomeOf(error: unknown): {
-  readonly error: ProtocolError;
-  readonly detail: string;
-} {
+export function outcomeOf(error: unknown): Refusal {
   if (!(error instanceof ApiError)) throw error;
   return { error: error.error, detail: error.message };
 }

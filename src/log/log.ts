@@ -9,6 +9,7 @@ import {
   type TopicId,
   type TopicPartition,
 } from '../model/ids.ts';
+import type { Refused } from '../model/refusal.ts';
 import {
   type CleaningContext,
   CompactionPass,
@@ -27,12 +28,7 @@ import { LogReader, type LogReadOutcome } from './read/log-reader.ts';
 import type { RecoveredLog } from './recovery/log-recovery.ts';
 import { type ScrubTarget, scrubTargets } from './recovery/scrub-target.ts';
 import { isCompacted, type TopicLogConfig } from './topic-config.ts';
-import {
-  type AppendOrigin,
-  type AppendOutcome,
-  type AppendRefused,
-  LogAppender,
-} from './write/log-appender.ts';
+import { type AppendOrigin, type AppendOutcome, LogAppender } from './write/log-appender.ts';
 import { LogTrimmer } from './write/log-trimmer.ts';
 import { LogWriter } from './write/log-writer.ts';
 
@@ -495,7 +491,7 @@ export class Log {
   }
 
   /** @param error the error of a damaged log */
-  #refusal(error: ProtocolError): AppendRefused | null {
+  #refusal(error: ProtocolError): Refused | null {
     // Clients may see these texts, so they name no path. The broker's own log has the details.
     if (this.#shared.health.failure !== null) {
       const detail = 'the data directory is out of service; the log of the broker says why';

@@ -8,6 +8,11 @@ export interface Refusal {
   readonly detail: string;
 }
 
+/** A refusal as the outcome of an append or a read. */
+export interface Refused extends Refusal {
+  readonly ok: false;
+}
+
 export const refuse = (name: ErrorName, detail: string): Refusal => ({
   error: Errors[name],
   detail,

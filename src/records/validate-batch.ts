@@ -1,14 +1,9 @@
 import { isCompression } from '../codec/compression.ts';
 import { CorruptError } from '../codec/reader.ts';
 import { Errors, type ProtocolError } from '../model/errors.ts';
+import type { Refusal } from '../model/refusal.ts';
 import { BatchAttribute, BatchField, BatchView, UnsupportedMagicError } from './batch-view.ts';
 import { type RecordTimes, readRecordTimes } from './record-times.ts';
-
-/** Why a batch is refused. */
-export interface BatchRefusal {
-  readonly error: ProtocolError;
-  readonly detail: string;
-}
 
 export interface ClientBatchLimits {
   /** The largest size of a whole batch (`max.message.bytes`). */
@@ -40,7 +35,7 @@ export function splitBatches(bytes: Uint8Array): BatchView[] {
  * The client's error for a failed `splitBatches`. An old format is an invalid record, which a retry
  * does not help. Damaged bytes may be right the next time.
  */
-export const refusalOfCorrupt = (error: CorruptError): BatchRefusal => ({
+export const refusalOfCorrupt = (error: CorruptError): Refusal => ({
   error: error instanceof UnsupportedMagicError ? Errors.INVALID_RECORD : Errors.CORRUPT_MESSAGE,
   detail: error.message,
 });
@@ -54,7 +49,7 @@ export const refusalOfCorrupt = (error: CorruptError): BatchRefusal => ({
  * writes the real latest time of the records into the header, because retention and searches by
  * time use it.
  */
-export function checkClientBatch(batch: BatchView, limits: ClientBatchLimits): BatchRefusal | null {
+export function checkClientBatch(batch: BatchView, limits: ClientBatchLimits): Refusal | null {
   if (batch.sizeInBytes > limits.maxBatchBytes) {
     return refuse(
       Errors.MESSAGE_TOO_LARGE,
@@ -74,7 +69,7 @@ export function checkClientBatch(batch: BatchView, limits: ClientBatchLimits): B
   );
 }
 
-function checkAttributes(batch: BatchView): BatchRefusal | null {
+function checkAttributes(batch: BatchView): Refusal | null {
   const { attributes, compression } = batch;
   if (attributes & (BatchAttribute.reservedMask | BatchAttribute.deleteHorizon)) {
     return refuse(Errors.INVALID_RECORD, `attributes ${attributes} are reserved for brokers`);
@@ -91,7 +86,7 @@ function checkAttributes(batch: BatchView): BatchRefusal | null {
   return null;
 }
 
-function checkOffsets(batch: BatchView): BatchRefusal | null {
+function checkOffsets(batch: BatchView): Refusal | null {
   const { recordCount, lastOffsetDelta } = batch;
   if (batch.int64Field(BatchField.baseOffset) !== 0) {
     return refuse(Errors.INVALID_RECORD, 'the base offset of a client is 0');
@@ -105,7 +100,7 @@ function checkOffsets(batch: BatchView): BatchRefusal | null {
   return null;
 }
 
-function checkProducer(batch: BatchView): BatchRefusal | null {
+function checkProducer(batch: BatchView): Refusal | null {
   const id = batch.int64Field(BatchField.producerId);
   if (!(id >= -1)) return refuse(Errors.INVALID_RECORD, 'the producer id is not from -1 to 2^53');
   if (id === -1) {
@@ -122,7 +117,7 @@ function checkProducer(batch: BatchView): BatchRefusal | null {
   return null;
 }
 
-function checkRecords(batch: BatchView, limits: ClientBatchLimits): BatchRefusal | null {
+function checkRecords(batch: BatchView, limits: ClientBatchLimits): Refusal | null {
   if (batch.timestampType === 'append') {
     return refuse(Errors.INVALID_TIMESTAMP, 'only the log gives the time of the append');
   }
@@ -154,4 +149,4 @@ function checkRecords(batch: BatchView, limits: ClientBatchLimits): BatchRefusal
   return null;
 }
 
-const refuse = (error: ProtocolError, detail: string): BatchRefusal => ({ error, detail });
+const refuse = (error: ProtocolError, detail: string): Refusal => ({ error, detail });

@@ -1,6 +1,7 @@
-import type { AppendOutcome, AppendRefused } from '../log/write/log-appender.ts';
+import type { AppendOutcome } from '../log/write/log-appender.ts';
 import { Errors } from '../model/errors.ts';
 import { type LeaderEpoch, type Offset, offset, partitionName } from '../model/ids.ts';
+import type { Refused } from '../model/refusal.ts';
 import { BatchView } from '../records/batch-view.ts';
 import { batchesFrom } from '../records/compacted-batches.ts';
 import type { Logger } from '../telemetry/logger.ts';
@@ -109,7 +110,7 @@ export class FollowedPartition {
    * Logs only the first refusal in a row: a full disk refuses every push of thousands of
    * partitions.
    */
-  #refused({ error, detail }: AppendRefused): void {
+  #refused({ error, detail }: Refused): void {
     if (this.failures > 0) return;
     const partition = partitionName(this.partition.topicPartition);
     const fields = { partition, error: error.name, reason: detail };

@@ -1,7 +1,7 @@
 import type { AppendOutcome, Log } from '../log/log.ts';
-import type { AppendRefused } from '../log/write/log-appender.ts';
 import type { ProtocolError } from '../model/errors.ts';
 import { type LeaderEpoch, NO_LEADER_EPOCH, type Offset, offset } from '../model/ids.ts';
+import type { Refused } from '../model/refusal.ts';
 import type { OffsetWaiters } from './offset-waiters.ts';
 
 /** What the follower role needs of its partition. */
@@ -9,7 +9,7 @@ export interface FollowerHost {
   readonly log: Log;
   /** Null while this broker leads. */
   readonly refusal: ProtocolError | null;
-  refused(): AppendRefused;
+  refused(): Refused;
 }
 
 /**

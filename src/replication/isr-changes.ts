@@ -72,10 +72,13 @@ export class IsrChanges {
     this.#isStopped = true;
   }
 
-  #wanted(partition: Partition): IsrProposal | undefined {
-    const { epochStartOffset, inSync, offsets } = partition;
+  #wanted({ leader, offsets }: Partition): IsrProposal | undefined {
     const { canJoin } = this.#parts;
-    return inSync?.wanted({ ...offsets, epochStartOffset, canJoin });
+    return leader?.inSync.wanted({
+      ...offsets,
+      epochStartOffset: leader.epochStartOffset,
+      canJoin,
+    });
   }
 
   #askAfter(ms: number): void {

@@ -1,12 +1,11 @@
 import { type MetadataImage, topicByName } from '../metadata/image.ts';
 import { Errors, type ProtocolError } from '../model/errors.ts';
 import { type LeaderEpoch, NO_LEADER_EPOCH, type NodeId, type TopicId } from '../model/ids.ts';
+import type { Refusal } from '../model/refusal.ts';
 import type { Partition } from './partition.ts';
 
 /** Why a request for a partition is refused, and which broker to ask instead. */
-export interface PartitionRefusal {
-  readonly error: ProtocolError;
-  readonly detail: string;
+export interface PartitionRefusal extends Refusal {
   /** The node that leads the partition; -1 if not known. */
   readonly leaderId: NodeId | -1;
   /** The current leader epoch; -1 if not known. */

@@ -1,5 +1,5 @@
 import type { AppendOrigin, AppendOutcome, Log } from '../log/log.ts';
-import type { LogReadOutcome, LogReadRefused } from '../log/read/log-reader.ts';
+import type { LogReadOutcome } from '../log/read/log-reader.ts';
 import { Errors, type ProtocolError } from '../model/errors.ts';
 import {
   type LeaderEpoch,
@@ -9,6 +9,7 @@ import {
   type TopicId,
   type TopicPartition,
 } from '../model/ids.ts';
+import type { Refused } from '../model/refusal.ts';
 import { FollowerRole } from './follower-role.ts';
 import type { InSyncReplicas } from './in-sync-replicas.ts';
 import {
@@ -38,7 +39,7 @@ export interface ReadOptions {
 }
 
 /** The answer of a replica that may be out of date. Every client refreshes its metadata after it. */
-export const UNCONFIRMED: LogReadRefused = {
+export const UNCONFIRMED: Refused = {
   ok: false,
   error: Errors.NOT_LEADER_OR_FOLLOWER,
   detail:
@@ -120,11 +121,6 @@ export class Partition {
   /** The leader epoch in which either role serves readers; null while neither does. */
   get readableEpoch(): LeaderEpoch | null {
     return this.#leader?.leaderEpoch ?? this.follower.readableEpoch;
-  }
-
-  /** Where the log ended when the leadership began; the end of the log while there is none. */
-  get epochStartOffset(): Offset {
-    return this.#leader?.epochStartOffset ?? this.log.logEndOffset;
   }
 
   /** See `LeaderRole.knowsSafeRecords`. False while this broker does not lead. */
@@ -284,7 +280,7 @@ export class Partition {
   }
 
   /** The answer to a request that the current role cannot serve. */
-  refused(): LogReadRefused {
+  refused(): Refused {
     return { ok: false, error: this.#notLedError, detail: this.#notLedError.message };
   }
 

@@ -1,7 +1,8 @@
 import { CorruptError } from '../../codec/reader.ts';
 import { FileError } from '../../env/ports.ts';
-import { Errors, type ProtocolError } from '../../model/errors.ts';
+import { Errors } from '../../model/errors.ts';
 import { type Offset, offset, partitionName, type TopicPartition } from '../../model/ids.ts';
+import type { Refused } from '../../model/refusal.ts';
 import { LogCorruptError } from '../disk/disk-health.ts';
 import type { BatchRange } from '../format/batch-slice.ts';
 import { DamagedError } from '../format/segment-survey.ts';
@@ -31,13 +32,7 @@ export interface LogRead {
   readonly release?: () => void;
 }
 
-export interface LogReadRefused {
-  readonly ok: false;
-  readonly error: ProtocolError;
-  readonly detail: string;
-}
-
-export type LogReadOutcome = LogRead | LogReadRefused;
+export type LogReadOutcome = LogRead | Refused;
 
 /** Reads a log: recent batches from memory, others from the segments. */
 export class LogReader {
@@ -143,7 +138,7 @@ export class LogReader {
     });
   }
 
-  #refuse(error: unknown): LogReadRefused {
+  #refuse(error: unknown): Refused {
     const isCorrupt = error instanceof CorruptError || error instanceof LogCorruptError;
     if (!isCorrupt && !(error instanceof FileError)) throw error;
     const partition = partitionName(this.#topicPartition);

@@ -1,11 +1,12 @@
 import { CorruptError } from '../../codec/reader.ts';
 import { Errors } from '../../model/errors.ts';
 import type { LeaderEpoch, Offset } from '../../model/ids.ts';
+import type { Refusal } from '../../model/refusal.ts';
 import type { BatchView } from '../../records/batch-view.ts';
 import { readControlRecord } from '../../records/control-batch.ts';
 import { RecordCursor } from '../../records/record-cursor.ts';
 import { MAX_DECOMPRESSED_BYTES } from '../../records/record-times.ts';
-import { type BatchRefusal, checkClientBatch } from '../../records/validate-batch.ts';
+import { checkClientBatch } from '../../records/validate-batch.ts';
 import { isCompacted, type TopicLogConfig } from '../topic-config.ts';
 
 /**
@@ -17,7 +18,7 @@ export function checkLedBatches(
   config: TopicLogConfig,
   origin: 'client' | 'coordinator',
   nowMs: number,
-): BatchRefusal | null {
+): Refusal | null {
   const isAppendTime = config.messageTimestampType === 'LogAppendTime';
   const limits = {
     maxBatchBytes: config.maxMessageBytes,
@@ -48,7 +49,7 @@ export function checkFollowedBatches(
   batches: readonly BatchView[],
   logEndOffset: Offset,
   latestEpoch: LeaderEpoch,
-): BatchRefusal | null {
+): Refusal | null {
   let expected = logEndOffset;
   let epoch = latestEpoch;
   for (const batch of batches) {
@@ -67,7 +68,7 @@ export function checkFollowedBatches(
   return null;
 }
 
-const NO_KEY: BatchRefusal = {
+const NO_KEY: Refusal = {
   error: Errors.INVALID_RECORD,
   detail: 'a record has no key; the topic is compacted (cleanup.policy), so each record needs one',
 };
@@ -83,7 +84,7 @@ function hasAllKeys(batch: BatchView): boolean {
  * Checks a control batch. These come from Varve's own coordinators and leaders, so only their
  * checksum and content are checked.
  */
-function checkMarker(batch: BatchView): BatchRefusal | null {
+function checkMarker(batch: BatchView): Refusal | null {
   try {
     if (!batch.isCrcValid()) throw new CorruptError('a control batch fails its checksum');
     readControlRecord(batch);

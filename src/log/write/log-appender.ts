@@ -1,6 +1,7 @@
 import { CorruptError } from '../../codec/reader.ts';
-import { Errors, type ProtocolError } from '../../model/errors.ts';
+import { Errors } from '../../model/errors.ts';
 import { type LeaderEpoch, type Offset, offset } from '../../model/ids.ts';
+import type { Refused } from '../../model/refusal.ts';
 import type { BatchView } from '../../records/batch-view.ts';
 import { refusalOfCorrupt, splitBatches } from '../../records/validate-batch.ts';
 import { admitBatches, type Repetition } from '../derived/producers/producer-admission.ts';
@@ -32,13 +33,7 @@ export interface Appended {
   readonly duplicate: boolean;
 }
 
-export interface AppendRefused {
-  readonly ok: false;
-  readonly error: ProtocolError;
-  readonly detail: string;
-}
-
-export type AppendOutcome = Appended | AppendRefused;
+export type AppendOutcome = Appended | Refused;
 
 /** Indexes store relative offsets and positions in 32 bits. */
 const MAX_INT32 = 2 ** 31 - 1;

@@ -1,7 +1,8 @@
 import { Errors } from '../../../model/errors.ts';
 import { type Offset, offsetAfter, type ProducerId } from '../../../model/ids.ts';
+import type { Refusal } from '../../../model/refusal.ts';
 import type { BatchView } from '../../../records/batch-view.ts';
-import type { ProducerRefusal, ProducerStates, RememberedBatch } from './producer-states.ts';
+import type { ProducerStates, RememberedBatch } from './producer-states.ts';
 
 /** The stored batches that an append repeats. */
 export interface Repetition {
@@ -19,12 +20,12 @@ export function admitBatches(
   batches: readonly BatchView[],
   baseOffset: Offset,
   nowMs: number,
-): Repetition | ProducerRefusal | null {
+): Repetition | Refusal | null {
   // A batch may continue an earlier one of the append, so several batches are applied on trial.
   const copies = batches.length > 1 ? states.copyOf(producersOf(batches)) : null;
   let first: RememberedBatch | null = null;
   let last: RememberedBatch | null = null;
-  let refusal: ProducerRefusal | null = null;
+  let refusal: Refusal | null = null;
   let admitted = 0;
   let at = baseOffset;
   for (const batch of batches) {
@@ -52,7 +53,7 @@ function checkBatch(
   states: ProducerStates,
   batch: BatchView,
   nowMs: number,
-): RememberedBatch | ProducerRefusal | null {
+): RememberedBatch | Refusal | null {
   if (!batch.hasProducer) return null;
   if (!batch.isControl) return states.check(batch, nowMs);
   const epoch = states.get(batch.producerId)?.epoch ?? -1;

@@ -1,5 +1,6 @@
-import { Errors, type ProtocolError } from '../../../model/errors.ts';
+import { Errors } from '../../../model/errors.ts';
 import { type Offset, offset, offsetAfter, type ProducerId } from '../../../model/ids.ts';
+import type { Refusal } from '../../../model/refusal.ts';
 import type { BatchView } from '../../../records/batch-view.ts';
 import { readControlRecord } from '../../../records/control-batch.ts';
 
@@ -56,12 +57,6 @@ export interface ProducerBatch {
   readonly isTransactional: boolean;
 }
 
-/** Why a batch must not be appended. */
-export interface ProducerRefusal {
-  readonly error: ProtocolError;
-  readonly detail: string;
-}
-
 /**
  * The idempotent producers of one partition, with Kafka's rules (ProducerStateManager). A
  * repetition of one of the last five batches is recognised. A gap or an older repetition is
@@ -97,7 +92,7 @@ export class ProducerStates {
    * Checks a batch of a client. Returns `null` if it may be appended, or the remembered batch if it
    * is a repetition.
    */
-  check(batch: ProducerBatch, nowMs: number): RememberedBatch | ProducerRefusal | null {
+  check(batch: ProducerBatch, nowMs: number): RememberedBatch | Refusal | null {
     const state = this.#states.get(batch.producerId);
     if (state === undefined) return this.#checkUnknown(nowMs);
     if (batch.producerEpoch < state.epoch) {
@@ -215,7 +210,7 @@ export class ProducerStates {
    * Accepts any first sequence from an unknown producer, as its state may have expired. Refuses it
    * if no other producer can be forgotten.
    */
-  #checkUnknown(nowMs: number): ProducerRefusal | null {
+  #checkUnknown(nowMs: number): Refusal | null {
     if (this.#states.size < this.#limit || this.#idlest(nowMs) !== undefined) return null;
     const minutes = RETRY_MS / 60_000;
     const detail = `${this.#limit} producers, as many as the partition may remember (log.producer.ids.max), have appended to it within ${minutes} minutes; retry later`;

@@ -2,7 +2,7 @@ import type { ConfigSource } from '../broker/config-entry.ts';
 import { type OffsetSpec, PARTITIONS_AT_A_TIME } from '../broker/offsets.ts';
 import type { BrokerView, ClusterView } from '../broker/use-cases/cluster.ts';
 import type { TopicView } from '../broker/use-cases/topics.ts';
-import type { QuorumMember } from '../controller/api/quorum-api.ts';
+import { toQuorumDescription } from '../controller/api/controller-codecs.ts';
 import { mapLimited } from '../env/serial-lane.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import type { Refusal } from '../model/refusal.ts';
@@ -142,10 +142,7 @@ export const adminCalls = (facts: ServerFacts): UnaryCall[] =>
       ),
     }),
 
-    async describeQuorum(_, broker) {
-      const { leaderId, members, ...description } = await broker.describeQuorum();
-      return { ...description, leaderId: leaderId ?? -1, members: members.map(quorumMember) };
-    },
+    describeQuorum: (_, broker) => broker.describeQuorum().then(toQuorumDescription),
     addVoter: ({ nodeId }, broker) => broker.addVoter(nodeIdOf(nodeId)).then(nothing),
     removeVoter: ({ nodeId, force }, broker) =>
       broker.removeVoter(nodeIdOf(nodeId), force).then(nothing),
@@ -154,15 +151,6 @@ export const adminCalls = (facts: ServerFacts): UnaryCall[] =>
 
     ...replicaTranslations,
   });
-
-const quorumMember = (member: QuorumMember): messages.QuorumMember => ({
-  nodeId: member.nodeId,
-  directoryId: member.directoryId,
-  voter: member.role === 'voter',
-  matchIndex: member.matchIndex ?? -1,
-  lag: member.lag ?? -1,
-  heardOf: member.isHeardOf,
-});
 
 /** A short request can repeat a name very often, and each would be answered at length. */
 const distinct = (names: readonly string[]): string[] => [...new Set(names)];

@@ -1,3 +1,4 @@
+import { toElected, toReassigned } from '../controller/api/controller-codecs.ts';
 import type { adminMethods } from '../rpc/api/services.ts';
 import { errorOf, nodeIdOf, nothing } from './admin-values.ts';
 import type { Translations } from './unary-calls.ts';
@@ -17,15 +18,7 @@ export const replicaTranslations: Translations<Pick<typeof adminMethods, Replica
       topics,
       drained: drainedIds.map(nodeIdOf),
     };
-    const moved = await broker.reassignPartitions(wanted, validateOnly);
-    return {
-      partitions: moved.map(({ topic, partition, replicas, error }) => ({
-        topic,
-        partition,
-        replicaIds: replicas,
-        error: errorOf(error),
-      })),
-    };
+    return toReassigned(await broker.reassignPartitions(wanted, validateOnly));
   },
   describeReplicas: ({ partitions }, broker) => ({
     partitions: partitions.map(({ topic, partition }) => {
@@ -33,17 +26,8 @@ export const replicaTranslations: Translations<Pick<typeof adminMethods, Replica
       return { topic, partition, error: errorOf({ error, detail }), ...progress };
     }),
   }),
-  async electLeaders({ partitions, unclean: isUnclean }, broker) {
-    const elected = await broker.electLeaders({ partitions, isUnclean });
-    return {
-      partitions: elected.map(({ topic, partition, leader, error }) => ({
-        topic,
-        partition,
-        leaderId: leader ?? -1,
-        error: errorOf(error),
-      })),
-    };
-  },
+  electLeaders: ({ partitions, unclean: isUnclean }, broker) =>
+    broker.electLeaders({ partitions, isUnclean }).then(toElected),
   unregisterBroker: ({ nodeId }, broker) => broker.unregisterBroker(nodeIdOf(nodeId)).then(nothing),
   replaceBroker: ({ nodeId }, broker) => broker.replaceBroker(nodeIdOf(nodeId)).then(nothing),
 };

@@ -21,6 +21,8 @@ import type { Error as ErrorMessage } from '../../rpc/generated/varve/v1/error.t
 import type { BrokerHeartbeat } from '../brokers/heartbeat.ts';
 import type { BrokerRegistration } from '../brokers/register-broker.ts';
 import type { IsrRequest } from '../partitions/change-isr.ts';
+import type { ElectedLeader } from '../partitions/elect-leaders.ts';
+import type { ReassignedPartition } from '../partitions/reassign-partitions.ts';
 import type { ConfigChanges, ConfigOperation, ConfigText } from '../settings/config-changes.ts';
 import type {
   ChangedTopic,
@@ -194,6 +196,24 @@ export const fromHandOver = (message: messages.PartitionHandOver): HandOver => (
 
 const previousEpochOf = (epoch: number): BrokerEpoch =>
   epoch === NO_BROKER_EPOCH ? NO_BROKER_EPOCH : brokerEpochOf(epoch);
+
+export const toReassigned = (
+  moved: readonly ReassignedPartition[],
+): admin.ReassignPartitionsResponse => ({
+  partitions: moved.map(({ replicas, error, ...name }) => ({
+    ...name,
+    replicaIds: replicas,
+    error: toError(error),
+  })),
+});
+
+export const toElected = (elected: readonly ElectedLeader[]): admin.ElectLeadersResponse => ({
+  partitions: elected.map(({ leader, error, ...name }) => ({
+    ...name,
+    leaderId: leader ?? UNKNOWN,
+    error: toError(error),
+  })),
+});
 
 export const toQuorumDescription = (
   description: QuorumDescription,

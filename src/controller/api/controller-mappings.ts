@@ -43,6 +43,8 @@ const node: Mapping<[NodeId], { readonly nodeId: number }> = {
   from: ({ nodeId }) => [codecs.nodeIdOf(nodeId)],
 };
 
+/** An operation that names a node and returns nothing. */
+const ofNode = { request: node, response: nothing };
 const configChanges = {
   request: checked(codecs.toConfigChanges, codecs.fromConfigChanges),
   response: topics(codecs.toChangedTopic, codecs.fromChangedTopic),
@@ -137,11 +139,7 @@ export const mappings: Mappings = {
       ],
     },
     response: {
-      to: (partitions) => ({
-        partitions: partitions.map(({ replicas, error, ...each }) => ({
-          ...{ ...each, replicaIds: replicas, error: codecs.toError(error) },
-        })),
-      }),
+      to: codecs.toReassigned,
       from: ({ partitions }) =>
         partitions.map(({ replicaIds, topic, partition, error }) => ({
           ...{ topic, partition, replicas: replicaIds.map(codecs.nodeIdOf) },
@@ -170,11 +168,7 @@ export const mappings: Mappings = {
       ],
     },
     response: {
-      to: (partitions) => ({
-        partitions: partitions.map(({ leader, error, ...each }) => ({
-          ...{ ...each, leaderId: leader ?? -1, error: codecs.toError(error) },
-        })),
-      }),
+      to: codecs.toElected,
       from: ({ partitions }) =>
         partitions.map(({ topic, partition, leaderId, error }) => ({
           ...{ topic, partition, leader: leaderId < 0 ? null : codecs.nodeIdOf(leaderId) },
@@ -182,10 +176,7 @@ export const mappings: Mappings = {
         })),
     },
   },
-  unregisterBroker: {
-    request: node,
-    response: nothing,
-  },
+  unregisterBroker: ofNode,
   upgradeCluster: {
     request: {
       to: ([validateOnly = false, level = 0]) => ({ validateOnly, level }),
@@ -193,10 +184,7 @@ export const mappings: Mappings = {
     },
     response: { to: (upgraded) => upgraded, from: (upgraded) => upgraded },
   },
-  replaceBroker: {
-    request: node,
-    response: nothing,
-  },
+  replaceBroker: ofNode,
   currentPosition: {
     request: noArguments,
     response: {
@@ -211,10 +199,7 @@ export const mappings: Mappings = {
       from: codecs.fromQuorumDescription,
     },
   },
-  addVoter: {
-    request: node,
-    response: nothing,
-  },
+  addVoter: ofNode,
   removeVoter: {
     request: {
       to: ([id, force]) => ({ nodeId: id, force }),
@@ -222,10 +207,7 @@ export const mappings: Mappings = {
     },
     response: nothing,
   },
-  transferLeadership: {
-    request: node,
-    response: nothing,
-  },
+  transferLeadership: ofNode,
 };
 
 /** A list of topics, and whether the request is only validated. */

@@ -7,6 +7,7 @@ inputs:
       - proto/varve/v1/error.proto
       - proto/varve/v1/admin.proto
       - proto/varve/v1/group.proto
+      - proto/varve/v1/key.proto
       - proto/varve/internal/v1/controller.proto
 plugins:
   - local: [node, node_modules/ts-proto/protoc-gen-ts_proto]

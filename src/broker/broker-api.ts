@@ -5,6 +5,7 @@ import type { RefusalLog } from './refusal-log.ts';
 import { type ClusterUseCases, clusterUseCases } from './use-cases/cluster.ts';
 import { type ConfigUseCases, configUseCases } from './use-cases/configs.ts';
 import { type GroupUseCases, groupUseCases } from './use-cases/groups.ts';
+import { type KeyUseCases, keyUseCases } from './use-cases/keys.ts';
 import { type RecordUseCases, recordUseCases } from './use-cases/records.ts';
 import { type TopicUseCases, topicUseCases } from './use-cases/topics.ts';
 import { authorized, type UseCaseTable } from './use-cases/use-case.ts';
@@ -12,6 +13,7 @@ import { authorized, type UseCaseTable } from './use-cases/use-case.ts';
 /** Everything that a client can ask of a broker. */
 export interface UseCases
   extends RecordUseCases,
+    KeyUseCases,
     TopicUseCases,
     ConfigUseCases,
     GroupUseCases,
@@ -20,6 +22,7 @@ export interface UseCases
 /** The one table of all use cases, each with the rights that it needs. */
 export const useCaseTable: UseCaseTable<UseCases> = {
   ...recordUseCases,
+  ...keyUseCases,
   ...topicUseCases,
   ...configUseCases,
   ...groupUseCases,

@@ -3,6 +3,7 @@ import { Errors } from '../model/errors.ts';
 import type { TopicPartition } from '../model/ids.ts';
 import { countRecords } from '../records/batch-view.ts';
 import type { Counter, Family, Histogram, Metrics } from '../telemetry/metrics.ts';
+import type { AppendResult } from './keys/append-to-keys.ts';
 import type { PartitionMeters } from './partition-meters.ts';
 import type { ProduceItem, ProduceResult } from './produce.ts';
 
@@ -13,6 +14,7 @@ export class BrokerMeters {
   readonly #producedBytes: Counter;
   readonly #produceErrors: Family<Counter>;
   readonly #fetchedBytes: Counter;
+  readonly #keyAppends: Family<Counter>;
 
   constructor(metrics: Metrics, clock: Clock, partitions: PartitionMeters) {
     this.#partitions = partitions;
@@ -31,9 +33,19 @@ export class BrokerMeters {
       'Batches that were not appended, or not known to be safe, by error.',
       ['error'],
     );
+    this.#keyAppends = metrics.counter(
+      'varve_broker_key_appends_total',
+      'Appends to keys, by outcome: stored, duplicate or conflict.',
+      ['outcome'],
+    );
     this.#fetchedBytes = metrics
       .counter('varve_broker_fetched_bytes_total', 'Bytes of batches that were sent to readers.')
       .labels();
+  }
+
+  keyAppended({ conflicts, duplicate }: AppendResult): void {
+    const outcome = conflicts.length > 0 ? 'conflict' : duplicate ? 'duplicate' : 'stored';
+    this.#keyAppends.labels(outcome).add(1);
   }
 
   /** Counts a produce request, and returns the start time for `produceEnded`. */

@@ -5,7 +5,7 @@ import type { MetadataReplica } from '../controller/metadata-replica.ts';
 import type { Clock, Random, Timers } from '../env/ports.ts';
 import type { LogDirectory } from '../log/log-directory.ts';
 import type { TopicLogConfig } from '../log/topic-config.ts';
-import { GROUPS_TOPIC } from '../metadata/image.ts';
+import { GROUPS_TOPIC, topicByName } from '../metadata/image.ts';
 import type { BrokerEpoch, NodeId } from '../model/ids.ts';
 import type { PartitionLookup } from '../replication/partition-lookup.ts';
 import { ReplicaManager } from '../replication/replica-manager.ts';
@@ -21,6 +21,7 @@ import { askLogEnds, clusterEndOffsets, offsetRangeOf } from './end-offsets.ts';
 import type { GroupConfig } from './groups/group-config.ts';
 import { GroupCoordinator } from './groups/group-coordinator.ts';
 import { GroupMeters } from './groups/group-meters.ts';
+import { KeyWaits } from './keys/key-waits.ts';
 import { MemoryBudget } from './memory-budget.ts';
 import { PartitionMeters } from './partition-meters.ts';
 import { Produce } from './produce.ts';
@@ -85,6 +86,8 @@ export interface BrokerServices extends BrokerParts, BrokerSettings {
   readonly departures: Departures;
   readonly memory: MemoryBudget;
   readonly meters: BrokerMeters;
+  readonly partitionMeters: PartitionMeters;
+  readonly keyWaits: KeyWaits;
   readonly refusals: RefusalLog;
 }
 
@@ -142,7 +145,15 @@ export function makeServices(
     groups,
     memory,
     meters,
-    produce: new Produce(clock, lookup, memory, byPartition),
+    produce: new Produce(
+      clock,
+      lookup,
+      memory,
+      byPartition,
+      (topic) => topicByName(image(), topic)!.partitions.length,
+    ),
+    partitionMeters: byPartition,
+    keyWaits: new KeyWaits({ ...parts, replicas }),
     producerIds: new ProducerIds((count) => controller.allocateProducerIds(count)),
     uncleanElections: new UncleanElections({ ...parts, image, isActive, logEnds }),
     departures: new Departures(clock),

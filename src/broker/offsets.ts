@@ -190,6 +190,10 @@ export async function deleteRecords(
   const found = lookup(claim(topic, partition));
   if ('refusal' in found) return refusedOffset(found.refusal.error, found.refusal.detail);
   const { log, offsets } = found.partition;
+  if (log.config.keyIndex === 'events') {
+    const detail = `topic ${topic} has key.index=events, and a part of a history gives a wrong state`;
+    return refusedOffset(Errors.POLICY_VIOLATION, detail);
+  }
   if (!isRepair && !log.config.cleanupPolicy.includes('delete')) {
     return refusedOffset(Errors.POLICY_VIOLATION, `topic ${topic} has no cleanup.policy=delete`);
   }

@@ -1,9 +1,11 @@
 import type { Clock } from '../env/ports.ts';
+import { hasKeyIndex } from '../log/topic-config.ts';
 import { COORDINATOR_TOPICS } from '../metadata/image.ts';
 import { Errors, type ProtocolError } from '../model/errors.ts';
 import { type LeaderEpoch, NO_LEADER_EPOCH, offsetAfter, partitionName } from '../model/ids.ts';
 import type { RequiredAcks } from '../replication/partition.ts';
 import type { PartitionLookup } from '../replication/partition-lookup.ts';
+import { findMisplacedKey } from './keys/misplaced-keys.ts';
 import type { MemoryBudget } from './memory-budget.ts';
 import type { PartitionMeters } from './partition-meters.ts';
 
@@ -48,13 +50,16 @@ export class Produce {
   readonly #lookup: PartitionLookup;
   readonly #budget: MemoryBudget;
   readonly #meters: PartitionMeters;
+  readonly #partitionCount: (topic: string) => number;
 
   constructor(
     clock: Clock,
     lookup: PartitionLookup,
     budget: MemoryBudget,
     meters: PartitionMeters,
+    partitionCount: (topic: string) => number,
   ) {
+    this.#partitionCount = partitionCount;
     this.#clock = clock;
     this.#lookup = lookup;
     this.#budget = budget;
@@ -119,6 +124,13 @@ export class Produce {
       return { ...failedProduce(error, detail), leaderId, leaderEpoch };
     }
     const { partition } = found;
+    const misplaced = hasKeyIndex(partition.log.config)
+      ? findMisplacedKey(item.records, item.partition, this.#partitionCount(item.topic))
+      : null;
+    if (misplaced !== null) {
+      settled();
+      return failedProduce(misplaced.error, misplaced.detail);
+    }
     const outcome = partition.append(item.records, 'client', acks);
     if (!outcome.ok) {
       settled();

@@ -1,7 +1,7 @@
 import { readSetting, type Setting } from '../config/setting.ts';
 import { inertTopicSettings } from '../log/inert-settings.ts';
 import {
-  type TopicLogConfig,
+  type TopicDefaults,
   topicLogDefaultSettings,
   topicLogSettings,
 } from '../log/topic-config.ts';
@@ -13,21 +13,23 @@ import { type ConfigEntry, type ConfigSynonym, configTypeOf, shownValue } from '
 export function describeConfigs(
   image: MetadataImage,
   topic: TopicImage,
-  own: TopicLogConfig,
+  own: TopicDefaults,
 ): ConfigEntry[] {
-  const names = Object.keys(topicLogSettings) as (keyof TopicLogConfig)[];
-  const inert = Object.values(inertTopicSettings).map((setting) => describe(setting, topic, []));
+  const names = Object.keys(topicLogDefaultSettings) as (keyof TopicDefaults)[];
+  const withoutDefault = [topicLogSettings.keyIndex, ...Object.values(inertTopicSettings)].map(
+    (setting) => describe(setting, topic, []),
+  );
   return names
     .map((name) => describe(topicLogSettings[name], topic, defaultsOf(name, image, own)))
-    .concat(inert)
+    .concat(withoutDefault)
     .sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
 /** The defaults of a setting, the strongest first. */
-function defaultsOf<Name extends keyof TopicLogConfig>(
+function defaultsOf<Name extends keyof TopicDefaults>(
   name: Name,
   { topicDefaults, brokerConfigs }: MetadataImage,
-  own: TopicLogConfig,
+  own: TopicDefaults,
 ): ConfigSynonym[] {
   const setting = topicLogDefaultSettings[name];
   const { key } = setting;

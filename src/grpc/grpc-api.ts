@@ -3,7 +3,7 @@ import type { Clock, Timers } from '../env/ports.ts';
 import { TimeSlices } from '../env/time-slices.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import { fetchMethod, produceMethod } from '../rpc/api/log-service.ts';
-import { groupMethods } from '../rpc/api/services.ts';
+import { groupMethods, keyMethods } from '../rpc/api/services.ts';
 import { callerOf } from '../rpc/callers.ts';
 import { HandlerTable, type TypedStreamEvents } from '../rpc/method.ts';
 import type { OnRefused, RpcStatus } from '../rpc/transport.ts';
@@ -12,6 +12,8 @@ import { FetchStream } from './fetch-stream.ts';
 import { groupCalls } from './group-handlers.ts';
 import { GroupStream } from './group-stream.ts';
 import type { GrpcConfig } from './grpc-config.ts';
+import { ItemStream } from './item-stream.ts';
+import { appendService, readService } from './key-services.ts';
 import { ProduceStream } from './produce-stream.ts';
 
 interface OpenStream<In> extends TypedStreamEvents<In> {
@@ -63,6 +65,13 @@ export class GrpcApi {
     );
     this.handlers.onStream(fetchMethod, (stream, context) =>
       this.#track(new FetchStream(config, broker, callerOf(context), stream)),
+    );
+    const itemParts = { timers: env.timers, broker, maxUnansweredBytes: config.produceCreditBytes };
+    this.handlers.onStream(keyMethods.append, (stream, context) =>
+      this.#track(new ItemStream(appendService(broker.as(callerOf(context))), stream, itemParts)),
+    );
+    this.handlers.onStream(keyMethods.readKey, (stream, context) =>
+      this.#track(new ItemStream(readService(broker.as(callerOf(context))), stream, itemParts)),
     );
     this.handlers.onStream(groupMethods.join, (stream, context) =>
       this.#track(new GroupStream(broker, callerOf(context), stream, context.peer)),

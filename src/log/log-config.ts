@@ -16,6 +16,7 @@ export interface LogConfig {
   readonly scrubIntervalMs: number;
   readonly scrubBytesPerSecond: number;
   readonly producerIdExpirationMs: number;
+  readonly keyMemtableEntries: number;
   readonly producerIdsMax: number;
   readonly producerSnapshotBytes: number;
   readonly cleanerDedupeBufferBytes: number;
@@ -107,6 +108,13 @@ export const logSettings: SettingGroup<LogConfig> = {
     default: 86_400_000,
     min: 1,
     doc: 'A partition forgets an idempotent producer that has appended nothing for so long.',
+  }),
+  keyMemtableEntries: setting.int({
+    key: 'log.key.index.memtable.entries',
+    default: 65_536,
+    min: 1,
+    max: 1_048_576,
+    doc: 'How many entries the key index of a partition collects in memory before it writes them to a file. Each takes up to 72 bytes, and a restart reads their records again.',
   }),
   producerIdsMax: setting.int({
     key: 'log.producer.ids.max',

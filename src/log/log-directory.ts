@@ -156,6 +156,8 @@ export class LogDirectory {
           (id) => id.topicId === topicId && id.partition === partition,
         ),
       clock,
+      timers,
+      random: ports.random,
       files,
       health,
       reporter,

@@ -6,7 +6,7 @@ import type { LogReporter } from './log-reporter.ts';
 /** The part that found damage: a reader, the scrubber, or recovery at start. */
 export type FoundBy = 'read' | 'scrub' | 'start';
 /** Files that can be rebuilt from batches or checkpoints. */
-export type DerivedFile = 'index' | 'producers' | 'topic-id';
+export type DerivedFile = 'index' | 'producers' | 'keys' | 'topic-id';
 
 /** How many damaged places are remembered, so that each is reported once. */
 const MAX_PLACES = 10_000;
@@ -86,5 +86,6 @@ export class LogReports implements LogReporter {
 const rebuiltMessages: { readonly [kind in DerivedFile]: string } = {
   index: 'indexes were made anew',
   producers: 'a producer snapshot is not used',
+  keys: 'a file of the key index is rebuilt from the log',
   'topic-id': 'a topic id was made anew from the marks',
 };

@@ -1,4 +1,4 @@
-import type { Clock, FileSystem } from '../env/ports.ts';
+import type { Clock, FileSystem, Random, Timers } from '../env/ports.ts';
 import type { TopicId } from '../model/ids.ts';
 import type { DiskHealth } from './disk/disk-health.ts';
 import type { DiskSpace } from './disk/disk-space.ts';
@@ -23,6 +23,8 @@ export interface Checkpointable {
 export interface LogShared {
   readonly config: LogConfig;
   readonly clock: Clock;
+  readonly timers: Timers;
+  readonly random: Random;
   readonly files: FileSystem;
   readonly health: DiskHealth;
   readonly space: DiskSpace;

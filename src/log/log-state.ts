@@ -169,8 +169,9 @@ export class LogState {
 export const newDerived = (
   identity: LogIdentity,
   topicConfig: TopicLogConfig,
-  { config, files, reporter }: LogShared,
-): DerivedStates => new DerivedStates({ ...identity, topicConfig, config, files, reporter });
+  { config, files, timers, random, reporter }: LogShared,
+): DerivedStates =>
+  new DerivedStates({ ...identity, topicConfig, config, files, timers, random, reporter });
 
 /** A log without any records. */
 export const emptyLog = (derived: DerivedStates): RecoveredLog => ({

@@ -16,6 +16,8 @@ import {
   type CompactionResult,
 } from './compaction/compaction-pass.ts';
 import { type DirtyPart, findDirtyPart, isActiveSegmentDue } from './compaction/dirty-part.ts';
+import { DerivedKeys } from './derived/keys/derived-keys.ts';
+import type { KeyIndex } from './derived/keys/key-index.ts';
 import type { ProducerState } from './derived/producers/producer-states.ts';
 import { LogCorruptError, StorageError } from './disk/disk-health.ts';
 import type { LogCheckpoint } from './format/checkpoints.ts';
@@ -91,6 +93,7 @@ export class Log {
       this.#state,
       this.writer.disk,
     );
+    if (this.#state.corrupt === null) this.#state.derived.start(this);
   }
 
   get config(): TopicLogConfig {
@@ -121,6 +124,11 @@ export class Log {
 
   get leaderEpochs(): LeaderEpochs {
     return this.#state.epochs;
+  }
+
+  /** Undefined unless the topic has `key.index`. */
+  get keyIndex(): KeyIndex | undefined {
+    return this.#state.derived.get(DerivedKeys).index;
   }
 
   /** The idempotent producers that the log remembers. */
@@ -383,7 +391,9 @@ export class Log {
     await this.writer.run(async () => {
       // None of the queued batches stays, but the flusher and the journal must forget them.
       await this.writer.drain();
+      await state.derived.stop();
       await this.#trimmer.truncateFullyAndStartAt(startOffset);
+      if (!this.#isClosed) state.derived.start(this);
       await this.writer.flushDurably();
       this.#state.isTruncating = false;
     });
@@ -413,6 +423,7 @@ export class Log {
    */
   async close({ isInHurry = false }: { readonly isInHurry?: boolean } = {}): Promise<void> {
     this.#isClosed = true;
+    const stopped = this.#state.derived.stop();
     await this.writer.run(async () => {
       if (this.#state.isReleased) return;
       await this.writer.flushDurably();
@@ -432,12 +443,13 @@ export class Log {
       }
       await this.writer.release();
     });
+    await stopped;
   }
 
   /** Waits for running work and closes the files without writing. */
   async abandon(): Promise<void> {
     this.#isClosed = true;
-    await this.writer.abandon();
+    await Promise.all([this.writer.abandon(), this.#state.derived.stop()]);
   }
 
   /**

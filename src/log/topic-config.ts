@@ -40,7 +40,16 @@ export interface TopicLogConfig {
   readonly deleteRetentionMs: number;
   readonly minCompactionLagMs: number;
   readonly maxCompactionLagMs: number;
+  /** Only a topic has it: there is no default for all topics. */
+  readonly keyIndex?: KeyIndexKind;
 }
+
+export type KeyIndexKind = 'none' | 'events' | 'table';
+
+export const hasKeyIndex = ({ keyIndex = 'none' }: TopicLogConfig): boolean => keyIndex !== 'none';
+
+/** The settings that have a default for all topics. */
+export type TopicDefaults = Omit<TopicLogConfig, 'keyIndex'>;
 
 /** Whether a topic is compacted. */
 export const isCompacted = ({ cleanupPolicy }: Pick<TopicLogConfig, 'cleanupPolicy'>): boolean =>
@@ -59,7 +68,7 @@ type KeyOf = (topicKey: string) => string;
 type UnitKeys = { readonly [topicKey: string]: { readonly [key: string]: string } };
 
 /** Declares the settings, with keys made by `keyOf`. */
-function declare(keyOf: KeyOf, unitKeys: UnitKeys = {}): SettingGroup<TopicLogConfig> {
+function declare(keyOf: KeyOf, unitKeys: UnitKeys = {}): SettingGroup<TopicDefaults> {
   return {
     ...declareSegments(keyOf, unitKeys),
     ...declareCompaction(keyOf),
@@ -220,10 +229,18 @@ const brokerUnitKeys: UnitKeys = {
 };
 
 /** The settings of a topic, with Kafka's topic keys (`retention.ms`). */
-export const topicLogSettings: SettingGroup<TopicLogConfig> = declare((key) => key);
+export const topicLogSettings: SettingGroup<Required<TopicLogConfig>> = {
+  ...declare((key) => key),
+  keyIndex: setting.oneOf({
+    key: 'key.index',
+    default: 'none',
+    values: ['none', 'events', 'table'],
+    doc: 'Brokers index the records by key, for appends with an expected version and for reads of one key. `events` keeps all records of each key, `table` the newest. It is chosen when the topic is created.',
+  }),
+};
 
 /** The defaults for topics, with the broker's keys (`log.retention.ms`). */
-export const topicLogDefaultSettings: SettingGroup<TopicLogConfig> = {
+export const topicLogDefaultSettings: SettingGroup<TopicDefaults> = {
   ...declare((key) => brokerKeys.get(key) ?? `log.${key}`, brokerUnitKeys),
   // If brokers had different defaults, one would delete records that the other must keep.
   cleanupPolicy: setting.list<CleanupPolicy>({

@@ -124,6 +124,8 @@ const table = {
   SLOW_READER: [10002, RETRY, 'RESOURCE_EXHAUSTED', 'the stream was ended because its reader stopped reading'] as Row,
   BROKER_STOPPING: [10003, RETRY, 'UNAVAILABLE', 'the broker is shutting down'] as Row,
   DISK_FULL: [10004, RETRY, 'RESOURCE_EXHAUSTED', 'the disk of the broker is full; nothing was stored'] as Row,
+  VERSION_CONFLICT: [10005, FINAL, 'ABORTED', 'a key does not have the expected version; nothing was stored'] as Row,
+  KEY_INDEX_LOADING: [10006, RETRY, 'UNAVAILABLE', 'the key index of the partition is being loaded'] as Row,
 };
 
 export type ErrorName = keyof typeof table;

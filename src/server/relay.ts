@@ -1,6 +1,6 @@
 import { ApiError, Errors } from '../model/errors.ts';
 import { fetchMethod, produceMethod } from '../rpc/api/log-service.ts';
-import { adminMethods, groupMethods } from '../rpc/api/services.ts';
+import { adminMethods, groupMethods, keyMethods } from '../rpc/api/services.ts';
 import { forwardedCaller } from '../rpc/callers.ts';
 import type { HandlerTable } from '../rpc/method.ts';
 import type { CallContext, ServerHandlers } from '../rpc/transport.ts';
@@ -36,7 +36,7 @@ export function serveRelay(
       open().unary.get(path)!(request, believed(context)),
     );
   }
-  for (const { path } of [fetchMethod, produceMethod]) {
+  for (const { path } of [fetchMethod, produceMethod, ...Object.values(keyMethods)]) {
     table.streams.set(relayedPath(path), (stream, context) =>
       open().streams.get(path)!(stream, believed(context)),
     );

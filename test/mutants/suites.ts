@@ -156,6 +156,8 @@ const all: readonly Suite[] = [
   property('kafka-connection', 1),
   property('kafka-log', 1),
   property('kafka-messages', 1),
+  property('key-index', 80),
+  vitest('keys', ['test/unit/broker/keys']),
   property('log-codecs', 1),
   property('metadata', 1),
   property('modern-group', 1),

@@ -34,6 +34,7 @@ function needsLevel5(key: string, value: string): boolean {
     case 'segment.index.bytes':
     case 'log.index.size.max.bytes':
       return Number(value) < 1024 || Number(value) > 256 * 1024 ** 2;
+    case 'key.index':
     case 'follower.replication.throttled.rate':
       return true;
     default:

@@ -11,6 +11,7 @@ import { type ChangePlan, type DecisionContext, newPartitions } from '../change-
 import { type ConfigChanges, wantedConfigs } from '../settings/config-changes.ts';
 import { checkOlderNodes } from '../settings/released-settings.ts';
 import { checkPartitionCount } from './create-topics.ts';
+import { checkKeyedConfigs, hasKeyIndex } from './keyed-topics.ts';
 import { checkReplicas } from './manual-assignment.ts';
 import { checkPlaces, placePartitions } from './replication-factor.ts';
 import type { TopicConfigRules } from './topic-configs.ts';
@@ -66,6 +67,10 @@ export function createPartitions(
       const detail = `the partitions of ${name} cannot change: ${kept} are found by their number`;
       return refuse('INVALID_PARTITIONS', detail);
     }
+    if (hasKeyIndex(topic.configs)) {
+      const detail = `the partitions of ${name} cannot change: it has key.index, and its keys would move away from their records`;
+      return refuse('INVALID_PARTITIONS', detail);
+    }
     const count = topic.partitions.length;
     const refusal = checkPartitionCount(name, totalCount, config);
     if (refusal !== null) return refusal;
@@ -119,8 +124,8 @@ export function alterTopicConfigs(
       const detail = `${name} needs durability=durable: otherwise a power cut would lose what ${kept} have committed`;
       return refuse('INVALID_CONFIG', detail);
     }
-    const tooEarly = checkOlderNodes(wanted, plan.image);
-    if (tooEarly !== null) return tooEarly;
+    const refusal = checkKeyedConfigs(configs, wanted) ?? checkOlderNodes(wanted, plan.image);
+    if (refusal !== null) return refusal;
     return [...wanted]
       .filter(([key, value]) => (configs.get(key) ?? null) !== value)
       .map(([key, value]) => ({ type: 'topic-config', topicId, key, value }));

@@ -6,6 +6,7 @@ import { type ChangePlan, type DecisionContext, newPartitions } from '../change-
 import type { ControllerConfig } from '../controller-config.ts';
 import { type ConfigText, initialConfigs } from '../settings/config-changes.ts';
 import { checkOlderNodes } from '../settings/released-settings.ts';
+import { hasKeyIndex, withPinnedConfigs } from './keyed-topics.ts';
 import { assignReplicas, type ReplicaAssignment } from './manual-assignment.ts';
 import {
   checkPlaces,
@@ -70,13 +71,16 @@ function createTopic(
   const refusal =
     checkTopicName(name) ?? checkNameIsFree(image, name) ?? checkCase(image, name, context.config);
   if (refusal !== null) return refusal;
+  const given = initialConfigs(topic.configs, configRules);
+  const configs = 'error' in given ? given : withPinnedConfigs(given);
+  // One partition gives one order, and lets any keys share an append.
+  const isOne = topic.partitionCount === DEFAULT && !('error' in configs) && hasKeyIndex(configs);
   const { replicaAssignments = [] } = topic;
   const place =
     replicaAssignments.length > 0
       ? placeByHand(image, topic, replicaAssignments, context.config)
-      : placeByRule(image, topic, context);
+      : placeByRule(image, isOne ? { ...topic, partitionCount: 1 } : topic, context);
   if ('error' in place) return place;
-  const configs = initialConfigs(topic.configs, configRules);
   if ('error' in configs) return configs;
   const tooEarly = checkOlderNodes(configs, image);
   if (tooEarly !== null) return tooEarly;

@@ -4,6 +4,7 @@ import type { BatchView } from '../../records/batch-view.ts';
 import { RecordCursor } from '../../records/record-cursor.ts';
 import { MAX_DECOMPRESSED_BYTES } from '../../records/record-times.ts';
 import { LogCorruptError } from '../disk/disk-health.ts';
+import type { HashSeed } from '../format/key-hash.ts';
 import { DamagedError, SegmentSurvey } from '../format/segment-survey.ts';
 import type { LogShared } from '../log-shared.ts';
 import type { LogState } from '../log-state.ts';
@@ -13,14 +14,14 @@ import type { TopicLogConfig } from '../topic-config.ts';
 import { BatchCleaner } from './batch-cleaner.ts';
 import { CompactedSegment } from './compacted-segment.ts';
 import type { DirtyPart } from './dirty-part.ts';
-import { OffsetMap, type OffsetMapSeed } from './offset-map.ts';
+import { OffsetMap } from './offset-map.ts';
 
 /** What the cleaner of the data directory gives to a pass. */
 export interface CleaningContext {
   /** Wall clock time; -1 if the clock cannot be trusted, so that no tombstone goes. */
   readonly nowMs: number;
   readonly maxMapBytes: number;
-  readonly seed: OffsetMapSeed;
+  readonly seed: HashSeed;
   readonly isStopped: () => boolean;
   /** Throttles the pass. Call it with the bytes that were read and written, and wait for it. */
   readonly pace: (bytes: number) => Promise<void>;

@@ -1,7 +1,8 @@
-import type { FileSystem } from '../../env/ports.ts';
+import type { FileSystem, Random, Timers } from '../../env/ports.ts';
 import type { Offset } from '../../model/ids.ts';
 import type { BatchView } from '../../records/batch-view.ts';
 import type { OffsetFileSuffix } from '../format/file-names.ts';
+import type { LeaderEpochs } from '../format/leader-epochs.ts';
 import type { LogConfig } from '../log-config.ts';
 import type { LogIdentity } from '../log-identity.ts';
 import type { LogReports } from '../log-reports.ts';
@@ -25,7 +26,28 @@ export interface DerivedState {
   expire?(nowMs: number): void;
   /** The last offsets of the batches whose headers compaction must keep for a rebuild. */
   pinnedBatches?(): Iterable<Offset>;
+  /** Begins work in the background, once the log is open. */
+  start?(log: LiveLog): void;
+  /** Ends that work. Afterwards the state touches no file. */
+  stop?(): Promise<void>;
 }
+
+/** An open log. `Log` documents these. */
+export interface LiveLog {
+  readonly logStartOffset: Offset;
+  readonly logEndOffset: Offset;
+  readonly highWatermark: Offset;
+  readonly durableOffset: Offset;
+  readonly leaderEpochs: LeaderEpochs;
+  readonly tombstonesFrom: Offset;
+  readonly tombstoneDrops: number;
+  readonly compactedTo: Offset;
+  read(from: Offset, maxBytes: number, endOffset: Offset): LiveRead | Promise<LiveRead>;
+}
+
+type LiveRead =
+  | { readonly ok: true; readonly batches: readonly Uint8Array[]; readonly release?: () => void }
+  | { readonly ok: false; readonly detail: string };
 
 /** The class of a derived state. */
 export interface DerivedKind<State extends DerivedState = DerivedState> {
@@ -43,6 +65,8 @@ export interface DerivedContext extends LogIdentity {
   readonly topicConfig: TopicLogConfig;
   readonly config: LogConfig;
   readonly files: FileSystem;
+  readonly timers: Timers;
+  readonly random: Random;
   readonly reporter: LogReports;
 }
 

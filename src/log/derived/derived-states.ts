@@ -5,15 +5,17 @@ import type {
   DerivedContext,
   DerivedKind,
   DerivedState,
+  LiveLog,
   Loaded,
   RemainingLog,
   SnapshotRange,
 } from './derived-state.ts';
+import { DerivedKeys } from './keys/derived-keys.ts';
 import { DerivedProducers } from './producers/derived-producers.ts';
 import type { Snapshot } from './snapshot-files.ts';
 
 /** Every log has one state of each kind. To add an index to the log, add its class here. */
-const KINDS: readonly DerivedKind[] = [DerivedProducers];
+const KINDS: readonly DerivedKind[] = [DerivedProducers, DerivedKeys];
 
 const suffixesOf = ({ decoders }: DerivedKind): OffsetFileSuffix[] =>
   Object.keys(decoders) as OffsetFileSuffix[];
@@ -28,8 +30,8 @@ export function verifySnapshot(suffix: OffsetFileSuffix, bytes: Uint8Array): voi
 
 /** The offset of each kind's newest snapshot up to `endOffset`, among the names in a folder. */
 export const newestSnapshots = (names: readonly string[], endOffset: Offset): Offset[] =>
-  KINDS.flatMap(
-    (kind) => offsetsOf(names, suffixesOf(kind)[0]!).findLast((at) => at <= endOffset) ?? [],
+  KINDS.flatMap((kind) => suffixesOf(kind).slice(0, 1)).flatMap(
+    (suffix) => offsetsOf(names, suffix).findLast((at) => at <= endOffset) ?? [],
   );
 
 /** Brings loaded states up to the end of the log. Their snapshots may be of different offsets. */
@@ -87,6 +89,14 @@ export class DerivedStates {
 
   async truncate(rest: RemainingLog): Promise<void> {
     for (const state of this.#states) await state.truncate(rest);
+  }
+
+  start(log: LiveLog): void {
+    for (const state of this.#states) state.start?.(log);
+  }
+
+  async stop(): Promise<void> {
+    for (const state of this.#states) if (state.stop !== undefined) await state.stop();
   }
 
   expire(nowMs: number): void {

@@ -7,7 +7,7 @@ import { readControlRecord } from '../../records/control-batch.ts';
 import { RecordCursor } from '../../records/record-cursor.ts';
 import { MAX_DECOMPRESSED_BYTES } from '../../records/record-times.ts';
 import { checkClientBatch } from '../../records/validate-batch.ts';
-import { isCompacted, type TopicLogConfig } from '../topic-config.ts';
+import { hasKeyIndex, isCompacted, type TopicLogConfig } from '../topic-config.ts';
 
 /**
  * Returns why this broker, as the leader, may not append the batches; `null` if it may.
@@ -25,14 +25,16 @@ export function checkLedBatches(
     earliestTimestampMs: isAppendTime ? -Infinity : nowMs - config.messageTimestampBeforeMaxMs,
     latestTimestampMs: isAppendTime ? Infinity : nowMs + config.messageTimestampAfterMaxMs,
   };
-  const needsKeys = isCompacted(config);
+  const isKeyed = hasKeyIndex(config);
+  const needsKeys = isKeyed || isCompacted(config);
   let bytes = 0;
   for (const batch of batches) {
     bytes += batch.sizeInBytes;
     const isMarker = origin === 'coordinator' && batch.isControl;
     const refusal = isMarker ? checkMarker(batch) : checkClientBatch(batch, limits);
     if (refusal !== null) return refusal;
-    if (needsKeys && !isMarker && !hasAllKeys(batch)) return NO_KEY;
+    if (needsKeys && !isMarker && !hasAllKeys(batch)) return isKeyed ? NO_INDEXED_KEY : NO_KEY;
+    if (isKeyed && batch.isTransactional) return NO_TRANSACTIONS;
   }
   if (bytes > config.segmentBytes) {
     const detail = `the append has ${bytes} bytes, a segment takes ${config.segmentBytes}`;
@@ -71,6 +73,16 @@ export function checkFollowedBatches(
 const NO_KEY: Refusal = {
   error: Errors.INVALID_RECORD,
   detail: 'a record has no key; the topic is compacted (cleanup.policy), so each record needs one',
+};
+
+const NO_INDEXED_KEY: Refusal = {
+  error: Errors.INVALID_RECORD,
+  detail: 'a record has no key; the topic has key.index, so each record needs one',
+};
+
+const NO_TRANSACTIONS: Refusal = {
+  error: Errors.INVALID_RECORD,
+  detail: 'a topic with key.index takes no transactional batches',
 };
 
 /** The records were read before, so none is malformed. */

@@ -203,6 +203,8 @@ function toPlainValue(field: protobuf.Field, value: unknown): unknown {
   const type = field.resolvedType;
   if (type !== null && 'fieldsArray' in type) return toPlain(type, value as Fields);
   if (type !== null) return type.valuesById[value as number] ?? type.valuesById[0];
+  // protobufjs gives an empty array for bytes that are not on the wire.
+  if (field.type === 'bytes' && Array.isArray(value)) return new Uint8Array(0);
   if (field.type !== 'int64') return value;
   const number = typeof value === 'number' ? value : (value as { toNumber(): number }).toNumber();
   if (!Number.isSafeInteger(number)) {

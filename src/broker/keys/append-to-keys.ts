@@ -1,0 +1,143 @@
+import { Compression } from '../../codec/compression.ts';
+import { offsetOf, type Pointer } from '../../log/derived/keys/entries.ts';
+import { ID_HEADER } from '../../log/derived/keys/key-tables.ts';
+import { ApiError, Errors } from '../../model/errors.ts';
+import type { Offset } from '../../model/ids.ts';
+import { BatchBuilder } from '../../records/batch-builder.ts';
+import type { KeyAppend, KeyAppended, KeyRecord } from '../../rpc/generated/varve/v1/key.ts';
+import type { MemoryBudget } from '../memory-budget.ts';
+import type { PartitionMeters } from '../partition-meters.ts';
+import { ITEM_OVERHEAD_BYTES } from '../produce.ts';
+import { idBytes, KeyedPartition, type KeyParts } from './keyed-partition.ts';
+import { readBatch, versionsOf } from './stored-records.ts';
+
+const DEFAULT_TIMEOUT_MS = 30_000;
+
+export interface AppendParts extends KeyParts {
+  readonly memory: MemoryBudget;
+  readonly partitionMeters: PartitionMeters;
+}
+
+/** An append has failed its conditions if `conflicts` is not empty. */
+export type AppendResult = Omit<KeyAppended, 'correlationId' | 'error'>;
+
+/**
+ * Appends one batch if its conditions hold. The check sees records that are not committed yet, so each
+ * answer waits until the records that it rests on are.
+ *
+ * @throws ApiError
+ */
+export async function appendToKeys(parts: AppendParts, append: KeyAppend): Promise<AppendResult> {
+  const { records, conditions } = append;
+  checkAppend(append);
+  const keys = [...records, ...conditions].map(({ key }) => key);
+  const keyed = new KeyedPartition(parts, append, keys, append.timeoutMs || DEFAULT_TIMEOUT_MS);
+  const id = append.id === '' ? undefined : idBytes(append.id);
+  const batch = batchOf(records, id, parts.clock.wallMs());
+  const bytes = 2 * batch.length + ITEM_OVERHEAD_BYTES;
+  if (!parts.memory.tryTake(bytes)) throw new ApiError(Errors.BROKER_OVERLOADED);
+  try {
+    for (;;) {
+      const tables = await keyed.tables();
+      const hashes = conditions.map(({ key }) => tables.hashOfKey(key));
+      if (id !== undefined) hashes.push(tables.hashOfId(tables.hashOfKey(records[0]!.key), id));
+      const lookUp = await tables.lookUp(hashes);
+      // From here to the append nothing waits, so no other record can come between.
+      const newest = keyed.currentTables === tables ? lookUp() : undefined;
+      if (newest === undefined) continue;
+      // The id comes first: the version that a repeat expects is outdated by its own first attempt.
+      const stored = newest[conditions.length] ?? -1;
+      if (stored >= 0) return await repeated(keyed, offsetOf(stored), records);
+      const isMet = conditions.every(({ version }, at) => version === keyed.versionOf(newest[at]));
+      return await (isMet
+        ? store(parts, keyed, batch, records)
+        : conflicting(keyed, append, newest));
+    }
+  } finally {
+    parts.memory.give(bytes);
+  }
+}
+
+function checkAppend({ records, conditions, timeoutMs }: KeyAppend): void {
+  const invalid = (detail: string): ApiError => new ApiError(Errors.INVALID_REQUEST, detail);
+  if (records.length === 0) throw invalid('an append has no record; give at least one');
+  if (timeoutMs < 0) throw invalid(`the timeout of an append is ${timeoutMs} ms; give 0 or more`);
+  const wrong = conditions.find(({ version = 0 }) => version < 0);
+  if (wrong !== undefined)
+    throw invalid(
+      `${wrong.version} is no version; give one from 0, or none for a key without records`,
+    );
+}
+
+function batchOf(
+  records: readonly KeyRecord[],
+  id: Uint8Array | undefined,
+  timestampMs: number,
+): Uint8Array {
+  const builder = new BatchBuilder({ compression: Compression.none });
+  for (const { key, value = null, headers: given } of records) {
+    // A record that was read may be appended again. The id of its first append must not count for this one.
+    const headers = given
+      .filter((header) => header.key !== ID_HEADER)
+      .map((header) => ({ key: header.key, value: header.value ?? null }));
+    if (id !== undefined && builder.recordCount === 0) headers.push({ key: ID_HEADER, value: id });
+    builder.append({ key, value, headers, timestampMs });
+  }
+  return builder.build();
+}
+
+async function store(
+  { partitionMeters }: AppendParts,
+  keyed: KeyedPartition,
+  batch: Uint8Array,
+  records: readonly KeyRecord[],
+): Promise<AppendResult> {
+  const outcome = keyed.partition.append(batch, 'client', 'all');
+  if (!outcome.ok) throw new ApiError(outcome.error, outcome.detail);
+  const { producedRecords, producedBytes } = partitionMeters.of(keyed.partition.topicPartition);
+  producedRecords.add(records.length);
+  producedBytes.add(batch.length);
+  await keyed.committed(outcome.lastOffset);
+  return resultOf(keyed, placedAt(outcome.baseOffset, records), false);
+}
+
+async function repeated(
+  keyed: KeyedPartition,
+  at: Offset,
+  records: readonly KeyRecord[],
+): Promise<AppendResult> {
+  await keyed.committed(at);
+  const stored = await readBatch(keyed.partition, at);
+  // Compaction may have removed the records from a table. A repeat then is all that tells of them.
+  return resultOf(keyed, stored[0]?.offset === at ? stored : placedAt(at, records), true);
+}
+
+async function conflicting(
+  keyed: KeyedPartition,
+  { conditions }: KeyAppend,
+  newest: readonly Pointer[],
+): Promise<AppendResult> {
+  const failed = conditions.flatMap(({ key, version }, at) =>
+    version === keyed.versionOf(newest[at]) ? [] : [{ key, pointer: newest[at]! }],
+  );
+  const last = failed.reduce((most, { pointer }) => Math.max(most, pointer), -1);
+  if (last >= 0) await keyed.committed(offsetOf(last));
+  // The expected version may be one that a successor of this leader has given out.
+  await keyed.confirm();
+  const conflicts = failed.map(({ key, pointer }) => ({ key, version: keyed.versionOf(pointer) }));
+  return { versions: [], conflicts, duplicate: false, endOffset: 0 };
+}
+
+const placedAt = (baseOffset: Offset, records: readonly KeyRecord[]): KeyRecord[] =>
+  records.map((record, index) => ({ ...record, offset: baseOffset + index }));
+
+const resultOf = (
+  { isTable }: KeyedPartition,
+  records: readonly KeyRecord[],
+  duplicate: boolean,
+): AppendResult => ({
+  versions: versionsOf(records, isTable),
+  conflicts: [],
+  duplicate,
+  endOffset: records.at(-1)!.offset + 1,
+});

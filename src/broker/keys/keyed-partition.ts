@@ -1,0 +1,156 @@
+import { partitionForKey } from '../../codec/murmur2.ts';
+import { delay } from '../../env/abortable.ts';
+import type { Clock, Timers } from '../../env/ports.ts';
+import { hasFlag, offsetOf, type Pointer, TOMBSTONE } from '../../log/derived/keys/entries.ts';
+import type { KeyTables } from '../../log/derived/keys/key-tables.ts';
+import { topicByName } from '../../metadata/image.ts';
+import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
+import { NO_LEADER_EPOCH, type Offset, offsetAfter, partitionName } from '../../model/ids.ts';
+import { type Refusal, refuse } from '../../model/refusal.ts';
+import type { Partition } from '../../replication/partition.ts';
+import type { ReplicaManager } from '../../replication/replica-manager.ts';
+
+/** How long a request waits for an index that still loads. Then its client is told to retry. */
+const LOAD_PATIENCE_MS = 1_000;
+const LOAD_CHECK_MS = 5;
+const MAX_ID_BYTES = 256;
+
+export interface KeyParts {
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly replicas: Pick<ReplicaManager, 'find' | 'image'>;
+}
+
+/** The partition that a request is for. */
+export interface KeyedClaim {
+  readonly topic: string;
+  /** Empty for any topic of that name. */
+  readonly topicId: string;
+  readonly partition: number;
+}
+
+/** Why a key must not be in a partition; null if it belongs there. */
+export function checkPlace(
+  key: Uint8Array,
+  partition: number,
+  partitionCount: number,
+): Refusal | null {
+  const right = partitionCount === 1 ? 0 : partitionForKey(key, partitionCount);
+  if (right === partition) return null;
+  const detail = `a key of partition ${right} was sent to partition ${partition}; with key.index each key has one partition, as murmur2 chooses it (librdkafka needs partitioner=murmur2_random)`;
+  return refuse('INVALID_RECORD', detail);
+}
+
+/** @throws ApiError if the id is too long */
+export function idBytes(id: string): Uint8Array {
+  const bytes = Buffer.from(id);
+  if (bytes.length <= MAX_ID_BYTES) return bytes;
+  throw new ApiError(
+    Errors.INVALID_REQUEST,
+    `the id of an append has at most ${MAX_ID_BYTES} bytes, not ${bytes.length}`,
+  );
+}
+
+/**
+ * A partition with a key index that this broker leads, as one request sees it. The constructor and all
+ * methods throw `ApiError`.
+ */
+export class KeyedPartition {
+  readonly partition: Partition;
+  readonly isTable: boolean;
+  readonly deadlineMs: number;
+  readonly #parts: KeyParts;
+
+  /** @param keys all keys that the request names */
+  constructor(parts: KeyParts, claim: KeyedClaim, keys: Iterable<Uint8Array>, timeoutMs: number) {
+    const { topic, partition } = claim;
+    const topicId = Buffer.from(claim.topicId, 'base64url');
+    const found = parts.replicas.find({ topic, partition, topicId, leaderEpoch: NO_LEADER_EPOCH });
+    if ('refusal' in found) throw new ApiError(found.refusal.error, found.refusal.detail);
+    const { keyIndex = 'none' } = found.partition.log.config;
+    if (keyIndex === 'none') {
+      const detail = `topic ${topic} has no key index; create a topic with key.index=events or key.index=table`;
+      throw new ApiError(Errors.INVALID_REQUEST, detail);
+    }
+    const partitionCount = topicByName(parts.replicas.image, topic)!.partitions.length;
+    for (const key of keys) {
+      const misplaced = checkPlace(key, partition, partitionCount);
+      if (misplaced !== null) throw new ApiError(misplaced.error, misplaced.detail);
+    }
+    this.partition = found.partition;
+    this.isTable = keyIndex === 'table';
+    this.deadlineMs = parts.clock.monotonicMs() + timeoutMs;
+    this.#parts = parts;
+  }
+
+  get name(): string {
+    return partitionName(this.partition.topicPartition);
+  }
+
+  /** The tables of the index, if they have all records of the log at this moment. */
+  get currentTables(): KeyTables | undefined {
+    const { refusal, log } = this.partition;
+    if (refusal !== null) throw new ApiError(asMoved(refusal));
+    return log.keyIndex?.current;
+  }
+
+  /** Waits a moment for an index that still loads. A loop that repeats a look-up calls this each time. */
+  async tables(): Promise<KeyTables> {
+    const { clock, timers } = this.#parts;
+    const nowMs = clock.monotonicMs();
+    if (nowMs > this.deadlineMs) throw new ApiError(Errors.REQUEST_TIMED_OUT);
+    for (;;) {
+      const tables = this.currentTables;
+      if (tables !== undefined) return tables;
+      if (clock.monotonicMs() > nowMs + LOAD_PATIENCE_MS) break;
+      await delay(LOAD_CHECK_MS, timers);
+    }
+    throw new ApiError(Errors.KEY_INDEX_LOADING, `the key index of ${this.name} is being loaded`);
+  }
+
+  /** The version of a key whose newest entry this is. */
+  versionOf(pointer: Pointer | undefined = -1): Offset | undefined {
+    return pointer < 0 || (this.isTable && hasFlag(pointer, TOMBSTONE))
+      ? undefined
+      : offsetOf(pointer);
+  }
+
+  /** Resolves when all in-sync replicas have the record at this offset. */
+  committed(at: Offset): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const settle = (error: ProtocolError | null): void => {
+        if (error === null) resolve();
+        else
+          reject(
+            new ApiError(
+              asMoved(error),
+              `${this.name} is not known to have committed offset ${at}: ${error.message}`,
+            ),
+          );
+      };
+      this.partition.whenSafe('all', {
+        offset: offsetAfter(at, 1),
+        deadlineMs: this.deadlineMs,
+        settle,
+      });
+    });
+  }
+
+  /** Resolves if no other broker has committed a record before this call. A leader may be deposed without knowing. */
+  async confirm(): Promise<void> {
+    const { leader } = this.partition;
+    if (leader?.knowsSafeRecords === false)
+      await this.committed(offsetAfter(leader.epochStartOffset, -1));
+    // A follower can be current, too, so the role must be the same afterwards.
+    if (leader !== null && (await this.partition.isCurrent()) && this.partition.leader === leader)
+      return;
+    throw new ApiError(
+      Errors.NOT_LEADER_OR_FOLLOWER,
+      `the broker cannot confirm that it still leads ${this.name}`,
+    );
+  }
+}
+
+/** UNKNOWN_TOPIC_OR_PARTITION would tell a client that nothing was stored. */
+const asMoved = (error: ProtocolError): ProtocolError =>
+  error === Errors.UNKNOWN_TOPIC_OR_PARTITION ? Errors.NOT_LEADER_OR_FOLLOWER : error;

@@ -1,0 +1,99 @@
+import {
+  type Hash,
+  offsetOf,
+  type PointerRange,
+  pointerTo,
+} from '../../log/derived/keys/entries.ts';
+import type { KeyTables } from '../../log/derived/keys/key-tables.ts';
+import { ApiError, Errors } from '../../model/errors.ts';
+import type { Offset } from '../../model/ids.ts';
+import type { KeyRead, KeyRecords } from '../../rpc/generated/varve/v1/key.ts';
+import { idBytes, KeyedPartition, type KeyParts } from './keyed-partition.ts';
+import { readBatch, readRecords, versionsOf } from './stored-records.ts';
+
+const MAX_EVENTS = 1_000;
+const TIMEOUT_MS = 30_000;
+
+export type ReadResult = Omit<KeyRecords, 'correlationId' | 'error'>;
+
+/**
+ * Reads the committed events of a key, or its newest record in a table.
+ *
+ * @throws ApiError
+ */
+export async function readKey(parts: KeyParts, read: KeyRead): Promise<ReadResult> {
+  const { after = 0, before = 0, limit } = read;
+  if (Math.min(after, before, limit) < 0) {
+    throw new ApiError(
+      Errors.INVALID_REQUEST,
+      `after ${after}, before ${before} and limit ${limit} must not be below 0`,
+    );
+  }
+  const keyed = new KeyedPartition(parts, read, [read.key], TIMEOUT_MS);
+  if (!read.stale) await keyed.confirm();
+  for (;;) {
+    const result = await readOnce(keyed, await keyed.tables(), read);
+    if (result !== undefined) return result;
+  }
+}
+
+/** Undefined if the index or the log has changed meanwhile. */
+async function readOnce(
+  keyed: KeyedPartition,
+  tables: KeyTables,
+  read: KeyRead,
+): Promise<ReadResult | undefined> {
+  const { partition, isTable } = keyed;
+  const hash = tables.hashOfKey(read.key);
+  const end = pointerTo(partition.highWatermark);
+  const limit = Math.min(read.limit || MAX_EVENTS, MAX_EVENTS);
+  const from = pointerTo((read.after ?? -1) + 1);
+  const to = Math.min(end, pointerTo(read.before ?? Number.POSITIVE_INFINITY));
+  // One more than the limit tells whether there are more.
+  const range = isTable
+    ? newestBefore(end)
+    : { from, to, isBackwards: read.backwards, limit: limit + 1 };
+  const pointers = await tables.find(hash, range);
+  if (pointers === undefined) return undefined;
+  const reachesEnd =
+    range.to === end && pointers.length > 0 && (range.isBackwards || pointers.length <= limit);
+  const newest =
+    isTable || reachesEnd
+      ? [pointers.at(range.isBackwards ? 0 : -1)]
+      : await tables.find(hash, newestBefore(end));
+  if (newest === undefined) return undefined;
+  const version = keyed.versionOf(newest[0]);
+  const isWanted = !isTable || (version !== undefined && version !== read.after);
+  const offsets = isWanted ? pointers.map(offsetOf) : [];
+  const records = await readRecords(partition, offsets.slice(0, limit));
+  if (typeof records === 'number') return await missed(keyed, tables, hash, records);
+  const other = records.find(({ key }) => Buffer.compare(key, read.key) !== 0);
+  if (other !== undefined) return await missed(keyed, tables, hash, other.offset as Offset);
+  const result = { records, version, more: offsets.length > records.length };
+  if (read.appendId === '') return result;
+  const stored = await tables.find(
+    tables.hashOfId(hash, idBytes(read.appendId)),
+    newestBefore(end),
+  );
+  if (stored === undefined) return undefined;
+  if (stored.length === 0) return result;
+  const at = offsetOf(stored[0]!);
+  const own = versionsOf(await readBatch(partition, at), false).find(
+    ({ key }) => Buffer.compare(key, read.key) === 0,
+  );
+  return { ...result, appendVersion: own?.version ?? at };
+}
+
+const newestBefore = (to: number): PointerRange => ({ from: 0, to, isBackwards: true, limit: 1 });
+
+/** The log does not have the record of an entry. That is right only if compaction has removed it for a newer one. */
+async function missed(
+  { isTable }: KeyedPartition,
+  tables: KeyTables,
+  hash: Hash,
+  at: Offset,
+): Promise<undefined> {
+  const newest = await tables.find(hash, newestBefore(Number.MAX_SAFE_INTEGER));
+  if (newest !== undefined && (!isTable || offsetOf(newest[0] ?? -1) === at)) tables.misled(at);
+  return undefined;
+}

@@ -1,0 +1,94 @@
+import { ApiError } from '../../model/errors.ts';
+import type { Offset } from '../../model/ids.ts';
+import { RecordCursor } from '../../records/record-cursor.ts';
+import { MAX_DECOMPRESSED_BYTES } from '../../records/record-times.ts';
+import { splitBatches } from '../../records/validate-batch.ts';
+import type { Partition } from '../../replication/partition.ts';
+import type { KeyRecord, KeyVersion } from '../../rpc/generated/varve/v1/key.ts';
+
+/** An answer ends with the record that reaches this size. */
+const ANSWER_BYTES = 1024 * 1024;
+/** Records that are at most this many offsets apart share a read of `JOINED_BYTES`. */
+const NEAR = 32;
+const JOINED_BYTES = 64 * 1024;
+
+/** The memory that a record takes in a message. */
+export const sizeOf = ({ key, value, headers }: KeyRecord): number =>
+  headers.reduce(
+    (sum, header) => sum + 32 + header.key.length + (header.value?.length ?? 0),
+    64 + key.length + (value?.length ?? 0),
+  );
+
+/**
+ * Reads the committed records at these offsets, in their order, until they fill an answer. Returns the
+ * offset instead if its record is gone.
+ *
+ * @throws ApiError
+ */
+export async function readRecords(
+  partition: Partition,
+  offsets: readonly Offset[],
+): Promise<KeyRecord[] | Offset> {
+  const wanted = new Set<number>(offsets);
+  const records: KeyRecord[] = [];
+  let atHand = new Map<number, KeyRecord>();
+  let bytes = 0;
+  for (const [index, at] of offsets.entries()) {
+    if (!atHand.has(at)) {
+      const distance = (offsets[index + 1] ?? -1) - at;
+      const maxBytes = distance > 0 && distance <= NEAR ? JOINED_BYTES : 1;
+      atHand = await readFrom(partition, at, maxBytes, (each) => wanted.has(each));
+    }
+    const record = atHand.get(at);
+    if (record === undefined) return at;
+    records.push(record);
+    bytes += sizeOf(record);
+    if (bytes >= ANSWER_BYTES) break;
+  }
+  return records;
+}
+
+/** The records of the committed batch that holds an offset, from that offset on. */
+export async function readBatch(partition: Partition, at: Offset): Promise<KeyRecord[]> {
+  return [...(await readFrom(partition, at, 1, (each) => each >= at)).values()];
+}
+
+/** The version that these records, which have their offsets, leave for each of their keys. */
+export function versionsOf(records: readonly KeyRecord[], isTable: boolean): KeyVersion[] {
+  const versions = new Map<string, KeyVersion>();
+  for (const { key, value, offset } of records) {
+    const text = Buffer.from(key.buffer, key.byteOffset, key.length).toString('latin1');
+    versions.set(text, { key, version: isTable && value === undefined ? undefined : offset });
+  }
+  return [...versions.values()];
+}
+
+async function readFrom(
+  partition: Partition,
+  from: Offset,
+  maxBytes: number,
+  isWanted: (at: Offset) => boolean,
+): Promise<Map<number, KeyRecord>> {
+  const read = await partition.read(from, { maxBytes, isolation: 'read_committed' });
+  if (!read.ok) throw new ApiError(read.error, read.detail);
+  const records = new Map<number, KeyRecord>();
+  for (const batch of read.batches.flatMap(splitBatches)) {
+    const cursor = new RecordCursor(batch, { maxDecompressedBytes: MAX_DECOMPRESSED_BYTES });
+    while (cursor.advance()) {
+      if (!isWanted(cursor.offset) || !cursor.hasKey) continue;
+      // The bytes are copied, as a view would keep its whole batch in memory.
+      records.set(cursor.offset, {
+        key: copy(cursor.key)!,
+        value: copy(cursor.value),
+        headers: cursor.headers.map(({ key, value }) => ({ key, value: copy(value) })),
+        offset: cursor.offset,
+        timestampMs: cursor.timestamp,
+      });
+    }
+  }
+  read.release?.();
+  return records;
+}
+
+const copy = (bytes: Uint8Array | null): Uint8Array | undefined =>
+  bytes === null ? undefined : Buffer.from(bytes);

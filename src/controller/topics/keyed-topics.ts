@@ -1,0 +1,80 @@
+import { type Refusal, refuse } from '../../model/refusal.ts';
+import type { WantedConfigs } from '../settings/config-changes.ts';
+
+const KEY_INDEX = 'key.index';
+
+/** A client repeats an append for less long than this, and the record with its id must still be there. */
+const MIN_COMPACTION_LAG_MS = 600_000;
+
+/** A setting that a topic with a key index must have, and why. */
+interface Pinned {
+  readonly value: string;
+  readonly reason: string;
+  /** Whether another value is safe, too. */
+  allows?(value: string): boolean;
+}
+
+const WHOLE = 'a part of a history gives a wrong state';
+
+const shared: Record<string, Pinned> = {
+  durability: { value: 'durable', reason: 'a version that was given out must survive a power cut' },
+  'unclean.leader.election.enable': {
+    value: 'false',
+    reason: 'such a leader would give out versions a second time',
+  },
+  'message.timestamp.type': {
+    value: 'LogAppendTime',
+    reason: 'the age of a record must not depend on its client',
+  },
+};
+
+/** A topic stores these as its own settings, so that no default of the cluster can change them. */
+const pinnedByKind: Record<string, Record<string, Pinned> | undefined> = {
+  events: {
+    ...shared,
+    'cleanup.policy': { value: 'delete', reason: WHOLE },
+    'retention.ms': { value: '-1', reason: WHOLE },
+    'retention.bytes': { value: '-1', reason: WHOLE },
+  },
+  table: {
+    ...shared,
+    'cleanup.policy': { value: 'compact', reason: 'retention would delete the value of a key' },
+    'min.compaction.lag.ms': {
+      value: `${MIN_COMPACTION_LAG_MS}`,
+      reason: 'a repeated write is recognised by its record',
+      allows: (value) => Number(value) >= MIN_COMPACTION_LAG_MS,
+    },
+  },
+};
+
+type Configs = ReadonlyMap<string, string>;
+
+export const hasKeyIndex = (configs: Configs): boolean =>
+  pinnedByKind[configs.get(KEY_INDEX) ?? ''] !== undefined;
+
+/** The settings of a new topic, with those that its key index needs. */
+export function withPinnedConfigs(configs: Configs): Configs | Refusal {
+  const pinned = Object.entries(pinnedByKind[configs.get(KEY_INDEX) ?? ''] ?? {});
+  return (
+    checkKeyedConfigs(configs, configs) ??
+    new Map([...pinned.map(([key, { value }]) => [key, value] as const), ...configs])
+  );
+}
+
+/** Why a topic with these settings must not get the wanted ones; null if it may. */
+export function checkKeyedConfigs(configs: Configs, wanted: WantedConfigs): Refusal | null {
+  const kind = configs.get(KEY_INDEX) ?? 'none';
+  if (wanted.has(KEY_INDEX) && (wanted.get(KEY_INDEX) ?? 'none') !== kind) {
+    return refuse(
+      'INVALID_CONFIG',
+      `${KEY_INDEX} is ${kind} and cannot change; it is chosen when a topic is created`,
+    );
+  }
+  for (const [key, { value, reason, allows }] of Object.entries(pinnedByKind[kind] ?? {})) {
+    const given = wanted.get(key);
+    if (given === undefined || given === value || (given !== null && allows?.(given))) continue;
+    const needed = `${key}=${value}${allows === undefined ? '' : ' or more'}`;
+    return refuse('INVALID_CONFIG', `a topic with ${KEY_INDEX}=${kind} needs ${needed}: ${reason}`);
+  }
+  return null;
+}

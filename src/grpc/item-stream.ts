@@ -1,0 +1,174 @@
+import type { BrokerApi } from '../broker/broker-api.ts';
+import type { Timers } from '../env/ports.ts';
+import { ApiError, Errors } from '../model/errors.ts';
+import { rpcStatusOfError } from '../rpc/error-message.ts';
+import type { TypedStream, TypedStreamEvents } from '../rpc/method.ts';
+
+/** The answers of one turn share a message of about this size. */
+const MESSAGE_BYTES = 1024 * 1024;
+
+/** What an `ItemStream` serves. */
+export interface ItemService<Request, Item, Answer, Response> {
+  readonly name: string;
+  /** At most this many items run at a time. Further ones wait for their turn. */
+  readonly concurrency: number;
+  itemsOf(request: Request): readonly Item[];
+  /** The memory that an item takes until it is answered. */
+  bytesOf(item: Item): number;
+  /** Begins what an item must wait for before it runs; undefined if there is nothing. */
+  wait?(item: Item): { readonly ended: Promise<void>; cancel(): void } | undefined;
+  run(item: Item): Promise<Answer>;
+  refused(item: Item, error: ApiError): Answer;
+  sizeOf(answer: Answer): number;
+  responseOf(answers: readonly Answer[]): Response;
+}
+
+/**
+ * A stream whose requests carry independent items, each with one answer. Its memory is bounded: it reads
+ * no request while too much is unanswered, and runs no item while the client does not read its answers.
+ */
+export class ItemStream<Request, Item, Answer, Response> implements TypedStreamEvents<Request> {
+  readonly #service: ItemService<Request, Item, Answer, Response>;
+  readonly #stream: TypedStream<Response>;
+  readonly #parts: {
+    readonly timers: Timers;
+    readonly broker: BrokerApi;
+    readonly maxUnansweredBytes: number;
+  };
+  readonly #waits = new Set<{ cancel(): void }>();
+  readonly #ready: Item[] = [];
+  #answers: Answer[] = [];
+  #answerBytes = 0;
+  #running = 0;
+  #unanswered = 0;
+  #unansweredBytes = 0;
+  #keepsUp = true;
+  #isPaused = false;
+  /** Why no more requests come. */
+  #end: 'client' | 'broker' | undefined;
+  #isClosed = false;
+
+  constructor(
+    service: ItemService<Request, Item, Answer, Response>,
+    stream: TypedStream<Response>,
+    parts: {
+      readonly timers: Timers;
+      readonly broker: BrokerApi;
+      readonly maxUnansweredBytes: number;
+    },
+  ) {
+    this.#service = service;
+    this.#stream = stream;
+    this.#parts = parts;
+  }
+
+  onMessage(request: Request): void {
+    if (this.#isClosed) return;
+    for (const item of this.#service.itemsOf(request)) {
+      this.#unanswered++;
+      this.#unansweredBytes += this.#service.bytesOf(item);
+      void this.#admit(item);
+    }
+    this.#proceed();
+  }
+
+  onDrain(): void {
+    this.#keepsUp = true;
+    this.#proceed();
+  }
+
+  onEnd(): void {
+    this.#end ??= 'client';
+    this.#proceed();
+  }
+
+  /** The broker stops. The stream ends when it has answered the items that it has read. */
+  shutdown(): void {
+    this.#end = 'broker';
+    for (const wait of this.#waits) wait.cancel();
+    this.#proceed();
+  }
+
+  onClose(): void {
+    this.#isClosed = true;
+    for (const wait of this.#waits) wait.cancel();
+  }
+
+  async #admit(item: Item): Promise<void> {
+    try {
+      const wait = this.#end === 'broker' ? undefined : this.#service.wait?.(item);
+      if (wait === undefined) {
+        this.#ready.push(item);
+        return;
+      }
+      this.#waits.add(wait);
+      await wait.ended.finally(() => this.#waits.delete(wait));
+      this.#ready.push(item);
+    } catch (error) {
+      this.#failed(item, error);
+    }
+    this.#proceed();
+  }
+
+  async #run(item: Item): Promise<void> {
+    this.#running++;
+    try {
+      this.#answer(item, await this.#service.run(item));
+    } catch (error) {
+      this.#failed(item, error);
+    }
+    this.#running--;
+    this.#proceed();
+  }
+
+  #failed(item: Item, error: unknown): void {
+    const { broker } = this.#parts;
+    const refusal = error instanceof ApiError ? error : new ApiError(Errors.UNKNOWN_SERVER_ERROR);
+    if (refusal !== error) broker.reportUnexpected(this.#service.name, error);
+    else
+      broker.refusals.note(this.#service.name, { error: refusal.error, detail: refusal.message });
+    this.#answer(item, this.#service.refused(item, refusal));
+  }
+
+  #answer(item: Item, answer: Answer): void {
+    this.#unanswered--;
+    this.#unansweredBytes -= this.#service.bytesOf(item);
+    if (this.#answers.push(answer) === 1) {
+      this.#parts.timers.nextTurn(() => {
+        this.#send();
+        this.#proceed();
+      });
+    }
+    this.#answerBytes += this.#service.sizeOf(answer);
+    if (this.#answerBytes >= MESSAGE_BYTES) this.#send();
+  }
+
+  #send(): void {
+    const answers = this.#answers;
+    this.#answers = [];
+    this.#answerBytes = 0;
+    if (answers.length === 0 || this.#isClosed) return;
+    if (!this.#stream.send(this.#service.responseOf(answers))) this.#keepsUp = false;
+  }
+
+  /** Runs what may run, and pauses, resumes or ends the stream. */
+  #proceed(): void {
+    if (this.#isClosed) return;
+    const free = this.#keepsUp ? this.#service.concurrency - this.#running : 0;
+    if (free > 0) for (const item of this.#ready.splice(0, free)) void this.#run(item);
+    if (this.#end !== undefined && this.#unanswered === 0 && this.#answers.length === 0) {
+      this.#isClosed = true;
+      if (this.#end === 'client') this.#stream.end();
+      else this.#stream.fail(rpcStatusOfError(Errors.BROKER_STOPPING));
+      return;
+    }
+    const mustPause =
+      this.#end === 'broker' ||
+      !this.#keepsUp ||
+      this.#unansweredBytes >= this.#parts.maxUnansweredBytes;
+    if (mustPause === this.#isPaused) return;
+    this.#isPaused = mustPause;
+    if (mustPause) this.#stream.pause();
+    else this.#stream.resume();
+  }
+}

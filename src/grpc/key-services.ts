@@ -1,0 +1,77 @@
+import type { UseCases } from '../broker/broker-api.ts';
+import { sizeOf } from '../broker/keys/stored-records.ts';
+import { Errors } from '../model/errors.ts';
+import { toErrorMessage } from '../rpc/error-message.ts';
+import type {
+  AppendRequest,
+  AppendResponse,
+  KeyAppend,
+  KeyAppended,
+  KeyRead,
+  KeyRecord,
+  KeyRecords,
+  KeyVersion,
+  ReadKeyRequest,
+  ReadKeyResponse,
+} from '../rpc/generated/varve/v1/key.ts';
+import type { ItemService } from './item-stream.ts';
+
+/** The memory of an item beside its keys and records. */
+const ITEM_BYTES = 256;
+/** Each read may take a megabyte for its answer. */
+const READS_AT_A_TIME = 64;
+
+const bytesOfRecords = (records: readonly KeyRecord[]): number =>
+  records.reduce((sum, record) => sum + sizeOf(record), ITEM_BYTES);
+const bytesOfKeys = (keys: readonly KeyVersion[]): number =>
+  keys.reduce((sum, { key }) => sum + 64 + key.length, 0);
+
+const CONFLICT = toErrorMessage(Errors.VERSION_CONFLICT);
+
+/** `varve.v1.KeyService.Append`. */
+export const appendService = (
+  broker: UseCases,
+): ItemService<AppendRequest, KeyAppend, KeyAppended, AppendResponse> => ({
+  name: 'Append',
+  concurrency: Number.POSITIVE_INFINITY,
+  itemsOf: ({ appends }) => appends,
+  bytesOf: ({ records, conditions }) => bytesOfRecords(records) + bytesOfKeys(conditions),
+  async run(append) {
+    const result = await broker.appendToKeys(append);
+    return {
+      correlationId: append.correlationId,
+      error: result.conflicts.length > 0 ? CONFLICT : undefined,
+      ...result,
+    };
+  },
+  refused: ({ correlationId }, { error, message }) => ({
+    correlationId,
+    error: toErrorMessage(error, message),
+    versions: [],
+    conflicts: [],
+    duplicate: false,
+    endOffset: 0,
+  }),
+  sizeOf: ({ versions, conflicts }) => ITEM_BYTES + bytesOfKeys(versions) + bytesOfKeys(conflicts),
+  responseOf: (appends) => ({ appends }),
+});
+
+/** `varve.v1.KeyService.ReadKey`. */
+export const readService = (
+  broker: UseCases,
+): ItemService<ReadKeyRequest, KeyRead, KeyRecords, ReadKeyResponse> => ({
+  name: 'ReadKey',
+  concurrency: READS_AT_A_TIME,
+  itemsOf: ({ reads }) => reads,
+  bytesOf: ({ key }) => ITEM_BYTES + key.length,
+  wait: (read) => (read.maxWaitMs > 0 ? broker.waitForKey(read) : undefined),
+  run: async (read) => ({ correlationId: read.correlationId, ...(await broker.readKey(read)) }),
+  refused: ({ correlationId }, { error, message }) => ({
+    correlationId,
+    error: toErrorMessage(error, message),
+    records: [],
+    more: false,
+  }),
+  sizeOf: ({ records }) => bytesOfRecords(records),
+  responseOf: (reads) => ({ reads }),
+});

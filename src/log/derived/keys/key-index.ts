@@ -1,0 +1,238 @@
+import { CorruptError } from '../../../codec/reader.ts';
+import { delay, nextTurn } from '../../../env/abortable.ts';
+import { partitionName } from '../../../model/ids.ts';
+import type { BatchView } from '../../../records/batch-view.ts';
+import { splitBatches } from '../../../records/validate-batch.ts';
+import type { DerivedContext, LiveLog } from '../derived-state.ts';
+import type { KeyFile } from './key-file.ts';
+import { closeAll, loadChain } from './key-file-chain.ts';
+import { writeKeyFile } from './key-file-writer.ts';
+import { KeyTables } from './key-tables.ts';
+import { MergeSource, memtableSource } from './sorted-sources.ts';
+
+/** This many files of one level become one file of the next. */
+const MERGE_WIDTH = 4;
+/** The index stops taking batches while this many full memtables wait for the disk or the high watermark. */
+const MAX_SEALED = 8;
+/** How often a full memtable checks whether its records are safe. */
+const SAFE_CHECK_MS = 100;
+const RETRY_MS = 5_000;
+const READ_BYTES = 256 * 1024;
+
+/**
+ * Keeps the key index of one log in step with it: it loads the files, reads the batches that they lack,
+ * and then takes each batch within its append. In the background it writes and merges files.
+ *
+ * After a truncation or a failure it drops all that it has in memory, and loads again.
+ */
+export class KeyIndex {
+  readonly #context: DerivedContext;
+  readonly #log: LiveLog;
+  readonly #damaged = new Set<string>();
+  /** Undefined while the files are loaded. */
+  #tables: KeyTables | undefined;
+  /** Ends the work for the current tables. */
+  #life = new AbortController();
+  #isStopped = false;
+  #wakers: (() => void)[] = [];
+  readonly #running: Promise<void>;
+
+  constructor(context: DerivedContext, log: LiveLog) {
+    this.#context = context;
+    this.#log = log;
+    this.#running = this.#run();
+  }
+
+  /** The tables, if they have every batch of the log. Look-ups must ask again after each `await`. */
+  get current(): KeyTables | undefined {
+    return this.#tables?.endOffset === this.#log.logEndOffset ? this.#tables : undefined;
+  }
+
+  /** The tables, however far they have come. */
+  get tables(): KeyTables | undefined {
+    return this.#tables;
+  }
+
+  // Hot path: called for each batch.
+  apply(batch: BatchView): void {
+    const tables = this.#tables;
+    // An index that is behind reads the batch from the log later.
+    if (tables?.endOffset !== batch.baseOffset) return;
+    if (tables.sealed.length >= MAX_SEALED) this.#wake();
+    else this.#add(tables, batch);
+  }
+
+  /** Lets the newest entries become a file, too. */
+  seal(): void {
+    if (this.#tables?.seal()) this.#wake();
+  }
+
+  /** Drops the tables. Their files are checked against the log again. */
+  reload(reason?: unknown): void {
+    this.#tables?.retire();
+    this.#tables = undefined;
+    this.#life.abort(reason ?? RELOAD);
+    this.#wake();
+  }
+
+  /** Resolves when no file is open or being written. */
+  stop(): Promise<void> {
+    this.#isStopped = true;
+    this.reload();
+    return this.#running;
+  }
+
+  async #run(): Promise<void> {
+    while (!this.#isStopped) {
+      const { signal } = this.#life;
+      await this.#live(signal).catch((error: unknown) => this.#failed(error, signal));
+      this.#life = new AbortController();
+      if (signal.reason === RELOAD || this.#isStopped) continue;
+      const partition = partitionName(this.#context.topicPartition);
+      this.#context.reporter.error(
+        { partition, err: signal.reason },
+        'the key index has failed, and loads again',
+      );
+      await delay(RETRY_MS, this.#context.timers, this.#life.signal).catch(() => {
+        this.#life = new AbortController();
+      });
+    }
+  }
+
+  #failed(error: unknown, signal: AbortSignal): void {
+    if (!signal.aborted) this.reload(error);
+  }
+
+  /** Loads the tables, and works for them until `signal` fires. */
+  async #live(signal: AbortSignal): Promise<void> {
+    const { config, random, reporter } = this.#context;
+    const { tombstoneDrops } = this.#log;
+    const files = await loadChain(this.#context, this.#log, this.#damaged);
+    this.#damaged.clear();
+    const tables = new KeyTables(files, {
+      seed: files[0]?.footer.seed ?? [random.uint32(), random.uint32()],
+      baseOffset: this.#log.logStartOffset,
+      memtableEntries: config.keyMemtableEntries,
+      onDamage: (path, problem) => {
+        if (this.#tables !== tables) return;
+        reporter.rebuilt('keys', path, problem);
+        this.#damaged.add(path);
+        this.reload();
+      },
+    });
+    if (!signal.aborted) this.#tables = tables;
+    const jobs = [
+      this.#catchUp(tables, tombstoneDrops, signal),
+      this.#flush(tables, signal),
+      this.#merge(tables, signal),
+    ];
+    await Promise.all(
+      jobs.map((job) => job.catch((error: unknown) => this.#failed(error, signal))),
+    );
+    await closeAll(tables.files);
+  }
+
+  /** Reads the batches that `apply` has not taken. */
+  async #catchUp(tables: KeyTables, dropsAtLoad: number, signal: AbortSignal): Promise<void> {
+    const log = this.#log;
+    let drops = dropsAtLoad;
+    while (!signal.aborted) {
+      if (tables.endOffset >= log.logEndOffset || tables.sealed.length >= MAX_SEALED) {
+        await this.#sleep();
+        continue;
+      }
+      const from = tables.endOffset;
+      const read = await log.read(from, READ_BYTES, log.logEndOffset);
+      if (signal.aborted) return;
+      if (!read.ok) throw new Error(read.detail);
+      // Compaction may have dropped a tombstone for a record that the tables have.
+      if (log.tombstoneDrops !== drops && log.tombstonesFrom > from && from > log.logStartOffset)
+        return this.reload();
+      drops = log.tombstoneDrops;
+      for (const batch of read.batches.flatMap(splitBatches)) {
+        if (batch.nextOffset > tables.endOffset && !signal.aborted) this.#add(tables, batch);
+      }
+      read.release?.();
+      // Recent batches come from memory, without a turn of the event loop.
+      await nextTurn(this.#context.timers);
+    }
+  }
+
+  /** A file holds only records that no election, and no power cut, takes out of this log. */
+  async #flush(tables: KeyTables, signal: AbortSignal): Promise<void> {
+    const log = this.#log;
+    while (!signal.aborted) {
+      const [memtable] = tables.sealed;
+      if (memtable === undefined) await this.#sleep();
+      else if (memtable.endOffset > Math.min(log.highWatermark, log.durableOffset)) {
+        await delay(SAFE_CHECK_MS, this.#context.timers, signal);
+      } else {
+        const { baseOffset, endOffset, lastEpoch } = memtable;
+        const range = {
+          topicId: this.#context.topicId,
+          seed: tables.seed,
+          baseOffset,
+          endOffset,
+          lastEpoch,
+          level: 0,
+        };
+        tables.flushed(
+          await writeKeyFile({ ...this.#context, signal }, range, memtableSource(memtable)),
+        );
+        this.#wake();
+      }
+    }
+  }
+
+  async #merge(tables: KeyTables, signal: AbortSignal): Promise<void> {
+    const isTable = this.#context.topicConfig.keyIndex === 'table';
+    while (!signal.aborted) {
+      const parts = mergeable(tables.files);
+      if (parts === undefined) {
+        await this.#sleep();
+        continue;
+      }
+      const { baseOffset, level } = parts[0]!.footer;
+      const { topicId, seed, endOffset, lastEpoch } = parts.at(-1)!.footer;
+      const range = { topicId, seed, baseOffset, endOffset, lastEpoch, level: level + 1 };
+      const source = new MergeSource(parts, { isTable, idsFrom: this.#log.compactedTo });
+      try {
+        tables.merged(parts, await writeKeyFile({ ...this.#context, signal }, range, source));
+      } catch (error) {
+        if (error instanceof CorruptError) await tables.findDamage(parts);
+        throw error;
+      }
+      await closeAll(parts);
+      for (const { path } of parts) await this.#context.files.removeFile(path);
+    }
+  }
+
+  #add(tables: KeyTables, batch: BatchView): void {
+    try {
+      if (tables.add(batch)) this.#wake();
+    } catch (error) {
+      if (!(error instanceof CorruptError)) throw error;
+      this.reload(error);
+    }
+  }
+
+  #sleep(): Promise<void> {
+    return new Promise((resolve) => this.#wakers.push(resolve));
+  }
+
+  #wake(): void {
+    for (const wake of this.#wakers.splice(0)) wake();
+  }
+}
+
+/** The reason for a reload that is no failure. */
+const RELOAD = Symbol('reload');
+
+/** The oldest files that follow each other and have one level. */
+function mergeable(files: readonly KeyFile[]): KeyFile[] | undefined {
+  for (let at = 0; at + MERGE_WIDTH <= files.length; at++) {
+    const parts = files.slice(at, at + MERGE_WIDTH);
+    if (parts.every(({ footer }) => footer.level === parts[0]!.footer.level)) return parts;
+  }
+  return undefined;
+}

@@ -59,6 +59,16 @@ export const pythonExampleSuite: Suite<Site> = {
       }
     },
 
+    'the event store keeps one of two withdrawals, also in a second run': async (site) => {
+      const code = example('src/grpc/README.md', 'An event store in Python');
+      const run = (node: number): Promise<string> =>
+        execute('python', [save(site, code, node)], { cwd: site.folder, env: site.env });
+      const conflict = 'conflict: the version is 1\n';
+      const events = "[(0, b'deposited 100'), (1, b'withdrew 80')]\n";
+      strictEqual(await run(1), `${conflict}${events}`);
+      strictEqual(await run(2), `${conflict.repeat(3)}${events}`);
+    },
+
     'two members share a topic, print each record once, and outlive each other and a node': async (
       site,
     ) => {

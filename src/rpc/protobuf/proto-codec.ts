@@ -76,7 +76,7 @@ export function reflectedMethods<Methods>(
   const service = /^service (\w+)/m.exec(text)![1]!;
   const messageType = protoTypes(file, packageName);
   const methods: Record<string, Method<object, object>> = {};
-  for (const [rpc] of text.matchAll(/(?<=^ +rpc )\w+/gm)) {
+  for (const rpc of callNames(text)) {
     methods[rpc[0]!.toLowerCase() + rpc.slice(1)] = {
       path: `/${packageName}.${service}/${rpc}`,
       request: reflectedRequestCodec(() => messageType(`${rpc}Request`), budget),
@@ -85,6 +85,9 @@ export function reflectedMethods<Methods>(
   }
   return methods as Methods;
 }
+
+/** The package carries the texts without their indentation. */
+export const callNames = (text: string): string[] => text.match(/(?<=^ *rpc )\w+/gm) ?? [];
 
 /** A codec by reflection, for everything that is not the hot path. */
 export function reflectedCodec<T extends object>(type: () => protobuf.Type): MessageCodec<T> {

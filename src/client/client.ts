@@ -13,7 +13,11 @@ import { Pacer } from './consumer/pacer.ts';
 import { closedError } from './errors.ts';
 import { GroupConsumer } from './group/group-consumer.ts';
 import type { GroupConsumerOptions } from './group/group-options.ts';
-import { milliseconds, UnknownOptions } from './options.ts';
+import { EventStore } from './keys/event-store.ts';
+import { KeyClient } from './keys/key-client.ts';
+import type { KeyedOptions } from './keys/key-codec.ts';
+import { KeyedTopic, type KeyIndex } from './keys/keyed-topic.ts';
+import { milliseconds, onlyKnown, UnknownOptions } from './options.ts';
 import { Producer } from './producer/producer.ts';
 import type { ProducerLimits, ProducerOptions } from './producer/producer-options.ts';
 import { Projection, type ProjectionOptions } from './replay/projection.ts';
@@ -65,6 +69,7 @@ export class Client {
   readonly #pacer: Pacer;
   readonly #unknown: UnknownOptions;
   readonly #open = new Set<Closable>();
+  #keys: KeyClient | undefined;
   #isClosed = false;
   #closing: Promise<void> | undefined;
 
@@ -153,6 +158,35 @@ export class Client {
           onClosed,
         }),
     );
+  }
+
+  /** Appends events to keys with an expected version, and reads single keys. The topic needs `key.index=events`. */
+  eventStore<V extends Serialization = 'bytes', K extends Serialization = 'string'>(
+    topic: string,
+    options: KeyedOptions<V, K> = {},
+  ): EventStore<V, K> {
+    return new EventStore(this.#keyedTopic(topic, 'events', options));
+  }
+
+  #keyedTopic(
+    name: string,
+    kind: KeyIndex,
+    options: KeyedOptions<Serialization, Serialization>,
+  ): KeyedTopic {
+    if (this.#isClosed) throw closedError('client');
+    onlyKnown(kind === 'table' ? 'a table' : 'an event store', options, { key: true, value: true });
+    this.#keys ??= this.#track(
+      () =>
+        new KeyClient({
+          env: this.#env,
+          channels: this.#channels,
+          metadata: this.#metadata,
+          logger: this.#logger.child({ component: 'keys' }),
+          pacer: this.#pacer,
+          limits: this.#limits,
+        }),
+    );
+    return new KeyedTopic(name, kind, options, this.#keys);
   }
 
   #replay(

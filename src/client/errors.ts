@@ -42,6 +42,16 @@ export interface VarveErrorOptions extends ErrorOptions {
   readonly retriable?: boolean;
   /** Which record could not be read, so that it can be passed over by `seek`. */
   readonly record?: FailedRecord;
+  readonly conflicts?: readonly VersionConflict[];
+  readonly appendId?: string;
+}
+
+/** A key that did not have the expected version. */
+export interface VersionConflict {
+  /** As the program gave it. */
+  readonly key: unknown;
+  readonly expected: number | 'none';
+  readonly actual: number | 'none';
 }
 
 /** The place of a record that could not be read. */
@@ -64,12 +74,18 @@ export class VarveError extends Error {
   readonly retriable: boolean;
   /** Set if one record could not be read. */
   readonly record: FailedRecord | undefined;
+  /** With VERSION_CONFLICT: the keys that did not have the expected version. */
+  declare readonly conflicts?: readonly VersionConflict[];
+  /** With OUTCOME_UNKNOWN of an event store or table: the `id` with which the call can be repeated safely. */
+  declare readonly appendId?: string;
 
   constructor(code: KnownErrorCode | (string & {}), message: string, options?: VarveErrorOptions) {
     super(message, options?.cause === undefined ? undefined : { cause: options.cause });
     this.code = code;
     this.retriable = options?.retriable ?? false;
     this.record = options?.record;
+    if (options?.conflicts !== undefined) this.conflicts = options.conflicts;
+    if (options?.appendId !== undefined) this.appendId = options.appendId;
     Object.defineProperty(this, brand, { value: true });
   }
 }

@@ -10,6 +10,8 @@ export type {
   ConfigChanges,
   ConfigEntry,
   CreatedTopic,
+  EventStoreOptions,
+  KeyedTopicOptions,
   QuorumDescription,
   QuorumMember,
   TopicConfigs,
@@ -39,10 +41,27 @@ export type { ConsumerOptions, StartPosition, TopicChoice } from './consumer/con
 export type { ConsumedBatch } from './consumer/consumer-pullers.ts';
 export type { ConsumerRecord, OnUnreadable } from './consumer/record-decoder.ts';
 export { headerText } from './consumer/record-headers.ts';
-export { type FailedRecord, type KnownErrorCode, VarveError, VarveErrorCode } from './errors.ts';
+export {
+  type FailedRecord,
+  type KnownErrorCode,
+  VarveError,
+  VarveErrorCode,
+  type VersionConflict,
+} from './errors.ts';
 export type { GroupConsumer } from './group/group-consumer.ts';
 export type { GroupConsumerOptions } from './group/group-options.ts';
 export type { Handler, HandlerContext, RunOptions } from './group/record-runner.ts';
+export type { Expected, Version, WriteOptions, Written } from './keys/append.ts';
+export type {
+  Appended,
+  AppendedMany,
+  AppendOptions,
+  EventStore,
+  KeyEvents,
+  ReadOptions,
+  SubscribeOptions,
+} from './keys/event-store.ts';
+export type { KeyedOptions } from './keys/key-codec.ts';
 export { type Partitioner, partitionForKey } from './producer/partitioner.ts';
 export type { OutgoingHeader, Producer, ProducerRecord, SendOptions } from './producer/producer.ts';
 export type { RecordMetadata } from './producer/producer-batch.ts';

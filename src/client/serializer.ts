@@ -121,7 +121,7 @@ function encodeJson(value: unknown, what: string): Uint8Array {
 function wrongType(what: string, wanted: string, value: unknown): VarveError {
   return new VarveError(
     'SERIALIZATION_FAILED',
-    `the ${what} is of type ${typeof value} and must be ${wanted}; option \`${what}\` of the producer says how it is written`,
+    `the ${what} is of type ${typeof value} and must be ${wanted}; option \`${what}\` says how it is written`,
   );
 }
 

@@ -7,7 +7,9 @@ import type {
   ProduceResponse,
 } from '../../src/rpc/api/log-messages.ts';
 import { fetchMethod, produceMethod } from '../../src/rpc/api/log-service.ts';
+import { keyMethods } from '../../src/rpc/api/services.ts';
 import { rpcStatusOf, rpcStatusOfError, toErrorMessage } from '../../src/rpc/error-message.ts';
+import type { AppendRequest } from '../../src/rpc/generated/varve/v1/key.ts';
 import {
   type Channel,
   type ConnectOptions,
@@ -30,6 +32,14 @@ export type ProduceAction =
   | { readonly error: ProtocolError }
   | { readonly storeThenError: ProtocolError };
 
+/** What happens to a request with appends. `drop after` ends the stream in place of the next answer. */
+export type AppendAction =
+  | 'answer'
+  | 'drop before'
+  | 'drop after'
+  | 'ignore'
+  | { readonly error: ProtocolError };
+
 /** The two directions of a stream. A filter decides what passes. */
 interface Ways {
   toBroker(message: Uint8Array): void;
@@ -45,6 +55,7 @@ export class FaultyTransport implements Transport {
   /** The node of each open stream. */
   readonly #streams = new Map<MessageStream, number>();
   onProduce: (request: ProduceRequest) => ProduceAction = () => 'answer';
+  onAppend: (request: AppendRequest) => AppendAction = () => 'answer';
   /** Returns the fields to change in what a broker sends to a reader. */
   onFetched: (fetched: FetchedPartition) => Partial<FetchedPartition> = () => ({});
   /** Called before each unary call. If it throws, the call fails with that error. */
@@ -110,6 +121,7 @@ export class FaultyTransport implements Transport {
     };
     if (path === produceMethod.path) filter = this.#produceFilter(filter, stream);
     if (path === fetchMethod.path) filter = this.#fetchFilter(filter);
+    if (path === keyMethods.append.path) filter = this.#appendFilter(filter, stream);
     const send = (message: Uint8Array): boolean => {
       filter.toBroker(message);
       return true;
@@ -147,6 +159,27 @@ export class FaultyTransport implements Transport {
         else if ('delayMs' in action) this.#timers.after(action.delayMs, () => answer(response));
         else if ('storeThenError' in action) answer(refusal(request!, action.storeThenError));
       },
+    };
+  }
+
+  #appendFilter({ toBroker, toClient }: Ways, stream: MessageStream): Ways {
+    const { request, response } = keyMethods.append;
+    let dropsAnswer = false;
+    return {
+      toBroker: (message) => {
+        const { appends } = request.decode(new Uint8Array(message));
+        const action = this.onAppend({ appends });
+        dropsAnswer ||= action === 'drop after';
+        if (action === 'drop before') stream.fail(BROKEN);
+        else if (typeof action === 'object') {
+          const refusals = appends.map(({ correlationId }) => ({
+            ...{ correlationId, error: toErrorMessage(action.error) },
+            ...{ versions: [], conflicts: [], duplicate: false, endOffset: 0 },
+          }));
+          this.#timers.after(1, () => toClient(response.encode({ appends: refusals })));
+        } else if (action !== 'ignore') toBroker(message);
+      },
+      toClient: (message) => (dropsAnswer ? stream.fail(BROKEN) : toClient(message)),
     };
   }
 

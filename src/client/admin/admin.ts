@@ -48,6 +48,19 @@ const topicNames = {
   configs: true,
 } as const;
 
+const keyedNames = {
+  ...{ partitionCount: true, replicationFactor: true, configs: true },
+  ...{ signal: true, timeoutMs: true },
+} as const;
+
+/** An event store or a table to create. It has one partition unless `partitionCount` says otherwise, and cannot get more later. */
+export interface KeyedTopicOptions extends Omit<TopicSpec, 'name'>, CallOptions {}
+
+export interface EventStoreOptions extends KeyedTopicOptions {
+  /** Also creates the table `NAME.snapshots`, in which entities keep their snapshots. */
+  readonly snapshots?: boolean;
+}
+
 export interface CreatedTopic {
   readonly name: string;
   readonly topicId: string;
@@ -195,6 +208,55 @@ export class Admin {
     options: CallOptions & ValidateOption = {},
   ): Promise<CreatedTopic> {
     return only(await this.createTopics([topic], options));
+  }
+
+  /** Creates a topic for `client.eventStore`, unless it exists. The broker pins the settings that keep its history whole. */
+  async createEventStore(name: string, options: EventStoreOptions = {}): Promise<CreatedTopic> {
+    onlyKnown('`createEventStore`', options, { ...keyedNames, snapshots: true });
+    const { snapshots = false, ...ofEvents } = options;
+    const created = await this.#createKeyed(name, 'events', ofEvents);
+    const { configs: _, ...ofSnapshots } = ofEvents;
+    if (snapshots) await this.#createKeyed(`${name}.snapshots`, 'table', ofSnapshots);
+    return created;
+  }
+
+  /** Creates a topic for `client.table`, unless it exists. */
+  async createTable(name: string, options: KeyedTopicOptions = {}): Promise<CreatedTopic> {
+    onlyKnown('`createTable`', options, keyedNames);
+    return await this.#createKeyed(name, 'table', options);
+  }
+
+  /** Every instance of a service may call this at its start, so a topic of the right kind is no error. */
+  async #createKeyed(
+    name: string,
+    kind: string,
+    options: KeyedTopicOptions,
+  ): Promise<CreatedTopic> {
+    const { partitionCount = 1, replicationFactor = 0, configs = {}, ...call } = options;
+    if ((configs['key.index'] ?? kind) !== kind)
+      throw argumentError(`this call sets key.index=${kind}; leave it out of \`configs\``);
+    const spec = { name, partitionCount, replicationFactor };
+    const [outcome] = await this.createTopics(
+      [{ ...spec, configs: { ...configs, 'key.index': kind } }],
+      call,
+    );
+    if (outcome!.error?.code !== 'TOPIC_ALREADY_EXISTS') return only([outcome!]);
+    const { entries } = only(await this.describeConfigs([name], call));
+    const found = entries.find((entry) => entry.name === 'key.index')?.value ?? 'none';
+    const { topicId, partitions } = await this.describeTopic(name, call);
+    const count = partitions.length;
+    if (found === kind && count === (options.partitionCount ?? count)) {
+      const replicas = partitions[0]!.replicaIds.length;
+      return { name, topicId, partitionCount: count, replicationFactor: replicas };
+    }
+    const difference =
+      found === kind
+        ? `${count} partitions, not ${partitionCount}`
+        : `key.index=${found}, not ${kind}`;
+    throw new VarveError(
+      'TOPIC_ALREADY_EXISTS',
+      `topic ${name} exists with ${difference}, and that cannot change; choose another name`,
+    );
   }
 
   async deleteTopics(

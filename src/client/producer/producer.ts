@@ -264,7 +264,9 @@ const isRecordField = (name: string): boolean =>
 const timeOf = (timestampMs: number): number =>
   wholeNumber('the timestampMs of a record', timestampMs, { min: 0 });
 
-function headersOf(given: NonNullable<ProducerRecord<never, never>['headers']>): RecordHeader[] {
+export function headersOf(
+  given: NonNullable<ProducerRecord<never, never>['headers']>,
+): RecordHeader[] {
   const pairs = isList(given)
     ? given
     : (types.isMap(given) ? [...given] : Object.entries(given)).map(([key, value]) => ({

@@ -1,0 +1,224 @@
+import { partitionForKey } from '../../codec/murmur2.ts';
+import type { KeyAppended, KeyRecord } from '../../rpc/generated/varve/v1/key.ts';
+import type { CallOptions } from '../admin/admin-calls.ts';
+import { argumentError, VarveError } from '../errors.ts';
+import { text } from '../options.ts';
+import { headersOf, type ProducerRecord } from '../producer/producer.ts';
+import type { Deadline } from './deadline.ts';
+import { type Key, shownKey } from './key-codec.ts';
+import { APPENDS, ITEM_BYTES } from './key-stream.ts';
+import type { KeyedTopic } from './keyed-topic.ts';
+
+/** The offset of a key's newest record; `none` if it has no record, or was deleted from a table. 0 is a version. */
+export type Version = number | 'none';
+
+/** The version that a key must have for a write to succeed. */
+export type Expected = Version | 'any';
+
+export interface WriteOptions extends CallOptions {
+  /** Names the write, so that a repeat stores nothing: at most 256 bytes, and random by default. It counts for its first key. */
+  readonly id?: string | undefined;
+  /** Headers for each record of the write. */
+  readonly headers?: ProducerRecord<never, never>['headers'];
+}
+
+/** Where a write is stored. `projection.reached` takes it. */
+export interface Written {
+  readonly topic: string;
+  readonly partition: number;
+  /** The offset of its last record. */
+  readonly offset: number;
+  readonly id: string;
+  /** True if the `id` that the caller gave was stored already, by an earlier call or an earlier attempt of this one. */
+  readonly duplicate: boolean;
+}
+
+/** What an append does to one key. */
+export interface Change {
+  readonly key: Key;
+  readonly expected: Expected;
+  /** Undefined deletes the key from a table. Without values the key is only checked. */
+  readonly values: readonly (Uint8Array | undefined)[];
+}
+
+export interface AppendOutcome {
+  readonly written: Written;
+  /** By the name of each written key. */
+  readonly versions: ReadonlyMap<string, Version>;
+}
+
+export const writeNames = { id: true, headers: true, signal: true, timeoutMs: true } as const;
+
+const MAX_ID_BYTES = 256;
+/** Of one append: its records, their headers and its conditions. A broker limits the memory of a decoded request. */
+const MAX_PARTS = 10_000;
+const PART_BYTES = 64;
+/** How long a leader waits for its replicas. Then it answers, and the client looks for another leader. */
+const BROKER_TIMEOUT_MS = 5_000;
+
+/** One atomic write. The constructor checks it, and `send` repeats it with one id until its outcome is known. */
+export class Append {
+  readonly #topic: KeyedTopic;
+  readonly #changes: readonly Change[];
+  readonly #records: readonly KeyRecord[];
+  readonly #bytes: number;
+  readonly #id: string;
+  readonly #hasGivenId: boolean;
+
+  constructor(topic: KeyedTopic, changes: readonly Change[], options: WriteOptions) {
+    const { random, tracing } = topic.client.parts.env;
+    const given = options.headers === undefined ? [] : headersOf(options.headers);
+    const headers = (tracing?.withContext(given) ?? given).map(({ key, value }) => ({
+      key,
+      value: value === null ? undefined : Buffer.from(value),
+    }));
+    const records = changes.flatMap(({ key, values }) =>
+      values.map((value) => ({ key: key.bytes, value, headers, offset: 0, timestampMs: 0 })),
+    );
+    if (records.length === 0)
+      throw argumentError(`an append to ${topic.name} has no event; give at least one`);
+    const parts = changes.length + records.length * (1 + headers.length);
+    if (parts > MAX_PARTS) {
+      const message = `an append to ${topic.name} has ${parts} keys, events and headers; at most ${MAX_PARTS} fit`;
+      throw new VarveError('MESSAGE_TOO_LARGE', message);
+    }
+    const headerBytes = headers.reduce((sum, header) => sum + sizeOf(header), 0);
+    this.#id = checkedId(options.id) ?? Buffer.from(random.bytes(16)).toString('base64url');
+    this.#bytes = topic.checkSize(
+      records.reduce((sum, record) => sum + sizeOf(record) + headerBytes, ITEM_BYTES) +
+        changes.reduce((sum, { key }) => sum + key.bytes.length, 0) +
+        parts * PART_BYTES +
+        Buffer.byteLength(this.#id) +
+        topic.name.length,
+    );
+    this.#topic = topic;
+    this.#changes = changes;
+    this.#records = records;
+    this.#hasGivenId = options.id !== undefined;
+  }
+
+  /** Sends an append as a call of its own. */
+  static run(
+    topic: KeyedTopic,
+    changes: readonly Change[],
+    options: WriteOptions,
+  ): Promise<AppendOutcome> {
+    const { client, name } = topic;
+    const work = (): Promise<AppendOutcome> =>
+      client.run('write', `an append to ${name}`, options, (deadline) =>
+        new Append(topic, changes, options).send(deadline),
+      );
+    return client.parts.env.tracing?.send([{ topic: name }], work) ?? work();
+  }
+
+  /** Waits for the earlier appends of its keys, so that a repeat cannot change their order. */
+  async send(deadline: Deadline): Promise<AppendOutcome> {
+    const topic = this.#topic;
+    const names = this.#changes.map(({ key }) => key.name);
+    let call: { readonly isInDoubt: boolean } | undefined;
+    let partition = 0;
+    let answer: KeyAppended;
+    try {
+      answer = await topic.client.appendTurns.run(names, deadline, async () => {
+        const { topicId, partitionCount } = await topic.open(deadline);
+        partition = this.#partitionOf(partitionCount);
+        const item = {
+          correlationId: 0,
+          topic: topic.name,
+          topicId,
+          partition,
+          id: this.#id,
+          records: this.#records,
+          conditions: this.#changes
+            .filter(({ expected }) => expected !== 'any')
+            .map(({ key, expected }) => ({
+              key: key.bytes,
+              version: typeof expected === 'number' ? expected : undefined,
+            })),
+          timeoutMs: BROKER_TIMEOUT_MS,
+        };
+        const sent = { item, bytes: this.#bytes, isInDoubt: false };
+        call = sent;
+        return await topic.client.router.call(APPENDS, sent, deadline);
+      });
+    } catch (error) {
+      throw this.#failure(error, call?.isInDoubt ?? false);
+    }
+    if (answer.error !== undefined) throw this.#conflict(answer);
+    const duplicate = answer.duplicate && this.#hasGivenId;
+    return {
+      written: {
+        topic: topic.name,
+        partition,
+        offset: answer.endOffset - 1,
+        id: this.#id,
+        duplicate,
+      },
+      versions: this.#byName(answer.versions),
+    };
+  }
+
+  #partitionOf(count: number): number {
+    const keys = this.#changes.map(({ key }) => key);
+    const partitions = keys.map(({ bytes }) => partitionForKey(bytes, count));
+    const other = partitions.findIndex((partition) => partition !== partitions[0]);
+    if (other < 0) return partitions[0]!;
+    throw argumentError(
+      `the keys of one append must share a partition, but ${shownKey(keys[0]!)} is in partition ${partitions[0]} of ${this.#topic.name} and ${shownKey(keys[other]!)} in partition ${partitions[other]}; in a topic with one partition any keys can share an append`,
+    );
+  }
+
+  #byName(versions: KeyAppended['versions']): Map<string, Version> {
+    const { codec } = this.#topic;
+    return new Map(versions.map(({ key, version }) => [codec.nameOf(key), version ?? 'none']));
+  }
+
+  #conflict(answer: KeyAppended): VarveError {
+    const actual = this.#byName(answer.conflicts);
+    const failed = this.#changes.filter(({ key }) => actual.has(key.name));
+    const conflicts = failed.map(({ key, expected }) => ({
+      key: key.given,
+      expected: expected as Version,
+      actual: actual.get(key.name)!,
+    }));
+    const [first] = conflicts;
+    const others = failed.length > 1 ? `, and ${failed.length - 1} more keys differ` : '';
+    const message = `key ${shownKey(failed[0]!.key)} of ${this.#topic.name} has version ${first!.actual}, not the expected ${first!.expected}${others}; nothing was stored`;
+    return new VarveError('VERSION_CONFLICT', message, { conflicts });
+  }
+
+  /** The reason of an abort stays as it is. */
+  #failure(cause: unknown, isInDoubt: boolean): unknown {
+    if (!VarveError.is(cause)) return cause;
+    if (isInDoubt) return outcomeUnknown(cause, this.#id);
+    if (cause.code !== 'REQUEST_TIMED_OUT') return cause;
+    const message = `${cause.message}; nothing was stored`;
+    return new VarveError('DELIVERY_TIMEOUT', message, { cause, retriable: true });
+  }
+}
+
+export const outcomeUnknown = (cause: VarveError, appendId: string): VarveError =>
+  new VarveError(
+    'OUTCOME_UNKNOWN',
+    `${cause.message}; it may be stored: repeat the call with { id: ${JSON.stringify(appendId)} }, which stores it at most once`,
+    { cause, appendId, retriable: cause.retriable },
+  );
+
+export function checkedExpected(expected: unknown): Expected {
+  if (expected === 'none' || expected === 'any') return expected;
+  if (Number.isSafeInteger(expected) && (expected as number) >= 0) return expected as number;
+  const shown = typeof expected === 'string' ? JSON.stringify(expected) : String(expected);
+  throw argumentError(
+    `\`expected\` must be the version of the key (a whole number from 0 on), 'none' for a new key, or 'any', not ${shown}`,
+  );
+}
+
+export function checkedId(id: string | undefined): string | undefined {
+  if (id === undefined) return undefined;
+  const bytes = Buffer.byteLength(text('`id`', id));
+  if (bytes > 0 && bytes <= MAX_ID_BYTES) return id;
+  throw argumentError(`\`id\` must have 1 to ${MAX_ID_BYTES} bytes, not ${bytes}`);
+}
+
+const sizeOf = (part: { key: Uint8Array | string; value: Uint8Array | undefined }): number =>
+  Buffer.byteLength(part.key) + (part.value?.length ?? 0);

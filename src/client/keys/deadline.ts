@@ -1,0 +1,60 @@
+import type { Timer, Timers } from '../../env/ports.ts';
+import { VarveError } from '../errors.ts';
+
+/**
+ * Ends the waits of one call at its time limit, at its signal, or when the client closes. It is much cheaper than an
+ * `AbortSignal` for each call. Its timer keeps the process alive while the program awaits the call.
+ */
+export class Deadline {
+  /** Why the last attempt has failed. A time-out reports it. */
+  obstacle: VarveError | undefined;
+  readonly #timers: Timers;
+  readonly #timer: Timer;
+  readonly #signal: AbortSignal | undefined;
+  readonly #onAbort = (): void => this.end(this.#signal!.reason);
+  #ended: { readonly reason: unknown } | undefined;
+  #interrupt: ((reason: unknown) => void) | undefined;
+
+  constructor(subject: string, timeoutMs: number, timers: Timers, signal: AbortSignal | undefined) {
+    this.#timers = timers;
+    this.#signal = signal;
+    this.#timer = timers.after(timeoutMs, () => {
+      const cause = this.obstacle;
+      const why = cause === undefined ? '' : `; the last error was: ${cause.message}`;
+      const message = `${subject} has not succeeded within ${timeoutMs} ms${why}`;
+      this.end(new VarveError('REQUEST_TIMED_OUT', message, { cause, retriable: true }));
+    });
+    if (signal?.aborted) this.#onAbort();
+    else signal?.addEventListener('abort', this.#onAbort);
+  }
+
+  /** Throws if the call has ended. */
+  check(): void {
+    if (this.#ended !== undefined) throw this.#ended.reason;
+  }
+
+  /** Like the promise, but rejects when the call ends. A call waits for one thing at a time. */
+  race<T>(promise: Promise<T>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      this.#interrupt = reject;
+      if (this.#ended !== undefined) reject(this.#ended.reason);
+      promise.then(resolve, reject);
+    });
+  }
+
+  async pause(ms: number): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const timer = this.#timers.after(ms, resolve);
+    await this.race(promise).finally(() => timer.cancel());
+  }
+
+  end(reason: unknown): void {
+    this.#ended ??= { reason };
+    this.#interrupt?.(this.#ended.reason);
+  }
+
+  dispose(): void {
+    this.#timer.cancel();
+    this.#signal?.removeEventListener('abort', this.#onAbort);
+  }
+}

@@ -1,0 +1,87 @@
+import type { Logger } from '../../telemetry/logger.ts';
+import type { CallOptions } from '../admin/admin-calls.ts';
+import type { ClientEnv } from '../client-env.ts';
+import type { BrokerChannels } from '../cluster/broker-channels.ts';
+import type { ClusterMetadata } from '../cluster/cluster-metadata.ts';
+import type { Pacer } from '../consumer/pacer.ts';
+import { argumentError, closedError } from '../errors.ts';
+import { milliseconds } from '../options.ts';
+import type { ProducerLimits } from '../producer/producer-options.ts';
+import { Deadline } from './deadline.ts';
+import { KeyRouter } from './key-router.ts';
+import { Turns } from './turns.ts';
+
+/** A table keeps the id of a write for 10 minutes. The client must have stopped repeating the write by then. */
+const MAX_TIMEOUT_MS = 300_000;
+
+export interface KeyParts {
+  readonly env: ClientEnv;
+  readonly channels: BrokerChannels;
+  readonly metadata: ClusterMetadata;
+  readonly logger: Logger;
+  readonly pacer: Pacer;
+  readonly limits: ProducerLimits;
+}
+
+/** What all event stores and tables of a client share: the streams, the order of calls, and the end. */
+export class KeyClient {
+  readonly parts: KeyParts;
+  readonly router: KeyRouter;
+  readonly appendTurns: Turns = new Turns();
+  readonly commandTurns: Turns = new Turns();
+  readonly #running = { read: new Set<Deadline>(), write: new Set<Deadline>() };
+  readonly #written = Promise.withResolvers<void>();
+  #isClosed = false;
+
+  constructor(parts: KeyParts) {
+    this.parts = parts;
+    this.router = new KeyRouter(
+      parts.env,
+      parts.channels,
+      parts.metadata,
+      parts.limits.maxBatchBytes,
+    );
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  /** Runs a call within its time limit. `close` waits for writes, and ends reads. */
+  async run<T>(
+    kind: 'read' | 'write',
+    subject: string,
+    options: { readonly [name in keyof CallOptions]?: CallOptions[name] | undefined },
+    work: (deadline: Deadline) => Promise<T>,
+  ): Promise<T> {
+    if (this.#isClosed) throw closedError('client');
+    const { env, limits } = this.parts;
+    const { signal, timeoutMs = Math.min(limits.requestTimeoutMs, MAX_TIMEOUT_MS) } = options;
+    if (milliseconds('timeoutMs', timeoutMs, 1) > MAX_TIMEOUT_MS)
+      throw argumentError(`timeoutMs must be at most ${MAX_TIMEOUT_MS}, not ${timeoutMs}`);
+    const deadline = new Deadline(subject, timeoutMs, env.timers, signal);
+    this.#running[kind].add(deadline);
+    try {
+      return await work(deadline);
+    } finally {
+      deadline.dispose();
+      this.#running[kind].delete(deadline);
+      if (this.#isClosed && this.#running.write.size === 0) this.#written.resolve();
+    }
+  }
+
+  async close({ signal }: { readonly signal?: AbortSignal } = {}): Promise<void> {
+    this.#isClosed = true;
+    const { read, write } = this.#running;
+    const end = (calls: Set<Deadline>): void => {
+      for (const deadline of calls) deadline.end(closedError('client'));
+    };
+    const giveUp = (): void => end(write);
+    end(read);
+    if (signal?.aborted) giveUp();
+    signal?.addEventListener('abort', giveUp);
+    if (write.size > 0) await this.#written.promise;
+    signal?.removeEventListener('abort', giveUp);
+    this.router.close();
+  }
+}

@@ -1,0 +1,90 @@
+import type { KeyRecord } from '../../rpc/generated/varve/v1/key.ts';
+import { argumentError, VarveError } from '../errors.ts';
+import { isPromise } from '../is-promise.ts';
+import {
+  type Decoder,
+  decoderOf,
+  type Encoder,
+  encoderOf,
+  type Serialization,
+  serializationError,
+} from '../serializer.ts';
+
+/** How an event store or a table writes its keys and values. */
+export interface KeyedOptions<V extends Serialization, K extends Serialization> {
+  /** `bytes` by default. */
+  readonly value?: V;
+  /** `string` by default. */
+  readonly key?: K;
+}
+
+/** A key of one call. */
+export interface Key {
+  /** As the program gave it. */
+  readonly given: unknown;
+  readonly bytes: Uint8Array;
+  /** The topic and the bytes, for maps. */
+  readonly name: string;
+}
+
+/** Turns the keys and values of one topic into bytes and back. */
+export class KeyCodec {
+  readonly decodeKey: Decoder;
+  readonly decodeValue: Decoder;
+  readonly #topic: string;
+  readonly #encodeKey: Encoder;
+  readonly #encodeValue: Encoder;
+
+  constructor(topic: string, options: KeyedOptions<Serialization, Serialization>) {
+    const { key = 'string', value = 'bytes' } = options;
+    this.#topic = topic;
+    this.#encodeKey = encoderOf(key, 'key');
+    this.#encodeValue = encoderOf(value, 'value');
+    this.decodeKey = decoderOf(key, 'key');
+    this.decodeValue = decoderOf(value, 'value');
+  }
+
+  key(given: unknown): Key {
+    const bytes = this.#encode(this.#encodeKey, given, 'key');
+    return { given, bytes, name: this.nameOf(bytes) };
+  }
+
+  nameOf(key: Uint8Array): string {
+    return `${this.#topic}/${Buffer.from(key.buffer, key.byteOffset, key.length).toString('latin1')}`;
+  }
+
+  value(given: unknown): Uint8Array {
+    return this.#encode(this.#encodeValue, given, 'value');
+  }
+
+  /** The value of a record, `null` if it has none. A promise if a schema checks asynchronously. */
+  valueOf({ value, offset }: KeyRecord, partition: number): unknown {
+    const fail = (cause: unknown): never => {
+      const topic = this.#topic;
+      const subject = `the record at offset ${offset} of ${topic}-${partition} cannot be read`;
+      const { code, message } = serializationError(cause, subject);
+      throw new VarveError(code, message, { cause, record: { topic, partition, offset } });
+    };
+    try {
+      const decoded = value === undefined ? null : this.decodeValue(value);
+      return isPromise(decoded) ? decoded.catch(fail) : decoded;
+    } catch (cause) {
+      return fail(cause);
+    }
+  }
+
+  #encode(encode: Encoder, given: unknown, what: string): Uint8Array {
+    if (given === null || given === undefined)
+      throw argumentError(`a ${what} for ${this.#topic} must not be ${given}`);
+    try {
+      // The bytes leave later, and the program may reuse its buffer meanwhile.
+      return Buffer.from(encode(given));
+    } catch (cause) {
+      throw serializationError(cause, `a ${what} for ${this.#topic} cannot be written`);
+    }
+  }
+}
+
+/** A key as error messages show it. */
+export const shownKey = ({ bytes }: Key): string =>
+  JSON.stringify(Buffer.from(bytes.subarray(0, 100)).toString());

@@ -1,0 +1,191 @@
+import { partitionName } from '../../model/ids.ts';
+import { retryMs } from '../backoff.ts';
+import type { ClientEnv } from '../client-env.ts';
+import type { BrokerChannels } from '../cluster/broker-channels.ts';
+import { type ClusterMetadata, UNKNOWN_TOPIC_PATIENCE_MS } from '../cluster/cluster-metadata.ts';
+import { FenceWatch } from '../cluster/fence-watch.ts';
+import { errorOfMessage, VarveError } from '../errors.ts';
+import { mayHaveStored } from '../producer/produce-reactions.ts';
+import type { Deadline } from './deadline.ts';
+import { type KeyAnswer, type KeyItem, KeyStream, POLLS, type StreamKind } from './key-stream.ts';
+
+/** An item on its way, over all its attempts. */
+export interface KeyCall<Item extends KeyItem> {
+  readonly item: Item;
+  readonly bytes: number;
+  /** Set once a broker may have carried out an attempt that has failed. */
+  isInDoubt: boolean;
+}
+
+const WATCH_MS = 100;
+/** After this long without an answer, the client asks the other brokers whether the silent one is fenced. */
+const SILENT_MS = 1_000;
+/** A stream that owes answers and brings none for this long is replaced. */
+const DEAD_MS = 10_000;
+/** An open stream keeps the process alive, so one that nobody uses is closed. */
+const IDLE_MS = 2_000;
+
+/** Brings items to the leaders of their partitions, and repeats them until they are answered. */
+export class KeyRouter {
+  readonly #env: ClientEnv;
+  readonly #channels: BrokerChannels;
+  readonly #metadata: ClusterMetadata;
+  readonly #maxMessageBytes: number;
+  readonly #watch: FenceWatch;
+  #streams: KeyStream[] = [];
+  #ticks = 0;
+
+  constructor(
+    env: ClientEnv,
+    channels: BrokerChannels,
+    metadata: ClusterMetadata,
+    maxMessageBytes: number,
+  ) {
+    this.#env = env;
+    this.#channels = channels;
+    this.#metadata = metadata;
+    this.#maxMessageBytes = maxMessageBytes;
+    this.#watch = new FenceWatch(WATCH_MS, env, channels, {
+      silent: () => this.#inspect(),
+      onFenced: (nodeId) => void this.#leave(nodeId),
+    });
+  }
+
+  /** Returns an answer without an error, or one with VERSION_CONFLICT. */
+  async call<Item extends KeyItem, Answer extends KeyAnswer>(
+    kind: StreamKind<Item, Answer>,
+    call: KeyCall<Item>,
+    deadline: Deadline,
+  ): Promise<Answer> {
+    const { clock, random } = this.#env;
+    const { item } = call;
+    let goneSinceMs: number | undefined;
+    for (let attempt = 0; ; attempt++) {
+      deadline.check();
+      const stream = this.#streamFor(kind, item);
+      const outcome =
+        stream instanceof KeyStream ? await attemptOn(stream, call, deadline) : stream;
+      if (!(outcome instanceof VarveError)) {
+        deadline.obstacle = undefined;
+        return outcome as Answer;
+      }
+      // A broker that lags may not know a new topic yet, so its word is not final at once.
+      goneSinceMs = isGone(outcome) ? (goneSinceMs ?? clock.monotonicMs()) : undefined;
+      const goneMs = goneSinceMs === undefined ? 0 : clock.monotonicMs() - goneSinceMs;
+      if (isGone(outcome) ? goneMs >= UNKNOWN_TOPIC_PATIENCE_MS : !outcome.retriable) throw outcome;
+      deadline.obstacle = outcome;
+      const asked = stream instanceof KeyStream ? stream.nodeId : undefined;
+      if (asked === undefined) this.#metadata.skipBrokers(attempt);
+      const refreshed = this.#metadata.refresh(item.topic, asked);
+      await this.#backOff(retryMs(attempt, random), refreshed, item, asked, deadline);
+    }
+  }
+
+  close(): void {
+    this.#watch.close();
+    for (const stream of this.#streams.splice(0)) stream.abandon('the client is closed');
+  }
+
+  /** Ends early if the metadata names another leader. */
+  async #backOff(
+    ms: number,
+    refreshed: Promise<void>,
+    item: KeyItem,
+    asked: number | undefined,
+    deadline: Deadline,
+  ): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const timer = this.#env.timers.after(ms, resolve);
+    void refreshed.then(() => asked !== undefined && this.#hasMoved(item, asked) && resolve());
+    await deadline.race(promise).finally(() => timer.cancel());
+  }
+
+  #streamFor(kind: StreamKind, item: KeyItem): KeyStream | VarveError {
+    const known = this.#metadata.topic(item.topic);
+    if (known === undefined) return this.#metadata.errorOf(item.topic) ?? noLeader(item);
+    if (known.topicId !== item.topicId) return recreated(item.topic);
+    const nodeId = known.partitions[item.partition]?.leaderId ?? -1;
+    const open = this.#streams.find(
+      (one) => one.kind === kind && one.nodeId === nodeId && one.hasRoom,
+    );
+    if (open !== undefined) return open;
+    const channel = this.#channels.channelOf(nodeId);
+    if (channel === undefined) return noLeader(item);
+    const name = this.#channels.streamName(nodeId);
+    const to = { nodeId, channel, name, maxMessageBytes: this.#maxMessageBytes };
+    const stream = new KeyStream(kind, this.#env, to);
+    this.#streams.push(stream);
+    this.#watch.begin();
+    return stream;
+  }
+
+  /** Closes the streams that are idle or dead. Returns the silent brokers, or undefined if no stream is left. */
+  #inspect(): number[] | undefined {
+    const nowMs = this.#env.clock.monotonicMs();
+    // A long poll is silent on purpose, so it causes only one question a second.
+    const pollsCount = ++this.#ticks % (SILENT_MS / WATCH_MS) === 0;
+    const silent = new Set<number>();
+    for (const stream of this.#streams) {
+      const oldest = stream.awaited().next().value;
+      const limitMs = oldest === undefined ? IDLE_MS : stream.kind.waitMs + DEAD_MS;
+      if (nowMs - stream.activeMs >= limitMs) stream.abandon(`no answer within ${limitMs} ms`);
+      else if (oldest === undefined || nowMs - oldest.sinceMs < SILENT_MS) continue;
+      else if (stream.kind !== POLLS || pollsCount) silent.add(stream.nodeId);
+    }
+    this.#streams = this.#streams.filter(({ isClosed }) => !isClosed);
+    return this.#streams.length === 0 ? undefined : [...silent];
+  }
+
+  /** Stops waiting for a fenced broker once another one leads. Until then its answer may still come. */
+  async #leave(nodeId: number): Promise<void> {
+    const streams = this.#streams.filter((stream) => stream.nodeId === nodeId);
+    const topics = new Set(
+      streams.flatMap((stream) => [...stream.awaited()]).map(({ item }) => item.topic),
+    );
+    await Promise.all([...topics].map((topic) => this.#metadata.refresh(topic, nodeId)));
+    for (const stream of streams) {
+      if ([...stream.awaited()].some(({ item }) => this.#hasMoved(item, nodeId)))
+        stream.abandon('the broker is out of service');
+    }
+  }
+
+  #hasMoved({ topic, partition }: KeyItem, from: number): boolean {
+    const leaderId = this.#metadata.topic(topic)?.partitions[partition]?.leaderId ?? -1;
+    return leaderId >= 0 && leaderId !== from;
+  }
+}
+
+async function attemptOn(
+  stream: KeyStream,
+  call: KeyCall<KeyItem>,
+  deadline: Deadline,
+): Promise<KeyAnswer | VarveError> {
+  const attempt = stream.send(call.item, call.bytes);
+  const outcome = await deadline.race(attempt.outcome.promise).catch((error: unknown) => {
+    stream.withdraw(attempt);
+    call.isInDoubt ||= attempt.isSent;
+    throw error;
+  });
+  if (outcome instanceof VarveError) {
+    call.isInDoubt ||= attempt.isSent;
+    return outcome;
+  }
+  const { error } = outcome;
+  if (error === undefined || error.name === 'VERSION_CONFLICT') return outcome;
+  call.isInDoubt ||= error.name !== 'KEY_INDEX_LOADING' && mayHaveStored(error);
+  return errorOfMessage(error, partitionName(call.item));
+}
+
+const isGone = ({ code }: VarveError): boolean =>
+  code === 'UNKNOWN_TOPIC_OR_PARTITION' || code === 'INCONSISTENT_TOPIC_ID';
+
+const noLeader = (item: KeyItem): VarveError =>
+  new VarveError('LEADER_NOT_AVAILABLE', `${partitionName(item)} has no leader`, {
+    retriable: true,
+  });
+
+const recreated = (topic: string): VarveError =>
+  new VarveError(
+    'INCONSISTENT_TOPIC_ID',
+    `topic ${topic} was deleted and created again, so its old versions mean nothing; open it again with \`client.eventStore\` or \`client.table\``,
+  );

@@ -1,0 +1,186 @@
+import { partitionForKey } from '../../codec/murmur2.ts';
+import { adminMethods } from '../../rpc/api/services.ts';
+import type { KeyRead, KeyRecords } from '../../rpc/generated/varve/v1/key.ts';
+import type { CallOptions } from '../admin/admin-calls.ts';
+import { retryMs } from '../backoff.ts';
+import { isHopeless } from '../cluster/cluster-metadata.ts';
+import { argumentError, errorOfMessage, VarveError } from '../errors.ts';
+import { topicName } from '../options.ts';
+import type { Serialization } from '../serializer.ts';
+import type { Deadline } from './deadline.ts';
+import type { KeyClient } from './key-client.ts';
+import { type Key, KeyCodec, type KeyedOptions } from './key-codec.ts';
+import { ITEM_BYTES, POLLS, READS } from './key-stream.ts';
+
+/** The values of the topic setting `key.index`. */
+export type KeyIndex = 'events' | 'table';
+
+/** The topic that had the name at the first call. */
+export interface OpenTopic {
+  readonly topicId: string;
+  readonly partitionCount: number;
+}
+
+export type Query = Partial<
+  Pick<KeyRead, 'after' | 'before' | 'backwards' | 'limit' | 'stale' | 'maxWaitMs' | 'appendId'>
+>;
+
+/** The answer to one read. */
+export interface Page extends KeyRecords {
+  readonly partition: number;
+}
+
+const kinds = {
+  events: { noun: 'an event store', open: 'eventStore', create: 'createEventStore' },
+  table: { noun: 'a table', open: 'table', create: 'createTable' },
+} as const;
+
+/** Any broker knows the settings of a topic, so one that takes longer is skipped. */
+const ATTEMPT_TIMEOUT_MS = 2_000;
+
+/** A topic with a key index, as one event store or table sees it. It stays bound to the id that it finds first. */
+export class KeyedTopic {
+  readonly name: string;
+  readonly client: KeyClient;
+  readonly codec: KeyCodec;
+  readonly #kind: KeyIndex;
+  #opening: Promise<OpenTopic> | undefined;
+  #opened: OpenTopic | undefined;
+
+  constructor(
+    name: string,
+    kind: KeyIndex,
+    options: KeyedOptions<Serialization, Serialization>,
+    client: KeyClient,
+  ) {
+    this.name = topicName(name);
+    this.client = client;
+    this.codec = new KeyCodec(name, options);
+    this.#kind = kind;
+  }
+
+  async open(deadline: Deadline): Promise<OpenTopic> {
+    for (let attempt = 0; this.#opened === undefined; attempt++) {
+      deadline.check();
+      this.#opening ??= this.#describe().finally(() => {
+        this.#opening = undefined;
+      });
+      try {
+        this.#opened = await deadline.race(this.#opening);
+      } catch (error) {
+        deadline.check();
+        if (!isTransient(error)) throw error;
+        deadline.obstacle = error;
+        await deadline.pause(retryMs(attempt, this.client.parts.env.random));
+      }
+    }
+    return this.#opened;
+  }
+
+  /** One read, within the time of a call. */
+  async read(key: Key, query: Query, deadline: Deadline): Promise<Page> {
+    const { topicId, partitionCount } = this.#opened ?? (await this.open(deadline));
+    const partition = partitionForKey(key.bytes, partitionCount);
+    const { after, before, backwards = false, limit = 0, stale = false } = query;
+    const { maxWaitMs = 0, appendId = '' } = query;
+    const item = {
+      correlationId: 0,
+      topic: this.name,
+      topicId,
+      partition,
+      key: key.bytes,
+      after,
+      before,
+      backwards,
+      limit,
+      stale,
+      maxWaitMs,
+      appendId,
+    };
+    const call = { item, bytes: this.checkSize(ITEM_BYTES + key.bytes.length), isInDoubt: false };
+    const answer = await this.client.router.call(maxWaitMs > 0 ? POLLS : READS, call, deadline);
+    return { ...answer, partition };
+  }
+
+  /** One read as a call of its own. */
+  page(key: Key, query: Query, options: CallOptions): Promise<Page> {
+    return this.client.run('read', `a read of ${this.name}`, options, (deadline) =>
+      this.read(key, query, deadline),
+    );
+  }
+
+  /** One read of a subscription. It outlasts an outage, and warns of it. Undefined if the client was closed. */
+  async poll(key: Key, query: Query, signal: AbortSignal | undefined): Promise<Page | undefined> {
+    const options = { timeoutMs: 2 * POLLS.waitMs, ...(signal === undefined ? {} : { signal }) };
+    for (let failures = 0; !this.client.isClosed; failures++) {
+      try {
+        return await this.page(key, query, options);
+      } catch (err) {
+        signal?.throwIfAborted();
+        if (this.client.isClosed) break;
+        if (!isTransient(err)) throw err;
+        if (failures === 0)
+          this.client.parts.logger.warn({ err }, 'a subscription is interrupted, and keeps trying');
+      }
+    }
+    return undefined;
+  }
+
+  /** A larger item would end the stream that other calls share. */
+  checkSize(bytes: number): number {
+    const { maxBatchBytes } = this.client.parts.limits;
+    if (bytes <= maxBatchBytes) return bytes;
+    throw new VarveError(
+      'MESSAGE_TOO_LARGE',
+      `a call for ${this.name} takes ${bytes} bytes; at most ${maxBatchBytes} can be sent (grpc.message.max.bytes of the broker)`,
+    );
+  }
+
+  /** The id comes first: if the topic is replaced between the two questions, no call with that id succeeds. */
+  async #describe(): Promise<OpenTopic> {
+    const { metadata, channels, limits, env } = this.client.parts;
+    const { name } = this;
+    const timeoutMs = limits.requestTimeoutMs;
+    const startMs = env.clock.monotonicMs();
+    for (let skipped = 0; ; skipped++) {
+      const { topicId, partitions } = await metadata.load(name, { timeoutMs }).catch((error) => {
+        throw this.#explained(error);
+      });
+      const options = { timeoutMs, attemptTimeoutMs: ATTEMPT_TIMEOUT_MS, skipped };
+      const answer = await channels.callAny(
+        adminMethods.describeConfigs,
+        { topics: [name] },
+        options,
+      );
+      const { error, entries } = answer.topics[0]!;
+      if (error === undefined) {
+        this.#checkKind(entries.find((entry) => entry.name === 'key.index')?.value ?? 'none');
+        return { topicId, partitionCount: partitions.length };
+      }
+      const failure = errorOfMessage(error, `topic ${name}`);
+      const isLagging = failure.code === 'UNKNOWN_TOPIC_OR_PARTITION';
+      if (!isLagging || isHopeless(failure, env.clock.monotonicMs() - startMs))
+        throw this.#explained(failure);
+    }
+  }
+
+  #checkKind(found: string): void {
+    if (found === this.#kind) return;
+    const other = Object.hasOwn(kinds, found) ? kinds[found as KeyIndex] : undefined;
+    const { noun, create } = kinds[this.#kind];
+    const orOpen = other === undefined ? '' : `open it with \`client.${other.open}\`, or `;
+    throw argumentError(
+      `topic ${this.name} has key.index=${found}, so it is not ${noun}; ${orOpen}create a new topic with \`admin.${create}(name)\`, which sets key.index=${this.#kind}`,
+    );
+  }
+
+  #explained(error: unknown): unknown {
+    if (!VarveError.is(error) || error.code !== 'UNKNOWN_TOPIC_OR_PARTITION') return error;
+    const message = `topic ${this.name} does not exist; create it with \`admin.${kinds[this.#kind].create}('${this.name}')\`, or check the name`;
+    return new VarveError(error.code, message, { retriable: true });
+  }
+}
+
+/** An outage, which ends without the program's help. */
+export const isTransient = (error: unknown): error is VarveError =>
+  VarveError.is(error) && error.retriable && error.code !== 'UNKNOWN_TOPIC_OR_PARTITION';

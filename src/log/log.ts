@@ -29,7 +29,7 @@ import { type LogContent, LogState } from './log-state.ts';
 import { LogReader, type LogReadOutcome } from './read/log-reader.ts';
 import type { RecoveredLog } from './recovery/log-recovery.ts';
 import { type ScrubTarget, scrubTargets } from './recovery/scrub-target.ts';
-import { isCompacted, type TopicLogConfig } from './topic-config.ts';
+import { hasKeyIndex, isCompacted, type TopicLogConfig } from './topic-config.ts';
 import { type AppendOrigin, type AppendOutcome, LogAppender } from './write/log-appender.ts';
 import { LogTrimmer } from './write/log-trimmer.ts';
 import { LogWriter } from './write/log-writer.ts';
@@ -327,7 +327,8 @@ export class Log {
    */
   async dirtyPart(nowMs: number): Promise<DirtyPart | null> {
     const isOut = this.#refusal(Errors.KAFKA_STORAGE_ERROR) !== null || this.isDamaged;
-    if (isOut || !isCompacted(this.#state.config)) return null;
+    const { config } = this.#state;
+    if (isOut || !(isCompacted(config) || config.keyIndex === 'events')) return null;
     if (isActiveSegmentDue(this.#state, this.#state.config, nowMs)) this.roll();
     return await findDirtyPart(this.#state, this.#state.config, nowMs, this.#shared.readers);
   }
@@ -348,7 +349,10 @@ export class Log {
       mayDropTombstones: (endOffset: Offset) => this.mayDropTombstones(endOffset),
     };
     const log = { folder: this.#folder, shared: this.#shared, state: this.#state, lane };
-    return await new CompactionPass(log, this.#state.config, context).run(dirty);
+    const result = await new CompactionPass(log, this.#state.config, context).run(dirty);
+    // What was erased must be in no file, and the journal of an idle broker may stay for ever.
+    if (hasKeyIndex(this.#state.config)) await this.#shared.journal.release(this.writer);
+    return result;
   }
 
   /**

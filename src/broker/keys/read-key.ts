@@ -47,7 +47,10 @@ async function readOnce(
   const hash = tables.hashOfKey(read.key);
   const end = pointerTo(partition.highWatermark);
   const limit = Math.min(read.limit || MAX_EVENTS, MAX_EVENTS);
-  const from = pointerTo((read.after ?? -1) + 1);
+  const markers = isTable ? [] : await tables.find(tables.hashOfMarker(hash), newestBefore(end));
+  if (markers === undefined) return undefined;
+  const [erasedVersion] = markers.map(offsetOf);
+  const from = pointerTo(Math.max(read.after ?? -1, erasedVersion ?? -1) + 1);
   const to = Math.min(end, pointerTo(read.before ?? Number.POSITIVE_INFINITY));
   // One more than the limit tells whether there are more.
   const range = isTable
@@ -69,7 +72,7 @@ async function readOnce(
   if (typeof records === 'number') return await missed(keyed, tables, hash, records);
   const other = records.find(({ key }) => Buffer.compare(key, read.key) !== 0);
   if (other !== undefined) return await missed(keyed, tables, hash, other.offset as Offset);
-  const result = { records, version, more: offsets.length > records.length };
+  const result = { records, version, erasedVersion, more: offsets.length > records.length };
   if (read.appendId === '') return result;
   const stored = await tables.find(
     tables.hashOfId(hash, idBytes(read.appendId)),

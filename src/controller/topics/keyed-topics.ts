@@ -26,6 +26,11 @@ const shared: Record<string, Pinned> = {
     value: 'LogAppendTime',
     reason: 'the age of a record must not depend on its client',
   },
+  'min.compaction.lag.ms': {
+    value: `${MIN_COMPACTION_LAG_MS}`,
+    reason: 'a repeated write is recognised by its record',
+    allows: (value) => Number(value) >= MIN_COMPACTION_LAG_MS,
+  },
 };
 
 /** A topic stores these as its own settings, so that no default of the cluster can change them. */
@@ -39,13 +44,11 @@ const pinnedByKind: Record<string, Record<string, Pinned> | undefined> = {
   table: {
     ...shared,
     'cleanup.policy': { value: 'compact', reason: 'retention would delete the value of a key' },
-    'min.compaction.lag.ms': {
-      value: `${MIN_COMPACTION_LAG_MS}`,
-      reason: 'a repeated write is recognised by its record',
-      allows: (value) => Number(value) >= MIN_COMPACTION_LAG_MS,
-    },
   },
 };
+
+/** Erased events and deleted values leave the files after a day, unless the topic says otherwise. */
+const ERASED_WITHIN = ['max.compaction.lag.ms', '86400000'] as const;
 
 type Configs = ReadonlyMap<string, string>;
 
@@ -55,10 +58,9 @@ export const hasKeyIndex = (configs: Configs): boolean =>
 /** The settings of a new topic, with those that its key index needs. */
 export function withPinnedConfigs(configs: Configs): Configs | Refusal {
   const pinned = Object.entries(pinnedByKind[configs.get(KEY_INDEX) ?? ''] ?? {});
-  return (
-    checkKeyedConfigs(configs, configs) ??
-    new Map([...pinned.map(([key, { value }]) => [key, value] as const), ...configs])
-  );
+  if (pinned.length === 0) return configs;
+  const values = pinned.map(([key, { value }]) => [key, value] as const);
+  return checkKeyedConfigs(configs, configs) ?? new Map([ERASED_WITHIN, ...values, ...configs]);
 }
 
 /** Why a topic with these settings must not get the wanted ones; null if it may. */

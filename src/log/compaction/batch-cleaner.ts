@@ -79,6 +79,13 @@ export class BatchCleaner {
     return { bytes, latestMs };
   }
 
+  /** Whether a newer record supersedes one of this batch. Throws `CorruptError`. */
+  removesFrom(batch: BatchView): boolean {
+    const cursor = new RecordCursor(batch, { maxDecompressedBytes: MAX_DECOMPRESSED_BYTES });
+    while (cursor.advance()) if (!this.#stays(cursor, false)) return true;
+    return false;
+  }
+
   #stays(cursor: RecordCursor, isOverdue: boolean): boolean {
     const { newestOffsets, endOffset, lastOffset } = this.#rules;
     const { offset, key } = cursor;

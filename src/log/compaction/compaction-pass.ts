@@ -1,6 +1,7 @@
 import type { File } from '../../env/ports.ts';
 import { type Offset, offset } from '../../model/ids.ts';
 import type { BatchView } from '../../records/batch-view.ts';
+import { isEraseMarker } from '../../records/erase-marker.ts';
 import { RecordCursor } from '../../records/record-cursor.ts';
 import { MAX_DECOMPRESSED_BYTES } from '../../records/record-times.ts';
 import { LogCorruptError } from '../disk/disk-health.ts';
@@ -74,6 +75,8 @@ interface Output {
  * the segments from the first one on again, without the records that newer ones supersede, and
  * joins small ones. Only the swap of files runs in the lane of the log, so appends go on meanwhile.
  *
+ * In a log of events only erase markers supersede records, and only the segments that lose some are written.
+ *
  * The pass ends early when it is stopped, or when the log is closed or truncated.
  */
 export class CompactionPass {
@@ -113,7 +116,8 @@ export class CompactionPass {
    */
   async run({ firstDirtyOffset, endOffset: wantedEnd }: DirtyPart): Promise<CompactionResult> {
     const { maxMapBytes, seed } = this.#context;
-    const nowMs = this.#lane.mayDropTombstones(firstDirtyOffset) ? this.#context.nowMs : -1;
+    const mayDrop = !this.#isErasing && this.#lane.mayDropTombstones(firstDirtyOffset);
+    const nowMs = mayDrop ? this.#context.nowMs : -1;
     const { deleteRetentionMs } = this.#config;
     const state = this.#state;
     const mapBytes = Math.min(maxMapBytes, OffsetMap.bytesFor(wantedEnd - firstDirtyOffset));
@@ -124,16 +128,24 @@ export class CompactionPass {
       firstDirtyOffset,
       endOffset,
       nowMs,
-      deleteHorizonMs: Math.min(this.#shared.clock.wallMs() + deleteRetentionMs, MAX_HORIZON_MS),
+      // Events and erase markers stay for good, so they need no horizon.
+      deleteHorizonMs: this.#isErasing
+        ? -1
+        : Math.min(this.#shared.clock.wallMs() + deleteRetentionMs, MAX_HORIZON_MS),
       lastOffset: state.active!.baseOffset - 1,
       pinnedBatches: state.derived.pinnedBatches(),
     });
-    const isDone = await this.#rewrite(cleaner, endOffset);
+    const isIdle = this.#isErasing && newestOffsets.size === 0;
+    const isDone = isIdle ? !this.#isOver : await this.#rewrite(cleaner, endOffset);
     if (isDone) {
       state.firstDirtyOffset = endOffset;
       this.#lane.checkpointed();
     }
     return { isDone, readBytes: this.#readBytes, writtenBytes: this.#writtenBytes };
+  }
+
+  get #isErasing(): boolean {
+    return this.#config.keyIndex === 'events';
   }
 
   get #isOver(): boolean {
@@ -170,7 +182,8 @@ export class CompactionPass {
     const cursor = new RecordCursor(batch, { maxDecompressedBytes: MAX_DECOMPRESSED_BYTES });
     for (let count = 1; cursor.advance(); count++) {
       const { offset: at, key } = cursor;
-      if (key !== null && at >= from && !map.put(key, at)) return at;
+      const supersedes = key !== null && at >= from && (!this.#isErasing || isEraseMarker(cursor));
+      if (supersedes && !map.put(key, at)) return at;
       if (count % RECORDS_PER_LOOK === 0) await this.#shareTurn();
     }
     return null;
@@ -190,11 +203,14 @@ export class CompactionPass {
     try {
       for (const source of [...this.#state.segments]) {
         if (source.baseOffset >= endOffset) break;
-        if (output !== null && !this.#hasRoom(output, source)) {
+        const isSkipped = this.#isErasing && !(await this.#losesRecords(source, cleaner));
+        if (this.#isOver) return false;
+        if (output !== null && (isSkipped || !this.#hasRoom(output, source))) {
           const full: Output = output;
           output = null;
           if (!(await this.#swapIn(full, cleaner))) return false;
         }
+        if (isSkipped) continue;
         // The old and the new segment need disk space at the same time.
         if (this.#shared.space.take(source.sizeInBytes) !== null) return false;
         output ??= await this.#begin(source.baseOffset);
@@ -217,6 +233,15 @@ export class CompactionPass {
     } finally {
       if (output !== null) await this.#giveUp(output);
     }
+  }
+
+  async #losesRecords(source: Segment, cleaner: BatchCleaner): Promise<boolean> {
+    let losesSome = false;
+    await this.#read(source, (batch) => {
+      losesSome = cleaner.removesFrom(batch);
+      return !losesSome;
+    });
+    return losesSome;
   }
 
   /** Whether the next source fits into the output, so that small segments are merged. */

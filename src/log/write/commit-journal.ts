@@ -147,6 +147,16 @@ export class CommitJournal {
     return [this.#part, this.#settling].some((part) => part?.owners.has(owner) === true);
   }
 
+  /** Resolves when the parts that have entries of this log at the call are removed, whether they are full or not. */
+  async release(owner: JournalUser): Promise<void> {
+    const part = this.#part;
+    await this.#drained;
+    if (part?.owners.has(owner) !== true) return;
+    this.#running = this.#running.then(() => this.#settleIfFull(part));
+    await this.#running;
+    await this.#drained;
+  }
+
   /** Removes the journal at a clean stop, when the files of the logs hold everything. */
   async clear(): Promise<void> {
     await this.#drained;
@@ -223,10 +233,11 @@ export class CommitJournal {
     return this.#part;
   }
 
-  /** Runs only between two frames, so that no log is added to a part that is being settled. */
-  #settleIfFull(): void {
+  /** Runs only between two frames, so that no log is added to a part that is being settled. `due` counts as full. */
+  #settleIfFull(due?: Part): void {
     const part = this.#part;
-    if (part === null || part.position < this.#partBytes || this.#settling !== null) return;
+    if (part === null || this.#settling !== null) return;
+    if (part !== due && part.position < this.#partBytes) return;
     this.#part = null;
     this.#settling = part;
     this.#drained = this.#settle(part).catch(() => {

@@ -124,7 +124,9 @@ export class KeyIndex {
     const jobs = [
       this.#catchUp(tables, tombstoneDrops, signal),
       this.#flush(tables, signal),
-      this.#merge(tables, signal),
+      // A large merge takes long, and small files must not pile up meanwhile.
+      this.#merge(tables, signal, (level) => level <= 1),
+      this.#merge(tables, signal, (level) => level > 1),
     ];
     await Promise.all(
       jobs.map((job) => job.catch((error: unknown) => this.#failed(error, signal))),
@@ -184,10 +186,14 @@ export class KeyIndex {
     }
   }
 
-  async #merge(tables: KeyTables, signal: AbortSignal): Promise<void> {
+  async #merge(
+    tables: KeyTables,
+    signal: AbortSignal,
+    isOwn: (level: number) => boolean,
+  ): Promise<void> {
     const isTable = this.#context.topicConfig.keyIndex === 'table';
     while (!signal.aborted) {
-      const parts = mergeable(tables.files);
+      const parts = mergeable(tables.files.filter(({ footer }) => isOwn(footer.level)));
       if (parts === undefined) {
         await this.#sleep();
         continue;
@@ -202,6 +208,7 @@ export class KeyIndex {
         if (error instanceof CorruptError) await tables.findDamage(parts);
         throw error;
       }
+      this.#wake();
       await closeAll(parts);
       for (const { path } of parts) await this.#context.files.removeFile(path);
     }
@@ -232,7 +239,10 @@ const RELOAD = Symbol('reload');
 function mergeable(files: readonly KeyFile[]): KeyFile[] | undefined {
   for (let at = 0; at + MERGE_WIDTH <= files.length; at++) {
     const parts = files.slice(at, at + MERGE_WIDTH);
-    if (parts.every(({ footer }) => footer.level === parts[0]!.footer.level)) return parts;
+    const follows = ({ footer }: KeyFile, index: number): boolean =>
+      footer.level === parts[index]!.footer.level &&
+      footer.baseOffset === parts[index]!.footer.endOffset;
+    if (parts.slice(1).every(follows)) return parts;
   }
   return undefined;
 }

@@ -2,6 +2,7 @@ import { CorruptError } from '../../../codec/reader.ts';
 import { FileError } from '../../../env/ports.ts';
 import type { Offset } from '../../../model/ids.ts';
 import type { BatchView } from '../../../records/batch-view.ts';
+import { isEraseMarker } from '../../../records/erase-marker.ts';
 import { RecordCursor } from '../../../records/record-cursor.ts';
 import { MAX_DECOMPRESSED_BYTES } from '../../../records/record-times.ts';
 import { type HashSeed, keyHash } from '../../format/key-hash.ts';
@@ -78,6 +79,11 @@ export class KeyTables {
   hashOfId(ofKey: Hash, id: Uint8Array, into: Hash = new Uint32Array(4)): Hash {
     keyHash(id, [ofKey[0]! ^ ofKey[2]!, ofKey[1]! ^ ofKey[3]!], into);
     return into;
+  }
+
+  /** The erase markers of a key have entries of their own, so that a read finds the newest at once. */
+  hashOfMarker(ofKey: Hash): Hash {
+    return ofKey.map((word) => ~word);
   }
 
   /**
@@ -195,6 +201,7 @@ export class KeyTables {
     this.#active.add(hash, pointerTo(offset, cursor.hasValue ? 0 : TOMBSTONE));
     if (this.#watchers.size > 0)
       for (const watcher of this.#watchers.get(hash[0]!) ?? []) watcher();
+    if (isEraseMarker(cursor)) this.#active.add(this.hashOfMarker(hash), pointerTo(offset));
     const id = headers.find((header) => header.key === ID_HEADER)?.value;
     if (id) this.#active.add(this.hashOfId(hash, id, this.#idHash), pointerTo(offset, APPEND_ID));
   }

@@ -46,6 +46,11 @@ export class KeysWorld {
     return append.correlationId;
   }
 
+  erase(key: string): Promise<string> {
+    const records = [{ key: Buffer.from(key), headers: [{ key: 'varve-erase' }] }];
+    return this.append([], {}, { records });
+  }
+
   sendRead(key: string, more: Partial<KeyRead> = {}): number {
     const read = { ...this.#item(), key: Buffer.from(key), ...more };
     this.reads.stream.send({ reads: [read] });

@@ -80,6 +80,7 @@ export interface KeyRecords {
   readonly version?: number | undefined;
   readonly more: boolean;
   readonly appendVersion?: number | undefined;
+  readonly erasedVersion?: number | undefined;
 }
 
 export interface KeyService {

@@ -1,0 +1,119 @@
+import { expect, test } from 'vitest';
+import { offset } from '../../../../src/model/ids.ts';
+import { splitBatches } from '../../../../src/records/validate-batch.ts';
+import { keyedBatch, recordsIn } from '../../log/log-world.ts';
+import { type BrokerWorld, item } from '../broker-world.ts';
+import { KeysWorld } from './keys-world.ts';
+
+const HOUR_MS = 3_600_000;
+
+/** Every log commits through the journal, and a day passes with few timers. */
+const SETTINGS = {
+  'log.journal.partitions.min': '1',
+  'log.key.index.memtable.entries': '4',
+  'log.segment.bytes': '1MiB',
+  'log.cleaner.backoff.ms': '10m',
+};
+
+async function filesWith(world: BrokerWorld, text: string, folder = '/data'): Promise<string[]> {
+  const { files } = world.machine.env;
+  const found = [];
+  for (const name of await world.run(files.list(folder))) {
+    const path = `${folder}/${name}`;
+    if ((await world.run(files.stat(path))).kind === 'directory')
+      found.push(...(await filesWith(world, text, path)));
+    else if (Buffer.from(await world.run(files.readFile(path))).includes(text)) found.push(path);
+  }
+  return found;
+}
+
+async function allRecords(world: BrokerWorld): Promise<string[]> {
+  const { log } = world.broker.services.replicas.partition('k', 0);
+  const batches = [];
+  for (let at = offset(0); at < log.logEndOffset; ) {
+    const read = await world.run(Promise.resolve(log.read(at, 1, log.logEndOffset)));
+    batches.push(...read.batches.flatMap(splitBatches).map(({ bytes }) => bytes));
+    at = read.nextOffset;
+  }
+  return recordsIn(batches);
+}
+
+const shorten = (world: BrokerWorld) =>
+  world.run(
+    world.useCases.alterTopicConfigs(
+      [{ name: 'k', set: { 'max.compaction.lag.ms': '1h' }, unset: [] }],
+      false,
+    ),
+  );
+
+test('an erased key has no events at once, keeps a version, and may begin again', async () => {
+  const keys = await KeysWorld.open();
+  await keys.append(['a=1', 'b=1', 'a=2']);
+  const waiting = keys.sendRead('a', { after: 2, maxWaitMs: 20_000 });
+  expect(await keys.erase('a')).toBe('a@3');
+  expect(await keys.answer(waiting)).toMatchObject({ records: [], version: 3, erasedVersion: 3 });
+  expect(await keys.read('a', { backwards: true })).toBe('@3');
+  expect(await keys.append(['a=late'], { a: 2 })).toBe('VERSION_CONFLICT a@3');
+  // An event without a value is no marker.
+  expect(await keys.append(['a=new', 'b'], { a: 3 })).toBe('a@4 b@5');
+  expect(await keys.read('a')).toBe('4:new @4');
+  expect(await keys.read('b')).toBe('1:1 5:∅ @5');
+});
+
+test('after the stated time no file has the erased events, and all other events are whole', async () => {
+  const keys = await KeysWorld.open('events', 1, SETTINGS);
+  const { world } = keys.grpc;
+  await shorten(world);
+  const roll = () => world.broker.services.replicas.partition('k', 0).log.roll();
+  await keys.append(['a=SECRET', 'b=1', 'a=SECRET'], {}, { id: 'first' });
+  roll();
+  await keys.append(['b=2', 'c']);
+  roll();
+  await world.produce([
+    item(
+      'k',
+      0,
+      keyedBatch(
+        [
+          ['a', 'SECRET'],
+          ['b', '3'],
+        ],
+        { compression: 1 },
+      ),
+    ),
+  ]);
+  // The cleaner has passed these segments before the marker comes.
+  await world.pass(1.5 * HOUR_MS);
+  await keys.append(['a=SECRET']);
+  await keys.erase('a');
+  await keys.append(['a=new']);
+  expect(await filesWith(world, 'SECRET')).toContainEqual(
+    expect.stringContaining('commit-journal'),
+  );
+  const untouched = () =>
+    world.run(world.machine.env.files.stat('/data/k-0/00000000000000000003.log'));
+  const before = await untouched();
+  await world.pass(1.5 * HOUR_MS);
+  expect(await filesWith(world, 'SECRET')).toEqual([]);
+  expect(await untouched()).toEqual(before);
+  const rest = ['1:b=1', '3:b=2', '4:c=', '6:b=3', '8:a=', '9:a=new'];
+  expect(await allRecords(world)).toEqual(rest);
+  expect(await keys.append(['a=SECRET'], {}, { id: 'first' })).toContain('duplicate');
+  expect([await keys.read('a'), await keys.read('b')]).toEqual(['9:new @9', '1:1 3:2 6:3 @6']);
+  await world.crashAndStart();
+  await world.pass(2 * HOUR_MS);
+  expect(await allRecords(world)).toEqual(rest);
+  expect(await filesWith(world, 'SECRET')).toEqual([]);
+});
+
+test('after the stated time no file has a value that was deleted from a table', async () => {
+  const keys = await KeysWorld.open('table', 1, SETTINGS);
+  const { world } = keys.grpc;
+  await shorten(world);
+  await keys.append(['a=SECRET', 'b=1']);
+  await keys.append(['a']);
+  expect(await filesWith(world, 'SECRET')).not.toEqual([]);
+  await world.pass(1.5 * HOUR_MS);
+  expect(await filesWith(world, 'SECRET')).toEqual([]);
+  expect([await keys.read('a'), await keys.read('b')]).toEqual(['@none', '1:1 @1']);
+});

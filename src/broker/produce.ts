@@ -1,5 +1,5 @@
 import type { Clock } from '../env/ports.ts';
-import { hasKeyIndex } from '../log/topic-config.ts';
+import { hasVersions } from '../log/topic-config.ts';
 import { COORDINATOR_TOPICS } from '../metadata/image.ts';
 import { Errors, type ProtocolError } from '../model/errors.ts';
 import { type LeaderEpoch, NO_LEADER_EPOCH, offsetAfter, partitionName } from '../model/ids.ts';
@@ -124,7 +124,7 @@ export class Produce {
       return { ...failedProduce(error, detail), leaderId, leaderEpoch };
     }
     const { partition } = found;
-    const misplaced = hasKeyIndex(partition.log.config)
+    const misplaced = hasVersions(partition.log.config)
       ? findMisplacedKey(item.records, item.partition, this.#partitionCount(item.topic))
       : null;
     if (misplaced !== null) {

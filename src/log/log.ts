@@ -29,7 +29,7 @@ import { type LogContent, LogState } from './log-state.ts';
 import { LogReader, type LogReadOutcome } from './read/log-reader.ts';
 import type { RecoveredLog } from './recovery/log-recovery.ts';
 import { type ScrubTarget, scrubTargets } from './recovery/scrub-target.ts';
-import { hasKeyIndex, isCompacted, type TopicLogConfig } from './topic-config.ts';
+import { hasVersions, isCompacted, type TopicLogConfig } from './topic-config.ts';
 import { type AppendOrigin, type AppendOutcome, LogAppender } from './write/log-appender.ts';
 import { LogTrimmer } from './write/log-trimmer.ts';
 import { LogWriter } from './write/log-writer.ts';
@@ -194,6 +194,7 @@ export class Log {
     const isStricter =
       config.durability === 'durable' && this.#state.config.durability !== 'durable';
     this.#state.config = config;
+    if (this.#state.corrupt === null) this.#state.derived.start(this);
     // The flusher now also fsyncs what was only written before. `durableOffset` shows when that is
     // done.
     if (isStricter && this.#state.segments.length > 0) this.#shared.flusher.schedule(this.writer);
@@ -351,7 +352,7 @@ export class Log {
     const log = { folder: this.#folder, shared: this.#shared, state: this.#state, lane };
     const result = await new CompactionPass(log, this.#state.config, context).run(dirty);
     // What was erased must be in no file, and the journal of an idle broker may stay for ever.
-    if (hasKeyIndex(this.#state.config)) await this.#shared.journal.release(this.writer);
+    if (hasVersions(this.#state.config)) await this.#shared.journal.release(this.writer);
     return result;
   }
 

@@ -44,9 +44,11 @@ export interface TopicLogConfig {
   readonly keyIndex?: KeyIndexKind;
 }
 
-export type KeyIndexKind = 'none' | 'events' | 'table';
+export type KeyIndexKind = 'none' | 'events' | 'table' | 'lookup';
 
-export const hasKeyIndex = ({ keyIndex = 'none' }: TopicLogConfig): boolean => keyIndex !== 'none';
+/** Whether the keys of a topic have versions, which appends can expect. */
+export const hasVersions = ({ keyIndex }: TopicLogConfig): boolean =>
+  keyIndex === 'events' || keyIndex === 'table';
 
 /** The settings that have a default for all topics. */
 export type TopicDefaults = Omit<TopicLogConfig, 'keyIndex'>;
@@ -234,8 +236,8 @@ export const topicLogSettings: SettingGroup<Required<TopicLogConfig>> = {
   keyIndex: setting.oneOf({
     key: 'key.index',
     default: 'none',
-    values: ['none', 'events', 'table'],
-    doc: 'Brokers index the records by key, for appends with an expected version and for reads of one key. `events` keeps all records of each key, `table` the newest. It is chosen when the topic is created.',
+    values: ['none', 'events', 'table', 'lookup'],
+    doc: 'Brokers index the records by key. `events` keeps all records of each key, and `table` the newest. Both allow appends with an expected version, and are chosen when the topic is created. `lookup` only finds the records of a key, and can be switched on and off for any other topic.',
   }),
 };
 

@@ -156,7 +156,7 @@ const all: readonly Suite[] = [
   property('kafka-connection', 1),
   property('kafka-log', 1),
   property('kafka-messages', 1),
-  property('key-index', 80),
+  property('key-index', 120),
   vitest('keys', ['test/unit/broker/keys']),
   property('log-codecs', 1),
   property('metadata', 1),

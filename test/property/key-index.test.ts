@@ -6,7 +6,7 @@ import { effort, isFull } from '../support/effort.ts';
 import { firstSeed } from '../support/property-seed.ts';
 import { keyedBatch, LogWorld, recordsIn } from '../unit/log/log-world.ts';
 
-const SEEDS = effort(80);
+const SEEDS = effort(120);
 const STEPS = 70;
 
 /** One log with a key index, to which everything happens. The log itself says what the index must know. */
@@ -15,6 +15,7 @@ class KeyIndexRun {
   readonly #random: SimulatedRandom;
   readonly #world: LogWorld;
   readonly #isTable: boolean;
+  readonly #isLookup: boolean;
   readonly #keys: string[];
   #epoch = 0;
 
@@ -23,7 +24,8 @@ class KeyIndexRun {
     const world = new LogWorld(seed);
     this.#random = random;
     this.#world = world;
-    this.#isTable = seed % 2 === 0;
+    this.#isTable = seed % 3 === 0;
+    this.#isLookup = seed % 3 === 2;
     this.#keys = ['', ...Array.from({ length: random.pick([3, 40]) }, (_, at) => `k${at}`)];
     world.config = {
       ...world.config,
@@ -39,7 +41,7 @@ class KeyIndexRun {
             deleteRetentionMs: 0,
             minCleanableDirtyRatio: 0,
           }
-        : { keyIndex: 'events' }),
+        : { keyIndex: this.#isLookup ? 'lookup' : 'events' }),
     };
   }
 
@@ -50,6 +52,7 @@ class KeyIndexRun {
       const kind = random.below(100);
       if (kind < 55) await this.#append();
       else if (kind < 62 && this.#isTable) await this.#compact();
+      else if (kind < 59 && this.#isLookup) await this.#deleteOldest();
       else if (kind < 68) await this.#world.settle(random.pick([1, 150, 700]));
       else if (kind < 75) await this.#truncate();
       else if (kind < 84) await this.#restart();
@@ -74,6 +77,16 @@ class KeyIndexRun {
     if (random.chance(0.6)) log.highWatermark = log.logEndOffset;
   }
 
+  async #deleteOldest(): Promise<void> {
+    const { log } = this.#world;
+    const end = Math.min(log.flushedOffset, log.highWatermark);
+    if (end <= log.logStartOffset) return;
+    await this.#world.run(
+      log.advanceLogStart(offset(this.#random.between(log.logStartOffset, end))),
+    );
+    log.keyIndex.wake();
+  }
+
   /** The second pass drops the tombstones that the first has found. */
   async #compact(): Promise<void> {
     for (let pass = 0; pass < 2; pass++) {
@@ -92,7 +105,9 @@ class KeyIndexRun {
     const isRefill = random.chance(0.15);
     const lowest =
       random.chance(0.5) && !this.#isTable ? 0 : Math.min(log.highWatermark, log.logEndOffset);
-    const target = offset(isRefill ? 0 : random.between(lowest, log.logEndOffset));
+    const target = offset(
+      Math.max(log.logStartOffset, isRefill ? 0 : random.between(lowest, log.logEndOffset)),
+    );
     if (target < (log.keyIndex.tables?.files.at(-1)?.footer.endOffset ?? 0))
       this.did.add('files truncated');
     const truncated = isRefill ? log.truncateFullyAndStartAt(target) : log.truncateTo(target);
@@ -144,6 +159,7 @@ class KeyIndexRun {
     const byKey = new Map(this.#keys.map((key) => [key, { offsets: [], version: undefined }]));
     for (const record of recordsIn(await this.#world.readAll())) {
       const [, at, key, value] = /^(\d+):(.*)=(.*)$/.exec(record);
+      if (Number(at) < this.#world.log.logStartOffset) continue;
       byKey.get(key).offsets.push(Number(at));
       byKey.get(key).version = this.#isTable && value === '' ? undefined : Number(at);
     }
@@ -151,7 +167,8 @@ class KeyIndexRun {
   }
 
   #versionOf(pointer: number): number | undefined {
-    return pointer < 0 || (this.#isTable && hasFlag(pointer, TOMBSTONE))
+    return offsetOf(pointer) < this.#world.log.logStartOffset ||
+      (this.#isTable && hasFlag(pointer, TOMBSTONE))
       ? undefined
       : offsetOf(pointer);
   }
@@ -181,7 +198,10 @@ class KeyIndexRun {
         key,
       ).toBe(version);
       if (this.#isTable) continue;
-      const from = random.pick([0, random.below(log.logEndOffset + 1)]);
+      const from = random.pick([
+        log.logStartOffset,
+        random.between(log.logStartOffset, log.logEndOffset),
+      ]);
       const to = random.pick([log.logEndOffset, random.below(log.logEndOffset + 1)]);
       const [isBackwards, limit] = [random.chance(0.5), random.pick([1, 7, 100_000])];
       const within = offsets.filter((at) => at >= from && at < to);

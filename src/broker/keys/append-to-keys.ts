@@ -32,6 +32,10 @@ export async function appendToKeys(parts: AppendParts, append: KeyAppend): Promi
   checkAppend(append);
   const keys = [...records, ...conditions].map(({ key }) => key);
   const keyed = new KeyedPartition(parts, append, keys, append.timeoutMs || DEFAULT_TIMEOUT_MS);
+  if (keyed.isLookup) {
+    const detail = `topic ${append.topic} has key.index=lookup, so its keys have no versions; create a topic with key.index=events or key.index=table`;
+    throw new ApiError(Errors.INVALID_REQUEST, detail);
+  }
   const id = append.id === '' ? undefined : idBytes(append.id);
   const batch = batchOf(records, id, parts.clock.wallMs());
   const bytes = 2 * batch.length + ITEM_OVERHEAD_BYTES;

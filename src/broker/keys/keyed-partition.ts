@@ -58,6 +58,8 @@ export function idBytes(id: string): Uint8Array {
 export class KeyedPartition {
   readonly partition: Partition;
   readonly isTable: boolean;
+  /** The topic is an ordinary one: its keys have no versions, and may be in any partition. */
+  readonly isLookup: boolean;
   readonly deadlineMs: number;
   readonly #parts: KeyParts;
 
@@ -69,15 +71,16 @@ export class KeyedPartition {
     if ('refusal' in found) throw new ApiError(found.refusal.error, found.refusal.detail);
     const { keyIndex = 'none' } = found.partition.log.config;
     if (keyIndex === 'none') {
-      const detail = `topic ${topic} has no key index; create a topic with key.index=events or key.index=table`;
+      const detail = `topic ${topic} has no key index; create a topic with key.index=events or key.index=table, or set key.index=lookup to find records`;
       throw new ApiError(Errors.INVALID_REQUEST, detail);
     }
     const partitionCount = topicByName(parts.replicas.image, topic)!.partitions.length;
-    for (const key of keys) {
+    for (const key of keyIndex === 'lookup' ? [] : keys) {
       const misplaced = checkPlace(key, partition, partitionCount);
       if (misplaced !== null) throw new ApiError(misplaced.error, misplaced.detail);
     }
     this.partition = found.partition;
+    this.isLookup = keyIndex === 'lookup';
     this.isTable = keyIndex === 'table';
     this.deadlineMs = parts.clock.monotonicMs() + timeoutMs;
     this.#parts = parts;

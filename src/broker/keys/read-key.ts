@@ -31,9 +31,31 @@ export async function readKey(parts: KeyParts, read: KeyRead): Promise<ReadResul
   }
   const keyed = new KeyedPartition(parts, read, [read.key], TIMEOUT_MS);
   if (!read.stale) await keyed.confirm();
+  if (keyed.isLookup) return await lookUp(keyed, read);
   for (;;) {
     const result = await readOnce(keyed, await keyed.tables(), read);
     if (result !== undefined) return result;
+  }
+}
+
+/** Reads from an ordinary topic. Its index may still have records that compaction or retention has removed. */
+async function lookUp(keyed: KeyedPartition, read: KeyRead): Promise<ReadResult> {
+  const { partition } = keyed;
+  const limit = Math.min(read.limit || MAX_EVENTS, MAX_EVENTS);
+  let { after = -1, before = Number.POSITIVE_INFINITY } = read;
+  for (;;) {
+    const tables = await keyed.tables();
+    const from = pointerTo(Math.max(after + 1, partition.log.logStartOffset));
+    const to = pointerTo(Math.min(before, partition.highWatermark));
+    const range = { from, to, isBackwards: read.backwards, limit: limit + 1 };
+    const offsets = (await tables.find(tables.hashOfKey(read.key), range))?.map(offsetOf);
+    if (offsets === undefined) continue;
+    const { records, count } = await readRecords(partition, offsets.slice(0, limit));
+    const more = offsets.length > count;
+    // A client goes on from the last record, so an answer without records must be the last one.
+    if (records.length > 0 || !more) return { records, more };
+    if (read.backwards) before = offsets[count - 1]!;
+    else after = offsets[count - 1]!;
   }
 }
 
@@ -68,8 +90,8 @@ async function readOnce(
   const version = keyed.versionOf(newest[0]);
   const isWanted = !isTable || (version !== undefined && version !== read.after);
   const offsets = isWanted ? pointers.map(offsetOf) : [];
-  const records = await readRecords(partition, offsets.slice(0, limit));
-  if (typeof records === 'number') return await missed(keyed, tables, hash, records);
+  const { records, missing } = await readRecords(partition, offsets.slice(0, limit));
+  if (missing !== undefined) return await missed(keyed, tables, hash, missing);
   const other = records.find(({ key }) => Buffer.compare(key, read.key) !== 0);
   if (other !== undefined) return await missed(keyed, tables, hash, other.offset as Offset);
   const result = { records, version, erasedVersion, more: offsets.length > records.length };

@@ -19,33 +19,44 @@ export const sizeOf = ({ key, value, headers }: KeyRecord): number =>
     64 + key.length + (value?.length ?? 0),
   );
 
+export interface FoundRecords {
+  readonly records: KeyRecord[];
+  /** How many of the offsets were read. */
+  readonly count: number;
+  /** The first of them whose record the log does not have. */
+  readonly missing: Offset | undefined;
+}
+
 /**
- * Reads the committed records at these offsets, in their order, until they fill an answer. Returns the
- * offset instead if its record is gone.
+ * Reads the committed records at these offsets, in their order, until they fill an answer.
  *
  * @throws ApiError
  */
 export async function readRecords(
   partition: Partition,
   offsets: readonly Offset[],
-): Promise<KeyRecord[] | Offset> {
+): Promise<FoundRecords> {
   const wanted = new Set<number>(offsets);
   const records: KeyRecord[] = [];
   let atHand = new Map<number, KeyRecord>();
-  let bytes = 0;
-  for (const [index, at] of offsets.entries()) {
+  let missing: Offset | undefined;
+  let count = 0;
+  for (let bytes = 0; count < offsets.length && bytes < ANSWER_BYTES; count++) {
+    const at = offsets[count]!;
     if (!atHand.has(at)) {
-      const distance = (offsets[index + 1] ?? -1) - at;
+      const distance = (offsets[count + 1] ?? -1) - at;
       const maxBytes = distance > 0 && distance <= NEAR ? JOINED_BYTES : 1;
       atHand = await readFrom(partition, at, maxBytes, (each) => wanted.has(each));
     }
     const record = atHand.get(at);
-    if (record === undefined) return at;
+    if (record === undefined) {
+      missing ??= at;
+      continue;
+    }
     records.push(record);
     bytes += sizeOf(record);
-    if (bytes >= ANSWER_BYTES) break;
   }
-  return records;
+  return { records, count, missing };
 }
 
 /** The records of the committed batch that holds an offset, from that offset on. */
@@ -70,8 +81,10 @@ async function readFrom(
   isWanted: (at: Offset) => boolean,
 ): Promise<Map<number, KeyRecord>> {
   const read = await partition.read(from, { maxBytes, isolation: 'read_committed' });
-  if (!read.ok) throw new ApiError(read.error, read.detail);
   const records = new Map<number, KeyRecord>();
+  // Retention may have deleted the record since the index was asked.
+  if (!read.ok && from < partition.log.logStartOffset) return records;
+  if (!read.ok) throw new ApiError(read.error, read.detail);
   for (const batch of read.batches.flatMap(splitBatches)) {
     const cursor = new RecordCursor(batch, { maxDecompressedBytes: MAX_DECOMPRESSED_BYTES });
     while (cursor.advance()) {

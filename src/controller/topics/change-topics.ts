@@ -11,7 +11,7 @@ import { type ChangePlan, type DecisionContext, newPartitions } from '../change-
 import { type ConfigChanges, wantedConfigs } from '../settings/config-changes.ts';
 import { checkOlderNodes } from '../settings/released-settings.ts';
 import { checkPartitionCount } from './create-topics.ts';
-import { checkKeyedConfigs, hasKeyIndex } from './keyed-topics.ts';
+import { checkKeyedConfigs, hasVersions } from './keyed-topics.ts';
 import { checkReplicas } from './manual-assignment.ts';
 import { checkPlaces, placePartitions } from './replication-factor.ts';
 import type { TopicConfigRules } from './topic-configs.ts';
@@ -67,7 +67,7 @@ export function createPartitions(
       const detail = `the partitions of ${name} cannot change: ${kept} are found by their number`;
       return refuse('INVALID_PARTITIONS', detail);
     }
-    if (hasKeyIndex(topic.configs)) {
+    if (hasVersions(topic.configs)) {
       const detail = `the partitions of ${name} cannot change: it has key.index, and its keys would move away from their records`;
       return refuse('INVALID_PARTITIONS', detail);
     }

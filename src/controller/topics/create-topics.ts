@@ -6,7 +6,7 @@ import { type ChangePlan, type DecisionContext, newPartitions } from '../change-
 import type { ControllerConfig } from '../controller-config.ts';
 import { type ConfigText, initialConfigs } from '../settings/config-changes.ts';
 import { checkOlderNodes } from '../settings/released-settings.ts';
-import { hasKeyIndex, withPinnedConfigs } from './keyed-topics.ts';
+import { hasVersions, withPinnedConfigs } from './keyed-topics.ts';
 import { assignReplicas, type ReplicaAssignment } from './manual-assignment.ts';
 import {
   checkPlaces,
@@ -74,7 +74,7 @@ function createTopic(
   const given = initialConfigs(topic.configs, configRules);
   const configs = 'error' in given ? given : withPinnedConfigs(given);
   // One partition gives one order, and lets any keys share an append.
-  const isOne = topic.partitionCount === DEFAULT && !('error' in configs) && hasKeyIndex(configs);
+  const isOne = topic.partitionCount === DEFAULT && !('error' in configs) && hasVersions(configs);
   const { replicaAssignments = [] } = topic;
   const place =
     replicaAssignments.length > 0

@@ -52,7 +52,7 @@ const ERASED_WITHIN = ['max.compaction.lag.ms', '86400000'] as const;
 
 type Configs = ReadonlyMap<string, string>;
 
-export const hasKeyIndex = (configs: Configs): boolean =>
+export const hasVersions = (configs: Configs): boolean =>
   pinnedByKind[configs.get(KEY_INDEX) ?? ''] !== undefined;
 
 /** The settings of a new topic, with those that its key index needs. */
@@ -66,11 +66,10 @@ export function withPinnedConfigs(configs: Configs): Configs | Refusal {
 /** Why a topic with these settings must not get the wanted ones; null if it may. */
 export function checkKeyedConfigs(configs: Configs, wanted: WantedConfigs): Refusal | null {
   const kind = configs.get(KEY_INDEX) ?? 'none';
-  if (wanted.has(KEY_INDEX) && (wanted.get(KEY_INDEX) ?? 'none') !== kind) {
-    return refuse(
-      'INVALID_CONFIG',
-      `${KEY_INDEX} is ${kind} and cannot change; it is chosen when a topic is created`,
-    );
+  const wantedKind = wanted.has(KEY_INDEX) ? (wanted.get(KEY_INDEX) ?? 'none') : kind;
+  if (wantedKind !== kind && (pinnedByKind[kind] ?? pinnedByKind[wantedKind]) !== undefined) {
+    const detail = `${KEY_INDEX} cannot change from ${kind} to ${wantedKind}; events and table are chosen when a topic is created`;
+    return refuse('INVALID_CONFIG', detail);
   }
   for (const [key, { value, reason, allows }] of Object.entries(pinnedByKind[kind] ?? {})) {
     const given = wanted.get(key);

@@ -26,7 +26,7 @@ export interface DerivedState {
   expire?(nowMs: number): void;
   /** The last offsets of the batches whose headers compaction must keep for a rebuild. */
   pinnedBatches?(): Iterable<Offset>;
-  /** Begins work in the background, once the log is open. */
+  /** Begins work in the background, once the log is open. Called again when the topic's settings change. */
   start?(log: LiveLog): void;
   /** Ends that work. Afterwards the state touches no file. */
   stop?(): Promise<void>;
@@ -34,6 +34,7 @@ export interface DerivedState {
 
 /** An open log. `Log` documents these. */
 export interface LiveLog {
+  readonly config: TopicLogConfig;
   readonly logStartOffset: Offset;
   readonly logEndOffset: Offset;
   readonly highWatermark: Offset;

@@ -7,7 +7,7 @@ import { readControlRecord } from '../../records/control-batch.ts';
 import { RecordCursor } from '../../records/record-cursor.ts';
 import { MAX_DECOMPRESSED_BYTES } from '../../records/record-times.ts';
 import { checkClientBatch } from '../../records/validate-batch.ts';
-import { hasKeyIndex, isCompacted, type TopicLogConfig } from '../topic-config.ts';
+import { hasVersions, isCompacted, type TopicLogConfig } from '../topic-config.ts';
 
 /**
  * Returns why this broker, as the leader, may not append the batches; `null` if it may.
@@ -25,7 +25,7 @@ export function checkLedBatches(
     earliestTimestampMs: isAppendTime ? -Infinity : nowMs - config.messageTimestampBeforeMaxMs,
     latestTimestampMs: isAppendTime ? Infinity : nowMs + config.messageTimestampAfterMaxMs,
   };
-  const isKeyed = hasKeyIndex(config);
+  const isKeyed = hasVersions(config);
   const needsKeys = isKeyed || isCompacted(config);
   let bytes = 0;
   for (const batch of batches) {

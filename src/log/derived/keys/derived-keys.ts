@@ -1,5 +1,5 @@
+import { FileError } from '../../../env/ports.ts';
 import type { BatchView } from '../../../records/batch-view.ts';
-import { hasKeyIndex } from '../../topic-config.ts';
 import type {
   DerivedContext,
   DerivedState,
@@ -8,6 +8,7 @@ import type {
   SnapshotRange,
 } from '../derived-state.ts';
 import type { Snapshot } from '../snapshot-files.ts';
+import { removeKeyFiles } from './key-file-chain.ts';
 import { KeyIndex } from './key-index.ts';
 
 /**
@@ -19,17 +20,27 @@ export class DerivedKeys implements DerivedState {
 
   index: KeyIndex | undefined;
   readonly #context: DerivedContext;
+  /** Resolves when an index that was switched off has left no file. */
+  #removed: Promise<void> | undefined;
+  #isStopped = false;
 
   constructor(context: DerivedContext) {
     this.#context = context;
   }
 
   start(log: LiveLog): void {
-    if (hasKeyIndex(this.#context.topicConfig)) this.index = new KeyIndex(this.#context, log);
+    if (this.#isStopped) return;
+    if ((log.config.keyIndex ?? 'none') !== 'none') {
+      this.index ??= new KeyIndex(this.#context, log, this.#removed);
+    } else if (this.index !== undefined) {
+      this.#removed = this.#remove(this.index);
+      this.index = undefined;
+    }
   }
 
   async stop(): Promise<void> {
-    await this.index?.stop();
+    this.#isStopped = true;
+    await (this.index?.stop() ?? this.#removed);
   }
 
   apply(batch: BatchView): void {
@@ -48,5 +59,19 @@ export class DerivedKeys implements DerivedState {
 
   async truncate(): Promise<void> {
     this.index?.reload();
+  }
+
+  expire(): void {
+    this.index?.wake();
+  }
+
+  async #remove(index: KeyIndex): Promise<void> {
+    await index.stop();
+    try {
+      await removeKeyFiles(this.#context);
+    } catch (err) {
+      if (!(err instanceof FileError)) throw err;
+      this.#context.reporter.warn({ err }, 'cannot remove the files of a key index');
+    }
   }
 }

@@ -27,9 +27,13 @@ export async function loadChain(
   try {
     for (const name of names) {
       const path = `${folder}/${name}`;
-      const endOffset = chain.at(-1)?.footer.endOffset ?? log.logStartOffset;
-      const isNext = Number(name.slice(0, 20)) === endOffset && !damaged.has(path);
-      const file = isNext ? await openIfSound(context, path) : undefined;
+      const [from, to] = [Number(name.slice(0, 20)), Number(name.slice(21, 41))];
+      const last = chain.at(-1)?.footer;
+      const isNext =
+        last === undefined
+          ? from <= log.logStartOffset && to > log.logStartOffset
+          : from === last.endOffset;
+      const file = isNext && !damaged.has(path) ? await openIfSound(context, path) : undefined;
       if (
         file !== undefined &&
         keyFileName(file.footer) === name &&
@@ -41,7 +45,7 @@ export async function loadChain(
       await file?.close();
       await files.removeFile(path);
     }
-    if (!lacksTombstones(chain, log)) return chain;
+    if (log.config.keyIndex !== 'table' || !lacksTombstones(chain, log)) return chain;
     for (const file of chain.toReversed()) await files.removeFile(file.path);
   } catch (error) {
     await closeAll(chain);
@@ -49,6 +53,12 @@ export async function loadChain(
   }
   await closeAll(chain);
   return [];
+}
+
+export async function removeKeyFiles({ files, folder }: DerivedContext): Promise<void> {
+  if ((await files.stat(folder)) === undefined) return;
+  for (const name of (await files.list(folder)).filter(isKeyFileName))
+    await files.removeFile(`${folder}/${name}`);
 }
 
 export async function closeAll(files: readonly KeyFile[]): Promise<void> {

@@ -28,6 +28,8 @@ const READ_BYTES = 256 * 1024;
 export class KeyIndex {
   readonly #context: DerivedContext;
   readonly #log: LiveLog;
+  /** The files that a merge reads. */
+  readonly #inUse = new WeakSet<KeyFile>();
   readonly #damaged = new Set<string>();
   /** Undefined while the files are loaded. */
   #tables: KeyTables | undefined;
@@ -37,10 +39,11 @@ export class KeyIndex {
   #wakers: (() => void)[] = [];
   readonly #running: Promise<void>;
 
-  constructor(context: DerivedContext, log: LiveLog) {
+  /** @param after the index touches no file before this resolves */
+  constructor(context: DerivedContext, log: LiveLog, after?: Promise<void>) {
     this.#context = context;
     this.#log = log;
-    this.#running = this.#run();
+    this.#running = after?.then(() => this.#run()) ?? this.#run();
   }
 
   /** The tables, if they have every batch of the log. Look-ups must ask again after each `await`. */
@@ -58,13 +61,13 @@ export class KeyIndex {
     const tables = this.#tables;
     // An index that is behind reads the batch from the log later.
     if (tables?.endOffset !== batch.baseOffset) return;
-    if (tables.sealed.length >= MAX_SEALED) this.#wake();
-    else this.#add(tables, batch);
+    if (tables.sealed.length >= MAX_SEALED) this.wake();
+    else if (tables.add(batch)) this.wake();
   }
 
   /** Lets the newest entries become a file, too. */
   seal(): void {
-    if (this.#tables?.seal()) this.#wake();
+    if (this.#tables?.seal()) this.wake();
   }
 
   /** Drops the tables. Their files are checked against the log again. */
@@ -72,7 +75,7 @@ export class KeyIndex {
     this.#tables?.retire();
     this.#tables = undefined;
     this.#life.abort(reason ?? RELOAD);
-    this.#wake();
+    this.wake();
   }
 
   /** Resolves when no file is open or being written. */
@@ -124,6 +127,7 @@ export class KeyIndex {
     const jobs = [
       this.#catchUp(tables, tombstoneDrops, signal),
       this.#flush(tables, signal),
+      this.#expire(tables, signal),
       // A large merge takes long, and small files must not pile up meanwhile.
       this.#merge(tables, signal, (level) => level <= 1),
       this.#merge(tables, signal, (level) => level > 1),
@@ -146,13 +150,16 @@ export class KeyIndex {
       const from = tables.endOffset;
       const read = await log.read(from, READ_BYTES, log.logEndOffset);
       if (signal.aborted) return;
+      // Retention has overtaken the index.
+      if (from < log.logStartOffset) return this.reload();
       if (!read.ok) throw new Error(read.detail);
       // Compaction may have dropped a tombstone for a record that the tables have.
-      if (log.tombstoneDrops !== drops && log.tombstonesFrom > from && from > log.logStartOffset)
-        return this.reload();
+      const mayLack =
+        log.tombstoneDrops !== drops && log.tombstonesFrom > from && from > log.logStartOffset;
+      if (mayLack && log.config.keyIndex === 'table') return this.reload();
       drops = log.tombstoneDrops;
       for (const batch of read.batches.flatMap(splitBatches)) {
-        if (batch.nextOffset > tables.endOffset && !signal.aborted) this.#add(tables, batch);
+        if (batch.nextOffset > tables.endOffset && tables.add(batch)) this.wake();
       }
       read.release?.();
       // Recent batches come from memory, without a turn of the event loop.
@@ -181,7 +188,7 @@ export class KeyIndex {
         tables.flushed(
           await writeKeyFile({ ...this.#context, signal }, range, memtableSource(memtable)),
         );
-        this.#wake();
+        this.wake();
       }
     }
   }
@@ -191,35 +198,50 @@ export class KeyIndex {
     signal: AbortSignal,
     isOwn: (level: number) => boolean,
   ): Promise<void> {
-    const isTable = this.#context.topicConfig.keyIndex === 'table';
+    const log = this.#log;
     while (!signal.aborted) {
       const parts = mergeable(tables.files.filter(({ footer }) => isOwn(footer.level)));
       if (parts === undefined) {
         await this.#sleep();
         continue;
       }
+      for (const part of parts) this.#inUse.add(part);
       const { baseOffset, level } = parts[0]!.footer;
       const { topicId, seed, endOffset, lastEpoch } = parts.at(-1)!.footer;
       const range = { topicId, seed, baseOffset, endOffset, lastEpoch, level: level + 1 };
-      const source = new MergeSource(parts, { isTable, idsFrom: this.#log.compactedTo });
+      const source = new MergeSource(parts, {
+        from: log.logStartOffset,
+        idsFrom: log.compactedTo,
+        newestOnlyBefore:
+          log.config.keyIndex === 'table' ? Number.POSITIVE_INFINITY : log.compactedTo,
+      });
       try {
         tables.merged(parts, await writeKeyFile({ ...this.#context, signal }, range, source));
       } catch (error) {
         if (error instanceof CorruptError) await tables.findDamage(parts);
         throw error;
       }
-      this.#wake();
+      this.wake();
       await closeAll(parts);
       for (const { path } of parts) await this.#context.files.removeFile(path);
     }
   }
 
-  #add(tables: KeyTables, batch: BatchView): void {
-    try {
-      if (tables.add(batch)) this.#wake();
-    } catch (error) {
-      if (!(error instanceof CorruptError)) throw error;
-      this.reload(error);
+  /** Removes the files whose records retention has deleted. */
+  async #expire(tables: KeyTables, signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      const [oldest] = tables.files;
+      if (
+        oldest === undefined ||
+        oldest.footer.endOffset > this.#log.logStartOffset ||
+        this.#inUse.has(oldest)
+      ) {
+        await this.#sleep();
+        continue;
+      }
+      tables.files = tables.files.slice(1);
+      await oldest.close();
+      await this.#context.files.removeFile(oldest.path);
     }
   }
 
@@ -227,7 +249,8 @@ export class KeyIndex {
     return new Promise((resolve) => this.#wakers.push(resolve));
   }
 
-  #wake(): void {
+  /** Lets the work in the background look whether there is something to do. */
+  wake(): void {
     for (const wake of this.#wakers.splice(0)) wake();
   }
 }

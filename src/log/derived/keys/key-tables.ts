@@ -88,16 +88,11 @@ export class KeyTables {
 
   /**
    * Adds the next batch of the log. Returns true if that has sealed a memtable.
-   *
-   * @throws CorruptError
    */
   // Hot path: called for each batch.
   add(batch: BatchView): boolean {
     const memtable = this.#active;
-    if (!batch.isControl) {
-      const cursor = new RecordCursor(batch, { maxDecompressedBytes: MAX_DECOMPRESSED_BYTES });
-      while (cursor.advance()) this.#addRecord(cursor);
-    }
+    if (!batch.isControl) this.#addRecords(batch);
     memtable.endOffset = batch.nextOffset;
     memtable.lastEpoch = batch.leaderEpoch;
     memtable.logBytes += batch.sizeInBytes;
@@ -191,6 +186,16 @@ export class KeyTables {
       } catch (error) {
         return this.#failedToRead(file, error);
       }
+    }
+  }
+
+  #addRecords(batch: BatchView): void {
+    try {
+      const cursor = new RecordCursor(batch, { maxDecompressedBytes: MAX_DECOMPRESSED_BYTES });
+      while (cursor.advance()) this.#addRecord(cursor);
+    } catch (error) {
+      // Only a log from before leaders checked records can have such a batch. No reader gets its keys either.
+      if (!(error instanceof CorruptError)) throw error;
     }
   }
 

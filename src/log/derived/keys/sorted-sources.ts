@@ -58,8 +58,10 @@ class Cursor {
 
 /** What a merge may leave out. */
 export interface Pruning {
-  /** A table needs only the newest entry of each key. */
-  readonly isTable: boolean;
+  /** The log has no records before this offset. */
+  readonly from: number;
+  /** An entry is dropped if its key has a newer one before this offset. */
+  readonly newestOnlyBefore: number;
   /** The ids of appends before this offset are forgotten. */
   readonly idsFrom: number;
 }
@@ -82,15 +84,17 @@ export class MergeSource implements SortedSource {
   }
 
   next(hash: Hash): Pointer | 'empty' | 'end' {
-    const { isTable, idsFrom } = this.#pruning;
+    const { from, idsFrom, newestOnlyBefore } = this.#pruning;
     for (;;) {
       const least = this.#least();
       if (least === 'empty') return least;
       const held = this.#held;
-      const isSuperseded = isTable && least?.block?.compare(least.at, this.#heldHash) === 0;
+      const isSameHash = least?.block?.compare(least.at, this.#heldHash) === 0;
       for (let word = 0; word < 4; word++) hash[word] = this.#heldHash[word]!;
       this.#hold(least);
-      const isForgotten = held < 0 || (offsetOf(held) < idsFrom && hasFlag(held, APPEND_ID));
+      const isSuperseded = isSameHash && offsetOf(this.#held) < newestOnlyBefore;
+      const isForgotten =
+        offsetOf(held) < (hasFlag(held, APPEND_ID) ? Math.max(from, idsFrom) : from);
       if (!isSuperseded && !isForgotten) return held;
       if (least === undefined) return 'end';
     }

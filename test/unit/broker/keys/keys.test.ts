@@ -204,7 +204,9 @@ test('nothing deletes a part of a history, or moves its keys', async () => {
     'needs cleanup.policy=delete',
   );
   expect(await alter('k', {}, ['key.index'])).toContain('cannot change');
-  expect(await alter('t', { 'key.index': 'events' })).toContain('chosen when a topic is created');
+  expect(await alter('t', { 'key.index': 'events' })).toContain(
+    'cannot change from none to events',
+  );
   expect(await alter('k', { 'segment.bytes': '1MiB', 'retention.ms': '-1' })).toBeUndefined();
   await expect(
     world.createTopic('l', 1, { 'key.index': 'table', 'min.compaction.lag.ms': '0' }),

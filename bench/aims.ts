@@ -34,6 +34,7 @@ const varve = figure('varve');
 const kafka = figure('kafka');
 const kafkaNoFsync = figure('kafka', 'no-fsync');
 const nats = figure('nats', 'fsync');
+const postgres = figure('postgres', 'fsync');
 const limit = figure('limit', 'fsync');
 
 /** At least so many times the throughput of Kafka without fsync. */
@@ -88,6 +89,48 @@ const replicated: readonly Aim[] = [
     isAtLeast: false,
     bounds: [{ factor: 1.5, of: nats('replicated-latency-1000ps', 'end_to_end_p99') }],
   },
+];
+
+/** A figure of Varve as a multiple of another. A time is to be below it, and a rate above. */
+function times(work: string, factor: number, name: string, other: Figure, scenario: string): Aim {
+  const isAtLeast = other.metric === 'throughput';
+  return {
+    ...{ work, isAtLeast, of: durable(scenario, other.metric) },
+    aim: `${isAtLeast ? '≥' : '≤'} ${factor}× ${name}`,
+    bounds: [{ factor, of: other }],
+  };
+}
+
+function eventWriters(prefix: string, nodes: string): Aim[] {
+  const [append, handle] = [`${prefix}-append`, `${prefix}-handle`];
+  const appends = `conditional appends, 256 writers, ${nodes}`;
+  const handles = `load 10 events, decide, append, ${nodes}`;
+  const send = durable(`${prefix}-send-1`, 'call_p50');
+  return [
+    times(appends, 3, 'PostgreSQL', postgres(append, 'throughput'), append),
+    times(appends, 2, 'NATS', nats(append, 'throughput'), append),
+    times(handles, 2, 'PostgreSQL', postgres(handle, 'throughput'), handle),
+    times(`one writer's append, p50, ${nodes}`, 1.2, 'send()', send, `${prefix}-append-1`),
+  ];
+}
+
+const eventStore: readonly Aim[] = [
+  ...eventWriters('events', '1 node'),
+  ...eventWriters('replicated-events', '3 nodes'),
+  times(
+    'produce to a topic with an index',
+    0.5,
+    'one without',
+    durable('events-produce-plain', 'throughput'),
+    'events-produce-indexed',
+  ),
+  times(
+    'load 10 events among 10 million, p50',
+    1.5,
+    'among 100,000',
+    durable('events-load-100k', 'call_p50'),
+    'events-load-10m',
+  ),
 ];
 
 /** Every pair of a scenario that sets systems against each other. */
@@ -168,6 +211,7 @@ export const aims: readonly Aim[] = [
     isAtLeast: false,
     bounds: [{ factor: 100 }],
   },
+  ...eventStore,
 ];
 
 /** All figures that the aims need. */

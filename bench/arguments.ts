@@ -5,9 +5,9 @@ import type { Scenario } from './scenario.ts';
 import { groups, scenarios } from './scenarios.ts';
 
 /** `varve-kafka` is Varve loaded by Kafka's clients through its Kafka API. */
-export type PeerName = 'varve-kafka' | 'kafka' | 'nats';
+export type PeerName = 'varve-kafka' | 'kafka' | 'nats' | 'postgres';
 
-const PEERS: readonly PeerName[] = ['varve-kafka', 'kafka', 'nats'];
+const PEERS: readonly PeerName[] = ['varve-kafka', 'kafka', 'nats', 'postgres'];
 
 export interface Arguments {
   readonly scenarios: readonly Scenario[];
@@ -34,8 +34,8 @@ export class UsageError extends Error {
   override readonly name = 'UsageError';
 }
 
-export const usage = `usage: npm run bench -- [--scenario NAME|GROUP,...] [--peers varve-kafka,kafka,nats] [--seconds N]
-                        [--minutes N] [--json FILE]
+export const usage = `usage: npm run bench -- [--scenario NAME|GROUP,...] [--peers varve-kafka,kafka,nats,postgres]
+                        [--seconds N] [--minutes N] [--json FILE]
        npm run bench -- --compare REV [--scenario …]   this tree beside another commit
        npm run bench -- --aims      what the aims need, with all peers, and how they are met
        npm run bench -- --full      all of it, rows to bench/results/, aims and report

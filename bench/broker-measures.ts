@@ -1,3 +1,4 @@
+import { eventMeasurement } from './event-scenarios.ts';
 import { type GroupResult, groupMeasurement } from './group-scenarios.ts';
 import type { ActiveResult, ConnectionsJob } from './load/connections.ts';
 import type { LoadJob, Work } from './load/job.ts';
@@ -12,6 +13,7 @@ import { announced, freePort, type Workspace } from './run/workspace.ts';
 import type {
   CatchUpScenario,
   ConnectionsScenario,
+  EventScenario,
   FetchScenario,
   GroupScenario,
   LatencyScenario,
@@ -80,6 +82,7 @@ export function brokerMeasures(workspace: Workspace, driver: () => Driver): Meas
     startup: (scenario, run) => bench(scenario, run).startup(scenario),
     restart: (scenario, run) => bench(scenario, run).restart(scenario),
     group: (scenario, run) => bench(scenario, run).group(scenario),
+    events: (scenario, run) => bench(scenario, run).events(scenario),
     memory: (scenario, run) => bench(scenario, run).memory(scenario),
     connections: (scenario, run) => bench(scenario, run).connections(scenario),
   };
@@ -142,13 +145,33 @@ class BrokerBench {
     });
   }
 
-  /** With the cores that client and servers took meanwhile, if the load tells when it was timed. */
+  async events({ work, records }: EventScenario): Promise<Measurement> {
+    return await this.#withServer(async ({ server }) => {
+      if (records !== undefined) await this.#fill(server);
+      // The servers are not watched: PostgreSQL works in processes that the bench did not start.
+      return await this.#withCores(this.#startLoad(work, server), [], eventMeasurement);
+    });
+  }
+
   async #throughput(work: 'produce' | 'fetch', { server, pids }: Running): Promise<Measurement> {
-    const load = this.#startLoad(work, server);
-    const watches = { client_cpu: new CpuWatch(load.pid), server_cpu: new CpuWatch(...pids) };
+    return await this.#withCores(this.#startLoad(work, server), pids, ({ records, seconds }) =>
+      throughput(records, this.#job.recordBytes, seconds),
+    );
+  }
+
+  /** With the cores that client and servers took meanwhile, if the load tells when it was timed. */
+  async #withCores<Result extends SteadyRun>(
+    load: Child,
+    pids: readonly number[],
+    measurementOf: (run: Result) => Measurement,
+  ): Promise<Measurement> {
+    const watches = {
+      client_cpu: new CpuWatch(load.pid),
+      ...(pids.length === 0 ? {} : { server_cpu: new CpuWatch(...pids) }),
+    };
     try {
-      const run = await this.#workspace.resultOf<SteadyRun>(load);
-      const { metrics, ...rest } = throughput(run.records, this.#job.recordBytes, run.seconds);
+      const run = await this.#workspace.resultOf<Result>(load);
+      const { metrics, ...rest } = measurementOf(run);
       const cores = Object.entries(watches).flatMap(([name, watch]): Metric[] => {
         const value = watch.coresDuring(run);
         return value === undefined ? [] : [{ name, value, unit: 'cores' }];

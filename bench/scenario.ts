@@ -11,7 +11,8 @@ export type SystemName =
   | 'kafka-modern'
   | 'kafka-perf'
   | 'kafka-librdkafka'
-  | 'nats';
+  | 'nats'
+  | 'postgres';
 
 /**
  * - `fsync`: an acknowledged record has been fsynced. - `no-fsync`: it is in the page cache.
@@ -47,6 +48,10 @@ interface Records {
   readonly partitions: number;
   /** Connections with a producer or consumer each, in one process. */
   readonly clients: number;
+  /** The records take so many keys in turn. */
+  readonly keys?: number;
+  /** Varve's topic has this `key.index`. */
+  readonly keyIndex?: 'events';
 }
 
 /** As many records as the system takes, with a bounded number waiting for their acknowledgement. */
@@ -130,6 +135,14 @@ export interface GroupScenario extends ScenarioBase, Records {
   readonly records: number;
 }
 
+/** Callers of an event store, which share one client. `bench/load/job.ts` says what each work does. */
+export interface EventScenario extends ScenarioBase, Records {
+  readonly kind: 'events';
+  readonly work: 'append' | 'handle' | 'send' | 'load';
+  /** The topic holds so many before the callers begin. */
+  readonly records?: number;
+}
+
 /** Brokers within a process, as tests use them. */
 export interface EmbeddedScenario extends ScenarioBase {
   readonly kind: 'embedded';
@@ -147,6 +160,7 @@ export type Scenario =
   | MemoryScenario
   | ConnectionsScenario
   | GroupScenario
+  | EventScenario
   | EmbeddedScenario;
 
 export type ScenarioOf<Kind extends Scenario['kind']> = Extract<Scenario, { readonly kind: Kind }>;

@@ -1,3 +1,4 @@
+import { EVENT_SCENARIOS } from './event-scenarios.ts';
 import { GROUP_SCENARIOS } from './group-scenarios.ts';
 import type {
   CatchUpScenario,
@@ -268,6 +269,7 @@ export const scenarios: readonly Scenario[] = [
   ...REPLICATED_PARTITIONS,
   CATCH_UP,
   ...GROUP_SCENARIOS,
+  ...EVENT_SCENARIOS,
   {
     name: 'startup',
     group: 'startup',

@@ -58,6 +58,7 @@ export interface Metric {
 export type Unit =
   | 'records/s'
   | 'commits/s'
+  | 'calls/s'
   | 'MB/s'
   | 'ms'
   | 's/GiB'

@@ -3,6 +3,7 @@ import { MachineLimit } from './limits/machine-limit.ts';
 import { Kafka } from './peers/kafka.ts';
 import { JavaLoad, LibrdkafkaLoad } from './peers/kafka-load.ts';
 import { Nats } from './peers/nats.ts';
+import { Postgres } from './peers/postgres.ts';
 import { VarveByKafka } from './peers/varve-by-kafka.ts';
 import type { Workspace } from './run/workspace.ts';
 import type { Scenario } from './scenario.ts';
@@ -39,6 +40,7 @@ export function systemsFor(
       new Kafka(workspace, 'kafka-librdkafka', librdkafka),
     ],
     nats: [new Nats(workspace)],
+    postgres: [new Postgres(workspace)],
   };
   const chosen = peers.flatMap((peer) => systemsOf[peer]);
   return [new MachineLimit(workspace), new Varve(workspace), ...chosen].filter(({ name }) =>

@@ -1,7 +1,14 @@
-import type { GroupScenario, Mode } from '../scenario.ts';
+import type { EventScenario, GroupScenario, Mode } from '../scenario.ts';
 
 /** What a load process can do, in every language. */
-export type Work = 'produce' | 'fill' | 'fetch' | 'latency' | 'first' | GroupScenario['work'];
+export type Work =
+  | 'produce'
+  | 'fill'
+  | 'fetch'
+  | 'latency'
+  | 'first'
+  | GroupScenario['work']
+  | EventScenario['work'];
 
 /**
  * What a load process is told, as JSON in its first argument; a work does not look at the fields it
@@ -16,6 +23,9 @@ export type Work = 'produce' | 'fill' | 'fetch' | 'latency' | 'first' | GroupSce
  *   groups commit after every record and wait for it; it answers those as `records` and `seconds`.
  * - `assignment` starts `clients` members of one group. It answers the `seconds` until each has its even share.
  * - `replay` reads the topic's `records` once, and answers them and the `seconds`.
+ * - `append`, `handle`, `send` and `load` run `clients` callers, and answer an `EventResult`. A call of `append` appends an
+ *   event with an expected version, and one of `handle` loads the stream first. `send` sends a plain record.
+ *   `load` reads the events of one of the topic's `keys`.
  */
 export interface LoadJob {
   readonly work: Work;
@@ -30,6 +40,8 @@ export interface LoadJob {
   readonly clients: number;
   readonly outstandingRecords: number;
   readonly records: number;
+  readonly keys?: number;
+  readonly keyIndex?: 'events';
   readonly by: 'record' | 'batch';
   readonly compression?: 'zstd';
   readonly ratePerSecond: number;

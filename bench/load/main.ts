@@ -1,4 +1,5 @@
 import { serveJob } from '../run/worker.ts';
+import { loadEvents, send, writeEvents } from './events.ts';
 import { fetch } from './fetch.ts';
 import { first } from './first.ts';
 import { assignment, member, replay } from './groups.ts';
@@ -16,6 +17,10 @@ const works: Record<Work, (job: LoadJob) => Promise<object>> = {
   member,
   assignment,
   replay,
+  append: writeEvents,
+  handle: writeEvents,
+  send,
+  load: loadEvents,
 };
 
 serveJob<LoadJob>((job) => works[job.work](job));

@@ -1,5 +1,6 @@
 import { type Client, connect } from '../../src/client/main.ts';
 import type { LoadJob } from './job.ts';
+import { keysInTurn } from './keys.ts';
 import { Saturation, type SteadyRun } from './saturation.ts';
 import { ensureTopic, TOPIC } from './topic.ts';
 import { ValuePool } from './value-pool.ts';
@@ -20,6 +21,8 @@ async function touchPartitions(job: LoadJob): Promise<void> {
   const records = Array.from({ length: job.partitions }, (_, partition) => ({
     topic: TOPIC,
     partition,
+    // A topic with an index takes no record without a key.
+    key: job.keyIndex === undefined ? null : value,
     value,
   }));
   await client.producer().sendBatch(records);
@@ -41,6 +44,7 @@ async function withLoads(
 ): Promise<SteadyRun> {
   const { server, recordBytes, partitions, outstandingRecords, clients: count } = job;
   const values = new ValuePool(recordBytes, 4 * outstandingRecords);
+  const nextKey = job.keys === undefined ? undefined : keysInTurn(job.keys);
   const clients = await Promise.all(
     Array.from({ length: count }, () => connect({ brokers: [server] })),
   );
@@ -51,7 +55,7 @@ async function withLoads(
     const next = () => {
       const value = values.next();
       // Its number: every key is another, and all partitions get equally many.
-      const key = partitions > 1 ? value.subarray(0, 8) : null;
+      const key = nextKey?.() ?? (partitions > 1 ? value.subarray(0, 8) : null);
       return { topic: TOPIC, key, value };
     };
     const outstanding = Math.ceil(outstandingRecords / count / perCall);

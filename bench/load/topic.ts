@@ -6,10 +6,11 @@ export const TOPIC = 'bench';
 
 /** Makes the topic of a load; one that is there already stays as it is. */
 export async function ensureTopic(client: Client, job: LoadJob): Promise<void> {
-  const { mode, partitions, replicas: replicationFactor, recordBytes } = job;
+  const { mode, partitions, replicas: replicationFactor, recordBytes, keyIndex } = job;
   const configs: Record<string, string | number> = {
     // The default, `durable`, waits for an fsync.
     ...(mode === 'no-fsync' ? { durability: 'replicated' } : {}),
+    ...(keyIndex === undefined ? {} : { 'key.index': keyIndex }),
     ...(recordBytes > LARGE_BYTES ? { 'max.message.bytes': 2 * recordBytes } : {}),
   };
   try {

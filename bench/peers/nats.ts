@@ -6,11 +6,13 @@ import type { Child } from '../run/child.ts';
 import type { Workspace } from '../run/workspace.ts';
 import type { Measures, System } from '../system.ts';
 import { installNats, type NatsPrograms } from './nats-install.ts';
+import { nodeClients } from './node-clients.ts';
 
 /**
  * NATS JetStream, loaded by a Go program on its own client. `no-fsync` is its default
  * (a sync every two minutes) and published by fast ingest; `fsync` is `sync_interval: always` and
  * published in atomic batches of 1,000, which share a sync: each the fastest way in.
+ * As an event store it is loaded through its client for Node.
  */
 export class Nats implements System, Driver {
   readonly name = 'nats';
@@ -26,6 +28,7 @@ export class Nats implements System, Driver {
 
   async prepare(): Promise<void> {
     this.#programs = installNats();
+    nodeClients();
   }
 
   async format(): Promise<void> {}
@@ -54,6 +57,10 @@ export class Nats implements System, Driver {
   }
 
   startLoad(job: LoadJob, deadlineMs: number): Child {
+    if (job.work === 'append' || job.work === 'handle') {
+      const script = new URL('./nats-load.ts', import.meta.url);
+      return this.#workspace.startScript(script, job, deadlineMs);
+    }
     return this.#workspace.start({
       name: `NATS load (${job.work})`,
       file: this.#installed.load,

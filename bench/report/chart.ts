@@ -74,5 +74,6 @@ const COLOURS: Readonly<Record<SystemName, string>> = {
   'kafka-perf': '#9dbbe4',
   'kafka-librdkafka': '#9dbbe4',
   nats: '#3f9f78',
+  postgres: '#8a6fc0',
   limit: '#8f98a3',
 };

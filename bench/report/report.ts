@@ -103,6 +103,7 @@ const titles: Readonly<Record<SystemName, string>> = {
   'varve-librdkafka': 'Varve by librdkafka',
   'kafka-librdkafka': 'Kafka by librdkafka',
   nats: 'NATS',
+  postgres: 'PostgreSQL',
   limit: 'limit',
 };
 const allSystems = Object.keys(titles) as SystemName[];

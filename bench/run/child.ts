@@ -7,6 +7,9 @@ export interface Command {
   readonly file: string;
   readonly args: readonly string[];
   readonly cwd?: string;
+  /** The account that it runs under, if not ours. */
+  readonly uid?: number;
+  readonly gid?: number;
   /** After this long it is killed, whatever it does. */
   readonly deadlineMs: number;
 }
@@ -32,6 +35,8 @@ export class Child {
     this.#command = command;
     this.#process = spawn(command.file, command.args, {
       cwd: command.cwd,
+      uid: command.uid,
+      gid: command.gid,
       stdio: ['pipe', 'pipe', 'pipe'],
     });
     // A process that died no longer reads: its end is told by `#ended`, not by this.

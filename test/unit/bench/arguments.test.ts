@@ -43,7 +43,7 @@ describe('the arguments of the bench', () => {
   test('the aims bring the scenarios that they need, and the peers', () => {
     const given = parse(['--aims']);
     expect(given).toMatchObject({
-      peers: ['varve-kafka', 'kafka', 'nats'],
+      peers: ['varve-kafka', 'kafka', 'nats', 'postgres'],
       aims: true,
       measures: true,
     });
@@ -62,7 +62,7 @@ describe('the arguments of the bench', () => {
     const given = parse(['--full']);
     expect(given).toMatchObject({
       scenarios,
-      peers: ['varve-kafka', 'kafka', 'nats'],
+      peers: ['varve-kafka', 'kafka', 'nats', 'postgres'],
       aims: true,
       report: true,
     });

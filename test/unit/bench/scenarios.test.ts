@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { aims } from '../../../bench/aims.ts';
+import { eventMeasurement } from '../../../bench/event-scenarios.ts';
 import { groupMeasurement } from '../../../bench/group-scenarios.ts';
 import { latencyMetrics } from '../../../bench/load/latency-summary.ts';
 import type { Scenario, SystemName } from '../../../bench/scenario.ts';
@@ -39,6 +40,11 @@ function metricsOf(scenario: Scenario): string[] {
         seconds: 1,
         firstRecordMs: [1, 1],
       }).metrics.map(({ name }) => name);
+    case 'events':
+      return [
+        ...namesOf(eventMeasurement({ records: 1, seconds: 1, fromUs: 0, call: summary }).metrics),
+        'client_cpu',
+      ];
     case 'memory':
       return ['idle_rss', 'loaded_rss', 'packages_rss'];
     case 'connections':
@@ -69,7 +75,9 @@ describe('the table of scenarios', () => {
     for (const { kind, modes, against } of scenarios) {
       // Where systems are set against each other, each runs as it comes.
       const isDurable = ['produce', 'latency', 'catch-up'].includes(kind) && against === undefined;
-      expect(modes).toEqual(isDurable ? ['fsync', 'no-fsync'] : ['default']);
+      // An event store is always durable.
+      const only = kind === 'events' ? 'fsync' : 'default';
+      expect(modes).toEqual(isDurable ? ['fsync', 'no-fsync'] : [only]);
     }
   });
 

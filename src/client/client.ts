@@ -17,11 +17,16 @@ import { EventStore } from './keys/event-store.ts';
 import { KeyClient } from './keys/key-client.ts';
 import type { KeyedOptions } from './keys/key-codec.ts';
 import { KeyedTopic, type KeyIndex } from './keys/keyed-topic.ts';
+import { Table } from './keys/table.ts';
 import { milliseconds, onlyKnown, UnknownOptions } from './options.ts';
 import { Producer } from './producer/producer.ts';
 import type { ProducerLimits, ProducerOptions } from './producer/producer-options.ts';
-import { Projection, type ProjectionOptions } from './replay/projection.ts';
-import { Replay, type ReplayOptions } from './replay/replay.ts';
+import {
+  DatabaseProjection,
+  type DatabaseProjectionOptions,
+} from './replay/database-projection.ts';
+import { Projection, type ProjectionOptions, type ProjectionParts } from './replay/projection.ts';
+import { Replay, type ReplayOptions, type ReplayParts } from './replay/replay.ts';
 import type { OutputOf, Serialization } from './serializer.ts';
 
 export interface ClientOptions {
@@ -132,32 +137,51 @@ export class Client {
     });
   }
 
-  /** Reads a topic's history, and continues with live records when it has caught up. */
+  /** Reads the history of a topic or of several, and continues with live records when it has caught up. */
   replay<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>(
-    topic: string,
+    topic: string | readonly string[],
     options: ReplayOptions<K, V> = {},
   ): Replay<OutputOf<K>, OutputOf<V>> {
-    return this.#replay(topic, options, false) as Replay<OutputOf<K>, OutputOf<V>>;
+    return this.#replay(topic, options, { needsTombstones: false }) as Replay<
+      OutputOf<K>,
+      OutputOf<V>
+    >;
   }
 
-  /** Builds a state from the records of a topic, and resumes it after a restart. */
+  /** Builds a state from the records of a topic or of several, and resumes it after a restart. */
   projection<State, K extends Serialization = 'bytes', V extends Serialization = 'bytes'>(
-    topic: string,
+    topic: string | readonly string[],
     options: ProjectionOptions<State, K, V>,
   ): Projection<State> {
     if ('from' in options)
       this.#unknown.tell(
         'a projection has no `from`; it reads all records, or goes on from its `store`',
       );
+    const any = options as ProjectionOptions<State, Serialization, Serialization>;
+    return this.#track((onClosed) => new Projection(any, this.#projectionParts(topic, onClosed)));
+  }
+
+  /** A projection into the program's database, which keeps rows and checkpoint in one transaction. */
+  databaseProjection<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>(
+    topic: string | readonly string[],
+    options: DatabaseProjectionOptions<K, V>,
+  ): DatabaseProjection {
+    const any = options as DatabaseProjectionOptions<Serialization, Serialization>;
     return this.#track(
-      (onClosed) =>
-        new Projection(options as ProjectionOptions<State, Serialization, Serialization>, {
-          replay: (replaying) => this.#replay(topic, replaying, true),
-          timers: this.#env.timers,
-          logger: this.#logger.child({ component: 'projection', topic }),
-          onClosed,
-        }),
+      (onClosed) => new DatabaseProjection(any, this.#projectionParts(topic, onClosed)),
     );
+  }
+
+  #projectionParts(topic: string | readonly string[], onClosed: () => void): ProjectionParts {
+    return {
+      topics: [topic].flat(),
+      replay: (options, onWaiting) =>
+        this.#replay(topic, options, { needsTombstones: true, onWaiting }),
+      requestTimeoutMs: this.#limits.requestTimeoutMs,
+      timers: this.#env.timers,
+      logger: this.#logger.child({ component: 'projection', topic: `${topic}` }),
+      onClosed,
+    };
   }
 
   /** Appends events to keys with an expected version, and reads single keys. The topic needs `key.index=events`. */
@@ -166,6 +190,16 @@ export class Client {
     options: KeyedOptions<V, K> = {},
   ): EventStore<V, K> {
     return new EventStore(this.#keyedTopic(topic, 'events', options));
+  }
+
+  /** Gets and puts the values of keys, with compare-and-set. The topic needs `key.index=table`. */
+  table<V extends Serialization = 'bytes', K extends Serialization = 'string'>(
+    topic: string,
+    options: KeyedOptions<V, K> = {},
+  ): Table<V, K> {
+    return new Table(this.#keyedTopic(topic, 'table', options), (projecting) =>
+      this.projection(topic, projecting),
+    );
   }
 
   #keyedTopic(
@@ -190,23 +224,27 @@ export class Client {
   }
 
   #replay(
-    topic: string,
+    topic: string | readonly string[],
     options: ReplayOptions<Serialization, Serialization>,
-    needsTombstones: boolean,
+    hooks: Pick<ReplayParts<unknown, unknown>, 'needsTombstones' | 'onWaiting'>,
   ): Replay<unknown, unknown> {
-    if ('topics' in options) this.#unknown.tell('a replay has no `topics`; it reads one topic');
+    if ('topics' in options)
+      this.#unknown.tell('a replay has no `topics`; name them in its first argument');
     return new Replay(topic, options, {
       admin: this.admin(),
       logger: this.#logger.child({ component: 'replay' }),
       timers: this.#env.timers,
-      needsTombstones,
-      consume: (consuming, hooks) =>
+      ...hooks,
+      consume: (consuming, events) =>
         this.#track((untrack) => {
           const onClosed = (): void => {
             untrack();
-            hooks.onClosed();
+            events.onClosed();
           };
-          return new Consumer(consuming, this.#env, { ...hooks, ...this.#consumerParts(onClosed) });
+          return new Consumer(consuming, this.#env, {
+            ...events,
+            ...this.#consumerParts(onClosed),
+          });
         }),
     });
   }
@@ -269,7 +307,7 @@ export class Client {
 }
 
 const isWorker = (one: Closable): boolean =>
-  one instanceof GroupConsumer || one instanceof Projection;
+  one instanceof GroupConsumer || one instanceof Projection || one instanceof DatabaseProjection;
 
 /** Asks each of the brokers once; fails with NETWORK_EXCEPTION if none answers. */
 export async function openClient(options: ClientOptions, ports: ClientPorts): Promise<Client> {

@@ -52,6 +52,7 @@ export type { GroupConsumer } from './group/group-consumer.ts';
 export type { GroupConsumerOptions } from './group/group-options.ts';
 export type { Handler, HandlerContext, RunOptions } from './group/record-runner.ts';
 export type { Expected, Version, WriteOptions, Written } from './keys/append.ts';
+export type { Decide, Entity, EntityOptions, EntityState, Handled } from './keys/entity.ts';
 export type {
   Appended,
   AppendedMany,
@@ -62,6 +63,9 @@ export type {
   SubscribeOptions,
 } from './keys/event-store.ts';
 export type { KeyedOptions } from './keys/key-codec.ts';
+export type { SnapshotOptions } from './keys/snapshots.ts';
+export type { GetOptions, PutOptions, Table } from './keys/table.ts';
+export type { TableEntry, TableView } from './keys/table-view.ts';
 export { type Partitioner, partitionForKey } from './producer/partitioner.ts';
 export type { OutgoingHeader, Producer, ProducerRecord, SendOptions } from './producer/producer.ts';
 export type { RecordMetadata } from './producer/producer-batch.ts';
@@ -72,7 +76,18 @@ export {
   levelCheckpoints,
   type SavedState,
 } from './replay/checkpoint-stores.ts';
+export type {
+  DatabaseProjection,
+  DatabaseProjectionOptions,
+} from './replay/database-projection.ts';
 export type { Projection, ProjectionOptions } from './replay/projection.ts';
+export type { RecordPlace } from './replay/record-waits.ts';
 export type { Checkpoint, Replay, ReplayOptions } from './replay/replay.ts';
-export type { InputOf, OutputOf, Serialization, Serializer } from './serializer.ts';
+export {
+  type InputOf,
+  json,
+  type OutputOf,
+  type Serialization,
+  type Serializer,
+} from './serializer.ts';
 export type { StandardSchemaV1 } from './standard-schema.ts';

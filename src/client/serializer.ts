@@ -52,6 +52,12 @@ export type OutputOf<S extends Serialization> =
           ? unknown
           : Uint8Array;
 
+/** Like `'json'`, for values of a type that the program vouches for. A Standard Schema checks them, too. */
+export const json = <T>(): Serializer<T> => ({
+  serialize: (value) => encodeJson(value, 'value'),
+  deserialize: (bytes) => decodeJson(bytes) as T,
+});
+
 export type Encoder = (value: unknown) => Uint8Array;
 export type Decoder = (bytes: Uint8Array) => unknown;
 

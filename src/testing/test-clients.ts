@@ -22,7 +22,7 @@ export class TestClients implements Timers {
 
   async connect(options: ConnectOptions): Promise<Client> {
     const client = await this.#keepProcess(connectWith(options, this));
-    for (const name of ['producer', 'consumer', 'projection'] as const) {
+    for (const name of ['producer', 'consumer', 'projection', 'databaseProjection'] as const) {
       const make = client[name].bind(client) as (...args: unknown[]) => Closable;
       Object.assign(client, { [name]: (...args: unknown[]) => this.#guardClose(make(...args)) });
     }

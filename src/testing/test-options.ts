@@ -4,8 +4,10 @@ import { argumentError } from '../client/errors.ts';
 import { onlyKnown, wholeNumber } from '../client/options.ts';
 import type { Logger } from '../telemetry/logger.ts';
 
-/** Topics by name, each with its number of partitions or with all that `createTopic` takes. */
-export type TestTopics = { readonly [name: string]: number | Omit<TopicSpec, 'name'> };
+/** Topics by name, each with its number of partitions, its kind (an event store or a table), or all that `createTopic` takes. */
+export type TestTopics = {
+  readonly [name: string]: number | 'events' | 'table' | Omit<TopicSpec, 'name'>;
+};
 
 /** The options of both `startBroker` and `startCluster`. */
 export interface TestOptions {
@@ -32,6 +34,8 @@ export function topicSpecs(topics: TestTopics = {}): TopicSpec[] {
     throw argumentError('`topics` gives the partitions by topic name, such as { orders: 3 }');
   }
   return Object.entries(topics).map(([name, given]) => {
+    if (given === 'events' || given === 'table')
+      return { name, partitionCount: 1, configs: { 'key.index': given } };
     const spec = typeof given === 'object' && given !== null ? given : { partitionCount: given };
     const names = { partitionCount: true, replicationFactor: true, configs: true };
     onlyKnown(`topic ${name}`, spec, names);

@@ -46,8 +46,8 @@ export interface ConsumerParts extends FetcherParts {
   readonly unknown: UnknownOptions;
   readonly requestTimeoutMs: number;
   readonly onClosed: () => void;
-  /** Called when a loop has consumed all buffered records and asks for more. */
-  readonly onWaiting?: () => void;
+  /** Called when a loop has consumed all buffered records and asks for more. The loop waits for its promise. */
+  readonly onWaiting?: () => Promise<void> | undefined;
   /** Called when a loop ends with a read error. */
   readonly onFailed?: (error: unknown) => void;
   /** An empty table to use, for an owner that inspects the readers. */
@@ -211,7 +211,11 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
       if (this.#late.length > 0) void this.#placeLate(this.#fetcher);
     }
     if (this.#fetcher.isFinished) return false;
-    this.#parts.onWaiting?.();
+    const working = this.#parts.onWaiting?.();
+    if (working !== undefined) {
+      await working;
+      if (this.#closed || !this.#isIterating) return false;
+    }
     await orAbort(this.#fetcher.buffer.whenArrived(), signal);
     return !this.#closed && this.#isIterating;
   }

@@ -1,10 +1,10 @@
 import { partitionForKey } from '../../codec/murmur2.ts';
 import type { KeyAppended, KeyRecord } from '../../rpc/generated/varve/v1/key.ts';
 import type { CallOptions } from '../admin/admin-calls.ts';
+import type { Deadline } from '../deadline.ts';
 import { argumentError, VarveError } from '../errors.ts';
 import { text } from '../options.ts';
 import { headersOf, type ProducerRecord } from '../producer/producer.ts';
-import type { Deadline } from './deadline.ts';
 import { type Key, shownKey } from './key-codec.ts';
 import { APPENDS, ITEM_BYTES } from './key-stream.ts';
 import type { KeyedTopic } from './keyed-topic.ts';

@@ -14,6 +14,7 @@ import {
   type Written,
   writeNames,
 } from './append.ts';
+import { Entity, type EntityOptions } from './entity.ts';
 import { type Key, shownKey } from './key-codec.ts';
 import { POLLS } from './key-stream.ts';
 import type { KeyedTopic, Page } from './keyed-topic.ts';
@@ -154,6 +155,13 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
       yield* this.#recordsOf(encoded, page, options.signal);
       after = page.records.at(-1)?.offset ?? after;
     }
+  }
+
+  /** Views each key as a state that follows from its events. Make it once, as it holds the cache. */
+  entity<State>(
+    options: EntityOptions<State, OutputOf<V>>,
+  ): Entity<State, InputOf<K>, InputOf<V>, OutputOf<V>> {
+    return new Entity(this.#topic, options);
   }
 
   #changeOf(key: unknown, events: readonly unknown[], expected: unknown): Change {

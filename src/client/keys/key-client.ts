@@ -4,10 +4,10 @@ import type { ClientEnv } from '../client-env.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';
 import type { ClusterMetadata } from '../cluster/cluster-metadata.ts';
 import type { Pacer } from '../consumer/pacer.ts';
+import { Deadline } from '../deadline.ts';
 import { argumentError, closedError } from '../errors.ts';
 import { milliseconds } from '../options.ts';
 import type { ProducerLimits } from '../producer/producer-options.ts';
-import { Deadline } from './deadline.ts';
 import { KeyRouter } from './key-router.ts';
 import { Turns } from './turns.ts';
 

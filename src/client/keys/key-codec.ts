@@ -58,7 +58,7 @@ export class KeyCodec {
   }
 
   /** The value of a record, `null` if it has none. A promise if a schema checks asynchronously. */
-  valueOf({ value, offset }: KeyRecord, partition: number): unknown {
+  valueOf({ value, offset }: Pick<KeyRecord, 'value' | 'offset'>, partition: number): unknown {
     const fail = (cause: unknown): never => {
       const topic = this.#topic;
       const subject = `the record at offset ${offset} of ${topic}-${partition} cannot be read`;

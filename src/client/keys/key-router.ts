@@ -4,9 +4,9 @@ import type { ClientEnv } from '../client-env.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';
 import { type ClusterMetadata, UNKNOWN_TOPIC_PATIENCE_MS } from '../cluster/cluster-metadata.ts';
 import { FenceWatch } from '../cluster/fence-watch.ts';
+import type { Deadline } from '../deadline.ts';
 import { errorOfMessage, VarveError } from '../errors.ts';
 import { mayHaveStored } from '../producer/produce-reactions.ts';
-import type { Deadline } from './deadline.ts';
 import { type KeyAnswer, type KeyItem, KeyStream, POLLS, type StreamKind } from './key-stream.ts';
 
 /** An item on its way, over all its attempts. */

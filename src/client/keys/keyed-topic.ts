@@ -4,10 +4,10 @@ import type { KeyRead, KeyRecords } from '../../rpc/generated/varve/v1/key.ts';
 import type { CallOptions } from '../admin/admin-calls.ts';
 import { retryMs } from '../backoff.ts';
 import { isHopeless } from '../cluster/cluster-metadata.ts';
+import type { Deadline } from '../deadline.ts';
 import { argumentError, errorOfMessage, VarveError } from '../errors.ts';
 import { topicName } from '../options.ts';
 import type { Serialization } from '../serializer.ts';
-import type { Deadline } from './deadline.ts';
 import type { KeyClient } from './key-client.ts';
 import { type Key, KeyCodec, type KeyedOptions } from './key-codec.ts';
 import { ITEM_BYTES, POLLS, READS } from './key-stream.ts';
@@ -57,6 +57,10 @@ export class KeyedTopic {
     this.client = client;
     this.codec = new KeyCodec(name, options);
     this.#kind = kind;
+  }
+
+  get isOpen(): boolean {
+    return this.#opened !== undefined;
   }
 
   async open(deadline: Deadline): Promise<OpenTopic> {

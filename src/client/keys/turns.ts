@@ -1,4 +1,4 @@
-import type { Deadline } from './deadline.ts';
+import type { Deadline } from '../deadline.ts';
 
 /** Lets the calls that share a name run one after the other, in the order in which they were made. */
 export class Turns {

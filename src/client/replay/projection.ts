@@ -3,6 +3,7 @@ import { nextTurn, orAbort } from '../../env/abortable.ts';
 import { currentCallers, runAs } from '../../env/callers.ts';
 import type { Timer, Timers } from '../../env/ports.ts';
 import type { Logger } from '../../telemetry/logger.ts';
+import type { CallOptions } from '../admin/admin-calls.ts';
 import { consumerOptionNames } from '../consumer/consumer-options.ts';
 import type { ConsumerRecord } from '../consumer/record-decoder.ts';
 import { argumentError, closedError } from '../errors.ts';
@@ -10,6 +11,7 @@ import { isPromise } from '../is-promise.ts';
 import { milliseconds, onlyKnown } from '../options.ts';
 import type { OutputOf, Serialization } from '../serializer.ts';
 import type { CheckpointStore } from './checkpoint-stores.ts';
+import { type RecordPlace, RecordWaits } from './record-waits.ts';
 import {
   type Checkpoint,
   MissedTombstones,
@@ -21,7 +23,12 @@ import {
 // biome-ignore lint/suspicious/noConfusingVoidType: a function without `return` has this type
 type Applied<State> = State | void;
 
-interface Keeping<State, K, V> {
+export interface Versioned {
+  /** Change it when the code of the projection changes. What another version has saved is then built again from the first record. */
+  readonly version?: number | string;
+}
+
+interface Keeping<State, K, V> extends Versioned {
   /** The state before the first record. */
   readonly initial: State;
   /** Returns the state after a record, or changes it in place and returns nothing. */
@@ -47,27 +54,47 @@ type AnyOptions<State> = ProjectionOptions<State, Serialization, Serialization>;
 type AnyReplay = Replay<unknown, unknown>;
 
 export interface ProjectionParts {
-  readonly replay: (options: ReplayOptions<Serialization, Serialization>) => AnyReplay;
+  readonly topics: readonly string[];
+  readonly replay: (
+    options: ReplayOptions<Serialization, Serialization>,
+    onWaiting: () => Promise<void> | undefined,
+  ) => AnyReplay;
+  readonly requestTimeoutMs: number;
   readonly timers: Timers;
   readonly logger: Logger;
   readonly onClosed: () => void;
 }
 
 const { topics: _topics, from: _from, until: _until, ...readerNames } = consumerOptionNames;
-const names = {
-  ...{ initial: true, apply: true, store: true, saveIntervalMs: true, onIncomplete: true },
+/** The options that a projection passes on to its replay. */
+export const replayNames: Record<keyof Omit<ReplayOptions, 'from'>, boolean> = {
+  onIncomplete: true,
   ...readerNames,
 };
+const names = {
+  ...{ initial: true, apply: true, store: true, saveIntervalMs: true, version: true },
+  ...replayNames,
+};
+
+export function checkVersion({ version }: Versioned): void {
+  if (version !== undefined && typeof version !== 'string' && !Number.isFinite(version))
+    throw argumentError(`option \`version\` must be a number or a text, not ${String(version)}`);
+}
+
+/** The version is part of the checkpoint, so every store keeps it. */
+export const withVersion = (checkpoint: Checkpoint, { version }: Versioned): Checkpoint =>
+  version === undefined ? checkpoint : { ...checkpoint, version };
 
 /** After this long, a save that `apply` has asked for is probably awaited there. */
 const DEADLOCK_MS = 5_000;
 
-/** A state that follows from the records of a topic, one after the other. */
+/** A state that follows from the records of some topics, one after the other. */
 export class Projection<State> {
   readonly #options: AnyOptions<State>;
   readonly #parts: ProjectionParts;
   readonly #intervalMs: number;
   readonly #caughtUp = quietResolvers<void>();
+  readonly #waits: RecordWaits;
   readonly #done: Promise<void>;
   /** All that `#run` calls runs within it. */
   readonly #caller = { isOver: false };
@@ -104,6 +131,8 @@ export class Projection<State> {
       );
     if (typeof apply !== 'function') throw argumentError('option `apply` must be a function');
     this.#intervalMs = milliseconds('saveIntervalMs', saveIntervalMs, 1);
+    checkVersion(options);
+    this.#waits = new RecordWaits(parts.topics, parts.timers, parts.requestTimeoutMs);
     this.#options = options;
     this.#parts = parts;
     this.#state = initial;
@@ -127,6 +156,22 @@ export class Projection<State> {
   get done(): Promise<void> {
     this.#awaited.add('done');
     return this.#done;
+  }
+
+  /** Resolves when `state` includes a record: pass the result of a write. It waits for `requestTimeoutMs` by default. */
+  reached(written: RecordPlace, options: CallOptions = {}): Promise<void> {
+    this.#settleSoon();
+    return this.#waits.add(written, options);
+  }
+
+  /** The replay may have handed out a record that the loop has not got yet. In a new turn it has. */
+  #settleSoon(): void {
+    this.#parts.timers.nextTurn(() => this.#settle());
+  }
+
+  #settle(): undefined {
+    if (this.#waits.isEmpty || this.#isApplying || this.#former !== undefined) return;
+    this.#waits.settle((partition) => this.#replay?.position(partition));
   }
 
   /** Saves the state, after the record that is being applied. So `apply` may call it, but must not await it. */
@@ -178,6 +223,7 @@ export class Projection<State> {
       if (!this.#isApplying) await this.#save();
     } finally {
       this.#caughtUp.reject(closedError('projection'));
+      this.#waits.end(closedError('projection'));
       await store?.close?.();
       this.#parts.onClosed();
     }
@@ -193,8 +239,9 @@ export class Projection<State> {
   }
 
   async #run(): Promise<void> {
-    const { initial, store } = this.#options;
-    const saved = await store?.load();
+    const { initial, store, version } = this.#options;
+    const loaded = await store?.load();
+    const saved = loaded?.checkpoint?.version === version ? loaded : undefined;
     if (saved !== undefined) this.#state = saved.state as State;
     if (store !== undefined && this.#closing === undefined) this.#saveLater();
     const fresh = freshStates(initial, saved === undefined);
@@ -215,8 +262,8 @@ export class Projection<State> {
   }
 
   async #follow(from: Checkpoint | 'earliest'): Promise<void> {
-    const { initial, apply, store: _, saveIntervalMs: __, ...replaying } = this.#options;
-    const records = this.#parts.replay({ ...replaying, from });
+    const { initial, apply, store: _, saveIntervalMs: __, version, ...replaying } = this.#options;
+    const records = this.#parts.replay({ ...replaying, from }, () => this.#settle());
     this.#replay = records;
     // The loop gets the same failure.
     records.caughtUp
@@ -234,12 +281,15 @@ export class Projection<State> {
         if (next !== undefined || !isInPlace) this.#state = next as State;
         this.#isApplying = false;
         this.#hasChanged = true;
+        this.#settle();
         if (this.#due !== undefined) await this.#saveDue(this.#due);
       }
     } catch (error) {
       // The record that has failed comes again after a restart, with those since the last save.
       this.#hasChanged = false;
       this.#isApplying = false;
+      // Its position may include a record that the state lacks.
+      this.#replay = undefined;
       await records.close();
       throw error;
     }
@@ -250,6 +300,7 @@ export class Projection<State> {
     this.#former = undefined;
     this.#awaited.delete('caughtUp');
     this.#caughtUp.resolve();
+    this.#settleSoon();
   }
 
   #failed(err: unknown): void {
@@ -257,6 +308,7 @@ export class Projection<State> {
     this.#timer?.cancel();
     this.#due?.reject(err);
     this.#caughtUp.reject(err);
+    this.#waits.end(err);
     // The program has ended it itself.
     const { signal } = this.#options;
     if (signal?.aborted && err === signal.reason) return;
@@ -279,7 +331,8 @@ export class Projection<State> {
   }
 
   async #saveTo(store: Pick<CheckpointStore<State>, 'save'>): Promise<void> {
-    await store.save({ checkpoint: this.#replay!.checkpoint(), state: this.#state }, (err) =>
+    const checkpoint = withVersion(this.#replay!.checkpoint(), this.#options);
+    await store.save({ checkpoint, state: this.#state }, (err) =>
       this.#parts.logger.warn({ err }, 'a part of the state is saved as plain JSON'),
     );
     this.#hasChanged = false;

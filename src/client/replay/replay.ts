@@ -1,5 +1,5 @@
 import type { Timer, Timers } from '../../env/ports.ts';
-import { partitionName } from '../../model/ids.ts';
+import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import { nameList } from '../../model/name-list.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { Admin } from '../admin/admin.ts';
@@ -22,6 +22,33 @@ export interface Checkpoint {
   readonly offsets: readonly number[];
   /** By partition: up to where no tombstone was missed. Left out where that is the same as `offsets`. */
   readonly tombstonesSeenTo?: readonly number[];
+  /** Those of the further topics, if the replay reads several. */
+  readonly others?: readonly Checkpoint[];
+  /** The `version` of the projection that has made it. */
+  readonly version?: number | string;
+}
+
+/** One checkpoint for each topic. */
+export const checkpointsOf = (checkpoint: Checkpoint): Checkpoint[] => [
+  checkpoint,
+  ...(checkpoint.others ?? []),
+];
+
+/** The names of one topic or several. */
+export function topicsOf(given: string | readonly string[]): string[] {
+  const topics = Array.isArray(given) && given.length > 0 ? given : [given];
+  return [...new Set(topics.map(topicName))];
+}
+
+/** What a replay knows of one of its topics. The lists go by partition. */
+interface Track {
+  readonly topic: string;
+  readonly topicId: string;
+  /** The ends that were seen at the start. */
+  readonly ends: readonly number[];
+  /** What the watch of the tombstones begins with. */
+  readonly seenAtStart: readonly number[];
+  readonly watches: TombstoneWatch[];
 }
 
 type Shared<K extends Serialization, V extends Serialization> = Omit<
@@ -52,6 +79,8 @@ export interface ReplayParts<K, V> {
   ) => Reading<K, V>;
   /** Missed tombstones end the loop with `MissedTombstones`, whatever `onIncomplete` says. */
   readonly needsTombstones: boolean;
+  /** Called when the loop has processed all records at hand. The loop waits for its promise. */
+  readonly onWaiting?: (() => Promise<void> | undefined) | undefined;
 }
 
 /** Compaction has dropped tombstones before the replay has read them. */
@@ -78,7 +107,7 @@ const TOMBSTONE_CHECK_MS = 60_000;
  * `caughtUp` tells when everything was processed that was there at the start.
  */
 export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
-  readonly #topic: string;
+  readonly #topics: readonly string[];
   readonly #from: StartPosition | Checkpoint;
   readonly #mustBeWhole: boolean;
   readonly #parts: ReplayParts<K, V>;
@@ -90,13 +119,9 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
   #start: Promise<void> | undefined;
   #isLive = false;
   #isClosed = false;
-  #topicId = '';
-  /** By partition: the end that was seen at the start. */
-  #ends: readonly number[] = [];
+  /** Empty until the replay has begun. */
+  #tracks: readonly Track[] = [];
   #recordsUntilCheck = RECORDS_PER_CHECK;
-  /** By partition: what the watch of its tombstones begins with. */
-  #seenAtStart: readonly number[] = [];
-  readonly #watches: TombstoneWatch[] = [];
   #checkTimer: Timer | undefined;
   #lastCheck = Promise.resolve(true);
   /** Ends the loop with the error that a background check has found. */
@@ -104,12 +129,12 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
 
   /** `Client.replay` makes replays. */
   constructor(
-    topic: string,
+    topics: string | readonly string[],
     options: ReplayOptions<Serialization, Serialization>,
     parts: ReplayParts<K, V>,
   ) {
     const { from = 'earliest', onIncomplete = 'warn', ...others } = options;
-    this.#topic = topicName(topic);
+    this.#topics = topicsOf(topics);
     this.#from = from;
     this.#mustBeWhole = oneOf('onIncomplete', onIncomplete, ['warn', 'fail']) === 'fail';
     if (this.#mustBeWhole && (others.onOutOfRange ?? 'error') !== 'error') {
@@ -121,10 +146,13 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
     this.#callOptions = options.signal === undefined ? {} : { signal: options.signal };
     const signal = AbortSignal.any([this.#interruption.signal, options.signal ?? []].flat());
     this.#consumer = parts.consume(
-      { ...others, signal, topics: [topic], from: isCheckpoint(from) ? 'earliest' : from },
+      { ...others, signal, topics: this.#topics, from: isCheckpoint(from) ? 'earliest' : from },
       {
         readers: this.#readers,
-        onWaiting: () => this.#checkCaughtUp(),
+        onWaiting: () => {
+          this.#checkCaughtUp();
+          return parts.onWaiting?.();
+        },
         onFailed: (error) => this.#failed(error),
         onClosed: () => this.#closed(),
       },
@@ -145,14 +173,23 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
 
   /** Where to go on after the record that the loop has got last. */
   checkpoint(): Checkpoint {
-    const offsets = this.#positions();
-    if (offsets.length === 0 || offsets.length < this.#ends.length) {
+    if (!this.hasBegun)
       throw argumentError('the replay has not begun; make a checkpoint from its first record on');
-    }
-    const checkpoint = { topic: this.#topic, topicId: this.#topicId, offsets };
-    const tombstonesSeenTo = offsets.map((_, partition) => this.#watchOf(partition).seenTo);
-    const isSame = tombstonesSeenTo.every((offset, at) => offset === offsets[at]);
-    return isSame ? checkpoint : { ...checkpoint, tombstonesSeenTo };
+    const [first, ...others] = this.#tracks.map((track) => this.#checkpointOf(track));
+    return others.length === 0 ? first! : { ...first!, others };
+  }
+
+  /** Whether every partition has a position, so that `checkpoint` works. */
+  get hasBegun(): boolean {
+    return (
+      this.#tracks.length > 0 &&
+      this.#tracks.every((track) => this.#positions(track).length >= track.ends.length)
+    );
+  }
+
+  /** The offset after the record of a partition that the loop has got last. Undefined until the replay has begun. */
+  position(partition: TopicPartition): number | undefined {
+    return this.#tracks.length === 0 ? undefined : this.#consumer.position(partition);
   }
 
   /** Goes on in a partition at an offset, or at the first record of a time or later. */
@@ -223,27 +260,40 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
   }
 
   async #begin(): Promise<void> {
-    const topic = this.#topic;
-    const { topicId, partitions } = await this.#parts.admin.describeTopic(topic, this.#callOptions);
-    this.#topicId = topicId;
-    const from = isCheckpoint(this.#from) ? this.#from : undefined;
-    if (from !== undefined && from.topic !== topic) {
-      throw argumentError(`the checkpoint belongs to topic ${from.topic}, not to ${topic}`);
+    const given = isCheckpoint(this.#from) ? checkpointsOf(this.#from) : [];
+    const foreign = given.find(({ topic }) => !this.#topics.includes(topic));
+    if (foreign !== undefined) {
+      const topics = this.#topics.join(' or ');
+      throw argumentError(`the checkpoint belongs to topic ${foreign.topic}, not to ${topics}`);
     }
+    const tracks: Track[] = [];
+    for (const topic of this.#topics)
+      tracks.push(
+        await this.#beginTopic(
+          topic,
+          given.find((one) => one.topic === topic),
+        ),
+      );
+    this.#tracks = tracks;
+    this.#checkLater();
+  }
+
+  async #beginTopic(topic: string, from: Checkpoint | undefined): Promise<Track> {
+    const { topicId, partitions } = await this.#parts.admin.describeTopic(topic, this.#callOptions);
     if (from !== undefined && from.topicId !== topicId) {
       const text = `topic ${topic} was deleted and made anew since the checkpoint; replay it from earliest`;
       throw new VarveError('INCONSISTENT_TOPIC_ID', text);
     }
     const indexes = partitions.map(({ partition }) => partition);
     const [firsts, ends] = await Promise.all([
-      this.#ask('earliest', indexes),
-      this.#findEnds(indexes),
+      this.#ask(topic, 'earliest', indexes),
+      this.#findEnds(topic, indexes),
     ]);
     const known = from?.offsets.slice(0, ends.length) ?? [];
     // The offsets from which the program expects all records. A checkpoint that retention has
     // passed is out of range.
     const wanted =
-      from !== undefined || this.#from === 'earliest' ? firsts.slice(known.length) : [];
+      isCheckpoint(this.#from) || this.#from === 'earliest' ? firsts.slice(known.length) : [];
     const cut = wanted.find(({ offset }) => offset > 0);
     if (cut !== undefined) this.#incomplete(deletedRecords(cut));
     const seen = known.map((offset, at) => from?.tombstonesSeenTo?.[at] ?? offset);
@@ -256,22 +306,21 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
       known.map((offset, partition) => this.#consumer.seek({ topic, partition, offset })),
     );
     // Nor does it need those in the compacted part, where the records that they delete are gone.
-    this.#seenAtStart = firsts.map(({ tombstonesFrom, compactedTo }, at) =>
+    const seenAtStart = firsts.map(({ tombstonesFrom, compactedTo }, at) =>
       Math.max(tombstonesFrom, known[at]! > 0 ? seen[at]! : compactedTo),
     );
-    this.#ends = ends;
-    this.#checkLater();
+    return { topic, topicId, ends, seenAtStart, watches: [] };
   }
 
   /**
    * A leader that was replaced without knowing would report an old end, and `caughtUp` would
    * resolve too early.
    */
-  async #findEnds(indexes: readonly number[]): Promise<number[]> {
+  async #findEnds(topic: string, indexes: readonly number[]): Promise<number[]> {
     const { admin, logger } = this.#parts;
-    const told = await this.#ask('latest', indexes);
+    const told = await this.#ask(topic, 'latest', indexes);
     const asked = indexes.map((partition) => ({
-      topic: this.#topic,
+      topic,
       partition,
       at: 'latest' as const,
     }));
@@ -292,8 +341,12 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
     return told.map((each, at) => (isConfirmed(at) ? confirmed[at]! : each).offset);
   }
 
-  async #ask(at: 'earliest' | 'latest', indexes: readonly number[]): Promise<PartitionOffset[]> {
-    const asked = indexes.map((partition) => ({ topic: this.#topic, partition, at }));
+  async #ask(
+    topic: string,
+    at: 'earliest' | 'latest',
+    indexes: readonly number[],
+  ): Promise<PartitionOffset[]> {
+    const asked = indexes.map((partition) => ({ topic, partition, at }));
     const answers = await this.#parts.admin.listOffsets(asked, this.#callOptions);
     const failed = answers.find(({ error }) => error !== undefined);
     if (failed !== undefined) throw failed.error;
@@ -316,38 +369,50 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
   }
 
   async #check(): Promise<boolean> {
-    if (this.#ends.length === 0) return true;
-    const doubted = [...this.#positions().keys()].filter((at) => this.#watchOf(at).beginCheck());
-    // The next check makes up for one that fails.
-    const answers =
-      doubted.length === 0 ? [] : await this.#ask('earliest', doubted).catch(() => []);
-    try {
-      for (const answer of answers) this.#judge(answer);
-    } catch (error) {
-      this.#interruption.abort(error);
+    for (const track of this.#tracks) {
+      const all = [...this.#positions(track).keys()];
+      const doubted = all.filter((at) => this.#watchOf(track, at).beginCheck());
+      // The next check makes up for one that fails.
+      const answers =
+        doubted.length === 0
+          ? []
+          : await this.#ask(track.topic, 'earliest', doubted).catch(() => []);
+      try {
+        for (const answer of answers) this.#judge(track, answer);
+      } catch (error) {
+        this.#interruption.abort(error);
+      }
     }
     return !this.#interruption.signal.aborted;
   }
 
   /** After a failure the watch stays in doubt, so a replay from a later checkpoint finds the same. */
-  #judge(answer: PartitionOffset): void {
-    const watch = this.#watchOf(answer.partition);
+  #judge(track: Track, answer: PartitionOffset): void {
+    const watch = this.#watchOf(track, answer.partition);
     if (answer.tombstonesFrom > watch.seenTo)
       this.#incomplete(new MissedTombstones(partitionName(answer)));
     watch.endCheck(answer.tombstonesFrom);
   }
 
-  #watchOf(partition: number): TombstoneWatch {
-    const reader = this.#readers.get(this.#topic, partition)!;
-    this.#watches[partition] ??= new TombstoneWatch(reader, this.#seenAtStart[partition] ?? 0);
-    return this.#watches[partition];
+  #watchOf({ topic, watches, seenAtStart }: Track, partition: number): TombstoneWatch {
+    const reader = this.#readers.get(topic, partition)!;
+    watches[partition] ??= new TombstoneWatch(reader, seenAtStart[partition] ?? 0);
+    return watches[partition];
+  }
+
+  #checkpointOf(track: Track): Checkpoint {
+    const offsets = this.#positions(track);
+    const checkpoint = { topic: track.topic, topicId: track.topicId, offsets };
+    const tombstonesSeenTo = offsets.map((_, partition) => this.#watchOf(track, partition).seenTo);
+    const isSame = tombstonesSeenTo.every((offset, at) => offset === offsets[at]);
+    return isSame ? checkpoint : { ...checkpoint, tombstonesSeenTo };
   }
 
   /** Includes partitions that were added since the start. */
-  #positions(): number[] {
+  #positions({ topic }: Track): number[] {
     const offsets: number[] = [];
     for (;;) {
-      const at = this.#consumer.position({ topic: this.#topic, partition: offsets.length });
+      const at = this.#consumer.position({ topic, partition: offsets.length });
       if (at === undefined) return offsets;
       offsets.push(at);
     }
@@ -356,9 +421,11 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
   /** The loop has asked for more, so all records handed out so far are processed. */
   #checkCaughtUp(): void {
     this.#recordsUntilCheck = RECORDS_PER_CHECK;
-    if (this.#isLive || this.#ends.length === 0) return;
-    const positions = this.#positions();
-    if (this.#ends.some((end, partition) => (positions[partition] ?? -1) < end)) return;
+    if (this.#isLive || this.#tracks.length === 0) return;
+    for (const track of this.#tracks) {
+      const positions = this.#positions(track);
+      if (track.ends.some((end, partition) => (positions[partition] ?? -1) < end)) return;
+    }
     this.#isLive = true;
     this.#caughtUp.resolve(this.checkpoint());
   }

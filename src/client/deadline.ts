@@ -1,5 +1,5 @@
-import type { Timer, Timers } from '../../env/ports.ts';
-import { VarveError } from '../errors.ts';
+import type { Timer, Timers } from '../env/ports.ts';
+import { VarveError } from './errors.ts';
 
 /**
  * Ends the waits of one call at its time limit, at its signal, or when the client closes. It is much cheaper than an

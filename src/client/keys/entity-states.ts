@@ -1,0 +1,146 @@
+import type { Deadline } from '../deadline.ts';
+import { argumentError } from '../errors.ts';
+import { isPromise } from '../is-promise.ts';
+import { wholeNumber } from '../options.ts';
+import type { Version } from './append.ts';
+import { cloneState } from './clone-state.ts';
+import type { Key } from './key-codec.ts';
+import type { KeyedTopic, Page } from './keyed-topic.ts';
+import { type SnapshotOptions, Snapshots } from './snapshots.ts';
+
+export interface StateOptions<State, Event> {
+  /** The state of a key without events. */
+  readonly initial: State;
+  /** Returns the state after an event, or changes it in place and returns nothing. It must be synchronous and deterministic. */
+  // biome-ignore lint/suspicious/noConfusingVoidType: a function without `return` has this type
+  readonly apply: (state: State, event: Event) => State | void;
+  /** How many keys have their state in memory; 10,000 by default. */
+  readonly cacheSize?: number;
+  /** Makes a deep copy of a state. Only a state with instances of classes needs it. */
+  readonly clone?: (state: State) => State;
+  /** Keeps snapshots in the table `TOPIC.snapshots`, so that a load need not read a long history. */
+  readonly snapshots?: SnapshotOptions;
+}
+
+/** A state that follows from committed events. The program only ever gets copies of it. */
+export interface Known<State> {
+  readonly state: State;
+  readonly version: Version;
+  /** Events since the last snapshot. */
+  readonly unsaved: number;
+}
+
+export interface Loaded<State> extends Known<State> {
+  readonly partition: number;
+  /** Whether the state includes the append with the id that was asked for. */
+  readonly hasId: boolean;
+}
+
+/** Builds the states of an entity from the cache, from snapshots, and from the events that follow them. */
+export class EntityStates<State, Event> {
+  readonly clone: (state: State) => State;
+  readonly #topic: KeyedTopic;
+  readonly #apply: StateOptions<State, Event>['apply'];
+  readonly #initial: Known<State>;
+  readonly #cacheSize: number;
+  /** By the name of the key, the least recently used first. */
+  readonly #cache = new Map<string, Known<State>>();
+  readonly #snapshots: Snapshots | undefined;
+  #topicId = '';
+
+  constructor(topic: KeyedTopic, options: StateOptions<State, Event>) {
+    const { initial, apply, clone = cloneState, cacheSize = 10_000, snapshots } = options;
+    if (typeof apply !== 'function') throw argumentError('option `apply` must be a function');
+    if (typeof clone !== 'function') throw argumentError('option `clone` must be a function');
+    if (!('initial' in options) || typeof initial === 'function')
+      throw argumentError('option `initial` must be the state of a key without events');
+    this.clone = clone;
+    this.#topic = topic;
+    this.#apply = apply;
+    this.#initial = { state: clone(initial), version: 'none', unsaved: 0 };
+    this.#cacheSize = wholeNumber('cacheSize', cacheSize, { min: 0 });
+    this.#snapshots = snapshots === undefined ? undefined : new Snapshots(topic, snapshots);
+  }
+
+  /** @param from a state of this key that the caller has already */
+  async load(
+    key: Key,
+    query: { readonly stale: boolean; readonly appendId: string },
+    deadline: Deadline,
+    from?: Known<State>,
+  ): Promise<Loaded<State>> {
+    let known = from ?? this.#cache.get(key.name) ?? (await this.#start(key, deadline));
+    for (;;) {
+      const after = known.version === 'none' ? undefined : known.version;
+      const page = await this.#topic.read(key, { after, ...query }, deadline);
+      if (!query.stale && (page.version ?? -1) < (after ?? -1)) {
+        // The log has lost events of this state: an operator has forced an election.
+        this.#cache.delete(key.name);
+        known = this.#initial;
+        continue;
+      }
+      if (page.records.length > 0) known = await this.#after(known, page);
+      // Also a load that runs out of time leaves its progress for the next one.
+      known = this.keep(key, known, !page.more);
+      if (!page.more)
+        return { ...known, partition: page.partition, hasId: page.appendVersion !== undefined };
+    }
+  }
+
+  /** The state after these events. It works on a copy, so an `apply` that throws leaves nothing half done. */
+  fold(before: State, events: readonly Event[]): State {
+    let state = this.clone(before);
+    for (const event of events) {
+      const next = this.#apply(state, event);
+      if (isPromise(next)) {
+        next.catch(() => {});
+        throw argumentError('`apply` of an entity must not be asynchronous');
+      }
+      // Only an object can have been changed in place.
+      const isInPlace =
+        this.#initial.state !== undefined && typeof state === 'object' && state !== null;
+      if (next !== undefined || !isInPlace) state = next as State;
+    }
+    return state;
+  }
+
+  /** Caches a state, and saves a snapshot of it in the background if one is due. */
+  keep(key: Key, known: Known<State>, maySave: boolean): Known<State> {
+    const { state, version } = known;
+    if (version === 'none') return known;
+    const isDue = maySave && known.unsaved >= (this.#snapshots?.every ?? Number.POSITIVE_INFINITY);
+    if (isDue) void this.#snapshots!.save(key, this.#topicId, { state, version });
+    const kept = isDue ? { state, version, unsaved: 0 } : known;
+    const cached = this.#cache.get(key.name);
+    this.#cache.delete(key.name);
+    this.#cache.set(
+      key.name,
+      cached !== undefined && (cached.version as number) > version ? cached : kept,
+    );
+    if (this.#cache.size > this.#cacheSize) this.#cache.delete(this.#cache.keys().next().value!);
+    return kept;
+  }
+
+  async #start(key: Key, deadline: Deadline): Promise<Known<State>> {
+    if (this.#snapshots === undefined) return this.#initial;
+    this.#topicId = (await this.#topic.open(deadline)).topicId;
+    const saved = await deadline.race(this.#snapshots.load(key, this.#topicId));
+    if (saved === undefined) return this.#initial;
+    return { state: saved.state as State, version: saved.version, unsaved: 0 };
+  }
+
+  /** A record without a value is no event. Only a plain producer can write one. */
+  async #after(known: Known<State>, { records, partition }: Page): Promise<Known<State>> {
+    const events: Event[] = [];
+    for (const record of records) {
+      if (record.value === undefined) continue;
+      const event = this.#topic.codec.valueOf(record, partition);
+      events.push((isPromise(event) ? await event : event) as Event);
+    }
+    return {
+      state: this.fold(known.state, events),
+      version: records.at(-1)!.offset,
+      unsaved: known.unsaved + records.length,
+    };
+  }
+}

@@ -1,0 +1,84 @@
+import { VarveError } from '../errors.ts';
+import { onlyKnown, wholeNumber } from '../options.ts';
+import { revive, StateWriter } from '../replay/state-text.ts';
+import { Append } from './append.ts';
+import type { Key } from './key-codec.ts';
+import { KeyedTopic } from './keyed-topic.ts';
+
+export interface SnapshotOptions {
+  /** A snapshot is saved after this many events of a key. */
+  readonly every: number;
+  /** Raise it when `initial` or `apply` changes. Snapshots with another number are ignored. */
+  readonly schema: number;
+}
+
+/** A state, and the version of its key. */
+export interface Snapshot {
+  readonly state: unknown;
+  readonly version: number;
+}
+
+/** Longer than it takes to learn that the table does not exist. */
+const LOAD_TIMEOUT_MS = 5_000;
+
+/** The snapshots of an entity, in the table `TOPIC.snapshots`. They only save time, so an outage of the table is a warning. */
+export class Snapshots {
+  readonly every: number;
+  readonly #schema: number;
+  readonly #table: KeyedTopic;
+  /** The codes of the failures that the program was warned of. */
+  readonly #warned = new Set<unknown>();
+
+  constructor({ name, client }: KeyedTopic, options: SnapshotOptions) {
+    onlyKnown('`snapshots`', options, { every: true, schema: true });
+    this.every = wholeNumber('snapshots.every', options.every, { min: 1 });
+    this.#schema = wholeNumber('snapshots.schema', options.schema, { min: 0 });
+    this.#table = new KeyedTopic(`${name}.snapshots`, 'table', { key: 'bytes' }, client);
+  }
+
+  /** Undefined if none fits. Throws if the table is missing or of another kind, which the program must mend. */
+  async load({ bytes }: Key, topicId: string): Promise<Snapshot | undefined> {
+    const table = this.#table;
+    try {
+      const options = { timeoutMs: LOAD_TIMEOUT_MS };
+      const { records } = await table.page(table.codec.key(bytes), { stale: true }, options);
+      if (records[0]?.value === undefined) return undefined;
+      const saved = JSON.parse(Buffer.from(records[0].value).toString());
+      if (saved.topicId !== topicId || saved.schema !== this.#schema) return undefined;
+      const version = wholeNumber('the version of a snapshot', saved.version, { min: 0 });
+      return { version, state: saved.tagged ? revive(saved.state) : saved.state };
+    } catch (error) {
+      if (!table.isOpen && SETUP_ERRORS.has(Object(error).code)) throw error;
+      this.#warn(error, 'a snapshot could not be loaded; the entity reads all events instead');
+      return undefined;
+    }
+  }
+
+  /** Never rejects. An older snapshot may replace a newer one, which is still a true one. */
+  async save({ bytes }: Key, topicId: string, { state, version }: Snapshot): Promise<void> {
+    try {
+      const writer = new StateWriter();
+      const text = [...writer.chunks(state)].join('');
+      if (writer.change !== undefined) throw new VarveError('SERIALIZATION_FAILED', writer.change);
+      const head = { topicId, schema: this.#schema, version, tagged: writer.hasTags };
+      const value = Buffer.from(`${JSON.stringify(head).slice(0, -1)},"state":${text}}`);
+      const key = this.#table.codec.key(bytes);
+      await Append.run(this.#table, [{ key, expected: 'any', values: [value] }], {});
+    } catch (error) {
+      this.#warn(error, 'a snapshot could not be saved');
+    }
+  }
+
+  #warn(err: unknown, message: string): void {
+    const { client, name } = this.#table;
+    const { code } = Object(err);
+    if (client.isClosed || this.#warned.has(code)) return;
+    this.#warned.add(code);
+    client.parts.logger.warn({ err, topic: name }, message);
+  }
+}
+
+const SETUP_ERRORS: ReadonlySet<unknown> = new Set([
+  'UNKNOWN_TOPIC_OR_PARTITION',
+  'INVALID_ARGUMENT',
+]);

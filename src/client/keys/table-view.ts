@@ -1,0 +1,113 @@
+import { orAbort } from '../../env/abortable.ts';
+import type { CallOptions } from '../admin/admin-calls.ts';
+import type { ConsumerRecord } from '../consumer/record-decoder.ts';
+import { closedError } from '../errors.ts';
+import { isPromise } from '../is-promise.ts';
+import type { Projection, ProjectionOptions } from '../replay/projection.ts';
+import type { RecordPlace } from '../replay/record-waits.ts';
+import type { KeyCodec } from './key-codec.ts';
+import type { KeyedTopic } from './keyed-topic.ts';
+
+/** The value of a key in a table, and its version. */
+export type TableEntry<V> =
+  | { readonly value: V; readonly version: number }
+  | { readonly value: undefined; readonly version: 'none' };
+
+export const ABSENT: TableEntry<never> = Object.freeze({ value: undefined, version: 'none' });
+
+interface Row {
+  readonly key: unknown;
+  readonly value: unknown;
+  readonly version: number;
+}
+
+/** By the name of the key. */
+type Rows = Map<string, Row>;
+
+/** Makes a projection of the table's topic. */
+export type Project = (options: ProjectionOptions<Rows>) => Projection<Rows>;
+
+/** A whole table in memory, a little behind the broker. Every look-up throws once the view has failed or is closed. */
+export class TableView<KeyInput, Key, Value> {
+  readonly #topic: KeyedTopic;
+  readonly #projection: Projection<Rows>;
+  #isClosed = false;
+
+  /** `Table.view` makes views. */
+  static async open<KeyInput, Key, Value>(
+    topic: KeyedTopic,
+    project: Project,
+    options: { readonly signal?: AbortSignal },
+  ): Promise<TableView<KeyInput, Key, Value>> {
+    const subject = `opening ${topic.name}`;
+    await topic.client.run('read', subject, options, (deadline) => topic.open(deadline));
+    const apply = (rows: Rows, record: ConsumerRecord) => applyTo(rows, record, topic.codec);
+    const projection = project({ initial: new Map(), apply });
+    try {
+      await orAbort(projection.caughtUp, options.signal);
+    } catch (error) {
+      await projection.close();
+      throw error;
+    }
+    return new TableView(topic, projection);
+  }
+
+  private constructor(topic: KeyedTopic, projection: Projection<Rows>) {
+    this.#topic = topic;
+    this.#projection = projection;
+  }
+
+  get size(): number {
+    return this.#rows.size;
+  }
+
+  /** Resolves when the view was closed, and rejects if it fails. */
+  get done(): Promise<void> {
+    return this.#projection.done;
+  }
+
+  /** All callers get the same value object, so they must not change it. */
+  get(key: KeyInput): TableEntry<Value> {
+    const row = this.#rows.get(this.#topic.codec.key(key).name);
+    return row === undefined ? ABSENT : { value: row.value as Value, version: row.version };
+  }
+
+  *[Symbol.iterator](): Generator<{ key: Key; value: Value; version: number }, void, undefined> {
+    for (const { key, value, version } of this.#rows.values())
+      yield { key: key as Key, value: value as Value, version };
+  }
+
+  /** Resolves when the view has a write: pass the result of `put` or `delete`. */
+  reached(written: RecordPlace, options?: CallOptions): Promise<void> {
+    return this.#projection.reached(written, options);
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await this.#projection.close();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close();
+  }
+
+  get #rows(): Rows {
+    if (this.#isClosed || this.#topic.client.isClosed) throw closedError('view');
+    return this.#projection.state;
+  }
+}
+
+function applyTo(rows: Rows, record: ConsumerRecord, codec: KeyCodec): Promise<void> | undefined {
+  const { partition, offset } = record;
+  // A table refuses records without a key.
+  const name = codec.nameOf(record.key!);
+  if (record.value === null) return void rows.delete(name);
+  // The bytes are copied, as a view of them would keep a whole response in memory.
+  const value = codec.valueOf({ offset, value: Buffer.from(record.value) }, partition);
+  const key = codec.decodeKey(Buffer.from(record.key!));
+  const keep = ([key, value]: unknown[]): undefined =>
+    void rows.set(name, { key, value, version: offset });
+  return isPromise(key) || isPromise(value)
+    ? Promise.all([key, value]).then(keep)
+    : keep([key, value]);
+}

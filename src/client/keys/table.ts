@@ -1,0 +1,123 @@
+import type { CallOptions } from '../admin/admin-calls.ts';
+import { argumentError } from '../errors.ts';
+import { onlyKnown } from '../options.ts';
+import type { InputOf, OutputOf, Serialization } from '../serializer.ts';
+import {
+  Append,
+  checkedExpected,
+  type Expected,
+  type Version,
+  type WriteOptions,
+  type Written,
+  writeNames,
+} from './append.ts';
+import type { Key } from './key-codec.ts';
+import { POLLS } from './key-stream.ts';
+import type { KeyedTopic, Page } from './keyed-topic.ts';
+import { ABSENT, type Project, type TableEntry, TableView } from './table-view.ts';
+
+export interface GetOptions extends CallOptions {
+  /** Saves the leader's check that it still leads. During a failover the value may then be an older one. */
+  readonly stale?: boolean | undefined;
+}
+
+export interface PutOptions extends WriteOptions {
+  /** The version that the key must have: a number, `none` for an absent key, or `any` (the default). */
+  readonly expected?: Expected;
+}
+
+const getNames = { stale: true, signal: true, timeoutMs: true };
+const putNames = { expected: true, ...writeNames };
+
+/** The newest value of each key of a topic with `key.index=table`. */
+export class Table<V extends Serialization = 'bytes', K extends Serialization = 'string'> {
+  readonly #topic: KeyedTopic;
+  readonly #project: Project;
+
+  /** `Client.table` makes tables. */
+  constructor(topic: KeyedTopic, project: Project) {
+    this.#topic = topic;
+    this.#project = project;
+  }
+
+  /** Sees every write that was acknowledged before the call. */
+  async get(key: InputOf<K>, options: GetOptions = {}): Promise<TableEntry<OutputOf<V>>> {
+    onlyKnown('`get`', options, getNames);
+    return await this.#get(this.#topic.codec.key(key), options);
+  }
+
+  /** The entries in the order of the keys. Each key is read on its own, so they need not be of one moment. */
+  async getMany(
+    keys: readonly InputOf<K>[],
+    options: GetOptions = {},
+  ): Promise<TableEntry<OutputOf<V>>[]> {
+    onlyKnown('`getMany`', options, getNames);
+    if (!Array.isArray(keys)) throw argumentError('`getMany` takes a list of keys');
+    const encoded = keys.map((key) => this.#topic.codec.key(key));
+    return await Promise.all(encoded.map((key) => this.#get(key, options)));
+  }
+
+  async put(
+    key: InputOf<K>,
+    value: InputOf<V>,
+    options: PutOptions = {},
+  ): Promise<Written & { readonly version: number }> {
+    onlyKnown('`put`', options, putNames);
+    if (value === null || value === undefined)
+      throw argumentError(`\`put\` needs a value, not ${value}; \`delete\` removes a key`);
+    const written = await this.#write(key, this.#topic.codec.value(value), options);
+    return { version: written.offset, ...written };
+  }
+
+  async delete(
+    key: InputOf<K>,
+    options: PutOptions = {},
+  ): Promise<Written & { readonly version: 'none' }> {
+    onlyKnown('`delete`', options, putNames);
+    return { version: 'none', ...(await this.#write(key, undefined, options)) };
+  }
+
+  /** The entry of a key now, and after each change. A slow loop skips to the newest. It ends when the client closes. */
+  async *watch(
+    key: InputOf<K>,
+    options: { readonly signal?: AbortSignal } = {},
+  ): AsyncGenerator<TableEntry<OutputOf<V>>, void, undefined> {
+    onlyKnown('`watch`', options, { signal: true });
+    const encoded = this.#topic.codec.key(key);
+    for (let seen: Version | undefined; ; ) {
+      const after = seen === 'none' ? undefined : seen;
+      const query = seen === undefined ? {} : { after, maxWaitMs: POLLS.waitMs };
+      const page = await this.#topic.poll(encoded, query, options.signal);
+      if (page === undefined) return;
+      if ((page.version ?? 'none') === seen) continue;
+      seen = page.version ?? 'none';
+      yield await this.#entryOf(page);
+    }
+  }
+
+  /** Reads the whole table into memory, and keeps following it. Resolves when the view has all that was there at the call. */
+  async view(
+    options: { readonly signal?: AbortSignal } = {},
+  ): Promise<TableView<InputOf<K>, OutputOf<K>, OutputOf<V>>> {
+    onlyKnown('`view`', options, { signal: true });
+    return await TableView.open(this.#topic, this.#project, options);
+  }
+
+  async #get(key: Key, options: GetOptions): Promise<TableEntry<OutputOf<V>>> {
+    const page = await this.#topic.page(key, { stale: options.stale ?? false }, options);
+    return await this.#entryOf(page);
+  }
+
+  async #entryOf({ records: [record], partition }: Page): Promise<TableEntry<OutputOf<V>>> {
+    if (record === undefined) return ABSENT;
+    const value = (await this.#topic.codec.valueOf(record, partition)) as OutputOf<V>;
+    return { value, version: record.offset };
+  }
+
+  async #write(key: unknown, value: Uint8Array | undefined, options: PutOptions): Promise<Written> {
+    // An `expected` that is undefined by mistake must not switch the check off.
+    const expected = 'expected' in options ? checkedExpected(options.expected) : 'any';
+    const change = { key: this.#topic.codec.key(key), expected, values: [value] };
+    return (await Append.run(this.#topic, [change], options)).written;
+  }
+}

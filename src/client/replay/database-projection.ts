@@ -1,0 +1,191 @@
+import { orAbort } from '../../env/abortable.ts';
+import { currentCallers, runAs } from '../../env/callers.ts';
+import type { CallOptions } from '../admin/admin-calls.ts';
+import type { ConsumerRecord } from '../consumer/record-decoder.ts';
+import { argumentError, closedError } from '../errors.ts';
+import { onlyKnown } from '../options.ts';
+import type { OutputOf, Serialization } from '../serializer.ts';
+import {
+  checkVersion,
+  type ProjectionParts,
+  replayNames,
+  type Versioned,
+  withVersion,
+} from './projection.ts';
+import { type RecordPlace, RecordWaits } from './record-waits.ts';
+import {
+  type Checkpoint,
+  checkpointsOf,
+  MissedTombstones,
+  quietResolvers,
+  type Replay,
+  type ReplayOptions,
+} from './replay.ts';
+
+export interface DatabaseProjectionOptions<
+  K extends Serialization = 'bytes',
+  V extends Serialization = 'bytes',
+> extends Versioned,
+    Omit<ReplayOptions<K, V>, 'from'> {
+  /** Returns the checkpoint of the last `write`; undefined if there was none. */
+  readonly load: () => Checkpoint | undefined | Promise<Checkpoint | undefined>;
+  /** Changes the rows for up to 1,000 records and stores the checkpoint, in one transaction. */
+  readonly write: (
+    records: readonly ConsumerRecord<OutputOf<K>, OutputOf<V>>[],
+    checkpoint: Checkpoint,
+  ) => unknown;
+  /** Deletes the rows and the checkpoint, in one transaction, before a rebuild. */
+  readonly clear: () => unknown;
+}
+
+type AnyOptions = DatabaseProjectionOptions<Serialization, Serialization>;
+
+const MAX_RECORDS = 1_000;
+const names = { load: true, write: true, clear: true, version: true, ...replayNames };
+
+/** A projection whose state is in the program's database. Each record changes the rows exactly once, also over a crash. */
+export class DatabaseProjection {
+  readonly #options: AnyOptions;
+  readonly #parts: ProjectionParts;
+  readonly #waits: RecordWaits;
+  readonly #caughtUp = quietResolvers<void>();
+  readonly #done: Promise<void>;
+  /** All that `#run` calls runs within it. */
+  readonly #caller = { isOver: false };
+  /** The promises that the program has asked for and that can still bring it a failure. */
+  readonly #awaited = new Set<'caughtUp' | 'done'>();
+  #replay: Replay<unknown, unknown> | undefined;
+  #records: ConsumerRecord<unknown, unknown>[] = [];
+  #writing: Promise<void> | undefined;
+  /** How far the database is. */
+  #written: readonly Checkpoint[] = [];
+  #isCaughtUp = false;
+  #isClosed = false;
+
+  /** `Client.databaseProjection` makes them. */
+  constructor(options: AnyOptions, parts: ProjectionParts) {
+    onlyKnown('a database projection', options, names);
+    for (const name of ['load', 'write', 'clear'] as const) {
+      if (typeof options[name] !== 'function')
+        throw argumentError(`option \`${name}\` must be a function`);
+    }
+    checkVersion(options);
+    this.#options = options;
+    this.#parts = parts;
+    this.#waits = new RecordWaits(parts.topics, parts.timers, parts.requestTimeoutMs);
+    this.#done = runAs(this.#caller, () => this.#run());
+    this.#done.catch((error: unknown) => this.#failed(error));
+  }
+
+  /** Resolves when the database has all that was there at the start. */
+  get caughtUp(): Promise<void> {
+    if (!this.#isCaughtUp) this.#awaited.add('caughtUp');
+    return this.#caughtUp.promise;
+  }
+
+  /** Resolves when the projection was closed; rejects if one of its functions or the reading has failed. */
+  get done(): Promise<void> {
+    this.#awaited.add('done');
+    return this.#done;
+  }
+
+  /** Resolves when the transaction with a record is committed: pass the result of a write. */
+  reached(written: RecordPlace, options: CallOptions = {}): Promise<void> {
+    const reached = this.#waits.add(written, options);
+    this.#settle();
+    return reached;
+  }
+
+  /** Waits for a running `write`, unless that is the caller or the signal aborts. */
+  async close(options?: { readonly signal?: AbortSignal }): Promise<void> {
+    const isWithin = currentCallers().includes(this.#caller);
+    this.#isClosed = true;
+    await this.#replay?.close();
+    if (!isWithin) await orAbort(this.#done, options?.signal).catch(() => {});
+    this.#caughtUp.reject(closedError('projection'));
+    this.#waits.end(closedError('projection'));
+    this.#parts.onClosed();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close();
+  }
+
+  async #run(): Promise<void> {
+    const { load, clear, version } = this.#options;
+    let from = (await load()) ?? undefined;
+    if (from !== undefined && !Array.isArray(from.offsets))
+      throw argumentError('`load` must return the checkpoint that `write` got, or undefined');
+    for (let mustClear = from !== undefined && from.version !== version; !this.#isClosed; ) {
+      if (mustClear) {
+        from = undefined;
+        this.#written = [];
+        await clear();
+        if (this.#isClosed) return;
+      }
+      try {
+        return await this.#follow(from ?? 'earliest');
+      } catch (err) {
+        // It was closed before the replay had begun.
+        if (this.#isClosed && Object(err).code === 'CLOSED') return;
+        if (!(err instanceof MissedTombstones)) throw err;
+        this.#parts.logger.warn({ err }, 'the projection rebuilds its state');
+        mustClear = true;
+      }
+    }
+  }
+
+  async #follow(from: Checkpoint | 'earliest'): Promise<void> {
+    const { load, write, clear, version, ...replaying } = this.#options;
+    const replay = this.#parts.replay({ ...replaying, from }, () => this.#flush());
+    this.#replay = replay;
+    this.#records = [];
+    try {
+      for await (const record of replay) {
+        if (this.#records.push(record) >= MAX_RECORDS) await this.#flush();
+      }
+    } finally {
+      await replay.close();
+      // A loop that is closed or aborted while it waits does not wait for the write.
+      await this.#writing;
+    }
+  }
+
+  /** The replay hands out no record until this has settled. */
+  #flush(): Promise<void> {
+    this.#writing = runAs(this.#caller, () => this.#write(this.#replay!));
+    return this.#writing;
+  }
+
+  async #write(replay: Replay<unknown, unknown>): Promise<void> {
+    if (!replay.hasBegun) return;
+    const { isLive } = replay;
+    const checkpoint = withVersion(replay.checkpoint(), this.#options);
+    const records = this.#records;
+    this.#records = [];
+    if (records.length > 0) await this.#options.write(records as never, checkpoint);
+    this.#written = checkpointsOf(checkpoint);
+    this.#settle();
+    if (!isLive || this.#isCaughtUp || !(await replay.checkTombstones())) return;
+    this.#isCaughtUp = true;
+    this.#awaited.delete('caughtUp');
+    this.#caughtUp.resolve();
+  }
+
+  #settle(): void {
+    this.#waits.settle(
+      ({ topic, partition }) =>
+        this.#written.find((one) => one.topic === topic)?.offsets[partition],
+    );
+  }
+
+  #failed(err: unknown): void {
+    const isHeard = this.#awaited.size > 0 || !this.#waits.isEmpty;
+    this.#caller.isOver = true;
+    this.#caughtUp.reject(err);
+    this.#waits.end(err);
+    const { signal } = this.#options;
+    if (!isHeard && !(signal?.aborted && err === signal.reason))
+      this.#parts.logger.warn({ err }, 'the projection has failed');
+  }
+}

@@ -1,0 +1,85 @@
+import type { Timers } from '../../env/ports.ts';
+import { partitionName, type TopicPartition } from '../../model/ids.ts';
+import type { CallOptions } from '../admin/admin-calls.ts';
+import { Deadline } from '../deadline.ts';
+import { argumentError } from '../errors.ts';
+import { milliseconds, onlyKnown, partitionIndex, wholeNumber } from '../options.ts';
+
+/** Where a record is: the result of a write, or a record that was read. An offset of -1 stands for no record. */
+export interface RecordPlace {
+  readonly topic: string;
+  readonly partition: number;
+  readonly offset: number;
+}
+
+interface Wait extends RecordPlace {
+  resolve(): void;
+  readonly deadline: Deadline;
+}
+
+/** The callers that wait until a projection has passed a record. */
+export class RecordWaits {
+  readonly #topics: readonly string[];
+  readonly #timers: Timers;
+  readonly #timeoutMs: number;
+  /** By partition, the lowest offset last. No list is empty. */
+  readonly #waits = new Map<string, Wait[]>();
+  #ended: { readonly reason: unknown } | undefined;
+
+  constructor(topics: readonly string[], timers: Timers, timeoutMs: number) {
+    this.#topics = topics;
+    this.#timers = timers;
+    this.#timeoutMs = timeoutMs;
+  }
+
+  get isEmpty(): boolean {
+    return this.#waits.size === 0;
+  }
+
+  async add(place: RecordPlace, options: CallOptions): Promise<void> {
+    onlyKnown('`reached`', options, { signal: true, timeoutMs: true });
+    if (!this.#topics.includes(place?.topic)) {
+      throw argumentError(
+        `\`reached\` takes the result of a write to ${this.#topics.join(' or ')}, not one with the topic ${place?.topic}`,
+      );
+    }
+    const { topic } = place;
+    const partition = partitionIndex(place.partition, topic);
+    const offset = wholeNumber('the offset for `reached`', place.offset, { min: -1 });
+    const timeoutMs = milliseconds('timeoutMs', options.timeoutMs ?? this.#timeoutMs, 1);
+    if (this.#ended !== undefined) throw this.#ended.reason;
+    const name = partitionName(place);
+    const subject = `the wait for offset ${offset} of ${name}`;
+    const deadline = new Deadline(subject, timeoutMs, this.#timers, options.signal);
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const wait = { topic, partition, offset, resolve, deadline };
+    const waits = this.#waits.get(name) ?? [];
+    waits.splice(waits.findLastIndex((other) => other.offset >= offset) + 1, 0, wait);
+    this.#waits.set(name, waits);
+    try {
+      await deadline.race(promise);
+    } catch (error) {
+      if (waits.includes(wait)) waits.splice(waits.indexOf(wait), 1);
+      if (waits.length === 0 && this.#waits.get(name) === waits) this.#waits.delete(name);
+      throw error;
+    } finally {
+      deadline.dispose();
+    }
+  }
+
+  /** @param positionOf the offset of the first record that the projection lacks */
+  settle(positionOf: (place: TopicPartition) => number | undefined): void {
+    for (const [name, waits] of this.#waits) {
+      const position = positionOf(waits[0]!) ?? -1;
+      while (waits.length > 0 && waits.at(-1)!.offset < position) waits.pop()!.resolve();
+      if (waits.length === 0) this.#waits.delete(name);
+    }
+  }
+
+  /** Fails all waits, and all later ones. */
+  end(reason: unknown): void {
+    this.#ended ??= { reason };
+    for (const { deadline } of [...this.#waits.values()].flat()) deadline.end(reason);
+    this.#waits.clear();
+  }
+}

@@ -1,0 +1,176 @@
+import { expect, test } from 'vitest';
+import { cloneState } from '../../../../src/client/keys/clone-state.ts';
+import { anotherClient } from '../../../support/client-world.ts';
+import { keysWorld, threeNodes } from './keys-world.ts';
+
+const ANY = { expected: 'any' };
+const upTo = (count) => Array.from({ length: count }, (_, at) => at);
+const listing = { initial: [], apply: (list, event) => void list.push(event) };
+const counted = (list) => [list.length];
+const storeOf = (client, topic = 'e') => client.eventStore(topic, { value: 'json' });
+
+test('racing clients decide on each version once', async () => {
+  const world = await keysWorld();
+  let decisions = 0;
+  const decide = (list) => ++decisions && counted(list);
+  const entities = [];
+  for (const _ of upTo(4)) entities.push(storeOf(await anotherClient(world)).entity(listing));
+  await world.run(Promise.all(upTo(40).map((n) => entities[n % 4].handle('k', decide))));
+  expect(await world.run(entities[0].load('k'))).toEqual({ state: upTo(40), version: 39 });
+  expect(decisions).toBeGreaterThan(40);
+});
+
+test('the commands of one client take turns, and each event is applied once', async () => {
+  const { store, run } = await keysWorld();
+  let applied = 0;
+  const entity = store.entity({ initial: 0, apply: (count) => ++applied && count + 1 });
+  const results = await run(Promise.all(upTo(9).map(() => entity.handle('k', async (n) => [n]))));
+  expect(results.map(({ events }) => events[0])).toEqual(upTo(9));
+  expect(results[8]).toMatchObject({ state: 9, version: 8, topic: 'e', partition: 0, offset: 8 });
+  expect(applied).toBe(9);
+});
+
+test('a repeated id is not decided again', async () => {
+  const world = await keysWorld();
+  const { store, run, wire } = world;
+  const faults = ['drop after'];
+  wire.onAppend = () => faults.pop() ?? 'answer';
+  await run(store.entity(listing).handle('k', counted, { id: 'r-1' }));
+  await run(store.append('k', ['later'], ANY));
+  const restarted = storeOf(await anotherClient(world)).entity(listing);
+  const repeat = await run(restarted.handle('k', () => expect.unreachable(), { id: 'r-1' }));
+  expect(repeat).toMatchObject({ duplicate: true, events: [], state: [0, 'later'] });
+});
+
+test('when a rival stores the same id first, the state has its events', async () => {
+  const { store, run } = await keysWorld();
+  const entity = store.entity(listing);
+  const decide = () => store.append('k', ['theirs'], { ...ANY, id: 'r' }).then(() => ['ours']);
+  const result = await run(entity.handle('k', decide, { id: 'r' }));
+  expect(result).toMatchObject({ duplicate: true, state: ['theirs'] });
+  expect((await run(entity.load('k'))).state).toEqual(['theirs']);
+});
+
+test('handle gives up after maxAttempts', async () => {
+  const { store, failure, values } = await keysWorld();
+  const decide = () => store.append('k', ['rival'], ANY).then(() => ['lost']);
+  const error = await failure(store.entity({ ...listing, maxAttempts: 3 }).handle('k', decide));
+  expect(error).toMatchObject({ code: 'VERSION_CONFLICT', conflicts: [{ actual: 2 }] });
+  expect(await values(store.read('k'))).toEqual(['rival', 'rival', 'rival']);
+});
+
+test.each([
+  ['a refusal', () => expect.unreachable()],
+  ['a decision for no events', () => []],
+])('%s does not rest on the state of a leader that is cut off', async (_, onOldState) => {
+  const { client, other, faults, run } = await threeNodes(43, 'createEventStore');
+  const entity = storeOf(client, 'k').entity(listing);
+  await run(entity.handle('k', counted));
+  faults['is cut off from the nodes']();
+  await run(storeOf(other, 'k').append('k', [1], ANY));
+  const seen = [];
+  const decide = (list) => (seen.push(list.length) && list.length < 2 ? onOldState() : [2]);
+  expect((await run(entity.handle('k', decide))).state).toEqual([0, 1, 2]);
+  expect(seen).toEqual([1, 2]);
+});
+
+test('what the program changes or throws does not reach the cache', async () => {
+  const { store, run, failure, values } = await keysWorld();
+  let fails = 'bad';
+  const apply = (list, event) => {
+    list.push(event);
+    if (event === fails) throw new Error('cannot apply');
+  };
+  const entity = store.entity({ initial: [], apply });
+  (await run(entity.handle('k', (list) => list.push('x') && ['a']))).state.push('x');
+  (await run(entity.load('k'))).state.push('x');
+  const refusal = new Error('refused');
+  const refuse = (list) => list.push('x') && Promise.reject(refusal);
+  expect(await failure(entity.handle('k', refuse))).toBe(refusal);
+  expect((await failure(entity.handle('k', () => ['bad']))).message).toBe('cannot apply');
+  expect(await values(store.read('k'))).toEqual(['a']);
+  await run(store.append('k', ['b', 'bad'], ANY));
+  await failure(entity.load('k'));
+  fails = undefined;
+  expect((await run(entity.load('k'))).state).toEqual(['a', 'b', 'bad']);
+  expect(await run(entity.load('new'))).toEqual({ state: [], version: 'none' });
+});
+
+test('the cache drops the key that was used least recently', async () => {
+  const { store, run } = await keysWorld();
+  const applied = [];
+  const entity = store.entity({ initial: 0, apply: (_, key) => applied.push(key), cacheSize: 2 });
+  for (const key of 'abc') await run(store.append(key, [key], ANY));
+  for (const key of 'abacab') await run(entity.load(key));
+  expect(applied.join('')).toBe('abcb');
+});
+
+test('a load begins at a snapshot of its schema and topic', async () => {
+  const { client, store, run, pass, warnings } = await keysWorld();
+  let applied = 0;
+  const entityOf = (schema) =>
+    storeOf(client).entity({
+      initial: { sum: 0n, days: new Map() },
+      apply(state, n) {
+        applied++;
+        state.sum += BigInt(n);
+        state.days.set(n % 2, new Date(n));
+      },
+      snapshots: { every: 100, schema },
+    });
+  const cold = async (schema) => {
+    await pass(100);
+    applied = 0;
+    return { state: (await run(entityOf(schema).load('k'))).state, applied };
+  };
+  await run(store.append('k', upTo(1_500), ANY));
+  const { state } = await run(entityOf(1).handle('k', () => [7]));
+  expect(await cold(1)).toEqual({ state, applied: 1 });
+  expect(await cold(2)).toEqual({ state, applied: 1_501 });
+  await pass(100);
+  await run(client.admin().deleteTopic('e'));
+  await run(client.admin().createEventStore('e'));
+  await run(storeOf(client).append('k', Array(1_600).fill(1), ANY));
+  expect((await cold(2)).state.sum).toBe(1_600n);
+  expect(warnings()).toEqual([]);
+});
+
+test('a snapshot that cannot be loaded or saved is a warning, and a missing table an error', async () => {
+  const { client, store, run, pass, failure, warnings } = await keysWorld();
+  const snapshots = { every: 1, schema: 1 };
+  class Count {
+    value = 0;
+  }
+  const options = { initial: new Count(), apply: (count) => void count.value++, snapshots };
+  expect(() => store.entity(options)).toThrow('give the option `clone`');
+  await run(client.table('e.snapshots').put('k', 'no JSON'));
+  const entity = store.entity({ ...options, clone: (from) => Object.assign(new Count(), from) });
+  for (const _ of upTo(3)) await run(entity.handle('k', () => [1]));
+  await pass(100);
+  expect((await run(entity.load('k'))).state.value).toBe(3);
+  expect(warnings()).toEqual([expect.stringContaining('loaded'), expect.stringContaining('saved')]);
+  await run(client.admin().deleteTopic('e.snapshots'));
+  const error = await failure(store.entity({ ...listing, snapshots }).load('k'));
+  expect(error.message).toContain("admin.createTable('e.snapshots')");
+});
+
+test('close lets a running command finish', async () => {
+  const { client, store, run } = await keysWorld();
+  const handled = store.entity(listing).handle('k', counted);
+  await run(client.close());
+  expect((await handled).version).toBe(0);
+});
+
+test('a copy of a state shares nothing with it', () => {
+  const state = {
+    ...JSON.parse('{ "__proto__": { "a": 1 } }'),
+    parts: [new Map([[{}, new Set([[]])]]), new Date(5), Buffer.of(1), Int16Array.of(2), 3n],
+  };
+  const copy = cloneState(state);
+  expect(copy).toEqual(state);
+  const objectsOf = (one) =>
+    typeof one === 'object'
+      ? [one, ...(Symbol.iterator in one ? [...one] : Object.values(one)).flatMap(objectsOf)]
+      : [];
+  expect(objectsOf(copy).filter((one) => objectsOf(state).includes(one))).toEqual([]);
+});

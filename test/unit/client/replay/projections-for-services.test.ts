@@ -1,0 +1,144 @@
+import { expect, test } from 'vitest';
+import { delay } from '../../../../src/env/abortable.ts';
+import { keysWorld } from '../keys/keys-world.ts';
+
+const ANY = { expected: 'any' };
+const upTo = (count) => Array.from({ length: count }, (_, at) => at);
+const listing = () => ({
+  value: 'json',
+  initial: [],
+  apply: (list, { value }) => void list.push(value),
+});
+
+function memoryStore() {
+  let saved: string | undefined;
+  return {
+    load: async () => saved && JSON.parse(saved),
+    save: async (given) => {
+      saved = JSON.stringify(given);
+    },
+  };
+}
+
+/** Commits rows and checkpoint together, after a while. */
+function database({ env }) {
+  const db = { rows: [], checkpoint: undefined, batches: [], failsAt: undefined };
+  const options = {
+    value: 'json',
+    load: () => db.checkpoint && JSON.parse(db.checkpoint),
+    async write(records, checkpoint) {
+      await delay(50, env.timers);
+      if (records.some(({ value }) => value === db.failsAt)) throw new Error('rolled back');
+      db.rows.push(...records.map(({ value }) => value));
+      db.batches.push(records.length);
+      db.checkpoint = JSON.stringify(checkpoint);
+    },
+    clear: () => Object.assign(db, { rows: [], checkpoint: undefined }),
+  };
+  return { db, options };
+}
+
+test('reached waits until a slow apply has returned, and for a record that is skipped', async () => {
+  const { client, store, env, run } = await keysWorld(3);
+  const apply = (list, { value }) => delay(500, env.timers).then(() => [...list, value]);
+  const projection = client.projection('e', { ...listing(), apply, onUnreadable: 'skip' });
+  const first = await run(store.append('k', [1, 2], ANY));
+  await run(projection.reached(first));
+  expect(projection.state).toEqual([1, 2]);
+  await run(projection.reached(await run(client.eventStore('e').append('k', ['no JSON'], ANY))));
+  await run(projection.reached(first));
+  await run(projection.reached({ ...first, offset: -1 }));
+});
+
+test('reached fails for another topic, in time, with the projection, and at close', async () => {
+  const { client, store, run, failure } = await keysWorld();
+  const place = { topic: 'e', partition: 0, offset: 0 };
+  const closed = client.projection('e', listing());
+  expect((await failure(closed.reached({ ...place, topic: 't' }))).code).toBe('INVALID_ARGUMENT');
+  expect((await failure(closed.reached(place, { timeoutMs: 50 }))).code).toBe('REQUEST_TIMED_OUT');
+  const waiting = closed.reached(place);
+  void closed.close();
+  expect((await failure(waiting)).code).toBe('CLOSED');
+  const failing = client.projection('e', { initial: 0, apply: () => expect.unreachable('bug') });
+  await run(store.append('k', [1], ANY));
+  for (const _ of upTo(2)) expect((await failure(failing.reached(place))).message).toContain('bug');
+});
+
+test('another version rebuilds the state, and the same one continues', async () => {
+  const { client, store: events, run } = await keysWorld();
+  const store = memoryStore();
+  const stateOf = async (version, factor) => {
+    await run(events.append('k', [1], ANY));
+    const apply = (sum, { value }) => sum + factor * value;
+    const projection = client.projection('e', { value: 'json', initial: 0, apply, store, version });
+    await run(projection.caughtUp);
+    await run(projection.close());
+    return projection.state;
+  };
+  expect(await stateOf(undefined, 1)).toBe(1);
+  expect(await stateOf(2, 10)).toBe(20);
+  expect(await stateOf(2, 100)).toBe(120);
+});
+
+test('a projection of several topics continues in each, and reads an added one from its start', async () => {
+  const { client, store: events, run, failure } = await keysWorld(2);
+  const table = client.table('t', { value: 'json' });
+  const store = memoryStore();
+  for (const [n, topics, state] of [
+    [1, ['e'], ['e1']],
+    [2, ['t', 'e'], ['e1', 'e2', 't1', 't2']],
+    [3, ['e', 't'], ['e1', 'e2', 'e3', 't1', 't2', 't3']],
+  ]) {
+    await run(Promise.all([events.append(`${n}`, [`e${n}`], ANY), table.put(`${n}`, `t${n}`)]));
+    const projection = client.projection(topics, { ...listing(), store });
+    await run(projection.caughtUp);
+    expect(projection.state.toSorted()).toEqual(state);
+    await run(projection.close());
+  }
+  const fewer = client.projection('e', { ...listing(), store });
+  expect((await failure(fewer.caughtUp)).message).toContain('belongs to topic t');
+});
+
+test('a database has the records when caughtUp and reached resolve', async () => {
+  const world = await keysWorld();
+  const { client, store, run } = world;
+  const { db, options } = database(world);
+  await run(store.append('k', upTo(2_300), ANY));
+  const projection = client.databaseProjection(['t', 'e'], options);
+  await run(projection.caughtUp);
+  expect([db.rows, db.batches]).toEqual([upTo(2_300), [1_000, 1_000, 300]]);
+  await run(projection.reached(await run(store.append('k', ['new'], ANY))));
+  expect(db.rows.at(-1)).toBe('new');
+});
+
+test.each([1_500, 2_200])(
+  'each record is written once, although the write of %i fails',
+  async (at) => {
+    const world = await keysWorld();
+    const { client, store, run, failure } = world;
+    const { db, options } = database(world);
+    const appended = await run(store.append('k', upTo(2_300), ANY));
+    db.failsAt = at;
+    const failing = client.databaseProjection('e', options);
+    expect((await failure(failing.reached(appended))).message).toBe('rolled back');
+    db.failsAt = undefined;
+    await run(client.databaseProjection('e', options).caughtUp);
+    expect(db.rows).toEqual(upTo(2_300));
+  },
+);
+
+test('close waits for a running write, and another version clears the database', async () => {
+  const world = await keysWorld();
+  const { client, store, run, pass } = world;
+  const { db, options } = database(world);
+  const first = client.databaseProjection('e', options);
+  await run(first.caughtUp);
+  await run(store.append('k', ['a'], ANY));
+  await pass(25);
+  expect(db.rows).toEqual([]);
+  await run(first.close());
+  expect(db.rows).toEqual(['a']);
+  db.rows.push('of the old code');
+  await run(client.databaseProjection('e', { ...options, version: 2 }).caughtUp);
+  expect(db.rows).toEqual(['a']);
+});

@@ -12,6 +12,7 @@ import {
 import { type Metrics, readGauge } from '../telemetry/metrics.ts';
 import { timedFile } from '../telemetry/timed-file.ts';
 import { LogCleaner } from './compaction/log-cleaner.ts';
+import type { KeyIndex } from './derived/keys/key-index.ts';
 import { DiskHealth } from './disk/disk-health.ts';
 import { DiskSpace } from './disk/disk-space.ts';
 import { patientFiles } from './disk/patient-files.ts';
@@ -192,6 +193,26 @@ export class LogDirectory {
       'varve_log_damaged_partitions',
       'Partitions that are out of service, being damaged.',
       () => this.#damagedCount(),
+    );
+    const overIndexes = (count: (index: KeyIndex) => number) => () =>
+      [...this.#logs.values()].reduce(
+        (sum, { keyIndex }) => sum + (keyIndex ? count(keyIndex) : 0),
+        0,
+      );
+    gauge(
+      'varve_log_key_indexes_loading',
+      'Replicas whose key index lacks records of their log. A leader serves no keys meanwhile.',
+      overIndexes(({ current }) => Number(current === undefined)),
+    );
+    gauge(
+      'varve_log_key_index_entries',
+      'Entries of all key indexes.',
+      overIndexes(({ tables }) => tables?.entryCount ?? 0),
+    );
+    gauge(
+      'varve_log_key_index_files',
+      'Files of all key indexes. Each is open.',
+      overIndexes(({ tables }) => tables?.files.length ?? 0),
     );
     gauge('varve_log_disk_free_bytes', 'Free space of the disk.', () => space.lastSeen.freeBytes);
     gauge('varve_log_disk_size_bytes', 'Size of the disk.', () => space.lastSeen.totalBytes);

@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { cpSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { fileCheckpoints, levelCheckpoints } from '../../src/client/main.ts';
+import { connect, fileCheckpoints, levelCheckpoints } from '../../src/client/main.ts';
 import { ClusterProcesses, LONG_SESSIONS, until } from '../support/cluster-processes.ts';
 import { releasedClient, releasedProgram } from '../support/released-program.ts';
 import { archiveOf, readContent } from './directory-content.ts';
@@ -70,4 +70,23 @@ test('a released node and client work beside new nodes, and get no setting that 
   const { partitions } = await admin.describeTopic('t');
   expect(partitions.every(({ isrIds }) => isrIds.includes(3))).toBe(true);
   expect(cluster.node(3).log).not.toContain('is not valid');
+
+  // Each version forwards changes to a controller of the other.
+  for (const [asked, controller] of [
+    [3, 1],
+    [1, 3],
+  ]) {
+    await until(`node ${controller} is the controller`, async () => {
+      await cluster.try(asked, 'quorum', 'transfer', `${controller}`);
+      return (await admin.describeQuorum()).leaderId === controller;
+    });
+    await using near = await connect({ brokers: [cluster.node(asked).address] });
+    const name = `through-${asked}`;
+    await near.admin().createTopic({ name, partitionCount: 1 });
+    const [altered] = await near.admin().alterConfigs([{ name, set: { 'retention.ms': '1000' } }]);
+    expect(altered.error).toBeUndefined();
+    await near.admin().createPartitions([{ name, totalCount: 2 }]);
+    expect((await near.admin().describeTopic(name)).partitions).toHaveLength(2);
+    await near.admin().deleteTopic(name);
+  }
 });

@@ -13,6 +13,7 @@ test.for([
   ['segment.index.bytes', '1023', '1024'],
   ['log.index.size.max.bytes', '268435457', '268435456'],
   ['flush.ms', '5', null],
+  ['key.index', 'lookup', null],
 ])('%s=%s waits for the upgrade', ([key, later, always]) => {
   expect(checkOlderNodes(new Map([[key, later]]), before).detail).toContain(
     'varve cluster upgrade',

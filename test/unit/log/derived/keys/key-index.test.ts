@@ -1,0 +1,66 @@
+import { expect, test } from 'vitest';
+import { keyedBatch, LogWorld, ROOT } from '../../log-world.ts';
+
+async function open(): Promise<LogWorld> {
+  const world = new LogWorld(1);
+  world.config = { ...world.config, keyMemtableEntries: 2 };
+  world.topicConfig = { ...world.topicConfig, keyIndex: 'events' };
+  await world.start();
+  return world;
+}
+
+const appendPair = (world: LogWorld) =>
+  world.appendDurably(
+    keyedBatch([
+      ['a', '1'],
+      ['b', '1'],
+    ]),
+  );
+const keyFiles = async (world: LogWorld) =>
+  (await world.names()).filter((name) => name.includes('.keys'));
+
+const gauges = async (world: LogWorld): Promise<string[]> =>
+  (await world.metrics.expose()).match(/(?<=^varve_log_key_index).*/gm);
+
+test('writes no file for records above the high watermark, and takes no more than eight memtables meanwhile', async () => {
+  const world = await open();
+  for (let at = 0; at < 10; at++) await appendPair(world);
+  await world.settle(1_000);
+  expect(await keyFiles(world)).toEqual([]);
+  expect(await gauges(world)).toEqual(['es_loading 1', '_entries 16', '_files 0']);
+  world.log.highWatermark = world.log.logEndOffset;
+  await world.settle(1_000);
+  expect(await gauges(world)).toEqual(['es_loading 0', '_entries 20', '_files 4']);
+  expect(await keyFiles(world)).toHaveLength(4);
+});
+
+test('a file that cannot be written is reported, the log goes on, and the index tries again', async () => {
+  const world = await open();
+  world.machine.disk.plan({ operation: 'write', path: /\.keys\.tmp$/, code: 'ENOSPC', times: 1 });
+  await appendPair(world);
+  world.log.highWatermark = world.log.logEndOffset;
+  await world.settle(1_000);
+  expect(world.reports.filter(({ level }) => level === 'error')).toMatchObject([
+    { message: 'the key index has failed, and loads again' },
+  ]);
+  expect([await keyFiles(world), world.failures]).toEqual([[], []]);
+  await appendPair(world);
+  await world.settle(6_000);
+  expect(world.log.keyIndex.current.entryCount).toBe(4);
+  expect(await keyFiles(world)).toHaveLength(1);
+});
+
+test('a log that is deleted while its index writes leaves no folder', async () => {
+  const world = await open();
+  world.machine.disk.plan({ operation: 'sync', path: /\.keys\.tmp$/, delayMs: 2_000, times: 1 });
+  await appendPair(world);
+  const { log } = world;
+  log.highWatermark = log.logEndOffset;
+  await world.settle(500);
+  expect(await keyFiles(world)).toEqual([expect.stringMatching(/tmp$/)]);
+  await world.run(world.directory.delete(log.topicPartition, log.topicId));
+  await world.settle(5_000);
+  const names = await world.run(world.env.files.list(ROOT));
+  expect(names.filter((name) => name.startsWith('orders'))).toEqual([]);
+  expect(world.reports.filter(({ level }) => level === 'error')).toEqual([]);
+});

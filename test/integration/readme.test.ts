@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { connect } from '../../src/client/main.ts';
 import { until } from '../support/cluster-processes.ts';
@@ -130,16 +130,30 @@ test.concurrent('a worker that is killed is followed by one that goes on, and no
 
 // These run while the group waits for the session of the killed worker to end.
 
-test.concurrent('a projection counts each transfer once, over a restart, a kill and a rebuild', async () => {
-  const program = example('README.md', 'Rebuild a state');
-  const balances = async () => JSON.parse(await run(program));
-  expect(await balances()).toEqual({ ann: -5, bob: 5 });
-  // This run applies its transfer, and dies before it has saved its state.
-  const dying = program.replace('await client.close()', "process.kill(process.pid, 'SIGKILL')");
-  expect(await start(dying).closed).toEqual([null, 'SIGKILL']);
-  expect(await balances()).toEqual({ ann: -15, bob: 15 });
-  rmSync(`${folder.path}/balances.json`);
-  expect(await balances()).toEqual({ ann: -20, bob: 20 });
+test.concurrent('the programs of the page on event stores run in their order', async () => {
+  await run(example('src/client/event-store.md', 'Create the topics'));
+  expect(await run(example('src/client/event-store.md', 'Append and read'))).toBe(
+    "[ { key: 'ann', expected: 0, actual: 1 } ]\n0 { amount: 100 }\n1 { amount: -30 }\n",
+  );
+  const printed = await Promise.all([
+    run(example('src/client/event-store.md', 'Commands')),
+    run(example('src/client/event-store.md', 'Tables')),
+  ]);
+  expect(printed).toEqual(['true { balance: 20 }\n', '{ value: 4, version: 1 }\n']);
+
+  const total = example('src/client/event-store.md', 'Read your own write');
+  const database = example('src/client/event-store.md', 'Project into a database');
+  const balances = async (code: string) =>
+    JSON.parse(await run(code)).map(({ balance }) => balance);
+  const killedAt = (code: string, line: string) =>
+    start(code.replace(line, "process.kill(process.pid, 'SIGKILL'); $&")).closed;
+  expect([await run(total), await balances(database)]).toEqual(['55\n', [20, 35]]);
+  // These runs apply a new event, and die before they have saved their checkpoints.
+  expect(await killedAt(total, 'console.log')).toEqual([null, 'SIGKILL']);
+  expect(await killedAt(database, "db.prepare('REPLACE")).toEqual([null, 'SIGKILL']);
+  expect([await run(total), await balances(database)]).toEqual(['65\n', [20, 45]]);
+  const doubled = database.replace('version: 1', 'version: 2').replace('value!', '2 * value!');
+  expect(await balances(doubled)).toEqual([40, 90]);
 });
 
 test.concurrent("the programs of the client's page run in their order", async () => {
@@ -166,6 +180,7 @@ test.concurrent("the programs of the client's page run in their order", async ()
 
 test.concurrent('the examples of tests pass, and leave nothing that keeps the process', async () => {
   await run(example('README.md', 'In a test'));
+  expect(await run(example('README.md', 'Event sourcing'))).toMatch(/pass 1\n/);
   expect(await run(example('src/testing/README.md', 'One broker'))).toMatch(/pass 1\n/);
   expect(await run(example('src/testing/README.md', 'A cluster'))).toMatch(/pass 1\n/);
 });

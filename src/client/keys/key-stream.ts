@@ -74,7 +74,10 @@ export interface Attempt<Answer extends KeyAnswer = KeyAnswer> {
   readonly bytes: number;
   readonly sinceMs: number;
   /** Gets an error if the stream has ended. */
-  readonly outcome: PromiseWithResolvers<Answer | VarveError>;
+  readonly outcome: {
+    readonly promise: Promise<Answer | VarveError>;
+    resolve(outcome: Answer | VarveError): void;
+  };
   isSent: boolean;
 }
 

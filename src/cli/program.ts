@@ -30,6 +30,7 @@ import type { TopicDescribeOptions } from './commands/topic-describe.ts';
 import type { TopicListOptions } from './commands/topic-list.ts';
 import { addConsumerGroup } from './consumer-group-commands.ts';
 import { exitCodeHelp } from './exit-code.ts';
+import { addEvents, addTable } from './key-commands.ts';
 import {
   addItem,
   addKeyValue,
@@ -79,6 +80,8 @@ const commands: ReadonlyMap<string, (program: Command, context: CommandContext) 
   ['consume', addConsume],
   ['replay', addReplay],
   ['offsets', addOffsets],
+  ['events', addEvents],
+  ['table', addTable],
   ['group', addConsumerGroup],
   ['cluster', addCluster],
   ['broker', addBroker],

@@ -30,7 +30,8 @@ export function recordFields(record: ReadRecord): Record<string, unknown> {
   };
 }
 
-function textField(name: string, bytes: Uint8Array | null): Record<string, string | null> {
+/** The bytes as text under `name`, or as base64 under `nameBase64` if they are not UTF-8. */
+export function textField(name: string, bytes: Uint8Array | null): Record<string, string | null> {
   if (bytes === null) return { [name]: null };
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
   if (isUtf8(bytes)) return { [name]: buffer.toString('utf8') };

@@ -94,6 +94,22 @@ test('the commands can be typed one after another', async () => {
   expect(stdout.split('\n')).toEqual(expect.arrayContaining(['hello', 'bonjour']));
 });
 
+test('the commands for events and tables do what their comments say', async () => {
+  const script = `
+    set -euo pipefail
+    varve() { ${process.execPath} ${root}src/cli/main.ts "$@"; }
+    ${example('src/cli/README.md', 'Events and tables')}`;
+
+  const env = { ...process.env, VARVE_BROKERS: broker.address };
+  const { code, stdout, stderr } = await finished(
+    spawn('bash', ['--norc', '-c', script], { env, stdio: ['ignore', 'pipe', 'pipe'] }),
+  );
+  expect(stderr).toMatch(/^varve: key "ann" of accounts has version 1, .*\n$/);
+  expect(stdout).toContain('\n0\n1\nrefused with 4\n0\tdeposited 100\n1\twithdrew 80\n');
+  expect(stdout).toContain('\n0\n{"key":"tea","version":0,"value":"4.50"}\nnone\n');
+  expect(code).toBe(0);
+});
+
 test('the TypeScript client sends, and reads that and what the commands sent', async () => {
   const { child, output, errors, closed } = start(example('README.md', 'From TypeScript'));
   await output.reached(2);

@@ -1,5 +1,7 @@
 import type { CommandContext } from '../command-context.ts';
 import { type ConnectionOptions, withClient } from '../connection.ts';
+import { CommandError, ExitCode } from '../exit-code.ts';
+import type { KeyIndex } from '../keyed-topics.ts';
 import type { KeyValues } from '../option-values.ts';
 
 export interface TopicCreateOptions extends ConnectionOptions {
@@ -27,6 +29,19 @@ export async function createTopic(
     if (json) await output.writeJson({ name, topicId, partitionCount, replicationFactor: copies });
     else await output.write(`created topic ${name} (${describe(partitionCount, copies)})\n`);
   });
+}
+
+/** `varve events create` and `varve table create`. The broker adds the settings that such a topic needs. */
+export async function createKeyedTopic(
+  name: string,
+  kind: KeyIndex,
+  options: TopicCreateOptions,
+  context: CommandContext,
+): Promise<void> {
+  const config = { 'key.index': kind, ...options.config };
+  if (config['key.index'] !== kind)
+    throw new CommandError(ExitCode.usage, `this command sets key.index=${kind}; leave that out`);
+  await createTopic(name, { ...options, config }, context);
 }
 
 const describe = (partitions: number, copies: number): string =>

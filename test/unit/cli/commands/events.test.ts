@@ -1,0 +1,120 @@
+import { PassThrough } from 'node:stream';
+import { expect, test } from 'vitest';
+import { Interrupted } from '../../../../src/cli/exit-code.ts';
+import { connect, VarveError } from '../../../../src/client/main.ts';
+import { varveAtBroker } from '../at-broker.ts';
+import { BrokenPipe, Captured, type RunOptions } from '../run-varve.ts';
+
+const { run } = await varveAtBroker();
+await run(['events', 'create', 'orders']);
+
+const append = (key: string, args: string, options?: RunOptions) =>
+  run(['events', 'append', 'orders', key, ...args.split(' ')], options);
+const read = (key: string, ...args: string[]) => run(['events', 'read', 'orders', key, ...args]);
+const linesOf = async (key: string, ...args: string[]) =>
+  (await read(key, ...args, '--json')).stdout.match(/.+/g)?.map((line) => JSON.parse(line)) ?? [];
+const valuesOf = async (key: string, ...args: string[]) =>
+  (await linesOf(key, ...args)).map(({ value }) => value);
+
+test('create makes a topic that keeps its history, once', async () => {
+  const made = await run(['events', 'create', 'kept', '--json']);
+  expect(JSON.parse(made.stdout)).toMatchObject({ name: 'kept', partitionCount: 1 });
+  expect((await run(['topic', 'describe', 'kept'])).stdout).toMatch(/retention\.ms\W+-1/);
+  expect((await run(['events', 'create', 'kept'])).code).toBe(6);
+  expect((await run(['events', 'create', 'a', '--config', 'retention.ms=1d'])).code).toBe(4);
+  expect((await run(['events', 'create', 'a', '--config', 'key.index=none'])).code).toBe(2);
+});
+
+test('a conflict is a refusal that names the actual version, and stores nothing', async () => {
+  expect(await append('c', 'a --expected none')).toEqual({ code: 0, stdout: '0\n', stderr: '' });
+  expect((await append('c', 'b c --expected 0')).stdout).toBe('2\n');
+  expect(await append('c', 'late --expected 0')).toEqual({
+    code: 4,
+    stdout: '',
+    stderr: 'varve: key "c" of orders has version 2, not the expected 0; nothing was stored\n',
+  });
+  const asJson = await append('c', 'late --expected none --json');
+  const conflict = { error: 'VERSION_CONFLICT', key: 'c', expected: 'none', actual: 2 };
+  expect([asJson.code, JSON.parse(asJson.stdout)]).toEqual([4, conflict]);
+  const unread = { stdout: new BrokenPipe(0) };
+  expect((await append('c', 'late --expected 0 --json', unread)).code).toBe(4);
+  expect((await read('c')).stdout).toBe('0\ta\n1\tb\n2\tc\n');
+});
+
+test('text stays as it was typed, and other bytes are printed as base64', async () => {
+  const texts = ['007', '1.50', 'null', '{"n":12345678901234567890}', 'grüß', '-1'];
+  await append('007', `--expected none -- ${texts.join(' ')}`);
+  await append('007', '--expected any', { input: Uint8Array.of(0xc0, 0x0a) });
+  const lines = await linesOf('007');
+  expect(lines.map(({ value }) => value)).toEqual([...texts, undefined]);
+  expect(lines.at(-1)).toMatchObject({ key: '007', valueBase64: 'wA==' });
+});
+
+test('the lines of the input are one append, and a part of them is never stored', async () => {
+  await append('lines', '--expected none', { input: '\ufeffa\r\n\nb' });
+  expect((await append('lines', '--expected any')).code).toBe(2);
+  for (const megabytes of [2, 17]) {
+    const input = `${'x'.repeat(1 << 19)}\n`.repeat(2 * megabytes);
+    expect((await append('lines', '--expected any', { input })).code).toBe(4);
+  }
+  const [input, controller] = [new PassThrough(), new AbortController()];
+  const running = append('lines', '--expected any', { input, signal: controller.signal });
+  input.write('half\n');
+  await expect.poll(() => input.readableLength).toBe(0);
+  controller.abort(new Interrupted('SIGINT'));
+  expect((await running).code).toBe(130);
+  expect(await valuesOf('lines')).toEqual(['a', '', 'b']);
+});
+
+test('a repeat with an id stores nothing', async () => {
+  const write = async () =>
+    JSON.parse((await append('id', 'a --expected none --id 1 --json')).stdout);
+  const first = await write();
+  expect([first.duplicate, await write()]).toEqual([false, { ...first, duplicate: true }]);
+  expect(await valuesOf('id')).toEqual(['a']);
+});
+
+test('an unknown outcome names the id with which to repeat the command', async () => {
+  const cause = new Error('no answer came');
+  const failure = new VarveError('OUTCOME_UNKNOWN', 'unknown', { cause, appendId: '-x' });
+  const eventStore = () => ({ append: () => Promise.reject(failure) });
+  const { code, stderr } = await append('k', 'a --expected any', {
+    connect: async (options) => Object.assign(await connect(options), { eventStore }),
+  });
+  expect([code, stderr]).toEqual([5, expect.stringMatching(/no answer came; .* --id=-x,/)]);
+});
+
+test('a read takes a range, a direction and a limit', async () => {
+  const last = Number((await append('range', 'a b c d --expected none')).stdout);
+  const between = ['--after', `${last - 3}`, '--before', `${last}`];
+  expect(await valuesOf('range', ...between)).toEqual(['b', 'c']);
+  expect(await valuesOf('range', '--backwards', '--limit', '2')).toEqual(['d', 'c']);
+  expect(await read('nobody')).toEqual({ code: 0, stdout: '', stderr: '' });
+});
+
+test('--follow goes on with new events until Ctrl-C', async () => {
+  await append('live', 'old --expected none');
+  const [stdout, controller] = [new Captured(), new AbortController()];
+  const args = ['events', 'read', 'orders', 'live', '--follow'];
+  const running = run(args, { stdout, signal: controller.signal });
+  await stdout.until('old');
+  await append('live', 'new --expected any');
+  await stdout.until('new');
+  controller.abort(new Interrupted('SIGINT'));
+  expect(await running).toMatchObject({ code: 130, stderr: '' });
+});
+
+test.each([
+  ['append orders k a', 2, "required option '--expected <VERSION>'"],
+  ['append orders k a --expected latest', 2, 'a version such as 0, none for a new key, or any'],
+  [`append orders k a --expected any --id ${'i'.repeat(257)}`, 2, '1 to 256 bytes'],
+  ['read orders k --follow --backwards', 2, 'cannot be used with'],
+  ['read missing k', 3, 'make it with: varve events create missing'],
+  ['read plain k', 4, 'key.index=none, not events; make a new one with: varve events create'],
+  ['append prices k a --expected any', 4, 'key.index=table, not events; use: varve table'],
+])('events %s says what would be right', async (args, code, message) => {
+  await run(['topic', 'create', 'plain']);
+  await run(['table', 'create', 'prices']);
+  const stderr = expect.stringContaining(message);
+  expect(await run(['events', ...args.split(' ')])).toEqual({ code, stdout: '', stderr });
+});

@@ -3,6 +3,7 @@ import { clientSuite } from './client/client-suite.ts';
 import { clusterSuite } from './cluster/cluster-suite.ts';
 import { describeStates, runCrashStates } from './crash-states/run-crash-states.ts';
 import { dropSyncs } from './drop-syncs.ts';
+import { keysSuite } from './keys/keys-suite.ts';
 import { quorumSuite } from './quorum/quorum-suite.ts';
 import { runSeed, type SeedResult } from './run-seed.ts';
 import { runSuite, SUITE_USAGE } from './seed-suite.ts';
@@ -92,7 +93,8 @@ try {
   else if (suite === 'raft') process.exitCode = await runSuite(quorumSuite, args);
   else if (suite === 'cluster') process.exitCode = await runSuite(clusterSuite, args);
   else if (suite === 'client') process.exitCode = await runSuite(clientSuite, args);
-  else throw new Error(`there is no suite ${suite}, but raft, cluster and client`);
+  else if (suite === 'keys') process.exitCode = await runSuite(keysSuite, args);
+  else throw new Error(`there is no suite ${suite}, but raft, cluster, client and keys`);
 } catch (error) {
   console.error(error instanceof Error ? error.message : error);
   console.error(suite === undefined ? USAGE : SUITE_USAGE);

@@ -4,9 +4,10 @@ import type { ClusterResult } from './run-cluster-seed.ts';
 /** After so many seeds all that is needed has to have occurred. */
 export const SEEDS_FOR_TOTALS = 100;
 
-/** Without it the seeds' being green says little. */
+export const ALL_FAULTS: readonly string[] = FAULT_KINDS.map((kind) => `fault ${kind}`);
+
 const NEEDED: readonly string[] = [
-  ...FAULT_KINDS.map((kind) => `fault ${kind}`),
+  ...ALL_FAULTS,
   'disks replaced',
   'copies refused',
   'copies that served apart',
@@ -28,6 +29,12 @@ export class ClusterTotals {
   operations = 0;
   faults = 0;
   virtualMs = 0;
+  readonly #needed: readonly string[];
+
+  /** @param needed what must occur, or green seeds say little */
+  constructor(needed: readonly string[] = NEEDED) {
+    this.#needed = needed;
+  }
 
   add({ counts, acknowledged, operations, faults, virtualMs }: ClusterResult): void {
     this.seeds++;
@@ -40,7 +47,7 @@ export class ClusterTotals {
 
   /** What is needed and did not occur. */
   get missing(): string[] {
-    return NEEDED.filter((name) => this.#of(name) === 0);
+    return this.#needed.filter((name) => this.#of(name) === 0);
   }
 
   /** One line each. */

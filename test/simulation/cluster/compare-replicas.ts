@@ -6,7 +6,7 @@ import { isInternalTopic } from '../../../src/metadata/image.ts';
 import { partitionName } from '../../../src/model/ids.ts';
 import { BatchView } from '../../../src/records/batch-view.ts';
 import { DATA_DIR, type ServerCluster } from '../../support/server-cluster.ts';
-import { TABLE, type Table, wrongKeys } from './compacted-table.ts';
+import { type Table, wrongKeys } from './compacted-table.ts';
 
 /** A replica on the disk of a node that has stopped in order. */
 interface Copy {
@@ -17,15 +17,15 @@ interface Copy {
 }
 
 /**
- * Says where replicas of a partition do not hold the same bytes, up to the same end. Each replica of the
- * compacted topic compacts for itself, and must hold the state of `table`.
+ * Says where replicas of a partition do not hold the same bytes, up to the same end. Each replica of a
+ * compacted topic compacts for itself, and must hold the state that `tables` has for it.
  *
  * @param ids in the order in which they have stopped
  */
 export async function compareReplicas(
   cluster: ServerCluster,
   ids: readonly number[],
-  table: Table,
+  tables: ReadonlyMap<string, Table>,
 ): Promise<string[]> {
   const findings: string[] = [];
   const seen = new Map<string, Copy>();
@@ -36,7 +36,8 @@ export async function compareReplicas(
     for (const mark of logs.values()) {
       const name = partitionName(mark.topicPartition);
       const copy = { id, mark, batches: await batchesOf(files, name, findings) };
-      if (mark.topicPartition.topic === TABLE) {
+      const table = tables.get(mark.topicPartition.topic);
+      if (table !== undefined) {
         const batches = copy.batches
           .values()
           .map((text) => new BatchView(Buffer.from(text, 'latin1'), 0));

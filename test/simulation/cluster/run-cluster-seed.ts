@@ -2,13 +2,10 @@ import { adminMethods } from '../../../src/rpc/api/services.ts';
 import { RpcError } from '../../../src/rpc/transport.ts';
 import { hostOf, type ServerCluster } from '../../support/server-cluster.ts';
 import { type Violation, violationsOf } from '../checkers/all.ts';
-import type { History } from '../history.ts';
-import { Workload } from '../workload.ts';
 import { ClusterFaults } from './cluster-faults.ts';
+import { type ClusterLoad, recordsLoad } from './cluster-load.ts';
 import { type ClusterPlan, SCRUB_MS, VOTERS } from './cluster-plan.ts';
-import { drawClusterTopics } from './cluster-topics.ts';
 import { ClusterWorld, type Print, textOf } from './cluster-world.ts';
-import { writeTable } from './compacted-table.ts';
 import { compareReplicas } from './compare-replicas.ts';
 
 export interface ClusterResult {
@@ -41,9 +38,11 @@ const DEPOSED_MS = 2_000;
 export async function runPlan(
   plan: ClusterPlan,
   print: Print | null = null,
+  loadOf: (world: ClusterWorld) => ClusterLoad = recordsLoad,
 ): Promise<ClusterResult> {
   const world = new ClusterWorld(plan, print);
   const faults = new ClusterFaults(world);
+  const load = loadOf(world);
   const { history, cluster } = world;
   const failures: Violation[] = [];
   const onRejection = (error: unknown): void => {
@@ -51,7 +50,7 @@ export async function runPlan(
   };
   process.on('unhandledRejection', onRejection);
   try {
-    await play(plan, world, faults);
+    await play(plan, world, faults, load);
   } catch (error) {
     failures.push({ checker: 'progress', problem: textOf(error) });
   } finally {
@@ -59,29 +58,24 @@ export async function runPlan(
   }
   for (const error of cluster.errors)
     failures.push({ checker: 'no error', problem: textOf(error) });
-  const { acknowledged } = history;
+  const { acknowledged, operations } = load;
   const counts = countLines(cluster);
   for (const [kind, count] of faults.done) counts.set(`fault ${kind}`, count);
-  counts.set('commits of the group', history.group.commits.length);
-  counts.set('partitions given to members', history.group.ownerships.length);
+  for (const [name, count] of load.counts()) counts.set(name, count);
   counts.set('copies refused', world.copies.outcomes.refused);
   counts.set('copies that served apart', world.copies.outcomes.served);
-  counts.set('unclean elections', world.risky.uncleanElections);
   counts.set('disks replaced', world.replacedDisks);
   return {
     seed: plan.seed,
-    violations: [...failures, ...violationsOf(history)],
+    violations: [...load.violations(), ...failures, ...violationsOf(history)],
     counts,
     acknowledged,
-    operations: operationsOf(history),
+    operations,
     faults: faults.count,
     virtualMs: world.nowMs,
     traceHash: `${cluster.scheduler.traceHash.toString(16)}-${acknowledged}-${history.reads.length}`,
   };
 }
-
-const operationsOf = ({ sends, reads, marks, changes }: History): number =>
-  sends.length + reads.length + marks.length + changes;
 
 /** How often nodes have said what. */
 function countLines({ nodes }: ServerCluster): Map<string, number> {
@@ -99,17 +93,19 @@ export function voidReason({ acknowledged, operations, faults }: ClusterResult):
   return faults < LEAST.faults ? `there were ${faults} faults` : null;
 }
 
-async function play(plan: ClusterPlan, world: ClusterWorld, faults: ClusterFaults): Promise<void> {
-  const { cluster, scene } = world;
-  const workload = new Workload(scene, drawClusterTopics);
+async function play(
+  plan: ClusterPlan,
+  world: ClusterWorld,
+  faults: ClusterFaults,
+  load: ClusterLoad,
+): Promise<void> {
+  const { cluster } = world;
   for (const id of world.ids) world.start(id);
   await within(world, HEALING_MS, 'not all nodes serve', () => isServing(world));
   let isFinished = false;
-  const running = Promise.all([writeTable(scene), workload.run(), world.risky.run(scene)]).finally(
-    () => {
-      isFinished = true;
-    },
-  );
+  const running = load.run().finally(() => {
+    isFinished = true;
+  });
   running.catch(() => {});
   faults.schedule(plan.faults);
   await cluster.pass(plan.shape.stormMs);
@@ -127,29 +123,27 @@ async function play(plan: ClusterPlan, world: ClusterWorld, faults: ClusterFault
     world,
     FINISHING_MS,
     'too little is done',
-    () =>
-      world.history.acknowledged >= LEAST.acknowledged &&
-      operationsOf(world.history) >= LEAST.operations,
+    () => load.acknowledged >= LEAST.acknowledged && load.operations >= LEAST.operations,
   );
   world.endLoad();
   await within(
     world,
     FINISHING_MS,
-    () => `not everybody was answered: ${workload.busy.join(', ')}`,
+    () => `not everybody was answered: ${load.busy.join(', ')}`,
     () => isFinished,
   );
-  const [table] = await running;
+  await running;
   // Only the scrubber finds damage in records that nobody reads.
   await cluster.pass(CALM_MS + (plan.shape.rottingId === null ? 0 : SCRUB_MS));
   let isRead = false;
-  const reading = workload.readAll().finally(() => {
+  const reading = load.readAll().finally(() => {
     isRead = true;
   });
   reading.catch(() => {});
   await within(
     world,
     FINISHING_MS,
-    () => `not everything can be read: ${workload.busy.join(', ')}`,
+    () => `not everything can be read: ${load.busy.join(', ')}`,
     () => isRead,
   );
   await reading;
@@ -157,8 +151,8 @@ async function play(plan: ClusterPlan, world: ClusterWorld, faults: ClusterFault
   await checkVoters(world);
   for (const id of world.ids) await cluster.stop(id);
   world.history.findings.push(
-    ...(await compareReplicas(cluster, world.ids, table)),
-    ...world.risky.findings(),
+    ...(await compareReplicas(cluster, world.ids, load.tables)),
+    ...load.inspect(),
   );
 }
 

@@ -1,0 +1,56 @@
+import type { Violation } from '../checkers/all.ts';
+import { Workload } from '../workload.ts';
+import { drawClusterTopics } from './cluster-topics.ts';
+import type { ClusterWorld } from './cluster-world.ts';
+import { TABLE, type Table, writeTable } from './compacted-table.ts';
+
+/** Those who use a cluster during a seed. Suites share the world and its faults, and differ in this. */
+export interface ClusterLoad {
+  /** Who has not come to an end. */
+  readonly busy: readonly string[];
+  readonly acknowledged: number;
+  readonly operations: number;
+  /** What each replica of a compacted topic must hold in the end, by the name of the topic. */
+  readonly tables: ReadonlyMap<string, Table>;
+  /** Resolves when the load is over, and everybody is answered. */
+  run(): Promise<unknown>;
+  /** Reads everything once more, when nothing is written any more. */
+  readAll(): Promise<void>;
+  /** What is wrong on the disks, when all nodes have stopped in order. */
+  inspect(): string[];
+  /** What its own checkers find. */
+  violations(): Violation[];
+  /** What has occurred, by name. */
+  counts(): Iterable<readonly [string, number]>;
+}
+
+/** Producers, consumers, a group and the owners of topics. */
+export function recordsLoad({ scene, history, risky }: ClusterWorld): ClusterLoad {
+  const workload = new Workload(scene, drawClusterTopics);
+  const tables = new Map<string, Table>();
+  return {
+    get busy() {
+      return workload.busy;
+    },
+    get acknowledged() {
+      return history.acknowledged;
+    },
+    get operations() {
+      const { sends, reads, marks, changes } = history;
+      return sends.length + reads.length + marks.length + changes;
+    },
+    tables,
+    async run() {
+      const [table] = await Promise.all([writeTable(scene), workload.run(), risky.run(scene)]);
+      tables.set(TABLE, table);
+    },
+    readAll: () => workload.readAll(),
+    inspect: () => risky.findings(),
+    violations: () => [],
+    counts: () => [
+      ['commits of the group', history.group.commits.length],
+      ['partitions given to members', history.group.ownerships.length],
+      ['unclean elections', risky.uncleanElections],
+    ],
+  };
+}

@@ -1,0 +1,121 @@
+import { type KeyTopic, partitionOfKey } from './key-topics.ts';
+
+export type Version = number | 'none';
+export type Versions = ReadonlyMap<string, Version>;
+
+/** One append, however often it is sent. */
+export interface Append {
+  readonly id: string;
+  readonly topic: KeyTopic;
+  /** Of one partition. No other append has one of these values. */
+  readonly records: readonly { readonly key: string; readonly value: string | null }[];
+  readonly conditions: Versions;
+}
+
+/** An append, and what its sender heard. Without a success or a refusal its outcome is unknown. */
+export interface Write extends Append {
+  readonly began: number;
+  readonly successes: { readonly ended: number; readonly versions: Versions }[];
+  /** The error that said that it is not stored. */
+  refusal?: string;
+}
+
+/** A conflict or a confirmed read: the keys had these versions at one moment between call and answer. */
+export interface Observation {
+  readonly what: string;
+  readonly topic: KeyTopic;
+  readonly began: number;
+  readonly ended: number;
+  readonly versions: Versions;
+}
+
+export interface SeenRecord {
+  readonly offset: number;
+  readonly value: string | null;
+}
+
+/** What a read or a subscription gave. Of events it must be all in the range, once and in order. */
+export interface Reading {
+  readonly what: string;
+  readonly topic: KeyTopic;
+  readonly key: string;
+  /** Exclusive. */
+  readonly after: number;
+  readonly upTo: number;
+  readonly records: readonly SeenRecord[];
+}
+
+/** The versions that one watcher of a table saw, in its order. */
+export interface Watch {
+  readonly topic: KeyTopic;
+  readonly key: string;
+  readonly versions: Version[];
+}
+
+/** A committed record, as a plain consumer got it. */
+export interface LoggedRecord extends SeenRecord {
+  readonly key: string;
+  /** The id of the append that begins with this record. */
+  readonly id: string | undefined;
+}
+
+/** All that the users of keys saw. Its times only order events: each is later than the one before. */
+export class KeyHistory {
+  readonly writes: Write[] = [];
+  readonly observations: Observation[] = [];
+  readonly readings: Reading[] = [];
+  readonly watches: Watch[] = [];
+  readonly counts = new Map<string, number>();
+  readonly #logs = new Map<string, LoggedRecord[]>();
+  #now = 0;
+
+  now(): number {
+    return ++this.#now;
+  }
+
+  count(what: string): void {
+    this.counts.set(what, (this.counts.get(what) ?? 0) + 1);
+  }
+
+  /** Every record that a partition has ever committed, by its offset. */
+  log({ name }: KeyTopic, partition: number): LoggedRecord[] {
+    const log = this.#logs.get(`${name}-${partition}`) ?? [];
+    this.#logs.set(`${name}-${partition}`, log);
+    return log;
+  }
+
+  logOfKey(topic: KeyTopic, key: string): LoggedRecord[] {
+    return this.log(topic, partitionOfKey(topic, key));
+  }
+
+  begin(append: Append): Write {
+    const write = { ...append, began: this.now(), successes: [] };
+    this.writes.push(write);
+    return write;
+  }
+
+  succeeded(write: Write, versions: Versions): void {
+    if (write.successes.push({ ended: this.now(), versions }) === 1) this.count('successes');
+  }
+
+  conflicted(write: Write, actual: Versions): void {
+    const { id, topic, began, conditions } = write;
+    this.count('conflicts');
+    this.observe(`the conflict of ${id}`, topic, began, actual);
+    // A key of a table can have no version again, and then another attempt may succeed.
+    if (!topic.isTable || ![...conditions.values()].includes('none'))
+      write.refusal = 'VERSION_CONFLICT';
+  }
+
+  observe(what: string, topic: KeyTopic, began: number, versions: Versions): void {
+    this.observations.push({ what, topic, began, ended: this.now(), versions });
+  }
+
+  /** A confirmed read has given the records after an offset, up to the version of its key. */
+  read(reading: Omit<Reading, 'upTo'>, began: number, version: Version): void {
+    const { what, topic, key } = reading;
+    this.count('confirmed reads');
+    this.readings.push({ ...reading, upTo: version === 'none' ? -1 : version });
+    this.observe(what, topic, began, new Map([[key, version]]));
+  }
+}

@@ -1,0 +1,199 @@
+import type { Client } from '../../../src/client/client.ts';
+import { VarveError } from '../../../src/client/errors.ts';
+import { hostOf } from '../../support/server-cluster.ts';
+import { answered, connected, sleep } from '../actors/scene.ts';
+import type { Violation } from '../checkers/all.ts';
+import type { ClusterLoad } from '../cluster/cluster-load.ts';
+import type { ClusterWorld } from '../cluster/cluster-world.ts';
+import type { Table } from '../cluster/compacted-table.ts';
+import { age } from './aging.ts';
+import {
+  copyLogs,
+  HOT_KEYS,
+  type KeyScene,
+  producePlainly,
+  Subscriber,
+  useKeys,
+} from './key-actors.ts';
+import { keyViolationsOf } from './key-checkers.ts';
+import { keyFilesOf, rotKeyFiles } from './key-files.ts';
+import { KeyHistory } from './key-history.ts';
+import { EVENTS, KEY_TOPICS, type KeyTopic, partitionOfKey, TABLE } from './key-topics.ts';
+import { LibraryUser, RawUser } from './key-users.ts';
+import { keyRead } from './raw-keys.ts';
+
+/** Writers, readers and subscribers of keys, a plain producer, and a consumer that copies the logs. */
+export class KeyLoad implements ClusterLoad {
+  readonly #world: ClusterWorld;
+  readonly #keys = new KeyHistory();
+  readonly #scene: KeyScene;
+  readonly #busy = new Set<string>();
+  readonly #subscribers: Subscriber[];
+  /** Those who read until the very end, and what stops them. */
+  readonly #followers: Promise<void>[] = [];
+  readonly #stop = new AbortController();
+  #client: Client | undefined;
+  #hasLogs = false;
+
+  constructor(world: ClusterWorld) {
+    this.#world = world;
+    this.#scene = { ...world.scene, keys: this.#keys, writing: new Set() };
+    this.#subscribers = HOT_KEYS.map((key) => new Subscriber(this.#scene, EVENTS, key));
+  }
+
+  get busy(): string[] {
+    return [...this.#busy];
+  }
+
+  get acknowledged(): number {
+    return this.#keys.counts.get('successes') ?? 0;
+  }
+
+  get operations(): number {
+    return this.acknowledged + this.#keys.observations.length;
+  }
+
+  get tables(): ReadonlyMap<string, Table> {
+    const newest = new Map(this.#keys.log(TABLE, 0).map(({ key, value }) => [key, value]));
+    const table = [...newest].flatMap(([key, value]) => (value ? [[key, value] as const] : []));
+    return new Map([[TABLE.name, new Map(table)]]);
+  }
+
+  async run(): Promise<void> {
+    const [world, scene, keys] = [this.#world, this.#scene, this.#keys];
+    const client = await connected(scene);
+    this.#client = client;
+    await this.#until('making topics', Promise.all(KEY_TOPICS.map((each) => this.#make(each))));
+    const { signal } = this.#stop;
+    this.#followers.push(
+      ...KEY_TOPICS.map((topic) => copyLogs(scene, client, topic, signal)),
+      ...this.#subscribers.map((subscriber) => subscriber.run(client, signal)),
+    );
+    const users = KEY_TOPICS.flatMap((topic) =>
+      [1, 2].flatMap((number) => {
+        const raw = `raw-${topic.name}-${number}`;
+        const library = `library-${topic.name}-${number}`;
+        return [
+          this.#until(raw, useKeys(raw, scene, this.#rawUser(raw), { topic, mostKeys: 3 })),
+          topic.isTable
+            ? Promise.resolve()
+            : this.#until(library, this.#useLibrary(library, topic)),
+        ];
+      }),
+    );
+    await Promise.all([
+      ...users,
+      this.#until('the plain producer', producePlainly(scene, client)),
+      this.#until('aging', age(world, scene, this.#rawUser('aging'))),
+      rotKeyFiles(world, scene, keys),
+    ]);
+  }
+
+  async readAll(): Promise<void> {
+    await this.#until('the copy of the logs', this.#completeLogs());
+    this.#hasLogs = true;
+    await this.#until(
+      'a subscriber',
+      this.#waitFor(() => this.#subscribers.every(({ isCurrent }) => isCurrent)),
+    );
+    this.#stop.abort();
+    await Promise.all(this.#followers);
+    await Promise.all(KEY_TOPICS.map((topic) => this.#askEachReplica(topic)));
+    await this.#client!.close();
+  }
+
+  inspect(): string[] {
+    const { cluster, ids } = this.#world;
+    return ids.flatMap((id) =>
+      [...keyFilesOf(cluster.node(id).machine.disk.state)]
+        .filter(({ path }) => !path.endsWith('.keys'))
+        .map(({ path }) => `node ${id} has left ${path} behind`),
+    );
+  }
+
+  /** Without the whole logs the checkers would take sound appends for lost. */
+  violations(): Violation[] {
+    return this.#hasLogs ? keyViolationsOf(this.#keys) : [];
+  }
+
+  counts(): Iterable<readonly [string, number]> {
+    return this.#keys.counts;
+  }
+
+  async #make({ name, partitionCount, configs }: KeyTopic): Promise<void> {
+    const topic = { name, partitionCount, replicationFactor: 3, configs };
+    const admin = this.#client!.admin();
+    await answered(this.#scene, (options) => admin.createTopic(topic, options)).catch((error) => {
+      if (!VarveError.is(error) || error.code !== 'TOPIC_ALREADY_EXISTS') throw error;
+    });
+  }
+
+  #rawUser(name: string): RawUser {
+    return new RawUser(this.#scene, this.#keys, this.#scene.random.fork(`calls of ${name}`));
+  }
+
+  async #useLibrary(name: string, topic: KeyTopic): Promise<void> {
+    const scene = this.#scene;
+    const client = await connected(scene);
+    const user = new LibraryUser(client, this.#keys, scene.random.fork(`calls of ${name}`));
+    await useKeys(name, scene, user, { topic, mostKeys: topic.isTable ? 1 : 3 });
+    await client.close();
+  }
+
+  /** Each partition must take one more append. When the history has that one, it has all before it. */
+  async #completeLogs(): Promise<void> {
+    const keys = this.#keys;
+    const user = this.#rawUser('the last writer');
+    for (const topic of KEY_TOPICS) {
+      for (let partition = 0; partition < topic.partitionCount; partition++) {
+        const key = [...'stuvwxyz'].find((each) => partitionOfKey(topic, each) === partition)!;
+        const id = `last/${topic.name}-${partition}`;
+        const records = [{ key, value: id }];
+        const write = keys.begin({ id, topic, records, conditions: new Map() });
+        while ((await user.write(write)) === undefined) await sleep(this.#scene, 2);
+        const version = write.successes[0]!.versions.get(key) as number;
+        await this.#waitFor(() => (keys.log(topic, partition).at(-1)?.offset ?? -1) >= version);
+      }
+    }
+  }
+
+  /** Makes each replica the leader in turn, and reads all keys from it. So the checkers compare each index with the log. */
+  async #askEachReplica(topic: KeyTopic): Promise<void> {
+    const scene = this.#scene;
+    const admin = this.#client!.admin();
+    const user = this.#rawUser(`the last reader of ${topic.name}`);
+    const { partitions } = await answered(scene, (options) =>
+      admin.describeTopic(topic.name, options),
+    );
+    for (const { partition, replicaIds: all } of partitions) {
+      const place = { topic: topic.name, partition };
+      for (const id of all) {
+        const replicaIds = [id, ...all.filter((other) => other !== id)];
+        const unread = new Set(this.#keys.log(topic, partition).map(({ key }) => key));
+        const name = `the index of ${topic.name}-${partition} on node ${id}`;
+        this.#busy.add(name);
+        for (; unread.size > 0; await sleep(scene, 2)) {
+          const moves = { partitions: [{ ...place, replicaIds }] };
+          await answered(scene, (options) => admin.reassignPartitions(moves, options));
+          await answered(scene, (options) => admin.electLeaders([place], options));
+          for (const key of unread) {
+            const read = keyRead(topic, key);
+            if ((await user.readAt(`${hostOf(id)}:9095`, topic, read)) === undefined) break;
+            unread.delete(key);
+          }
+        }
+        this.#busy.delete(name);
+      }
+    }
+  }
+
+  async #waitFor(condition: () => boolean): Promise<void> {
+    while (!condition()) await sleep(this.#scene, 2);
+  }
+
+  async #until(name: string, work: Promise<unknown>): Promise<void> {
+    this.#busy.add(name);
+    await work;
+    this.#busy.delete(name);
+  }
+}

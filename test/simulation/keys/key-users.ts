@@ -1,0 +1,184 @@
+import type { Client } from '../../../src/client/client.ts';
+import { VarveError } from '../../../src/client/errors.ts';
+import type { KeyRead } from '../../../src/rpc/generated/varve/v1/key.ts';
+import type { Scene } from '../actors/scene.ts';
+import type { SimulatedRandom } from '../env/simulated-random.ts';
+import type { KeyHistory, SeenRecord, Version, Versions, Write } from './key-history.ts';
+import type { KeyTopic } from './key-topics.ts';
+import { appendAt, keyRead, readAt, recordsIn, versionsIn } from './raw-keys.ts';
+
+/** One way to use keys. It writes all that it hears into the history. */
+export interface KeyUser {
+  /** Returns the versions that it has learnt. */
+  write(write: Write): Promise<Versions | undefined>;
+  /** Returns the version of the key, unless the read has failed. */
+  read(topic: KeyTopic, key: string, after: number | undefined): Promise<Version | undefined>;
+  /** Resolves when no attempt is under way that has begun by now. */
+  settled?(): Promise<unknown>;
+}
+
+const PATIENCE_MS = 2_000;
+
+/**
+ * Sends each call to all brokers at once, and goes on with the first answer. So it asks deposed leaders
+ * while their successors serve, and its repeats race with earlier attempts.
+ */
+export class RawUser implements KeyUser {
+  readonly #scene: Scene;
+  readonly #history: KeyHistory;
+  readonly #random: SimulatedRandom;
+  readonly #attempts = new Set<Promise<unknown>>();
+
+  constructor(scene: Scene, history: KeyHistory, random: SimulatedRandom) {
+    this.#scene = scene;
+    this.#history = history;
+    this.#random = random;
+  }
+
+  async write(write: Write): Promise<Versions | undefined> {
+    let learnt: Versions | undefined;
+    for (let left = this.#random.between(1, 3); left > 0; left--) {
+      learnt = await this.#askAll((address) => this.#append(address, write));
+      if (learnt !== undefined && this.#random.chance(0.7)) break;
+      await this.#pause(this.#random.pick([0, 20, 300]));
+    }
+    return learnt;
+  }
+
+  read(topic: KeyTopic, key: string, after: number | undefined): Promise<Version | undefined> {
+    const random = this.#random;
+    const more = topic.isTable ? {} : { after, backwards: random.chance(0.3) };
+    const read = keyRead(topic, key, { ...more, maxWaitMs: random.pick([0, 0, 0, 100]) });
+    return this.#askAll((address) => this.readAt(address, topic, read));
+  }
+
+  async readAt(address: string, topic: KeyTopic, read: KeyRead): Promise<Version | undefined> {
+    const began = this.#history.now();
+    const answer = await readAt(this.#scene, address, read, PATIENCE_MS);
+    if (answer === undefined || answer.error !== undefined || answer.more)
+      return this.#failed(answer?.error?.name);
+    const records = read.backwards ? recordsIn(answer).reverse() : recordsIn(answer);
+    const [what, key] = [`a read at ${address}`, `${Buffer.from(read.key)}`];
+    const version = answer.version ?? 'none';
+    this.#history.read({ what, topic, key, after: read.after ?? -1, records }, began, version);
+    return version;
+  }
+
+  settled(): Promise<unknown> {
+    return Promise.all(this.#attempts);
+  }
+
+  async #append(address: string, write: Write): Promise<Versions | undefined> {
+    const answer = await appendAt(this.#scene, address, write, PATIENCE_MS);
+    if (answer?.error?.name === 'VERSION_CONFLICT') {
+      this.#history.conflicted(write, versionsIn(answer.conflicts));
+      return versionsIn(answer.conflicts);
+    }
+    if (answer === undefined || answer.error !== undefined)
+      return this.#failed(answer?.error?.name);
+    if (answer.duplicate) this.#history.count('repeats recognised');
+    this.#history.succeeded(write, versionsIn(answer.versions));
+    return versionsIn(answer.versions);
+  }
+
+  #failed(name = 'no answer'): undefined {
+    this.#history.count(`attempts with ${name}`);
+    if (/^(UNKNOWN_SERVER_ERROR|INVALID_)/.test(name))
+      this.#scene.history.complaints.push(`a sound call got ${name}`);
+  }
+
+  #askAll<T>(attempt: (address: string) => Promise<T | undefined>): Promise<T | undefined> {
+    const { promise, resolve } = Promise.withResolvers<T | undefined>();
+    const all = Promise.all(
+      this.#scene.brokers.map(async (address) => {
+        const result = await attempt(address);
+        if (result !== undefined) resolve(result);
+      }),
+    );
+    this.#attempts.add(all);
+    void all.then(() => this.#attempts.delete(all));
+    // A silent broker must not keep the user from the next leader.
+    void Promise.race([all, this.#pause(400)]).then(() => resolve(undefined));
+    return promise;
+  }
+
+  #pause(ms: number): Promise<void> {
+    return new Promise((resolve) => void this.#scene.env.timers.after(ms, resolve));
+  }
+}
+
+/** Uses the library, as a program does. */
+export class LibraryUser implements KeyUser {
+  readonly #client: Client;
+  readonly #history: KeyHistory;
+  readonly #random: SimulatedRandom;
+
+  constructor(client: Client, history: KeyHistory, random: SimulatedRandom) {
+    this.#client = client;
+    this.#history = history;
+    this.#random = random;
+  }
+
+  async write(write: Write): Promise<Versions | undefined> {
+    for (let isRepeat = false; ; isRepeat = true) {
+      try {
+        const versions = await this.#send(write);
+        this.#history.succeeded(write, versions);
+        return versions;
+      } catch (error) {
+        if (VarveError.is(error) && error.code === 'VERSION_CONFLICT') {
+          const actual = new Map(error.conflicts!.map((one) => [one.key as string, one.actual]));
+          this.#history.conflicted(write, actual);
+          return actual;
+        }
+        const code = passingCodeOf(error);
+        this.#history.count(`calls with ${code}`);
+        if (code !== 'OUTCOME_UNKNOWN' && !isRepeat) write.refusal = code;
+        if (code !== 'OUTCOME_UNKNOWN' || this.#random.chance(0.4)) return undefined;
+      }
+    }
+  }
+
+  async read(topic: KeyTopic, key: string): Promise<Version | undefined> {
+    const began = this.#history.now();
+    const backwards = this.#random.chance(0.3);
+    const records: SeenRecord[] = [];
+    try {
+      const store = this.#client.eventStore(topic.name, { value: 'string' });
+      for await (const record of store.read(key, { backwards, timeoutMs: PATIENCE_MS }))
+        records.push(record);
+    } catch (error) {
+      return void passingCodeOf(error);
+    }
+    if (backwards) records.reverse();
+    const version = records.at(-1)?.offset ?? 'none';
+    this.#history.read({ what: 'a read', topic, key, after: -1, records }, began, version);
+    return version;
+  }
+
+  async #send({ id, topic, records, conditions }: Write): Promise<Versions> {
+    const options = { id, timeoutMs: this.#random.pick([30, 500, 5_000]) };
+    const store = this.#client.eventStore(topic.name, { value: 'string' });
+    const keys = [...new Set([...records.map(({ key }) => key), ...conditions.keys()])].map(
+      (key) => ({
+        key,
+        expected: conditions.get(key) ?? ('any' as const),
+        events: records.filter((record) => record.key === key).map(({ value }) => value!),
+      }),
+    );
+    if (keys.length > 1) {
+      const { versions } = await store.appendMany(keys, options);
+      return new Map(versions.map(({ key, version }) => [key, version]));
+    }
+    const { key, expected, events } = keys[0]!;
+    const { version } = await store.append(key, events, { ...options, expected });
+    return new Map([[key, version]]);
+  }
+}
+
+/** Faults may make a call fail, but only with an error that says to try again. */
+export function passingCodeOf(error: unknown): string {
+  if (VarveError.is(error) && (error.retriable || error.code === 'OUTCOME_UNKNOWN'))
+    return error.code;
+  throw error;
+}

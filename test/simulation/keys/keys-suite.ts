@@ -1,0 +1,53 @@
+import { type ClusterPlan, drawPlan } from '../cluster/cluster-plan.ts';
+import { clusterSuite } from '../cluster/cluster-suite.ts';
+import { ALL_FAULTS, ClusterTotals } from '../cluster/cluster-totals.ts';
+import { type ClusterResult, runPlan, voidReason } from '../cluster/run-cluster-seed.ts';
+import { SimulatedRandom } from '../env/simulated-random.ts';
+import type { SeedSuite } from '../seed-suite.ts';
+import { KeyLoad } from './key-load.ts';
+
+/** A seed with fewer of these is void. */
+const LEAST = { conflicts: 30, 'confirmed reads': 100, 'repeats recognised': 5 };
+
+/** Without these, green seeds say little. */
+const NEEDED = [
+  ...ALL_FAULTS,
+  'disks replaced',
+  'compacted a log',
+  'flipped bits in key files',
+  'records of subscribers',
+  'calls with OUTCOME_UNKNOWN',
+  'attempts with KEY_INDEX_LOADING',
+  'a replica cuts off records that were never safe',
+  'a replica begins anew: its records do not go with those of its leader',
+];
+
+function drawKeysPlan(seed: number): ClusterPlan {
+  const plan = drawPlan(seed);
+  const settings = {
+    ...plan.shape.settings,
+    'log.key.index.memtable.entries': new SimulatedRandom(seed)
+      .fork('keys')
+      .pick(['8', '24', '80']),
+    // The clocks move ahead by days.
+    'producer.id.expiration.ms': '10000d',
+  };
+  return { ...plan, shape: { ...plan.shape, settings } };
+}
+
+/** The clusters and faults of the cluster suite, used by those who append to keys and read them. */
+export const keysSuite: SeedSuite<ClusterPlan, ClusterResult> = {
+  ...clusterSuite,
+  name: 'keys',
+  worker: new URL('./seed-worker.ts', import.meta.url),
+  makeTotals: () => new ClusterTotals(NEEDED),
+  drawPlan: drawKeysPlan,
+  runPlan: (plan, print) => runPlan(plan, print, (world) => new KeyLoad(world)),
+  voidReason(result) {
+    for (const [name, least] of Object.entries(LEAST)) {
+      const count = result.counts.get(name) ?? 0;
+      if (count < least) return `there were ${count} ${name}`;
+    }
+    return voidReason(result);
+  },
+};

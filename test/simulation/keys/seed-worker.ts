@@ -1,0 +1,8 @@
+import { parentPort } from 'node:worker_threads';
+import { keysSuite } from './keys-suite.ts';
+
+/** Runs each seed that it is sent, and sends the result. */
+const port = parentPort!;
+port.on('message', (seed: number) => {
+  void keysSuite.runPlan(keysSuite.drawPlan(seed)).then((result) => port.postMessage(result));
+});

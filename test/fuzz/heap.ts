@@ -7,7 +7,7 @@ import {
   MAX_ENTRIES,
   produceRequestCodec,
 } from '../../src/rpc/api/log-codecs.ts';
-import { adminMethods } from '../../src/rpc/api/services.ts';
+import { adminMethods, keyMethods } from '../../src/rpc/api/services.ts';
 
 /**
  * How much memory a request takes when it is decoded, and nothing has yet said that it is taken:
@@ -96,6 +96,20 @@ export async function measureHeap(): Promise<HeapMeasure[]> {
     await measure('ListOffsets', listOffsets.request.decode, () =>
       repeat(9999, () => field(1, topic)),
     ),
+    ...(await measureKeyRequests(1_000)),
+    ...(await measureKeyRequests(9_999)),
+    ...(await measureKeyRequests(200_000)),
+  ];
+}
+
+async function measureKeyRequests(count: number): Promise<HeapMeasure[]> {
+  const { append, readKey } = keyMethods;
+  const empty = (number: number): Buffer => repeat(count, () => field(number, Buffer.alloc(0)));
+  return [
+    await measure(`${count} empty appends`, append.request.decode, () => empty(1)),
+    await measure(`${count} empty events`, append.request.decode, () => field(1, empty(6))),
+    await measure(`${count} empty conditions`, append.request.decode, () => field(1, empty(7))),
+    await measure(`${count} empty reads`, readKey.request.decode, () => empty(1)),
   ];
 }
 

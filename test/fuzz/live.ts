@@ -11,7 +11,7 @@ import {
   openCall,
   RawConnection,
 } from '../support/raw-http2.ts';
-import { messageTargets } from './message-targets.ts';
+import { FUZZED_EVENTS, messageTargets } from './message-targets.ts';
 import { mutate } from './mutate.ts';
 import { FUZZED_TOPIC, recordSession } from './recording.ts';
 import type { FuzzPlan } from './run-targets.ts';
@@ -55,6 +55,7 @@ export async function fuzzLive({ seed, inputs }: FuzzPlan): Promise<LiveTotals> 
 
 async function besideBystander(broker: BrokerProcess, plan: FuzzPlan): Promise<LiveTotals> {
   const frames = await recordSession(broker.address);
+  await createEvents(broker.address);
   const bystander = await Bystander.start(broker.address, 'bystander');
   const random = new SimulatedRandom(plan.seed).fork('live');
   const attack = new LiveAttack(broker.address, frames, random);
@@ -72,8 +73,10 @@ async function besideBystander(broker: BrokerProcess, plan: FuzzPlan): Promise<L
     violations.push(`the broker met something unexpected: ${line}`);
   }
   if (grownBytes > MAX_GROWTH_BYTES) violations.push(`memory grew by ${grownBytes} bytes`);
-  const appended = await endOffset(broker.address);
+  const appended = await endOffset(broker.address, FUZZED_TOPIC);
   if (appended < 10) violations.push(`void: only ${appended} mutated records were appended`);
+  if ((await endOffset(broker.address, FUZZED_EVENTS)) === 0)
+    violations.push('void: no mutated append to a key was stored');
   return {
     appended,
     inputs: plan.inputs,
@@ -84,9 +87,15 @@ async function besideBystander(broker: BrokerProcess, plan: FuzzPlan): Promise<L
   };
 }
 
-async function endOffset(address: string): Promise<number> {
+async function createEvents(address: string): Promise<void> {
   using stranger = new Stranger(address);
-  const partitions = [{ topic: FUZZED_TOPIC, partition: 0, latest: true }];
+  const topics = [{ name: FUZZED_EVENTS, partition_count: 1, configs: { 'key.index': 'events' } }];
+  await stranger.unary(`${ADMIN}/CreateTopics`, { topics });
+}
+
+async function endOffset(address: string, topic: string): Promise<number> {
+  using stranger = new Stranger(address);
+  const partitions = [{ topic, partition: 0, latest: true }];
   const answer = await stranger.unary(`${ADMIN}/ListOffsets`, { partitions });
   return answer.partitions[0].offset;
 }
@@ -95,6 +104,8 @@ async function endOffset(address: string): Promise<number> {
 const paths: ReadonlyMap<string, string> = new Map([
   ['ProduceRequest', '/varve.v1.LogService/Produce'],
   ['FetchRequest', '/varve.v1.LogService/Fetch'],
+  ['AppendRequest', '/varve.v1.KeyService/Append'],
+  ['ReadKeyRequest', '/varve.v1.KeyService/ReadKey'],
   ...['CreateTopics', 'DeleteTopics', 'CreatePartitions', 'DescribeTopics', 'DescribeConfigs']
     .concat(['AlterConfigs', 'ListOffsets', 'DeleteRecords'])
     .map((name) => [name, `/varve.v1.AdminService/${name}`] as const),

@@ -10,7 +10,7 @@ import {
   produceResponseCodec,
 } from '../../src/rpc/api/log-codecs.ts';
 import type { ProduceRequest } from '../../src/rpc/api/log-messages.ts';
-import { adminMethods } from '../../src/rpc/api/services.ts';
+import { adminMethods, keyMethods } from '../../src/rpc/api/services.ts';
 import type { MessageCodec } from '../../src/rpc/method.ts';
 import type { Target } from './target.ts';
 
@@ -209,4 +209,44 @@ function adminTarget<T>(name: string, codec: MessageCodec<T>, messages: readonly
   return messageTarget(name, 1, { codec, messages });
 }
 
-export const messageTargets: readonly Target[] = [...logMessages, ...adminMessages];
+/** The live fuzzer makes this topic, with a key index. */
+export const FUZZED_EVENTS = 'events';
+
+const keyItem = { correlationId: 1, topic: FUZZED_EVENTS, topicId: '', partition: 0 };
+const key = text.encode('k');
+const keyRecord = { ...plainRecord, key };
+const keyAppend = { ...keyItem, id: '', timeoutMs: 0, records: [keyRecord], conditions: [] };
+const keyRead = {
+  ...{ ...keyItem, key, backwards: false, limit: 0 },
+  ...{ stale: false, maxWaitMs: 0, appendId: '' },
+};
+
+const keyMessages: readonly Target[] = [
+  messageTarget('AppendRequest', 4, {
+    codec: keyMethods.append.request,
+    messages: [
+      { appends: [keyAppend] },
+      {
+        appends: [
+          { ...keyAppend, id: 'one', conditions: [{ key, version: 0 }, { key: none }] },
+          { ...keyAppend, timeoutMs: 100, records: [keyRecord, { ...bare, key: none }] },
+          { ...keyAppend, topicId: 'AAAAAAAAAAAAAAAAAAAAAQ' },
+        ],
+      },
+    ],
+  }),
+  messageTarget('ReadKeyRequest', 4, {
+    codec: keyMethods.readKey.request,
+    messages: [
+      { reads: [{ ...keyRead, limit: 3, appendId: 'one' }] },
+      {
+        reads: [
+          { ...keyRead, after: 0, before: 2 ** 40, backwards: true, limit: 10 },
+          { ...keyRead, key: none, after: 2 ** 40, stale: true, maxWaitMs: 20 },
+        ],
+      },
+    ],
+  }),
+];
+
+export const messageTargets: readonly Target[] = [...logMessages, ...adminMessages, ...keyMessages];

@@ -83,6 +83,19 @@ const cluster: Suite = {
   verdict: verdictOfSimulation,
 };
 
+/** The same clusters, used by those who append to keys and read them. */
+const keyClusters: Suite = {
+  ...cluster,
+  name: 'key-clusters',
+  huntedSeeds: 10,
+  command: (seed, seeds) => ({
+    args: [
+      ...['test/simulation/main.ts', '--suite', 'keys', '--whole', '--workers', '1'],
+      ...['--from', `${seed}`, '--seeds', `${seeds}`],
+    ],
+  }),
+};
+
 /** Drawn programs that use the client. */
 const client: Suite = {
   name: 'client',
@@ -136,6 +149,8 @@ const all: readonly Suite[] = [
   raftNodes,
   client,
   cluster,
+  keyClusters,
+  vitest('key-scenarios', ['test/simulation/scenarios/keys.smoke.test.ts']),
   vitest('raft-transcripts', ['test/transcript/raft']),
   property('log', 200, 15),
   property('quorum', 300),

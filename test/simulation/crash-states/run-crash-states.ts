@@ -5,6 +5,7 @@ import {
   noTotals,
   type Totals,
 } from './explorer.ts';
+import { keyScripts } from './key-scripts.ts';
 import { logScripts } from './log-scripts.ts';
 import { metadataScripts } from './metadata-scripts.ts';
 import { mixedLogScript, mixedMetadataScript } from './mixed-scripts.ts';
@@ -71,7 +72,11 @@ const playOf =
     return script.name;
   };
 
-const shortScripts: readonly Play[] = [...logScripts.map(playOf), ...metadataScripts.map(playOf)];
+const shortScripts: readonly Play[] = [
+  ...logScripts.map(playOf),
+  ...metadataScripts.map(playOf),
+  ...keyScripts.map(playOf),
+];
 
 async function attempt(
   settings: ExploreSettings,

@@ -19,6 +19,7 @@ import {
   ROOT,
   recordsIn,
 } from '../../unit/log/log-world.ts';
+import { KeyedLog } from '../crash-states/key-scripts.ts';
 import { MetadataSession } from '../crash-states/metadata-session.ts';
 import type { DiskFault } from '../env/disk-faults.ts';
 import { SimulatedRandom } from '../env/simulated-random.ts';
@@ -427,6 +428,19 @@ export const syncScenarios: readonly SyncScenario[] = [
       const findings = verifyFolder(world.env.files, FOLDER);
       const first = await world.run(findings.next());
       return first.done ? undefined : `${first.value.file}: ${first.value.problem}`;
+    },
+  },
+  {
+    // A torn file loses no record. But its parts are gone, so the start would have to read their records again.
+    name: 'a merged key file',
+    async play({ world }) {
+      const log = await world.run(KeyedLog.open(world.machine));
+      await world.run(log.append('abca'));
+      await world.run(log.merged());
+      world.crash('power');
+      const reopened = await world.run(KeyedLog.open(world.machine));
+      await world.run(reopened.check());
+      return undefined;
     },
   },
 ];

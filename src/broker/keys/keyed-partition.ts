@@ -142,8 +142,14 @@ export class KeyedPartition {
   /** Resolves if no other broker has committed a record before this call. A leader may be deposed without knowing. */
   async confirm(): Promise<void> {
     const { leader } = this.partition;
-    if (leader?.knowsSafeRecords === false)
+    if (leader?.knowsSafeRecords === false) {
+      // Nothing is committed until a replica is back. Reads that waited for that would hold up all others of their stream.
+      if (!leader.inSync.hasMinInSync) {
+        const detail = `the new leader of ${this.name} has too few replicas in sync to know what is committed`;
+        throw new ApiError(Errors.LEADER_NOT_AVAILABLE, detail);
+      }
       await this.committed(offsetAfter(leader.epochStartOffset, -1));
+    }
     // A follower can be current, too, so the role must be the same afterwards.
     if (leader !== null && (await this.partition.isCurrent()) && this.partition.leader === leader)
       return;

@@ -141,6 +141,24 @@ test('a leader that is cut off answers neither a read nor a conflict', async () 
   expect(await keys.append(1, ['a=3'], { a: 0 })).toMatch(REFUSED);
 });
 
+test('a new leader that cannot commit refuses reads, which would hold up those of other partitions', async () => {
+  const configs = { ...EVENTS.configs, 'min.insync.replicas': '2' };
+  const keys = await KeyCluster.open({ ...EVENTS, configs }, [1, 2]);
+  const { cluster } = keys;
+  // Node 2 gets the record, and never hears that it is committed.
+  cluster.wires.cutOneWay(hostOf(2), hostOf(1));
+  void keys.sendAppend(1, ['a=1']);
+  await cluster.pass(20);
+  cluster.crash(1);
+  expect(await keys.successor()).toBe(2);
+  expect(await keys.read(2, 'a')).toBe('LEADER_NOT_AVAILABLE');
+  cluster.wires.mend();
+  await keys.start(1);
+  await keys.lead(2);
+  await cluster.pass(3_000);
+  expect(await keys.read(2, 'a')).toBe('0:1 @0');
+});
+
 test('after a forced election no entry points at the record that has taken its offset', async () => {
   const configs = { ...EVENTS.configs, 'min.insync.replicas': '1' };
   const keys = await KeyCluster.open({ ...EVENTS, configs }, [1, 2]);

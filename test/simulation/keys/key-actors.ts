@@ -153,13 +153,14 @@ export class Subscriber {
   async run(client: Client, signal: AbortSignal): Promise<void> {
     const [scene, topic, key, records] = [this.#scene, this.#topic, this.#key, this.#records];
     const random = scene.random.fork(`subscriber of ${key} in ${topic.name}`);
-    const store = client.eventStore(topic.name, { value: 'string' });
+    const versions: Version[] = [];
+    if (topic.isTable) scene.keys.watches.push({ topic, key, versions });
     try {
       for (;;) {
-        for await (const record of store.subscribe(key, { after: this.#version, signal })) {
+        for await (const version of this.#follow(client, signal)) {
           scene.keys.count('records of subscribers');
-          records.push(record);
-          this.#version = record.offset;
+          versions.push(version);
+          this.#version = version;
           if (random.chance(0.05)) break;
         }
         await sleep(scene, random.below(30));
@@ -169,6 +170,27 @@ export class Subscriber {
     } finally {
       const upTo = records.at(-1)?.offset ?? -1;
       scene.keys.readings.push({ what: 'a subscription', topic, key, after: -1, upTo, records });
+    }
+  }
+
+  async *#follow(client: Client, signal: AbortSignal): AsyncIterable<Version> {
+    const [topic, key] = [this.#topic, this.#key];
+    if (!topic.isTable) {
+      const store = client.eventStore(topic.name, { value: 'string' });
+      for await (const record of store.subscribe(key, { after: this.#version, signal })) {
+        this.#records.push(record);
+        yield record.offset;
+      }
+      return;
+    }
+    const table = client.table(topic.name, { value: 'string' });
+    for await (const { version, value } of table.watch(key, { signal })) {
+      if (version !== 'none') {
+        const records = [{ offset: version, value: value! }];
+        const reading = { what: 'a watch', topic, key, after: -1, upTo: version, records };
+        this.#scene.keys.readings.push(reading);
+      }
+      yield version;
     }
   }
 }

@@ -7,7 +7,7 @@ export type Versions = ReadonlyMap<string, Version>;
 export interface Append {
   readonly id: string;
   readonly topic: KeyTopic;
-  /** Of one partition. No other append has one of these values. */
+  /** Of one partition. */
   readonly records: readonly { readonly key: string; readonly value: string | null }[];
   readonly conditions: Versions;
 }

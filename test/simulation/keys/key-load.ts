@@ -18,7 +18,13 @@ import {
 import { keyViolationsOf } from './key-checkers.ts';
 import { keyFilesOf, rotKeyFiles } from './key-files.ts';
 import { KeyHistory } from './key-history.ts';
-import { EVENTS, KEY_TOPICS, type KeyTopic, partitionOfKey, TABLE } from './key-topics.ts';
+import {
+  COMPACTION_LAG_MS,
+  KEY_TOPICS,
+  type KeyTopic,
+  partitionOfKey,
+  TABLE,
+} from './key-topics.ts';
 import { LibraryUser, RawUser } from './key-users.ts';
 import { keyRead } from './raw-keys.ts';
 
@@ -38,7 +44,9 @@ export class KeyLoad implements ClusterLoad {
   constructor(world: ClusterWorld) {
     this.#world = world;
     this.#scene = { ...world.scene, keys: this.#keys, writing: new Set() };
-    this.#subscribers = HOT_KEYS.map((key) => new Subscriber(this.#scene, EVENTS, key));
+    this.#subscribers = KEY_TOPICS.flatMap((topic) =>
+      HOT_KEYS.map((key) => new Subscriber(this.#scene, topic, key)),
+    );
   }
 
   get busy(): string[] {
@@ -75,9 +83,7 @@ export class KeyLoad implements ClusterLoad {
         const library = `library-${topic.name}-${number}`;
         return [
           this.#until(raw, useKeys(raw, scene, this.#rawUser(raw), { topic, mostKeys: 3 })),
-          topic.isTable
-            ? Promise.resolve()
-            : this.#until(library, this.#useLibrary(library, topic)),
+          this.#until(library, this.#useLibrary(library, topic)),
         ];
       }),
     );
@@ -90,6 +96,7 @@ export class KeyLoad implements ClusterLoad {
   }
 
   async readAll(): Promise<void> {
+    await this.#until('the last deletions', this.#deleteDuringAbsence());
     await this.#until('the copy of the logs', this.#completeLogs());
     this.#hasLogs = true;
     await this.#until(
@@ -140,21 +147,42 @@ export class KeyLoad implements ClusterLoad {
     await client.close();
   }
 
+  /** A node misses deletions until their tombstones are gone. In the storm compaction is too slow for that. */
+  async #deleteDuringAbsence(): Promise<void> {
+    const [world, scene] = [this.#world, this.#scene];
+    const random = scene.random.fork('absence');
+    if (random.chance(0.5)) return;
+    const absent = random.pick(world.ids);
+    world.crash(absent, random.pick(['process', 'power']));
+    const keys = [...this.tables.get(TABLE.name)!.keys()];
+    for (let round = 0; round < 4; round++) {
+      await this.#store(TABLE, random.pick(keys), null);
+      for (const id of world.ids)
+        world.cluster.node(id).machine.clock.jumpWall(2 * COMPACTION_LAG_MS);
+      await sleep(scene, 20);
+    }
+    world.start(absent);
+  }
+
   /** Each partition must take one more append. When the history has that one, it has all before it. */
   async #completeLogs(): Promise<void> {
-    const keys = this.#keys;
-    const user = this.#rawUser('the last writer');
     for (const topic of KEY_TOPICS) {
       for (let partition = 0; partition < topic.partitionCount; partition++) {
         const key = [...'stuvwxyz'].find((each) => partitionOfKey(topic, each) === partition)!;
-        const id = `last/${topic.name}-${partition}`;
-        const records = [{ key, value: id }];
-        const write = keys.begin({ id, topic, records, conditions: new Map() });
-        while ((await user.write(write)) === undefined) await sleep(this.#scene, 2);
-        const version = write.successes[0]!.versions.get(key) as number;
-        await this.#waitFor(() => (keys.log(topic, partition).at(-1)?.offset ?? -1) >= version);
+        await this.#store(topic, key, 'last');
       }
     }
+  }
+
+  /** Repeats an append until it succeeds, and waits until the history has its record. */
+  async #store(topic: KeyTopic, key: string, value: string | null): Promise<void> {
+    const keys = this.#keys;
+    const id = `last/${keys.writes.length}`;
+    const user = this.#rawUser(id);
+    const write = keys.begin({ id, topic, records: [{ key, value }], conditions: new Map() });
+    while ((await user.write(write)) === undefined) await sleep(this.#scene, 2);
+    await user.settled();
+    await this.#waitFor(() => keys.logOfKey(topic, key).some((record) => record.id === id));
   }
 
   /** Makes each replica the leader in turn, and reads all keys from it. So the checkers compare each index with the log. */

@@ -26,7 +26,7 @@ export const TABLE: KeyTopic = {
   partitionCount: 1,
   configs: {
     ...{ 'key.index': 'table', 'segment.bytes': '16384', 'min.cleanable.dirty.ratio': '0' },
-    ...{ 'min.compaction.lag.ms': `${COMPACTION_LAG_MS}`, 'delete.retention.ms': '200' },
+    ...{ 'min.compaction.lag.ms': `${COMPACTION_LAG_MS}`, 'delete.retention.ms': '0' },
     'max.compaction.lag.ms': `${COMPACTION_LAG_MS}`,
   },
 };

@@ -141,23 +141,41 @@ export class LibraryUser implements KeyUser {
 
   async read(topic: KeyTopic, key: string): Promise<Version | undefined> {
     const began = this.#history.now();
-    const backwards = this.#random.chance(0.3);
-    const records: SeenRecord[] = [];
+    let records: SeenRecord[];
     try {
-      const store = this.#client.eventStore(topic.name, { value: 'string' });
-      for await (const record of store.read(key, { backwards, timeoutMs: PATIENCE_MS }))
-        records.push(record);
+      records = await (topic.isTable ? this.#get(topic, key) : this.#load(topic, key));
     } catch (error) {
       return void passingCodeOf(error);
     }
-    if (backwards) records.reverse();
     const version = records.at(-1)?.offset ?? 'none';
     this.#history.read({ what: 'a read', topic, key, after: -1, records }, began, version);
     return version;
   }
 
+  async #get({ name }: KeyTopic, key: string): Promise<SeenRecord[]> {
+    const table = this.#client.table(name, { value: 'string' });
+    const { value, version } = await table.get(key, { timeoutMs: PATIENCE_MS });
+    return version === 'none' ? [] : [{ offset: version, value: value! }];
+  }
+
+  async #load({ name }: KeyTopic, key: string): Promise<SeenRecord[]> {
+    const backwards = this.#random.chance(0.3);
+    const store = this.#client.eventStore(name, { value: 'string' });
+    const records = await Array.fromAsync(store.read(key, { backwards, timeoutMs: PATIENCE_MS }));
+    return backwards ? records.reverse() : records;
+  }
+
   async #send({ id, topic, records, conditions }: Write): Promise<Versions> {
     const options = { id, timeoutMs: this.#random.pick([30, 500, 5_000]) };
+    if (topic.isTable) {
+      const { key, value } = records[0]!;
+      const table = this.#client.table(topic.name, { value: 'string' });
+      const all = { ...options, expected: conditions.get(key) ?? ('any' as const) };
+      const { version } = await (value === null
+        ? table.delete(key, all)
+        : table.put(key, value, all));
+      return new Map([[key, version]]);
+    }
     const store = this.#client.eventStore(topic.name, { value: 'string' });
     const keys = [...new Set([...records.map(({ key }) => key), ...conditions.keys()])].map(
       (key) => ({

@@ -10,10 +10,12 @@ import { Consumer, type ConsumerParts } from './consumer/consumer.ts';
 import type { ConsumerOptions } from './consumer/consumer-options.ts';
 import { OffsetLookup } from './consumer/offset-lookup.ts';
 import { Pacer } from './consumer/pacer.ts';
+import type { ConsumerRecord } from './consumer/record-decoder.ts';
 import { closedError } from './errors.ts';
 import { GroupConsumer } from './group/group-consumer.ts';
 import type { GroupConsumerOptions } from './group/group-options.ts';
 import { EventStore } from './keys/event-store.ts';
+import { type FindOptions, findByKey, findNames } from './keys/find-by-key.ts';
 import { KeyClient } from './keys/key-client.ts';
 import type { KeyedOptions } from './keys/key-codec.ts';
 import { KeyedTopic, type KeyIndex } from './keys/keyed-topic.ts';
@@ -27,7 +29,7 @@ import {
 } from './replay/database-projection.ts';
 import { Projection, type ProjectionOptions, type ProjectionParts } from './replay/projection.ts';
 import { Replay, type ReplayOptions, type ReplayParts } from './replay/replay.ts';
-import type { OutputOf, Serialization } from './serializer.ts';
+import type { InputOf, OutputOf, Serialization } from './serializer.ts';
 
 export interface ClientOptions {
   /** `HOST:PORT` of the gRPC listener of some brokers; the others are found through them. */
@@ -200,6 +202,18 @@ export class Client {
     return new Table(this.#keyedTopic(topic, 'table', options), (projecting) =>
       this.projection(topic, projecting),
     );
+  }
+
+  /** The records of one key, by the index of a topic with `key.index`. The newest come first. */
+  async findByKey<V extends Serialization = 'bytes', K extends Serialization = 'string'>(
+    topic: string,
+    key: InputOf<K>,
+    options: FindOptions<V, K> = {},
+  ): Promise<ConsumerRecord<OutputOf<K>, OutputOf<V>>[]> {
+    onlyKnown('`findByKey`', options, findNames);
+    const { key: ofKeys = 'string', value = 'bytes' } = options;
+    const keyed = this.#keyedTopic(topic, 'lookup', { key: ofKeys, value });
+    return (await findByKey(keyed, key, options)) as ConsumerRecord<OutputOf<K>, OutputOf<V>>[];
   }
 
   #keyedTopic(

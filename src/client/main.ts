@@ -57,11 +57,13 @@ export type {
   Appended,
   AppendedMany,
   AppendOptions,
+  EraseOptions,
   EventStore,
   KeyEvents,
   ReadOptions,
   SubscribeOptions,
 } from './keys/event-store.ts';
+export type { FindOptions } from './keys/find-by-key.ts';
 export type { KeyedOptions } from './keys/key-codec.ts';
 export type { SnapshotOptions } from './keys/snapshots.ts';
 export type { GetOptions, PutOptions, Table } from './keys/table.ts';

@@ -45,6 +45,7 @@ export async function readMessages(query: MessageQuery, reading: Reading): Promi
     firstWindow: Math.max(4, Math.ceil(window / ranges.length)),
     matches: matcherOf(query),
     open: (partition, offset) => consumerAt({ topic, partition, offset }, reading),
+    find: await finderOf(query, reading),
     pause: () => nextTurn(timers),
   };
   const scans = ranges.map(({ partition, start, end }) => {
@@ -69,6 +70,28 @@ export async function readMessages(query: MessageQuery, reading: Reading): Promi
     ends: { ...since, ...Object.fromEntries(ranges.map(({ partition, end }) => [partition, end])) },
     warnings: [...warnings].slice(0, WARNINGS_MAX),
   };
+}
+
+/** Finds a key by the topic's index. That of a table is no use here: it lacks the older values. */
+async function finderOf(
+  { topic, key, order }: MessageQuery,
+  { client, signal }: Reading,
+): Promise<ScanParts['find']> {
+  if (key === undefined) return undefined;
+  const [described] = await client.admin().describeConfigs([topic], BRIEFLY);
+  const kind = described?.entries?.find(({ name }) => name === 'key.index')?.value;
+  if (kind !== 'events' && kind !== 'lookup') return undefined;
+  return (partition, low, high) =>
+    client.findByKey(topic, Buffer.from(key), {
+      ...BRIEFLY,
+      signal,
+      key: 'bytes',
+      order,
+      partition,
+      limit: PAGE_SIZE,
+      after: low === 0 ? undefined : low - 1,
+      before: high,
+    });
 }
 
 /** One message with its headers. */

@@ -12,6 +12,10 @@ export interface ScanParts {
   matches(record: ConsumerRecord): boolean;
   /** The records from an offset to the end of the partition. */
   open(partition: number, offset: number): AsyncIterable<ConsumerRecord> & Closable;
+  /** The first `limit` records of the sought key between two offsets. Missing if no index can tell. */
+  readonly find?:
+    | ((partition: number, low: number, high: number) => Promise<ConsumerRecord[]>)
+    | undefined;
   /** Lets the broker, whose event loop this is, do its own work. */
   pause(): Promise<void>;
 }
@@ -68,7 +72,8 @@ export class PartitionScan {
 
   /** Reads the next window. Call it only while `found` is empty and offsets remain. */
   async read(): Promise<void> {
-    const { isBackward, limit, matches, open, pause } = this.#parts;
+    const { isBackward, limit, matches, open, pause, find } = this.#parts;
+    if (find !== undefined) return this.#take(await find(this.partition, this.#low, this.#high));
     const size = Math.min(this.#window, this.#high - this.#low);
     const from = isBackward ? this.#high - size : this.#low;
     const to = from + size;
@@ -103,6 +108,16 @@ export class PartitionScan {
     this.found = (isBackward ? kept.reverse() : kept).map((record) => messageOf(record, EXCERPT));
     this.#reachedMs = reachedMs ?? this.#reachedMs;
     this.#window = Math.ceil(size * Math.min(GROWTH, WINDOW_BYTES / bytes));
+  }
+
+  /** Takes what an index has found. Fewer records than the limit are all that there are. */
+  #take(records: readonly ConsumerRecord[]): void {
+    const { isBackward, limit, matches } = this.#parts;
+    const last = records.length === limit ? records.at(-1)!.offset : undefined;
+    if (isBackward) this.#high = last ?? this.#low;
+    else this.#low = last === undefined ? this.#high : last + 1;
+    this.found = records.filter(matches).map((record) => messageOf(record, EXCERPT));
+    this.#reachedMs = records.at(-1)?.timestampMs ?? this.#reachedMs;
   }
 }
 

@@ -79,6 +79,8 @@ export class EntityStates<State, Event> {
         known = this.#initial;
         continue;
       }
+      const { erasedVersion = -1 } = page;
+      if (erasedVersion > (after ?? -1)) known = { ...this.#initial, version: erasedVersion };
       if (page.records.length > 0) known = await this.#after(known, page);
       // Also a load that runs out of time leaves its progress for the next one.
       known = this.keep(key, known, !page.more);

@@ -1,3 +1,4 @@
+import { ERASE_HEADER } from '../../records/erase-marker.ts';
 import type { CallOptions } from '../admin/admin-calls.ts';
 import type { ConsumerRecord } from '../consumer/record-decoder.ts';
 import { argumentError } from '../errors.ts';
@@ -18,6 +19,7 @@ import { Entity, type EntityOptions } from './entity.ts';
 import { type Key, shownKey } from './key-codec.ts';
 import { POLLS } from './key-stream.ts';
 import type { KeyedTopic, Page } from './keyed-topic.ts';
+import { eraseSnapshot } from './snapshots.ts';
 
 export interface AppendOptions extends WriteOptions {
   /** The version that the key must have: a number, `none` for a new key, or `any`. */
@@ -27,6 +29,11 @@ export interface AppendOptions extends WriteOptions {
 export interface Appended extends Written {
   /** The version that the append gave to its key. */
   readonly version: number;
+}
+
+export interface EraseOptions extends CallOptions {
+  /** The version that the key must have; `any` by default. */
+  readonly expected?: Expected;
 }
 
 /** One key of `appendMany`. */
@@ -153,8 +160,25 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
       const page = await this.#topic.poll(encoded, query, options.signal);
       if (page === undefined) return;
       yield* this.#recordsOf(encoded, page, options.signal);
-      after = page.records.at(-1)?.offset ?? after;
+      const last = page.records.at(-1)?.offset ?? page.erasedVersion;
+      if (last !== undefined) after = Math.max(last, after ?? 0);
     }
+  }
+
+  /**
+   * Erases all events of a key, and its snapshot. Reads miss them at once, and the brokers remove them from
+   * their files within the topic's `max.compaction.lag.ms`. The key itself stays, with a new version.
+   */
+  async erase(key: InputOf<K>, options: EraseOptions = {}): Promise<Appended> {
+    onlyKnown('`erase`', options, { expected: true, signal: true, timeoutMs: true });
+    const { expected = 'any', ...call } = options;
+    const change = { ...this.#changeOf(key, [], expected), values: [undefined] };
+    const { written } = await Append.run(this.#topic, [change], {
+      ...call,
+      headers: { [ERASE_HEADER]: '' },
+    });
+    await eraseSnapshot(this.#topic, change.key, call);
+    return { version: written.offset, ...written };
   }
 
   /** Views each key as a state that follows from its events. Make it once, as it holds the cache. */

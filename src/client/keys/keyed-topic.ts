@@ -13,16 +13,20 @@ import { type Key, KeyCodec, type KeyedOptions } from './key-codec.ts';
 import { ITEM_BYTES, POLLS, READS } from './key-stream.ts';
 
 /** The values of the topic setting `key.index`. */
-export type KeyIndex = 'events' | 'table';
+export type KeyIndex = 'events' | 'table' | 'lookup';
 
 /** The topic that had the name at the first call. */
 export interface OpenTopic {
+  readonly kind: KeyIndex;
   readonly topicId: string;
   readonly partitionCount: number;
 }
 
 export type Query = Partial<
-  Pick<KeyRead, 'after' | 'before' | 'backwards' | 'limit' | 'stale' | 'maxWaitMs' | 'appendId'>
+  Pick<
+    KeyRead,
+    'partition' | 'after' | 'before' | 'backwards' | 'limit' | 'stale' | 'maxWaitMs' | 'appendId'
+  >
 >;
 
 /** The answer to one read. */
@@ -84,7 +88,7 @@ export class KeyedTopic {
   /** One read, within the time of a call. */
   async read(key: Key, query: Query, deadline: Deadline): Promise<Page> {
     const { topicId, partitionCount } = this.#opened ?? (await this.open(deadline));
-    const partition = partitionForKey(key.bytes, partitionCount);
+    const { partition = partitionForKey(key.bytes, partitionCount) } = query;
     const { after, before, backwards = false, limit = 0, stale = false } = query;
     const { maxWaitMs = 0, appendId = '' } = query;
     const item = {
@@ -158,8 +162,8 @@ export class KeyedTopic {
       );
       const { error, entries } = answer.topics[0]!;
       if (error === undefined) {
-        this.#checkKind(entries.find((entry) => entry.name === 'key.index')?.value ?? 'none');
-        return { topicId, partitionCount: partitions.length };
+        const kind = entries.find((entry) => entry.name === 'key.index')?.value ?? 'none';
+        return { kind: this.#checkedKind(kind), topicId, partitionCount: partitions.length };
       }
       const failure = errorOfMessage(error, `topic ${name}`);
       const isLagging = failure.code === 'UNKNOWN_TOPIC_OR_PARTITION';
@@ -168,9 +172,16 @@ export class KeyedTopic {
     }
   }
 
-  #checkKind(found: string): void {
-    if (found === this.#kind) return;
-    const other = Object.hasOwn(kinds, found) ? kinds[found as KeyIndex] : undefined;
+  /** Every kind of index can look a key up. */
+  #checkedKind(found: string): KeyIndex {
+    if (found === this.#kind) return found;
+    const other = found === 'events' || found === 'table' ? kinds[found] : undefined;
+    if (this.#kind === 'lookup') {
+      if (other !== undefined) return found as KeyIndex;
+      throw argumentError(
+        `topic ${this.name} has no key index; run \`varve topic alter ${this.name} --config key.index=lookup\``,
+      );
+    }
     const { noun, create } = kinds[this.#kind];
     const orOpen = other === undefined ? '' : `open it with \`client.${other.open}\`, or `;
     throw argumentError(
@@ -180,6 +191,7 @@ export class KeyedTopic {
 
   #explained(error: unknown): unknown {
     if (!VarveError.is(error) || error.code !== 'UNKNOWN_TOPIC_OR_PARTITION') return error;
+    if (this.#kind === 'lookup') return error;
     const message = `topic ${this.name} does not exist; create it with \`admin.${kinds[this.#kind].create}('${this.name}')\`, or check the name`;
     return new VarveError(error.code, message, { retriable: true });
   }

@@ -1,3 +1,5 @@
+import { adminMethods } from '../../rpc/api/services.ts';
+import type { CallOptions } from '../admin/admin-calls.ts';
 import { VarveError } from '../errors.ts';
 import { onlyKnown, wholeNumber } from '../options.ts';
 import { revive, StateWriter } from '../replay/state-text.ts';
@@ -25,15 +27,17 @@ const LOAD_TIMEOUT_MS = 5_000;
 export class Snapshots {
   readonly every: number;
   readonly #schema: number;
+  readonly #events: KeyedTopic;
   readonly #table: KeyedTopic;
   /** The codes of the failures that the program was warned of. */
   readonly #warned = new Set<unknown>();
 
-  constructor({ name, client }: KeyedTopic, options: SnapshotOptions) {
+  constructor(events: KeyedTopic, options: SnapshotOptions) {
     onlyKnown('`snapshots`', options, { every: true, schema: true });
     this.every = wholeNumber('snapshots.every', options.every, { min: 1 });
     this.#schema = wholeNumber('snapshots.schema', options.schema, { min: 0 });
-    this.#table = new KeyedTopic(`${name}.snapshots`, 'table', { key: 'bytes' }, client);
+    this.#events = events;
+    this.#table = tableOf(events);
   }
 
   /** Undefined if none fits. Throws if the table is missing or of another kind, which the program must mend. */
@@ -54,17 +58,24 @@ export class Snapshots {
     }
   }
 
-  /** Never rejects. An older snapshot may replace a newer one, which is still a true one. */
-  async save({ bytes }: Key, topicId: string, { state, version }: Snapshot): Promise<void> {
+  /**
+   * Never rejects. A snapshot must not bring erased events back. `erase` first stores its marker, and then
+   * replaces the snapshot. So either this sees the marker, or its write comes before that one, or conflicts.
+   */
+  async save(ofEvents: Key, topicId: string, { state, version }: Snapshot): Promise<void> {
     try {
       const writer = new StateWriter();
       const text = [...writer.chunks(state)].join('');
       if (writer.change !== undefined) throw new VarveError('SERIALIZATION_FAILED', writer.change);
       const head = { topicId, schema: this.#schema, version, tagged: writer.hasTags };
       const value = Buffer.from(`${JSON.stringify(head).slice(0, -1)},"state":${text}}`);
-      const key = this.#table.codec.key(bytes);
-      await Append.run(this.#table, [{ key, expected: 'any', values: [value] }], {});
+      const key = this.#table.codec.key(ofEvents.bytes);
+      const { version: expected = 'none' } = await this.#table.page(key, { stale: true }, {});
+      const { erasedVersion = -1 } = await this.#events.page(ofEvents, { before: 0 }, {});
+      if (erasedVersion > version) return;
+      await Append.run(this.#table, [{ key, expected, values: [value] }], {});
     } catch (error) {
+      if (Object(error).code === 'VERSION_CONFLICT') return;
       this.#warn(error, 'a snapshot could not be saved');
     }
   }
@@ -82,3 +93,30 @@ const SETUP_ERRORS: ReadonlySet<unknown> = new Set([
   'UNKNOWN_TOPIC_OR_PARTITION',
   'INVALID_ARGUMENT',
 ]);
+
+const tableOf = ({ name, client }: KeyedTopic): KeyedTopic =>
+  new KeyedTopic(`${name}.snapshots`, 'table', { key: 'bytes' }, client);
+
+/** Replaces the snapshot of a key by an empty one. A deletion would not do: a slow writer may expect no version. */
+export async function eraseSnapshot(
+  events: KeyedTopic,
+  { bytes }: Key,
+  options: CallOptions,
+): Promise<void> {
+  const { channels, limits } = events.client.parts;
+  const name = `${events.name}.snapshots`;
+  const asking = { timeoutMs: limits.requestTimeoutMs, ...options };
+  const { topics } = await channels.callAny(
+    adminMethods.describeConfigs,
+    { topics: [name] },
+    asking,
+  );
+  if (!topics[0]!.entries.some((entry) => entry.name === 'key.index' && entry.value === 'table'))
+    return;
+  const table = tableOf(events);
+  await Append.run(
+    table,
+    [{ key: table.codec.key(bytes), expected: 'any', values: [Buffer.from('{}')] }],
+    options,
+  );
+}

@@ -1,7 +1,7 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { CommandContext } from './command-context.ts';
 import { addConnection, addGroup } from './command-groups.ts';
-import type { EventsReadOptions } from './commands/events.ts';
+import type { EventsEraseOptions, EventsReadOptions } from './commands/events.ts';
 import type { TableReadOptions } from './commands/table.ts';
 import type { TopicCreateOptions } from './commands/topic-create.ts';
 import type { KeyIndex, KeyWriteOptions } from './keyed-topics.ts';
@@ -41,6 +41,14 @@ export function addEvents(program: Command, context: CommandContext): void {
   addConnection(read).action(async (topic: string, key: string, options: EventsReadOptions) => {
     const { readEvents } = await import('./commands/events.ts');
     await readEvents(topic, key, options, context);
+  });
+  const erase = addKeyed(events, 'erase', 'erase all events of a key, for good')
+    .addOption(expectedOption().default('any'))
+    .option('--yes', 'do it; otherwise it only says what is lost')
+    .option('--json', 'print JSON');
+  addConnection(erase).action(async (topic: string, key: string, options: EventsEraseOptions) => {
+    const { eraseEvents } = await import('./commands/events.ts');
+    await eraseEvents(topic, key, options, context);
   });
 }
 

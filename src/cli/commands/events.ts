@@ -45,6 +45,39 @@ async function lines({ input, signal }: CommandContext): Promise<Uint8Array[]> {
   return [...reader.lines(bytes), reader.end()].filter((line) => line !== undefined);
 }
 
+export interface EventsEraseOptions extends Omit<KeyWriteOptions, 'id' | 'timeout'> {
+  readonly yes?: boolean;
+}
+
+const ERASE_TIMEOUT_MS = 30_000;
+
+/** `varve events erase`: prints the version that the key has afterwards. */
+export async function eraseEvents(
+  topic: string,
+  key: string,
+  options: EventsEraseOptions,
+  context: CommandContext,
+): Promise<void> {
+  const place = { kind: 'events', topic, key } as const;
+  if (options.yes) {
+    return await writeKey(
+      place,
+      { ...options, timeout: ERASE_TIMEOUT_MS },
+      context,
+      (client, { id: _, ...write }) => client.eventStore(topic).erase(key, write),
+    );
+  }
+  let count = 0;
+  await withKeyedTopic(place, options, context, async (client) => {
+    for await (const _ of client.eventStore(topic).read(key, { signal: context.signal })) count++;
+  });
+  const lost = count === 1 ? '1 event' : `${count} events`;
+  throw new CommandError(
+    ExitCode.refused,
+    `this erases ${lost} of key ${JSON.stringify(key)} in ${topic} for good; add --yes to do it`,
+  );
+}
+
 /** `varve events read`: a line for each event. A key without events prints nothing. */
 export async function readEvents(
   topic: string,

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { Errors } from '../../../../src/model/errors.ts';
 import { anotherClient } from '../../../support/client-world.ts';
 import { keysWorld } from './keys-world.ts';
 
@@ -44,19 +45,41 @@ test('an erased key has no events, no cached state and no snapshot, and begins a
   expect(world.warnings()).toEqual([]);
 });
 
-test('a snapshot that is saved beside an erasure never brings the events back', async () => {
-  for (let delayMs = 0; delayMs < 12; delayMs += 0.25) {
-    const world = await open();
-    const { store, run } = world;
-    const eraser = (await anotherClient(world)).eventStore('e', { value: 'json' });
-    await run(store.append('k', ['secret', 'secret'], ANY));
-    await run(eraser.erase('other'));
-    const later = (ms) => new Promise((resolve) => world.env.timers.after(ms, resolve));
-    const loaded = later(4).then(() => store.entity(listing).load('k'));
-    await run(Promise.all([loaded, later(delayMs).then(() => eraser.erase('k'))]));
-    await world.pass(200);
-    expect(await world.snapshot(), `after ${delayMs} ms`).toBe('{}');
-  }
+test('a state that was read before an erasure is not saved after it', async () => {
+  const world = await open();
+  const { store, run } = world;
+  await run(store.append('k', ['secret', 'secret'], ANY));
+  let erased: unknown;
+  // The load has its events, and waits for this schema.
+  const validate = async (value) => {
+    erased ??= store.erase('k');
+    await erased;
+    return { value };
+  };
+  const slow = world.client.eventStore('e', {
+    value: { '~standard': { version: 1, vendor: 'test', validate } },
+  });
+  expect((await run(slow.entity(listing).load('k'))).state).toEqual(['secret', 'secret']);
+  await world.pass(200);
+  expect(await world.snapshot()).toBe('{}');
+});
+
+test('a snapshot that is on its way during an erasure is not stored', async () => {
+  const world = await open();
+  const { store, run, wire } = world;
+  await run(store.append('k', ['secret', 'secret'], ANY));
+  let refusals = 0;
+  wire.onAppend = ({ appends }) =>
+    appends[0].records[0].value?.length > 50 && ++refusals
+      ? { error: Errors.KEY_INDEX_LOADING }
+      : 'answer';
+  await run(store.entity(listing).load('k'));
+  await world.pass(50);
+  expect(refusals).toBeGreaterThan(0);
+  await run((await anotherClient(world)).eventStore('e').erase('k'));
+  wire.onAppend = () => 'answer';
+  await world.pass(5_000);
+  expect([await world.snapshot(), world.warnings()]).toEqual(['{}', []]);
 });
 
 test('a store without snapshots erases, too', async () => {

@@ -104,7 +104,7 @@ test('the commands for events and tables do what their comments say', async () =
   const { code, stdout, stderr } = await finished(
     spawn('bash', ['--norc', '-c', script], { env, stdio: ['ignore', 'pipe', 'pipe'] }),
   );
-  expect(stderr).toMatch(/^varve: key "ann" of accounts has version 1, .*\n$/);
+  expect(stderr).toMatch(/^varve: key "ann" of wallets has version 1, .*\n$/);
   expect(stdout).toContain('\n0\n1\nrefused with 4\n0\tdeposited 100\n1\twithdrew 80\n2\n');
   expect(stdout).toContain('\n0\n{"key":"tea","version":0,"value":"4.50"}\nnone\n');
   expect(code).toBe(0);
@@ -170,7 +170,7 @@ test.concurrent('the programs of the page on event stores run in their order', a
   expect([await run(total), await balances(database)]).toEqual(['65\n', [20, 45]]);
   const doubled = database.replace('version: 1', 'version: 2').replace('value.amount', '2 * $&');
   expect(await balances(doubled)).toEqual([40, 90]);
-  expect(await run(example('src/client/event-store.md', 'Erase a key'))).toBe('[]\n');
+  expect(await run(example('src/client/event-store.md', 'Erase a key'))).toBe('');
   expect(await balances(doubled)).toEqual([40]);
   expect(await run(example('src/client/event-store.md', 'Find a key in any topic'))).toBe(
     "[ '/cart', '/home' ]\n",

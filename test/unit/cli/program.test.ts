@@ -38,6 +38,7 @@ test('the commands are those of the documentation', () => {
     'events create',
     'events append',
     'events read',
+    'events erase',
     'table',
     'table create',
     'table get',

@@ -1,6 +1,22 @@
 import type { Timer, Timers } from '../env/ports.ts';
 import { VarveError } from './errors.ts';
 
+/** The calls of a signal share one listener: adding a listener takes time in proportion to their number. */
+const callsBySignal = new WeakMap<AbortSignal, Set<Deadline>>();
+
+function callsOf(signal: AbortSignal): Set<Deadline> {
+  const known = callsBySignal.get(signal);
+  if (known !== undefined) return known;
+  const calls = new Set<Deadline>();
+  callsBySignal.set(signal, calls);
+  signal.addEventListener('abort', endCalls, { once: true });
+  return calls;
+}
+
+function endCalls(this: AbortSignal): void {
+  for (const call of callsBySignal.get(this) ?? []) call.end(this.reason);
+}
+
 /**
  * Ends the waits of one call at its time limit, at its signal, or when the client closes. It is much cheaper than an
  * `AbortSignal` for each call. Its timer keeps the process alive while the program awaits the call.
@@ -11,7 +27,6 @@ export class Deadline {
   readonly #timers: Timers;
   readonly #timer: Timer;
   readonly #signal: AbortSignal | undefined;
-  readonly #onAbort = (): void => this.end(this.#signal!.reason);
   #ended: { readonly reason: unknown } | undefined;
   #interrupt: ((reason: unknown) => void) | undefined;
 
@@ -24,8 +39,8 @@ export class Deadline {
       const message = `${subject} has not succeeded within ${timeoutMs} ms${why}`;
       this.end(new VarveError('REQUEST_TIMED_OUT', message, { cause, retriable: true }));
     });
-    if (signal?.aborted) this.#onAbort();
-    else signal?.addEventListener('abort', this.#onAbort);
+    if (signal?.aborted) this.end(signal.reason);
+    else if (signal !== undefined) callsOf(signal).add(this);
   }
 
   /** Throws if the call has ended. */
@@ -55,6 +70,11 @@ export class Deadline {
 
   dispose(): void {
     this.#timer.cancel();
-    this.#signal?.removeEventListener('abort', this.#onAbort);
+    const signal = this.#signal;
+    if (signal === undefined) return;
+    const calls = callsBySignal.get(signal);
+    if (!calls?.delete(this) || calls.size > 0) return;
+    callsBySignal.delete(signal);
+    signal.removeEventListener('abort', endCalls);
   }
 }

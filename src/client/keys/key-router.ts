@@ -128,7 +128,8 @@ export class KeyRouter {
     for (const stream of this.#streams) {
       const oldest = stream.awaited().next().value;
       const limitMs = oldest === undefined ? IDLE_MS : stream.kind.waitMs + DEAD_MS;
-      if (nowMs - stream.activeMs >= limitMs) stream.abandon(`no answer within ${limitMs} ms`);
+      if (++stream.quietTicks * WATCH_MS > limitMs)
+        stream.abandon(`no answer within ${limitMs} ms`);
       else if (oldest === undefined || nowMs - oldest.sinceMs < SILENT_MS) continue;
       else if (stream.kind !== POLLS || pollsCount) silent.add(stream.nodeId);
     }

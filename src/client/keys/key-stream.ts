@@ -85,6 +85,8 @@ export interface Attempt<Answer extends KeyAnswer = KeyAnswer> {
 export class KeyStream implements TypedStreamEvents<unknown> {
   readonly kind: StreamKind;
   readonly nodeId: number;
+  /** Ticks of the router since the broker last answered, or began to owe an answer. A program that blocks its event loop adds none. */
+  quietTicks = 0;
   readonly #env: ClientEnv;
   readonly #name: string;
   readonly #messageBytes: number;
@@ -96,7 +98,6 @@ export class KeyStream implements TypedStreamEvents<unknown> {
   readonly #withdrawn = new Map<number, number>();
   #bytes = 0;
   #correlationId = 0;
-  #activeMs: number;
   #mayWrite = true;
   #isFlushDue = false;
   #isClosed = false;
@@ -111,7 +112,6 @@ export class KeyStream implements TypedStreamEvents<unknown> {
     this.#env = env;
     this.#name = to.name;
     this.#messageBytes = Math.min(MESSAGE_BYTES, to.maxMessageBytes);
-    this.#activeMs = env.clock.monotonicMs();
     this.#stream = openStream(to.channel, kind.method, this);
   }
 
@@ -123,11 +123,6 @@ export class KeyStream implements TypedStreamEvents<unknown> {
     return !this.#isClosed && this.#bytes < this.kind.maxBytes;
   }
 
-  /** When the broker last answered, or began to owe an answer. */
-  get activeMs(): number {
-    return this.#activeMs;
-  }
-
   /** The attempts that a call waits for, oldest first. */
   awaited(): IterableIterator<Attempt> {
     return this.#awaited.values();
@@ -135,7 +130,7 @@ export class KeyStream implements TypedStreamEvents<unknown> {
 
   send(item: KeyItem, bytes: number): Attempt {
     const sinceMs = this.#env.clock.monotonicMs();
-    if (this.#bytes === 0) this.#activeMs = sinceMs;
+    if (this.#bytes === 0) this.quietTicks = 0;
     this.#correlationId = (this.#correlationId % 0x7fff_ffff) + 1;
     const attempt: Attempt = {
       item: { ...item, correlationId: this.#correlationId },
@@ -167,7 +162,7 @@ export class KeyStream implements TypedStreamEvents<unknown> {
   }
 
   onMessage(response: unknown): void {
-    this.#activeMs = this.#env.clock.monotonicMs();
+    this.quietTicks = 0;
     for (const answer of this.kind.answersOf(response)) {
       const id = answer.correlationId;
       const attempt = this.#awaited.get(id);

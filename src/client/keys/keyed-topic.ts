@@ -50,6 +50,8 @@ export class KeyedTopic {
   readonly #kind: KeyIndex;
   #opening: Promise<OpenTopic> | undefined;
   #opened: OpenTopic | undefined;
+  /** The program was warned of an outage. All subscriptions share that warning. */
+  #isInterrupted = false;
 
   constructor(
     name: string,
@@ -120,15 +122,18 @@ export class KeyedTopic {
   /** One read of a subscription. It outlasts an outage, and warns of it. Undefined if the client was closed. */
   async poll(key: Key, query: Query, signal: AbortSignal | undefined): Promise<Page | undefined> {
     const options = { timeoutMs: 2 * POLLS.waitMs, ...(signal === undefined ? {} : { signal }) };
-    for (let failures = 0; !this.client.isClosed; failures++) {
+    while (!this.client.isClosed) {
       try {
-        return await this.page(key, query, options);
+        const page = await this.page(key, query, options);
+        this.#isInterrupted = false;
+        return page;
       } catch (err) {
         signal?.throwIfAborted();
         if (this.client.isClosed) break;
         if (!isTransient(err)) throw err;
-        if (failures === 0)
+        if (!this.#isInterrupted)
           this.client.parts.logger.warn({ err }, 'a subscription is interrupted, and keeps trying');
+        this.#isInterrupted = true;
       }
     }
     return undefined;

@@ -1,3 +1,4 @@
+import { getEventListeners } from 'node:events';
 import { expect, test } from 'vitest';
 import { headerText } from '../../../../src/client/consumer/record-headers.ts';
 import { Errors } from '../../../../src/model/errors.ts';
@@ -190,6 +191,23 @@ test('more subscriptions than a broker parks on a stream hold up neither reads n
   await run(waiting.at(-1));
   expect(elapsedMs()).toBeLessThan(5_000);
   await run(client.close());
+});
+
+test('calls share one listener of a signal, which ends them all', async () => {
+  const { store, run, pass, wire } = await keysWorld();
+  const stop = new AbortController();
+  const appends = () =>
+    Promise.allSettled(
+      upTo(20).map((n) => store.append(`${n}`, [n], { ...ANY, signal: stop.signal })),
+    );
+  await run(appends());
+  expect(getEventListeners(stop.signal, 'abort')).toHaveLength(0);
+  wire.onAppend = () => 'ignore';
+  const unanswered = appends();
+  await pass(10);
+  expect(getEventListeners(stop.signal, 'abort')).toHaveLength(1);
+  stop.abort('enough');
+  expect(await run(unanswered)).toEqual(Array(20).fill({ status: 'rejected', reason: 'enough' }));
 });
 
 test('close waits for appends, ends subscriptions, and leaves no stream', async () => {

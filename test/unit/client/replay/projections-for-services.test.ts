@@ -39,10 +39,13 @@ function database({ env }) {
 }
 
 test('reached waits until a slow apply has returned, and for a record that is skipped', async () => {
-  const { client, store, env, run } = await keysWorld(3);
+  const { client, store, env, run, pass } = await keysWorld(3);
   const apply = (list, { value }) => delay(500, env.timers).then(() => [...list, value]);
   const projection = client.projection('e', { ...listing(), apply, onUnreadable: 'skip' });
   const first = await run(store.append('k', [1, 2], ANY));
+  // The second record is being applied.
+  await pass(750);
+  expect(projection.state).toEqual([1]);
   await run(projection.reached(first));
   expect(projection.state).toEqual([1, 2]);
   await run(projection.reached(await run(client.eventStore('e').append('k', ['no JSON'], ANY))));

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { failover } from './failover.ts';
+import { runKeyIndex } from './key-index.ts';
 import { runManyGroups } from './many-groups.ts';
 import { manyTopics } from './many-topics.ts';
 import { ClusterNodes } from './nodes.ts';
@@ -13,18 +14,19 @@ import { refill } from './refill.ts';
 import { rollingRestart } from './rolling.ts';
 import { loopback, NamespaceWires } from './wires.ts';
 
-const USAGE = `npm run bench:cluster -- failover [--rounds 50] | records [--rounds 50] | rolling [--rounds 2] | topics [--topics 10000 --partitions 10] | refill [--gib 2] | groups [--groups 10000 --rounds 4] | pauses [LOAD… --compare COMMIT]
+const USAGE = `npm run bench:cluster -- failover [--rounds 50] | records [--rounds 50] | rolling [--rounds 2] | topics [--topics 10000 --partitions 10] | refill [--gib 2] | groups [--groups 10000 --rounds 4] | keys [--keys 1000000 --rounds 9] | pauses [LOAD… --compare COMMIT]
   three nodes in processes of their own, the built package with its defaults
   failover  kills, freezes and cuts off (as root) the active controller; how soon topics are made again, and are any lost
   records   kills, freezes, cuts off and restarts each node in turn, and kills all at once, each --rounds times; how long partitions take no record, and are any lost
   rolling   stops and starts one node after the other under a load that must not notice
   topics    makes many topics; what a failover, a start and the memory come to then
   groups    commits 100 offsets for each of many groups; the size of their topic, and the time and memory of a failover
+  keys      writes 10 records for each key, without an index and with one; memory, pauses, failover and rebuild
   refill    gives a node an empty disk; how fast it is filled again, and what a steady producer notices
   pauses    how long large work stops the event loop of a node; --compare measures the nodes of that commit instead
             loads: ${Object.keys(pauseLoads).join(', ')}`;
 
-const MEASURES = ['failover', 'records', 'rolling', 'topics', 'refill', 'groups', 'pauses'];
+const MEASURES = ['failover', 'records', 'rolling', 'topics', 'refill', 'groups', 'keys', 'pauses'];
 
 /** Runs one measurement; returns the exit code. */
 async function main(): Promise<number> {
@@ -35,6 +37,7 @@ async function main(): Promise<number> {
       topics: { type: 'string', default: '10000' },
       partitions: { type: 'string', default: '10' },
       groups: { type: 'string', default: '10000' },
+      keys: { type: 'string', default: '1000000' },
       compare: { type: 'string' },
       gib: { type: 'string', default: '2' },
     },
@@ -52,6 +55,8 @@ async function main(): Promise<number> {
   const nodes = new ClusterNodes(folder, ids, wires);
   try {
     if (what === 'pauses') return await runPauses(folder, loads, values.compare);
+    if (what === 'keys')
+      return await runKeyIndex(folder, Number(values.keys), Number(values.rounds ?? 9));
     await Promise.all(ids.map((id) => nodes.start(id)));
     if (what === 'failover')
       return await runFailover(nodes, wires, canCut, Number(values.rounds ?? 50));

@@ -1,28 +1,20 @@
-import { mkdirSync, readFileSync, rmSync } from 'node:fs';
+import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Admin, connect } from '../../src/client/main.ts';
 import { checkOut } from '../compare.ts';
 import { sleep, timedPart } from '../load/clock.ts';
 import { buildPackage } from '../varve.ts';
-import { ClusterNodes, ENTRY } from './nodes.ts';
+import { ENTRY } from './nodes.ts';
 import { type PauseLoad, pauseLoads, until } from './pause-loads.ts';
+import { type LongestPause, ProbedNodes } from './probed-nodes.ts';
 import { STEADY_TOPIC, startSteadyProducer } from './steady-producer.ts';
-import { loopback } from './wires.ts';
 
 const AIM_MS = 100;
 /** Before a load, so that its preparation is over; and after it, for the work that follows in the background. */
 const CALM_MS = 3_000;
 
-/** Other addresses than those of the other measures, so that those can run beside this one. */
-const wires = { ...loopback, host: (id: number) => `127.0.22.${id}` };
-
-interface Pauses {
+interface Pauses extends LongestPause {
   readonly seconds: number;
-  readonly longestMs: number;
-  /** The longest pause less the time in which the main thread waited for a core. */
-  readonly longestOwnMs: number;
-  /** The most CPU time that a main thread spent in one pause. */
-  readonly mostCpuMs: number;
   readonly slowestAckMs: number;
   readonly leaderMoves: number;
 }
@@ -73,14 +65,7 @@ function buildRevision(folder: string, revision: string): string {
 }
 
 async function measure(load: PauseLoad, folder: string, entry: string): Promise<Pauses> {
-  const file = join(folder, 'pauses.txt');
-  const probe = new URL('pause-probe.ts', import.meta.url);
-  probe.searchParams.set('file', file);
-  const nodes = new ClusterNodes(folder, [1, 2, 3], wires, {
-    settings: load.settings ?? [],
-    program: ['--import', probe.href, entry],
-    servesHttp: true,
-  });
+  const nodes = new ProbedNodes(folder, load.settings, entry);
   await using cleanup = new AsyncDisposableStack();
   cleanup.defer(() => nodes.close());
   await Promise.all(nodes.ids.map((id) => nodes.start(id)));
@@ -98,15 +83,9 @@ async function measure(load: PauseLoad, folder: string, entry: string): Promise<
   await work();
   const { fromUs, seconds } = end();
   await sleep(CALM_MS);
-  const pauses = readFileSync(file, 'utf8')
-    .split('\n')
-    .map((line) => line.split(' ').map(Number) as [number, number, number, number])
-    .filter(([endMs]) => endMs >= fromUs / 1_000);
   return {
     seconds,
-    longestMs: Math.max(0, ...pauses.map(([, ms]) => ms)),
-    longestOwnMs: Math.max(0, ...pauses.map(([, ms, , queuedMs]) => ms - queuedMs)),
-    mostCpuMs: Math.max(0, ...pauses.map(([, , cpuMs]) => cpuMs)),
+    ...nodes.longestPauseSince(fromUs),
     slowestAckMs: await stopProducer(),
     leaderMoves: (await leaderEpochs(admin)) - epochsBefore,
   };

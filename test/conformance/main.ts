@@ -17,6 +17,7 @@ import { clusterSuite } from './kafka/cluster/cluster-suite.ts';
 import { copySuite } from './kafka/disk/copy-suite.ts';
 import { dumpSuite } from './kafka/disk/dump-suite.ts';
 import { exchangeSuite } from './kafka/disk/exchange-suite.ts';
+import { eventStoreSuite } from './kafka/event-store.ts';
 import { kafkaGoSuite } from './kafka/go/suite.ts';
 import { groupRulesSuite } from './kafka/group-rules/suite.ts';
 import { schemaSuite } from './kafka/schemas.ts';
@@ -55,6 +56,7 @@ const suites: Readonly<Record<string, (folder: string) => Promise<Result[]>>> = 
   'pod-updates': (folder) => runSuite(podUpdateSuite, folder),
   'beside-kafka': (folder) => runSuite(besideKafkaSuite, folder),
   cluster: (folder) => runSuite(clusterSuite, folder),
+  'event-store': (folder) => runSuite(eventStoreSuite, folder),
 };
 
 async function main(): Promise<void> {

@@ -17,7 +17,7 @@ const NEEDED = [
   'flipped bits in key files',
   'records of subscribers',
   'calls with OUTCOME_UNKNOWN',
-  'attempts with KEY_INDEX_LOADING',
+  'a file of the key index is rebuilt from the log',
   'a replica cuts off records that were never safe',
   'a replica begins anew: its records do not go with those of its leader',
 ];

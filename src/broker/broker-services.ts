@@ -22,6 +22,7 @@ import type { GroupConfig } from './groups/group-config.ts';
 import { GroupCoordinator } from './groups/group-coordinator.ts';
 import { GroupMeters } from './groups/group-meters.ts';
 import { KeyWaits } from './keys/key-waits.ts';
+import { RecordCache } from './keys/record-cache.ts';
 import { MemoryBudget } from './memory-budget.ts';
 import { PartitionMeters } from './partition-meters.ts';
 import { Produce } from './produce.ts';
@@ -88,6 +89,7 @@ export interface BrokerServices extends BrokerParts, BrokerSettings {
   readonly meters: BrokerMeters;
   readonly partitionMeters: PartitionMeters;
   readonly keyWaits: KeyWaits;
+  readonly recordCache: RecordCache;
   readonly refusals: RefusalLog;
 }
 
@@ -154,6 +156,7 @@ export function makeServices(
     ),
     partitionMeters: byPartition,
     keyWaits: new KeyWaits({ ...parts, replicas }),
+    recordCache: new RecordCache(),
     producerIds: new ProducerIds((count) => controller.allocateProducerIds(count)),
     uncleanElections: new UncleanElections({ ...parts, image, isActive, logEnds }),
     departures: new Departures(clock),

@@ -1,5 +1,5 @@
 import type { UseCases } from '../broker/broker-api.ts';
-import { sizeOf } from '../broker/keys/stored-records.ts';
+import { sizeOf } from '../broker/keys/record-cache.ts';
 import { Errors } from '../model/errors.ts';
 import { toErrorMessage } from '../rpc/error-message.ts';
 import type {

@@ -9,10 +9,15 @@ import { ApiError, Errors } from '../../model/errors.ts';
 import type { Offset } from '../../model/ids.ts';
 import type { KeyRead, KeyRecords } from '../../rpc/generated/varve/v1/key.ts';
 import { idBytes, KeyedPartition, type KeyParts } from './keyed-partition.ts';
+import type { RecordCache } from './record-cache.ts';
 import { readBatch, readRecords, versionsOf } from './stored-records.ts';
 
 const MAX_EVENTS = 1_000;
 const TIMEOUT_MS = 30_000;
+
+export interface ReadParts extends KeyParts {
+  readonly recordCache: RecordCache;
+}
 
 export type ReadResult = Omit<KeyRecords, 'correlationId' | 'error'>;
 
@@ -21,7 +26,7 @@ export type ReadResult = Omit<KeyRecords, 'correlationId' | 'error'>;
  *
  * @throws ApiError
  */
-export async function readKey(parts: KeyParts, read: KeyRead): Promise<ReadResult> {
+export async function readKey(parts: ReadParts, read: KeyRead): Promise<ReadResult> {
   const { after = 0, before = 0, limit } = read;
   if (Math.min(after, before, limit) < 0) {
     throw new ApiError(
@@ -33,7 +38,7 @@ export async function readKey(parts: KeyParts, read: KeyRead): Promise<ReadResul
   if (!read.stale) await keyed.confirm();
   if (keyed.isLookup) return await lookUp(keyed, read);
   for (;;) {
-    const result = await readOnce(keyed, await keyed.tables(), read);
+    const result = await readOnce(keyed, await keyed.tables(), parts.recordCache, read);
     if (result !== undefined) return result;
   }
 }
@@ -63,6 +68,7 @@ async function lookUp(keyed: KeyedPartition, read: KeyRead): Promise<ReadResult>
 async function readOnce(
   keyed: KeyedPartition,
   tables: KeyTables,
+  cache: RecordCache,
   read: KeyRead,
 ): Promise<ReadResult | undefined> {
   const { partition, isTable } = keyed;
@@ -90,7 +96,11 @@ async function readOnce(
   const version = keyed.versionOf(newest[0]);
   const isWanted = !isTable || (version !== undefined && version !== read.after);
   const offsets = isWanted ? pointers.map(offsetOf) : [];
-  const { records, missing } = await readRecords(partition, offsets.slice(0, limit));
+  const { records, missing } = await readRecords(
+    partition,
+    offsets.slice(0, limit),
+    cache.of(tables),
+  );
   if (missing !== undefined) return await missed(keyed, tables, hash, missing);
   const other = records.find(({ key }) => Buffer.compare(key, read.key) !== 0);
   if (other !== undefined) return await missed(keyed, tables, hash, other.offset as Offset);

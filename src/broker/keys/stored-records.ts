@@ -5,19 +5,13 @@ import { MAX_DECOMPRESSED_BYTES } from '../../records/record-times.ts';
 import { splitBatches } from '../../records/validate-batch.ts';
 import type { Partition } from '../../replication/partition.ts';
 import type { KeyRecord, KeyVersion } from '../../rpc/generated/varve/v1/key.ts';
+import { type CachedRecords, sizeOf } from './record-cache.ts';
 
 /** An answer ends with the record that reaches this size. */
 const ANSWER_BYTES = 1024 * 1024;
 /** Records that are at most this many offsets apart share a read of `JOINED_BYTES`. */
 const NEAR = 32;
 const JOINED_BYTES = 64 * 1024;
-
-/** The memory that a record takes in a message. */
-export const sizeOf = ({ key, value, headers }: KeyRecord): number =>
-  headers.reduce(
-    (sum, header) => sum + 32 + header.key.length + (header.value?.length ?? 0),
-    64 + key.length + (value?.length ?? 0),
-  );
 
 export interface FoundRecords {
   readonly records: KeyRecord[];
@@ -35,6 +29,7 @@ export interface FoundRecords {
 export async function readRecords(
   partition: Partition,
   offsets: readonly Offset[],
+  cache?: CachedRecords,
 ): Promise<FoundRecords> {
   const wanted = new Set<number>(offsets);
   const records: KeyRecord[] = [];
@@ -43,12 +38,14 @@ export async function readRecords(
   let count = 0;
   for (let bytes = 0; count < offsets.length && bytes < ANSWER_BYTES; count++) {
     const at = offsets[count]!;
-    if (!atHand.has(at)) {
+    let record = atHand.get(at) ?? cache?.get(at);
+    if (record === undefined) {
       const distance = (offsets[count + 1] ?? -1) - at;
       const maxBytes = distance > 0 && distance <= NEAR ? JOINED_BYTES : 1;
       atHand = await readFrom(partition, at, maxBytes, (each) => wanted.has(each));
+      for (const each of atHand.values()) cache?.add(each);
+      record = atHand.get(at);
     }
-    const record = atHand.get(at);
     if (record === undefined) {
       missing ??= at;
       continue;

@@ -5,7 +5,7 @@ import { wholeNumber } from '../options.ts';
 import type { Version } from './append.ts';
 import { cloneState } from './clone-state.ts';
 import type { Key } from './key-codec.ts';
-import type { KeyedTopic, Page } from './keyed-topic.ts';
+import type { KeyedTopic, Page, Query } from './keyed-topic.ts';
 import { type SnapshotOptions, Snapshots } from './snapshots.ts';
 
 export interface StateOptions<State, Event> {
@@ -65,7 +65,7 @@ export class EntityStates<State, Event> {
   /** @param from a state of this key that the caller has already */
   async load(
     key: Key,
-    query: { readonly stale: boolean; readonly appendId: string },
+    query: Pick<Query, 'stale' | 'appendId' | 'maxWaitMs'>,
     deadline: Deadline,
     from?: Known<State>,
   ): Promise<Loaded<State>> {

@@ -121,9 +121,13 @@ export class Entity<State, KeyInput, EventInput, Event> {
       if (!(outcome instanceof VarveError)) return outcome;
       if (++conflicts >= this.#maxAttempts) throw contended(key, outcome, conflicts);
       deadline.obstacle = outcome;
-      const { random } = this.#topic.client.parts.env;
-      await deadline.pause(backoffMs(AFTER_CONFLICT, conflicts - 1, random));
       loaded = await states.load(key, confirmed, deadline, loaded);
+      if (loaded.hasId) break;
+      // A busy key nearly always has an append under way, so a retry at a random moment would starve. This
+      // pause ends with that append and brings its events: one round trip before its writer has loaded again.
+      const { random } = this.#topic.client.parts.env;
+      const maxWaitMs = Math.ceil(backoffMs(AFTER_CONFLICT, conflicts - 1, random));
+      loaded = await states.load(key, { stale: true, appendId, maxWaitMs }, deadline, loaded);
     }
     return this.#resultOf(loaded, [], true);
   }

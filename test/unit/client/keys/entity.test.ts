@@ -20,6 +20,18 @@ test('racing clients decide on each version once', async () => {
   expect(decisions).toBeGreaterThan(40);
 });
 
+test('clients that keep one key busy each get their share of it', async () => {
+  const { newClient, run } = await threeNodes(43, 'createEventStore');
+  const entities = [];
+  for (const _ of upTo(4)) entities.push(storeOf(await newClient(), 'k').entity(listing));
+  const keepBusy = async (entity) => {
+    let wins = 1;
+    while ((await entity.handle('k', counted)).version < 80) wins++;
+    return wins;
+  };
+  expect(Math.min(...(await run(Promise.all(entities.map(keepBusy)))))).toBeGreaterThan(12);
+});
+
 test('the commands of one client take turns, and each event is applied once', async () => {
   const { store, run } = await keysWorld();
   let applied = 0;

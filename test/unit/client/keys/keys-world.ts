@@ -49,6 +49,7 @@ export async function threeNodes(seed: number, kind: 'createEventStore' | 'creat
     return {
       ...{ cluster, faults, run: <T>(promise: Promise<T>) => cluster.run(promise) },
       ...{ client: await clientOf(leader), other: await clientOf(controller) },
+      newClient: () => clientOf(leader),
     };
   }
 }

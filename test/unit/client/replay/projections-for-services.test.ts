@@ -145,3 +145,28 @@ test('close waits for a running write, and another version clears the database',
   await run(client.databaseProjection('e', { ...options, version: 2 }).caughtUp);
   expect(db.rows).toEqual(['a']);
 });
+
+test('a database that has missed a deletion is cleared and filled again, once', async () => {
+  const world = await keysWorld();
+  const { client, run, pass, warnings } = world;
+  const { db, options } = database(world);
+  const configs = { 'max.compaction.lag.ms': '1', 'delete.retention.ms': '1' };
+  await run(client.admin().createTable('short', { configs }));
+  const table = client.table('short', { value: 'json' });
+  const rowsOfNextRun = async () => {
+    const projection = client.databaseProjection('short', options);
+    await run(projection.caughtUp);
+    await run(projection.close());
+    return db.rows;
+  };
+  for (const key of ['gone', 'kept']) await run(table.put(key, key));
+  expect(await rowsOfNextRun()).toEqual(['gone', 'kept']);
+  await run(table.delete('gone'));
+  // One pass of the cleaner gives the tombstone its horizon, and the next one drops it.
+  for (const value of ['old', 'new']) {
+    await run(table.put('other', value));
+    await pass(700_000);
+  }
+  for (const _ of upTo(2)) expect(await rowsOfNextRun()).toEqual(['kept', 'new']);
+  expect(warnings()).toEqual(['the projection rebuilds its state']);
+});

@@ -215,8 +215,10 @@ export class Admin {
     onlyKnown('`createEventStore`', options, { ...keyedNames, snapshots: true });
     const { snapshots = false, ...ofEvents } = options;
     const created = await this.#createKeyed(name, 'events', ofEvents);
-    const { configs: _, ...ofSnapshots } = ofEvents;
-    if (snapshots) await this.#createKeyed(`${name}.snapshots`, 'table', ofSnapshots);
+    // A snapshot has the data of its events, so an erasure must reach it as soon.
+    const lag = ofEvents.configs?.['max.compaction.lag.ms'];
+    const configs = lag === undefined ? {} : { 'max.compaction.lag.ms': lag };
+    if (snapshots) await this.#createKeyed(`${name}.snapshots`, 'table', { ...ofEvents, configs });
     return created;
   }
 

@@ -1,7 +1,7 @@
 import { ERASE_HEADER } from '../../records/erase-marker.ts';
 import type { CallOptions } from '../admin/admin-calls.ts';
 import type { ConsumerRecord } from '../consumer/record-decoder.ts';
-import { argumentError } from '../errors.ts';
+import { argumentError, VarveError } from '../errors.ts';
 import { isPromise } from '../is-promise.ts';
 import { onlyKnown, wholeNumber } from '../options.ts';
 import type { InputOf, OutputOf, Serialization } from '../serializer.ts';
@@ -173,12 +173,19 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
     onlyKnown('`erase`', options, { expected: true, signal: true, timeoutMs: true });
     const { expected = 'any', ...call } = options;
     const change = { ...this.#changeOf(key, [], expected), values: [undefined] };
-    const { written } = await Append.run(this.#topic, [change], {
-      ...call,
-      headers: { [ERASE_HEADER]: '' },
-    });
-    await eraseSnapshot(this.#topic, change.key, call);
-    return { version: written.offset, ...written };
+    const marking = { ...call, headers: { [ERASE_HEADER]: '' } };
+    let written: Written | undefined;
+    try {
+      ({ written } = await Append.run(this.#topic, [change], marking));
+      await eraseSnapshot(this.#topic, change.key, call);
+      return { version: written.offset, ...written };
+    } catch (cause) {
+      if (!VarveError.is(cause) || (written === undefined && cause.code !== 'OUTCOME_UNKNOWN'))
+        throw cause;
+      // The marker has changed the version, so a repeat that expects the old one would not reach the snapshot.
+      const message = `key ${shownKey(change.key)} of ${this.#topic.name} may be erased only in part; call \`erase\` again, without \`expected\``;
+      throw new VarveError('OUTCOME_UNKNOWN', message, { cause, retriable: cause.retriable });
+    }
   }
 
   /** Views each key as a state that follows from its events. Make it once, as it holds the cache. */

@@ -10,8 +10,8 @@ const MIN_COMPACTION_LAG_MS = 600_000;
 interface Pinned {
   readonly value: string;
   readonly reason: string;
-  /** Whether another value is safe, too. */
-  allows?(value: string): boolean;
+  /** The other values that are safe, and how a refusal names them. */
+  readonly others?: { readonly text: string; allows(value: string): boolean };
 }
 
 const WHOLE = 'a part of a history gives a wrong state';
@@ -29,7 +29,15 @@ const shared: Record<string, Pinned> = {
   'min.compaction.lag.ms': {
     value: `${MIN_COMPACTION_LAG_MS}`,
     reason: 'a repeated write is recognised by its record',
-    allows: (value) => Number(value) >= MIN_COMPACTION_LAG_MS,
+    others: {
+      text: `min.compaction.lag.ms=${MIN_COMPACTION_LAG_MS} or more`,
+      allows: (value) => Number(value) >= MIN_COMPACTION_LAG_MS,
+    },
+  },
+  'max.compaction.lag.ms': {
+    value: '86400000',
+    reason: 'erased events and deleted values must leave the files within a known time',
+    others: { text: 'a value for max.compaction.lag.ms', allows: () => true },
   },
 };
 
@@ -47,9 +55,6 @@ const pinnedByKind: Record<string, Record<string, Pinned> | undefined> = {
   },
 };
 
-/** Erased events and deleted values leave the files after a day, unless the topic says otherwise. */
-const ERASED_WITHIN = ['max.compaction.lag.ms', '86400000'] as const;
-
 type Configs = ReadonlyMap<string, string>;
 
 export const hasVersions = (configs: Configs): boolean =>
@@ -60,7 +65,7 @@ export function withPinnedConfigs(configs: Configs): Configs | Refusal {
   const pinned = Object.entries(pinnedByKind[configs.get(KEY_INDEX) ?? ''] ?? {});
   if (pinned.length === 0) return configs;
   const values = pinned.map(([key, { value }]) => [key, value] as const);
-  return checkKeyedConfigs(configs, configs) ?? new Map([ERASED_WITHIN, ...values, ...configs]);
+  return checkKeyedConfigs(configs, configs) ?? new Map([...values, ...configs]);
 }
 
 /** Why a topic with these settings must not get the wanted ones; null if it may. */
@@ -71,10 +76,11 @@ export function checkKeyedConfigs(configs: Configs, wanted: WantedConfigs): Refu
     const detail = `${KEY_INDEX} cannot change from ${kind} to ${wantedKind}; events and table are chosen when a topic is created`;
     return refuse('INVALID_CONFIG', detail);
   }
-  for (const [key, { value, reason, allows }] of Object.entries(pinnedByKind[kind] ?? {})) {
+  for (const [key, { value, reason, others }] of Object.entries(pinnedByKind[kind] ?? {})) {
     const given = wanted.get(key);
-    if (given === undefined || given === value || (given !== null && allows?.(given))) continue;
-    const needed = `${key}=${value}${allows === undefined ? '' : ' or more'}`;
+    if (given === undefined || given === value || (given !== null && others?.allows(given)))
+      continue;
+    const needed = others?.text ?? `${key}=${value}`;
     return refuse('INVALID_CONFIG', `a topic with ${KEY_INDEX}=${kind} needs ${needed}: ${reason}`);
   }
   return null;

@@ -90,3 +90,34 @@ test('a store without snapshots erases, too', async () => {
   expect((await run(store.erase('k'))).version).toBe(1);
   expect(await values(store.read('k'))).toEqual([]);
 });
+
+test.each([
+  ['the answer to its marker is lost', 'e', 'drop after'],
+  ['its snapshot cannot be emptied', 'e.snapshots', { error: Errors.KEY_INDEX_LOADING }],
+])('an erasure says how to finish it when %s', async (_, topic, fault) => {
+  const world = await open();
+  const { store, run, wire, failure } = world;
+  await run(store.entity(listing).handle('k', () => ['secret', 'secret']));
+  await world.pass(100);
+  wire.onAppend = ({ appends }) => (appends[0].topic === topic ? fault : 'answer');
+  expect(await failure(store.erase('k', { expected: 1, timeoutMs: 500 }))).toMatchObject({
+    code: 'OUTCOME_UNKNOWN',
+    message: expect.stringMatching(/call `erase` again, without `expected`$/),
+  });
+  wire.onAppend = () => 'answer';
+  await run(store.erase('k'));
+  expect(await world.snapshot()).toBe('{}');
+});
+
+test('snapshots are erased as soon as their events, and that time cannot be unset', async () => {
+  const { client, run } = await open();
+  const admin = client.admin();
+  const LAG = 'max.compaction.lag.ms';
+  await run(admin.createEventStore('soon', { snapshots: true, configs: { [LAG]: '3600000' } }));
+  const [{ entries }] = await run(admin.describeConfigs(['soon.snapshots']));
+  expect(entries.find(({ name }) => name === LAG).value).toBe('3600000');
+  for (const name of ['soon', 'soon.snapshots']) {
+    const [{ error }] = await run(admin.alterConfigs([{ name, unset: [LAG] }]));
+    expect(error?.message).toContain(`needs a value for ${LAG}`);
+  }
+});

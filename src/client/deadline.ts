@@ -28,7 +28,8 @@ export class Deadline {
   readonly #timer: Timer;
   readonly #signal: AbortSignal | undefined;
   #ended: { readonly reason: unknown } | undefined;
-  #interrupt: ((reason: unknown) => void) | undefined;
+  /** Each rejects one running wait. */
+  readonly #interrupts = new Set<(reason: unknown) => void>();
 
   constructor(subject: string, timeoutMs: number, timers: Timers, signal: AbortSignal | undefined) {
     this.#timers = timers;
@@ -48,12 +49,12 @@ export class Deadline {
     if (this.#ended !== undefined) throw this.#ended.reason;
   }
 
-  /** Like the promise, but rejects when the call ends. A call waits for one thing at a time. */
+  /** Like the promise, but rejects when the call ends. */
   race<T>(promise: Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
-      this.#interrupt = reject;
+      this.#interrupts.add(reject);
       if (this.#ended !== undefined) reject(this.#ended.reason);
-      promise.then(resolve, reject);
+      void promise.then(resolve, reject).then(() => this.#interrupts.delete(reject));
     });
   }
 
@@ -65,7 +66,7 @@ export class Deadline {
 
   end(reason: unknown): void {
     this.#ended ??= { reason };
-    this.#interrupt?.(this.#ended.reason);
+    for (const interrupt of this.#interrupts) interrupt(this.#ended.reason);
   }
 
   dispose(): void {

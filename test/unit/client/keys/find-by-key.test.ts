@@ -1,5 +1,7 @@
 import { expect, test } from 'vitest';
 import { readMessages } from '../../../../src/console/messages.ts';
+import { clientWorld } from '../../../support/client-world.ts';
+import { hostOf } from '../../../support/server-cluster.ts';
 import { keysWorld } from './keys-world.ts';
 
 /** The key `k` has the values 0 to 119, spread over three partitions, among other keys. */
@@ -66,4 +68,18 @@ test('the console finds by the index what it finds by a scan, and reads no other
   await index();
   client.consumer = () => expect.unreachable();
   expect([await search('newest'), await search('oldest')]).toEqual(scanned);
+});
+
+test('a search ends at its time limit although only the first of its partitions is silent', async () => {
+  const { client, cluster, run, pass, failure, elapsedMs } = await clientWorld({ nodes: 2 });
+  await cluster.addTopic('clicks', 2);
+  await cluster.move('clicks', 0, 2);
+  await cluster.move('clicks', 1, 1);
+  await run(client.admin().alterConfigs([{ name: 'clicks', set: { 'key.index': 'lookup' } }]));
+  await pass(100);
+  await run(client.findByKey('clicks', 'k'));
+  cluster.servers.wires.cut('clients', hostOf(2));
+  const startMs = elapsedMs();
+  const { code } = await failure(client.findByKey('clicks', 'k', { timeoutMs: 300 }));
+  expect([code, Math.round(elapsedMs() - startMs)]).toEqual(['REQUEST_TIMED_OUT', 300]);
 });

@@ -93,6 +93,15 @@ export class FlightRace implements Disposable {
     }
   }
 
+  /** The histories as `read` gives them. */
+  async read(client: Client): Promise<Histories> {
+    const store = client.eventStore(FLIGHTS_TOPIC, { value: 'json' });
+    const histories = new Map();
+    for (const airport of new Set(this.flights.map(({ origin }) => origin)))
+      histories.set(airport, await Array.fromAsync(store.read(airport)));
+    return histories;
+  }
+
   /** Throws unless these are the histories that the race must leave. */
   check(histories: Histories): void {
     const airports = Map.groupBy(this.flights, ({ origin }) => origin);

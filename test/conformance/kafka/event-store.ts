@@ -50,10 +50,13 @@ export const eventStoreSuite: Suite<Prepared> = {
     return { cluster, packages, [Symbol.asyncDispose]: () => cluster[Symbol.asyncDispose]() };
   },
   checks: {
-    'kafkajs reads each of 20,000 flights once, after a race with kills': async (prepared) => {
+    '`read` and kafkajs get each of 20,000 flights once, after a race with kills': async (
+      prepared,
+    ) => {
       await using client = await prepared.cluster.connect();
       using race = new FlightRace(prepared.cluster, 20_000);
       await race.run(client, 8);
+      race.check(await race.read(client));
       race.check(Map.groupBy(await readByKafkajs(prepared), ({ key }) => key));
       ok(race.conflicts >= 1_000, `only ${race.conflicts} conflicts occurred`);
     },

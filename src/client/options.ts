@@ -60,6 +60,8 @@ type Names<T> = { readonly [name in keyof Required<T>]: boolean };
 
 /** Refuses an option that does not exist. */
 export function onlyKnown<T extends object>(what: string, given: T, names: Names<T>): void {
+  if (typeof given !== 'object' || given === null)
+    throw argumentError(`the options of ${what} must be an object, not ${shown(given)}`);
   const [unknown] = unknownOf(given, names);
   if (unknown !== undefined) throw argumentError(complaint(what, unknown, names));
 }

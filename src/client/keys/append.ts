@@ -208,8 +208,9 @@ export function checkedExpected(expected: unknown): Expected {
   if (expected === 'none' || expected === 'any') return expected;
   if (Number.isSafeInteger(expected) && (expected as number) >= 0) return expected as number;
   const shown = typeof expected === 'string' ? JSON.stringify(expected) : String(expected);
+  const kind = typeof expected === 'bigint' ? 'the BigInt ' : '';
   throw argumentError(
-    `\`expected\` must be the version of the key (a whole number from 0 on), 'none' for a new key, or 'any', not ${shown}`,
+    `\`expected\` must be the version of the key (a whole number from 0 on), 'none' for a new key, or 'any', not ${kind}${shown}`,
   );
 }
 

@@ -1,28 +1,68 @@
 import { types } from 'node:util';
 import { argumentError } from '../errors.ts';
 
-/** A deep copy of plain data. Unlike `structuredClone`, it refuses an instance of a class instead of dropping its methods. */
-export function cloneState<T>(state: T): T {
-  return (typeof state === 'object' && state !== null ? cloneObject(state) : state) as T;
+/**
+ * A deep copy of plain data, in which an object that occurs twice is still one object. Unlike
+ * `structuredClone`, it refuses an instance of a class instead of dropping its methods.
+ */
+export const cloneState = <T>(state: T): T => new Copier().copy(state) as T;
+
+/** JSON would make two objects of one that occurs twice. */
+export function hasObjectTwice(state: unknown): boolean {
+  const copier = new Copier();
+  copier.copy(state);
+  return copier.hasMetTwice;
 }
 
-function cloneObject(state: object): unknown {
-  if (Array.isArray(state)) return state.map(cloneState);
-  const prototype: object | null = Object.getPrototypeOf(state);
-  // Under Jest, `Object.prototype` of the program is not ours.
-  if (prototype === null || Object.getPrototypeOf(prototype) === null) {
-    const copy: Record<string, unknown> =
-      prototype === null ? Object.assign(Object.create(null), state) : { ...state };
-    for (const key of Object.keys(copy)) copy[key] = cloneState(copy[key]);
+class Copier {
+  hasMetTwice = false;
+  readonly #copies = new Map<object, object>();
+
+  copy(value: unknown): unknown {
+    if (typeof value !== 'object' || value === null) return value;
+    const known = this.#copies.get(value);
+    if (known !== undefined) {
+      this.hasMetTwice = true;
+      return known;
+    }
+    const copy = shallowCopy(value);
+    this.#copies.set(value, copy);
+    this.#fill(copy, value);
     return copy;
   }
-  if (types.isMap(state)) return new Map(Array.from(state, cloneState));
-  if (types.isSet(state)) return new Set(Array.from(state, cloneState));
-  if (types.isDate(state)) return new Date(state.getTime());
-  if (Buffer.isBuffer(state)) return Buffer.from(state);
-  if (types.isTypedArray(state)) return state.slice();
-  if (types.isRegExp(state)) return new RegExp(state);
+
+  #fill(copy: object, value: object): void {
+    if (types.isMap(value)) {
+      for (const [key, item] of value)
+        (copy as Map<unknown, unknown>).set(this.copy(key), this.copy(item));
+    } else if (types.isSet(value)) {
+      for (const item of value) (copy as Set<unknown>).add(this.copy(item));
+    } else if (Array.isArray(copy)) {
+      for (let at = 0; at < copy.length; at++) copy[at] = this.copy(copy[at]);
+    } else if (isPlain(copy)) {
+      for (const key of Object.keys(copy)) copy[key] = this.copy(copy[key]);
+    }
+  }
+}
+
+function isPlain(value: object): value is Record<string, unknown> {
+  const prototype: object | null = Object.getPrototypeOf(value);
+  // Under Jest, `Object.prototype` of the program is not ours.
+  return prototype === null || Object.getPrototypeOf(prototype) === null;
+}
+
+/** A map or a set is still empty. */
+function shallowCopy(value: object): object {
+  if (Array.isArray(value)) return value.slice();
+  if (Object.getPrototypeOf(value) === null) return Object.assign(Object.create(null), value);
+  if (isPlain(value)) return { ...value };
+  if (types.isMap(value)) return new Map();
+  if (types.isSet(value)) return new Set();
+  if (types.isDate(value)) return new Date(value.getTime());
+  if (Buffer.isBuffer(value)) return Buffer.from(value);
+  if (types.isTypedArray(value)) return value.slice();
+  if (types.isRegExp(value)) return new RegExp(value);
   throw argumentError(
-    `the state of an entity has an instance of ${state.constructor?.name}, which cannot be copied; use plain data, or give the option \`clone\``,
+    `the state of an entity has an instance of ${value.constructor?.name}, which cannot be copied; use plain data, or give the option \`clone\``,
   );
 }

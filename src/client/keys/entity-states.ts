@@ -59,7 +59,7 @@ export class EntityStates<State, Event> {
     this.#apply = apply;
     this.#initial = { state: clone(initial), version: 'none', unsaved: 0 };
     this.#cacheSize = wholeNumber('cacheSize', cacheSize, { min: 0 });
-    this.#snapshots = snapshots === undefined ? undefined : new Snapshots(topic, snapshots);
+    this.#snapshots = snapshots === undefined ? undefined : new Snapshots(topic, snapshots, apply);
   }
 
   /** @param from a state of this key that the caller has already */
@@ -98,10 +98,12 @@ export class EntityStates<State, Event> {
         next.catch(() => {});
         throw argumentError('`apply` of an entity must not be asynchronous');
       }
-      // Only an object can have been changed in place.
-      const isInPlace =
-        this.#initial.state !== undefined && typeof state === 'object' && state !== null;
-      if (next !== undefined || !isInPlace) state = next as State;
+      if (next !== undefined || this.#initial.state === undefined) state = next as State;
+      else if (typeof state !== 'object' || state === null) {
+        throw argumentError(
+          `\`apply\` returned nothing for the state ${String(state)}, which it cannot change in place; return the new state`,
+        );
+      }
     }
     return state;
   }

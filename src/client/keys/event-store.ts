@@ -49,15 +49,20 @@ export interface AppendedMany<K> extends Written {
   readonly versions: readonly { readonly key: K; readonly version: number }[];
 }
 
-export interface SubscribeOptions {
+interface StartOptions {
   /** Only events after this version; all by default. */
   readonly after?: Version | undefined;
   /** Ends the loop with the signal's reason. */
   readonly signal?: AbortSignal;
 }
 
+export interface SubscribeOptions extends StartOptions {
+  /** Is called when the events up to this version were erased, before any later event. Delete what you derived from them. */
+  readonly onErase?: (version: number) => void | Promise<void>;
+}
+
 /** `timeoutMs` limits each page of up to 1,000 events. */
-export interface ReadOptions extends SubscribeOptions, CallOptions {
+export interface ReadOptions extends StartOptions, CallOptions {
   /** Only events before this version. */
   readonly before?: number | undefined;
   /** The newest event first. */
@@ -134,9 +139,12 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
     let after = afterOf(options);
     let before = optional('before', options.before);
     let left = optional('limit', options.limit) ?? Number.POSITIVE_INFINITY;
+    let first: Page | undefined;
     while (left > 0) {
       const query = { after, before, backwards, stale, limit: Math.min(left, PAGE_EVENTS) };
       const page = await this.#topic.page(encoded, query, options);
+      first ??= page;
+      if (page.erasedVersion !== first.erasedVersion) throw this.#erased(encoded, first, page);
       yield* this.#recordsOf(encoded, page, options.signal);
       if (!page.more) return;
       left -= page.records.length;
@@ -152,13 +160,17 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
     key: InputOf<K>,
     options: SubscribeOptions = {},
   ): AsyncGenerator<ConsumerRecord<OutputOf<K>, OutputOf<V>>, void, undefined> {
-    onlyKnown('`subscribe`', options, { after: true, signal: true });
+    onlyKnown('`subscribe`', options, { after: true, signal: true, onErase: true });
+    const { onErase = () => {} } = options;
+    if (typeof onErase !== 'function') throw argumentError('option `onErase` must be a function');
     const encoded = this.#topic.codec.key(key);
     for (let after = afterOf(options); ; ) {
       // A stale answer can only lack the newest events, and the next poll brings them.
       const query = { after, stale: true, maxWaitMs: POLLS.waitMs };
       const page = await this.#topic.poll(encoded, query, options.signal);
       if (page === undefined) return;
+      const { erasedVersion = -1 } = page;
+      if (after !== undefined && erasedVersion > after) await onErase(erasedVersion);
       yield* this.#recordsOf(encoded, page, options.signal);
       const last = page.records.at(-1)?.offset ?? page.erasedVersion;
       if (last !== undefined) after = Math.max(last, after ?? 0);
@@ -195,6 +207,13 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
     return new Entity(this.#topic, options);
   }
 
+  /** Without this error, a part of a history would pass for the whole. */
+  #erased(key: Key, first: Page, now: Page): VarveError {
+    const conflicts = [{ key: key.given, expected: first.version!, actual: now.version! }];
+    const message = `key ${shownKey(key)} of ${this.#topic.name} was erased during the read; read it again`;
+    return new VarveError('VERSION_CONFLICT', message, { conflicts });
+  }
+
   #changeOf(key: unknown, events: readonly unknown[], expected: unknown): Change {
     const { codec } = this.#topic;
     if (!Array.isArray(events))
@@ -229,5 +248,5 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
 const optional = (name: string, value: number | undefined): number | undefined =>
   value === undefined ? undefined : wholeNumber(name, value, { min: 0 });
 
-const afterOf = ({ after }: SubscribeOptions): number | undefined =>
+const afterOf = ({ after }: StartOptions): number | undefined =>
   after === 'none' ? undefined : optional('after', after);

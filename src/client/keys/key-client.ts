@@ -29,6 +29,8 @@ export class KeyClient {
   readonly router: KeyRouter;
   readonly appendTurns: Turns = new Turns();
   readonly commandTurns: Turns = new Turns();
+  /** The source text of the `apply` whose states are the snapshots of a topic and schema. */
+  readonly snapshotUsers: Map<string, string> = new Map();
   readonly #running = { read: new Set<Deadline>(), write: new Set<Deadline>() };
   readonly #written = Promise.withResolvers<void>();
   #isClosed = false;

@@ -45,6 +45,9 @@ export class KeyCodec {
   }
 
   key(given: unknown): Key {
+    // UTF-8 has one replacement for all lone surrogates, so such keys would share a history.
+    if (typeof given === 'string' && !given.isWellFormed())
+      throw argumentError(`key ${JSON.stringify(given)} for ${this.#topic} is not valid Unicode`);
     const bytes = this.#encode(this.#encodeKey, given, 'key');
     return { given, bytes, name: this.nameOf(bytes) };
   }
@@ -74,8 +77,11 @@ export class KeyCodec {
   }
 
   #encode(encode: Encoder, given: unknown, what: string): Uint8Array {
-    if (given === null || given === undefined)
+    // JSON would turn a promise into {}, and NaN into null.
+    if (given === null || given === undefined || Number.isNaN(given))
       throw argumentError(`a ${what} for ${this.#topic} must not be ${given}`);
+    if (isPromise(given))
+      throw argumentError(`a ${what} for ${this.#topic} is a promise; await it first`);
     try {
       // The bytes leave later, and the program may reuse its buffer meanwhile.
       return Buffer.from(encode(given));

@@ -1,9 +1,10 @@
 import { adminMethods } from '../../rpc/api/services.ts';
 import type { CallOptions } from '../admin/admin-calls.ts';
-import { VarveError } from '../errors.ts';
+import { argumentError, errorOfMessage, VarveError } from '../errors.ts';
 import { onlyKnown, wholeNumber } from '../options.ts';
 import { revive, StateWriter } from '../replay/state-text.ts';
 import { Append } from './append.ts';
+import { hasObjectTwice } from './clone-state.ts';
 import type { Key } from './key-codec.ts';
 import { KeyedTopic } from './keyed-topic.ts';
 
@@ -32,12 +33,20 @@ export class Snapshots {
   /** The codes of the failures that the program was warned of. */
   readonly #warned = new Set<unknown>();
 
-  constructor(events: KeyedTopic, options: SnapshotOptions) {
+  constructor(events: KeyedTopic, options: SnapshotOptions, apply: unknown) {
     onlyKnown('`snapshots`', options, { every: true, schema: true });
     this.every = wholeNumber('snapshots.every', options.every, { min: 1 });
     this.#schema = wholeNumber('snapshots.schema', options.schema, { min: 0 });
     this.#events = events;
     this.#table = tableOf(events);
+    const { snapshotUsers } = events.client;
+    const name = `${events.name}/${this.#schema}`;
+    if ((snapshotUsers.get(name) ?? `${apply}`) !== `${apply}`) {
+      throw argumentError(
+        `another entity keeps snapshots of ${events.name} with schema ${this.#schema}, and each would load the other's states; give \`snapshots\` to only one entity of a store`,
+      );
+    }
+    snapshotUsers.set(name, `${apply}`);
   }
 
   /** Undefined if none fits. Throws if the table is missing or of another kind, which the program must mend. */
@@ -67,6 +76,8 @@ export class Snapshots {
       const writer = new StateWriter();
       const text = [...writer.chunks(state)].join('');
       if (writer.change !== undefined) throw new VarveError('SERIALIZATION_FAILED', writer.change);
+      if (hasObjectTwice(state))
+        throw new VarveError('SERIALIZATION_FAILED', 'the state has one object in two places');
       const head = { topicId, schema: this.#schema, version, tagged: writer.hasTags };
       const value = Buffer.from(`${JSON.stringify(head).slice(0, -1)},"state":${text}}`);
       const key = this.#table.codec.key(ofEvents.bytes);
@@ -111,8 +122,10 @@ export async function eraseSnapshot(
     { topics: [name] },
     asking,
   );
-  if (!topics[0]!.entries.some((entry) => entry.name === 'key.index' && entry.value === 'table'))
-    return;
+  const { error, entries } = topics[0]!;
+  const failure = error === undefined ? undefined : errorOfMessage(error, `topic ${name}`);
+  if (failure !== undefined && failure.code !== 'UNKNOWN_TOPIC_OR_PARTITION') throw failure;
+  if (!entries.some((entry) => entry.name === 'key.index' && entry.value === 'table')) return;
   const table = tableOf(events);
   await Append.run(
     table,

@@ -21,8 +21,13 @@ interface Row {
   readonly version: number;
 }
 
+/** A record that cannot be read fails only the look-ups of its key, and only until the key is written again. */
+interface Unreadable {
+  readonly error: unknown;
+}
+
 /** By the name of the key. */
-type Rows = Map<string, Row>;
+type Rows = Map<string, Row | Unreadable>;
 
 /** Makes a projection of the table's topic. */
 export type Project = (options: ProjectionOptions<Rows>) => Projection<Rows>;
@@ -69,12 +74,16 @@ export class TableView<KeyInput, Key, Value> {
   /** All callers get the same value object, so they must not change it. */
   get(key: KeyInput): TableEntry<Value> {
     const row = this.#rows.get(this.#topic.codec.key(key).name);
-    return row === undefined ? ABSENT : { value: row.value as Value, version: row.version };
+    if (row === undefined) return ABSENT;
+    const { value, version } = readable(row);
+    return { value: value as Value, version };
   }
 
   *[Symbol.iterator](): Generator<{ key: Key; value: Value; version: number }, void, undefined> {
-    for (const { key, value, version } of this.#rows.values())
+    for (const row of this.#rows.values()) {
+      const { key, value, version } = readable(row);
       yield { key: key as Key, value: value as Value, version };
+    }
   }
 
   /** Resolves when the view has a write: pass the result of `put` or `delete`. */
@@ -97,17 +106,27 @@ export class TableView<KeyInput, Key, Value> {
   }
 }
 
+function readable(row: Row | Unreadable): Row {
+  if ('error' in row) throw row.error;
+  return row;
+}
+
 function applyTo(rows: Rows, record: ConsumerRecord, codec: KeyCodec): Promise<void> | undefined {
   const { partition, offset } = record;
   // A table refuses records without a key.
   const name = codec.nameOf(record.key!);
   if (record.value === null) return void rows.delete(name);
-  // The bytes are copied, as a view of them would keep a whole response in memory.
-  const value = codec.valueOf({ offset, value: Buffer.from(record.value) }, partition);
-  const key = codec.decodeKey(Buffer.from(record.key!));
   const keep = ([key, value]: unknown[]): undefined =>
     void rows.set(name, { key, value, version: offset });
-  return isPromise(key) || isPromise(value)
-    ? Promise.all([key, value]).then(keep)
-    : keep([key, value]);
+  const fail = (error: unknown): undefined => void rows.set(name, { error });
+  try {
+    // The bytes are copied, as a view of them would keep a whole response in memory.
+    const key = codec.decodeKey(Buffer.from(record.key!));
+    const value = codec.valueOf({ offset, value: Buffer.from(record.value) }, partition);
+    return isPromise(key) || isPromise(value)
+      ? Promise.all([key, value]).then(keep, fail)
+      : keep([key, value]);
+  } catch (error) {
+    return fail(error);
+  }
 }

@@ -11,7 +11,7 @@ import {
   type Written,
   writeNames,
 } from './append.ts';
-import type { Key } from './key-codec.ts';
+import { type Key, shownKey } from './key-codec.ts';
 import { POLLS } from './key-stream.ts';
 import type { KeyedTopic, Page } from './keyed-topic.ts';
 import { ABSENT, type Project, type TableEntry, TableView } from './table-view.ts';
@@ -118,6 +118,10 @@ export class Table<V extends Serialization = 'bytes', K extends Serialization = 
     // An `expected` that is undefined by mistake must not switch the check off.
     const expected = 'expected' in options ? checkedExpected(options.expected) : 'any';
     const change = { key: this.#topic.codec.key(key), expected, values: [value] };
-    return (await Append.run(this.#topic, [change], options)).written;
+    const { written, versions } = await Append.run(this.#topic, [change], options);
+    if ((versions.get(change.key.name) === 'none') === (value === undefined)) return written;
+    throw argumentError(
+      `id ${JSON.stringify(written.id)} belongs to an earlier ${value === undefined ? '`put`' : '`delete`'} of key ${shownKey(change.key)}; nothing was stored`,
+    );
   }
 }

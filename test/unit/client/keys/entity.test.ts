@@ -162,7 +162,9 @@ test('a snapshot that cannot be loaded or saved is a warning, and a missing tabl
   expect((await run(entity.load('k'))).state.value).toBe(3);
   expect(warnings()).toEqual([expect.stringContaining('loaded'), expect.stringContaining('saved')]);
   await run(client.admin().deleteTopic('e.snapshots'));
-  const error = await failure(store.entity({ ...listing, snapshots }).load('k'));
+  const error = await failure(
+    store.entity({ ...listing, snapshots: { ...snapshots, schema: 2 } }).load('k'),
+  );
   expect(error.message).toContain("admin.createTable('e.snapshots')");
 });
 

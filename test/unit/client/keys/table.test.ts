@@ -72,15 +72,12 @@ test('a view has the whole table, and follows it', async () => {
   expect(() => view.get('b')).toThrow('closed');
 });
 
-test.each([
-  ['cannot be read', ({ client }) => client.table('t').put('k', 'no JSON')],
-  ['t', ({ client }) => client.admin().deleteTopic('t')],
-])('a view that has failed (%s) answers no look-up', async (text, harm) => {
+test('a view that has failed answers no look-up', async () => {
   const world = await tableWorld();
   const view = await world.run(world.table.view());
-  await world.run(harm(world));
+  await world.run(world.client.admin().deleteTopic('t'));
   await world.pass(10_000);
-  expect(() => view.get('k')).toThrow(text);
+  expect(() => view.get('k')).toThrow('does not exist');
   expect(world.warnings()).toEqual(['the projection has failed']);
 });
 

@@ -217,7 +217,7 @@ export class Admin {
     const created = await this.#createKeyed(name, 'events', ofEvents);
     // A snapshot has the data of its events, so an erasure must reach it as soon.
     const lag = ofEvents.configs?.['max.compaction.lag.ms'];
-    const configs = lag === undefined ? {} : { 'max.compaction.lag.ms': lag };
+    const configs: TopicSpec['configs'] = lag === undefined ? {} : { 'max.compaction.lag.ms': lag };
     if (snapshots) await this.#createKeyed(`${name}.snapshots`, 'table', { ...ofEvents, configs });
     return created;
   }

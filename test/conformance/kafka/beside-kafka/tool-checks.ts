@@ -86,6 +86,9 @@ const REASONS = [
   /Cannot update these configs dynamically: \S+\]/,
 ];
 
+/** The settings of a topic that only Varve has. */
+const OWN_SETTINGS = /^ {2}(durability|key\.index)=.*\n/gm;
+
 /** What must be equal: all that a tool prints, or the class and the reason of its error. */
 function essence({ code, output, complaints }: Finished): string {
   if (code !== 0) {
@@ -93,7 +96,7 @@ function essence({ code, output, complaints }: Finished): string {
     const reasons = REASONS.flatMap((reason) => reason.exec(output + complaints)?.[0] ?? []);
     return `${code} ${thrown} ${reasons}`;
   }
-  return output.replace(/TopicId: \S+| synonyms=.*/g, '').replace(/^ {2}durability=.*\n/m, '');
+  return output.replace(/TopicId: \S+| synonyms=.*/g, '').replace(OWN_SETTINGS, '');
 }
 
 export const toolChecks: Suite<Prepared>['checks'] = {

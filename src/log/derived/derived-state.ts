@@ -26,6 +26,8 @@ export interface DerivedState {
   expire?(nowMs: number): void;
   /** The last offsets of the batches whose headers compaction must keep for a rebuild. */
   pinnedBatches?(): Iterable<Offset>;
+  /** Whether a file in the log's folder is its own and of no more use. Recovery removes such files. */
+  isLeftOver?(name: string): boolean;
   /** Begins work in the background, once the log is open. Called again when the topic's settings change. */
   start?(log: LiveLog): void;
   /** Ends that work. Afterwards the state touches no file. */

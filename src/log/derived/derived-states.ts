@@ -91,6 +91,10 @@ export class DerivedStates {
     for (const state of this.#states) await state.truncate(rest);
   }
 
+  isLeftOver(name: string): boolean {
+    return this.#states.some((state) => state.isLeftOver?.(name));
+  }
+
   start(log: LiveLog): void {
     for (const state of this.#states) state.start?.(log);
   }

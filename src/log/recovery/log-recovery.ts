@@ -402,7 +402,8 @@ class Recovery {
     let hasRemoved = false;
     for (const name of names) {
       const parsed = parseOffsetFile(name);
-      if (parsed === undefined && !name.endsWith('.tmp')) continue;
+      const isLeftOver = name.endsWith('.tmp') || this.#settings.derived.isLeftOver(name);
+      if (parsed === undefined && !isLeftOver) continue;
       if (parsed !== undefined) {
         const { at, suffix } = parsed;
         if (!SEGMENT_SUFFIXES.includes(suffix)) continue;

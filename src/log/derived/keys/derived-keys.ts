@@ -9,6 +9,7 @@ import type {
 } from '../derived-state.ts';
 import type { Snapshot } from '../snapshot-files.ts';
 import { removeKeyFiles } from './key-file-chain.ts';
+import { isKeyFileName } from './key-file-format.ts';
 import { KeyIndex } from './key-index.ts';
 
 /**
@@ -26,6 +27,11 @@ export class DerivedKeys implements DerivedState {
 
   constructor(context: DerivedContext) {
     this.#context = context;
+  }
+
+  /** The index may have been switched off while the node was down. */
+  isLeftOver(name: string): boolean {
+    return (this.#context.topicConfig.keyIndex ?? 'none') === 'none' && isKeyFileName(name);
   }
 
   start(log: LiveLog): void {

@@ -64,3 +64,17 @@ test('a log that is deleted while its index writes leaves no folder', async () =
   expect(names.filter((name) => name.startsWith('orders'))).toEqual([]);
   expect(world.reports.filter(({ level }) => level === 'error')).toEqual([]);
 });
+
+test.each([
+  ['keeps', 'lookup', 1],
+  ['removes', 'none', 0],
+])('a start %s the files if key.index is %s by then', async (_, keyIndex, count) => {
+  const world = await open();
+  await appendPair(world);
+  world.log.highWatermark = world.log.logEndOffset;
+  await world.settle(1_000);
+  expect(await keyFiles(world)).toHaveLength(1);
+  world.topicConfig = { ...world.topicConfig, keyIndex };
+  await world.restartCleanly();
+  expect(await keyFiles(world)).toHaveLength(count);
+});

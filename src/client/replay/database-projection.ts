@@ -173,7 +173,9 @@ export class DatabaseProjection {
   }
 
   #settle(): void {
+    if (this.#replay === undefined) return;
     this.#waits.settle(
+      this.#replay,
       ({ topic, partition }) =>
         this.#written.find((one) => one.topic === topic)?.offsets[partition],
     );

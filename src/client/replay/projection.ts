@@ -171,7 +171,8 @@ export class Projection<State> {
 
   #settle(): undefined {
     if (this.#waits.isEmpty || this.#isApplying || this.#former !== undefined) return;
-    this.#waits.settle((partition) => this.#replay?.position(partition));
+    const replay = this.#replay;
+    if (replay !== undefined) this.#waits.settle(replay, (partition) => replay.position(partition));
   }
 
   /** Saves the state, after the record that is being applied. So `apply` may call it, but must not await it. */

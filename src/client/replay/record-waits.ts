@@ -4,6 +4,7 @@ import type { CallOptions } from '../admin/admin-calls.ts';
 import { Deadline } from '../deadline.ts';
 import { argumentError } from '../errors.ts';
 import { milliseconds, onlyKnown, partitionIndex, wholeNumber } from '../options.ts';
+import type { Replay } from './replay.ts';
 
 /** Where a record is: the result of a write, or a record that was read. An offset of -1 stands for no record. */
 export interface RecordPlace {
@@ -15,6 +16,8 @@ export interface RecordPlace {
 interface Wait extends RecordPlace {
   resolve(): void;
   readonly deadline: Deadline;
+  /** The projection has passed the record, and checks whether it has missed a tombstone. */
+  isDue: boolean;
 }
 
 /** The callers that wait until a projection has passed a record. */
@@ -52,28 +55,43 @@ export class RecordWaits {
     const subject = `the wait for offset ${offset} of ${name}`;
     const deadline = new Deadline(subject, timeoutMs, this.#timers, options.signal);
     const { promise, resolve } = Promise.withResolvers<void>();
-    const wait = { topic, partition, offset, resolve, deadline };
+    const wait = { topic, partition, offset, resolve, deadline, isDue: false };
     const waits = this.#waits.get(name) ?? [];
     waits.splice(waits.findLastIndex((other) => other.offset >= offset) + 1, 0, wait);
     this.#waits.set(name, waits);
     try {
       await deadline.race(promise);
-    } catch (error) {
-      if (waits.includes(wait)) waits.splice(waits.indexOf(wait), 1);
-      if (waits.length === 0 && this.#waits.get(name) === waits) this.#waits.delete(name);
-      throw error;
     } finally {
+      waits.splice(waits.lastIndexOf(wait), 1);
+      if (waits.length === 0) this.#waits.delete(name);
       deadline.dispose();
     }
   }
 
-  /** @param positionOf the offset of the first record that the projection lacks */
-  settle(positionOf: (place: TopicPartition) => number | undefined): void {
-    for (const [name, waits] of this.#waits) {
+  /**
+   * A replay that has passed a record may have missed its tombstone. Such a wait goes on until the rebuild has passed it.
+   *
+   * @param positionOf the offset of the first record that the projection lacks
+   */
+  settle(
+    replay: Pick<Replay<unknown, unknown>, 'checkTombstones'>,
+    positionOf: (place: TopicPartition) => number | undefined,
+  ): void {
+    const due: Wait[] = [];
+    for (const waits of this.#waits.values()) {
       const position = positionOf(waits[0]!) ?? -1;
-      while (waits.length > 0 && waits.at(-1)!.offset < position) waits.pop()!.resolve();
-      if (waits.length === 0) this.#waits.delete(name);
+      const first = waits.findLastIndex(({ offset }) => offset >= position) + 1;
+      for (let at = waits.length - 1; at >= first; at--)
+        if (!waits[at]!.isDue) due.push(waits[at]!);
     }
+    if (due.length === 0) return;
+    for (const wait of due) wait.isDue = true;
+    void replay.checkTombstones().then((isWhole) => {
+      for (const wait of due) {
+        wait.isDue = isWhole;
+        if (isWhole) wait.resolve();
+      }
+    });
   }
 
   /** Fails all waits, and all later ones. */

@@ -1,5 +1,7 @@
 import { expect, test } from 'vitest';
 import { delay } from '../../../../src/env/abortable.ts';
+import { Errors } from '../../../../src/model/errors.ts';
+import { refuseWith } from '../../../support/faulty-transport.ts';
 import { keysWorld } from '../keys/keys-world.ts';
 
 const ANY = { expected: 'any' };
@@ -169,4 +171,88 @@ test('a database that has missed a deletion is cleared and filled again, once', 
   }
   for (const _ of upTo(2)) expect(await rowsOfNextRun()).toEqual(['kept', 'new']);
   expect(warnings()).toEqual(['the projection rebuilds its state']);
+});
+
+/** A running projection, and an outage of its reads during which compaction has dropped a tombstone. */
+async function afterMissedDeletion() {
+  const world = await keysWorld();
+  const { client, run, pass, wire, env } = world;
+  const { db, options } = database(world);
+  const configs = { 'max.compaction.lag.ms': '1', 'delete.retention.ms': '1' };
+  await run(client.admin().createTable('short', { configs }));
+  const table = client.table('short', { value: 'json' });
+  for (const key of ['gone', 'kept']) await run(table.put(key, key));
+  const calls = [];
+  const hooks = { write: () => {}, clear: () => {} };
+  const watched =
+    (name) =>
+    async (...args) => {
+      calls.push(name);
+      await hooks[name]();
+      await delay(50, env.timers);
+      await options[name](...args);
+      calls.push('done');
+    };
+  const start = () =>
+    client.databaseProjection('short', {
+      ...options,
+      ...{ write: watched('write'), clear: watched('clear') },
+    });
+  const projection = start();
+  await run(projection.caughtUp);
+  const view = await run(table.view());
+  wire.onFetched = refuseWith(Errors.NOT_LEADER_OR_FOLLOWER);
+  const deleted = await run(table.delete('gone'));
+  for (const value of ['old', 'new']) {
+    await run(table.put('other', value));
+    world.cluster.servers.node(1).machine.clock.jumpWall(700_000);
+    await pass(40_000);
+  }
+  expect(db.rows).toEqual(['gone', 'kept']);
+  calls.length = 0;
+  wire.onFetched = () => ({});
+  return { ...world, db, table, projection, start, calls, hooks, deleted, view };
+}
+
+test('a database that misses a deletion while it runs is rebuilt, and then follows again', async () => {
+  const { db, table, projection, calls, run, pass, warnings } = await afterMissedDeletion();
+  await pass(200_000);
+  expect(db.rows).toEqual(['kept', 'new']);
+  await run(projection.reached(await run(table.put('later', 'later'))));
+  expect(db.rows).toEqual(['kept', 'new', 'later']);
+  expect(calls.filter((name) => name === 'clear')).toHaveLength(1);
+  expect(warnings()).toContain('the projection rebuilds its state');
+});
+
+test('reached does not resolve for a missed deletion while its row is there', async () => {
+  const { db, projection, deleted, run } = await afterMissedDeletion();
+  await run(projection.reached(deleted, { timeoutMs: 200_000 }));
+  expect(db.rows).toEqual(['kept', 'new']);
+});
+
+test('nor does it while a view has the deleted key', async () => {
+  const { view, deleted, run } = await afterMissedDeletion();
+  await run(view.reached(deleted, { timeoutMs: 200_000 }));
+  expect([...view].map(({ key }) => key)).toEqual(['kept', 'other']);
+});
+
+test('a rebuild waits for the running write', async () => {
+  const { db, calls, hooks, env, pass } = await afterMissedDeletion();
+  hooks.write = () => delay(100_000, env.timers);
+  await pass(400_000);
+  expect(calls).toEqual(['write', 'done', 'clear', 'done', 'write', 'done']);
+  expect(db.rows).toEqual(['kept', 'new']);
+});
+
+test.each([
+  ['closed in a write', 'write', (projection) => projection.close()],
+  ['closed in clear', 'clear', (projection) => projection.close()],
+  ['ended by an error of clear', 'clear', () => Promise.reject(new Error('rolled back'))],
+])('the next start completes a rebuild that was %s', async (_, name, end) => {
+  const { db, projection, start, hooks, run } = await afterMissedDeletion();
+  hooks[name] = () => end(projection);
+  await run(projection.done.catch((error) => expect(error.message).toBe('rolled back')));
+  hooks[name] = () => {};
+  await run(start().caughtUp);
+  expect(db.rows).toEqual(['kept', 'new']);
 });

@@ -1,10 +1,11 @@
+import { partitionName } from '../../model/ids.ts';
 import type { Deadline } from '../deadline.ts';
-import { argumentError } from '../errors.ts';
+import { argumentError, VarveError } from '../errors.ts';
 import { isPromise } from '../is-promise.ts';
 import { wholeNumber } from '../options.ts';
 import type { Version } from './append.ts';
 import { cloneState } from './clone-state.ts';
-import type { Key } from './key-codec.ts';
+import { type Key, shownKey } from './key-codec.ts';
 import type { KeyedTopic, Page, Query } from './keyed-topic.ts';
 import { type SnapshotOptions, Snapshots } from './snapshots.ts';
 
@@ -81,7 +82,7 @@ export class EntityStates<State, Event> {
       }
       const { erasedVersion = -1 } = page;
       if (erasedVersion > (after ?? -1)) known = { ...this.#initial, version: erasedVersion };
-      if (page.records.length > 0) known = await this.#after(known, page);
+      if (page.records.length > 0) known = await this.#after(key, known, page);
       // Also a load that runs out of time leaves its progress for the next one.
       known = this.keep(key, known, !page.more);
       if (!page.more)
@@ -89,11 +90,24 @@ export class EntityStates<State, Event> {
     }
   }
 
-  /** The state after these events. It works on a copy, so an `apply` that throws leaves nothing half done. */
-  fold(before: State, events: readonly Event[]): State {
+  /**
+   * The state after these events. It works on a copy, so an `apply` that throws leaves nothing half done.
+   *
+   * @param explain makes the error to throw if `apply` throws for the event with this index
+   */
+  fold(
+    before: State,
+    events: readonly Event[],
+    explain: (cause: unknown, index: number) => unknown = (cause) => cause,
+  ): State {
     let state = this.clone(before);
-    for (const event of events) {
-      const next = this.#apply(state, event);
+    for (let index = 0; index < events.length; index++) {
+      let next: ReturnType<StateOptions<State, Event>['apply']>;
+      try {
+        next = this.#apply(state, events[index]!);
+      } catch (cause) {
+        throw explain(cause, index);
+      }
       if (isPromise(next)) {
         next.catch(() => {});
         throw argumentError('`apply` of an entity must not be asynchronous');
@@ -134,15 +148,21 @@ export class EntityStates<State, Event> {
   }
 
   /** A record without a value is no event. Only a plain producer can write one. */
-  async #after(known: Known<State>, { records, partition }: Page): Promise<Known<State>> {
+  async #after(key: Key, known: Known<State>, { records, partition }: Page): Promise<Known<State>> {
     const events: Event[] = [];
-    for (const record of records) {
-      if (record.value === undefined) continue;
+    const stored = records.filter(({ value }) => value !== undefined);
+    for (const record of stored) {
       const event = this.#topic.codec.valueOf(record, partition);
       events.push((isPromise(event) ? await event : event) as Event);
     }
+    const explain = (cause: unknown, index: number): VarveError => {
+      const record = { topic: this.#topic.name, partition, offset: stored[index]!.offset };
+      const subject = `\`apply\` has failed for the event of key ${shownKey(key)} at offset ${record.offset} of ${partitionName(record)}`;
+      const reason = Object(cause).message ?? String(cause);
+      return new VarveError('SERIALIZATION_FAILED', `${subject}: ${reason}`, { cause, record });
+    };
     return {
-      state: this.fold(known.state, events),
+      state: this.fold(known.state, events, explain),
       version: records.at(-1)!.offset,
       unsaved: known.unsaved + records.length,
     };

@@ -108,6 +108,27 @@ test('what the program changes or throws does not reach the cache', async () => 
   expect(await run(entity.load('new'))).toEqual({ state: [], version: 'none' });
 });
 
+test('a stored event that apply refuses is named, with its key', async () => {
+  const { store, run, failure } = await keysWorld();
+  const cause = new RangeError('no such amount');
+  const apply = (sum, event) => {
+    if (event === 'bad') throw cause;
+    return sum + event;
+  };
+  const entity = store.entity({ initial: 0, apply });
+  await run(store.append('other', [1], ANY));
+  await run(store.append('k', [1, 'bad', 2], ANY));
+  for (const call of [() => entity.load('k'), () => entity.handle('k', () => [1])]) {
+    const error = await failure(call());
+    expect(error).toMatchObject({
+      code: 'SERIALIZATION_FAILED',
+      message: '`apply` has failed for the event of key "k" at offset 2 of e-0: no such amount',
+      record: { topic: 'e', partition: 0, offset: 2 },
+    });
+    expect(error.cause).toBe(cause);
+  }
+});
+
 test('the cache drops the key that was used least recently', async () => {
   const { store, run } = await keysWorld();
   const applied = [];

@@ -7,24 +7,13 @@ import { argumentError } from '../errors.ts';
  */
 export const cloneState = <T>(state: T): T => new Copier().copy(state) as T;
 
-/** JSON would make two objects of one that occurs twice. */
-export function hasObjectTwice(state: unknown): boolean {
-  const copier = new Copier();
-  copier.copy(state);
-  return copier.hasMetTwice;
-}
-
 class Copier {
-  hasMetTwice = false;
   readonly #copies = new Map<object, object>();
 
   copy(value: unknown): unknown {
     if (typeof value !== 'object' || value === null) return value;
     const known = this.#copies.get(value);
-    if (known !== undefined) {
-      this.hasMetTwice = true;
-      return known;
-    }
+    if (known !== undefined) return known;
     const copy = shallowCopy(value);
     this.#copies.set(value, copy);
     this.#fill(copy, value);

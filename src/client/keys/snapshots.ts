@@ -4,7 +4,6 @@ import { argumentError, errorOfMessage, VarveError } from '../errors.ts';
 import { onlyKnown, wholeNumber } from '../options.ts';
 import { revive, StateWriter } from '../replay/state-text.ts';
 import { Append } from './append.ts';
-import { hasObjectTwice } from './clone-state.ts';
 import type { Key } from './key-codec.ts';
 import { KeyedTopic } from './keyed-topic.ts';
 
@@ -23,6 +22,8 @@ export interface Snapshot {
 
 /** Longer than it takes to learn that the table does not exist. */
 const LOAD_TIMEOUT_MS = 5_000;
+/** A broker that takes longer may be cut off from the controller, so the next one is asked. */
+const ATTEMPT_TIMEOUT_MS = 5_000;
 
 /** The snapshots of an entity, in the table `TOPIC.snapshots`. They only save time, so an outage of the table is a warning. */
 export class Snapshots {
@@ -73,11 +74,9 @@ export class Snapshots {
    */
   async save(ofEvents: Key, topicId: string, { state, version }: Snapshot): Promise<void> {
     try {
-      const writer = new StateWriter();
+      const writer = new StateWriter({ findsRepeats: true });
       const text = [...writer.chunks(state)].join('');
       if (writer.change !== undefined) throw new VarveError('SERIALIZATION_FAILED', writer.change);
-      if (hasObjectTwice(state))
-        throw new VarveError('SERIALIZATION_FAILED', 'the state has one object in two places');
       const head = { topicId, schema: this.#schema, version, tagged: writer.hasTags };
       const value = Buffer.from(`${JSON.stringify(head).slice(0, -1)},"state":${text}}`);
       const key = this.#table.codec.key(ofEvents.bytes);
@@ -105,8 +104,10 @@ const SETUP_ERRORS: ReadonlySet<unknown> = new Set([
   'INVALID_ARGUMENT',
 ]);
 
+export const snapshotTableOf = (store: string): string => `${store}.snapshots`;
+
 const tableOf = ({ name, client }: KeyedTopic): KeyedTopic =>
-  new KeyedTopic(`${name}.snapshots`, 'table', { key: 'bytes' }, client);
+  new KeyedTopic(snapshotTableOf(name), 'table', { key: 'bytes' }, client);
 
 /** Replaces the snapshot of a key by an empty one. A deletion would not do: a slow writer may expect no version. */
 export async function eraseSnapshot(
@@ -114,22 +115,29 @@ export async function eraseSnapshot(
   { bytes }: Key,
   options: CallOptions,
 ): Promise<void> {
-  const { channels, limits } = events.client.parts;
-  const name = `${events.name}.snapshots`;
-  const asking = { timeoutMs: limits.requestTimeoutMs, ...options };
-  const { topics } = await channels.callAny(
-    adminMethods.describeConfigs,
-    { topics: [name] },
-    asking,
-  );
-  const { error, entries } = topics[0]!;
-  const failure = error === undefined ? undefined : errorOfMessage(error, `topic ${name}`);
-  if (failure !== undefined && failure.code !== 'UNKNOWN_TOPIC_OR_PARTITION') throw failure;
-  if (!entries.some((entry) => entry.name === 'key.index' && entry.value === 'table')) return;
   const table = tableOf(events);
+  if (!(await isTable(table, options))) return;
   await Append.run(
     table,
     [{ key: table.codec.key(bytes), expected: 'any', values: [Buffer.from('{}')] }],
     options,
   );
+}
+
+/**
+ * A broker describes topics from its own metadata, which may lag. A change is checked by the active controller, and
+ * key.index=table passes that check only for a topic that has it.
+ */
+async function isTable({ name, client }: KeyedTopic, options: CallOptions): Promise<boolean> {
+  const { channels, limits } = client.parts;
+  const { timeoutMs = limits.requestTimeoutMs, signal } = options;
+  const { topics } = await channels.callAny(
+    adminMethods.alterConfigs,
+    { topics: [{ name, set: { 'key.index': 'table' }, unset: [] }], validateOnly: true },
+    { timeoutMs, signal, attemptTimeoutMs: ATTEMPT_TIMEOUT_MS },
+  );
+  const { error } = topics[0]!;
+  if (error === undefined) return true;
+  if (error.name === 'UNKNOWN_TOPIC_OR_PARTITION' || error.name === 'INVALID_CONFIG') return false;
+  throw errorOfMessage(error, `topic ${name}`);
 }

@@ -33,7 +33,13 @@ export class StateWriter {
   /** The first part that will not be loaded as it was, and why. */
   change: string | undefined;
   readonly #frames: Frame[] = [];
+  readonly #seen: Set<object> | undefined;
   #text = '';
+
+  /** @param options with `findsRepeats`, an object in two places is a `change`. That costs memory for each object */
+  constructor({ findsRepeats }: { readonly findsRepeats?: boolean } = {}) {
+    this.#seen = findsRepeats ? new Set() : undefined;
+  }
 
   /** @throws VarveError for a part that cannot be saved */
   *chunks(state: unknown): Generator<string> {
@@ -84,6 +90,8 @@ export class StateWriter {
   }
 
   #writeObject(value: object, mayAsk = true): void {
+    if (this.#seen?.has(value)) this.#changes('is also in another place, and is loaded as a copy');
+    this.#seen?.add(value);
     const prototype: unknown = Object.getPrototypeOf(value);
     const hasToJson = mayAsk && typeof Reflect.get(value, 'toJSON') === 'function';
     // By name: a test runner may make the objects of a program in another realm.

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { Errors } from '../../../../src/model/errors.ts';
-import { anotherClient } from '../../../support/client-world.ts';
+import { anotherClient, clientWorld } from '../../../support/client-world.ts';
+import { hostOf } from '../../../support/server-cluster.ts';
 import { keysWorld } from './keys-world.ts';
 
 const ANY = { expected: 'any' };
@@ -89,6 +90,35 @@ test('a store without snapshots erases, too', async () => {
   await run(store.append('k', [1], ANY));
   expect((await run(store.erase('k'))).version).toBe(1);
   expect(await values(store.read('k'))).toEqual([]);
+});
+
+test('a topic of another kind with the name of the snapshots is left alone', async () => {
+  const { client, cluster, run } = await open();
+  await run(client.admin().createEventStore('plain'));
+  await cluster.addTopic('plain.snapshots');
+  await run(client.eventStore('plain').erase('k'));
+  expect(await cluster.values('plain.snapshots')).toEqual([]);
+});
+
+test('an erasure reaches the snapshot through a broker that does not know its table', async () => {
+  const world = await clientWorld({ nodes: 2 });
+  const { client, cluster, run, pass } = world;
+  await run(client.admin().createEventStore('e', { replicationFactor: 1 }));
+  await cluster.move('e', 0, 1);
+  const misled = await anotherClient(world, { brokers: [cluster.addresses[1]] });
+  const eraser = misled.eventStore('e', { value: 'json' });
+  await run(eraser.append('k', ['secret', 'secret'], ANY));
+  cluster.servers.wires.cut(hostOf(1), hostOf(2));
+  await pass(20_000);
+  await run(client.admin().createEventStore('e', { replicationFactor: 1, snapshots: true }));
+  await run(client.eventStore('e', { value: 'json' }).entity(listing).load('k'));
+  await pass(100);
+  const snapshots = client.table('e.snapshots', { value: 'string' });
+  expect((await run(snapshots.get('k'))).value).toContain('secret');
+  const [{ error }] = await run(misled.admin().describeConfigs(['e.snapshots']));
+  expect(error?.code).toBe('UNKNOWN_TOPIC_OR_PARTITION');
+  await run(eraser.erase('k'));
+  expect((await run(snapshots.get('k'))).value).toBe('{}');
 });
 
 test.each([

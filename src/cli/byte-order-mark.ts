@@ -13,7 +13,10 @@ export async function* withoutMark(chunks: AsyncIterable<Uint8Array>): AsyncGene
       continue;
     }
     first = Buffer.concat([first, chunk]);
-    if (first.length < UTF_8.length) continue;
+    // A short first line must not wait for the next one.
+    const mayBeMark =
+      first.length === 0 || [UTF_8, ...UTF_16].some((mark) => mark[0] === first![0]);
+    if (mayBeMark && first.length < UTF_8.length) continue;
     yield textOf(first);
     first = null;
   }

@@ -3,7 +3,7 @@ import type { CommandContext } from './command-context.ts';
 import { addConnection, addGroup } from './command-groups.ts';
 import type { EventsEraseOptions, EventsReadOptions } from './commands/events.ts';
 import type { TableReadOptions } from './commands/table.ts';
-import type { TopicCreateOptions } from './commands/topic-create.ts';
+import type { KeyedCreateOptions } from './commands/topic-create.ts';
 import type { KeyIndex, KeyWriteOptions } from './keyed-topics.ts';
 import { addKeyValue, duration, someText, wholeNumber } from './option-values.ts';
 
@@ -19,7 +19,7 @@ Examples:
 
 export function addEvents(program: Command, context: CommandContext): void {
   const events = addGroup(program, 'events', 'append events to a key, and read its history');
-  addCreate(events, 'events', 'make a topic that keeps the whole history of each key', context);
+  addCreate(events, 'events', 'keeps the whole history of each key', context);
   const append = addKeyed(events, 'append', 'store events, all or none')
     .argument('[EVENT...]', 'the events (default: the lines of standard input)')
     .addHelpText('after', APPEND_HELP);
@@ -54,7 +54,7 @@ export function addEvents(program: Command, context: CommandContext): void {
 
 export function addTable(program: Command, context: CommandContext): void {
   const table = addGroup(program, 'table', 'get, set and watch the value of a key');
-  addCreate(table, 'table', 'make a topic that keeps the newest value of each key', context);
+  addCreate(table, 'table', 'keeps the newest value of each key', context);
   const get = addKeyed(table, 'get', 'print the value of a key; exits with 3 if it has none');
   addConnection(get.option('--json', 'print JSON, with the version')).action(
     async (topic: string, key: string, options: TableReadOptions) => {
@@ -93,13 +93,15 @@ export function addTable(program: Command, context: CommandContext): void {
 function addCreate(group: Command, kind: KeyIndex, what: string, context: CommandContext): void {
   const create = group
     .command('create')
-    .description(what)
+    .description(`make a topic that ${what}, unless it exists`)
     .argument('<NAME>')
-    .option('--partitions <N>', 'number of partitions; it cannot change later', wholeNumber(1), 1)
+    .option('--partitions <N>', 'number of partitions, for good (default: 1)', wholeNumber(1))
     .option('--replication-factor <N>', "copies (default: the broker's)", wholeNumber(1, 32_767))
-    .option('--config <KEY=VALUE>', 'a setting of the topic; may be repeated', addKeyValue)
-    .option('--json', 'print JSON');
-  addConnection(create).action(async (name: string, options: TopicCreateOptions) => {
+    .option('--config <KEY=VALUE>', 'a setting of the topic; may be repeated', addKeyValue);
+  if (kind === 'events')
+    create.option('--snapshots', 'also make the table in which entities keep their snapshots');
+  create.option('--json', 'print JSON');
+  addConnection(create).action(async (name: string, options: KeyedCreateOptions) => {
     const { createKeyedTopic } = await import('./commands/topic-create.ts');
     await createKeyedTopic(name, kind, options, context);
   });

@@ -1,4 +1,5 @@
 import type { Outcome } from '../client/main.ts';
+import { errorText } from './error-text.ts';
 import type { Output } from './output.ts';
 import { printable } from './printable.ts';
 
@@ -11,7 +12,7 @@ export function successes<T>(outcomes: readonly Outcome<T>[]): Omit<T, 'error'>[
 /** Prints all errors but the last and throws that one, which then sets the exit code. */
 export function throwIfAnyFailed(outcomes: readonly Outcome<unknown>[], errors: Output): void {
   const failures = outcomes.map(({ error }) => error).filter((error) => error !== undefined);
-  for (const { message } of failures.slice(0, -1)) errors.tell(`varve: ${printable(message)}\n`);
+  for (const error of failures.slice(0, -1)) errors.tell(`varve: ${printable(errorText(error))}\n`);
   const last = failures.at(-1);
   if (last !== undefined) throw last;
 }

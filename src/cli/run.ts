@@ -1,6 +1,7 @@
 import { inspect } from 'node:util';
 import { CommanderError } from 'commander';
 import type { CommandContext } from './command-context.ts';
+import { errorText } from './error-text.ts';
 import { ExitCode, exitCodeOf, Interrupted } from './exit-code.ts';
 import { OutputClosedError } from './output.ts';
 import { printable } from './printable.ts';
@@ -24,8 +25,7 @@ function reportError(error: unknown, { errors, variables }: CommandContext): num
   if (error instanceof CommanderError) return isAnswer(error) ? ExitCode.ok : ExitCode.usage;
   if (error instanceof OutputClosedError) return ExitCode.ok;
   if (error instanceof Interrupted) return error.exitCode;
-  const text = error instanceof Error ? error.message : String(error);
-  errors.tell(`varve: ${oneLine(text)}\n`);
+  errors.tell(`varve: ${oneLine(errorText(error))}\n`);
   if (variables['VARVE_DEBUG'] === '1') errors.tell(`${inspect(error)}\n`);
   return exitCodeOf(error);
 }

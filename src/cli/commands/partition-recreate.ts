@@ -17,6 +17,12 @@ export async function recreatePartition(
   const { output, signal } = context;
   const name = partitionName(partition);
   await withClient(context, connection, async (client) => {
+    // The client takes an unknown partition for one that is new, and would keep asking.
+    const { partitions } = await client.admin().describeTopic(partition.topic, { signal });
+    if (partition.partition >= partitions.length) {
+      const detail = `topic ${partition.topic} has partitions 0 to ${partitions.length - 1}, not ${partition.partition}`;
+      throw new CommandError(ExitCode.notFound, detail);
+    }
     const options = { signal, validateOnly: !yes };
     const { replicaIds, lostIds } = await client.admin().recreatePartition(partition, options);
     const lost = `all records of ${name}, which only broker ${lostIds.join(', ')} had`;

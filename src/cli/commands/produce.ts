@@ -140,8 +140,7 @@ class ProduceRun {
     lastLines?.cancel();
     progress.stop();
     if (this.#isGivenUp && this.#failedLines > 0) throw this.#interrupted(signal.reason);
-    if (this.#failedLines > 1) throw severalFailed(this.#failure, this.#failedLines);
-    if (this.#failure !== undefined) throw this.#failure;
+    if (this.#failure !== undefined) throw this.#withCounts(this.#failure);
     // All that was read is stored, but the signal came before the end of the input.
     if (this.#stop.signal.aborted) throw signal.reason;
   }
@@ -173,6 +172,19 @@ class ProduceRun {
       exitCodeOf(reason),
       `${(reason as Error).message} while lines waited for a broker: ${stored} are stored, ${failed} were not acknowledged, the first of them is line ${this.#firstFailedLine}`,
     );
+  }
+
+  /** Whoever runs the command again must know that a part of the input is stored. */
+  #withCounts(failure: unknown): unknown {
+    const [stored, failed] = [this.#acknowledged, this.#failedLines];
+    if (stored === 0 && failed <= 1) return failure;
+    // Lines that were not acknowledged may be stored, so "0 lines are stored" could be untrue.
+    const counts = [
+      ...(stored === 0 ? [] : [`${counted(stored, 'line is', 'lines are')} stored`]),
+      ...(failed === 0 ? [] : [`${counted(failed, 'line was', 'lines were')} not acknowledged`]),
+    ].join(', ');
+    const message = `${(failure as Error).message} (${counts})`;
+    return new CommandError(exitCodeOf(failure), message, { cause: failure });
   }
 
   async #untilNotFull(): Promise<void> {
@@ -278,14 +290,10 @@ const refusals: ReadonlySet<string> = new Set<ErrorName>([
   'INVALID_TIMESTAMP',
 ]);
 
-const failureOfLine = (error: unknown, line: number): CommandError =>
-  new CommandError(exitCodeOf(error), `line ${line}: ${(error as Error).message}`, {
-    cause: error,
-  });
+function failureOfLine(cause: unknown, line: number): CommandError {
+  const reason = (cause as Error).message.replace('(deliveryTimeoutMs)', '(--timeout)');
+  return new CommandError(exitCodeOf(cause), `line ${line}: ${reason}`, { cause });
+}
 
-const severalFailed = (first: unknown, lines: number): CommandError =>
-  new CommandError(
-    exitCodeOf(first),
-    `${(first as Error).message} (${formatCount(lines)} lines were not acknowledged)`,
-    { cause: first },
-  );
+const counted = (count: number, one: string, several: string): string =>
+  `${formatCount(count)} ${count === 1 ? one : several}`;

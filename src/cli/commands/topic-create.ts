@@ -1,3 +1,4 @@
+import type { CreatedTopic, TopicSpec } from '../../client/main.ts';
 import type { CommandContext } from '../command-context.ts';
 import { type ConnectionOptions, withClient } from '../connection.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
@@ -11,38 +12,59 @@ export interface TopicCreateOptions extends ConnectionOptions {
   readonly json?: boolean;
 }
 
-export async function createTopic(
-  name: string,
-  { partitions, replicationFactor, config = {}, json, ...connection }: TopicCreateOptions,
-  context: CommandContext,
-): Promise<void> {
-  const { output, signal } = context;
-  await withClient(context, connection, async (client) => {
-    const topic = {
-      name,
-      ...(partitions === undefined ? {} : { partitionCount: partitions }),
-      ...(replicationFactor === undefined ? {} : { replicationFactor }),
-      configs: config,
-    };
-    const made = await client.admin().createTopic(topic, { signal });
-    const { topicId, partitionCount, replicationFactor: copies } = made;
-    if (json) await output.writeJson({ name, topicId, partitionCount, replicationFactor: copies });
-    else await output.write(`created topic ${name} (${describe(partitionCount, copies)})\n`);
-  });
+export interface KeyedCreateOptions extends TopicCreateOptions {
+  readonly snapshots?: boolean;
 }
 
-/** `varve events create` and `varve table create`. The broker adds the settings that such a topic needs. */
-export async function createKeyedTopic(
+export async function createTopic(
   name: string,
-  kind: KeyIndex,
   options: TopicCreateOptions,
   context: CommandContext,
 ): Promise<void> {
-  const config = { 'key.index': kind, ...options.config };
-  if (config['key.index'] !== kind)
-    throw new CommandError(ExitCode.usage, `this command sets key.index=${kind}; leave that out`);
-  await createTopic(name, { ...options, config }, context);
+  const { signal } = context;
+  await withClient(context, options, async (client) => {
+    const topic = await client.admin().createTopic({ name, ...specOf(options) }, { signal });
+    await print(`created topic ${name}`, topic, options, context);
+  });
 }
 
-const describe = (partitions: number, copies: number): string =>
-  `partitions: ${partitions}, replication factor: ${copies}`;
+/** `varve events create` and `varve table create`. Like the client's calls, they accept such a topic that exists. */
+export async function createKeyedTopic(
+  name: string,
+  kind: KeyIndex,
+  options: KeyedCreateOptions,
+  context: CommandContext,
+): Promise<void> {
+  const { config, snapshots = false } = options;
+  if ((config?.['key.index'] ?? kind) !== kind)
+    throw new CommandError(ExitCode.usage, `this command sets key.index=${kind}; leave that out`);
+  const spec = { ...specOf(options), signal: context.signal };
+  await withClient(context, options, async (client) => {
+    const topic = await (kind === 'events'
+      ? client.admin().createEventStore(name, { ...spec, snapshots })
+      : client.admin().createTable(name, spec));
+    await print(`topic ${name} is ready`, topic, options, context);
+  });
+}
+
+const specOf = ({
+  partitions,
+  replicationFactor,
+  config = {},
+}: TopicCreateOptions): Omit<TopicSpec, 'name'> => ({
+  ...(partitions === undefined ? {} : { partitionCount: partitions }),
+  ...(replicationFactor === undefined ? {} : { replicationFactor }),
+  configs: config,
+});
+
+function print(
+  text: string,
+  { name, topicId, partitionCount, replicationFactor }: CreatedTopic,
+  { json }: TopicCreateOptions,
+  { output }: CommandContext,
+): Promise<void> {
+  if (json) return output.writeJson({ name, topicId, partitionCount, replicationFactor });
+  return output.write(
+    `${text} (partitions: ${partitionCount}, replication factor: ${replicationFactor})\n`,
+  );
+}

@@ -1,6 +1,7 @@
 import type { ErrorName } from '../../model/errors.ts';
 import type { TopicPartition } from '../../model/ids.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
+import { fromErrorMessage } from '../../rpc/error-message.ts';
 import type {
   Broker,
   ConfigEntry as ConfigEntryMessage,
@@ -14,7 +15,8 @@ import type { ClientEnv } from '../client-env.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';
 import type { LeaderCalls, Waited } from '../cluster/leader-calls.ts';
 import { chosenOf, type TopicChoice } from '../consumer/consumer-options.ts';
-import { argumentError, errorOfMessage, VarveError } from '../errors.ts';
+import { argumentError, errorOfMessage, VarveError, varveErrorOf } from '../errors.ts';
+import { snapshotTableOf } from '../keys/snapshots.ts';
 import { onlyKnown, topicName, type UnknownOptions, wholeNumber } from '../options.ts';
 import type {
   CallOptions,
@@ -200,7 +202,7 @@ export class Admin {
       validateOnly: options.validateOnly ?? false,
     };
     const answer = await this.#call(adminMethods.createTopics, request, options);
-    return answer.topics.map((topic) => outcome(topic, `topic ${topic.name}`));
+    return answer.topics.map(topicOutcome);
   }
 
   async createTopic(
@@ -214,18 +216,21 @@ export class Admin {
   async createEventStore(name: string, options: EventStoreOptions = {}): Promise<CreatedTopic> {
     onlyKnown('`createEventStore`', options, { ...keyedNames, snapshots: true });
     const { snapshots = false, ...ofEvents } = options;
-    const created = await this.#createKeyed(name, 'events', ofEvents);
+    const { topic, configs } = await this.#createKeyed(name, 'events', ofEvents);
+    if (!snapshots) return topic;
     // A snapshot has the data of its events, so an erasure must reach it as soon.
-    const lag = ofEvents.configs?.['max.compaction.lag.ms'];
-    const configs: TopicSpec['configs'] = lag === undefined ? {} : { 'max.compaction.lag.ms': lag };
-    if (snapshots) await this.#createKeyed(`${name}.snapshots`, 'table', { ...ofEvents, configs });
-    return created;
+    const lag = configs['max.compaction.lag.ms'];
+    await this.#createKeyed(snapshotTableOf(name), 'table', {
+      ...ofEvents,
+      configs: lag === undefined ? {} : { 'max.compaction.lag.ms': lag },
+    });
+    return topic;
   }
 
   /** Creates a topic for `client.table`, unless it exists. */
   async createTable(name: string, options: KeyedTopicOptions = {}): Promise<CreatedTopic> {
     onlyKnown('`createTable`', options, keyedNames);
-    return await this.#createKeyed(name, 'table', options);
+    return (await this.#createKeyed(name, 'table', options)).topic;
   }
 
   /** Every instance of a service may call this at its start, so a topic of the right kind is no error. */
@@ -233,7 +238,7 @@ export class Admin {
     name: string,
     kind: string,
     options: KeyedTopicOptions,
-  ): Promise<CreatedTopic> {
+  ): Promise<{ topic: CreatedTopic; configs: NonNullable<TopicSpec['configs']> }> {
     const { partitionCount = 1, replicationFactor = 0, configs = {}, ...call } = options;
     if ((configs['key.index'] ?? kind) !== kind)
       throw argumentError(`this call sets key.index=${kind}; leave it out of \`configs\``);
@@ -242,14 +247,17 @@ export class Admin {
       [{ ...spec, configs: { ...configs, 'key.index': kind } }],
       call,
     );
-    if (outcome!.error?.code !== 'TOPIC_ALREADY_EXISTS') return only([outcome!]);
+    if (outcome!.error?.code !== 'TOPIC_ALREADY_EXISTS')
+      return { topic: only([outcome!]), configs };
     const { entries } = only(await this.describeConfigs([name], call));
-    const found = entries.find((entry) => entry.name === 'key.index')?.value ?? 'none';
+    const present = Object.fromEntries(entries.map((entry) => [entry.name, entry.value]));
+    const found = present['key.index'] ?? 'none';
     const { topicId, partitions } = await this.describeTopic(name, call);
     const count = partitions.length;
     if (found === kind && count === (options.partitionCount ?? count)) {
       const replicas = partitions[0]!.replicaIds.length;
-      return { name, topicId, partitionCount: count, replicationFactor: replicas };
+      const topic = { name, topicId, partitionCount: count, replicationFactor: replicas };
+      return { topic, configs: present };
     }
     const difference =
       found === kind
@@ -268,7 +276,7 @@ export class Admin {
     this.#check('deleteTopics', options);
     const request = { names: names.map(topicName) };
     const answer = await this.#call(adminMethods.deleteTopics, request, options);
-    return answer.topics.map((topic) => outcome(topic, `topic ${topic.name}`));
+    return answer.topics.map(topicOutcome);
   }
 
   async deleteTopic(name: string, options: CallOptions = {}): Promise<void> {
@@ -289,7 +297,7 @@ export class Admin {
     this.#check('describeTopics', options);
     const request = { names: names.map(topicName) };
     const answer = await this.#call(adminMethods.describeTopics, request, options);
-    return answer.topics.map((topic) => outcome(topic, `topic ${topic.name}`));
+    return answer.topics.map(topicOutcome);
   }
 
   async describeTopic(name: string, options: CallOptions = {}): Promise<TopicDescription> {
@@ -303,7 +311,7 @@ export class Admin {
     this.#check('createPartitions', options, 'validateOnly');
     const request = { topics, validateOnly: options.validateOnly ?? false };
     const answer = await this.#call(adminMethods.createPartitions, request, options);
-    return answer.topics.map((topic) => outcome(topic, `topic ${topic.name}`));
+    return answer.topics.map(topicOutcome);
   }
 
   async describeConfigs(
@@ -314,7 +322,7 @@ export class Admin {
     const request = { topics: topics.map(topicName) };
     const answer = await this.#call(adminMethods.describeConfigs, request, options);
     return answer.topics.map((topic) =>
-      outcome({ ...topic, entries: topic.entries.map(configEntry) }, `topic ${topic.name}`),
+      topicOutcome({ ...topic, entries: topic.entries.map(configEntry) }),
     );
   }
 
@@ -356,7 +364,7 @@ export class Admin {
       validateOnly: options.validateOnly ?? false,
     };
     const answer = await this.#call(adminMethods.alterConfigs, request, options);
-    return answer.topics.map((topic) => outcome(topic, `topic ${topic.name}`));
+    return answer.topics.map(topicOutcome);
   }
 
   /**
@@ -560,7 +568,7 @@ export class Admin {
 
   /**
    * Gives up all records of a partition whose brokers are gone for good: it gets empty replicas on others. Refused while
-   * a replica is in service.
+   * a replica is in service, and for an event store or a table.
    *
    * @returns where the new replicas are, and the brokers that had all records
    */
@@ -692,6 +700,17 @@ function outcome<T extends { readonly error?: ErrorMessage | undefined }>(
 ): Outcome<Omit<T, 'error'>> {
   const { error } = item;
   return { ...item, error: error === undefined ? undefined : errorOfMessage(error, subject) };
+}
+
+/** An error names its topic once: most of the broker's messages have it already. */
+function topicOutcome<
+  T extends { readonly name: string; readonly error?: ErrorMessage | undefined },
+>(topic: T): Outcome<Omit<T, 'error'>> {
+  const named = [`topic "${topic.name}"`, `topic name "${topic.name}"`];
+  if (topic.error === undefined || !named.some((name) => topic.error!.message.includes(name)))
+    return outcome(topic, `topic ${topic.name}`);
+  const { error, message } = fromErrorMessage(topic.error);
+  return { ...topic, error: varveErrorOf(error, message) };
 }
 
 function only<T>(outcomes: readonly Outcome<T>[]): Omit<T, 'error'> {

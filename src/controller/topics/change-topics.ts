@@ -68,7 +68,7 @@ export function createPartitions(
       return refuse('INVALID_PARTITIONS', detail);
     }
     if (hasVersions(topic.configs)) {
-      const detail = `the partitions of ${name} cannot change: it has key.index, and its keys would move away from their records`;
+      const detail = `topic "${name}" cannot get more partitions: it has key.index, and its keys would move away from their records`;
       return refuse('INVALID_PARTITIONS', detail);
     }
     const count = topic.partitions.length;

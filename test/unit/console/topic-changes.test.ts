@@ -7,7 +7,7 @@ test('creates, grows and configures a topic, and previews change nothing', async
   const retention = async () =>
     (await call('topicSettings', { topic })).find(({ name }) => name === 'retention.ms');
   await make('createTopic', { topic, partitions: 2, settings: [['retention.ms', '30d']] });
-  await expect(preview('addPartitions', { topic, partitions: 1 })).rejects.toThrow('topic u');
+  await expect(preview('addPartitions', { topic, partitions: 1 })).rejects.toThrow('topic "u"');
   await make('addPartitions', { topic, partitions: 4 });
   expect((await call('topic', { topic })).partitionCount).toBe(4);
   await preview('setTopicSetting', { topic, name: 'retention.ms', value: '1000' });

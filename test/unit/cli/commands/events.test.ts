@@ -5,7 +5,7 @@ import { connect, VarveError } from '../../../../src/client/main.ts';
 import { varveAtBroker } from '../at-broker.ts';
 import { BrokenPipe, Captured, type RunOptions } from '../run-varve.ts';
 
-const { run } = await varveAtBroker();
+const { broker, run } = await varveAtBroker();
 await run(['events', 'create', 'orders']);
 
 const append = (key: string, args: string, options?: RunOptions) =>
@@ -16,13 +16,27 @@ const linesOf = async (key: string, ...args: string[]) =>
 const valuesOf = async (key: string, ...args: string[]) =>
   (await linesOf(key, ...args)).map(({ value }) => value);
 
-test('create makes a topic that keeps its history, once', async () => {
+test('create makes a topic that keeps its history', async () => {
   const made = await run(['events', 'create', 'kept', '--json']);
   expect(JSON.parse(made.stdout)).toMatchObject({ name: 'kept', partitionCount: 1 });
   expect((await run(['topic', 'describe', 'kept'])).stdout).toMatch(/retention\.ms\W+-1/);
-  expect((await run(['events', 'create', 'kept'])).code).toBe(6);
   expect((await run(['events', 'create', 'a', '--config', 'retention.ms=1d'])).code).toBe(4);
   expect((await run(['events', 'create', 'a', '--config', 'key.index=none'])).code).toBe(2);
+});
+
+test('create accepts the store that it would make, and can add the table for its snapshots', async () => {
+  const create = (args: string) => run(args.split(' ').toSpliced(1, 0, 'create'));
+  const made = await create('events twice --partitions 2 --config max.compaction.lag.ms=3600000');
+  expect(made.stdout).toBe('topic twice is ready (partitions: 2, replication factor: 1)\n');
+  expect((await run(['topic', 'describe', 'twice.snapshots'])).code).toBe(3);
+  expect(await create('events twice --snapshots')).toEqual(made);
+  await using client = await broker.connect();
+  const [{ entries }] = await client.admin().describeConfigs(['twice.snapshots']);
+  const settings = Object.fromEntries(entries.map(({ name, value }) => [name, value]));
+  expect(settings).toMatchObject({ 'key.index': 'table', 'max.compaction.lag.ms': '3600000' });
+  expect((await create('table twice.snapshots')).code).toBe(0);
+  for (const other of ['events twice --partitions 3', 'table twice'])
+    expect((await create(other)).code).toBe(6);
 });
 
 test('a conflict is a refusal that names the actual version, and stores nothing', async () => {

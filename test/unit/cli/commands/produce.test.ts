@@ -87,7 +87,8 @@ test('--format json takes what consume prints, with headers, times and tombstone
   const finished = await run(['produce', from, '--format', 'json'], { input });
   expect(finished).toMatchObject({
     code: 1,
-    stderr: 'varve: line 3 has no value; null deletes the key\n',
+    stderr:
+      'varve: line 3 has no value; null deletes the key (3 lines are stored, 1 line was not acknowledged)\n',
   });
   const { stdout } = await run(['consume', from, '--until-end', '--format', 'json']);
   await run(['produce', to, '--format', 'json'], { input: stdout });
@@ -115,9 +116,19 @@ test('lines without separator are left out and told, all others are stored', asy
     code: 1,
     stdout: '',
     stderr:
-      'varve: line 3 has no separator ":" between key and value (2 lines were not acknowledged)\n',
+      'varve: line 3 has no separator ":" between key and value (3 lines are stored, 2 lines were not acknowledged)\n',
   });
   expect(await valuesOf(topic)).toEqual(['1', '2', '4']);
+});
+
+test('an input that breaks off says how much of it is stored', async () => {
+  const topic = await newTopic();
+  const input = new PassThrough();
+  const running = run(['produce', topic], { input });
+  input.write('a\n');
+  await expect.poll(() => valuesOf(topic)).toEqual(['a']);
+  input.destroy(new Error('the disk is gone'));
+  expect((await running).stderr).toBe('varve: the disk is gone (1 line is stored)\n');
 });
 
 test('a line that no broker takes is named', async () => {
@@ -126,7 +137,8 @@ test('a line that no broker takes is named', async () => {
   const { code, stderr } = await run(['produce', topic], { input: `a\n${long}\nb\n` });
   expect({ code, stderr }).toEqual({
     code: 1,
-    stderr: 'varve: line 2 is longer than 16777216 bytes\n',
+    stderr:
+      'varve: line 2 is longer than 16777216 bytes (2 lines are stored, 1 line was not acknowledged)\n',
   });
   expect(await valuesOf(topic)).toEqual(['a', 'b']);
 });
@@ -137,7 +149,9 @@ test('a line that the topic refuses is named', async () => {
     input: `a\n${'x'.repeat(5000)}\nb\n`,
   });
   expect(code).toBe(4);
-  expect(stderr).toMatch(/^varve: line 2: [^\n]*\n$/);
+  expect(stderr).toMatch(
+    /^varve: line 2: [^\n]* \(2 lines are stored, 1 line was not acknowledged\)\n$/,
+  );
   expect(await valuesOf(topic)).toEqual(['a', 'b']);
 });
 

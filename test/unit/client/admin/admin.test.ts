@@ -37,7 +37,7 @@ test('topics are made, listed and told apart by a real call', async () => {
   expect(described.partitions).toHaveLength(3);
   const again = await failure(admin.createTopic({ name: 'orders' }));
   expect(again).toMatchObject({ code: 'TOPIC_ALREADY_EXISTS' });
-  expect(again.message).toBe('topic orders: topic "orders" exists');
+  expect(again.message).toBe('topic "orders" exists');
   expect((await run(admin.capabilities())).clusterId).toBe(
     cluster.servers.node(1).server.clusterId,
   );

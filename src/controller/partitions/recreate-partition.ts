@@ -4,6 +4,7 @@ import { type NodeId, partitionName, type TopicPartition } from '../../model/ids
 import type { BeginPartitionAnewResponse } from '../../rpc/generated/varve/v1/admin.ts';
 import { cordonHint } from '../brokers/cordon.ts';
 import type { ChangePlan } from '../change-plan.ts';
+import { hasVersions } from '../topics/keyed-topics.ts';
 import { changePartition } from './partition-changes.ts';
 import { checkCanMove, findPlace, loadsOf } from './reassign-partitions.ts';
 
@@ -12,7 +13,7 @@ import { checkCanMove, findPlace, loadsOf } from './reassign-partitions.ts';
  * gets new empty replicas on other brokers.
  *
  * @throws ApiError ELECTION_NOT_NEEDED if the partition has a leader; INVALID_REQUEST if a replica
- * in service could save some records; ELIGIBLE_LEADERS_NOT_AVAILABLE if no broker is in service;
+ * in service could save some records, or if the topic is an event store or a table; ELIGIBLE_LEADERS_NOT_AVAILABLE if no broker is in service;
  * INVALID_UPDATE_VERSION if the cluster must be upgraded first
  */
 export function recreatePartition(
@@ -39,6 +40,11 @@ export function recreatePartition(
   const rest = replicas.find((node) => !lost.includes(node) && isActive(image.brokers.get(node)));
   if (rest !== undefined) {
     const detail = `${shown} has a replica on broker ${rest}, which may have some records: save them with "varve partition elect ${topicName} ${index} --unclean"`;
+    throw refused('INVALID_REQUEST', detail);
+  }
+  // Readers and writers hold versions and states of this topic id, which new records would seem to continue.
+  if (hasVersions(topic.configs)) {
+    const detail = `${shown} cannot begin empty: its topic has key.index=${topic.configs.get('key.index')}, and would give out its versions a second time; copy what the other partitions have, then delete the topic and create it again`;
     throw refused('INVALID_REQUEST', detail);
   }
   const loads = loadsOf(image);

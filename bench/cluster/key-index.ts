@@ -5,6 +5,7 @@ import { EVENTS_OF_A_KEY } from '../event-scenarios.ts';
 import { sleep, timedPart } from '../load/clock.ts';
 import { keyName } from '../load/keys.ts';
 import { residentBytes } from '../run/resident.ts';
+import { median } from '../system.ts';
 import { until } from './pause-loads.ts';
 import { type LongestPause, ProbedNodes } from './probed-nodes.ts';
 
@@ -52,9 +53,10 @@ async function measure(
   for (let round = 0; round < rounds; round++) {
     times.push(await failoverMs(nodes, client, isIndexed, keyName(round)));
   }
-  times.sort((a, b) => a - b);
-  const [least, median, most] = [0, rounds >> 1, rounds - 1].map((at) => times[at]!.toFixed(0));
-  console.log(`  from kill -9 of the leader to the next write: ${median} ms (${least} to ${most})`);
+  const [middle, least, most] = [median(times), Math.min(...times), Math.max(...times)].map((ms) =>
+    ms.toFixed(0),
+  );
+  console.log(`  from kill -9 of the leader to the next write: ${middle} ms (${least} to ${most})`);
 
   if (isIndexed) console.log(`  rebuild: ${await rebuild(nodes, client, folder)}`);
 }

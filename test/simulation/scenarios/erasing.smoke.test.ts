@@ -1,18 +1,12 @@
 import { expect, test } from 'vitest';
+import { filesWith } from '../../support/files-with.ts';
 import { KeyCluster, NODES } from '../keys/key-cluster.ts';
 import { EVENTS } from '../keys/key-topics.ts';
 
 const DAY_MS = 86_400_000;
 
-async function hasSecret(keys: KeyCluster, id: number, path = '/data'): Promise<boolean> {
-  const { cluster } = keys;
-  const { files } = cluster.node(id).machine.env;
-  if ((await cluster.run(files.stat(path))).kind !== 'directory')
-    return Buffer.from(await cluster.run(files.readFile(path))).includes('SECRET');
-  for (const name of await cluster.run(files.list(path)))
-    if (await hasSecret(keys, id, `${path}/${name}`)) return true;
-  return false;
-}
+const hasSecret = async ({ cluster }: KeyCluster, id: number): Promise<boolean> =>
+  (await cluster.run(filesWith(cluster.node(id).machine.env.files, 'SECRET'))).length > 0;
 
 /** Lets the time pass that the manual states for erasing. */
 async function passDeadline({ cluster }: KeyCluster, ids: readonly number[]): Promise<void> {

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { offset } from '../../../../src/model/ids.ts';
 import { splitBatches } from '../../../../src/records/validate-batch.ts';
+import { filesWith } from '../../../support/files-with.ts';
 import { keyedBatch, recordsIn } from '../../log/log-world.ts';
 import { type BrokerWorld, item } from '../broker-world.ts';
 import { KeysWorld } from './keys-world.ts';
@@ -15,17 +16,8 @@ const SETTINGS = {
   'log.cleaner.backoff.ms': '10m',
 };
 
-async function filesWith(world: BrokerWorld, text: string, folder = '/data'): Promise<string[]> {
-  const { files } = world.machine.env;
-  const found = [];
-  for (const name of await world.run(files.list(folder))) {
-    const path = `${folder}/${name}`;
-    if ((await world.run(files.stat(path))).kind === 'directory')
-      found.push(...(await filesWith(world, text, path)));
-    else if (Buffer.from(await world.run(files.readFile(path))).includes(text)) found.push(path);
-  }
-  return found;
-}
+const secretFiles = (world: BrokerWorld): Promise<string[]> =>
+  world.run(filesWith(world.machine.env.files, 'SECRET'));
 
 async function allRecords(world: BrokerWorld): Promise<string[]> {
   const { log } = world.broker.services.replicas.partition('k', 0);
@@ -87,14 +79,12 @@ test('after the stated time no file has the erased events, and all other events 
   await keys.append(['a=SECRET']);
   await keys.erase('a');
   await keys.append(['a=new']);
-  expect(await filesWith(world, 'SECRET')).toContainEqual(
-    expect.stringContaining('commit-journal'),
-  );
+  expect(await secretFiles(world)).toContainEqual(expect.stringContaining('commit-journal'));
   const untouched = () =>
     world.run(world.machine.env.files.stat('/data/k-0/00000000000000000003.log'));
   const before = await untouched();
   await world.pass(1.5 * HOUR_MS);
-  expect(await filesWith(world, 'SECRET')).toEqual([]);
+  expect(await secretFiles(world)).toEqual([]);
   expect(await untouched()).toEqual(before);
   const rest = ['1:b=1', '3:b=2', '4:c=', '6:b=3', '8:a=', '9:a=new'];
   expect(await allRecords(world)).toEqual(rest);
@@ -103,7 +93,7 @@ test('after the stated time no file has the erased events, and all other events 
   await world.crashAndStart();
   await world.pass(2 * HOUR_MS);
   expect(await allRecords(world)).toEqual(rest);
-  expect(await filesWith(world, 'SECRET')).toEqual([]);
+  expect(await secretFiles(world)).toEqual([]);
 });
 
 test('after the stated time no file has a value that was deleted from a table', async () => {
@@ -112,8 +102,8 @@ test('after the stated time no file has a value that was deleted from a table', 
   await shorten(world);
   await keys.append(['a=SECRET', 'b=1']);
   await keys.append(['a']);
-  expect(await filesWith(world, 'SECRET')).not.toEqual([]);
+  expect(await secretFiles(world)).not.toEqual([]);
   await world.pass(1.5 * HOUR_MS);
-  expect(await filesWith(world, 'SECRET')).toEqual([]);
+  expect(await secretFiles(world)).toEqual([]);
   expect([await keys.read('a'), await keys.read('b')]).toEqual(['@none', '1:1 @1']);
 });

@@ -59,7 +59,7 @@ export class Wires {
   }
 
   isCut(from: string, to: string): boolean {
-    return this.#dead.has(wayOf(from, to));
+    return this.#dead.size > 0 && this.#dead.has(wayOf(from, to));
   }
 
   /** The network as a process at an address has it. */

@@ -2,7 +2,8 @@ import type { Violation } from '../checkers/all.ts';
 import { Workload } from '../workload.ts';
 import { drawClusterTopics } from './cluster-topics.ts';
 import type { ClusterWorld } from './cluster-world.ts';
-import { TABLE, type Table, writeTable } from './compacted-table.ts';
+import { holdsTable, TABLE, writeTable } from './compacted-table.ts';
+import type { ReplicaCheck } from './compare-replicas.ts';
 
 /** Those who use a cluster during a seed. Suites share the world and its faults, and differ in this. */
 export interface ClusterLoad {
@@ -10,8 +11,8 @@ export interface ClusterLoad {
   readonly busy: readonly string[];
   readonly acknowledged: number;
   readonly operations: number;
-  /** What each replica of a compacted topic must hold in the end, by the name of the topic. */
-  readonly tables: ReadonlyMap<string, Table>;
+  /** What each replica of a compacted partition must hold in the end, by the name of the partition. */
+  readonly compacted: ReadonlyMap<string, ReplicaCheck>;
   /** Resolves when the load is over, and everybody is answered. */
   run(): Promise<unknown>;
   /** Reads everything once more, when nothing is written any more. */
@@ -27,7 +28,7 @@ export interface ClusterLoad {
 /** Producers, consumers, a group and the owners of topics. */
 export function recordsLoad({ scene, history, risky }: ClusterWorld): ClusterLoad {
   const workload = new Workload(scene, drawClusterTopics);
-  const tables = new Map<string, Table>();
+  const compacted = new Map<string, ReplicaCheck>();
   return {
     get busy() {
       return workload.busy;
@@ -39,10 +40,10 @@ export function recordsLoad({ scene, history, risky }: ClusterWorld): ClusterLoa
       const { sends, reads, marks, changes } = history;
       return sends.length + reads.length + marks.length + changes;
     },
-    tables,
+    compacted,
     async run() {
       const [table] = await Promise.all([writeTable(scene), workload.run(), risky.run(scene)]);
-      tables.set(TABLE, table);
+      compacted.set(`${TABLE}-0`, holdsTable(table));
     },
     readAll: () => workload.readAll(),
     inspect: () => risky.findings(),

@@ -1,8 +1,6 @@
 import { VarveError } from '../../../src/client/errors.ts';
-import type { BatchView } from '../../../src/records/batch-view.ts';
-import { RecordCursor } from '../../../src/records/record-cursor.ts';
 import { answered, connected, type Scene, sleep } from '../actors/scene.ts';
-
+import type { ReplicaCheck } from './compare-replicas.ts';
 import { probeOffsets } from './offset-prober.ts';
 
 /** A compacted topic with one partition. */
@@ -46,20 +44,17 @@ export async function writeTable(scene: Scene): Promise<Table> {
   return table;
 }
 
-/** The keys for which the batches of a replica give another value than the table. */
-export function wrongKeys(table: Table, batches: Iterable<BatchView>): string[] {
-  const found: Table = new Map();
-  for (const batch of batches) {
-    const cursor = new RecordCursor(batch, { maxDecompressedBytes: 1024 * 1024 });
-    while (cursor.advance()) apply(found, textOf(cursor.key)!, textOf(cursor.value));
-  }
-  const keys = new Set([...table.keys(), ...found.keys()]);
-  return [...keys].filter((key) => table.get(key) !== found.get(key));
-}
+/** The records of a replica must give each key the value that the table has. */
+export const holdsTable =
+  (table: Table): ReplicaCheck =>
+  (records) => {
+    const found: Table = new Map();
+    for (const { key, value } of records) apply(found, key, value);
+    const keys = new Set([...table.keys(), ...found.keys()]);
+    return [...keys].filter((key) => table.get(key) !== found.get(key));
+  };
 
 function apply(table: Table, key: string, value: string | null): void {
   if (value === null) table.delete(key);
   else table.set(key, value);
 }
-
-const textOf = (bytes: Uint8Array | null): string | null => bytes && Buffer.from(bytes).toString();

@@ -5,8 +5,17 @@ import { readBatches } from '../../../src/log/recovery/inspect.ts';
 import { isInternalTopic } from '../../../src/metadata/image.ts';
 import { partitionName } from '../../../src/model/ids.ts';
 import { BatchView } from '../../../src/records/batch-view.ts';
+import { RecordCursor } from '../../../src/records/record-cursor.ts';
 import { DATA_DIR, type ServerCluster } from '../../support/server-cluster.ts';
-import { type Table, wrongKeys } from './compacted-table.ts';
+
+export interface StoredRecord {
+  readonly offset: number;
+  readonly key: string;
+  readonly value: string | null;
+}
+
+/** Returns the keys in which the records of one replica are wrong. */
+export type ReplicaCheck = (records: readonly StoredRecord[]) => string[];
 
 /** A replica on the disk of a node that has stopped in order. */
 interface Copy {
@@ -18,14 +27,14 @@ interface Copy {
 
 /**
  * Says where replicas of a partition do not hold the same bytes, up to the same end. Each replica of a
- * compacted topic compacts for itself, and must hold the state that `tables` has for it.
+ * compacted partition compacts for itself, and must pass the check that `compacted` has for it.
  *
  * @param ids in the order in which they have stopped
  */
 export async function compareReplicas(
   cluster: ServerCluster,
   ids: readonly number[],
-  tables: ReadonlyMap<string, Table>,
+  compacted: ReadonlyMap<string, ReplicaCheck>,
 ): Promise<string[]> {
   const findings: string[] = [];
   const seen = new Map<string, Copy>();
@@ -36,12 +45,9 @@ export async function compareReplicas(
     for (const mark of logs.values()) {
       const name = partitionName(mark.topicPartition);
       const copy = { id, mark, batches: await batchesOf(files, name, findings) };
-      const table = tables.get(mark.topicPartition.topic);
-      if (table !== undefined) {
-        const batches = copy.batches
-          .values()
-          .map((text) => new BatchView(Buffer.from(text, 'latin1'), 0));
-        const wrong = wrongKeys(table, batches);
+      const check = compacted.get(name);
+      if (check !== undefined) {
+        const wrong = check([...recordsOf(copy)]);
         if (wrong.length > 0) findings.push(`${name} on node ${id} is wrong in the keys ${wrong}`);
         continue;
       }
@@ -63,6 +69,17 @@ async function batchesOf(files: MemoryFiles, name: string, findings: string[]) {
   }
   return batches;
 }
+
+function* recordsOf({ batches }: Copy): Iterable<StoredRecord> {
+  for (const text of batches.values()) {
+    const batch = new BatchView(Buffer.from(text, 'latin1'), 0);
+    const cursor = new RecordCursor(batch, { maxDecompressedBytes: 1024 * 1024 });
+    while (cursor.advance())
+      yield { offset: cursor.offset, key: textOf(cursor.key)!, value: textOf(cursor.value) };
+  }
+}
+
+const textOf = (bytes: Uint8Array | null): string | null => bytes && Buffer.from(bytes).toString();
 
 /**
  * What lies before the start of one of them may be gone there, or not yet. And brokers themselves go on to write to

@@ -1,3 +1,5 @@
+import { getEventListeners } from 'node:events';
+import { nodeCaller } from '../../../src/model/caller.ts';
 import { adminMethods } from '../../../src/rpc/api/services.ts';
 import { RpcError } from '../../../src/rpc/transport.ts';
 import { hostOf, type ServerCluster } from '../../support/server-cluster.ts';
@@ -55,6 +57,7 @@ export async function runPlan(
     failures.push({ checker: 'progress', problem: textOf(error) });
   } finally {
     process.off('unhandledRejection', onRejection);
+    forgetDeadProcesses();
   }
   for (const error of cluster.errors)
     failures.push({ checker: 'no error', problem: textOf(error) });
@@ -75,6 +78,13 @@ export async function runPlan(
     virtualMs: world.nowMs,
     traceHash: `${cluster.scheduler.traceHash.toString(16)}-${acknowledged}-${history.reads.length}`,
   };
+}
+
+/** All nodes share this signal, which never aborts. The listeners of crashed ones would keep each seed in memory. */
+function forgetDeadProcesses(): void {
+  const { signal } = nodeCaller;
+  for (const listener of getEventListeners(signal, 'abort'))
+    signal.removeEventListener('abort', listener as () => void);
 }
 
 /** How often nodes have said what. */
@@ -151,7 +161,7 @@ async function play(
   await checkVoters(world);
   for (const id of world.ids) await cluster.stop(id);
   world.history.findings.push(
-    ...(await compareReplicas(cluster, world.ids, load.tables)),
+    ...(await compareReplicas(cluster, world.ids, load.compacted)),
     ...load.inspect(),
   );
 }

@@ -1,15 +1,22 @@
 import { sleep } from '../actors/scene.ts';
 import type { ClusterWorld } from '../cluster/cluster-world.ts';
 import type { KeyScene } from './key-actors.ts';
-import { COMPACTION_LAG_MS, TABLE } from './key-topics.ts';
+import {
+  COMPACTION_LAG_MS,
+  ERASED_PARTITION,
+  EVENTS,
+  type KeyTopic,
+  spareKeyOf,
+  TABLE,
+} from './key-topics.ts';
 import type { KeyUser } from './key-users.ts';
 
 /** A record is old enough for compaction after two steps. */
 const STEP_MS = 0.6 * COMPACTION_LAG_MS;
 
 /**
- * Moves all wall clocks ahead, so that the table is compacted. It keeps the two conditions that the
- * checkers need: a record outlasts the repeats of its append, and the history has it before it goes.
+ * Moves all wall clocks ahead, so that the cleaner removes old values and erased events. It keeps the two conditions
+ * that the checkers need: a record outlasts the repeats of its append, and the history has it before it goes.
  */
 export async function age(world: ClusterWorld, scene: KeyScene, user: KeyUser): Promise<void> {
   const { keys } = scene;
@@ -27,18 +34,25 @@ export async function age(world: ClusterWorld, scene: KeyScene, user: KeyUser): 
   const setting = (async () => {
     for (; !scene.isOver(); setClocks()) await sleep(scene, 0.5);
   })();
+  /** Appends a record, and waits until the history has it. So it has all records from before the last step. */
+  const copyAll = async (topic: KeyTopic, partition: number, id: string): Promise<boolean> => {
+    const key = spareKeyOf(topic, partition);
+    const write = keys.begin({ id, topic, records: [{ key, value: id }], conditions: new Map() });
+    const version = (await user.write(write))?.get(key);
+    await user.settled?.();
+    if (typeof version !== 'number') return false;
+    while (keys.log(topic, partition).length <= version && !scene.isOver()) await sleep(scene, 1);
+    return !scene.isOver();
+  };
   for (let count = 0; !scene.isOver(); count++) {
     await sleep(scene, 10);
     await Promise.all(scene.writing);
-    // All records from before the last step lie before this one.
     const id = `aging/${count}`;
-    const records = [{ key: 'aging', value: id }];
-    const write = keys.begin({ id, topic: TABLE, records, conditions: new Map() });
-    const version = (await user.write(write))?.get('aging');
-    await user.settled?.();
-    if (typeof version !== 'number') continue;
-    while (keys.log(TABLE, 0).length <= version && !scene.isOver()) await sleep(scene, 1);
-    if (scene.isOver()) break;
+    const copied = await Promise.all([
+      copyAll(TABLE, 0, id),
+      copyAll(EVENTS, ERASED_PARTITION, id),
+    ]);
+    if (copied.includes(false)) continue;
     steps++;
     setClocks();
   }

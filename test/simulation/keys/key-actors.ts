@@ -1,8 +1,16 @@
 import type { Client } from '../../../src/client/client.ts';
+import type { TableView } from '../../../src/client/keys/table-view.ts';
 import { ID_HEADER } from '../../../src/log/derived/keys/key-tables.ts';
 import { type Scene, sleep } from '../actors/scene.ts';
 import type { SimulatedRandom } from '../env/simulated-random.ts';
-import type { Append, KeyHistory, SeenRecord, Version, Write } from './key-history.ts';
+import type {
+  Append,
+  KeyHistory,
+  LoggedRecord,
+  SeenRecord,
+  Version,
+  Write,
+} from './key-history.ts';
 import { KEY_TOPICS, type KeyTopic, partitionOfKey } from './key-topics.ts';
 import { type KeyUser, passingCodeOf } from './key-users.ts';
 
@@ -13,13 +21,19 @@ export interface KeyScene extends Scene {
   readonly writing: Set<Promise<unknown>>;
 }
 
+/** Keeps the clocks from aging until a write and its repeats are over. */
+export function whileWriting<T>({ writing }: KeyScene, work: Promise<T>): Promise<T> {
+  writing.add(work);
+  return work.finally(() => writing.delete(work));
+}
+
 /** Everybody fights for these, and subscribers follow them. */
 export const HOT_KEYS: readonly string[] = ['', 'a', 'b'];
 /** The id of a plain producer's record. The broker does not know this header. */
 const PLAIN_ID = 'plain-id';
 
 /** The other keys drift, so that no later record hides a wrong state. Some come back from the files. */
-function drawKey({ keys }: KeyScene, random: SimulatedRandom): string {
+export function drawKey({ keys }: KeyScene, random: SimulatedRandom): string {
   if (random.chance(0.3)) return random.pick(HOT_KEYS);
   const newest = Math.floor(keys.writes.length / 25);
   return `k${random.chance(0.2) ? random.below(newest + 1) : newest + random.below(3)}`;
@@ -66,8 +80,7 @@ export async function useKeys(
       () => user.settled?.(),
       () => {},
     );
-    scene.writing.add(settled);
-    void settled.then(() => scene.writing.delete(settled));
+    void whileWriting(scene, settled);
     for (const [each, version] of (await writing) ?? []) known.set(each, version);
     await sleep(scene, random.below(3));
   }
@@ -98,10 +111,7 @@ export async function producePlainly(scene: KeyScene, client: Client): Promise<v
       const records = [drawRecord(topic, drawKey(scene, random), id, random)];
       return scene.keys.begin({ id, topic, records, conditions: new Map() });
     });
-    const sending = Promise.all(writes.map(send));
-    scene.writing.add(sending);
-    await sending;
-    scene.writing.delete(sending);
+    await whileWriting(scene, Promise.all(writes.map(send)));
     await sleep(scene, random.below(6));
   }
 }
@@ -129,6 +139,16 @@ export async function copyLogs(
   }
 }
 
+/** Whether a view has these rows, and no others. */
+export const isViewOf = (
+  view: TableView<string, string, string>,
+  rows: readonly LoggedRecord[],
+): boolean =>
+  view.size === rows.length &&
+  rows.every(
+    ({ key, value, offset }) => view.get(key).version === offset && view.get(key).value === value,
+  );
+
 /** Follows one key for the whole seed. Now and then it leaves, and resumes at its version. */
 export class Subscriber {
   readonly #scene: KeyScene;
@@ -147,7 +167,9 @@ export class Subscriber {
   get isCurrent(): boolean {
     const log = this.#scene.keys.logOfKey(this.#topic, this.#key);
     const last = log.findLast(({ key }) => key === this.#key);
-    return this.#version === (last === undefined || last.value === null ? 'none' : last.offset);
+    if (last === undefined) return this.#version === 'none';
+    // A subscriber of events that has got nothing hears of no erasure.
+    return this.#version === last.offset || (last.value === null && this.#version === 'none');
   }
 
   async run(client: Client, signal: AbortSignal): Promise<void> {
@@ -155,6 +177,7 @@ export class Subscriber {
     const random = scene.random.fork(`subscriber of ${key} in ${topic.name}`);
     const versions: Version[] = [];
     if (topic.isTable) scene.keys.watches.push({ topic, key, versions });
+    else scene.keys.subscriptions.push({ topic, key, records });
     try {
       for (;;) {
         for await (const version of this.#follow(client, signal)) {
@@ -167,9 +190,6 @@ export class Subscriber {
       }
     } catch (error) {
       if (!signal.aborted) throw error;
-    } finally {
-      const upTo = records.at(-1)?.offset ?? -1;
-      scene.keys.readings.push({ what: 'a subscription', topic, key, after: -1, upTo, records });
     }
   }
 
@@ -177,7 +197,12 @@ export class Subscriber {
     const [topic, key] = [this.#topic, this.#key];
     if (!topic.isTable) {
       const store = client.eventStore(topic.name, { value: 'string' });
-      for await (const record of store.subscribe(key, { after: this.#version, signal })) {
+      const onErase = (offset: number): void => {
+        this.#scene.keys.count('erasures told to subscribers');
+        this.#records.push({ offset, value: null });
+        this.#version = offset;
+      };
+      for await (const record of store.subscribe(key, { after: this.#version, signal, onErase })) {
         this.#records.push(record);
         yield record.offset;
       }

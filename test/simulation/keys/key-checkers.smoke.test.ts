@@ -1,4 +1,6 @@
 import { expect, test } from 'vitest';
+import { decided, INITIAL, stateAfter } from './entity-model.ts';
+import { lacksOnlyErased } from './erasing.ts';
 import { keyViolationsOf } from './key-checkers.ts';
 import { KeyHistory, type Version } from './key-history.ts';
 import { EVENTS, TABLE } from './key-topics.ts';
@@ -16,12 +18,26 @@ function story(topic = EVENTS) {
   const append = (...given: Parameters<typeof send>) => {
     const write = send(...given);
     const offset = store(write);
-    history.succeeded(write, at(given[2] === null ? 'none' : offset));
+    history.succeeded(write, at(given[2] === null && topic.isTable ? 'none' : offset));
     return write;
   };
   const see = (version: Version, began = history.now()) =>
     history.observe('a read', topic, began, at(version));
-  return { history, topic, at, send, store, append, see };
+  const erase = (id: string) => append(id, undefined, null);
+  const recordsAt = (offsets: number[]) => offsets.map((offset) => log[offset]!);
+  const read = (...offsets: number[]) =>
+    history.read(
+      { what: '', topic, key: 'a', after: -1, records: recordsAt(offsets) },
+      history.now(),
+      offsets.at(-1) ?? 'empty',
+    );
+  const follow = (...offsets: number[]) =>
+    history.subscriptions.push({ topic, key: 'a', records: recordsAt(offsets) });
+  const command = (id: string, state: number) =>
+    store({ ...send(id), records: [{ key: 'a', value: decided(id, state) }] });
+  const load = (version: Version, state: number) =>
+    history.states.push({ what: '', topic, key: 'a', version, state });
+  return { history, topic, at, send, store, append, see, erase, read, follow, command, load };
 }
 
 type Story = ReturnType<typeof story>;
@@ -41,6 +57,33 @@ test('calls that overlap may take effect in any order, and an unknown outcome ma
   s.see('none');
   s.history.watches.push({ topic: TABLE, key: 'a', versions: ['none', 1, 'none'] });
   expect(checkersOf(s)).toEqual([]);
+});
+
+test('an erasure hides the older events from readers, subscribers and entities', () => {
+  const s = story();
+  s.read();
+  s.append('1');
+  s.append('2');
+  s.erase('3');
+  s.read();
+  s.command('4', INITIAL);
+  s.read(3);
+  s.store({ ...s.send('unknown outcome', undefined, null), id: 'drawn' });
+  s.follow(0, 2, 3, 4);
+  s.follow(3);
+  s.load(0, stateAfter(INITIAL, '1'));
+  s.load(2, INITIAL);
+  expect(checkersOf(s)).toEqual([]);
+});
+
+test('a replica may lack erased events, and nothing else', () => {
+  const s = story();
+  for (const id of '0123') id === '2' ? s.erase(id) : s.append(id);
+  const log = s.history.logOfKey(EVENTS, 'a');
+  const check = lacksOnlyErased(s.history);
+  const without = (offset: number) => check(log.toSpliced(offset, 1));
+  expect([0, 2, 3].map(without)).toEqual([[], ['a'], ['a']]);
+  expect(check(log.with(0, { ...log[0]!, value: 'other' }))).toEqual(['a']);
 });
 
 test.each<[string, string, (s: Story) => unknown]>([
@@ -71,6 +114,44 @@ test.each<[string, string, (s: Story) => unknown]>([
       const records = [{ offset: 1, value: '2' }];
       s.history.readings.push({ what: '', topic: s.topic, key: 'a', after: -1, upTo: 1, records });
     },
+  ],
+  [
+    'an invented marker',
+    'appendsAreWhole',
+    (s) => s.store({ id: '1', records: [{ key: 'a', value: null }] }),
+  ],
+  [
+    'a read of erased events',
+    'keysAreLinearizable',
+    (s) => [s.append('1'), s.erase('2'), s.read(0)],
+  ],
+  [
+    'erased events among new ones',
+    'readersSeeTheLog',
+    (s) => [s.append('1'), s.erase('2'), s.append('3'), s.read(0, 2)],
+  ],
+  ['an erasure that nobody made', 'keysAreLinearizable', (s) => [s.append('1'), s.read()]],
+  ['no version after an erasure', 'keysAreLinearizable', (s) => [s.erase('1'), s.see('none')]],
+  [
+    'a subscriber that skips',
+    'subscribersMissNothing',
+    (s) => [s.append('1'), s.append('2'), s.follow(1)],
+  ],
+  ['an event got twice', 'subscribersMissNothing', (s) => [s.append('1'), s.follow(0, 0)]],
+  [
+    'an untold erasure',
+    'subscribersMissNothing',
+    (s) => [s.append('1'), s.erase('2'), s.append('3'), s.follow(0, 2)],
+  ],
+  [
+    'a decision on an old state',
+    'commandsSawTheTrueState',
+    (s) => [s.append('1'), s.command('2', INITIAL)],
+  ],
+  [
+    'a state that outlasts an erasure',
+    'statesFollowFromTheLog',
+    (s) => [s.append('1'), s.erase('2'), s.load(1, stateAfter(INITIAL, '1'))],
   ],
   [
     'a watcher that goes back',

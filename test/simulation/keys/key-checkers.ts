@@ -1,5 +1,13 @@
 import type { Violation } from '../checkers/all.ts';
-import type { KeyHistory, LoggedRecord, Version, Versions, Write } from './key-history.ts';
+import { decisionIn, INITIAL, nameIn, stateAfter } from './entity-model.ts';
+import type {
+  KeyHistory,
+  LoggedRecord,
+  SeenRecord,
+  SeenVersions,
+  Version,
+  Write,
+} from './key-history.ts';
 import { KEY_TOPICS, type KeyTopic, partitionOfKey } from './key-topics.ts';
 
 /**
@@ -39,18 +47,38 @@ class KeyedLog {
     return last === undefined || (this.topic.isTable && last.value === null) ? 'none' : last.offset;
   }
 
+  /** The events of a key that no marker has erased. */
+  eventsAt(key: string, position: number): LoggedRecord[] {
+    const records = this.of(key).filter(({ offset }) => offset < position);
+    return records.slice(records.findLastIndex(({ value }) => value === null) + 1);
+  }
+
+  stateAt(key: string, position: number): number {
+    return this.eventsAt(key, position).reduce(
+      (state, { value }) => stateAfter(state, value!),
+      INITIAL,
+    );
+  }
+
   /** The first position from `least` on at which all keys have these versions. */
-  firstWith(versions: Versions, least: number): number | undefined {
+  firstWith(versions: SeenVersions, least: number): number | undefined {
     const changes = [...versions.keys()].flatMap((key) => this.of(key).map((r) => r.offset + 1));
     return [least, ...changes.filter((at) => at > least).sort((a, b) => a - b)].find((at) =>
-      [...versions].every(([key, version]) => this.versionAt(key, at) === version),
+      [...versions].every(([key, version]) =>
+        version === 'empty'
+          ? this.eventsAt(key, at).length === 0
+          : this.versionAt(key, at) === version,
+      ),
     );
   }
 }
 
 type KeyChecker = (history: KeyHistory, log: KeyedLog) => Iterable<string>;
 
-const textOf = (versions: Versions): string =>
+const listed = (records: readonly SeenRecord[]): string =>
+  records.map(({ offset, value }) => `${offset}:${value?.trim() ?? 'null'}`).join(' ');
+
+const textOf = (versions: SeenVersions): string =>
   [...versions].map(([key, version]) => `${key}@${version}`).join(' ');
 
 const writesTo = ({ writes }: KeyHistory, log: KeyedLog): Write[] =>
@@ -67,14 +95,26 @@ function* appendsAreStoredOnce(history: KeyHistory, log: KeyedLog): Iterable<str
   }
 }
 
-/** The log consists of whole appends, and nothing else. */
+/** The log consists of whole appends, and nothing else. An `erase` with an unknown outcome accounts for one marker. */
 function* appendsAreWhole(history: KeyHistory, log: KeyedLog): Iterable<string> {
   const byId = new Map(writesTo(history, log).map((write) => [write.id, write]));
+  const unsure = [...byId.values()].filter(
+    ({ records, successes, refusal }) =>
+      !log.topic.isTable &&
+      records[0]!.value === null &&
+      successes.length === 0 &&
+      refusal === undefined,
+  );
+  const takeUnsure = ({ key }: LoggedRecord): Write | undefined => {
+    const index = unsure.findIndex(({ records }) => records[0]!.key === key);
+    return index < 0 ? undefined : unsure.splice(index, 1)[0];
+  };
   for (let at = 0; at < log.records.length; ) {
-    const records = byId.get(log.records[at]!.id ?? '')?.records;
+    const first = log.records[at]!;
+    const records = (byId.get(first.id ?? '') ?? takeUnsure(first))?.records;
     const isWhole = records?.every(({ key, value }, index) => {
       const found = log.records[at + index];
-      return found?.offset === at + index && found.key === key && found.value === value;
+      return found?.offset === at + index && found.key === key && nameIn(found.value) === value;
     });
     if (!isWhole) return yield `no whole append begins at offset ${at} of ${log.topic.name}`;
     at += records!.length;
@@ -102,6 +142,7 @@ function* toldVersionsAreStored(history: KeyHistory, log: KeyedLog): Iterable<st
     const end = at + write.records.length;
     const stored = new Map(write.records.map(({ key }) => [key, log.versionAt(key, end)]));
     for (const { versions } of write.successes) {
+      if (versions === undefined) continue;
       const isSame = [...stored].every(([key, version]) => versions.get(key) === version);
       if (!isSame) yield `${write.id} was told ${textOf(versions)}, and gave ${textOf(stored)}`;
     }
@@ -143,17 +184,59 @@ function* keysAreLinearizable(history: KeyHistory, log: KeyedLog): Iterable<stri
   }
 }
 
-/** Readers and subscribers get each event once and in order, and of a table the record with its version. */
+/**
+ * Readers get the events since the newest marker, each once and in order, and of a table the record with its version.
+ * That version is linearizable, so no read that begins after an erasure gives older events.
+ */
 function* readersSeeTheLog({ readings }: KeyHistory, log: KeyedLog): Iterable<string> {
-  const listed = (records: readonly { offset: number; value: string | null }[]): string =>
-    records.map(({ offset, value }) => `${offset}:${value?.trim()}`).join(' ');
   for (const { what, topic, key, after, upTo, records } of readings) {
     if (!log.has(topic, key)) continue;
-    const wanted = log
-      .of(key)
-      .filter(({ offset }) => (topic.isTable ? offset === upTo : offset > after && offset <= upTo));
+    const wanted = topic.isTable
+      ? log.of(key).filter(({ offset }) => offset === upTo)
+      : log.eventsAt(key, upTo + 1).filter(({ offset }) => offset > after);
     if (listed(records) !== listed(wanted))
       yield `${what} gave [${listed(records)}] of ${key}, not [${listed(wanted)}]`;
+  }
+}
+
+/** A subscriber gets each event once and in order. It skips only what was erased, and hears of that first. */
+function* subscribersMissNothing({ subscriptions }: KeyHistory, log: KeyedLog): Iterable<string> {
+  for (const { topic, key, records } of subscriptions) {
+    if (!log.has(topic, key)) continue;
+    const all = log.of(key);
+    let last = -1;
+    for (const record of records) {
+      const at = all.findIndex(({ offset }) => offset === record.offset);
+      const beginsAfterMarker = last === -1 && all[at - 1]?.value === null;
+      const isNext = at === last + 1 || (at > last && (record.value === null || beginsAfterMarker));
+      if (!isNext || record.value !== all[at]!.value) {
+        yield `a subscriber of ${key} got ${listed([record])}, and the log has [${listed(all.slice(last + 1, last + 2))}] next`;
+        break;
+      }
+      last = at;
+    }
+  }
+}
+
+/** The events of a command name the state that they were decided on. It is the state just before them. */
+function* commandsSawTheTrueState(history: KeyHistory, log: KeyedLog): Iterable<string> {
+  for (const write of writesTo(history, log)) {
+    for (const at of log.placesOf(write)) {
+      const { key, value } = log.records.find(({ offset }) => offset === at)!;
+      const seen = decisionIn(value);
+      if (seen !== undefined && seen !== log.stateAt(key, at))
+        yield `${write.id} was decided on the state ${seen} of ${key}, and is stored after ${log.stateAt(key, at)}`;
+    }
+  }
+}
+
+/** An entity gives the state that follows from the events up to its version, also from a cache or a snapshot. */
+function* statesFollowFromTheLog({ states }: KeyHistory, log: KeyedLog): Iterable<string> {
+  for (const { what, topic, key, version, state } of states) {
+    if (!log.has(topic, key)) continue;
+    const wanted = log.stateAt(key, version === 'none' ? 0 : version + 1);
+    if (state !== wanted)
+      yield `${what} gave the state ${state} of ${key}@${version}, not ${wanted}`;
   }
 }
 
@@ -178,6 +261,9 @@ const checkers: readonly KeyChecker[] = [
   toldVersionsAreStored,
   keysAreLinearizable,
   readersSeeTheLog,
+  subscribersMissNothing,
+  commandsSawTheTrueState,
+  statesFollowFromTheLog,
   watchersGoForward,
 ];
 

@@ -3,6 +3,7 @@ import type { KeyRead } from '../../../src/rpc/generated/varve/v1/key.ts';
 import { hostOf, ServerCluster } from '../../support/server-cluster.ts';
 import type { Version } from './key-history.ts';
 import type { KeyTopic } from './key-topics.ts';
+import { RawCaller } from './raw-caller.ts';
 import { appendAt, keyRead, readAt, recordsIn, versionsIn } from './raw-keys.ts';
 
 export const NODES: readonly number[] = [1, 2, 3];
@@ -145,7 +146,8 @@ export class KeyCluster {
       .machine.disk.plan({ operation: 'read', path: /\.keys$/, delayMs: 2_000 });
   }
 
-  get #caller() {
-    return { env: this.cluster.clients.env, transport: this.cluster.transport };
+  /** A new one for each call, so that no stream from before a cut carries it. */
+  get #caller(): RawCaller {
+    return new RawCaller({ env: this.cluster.clients.env, transport: this.cluster.transport });
   }
 }

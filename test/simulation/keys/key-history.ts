@@ -2,20 +2,25 @@ import { type KeyTopic, partitionOfKey } from './key-topics.ts';
 
 export type Version = number | 'none';
 export type Versions = ReadonlyMap<string, Version>;
+/** A read without events tells no version: the key is `empty`, which is new or just erased. */
+export type SeenVersions = ReadonlyMap<string, Version | 'empty'>;
 
 /** One append, however often it is sent. */
 export interface Append {
   readonly id: string;
   readonly topic: KeyTopic;
-  /** Of one partition. */
+  /** Of one partition. In an event store a record without a value is an erase marker. */
   readonly records: readonly { readonly key: string; readonly value: string | null }[];
   readonly conditions: Versions;
 }
 
 /** An append, and what its sender heard. Without a success or a refusal its outcome is unknown. */
-export interface Write extends Append {
+export interface Write extends Omit<Append, 'id'> {
+  /** `erase` draws its own id, and tells it only after a success. */
+  id: string;
   readonly began: number;
-  readonly successes: { readonly ended: number; readonly versions: Versions }[];
+  /** A command that was a duplicate does not learn its versions. */
+  readonly successes: { readonly ended: number; readonly versions: Versions | undefined }[];
   /** The error that said that it is not stored. */
   refusal?: string;
 }
@@ -26,7 +31,7 @@ export interface Observation {
   readonly topic: KeyTopic;
   readonly began: number;
   readonly ended: number;
-  readonly versions: Versions;
+  readonly versions: SeenVersions;
 }
 
 export interface SeenRecord {
@@ -34,7 +39,7 @@ export interface SeenRecord {
   readonly value: string | null;
 }
 
-/** What a read or a subscription gave. Of events it must be all in the range, once and in order. */
+/** What a read gave. Of events it must be all in the range that were not erased by its end, once and in order. */
 export interface Reading {
   readonly what: string;
   readonly topic: KeyTopic;
@@ -43,6 +48,22 @@ export interface Reading {
   readonly after: number;
   readonly upTo: number;
   readonly records: readonly SeenRecord[];
+}
+
+/** What one subscriber of events got, in its order. A call of `onErase` is a record without a value. */
+export interface Subscription {
+  readonly topic: KeyTopic;
+  readonly key: string;
+  readonly records: readonly SeenRecord[];
+}
+
+/** The state that an entity gave for a version of its key. */
+export interface SeenState {
+  readonly what: string;
+  readonly topic: KeyTopic;
+  readonly key: string;
+  readonly version: Version;
+  readonly state: number;
 }
 
 /** The versions that one watcher of a table saw, in its order. */
@@ -64,6 +85,8 @@ export class KeyHistory {
   readonly writes: Write[] = [];
   readonly observations: Observation[] = [];
   readonly readings: Reading[] = [];
+  readonly subscriptions: Subscription[] = [];
+  readonly states: SeenState[] = [];
   readonly watches: Watch[] = [];
   readonly counts = new Map<string, number>();
   readonly #logs = new Map<string, LoggedRecord[]>();
@@ -88,13 +111,19 @@ export class KeyHistory {
     return this.log(topic, partitionOfKey(topic, key));
   }
 
+  /** The newest record of each key that a table with one partition has now. */
+  rows(table: KeyTopic): LoggedRecord[] {
+    const newest = new Map(this.log(table, 0).map((record) => [record.key, record]));
+    return [...newest.values()].filter(({ value }) => value !== null);
+  }
+
   begin(append: Append): Write {
     const write = { ...append, began: this.now(), successes: [] };
     this.writes.push(write);
     return write;
   }
 
-  succeeded(write: Write, versions: Versions): void {
+  succeeded(write: Write, versions: Versions | undefined): void {
     if (write.successes.push({ ended: this.now(), versions }) === 1) this.count('successes');
   }
 
@@ -107,15 +136,15 @@ export class KeyHistory {
       write.refusal = 'VERSION_CONFLICT';
   }
 
-  observe(what: string, topic: KeyTopic, began: number, versions: Versions): void {
+  observe(what: string, topic: KeyTopic, began: number, versions: SeenVersions): void {
     this.observations.push({ what, topic, began, ended: this.now(), versions });
   }
 
   /** A confirmed read has given the records after an offset, up to the version of its key. */
-  read(reading: Omit<Reading, 'upTo'>, began: number, version: Version): void {
+  read(reading: Omit<Reading, 'upTo'>, began: number, version: Version | 'empty'): void {
     const { what, topic, key } = reading;
     this.count('confirmed reads');
-    this.readings.push({ ...reading, upTo: version === 'none' ? -1 : version });
+    this.readings.push({ ...reading, upTo: typeof version === 'number' ? version : -1 });
     this.observe(what, topic, began, new Map([[key, version]]));
   }
 }

@@ -1,15 +1,20 @@
 import type { Client } from '../../../src/client/client.ts';
 import { VarveError } from '../../../src/client/errors.ts';
+import type { TableView } from '../../../src/client/keys/table-view.ts';
 import { hostOf } from '../../support/server-cluster.ts';
 import { answered, connected, sleep } from '../actors/scene.ts';
 import type { Violation } from '../checkers/all.ts';
 import type { ClusterLoad } from '../cluster/cluster-load.ts';
 import type { ClusterWorld } from '../cluster/cluster-world.ts';
-import type { Table } from '../cluster/compacted-table.ts';
+import { holdsTable } from '../cluster/compacted-table.ts';
+import type { ReplicaCheck } from '../cluster/compare-replicas.ts';
 import { age } from './aging.ts';
+import { useEntities } from './entities.ts';
+import { eraseKeys, lacksOnlyErased } from './erasing.ts';
 import {
   copyLogs,
   HOT_KEYS,
+  isViewOf,
   type KeyScene,
   producePlainly,
   Subscriber,
@@ -20,15 +25,19 @@ import { keyFilesOf, rotKeyFiles } from './key-files.ts';
 import { KeyHistory } from './key-history.ts';
 import {
   COMPACTION_LAG_MS,
+  ERASED_PARTITION,
+  EVENTS,
   KEY_TOPICS,
   type KeyTopic,
-  partitionOfKey,
+  SEED_CONFIGS,
+  SNAPSHOTS,
+  spareKeyOf,
   TABLE,
 } from './key-topics.ts';
 import { LibraryUser, RawUser } from './key-users.ts';
 import { keyRead } from './raw-keys.ts';
 
-/** Writers, readers and subscribers of keys, a plain producer, and a consumer that copies the logs. */
+/** Writers, readers and subscribers of keys, entities, an eraser, a view, a plain producer, and a consumer that copies the logs. */
 export class KeyLoad implements ClusterLoad {
   readonly #world: ClusterWorld;
   readonly #keys = new KeyHistory();
@@ -39,6 +48,7 @@ export class KeyLoad implements ClusterLoad {
   readonly #followers: Promise<void>[] = [];
   readonly #stop = new AbortController();
   #client: Client | undefined;
+  #view: TableView<string, string, string> | undefined;
   #hasLogs = false;
 
   constructor(world: ClusterWorld) {
@@ -61,17 +71,22 @@ export class KeyLoad implements ClusterLoad {
     return this.acknowledged + this.#keys.observations.length;
   }
 
-  get tables(): ReadonlyMap<string, Table> {
-    const newest = new Map(this.#keys.log(TABLE, 0).map(({ key, value }) => [key, value]));
-    const table = [...newest].flatMap(([key, value]) => (value ? [[key, value] as const] : []));
-    return new Map([[TABLE.name, new Map(table)]]);
+  get compacted(): ReadonlyMap<string, ReplicaCheck> {
+    const table = new Map(this.#keys.rows(TABLE).map(({ key, value }) => [key, value!]));
+    return new Map([
+      [`${TABLE.name}-0`, holdsTable(table)],
+      [`${EVENTS.name}-${ERASED_PARTITION}`, lacksOnlyErased(this.#keys)],
+    ]);
   }
 
   async run(): Promise<void> {
     const [world, scene, keys] = [this.#world, this.#scene, this.#keys];
     const client = await connected(scene);
     this.#client = client;
-    await this.#until('making topics', Promise.all(KEY_TOPICS.map((each) => this.#make(each))));
+    await this.#until(
+      'making topics',
+      Promise.all([...KEY_TOPICS, SNAPSHOTS].map((each) => this.#make(each))),
+    );
     const { signal } = this.#stop;
     this.#followers.push(
       ...KEY_TOPICS.map((topic) => copyLogs(scene, client, topic, signal)),
@@ -90,6 +105,9 @@ export class KeyLoad implements ClusterLoad {
     await Promise.all([
       ...users,
       this.#until('the plain producer', producePlainly(scene, client)),
+      this.#until('the entities', useEntities(scene)),
+      this.#until('the eraser', eraseKeys(scene, client)),
+      this.#until('opening the view', this.#openView(client)),
       this.#until('aging', age(world, scene, this.#rawUser('aging'))),
       rotKeyFiles(world, scene, keys),
     ]);
@@ -103,6 +121,12 @@ export class KeyLoad implements ClusterLoad {
       'a subscriber',
       this.#waitFor(() => this.#subscribers.every(({ isCurrent }) => isCurrent)),
     );
+    const rows = this.#keys.rows(TABLE);
+    await this.#until(
+      'the view of the table',
+      this.#waitFor(() => isViewOf(this.#view!, rows)),
+    );
+    await this.#view!.close();
     this.#stop.abort();
     await Promise.all(this.#followers);
     await Promise.all(KEY_TOPICS.map((topic) => this.#askEachReplica(topic)));
@@ -128,11 +152,21 @@ export class KeyLoad implements ClusterLoad {
   }
 
   async #make({ name, partitionCount, configs }: KeyTopic): Promise<void> {
-    const topic = { name, partitionCount, replicationFactor: 3, configs };
+    const topic = {
+      name,
+      partitionCount,
+      replicationFactor: 3,
+      configs: { ...SEED_CONFIGS, ...configs },
+    };
     const admin = this.#client!.admin();
     await answered(this.#scene, (options) => admin.createTopic(topic, options)).catch((error) => {
       if (!VarveError.is(error) || error.code !== 'TOPIC_ALREADY_EXISTS') throw error;
     });
+  }
+
+  async #openView(client: Client): Promise<void> {
+    const table = client.table(TABLE.name, { value: 'string' });
+    this.#view = await answered(this.#scene, () => table.view());
   }
 
   #rawUser(name: string): RawUser {
@@ -152,9 +186,11 @@ export class KeyLoad implements ClusterLoad {
     const [world, scene] = [this.#world, this.#scene];
     const random = scene.random.fork('absence');
     if (random.chance(0.5)) return;
+    // The clocks jump, so the history must first have all that the cleaner may remove.
+    await this.#completeLogs();
     const absent = random.pick(world.ids);
     world.crash(absent, random.pick(['process', 'power']));
-    const keys = [...this.tables.get(TABLE.name)!.keys()];
+    const keys = this.#keys.rows(TABLE).map(({ key }) => key);
     for (let round = 0; round < 4; round++) {
       await this.#store(TABLE, random.pick(keys), null);
       for (const id of world.ids)
@@ -168,8 +204,7 @@ export class KeyLoad implements ClusterLoad {
   async #completeLogs(): Promise<void> {
     for (const topic of KEY_TOPICS) {
       for (let partition = 0; partition < topic.partitionCount; partition++) {
-        const key = [...'stuvwxyz'].find((each) => partitionOfKey(topic, each) === partition)!;
-        await this.#store(topic, key, 'last');
+        await this.#store(topic, spareKeyOf(topic, partition), 'last');
       }
     }
   }

@@ -1,10 +1,13 @@
 import type { Client } from '../../../src/client/client.ts';
 import { VarveError } from '../../../src/client/errors.ts';
+import type { EventStore } from '../../../src/client/keys/event-store.ts';
+import type { Table } from '../../../src/client/keys/table.ts';
 import type { KeyRead } from '../../../src/rpc/generated/varve/v1/key.ts';
 import type { Scene } from '../actors/scene.ts';
 import type { SimulatedRandom } from '../env/simulated-random.ts';
 import type { KeyHistory, SeenRecord, Version, Versions, Write } from './key-history.ts';
 import type { KeyTopic } from './key-topics.ts';
+import { RawCaller } from './raw-caller.ts';
 import { appendAt, keyRead, readAt, recordsIn, versionsIn } from './raw-keys.ts';
 
 /** One way to use keys. It writes all that it hears into the history. */
@@ -18,6 +21,8 @@ export interface KeyUser {
 }
 
 const PATIENCE_MS = 2_000;
+/** How often a call makes its store or table anew. It then looks up the topic, which costs more than the call. */
+const ANEW = 0.05;
 
 /**
  * Sends each call to all brokers at once, and goes on with the first answer. So it asks deposed leaders
@@ -27,10 +32,12 @@ export class RawUser implements KeyUser {
   readonly #scene: Scene;
   readonly #history: KeyHistory;
   readonly #random: SimulatedRandom;
+  readonly #caller: RawCaller;
   readonly #attempts = new Set<Promise<unknown>>();
 
   constructor(scene: Scene, history: KeyHistory, random: SimulatedRandom) {
     this.#scene = scene;
+    this.#caller = new RawCaller(scene);
     this.#history = history;
     this.#random = random;
   }
@@ -54,7 +61,7 @@ export class RawUser implements KeyUser {
 
   async readAt(address: string, topic: KeyTopic, read: KeyRead): Promise<Version | undefined> {
     const began = this.#history.now();
-    const answer = await readAt(this.#scene, address, read, PATIENCE_MS);
+    const answer = await readAt(this.#caller, address, read, PATIENCE_MS);
     if (answer === undefined || answer.error !== undefined || answer.more)
       return this.#failed(answer?.error?.name);
     const records = read.backwards ? recordsIn(answer).reverse() : recordsIn(answer);
@@ -69,7 +76,7 @@ export class RawUser implements KeyUser {
   }
 
   async #append(address: string, write: Write): Promise<Versions | undefined> {
-    const answer = await appendAt(this.#scene, address, write, PATIENCE_MS);
+    const answer = await appendAt(this.#caller, address, write, PATIENCE_MS);
     if (answer?.error?.name === 'VERSION_CONFLICT') {
       this.#history.conflicted(write, versionsIn(answer.conflicts));
       return versionsIn(answer.conflicts);
@@ -107,11 +114,13 @@ export class RawUser implements KeyUser {
   }
 }
 
-/** Uses the library, as a program does. */
+/** Uses one topic through the library, as a program does. */
 export class LibraryUser implements KeyUser {
   readonly #client: Client;
   readonly #history: KeyHistory;
   readonly #random: SimulatedRandom;
+  #store: EventStore<'string'> | undefined;
+  #table: Table<'string'> | undefined;
 
   constructor(client: Client, history: KeyHistory, random: SimulatedRandom) {
     this.#client = client;
@@ -126,8 +135,8 @@ export class LibraryUser implements KeyUser {
         this.#history.succeeded(write, versions);
         return versions;
       } catch (error) {
-        if (VarveError.is(error) && error.code === 'VERSION_CONFLICT') {
-          const actual = new Map(error.conflicts!.map((one) => [one.key as string, one.actual]));
+        const actual = conflictsOf(error);
+        if (actual !== undefined) {
           this.#history.conflicted(write, actual);
           return actual;
         }
@@ -148,19 +157,31 @@ export class LibraryUser implements KeyUser {
       return void passingCodeOf(error);
     }
     const version = records.at(-1)?.offset ?? 'none';
-    this.#history.read({ what: 'a read', topic, key, after: -1, records }, began, version);
+    const seen = records.length === 0 ? 'empty' : version;
+    this.#history.read({ what: 'a read', topic, key, after: -1, records }, began, seen);
     return version;
   }
 
+  #storeOf(name: string): EventStore<'string'> {
+    if (this.#random.chance(ANEW)) this.#store = undefined;
+    this.#store ??= this.#client.eventStore(name, { value: 'string' });
+    return this.#store;
+  }
+
+  #tableOf(name: string): Table<'string'> {
+    if (this.#random.chance(ANEW)) this.#table = undefined;
+    this.#table ??= this.#client.table(name, { value: 'string' });
+    return this.#table;
+  }
+
   async #get({ name }: KeyTopic, key: string): Promise<SeenRecord[]> {
-    const table = this.#client.table(name, { value: 'string' });
-    const { value, version } = await table.get(key, { timeoutMs: PATIENCE_MS });
+    const { value, version } = await this.#tableOf(name).get(key, { timeoutMs: PATIENCE_MS });
     return version === 'none' ? [] : [{ offset: version, value: value! }];
   }
 
   async #load({ name }: KeyTopic, key: string): Promise<SeenRecord[]> {
     const backwards = this.#random.chance(0.3);
-    const store = this.#client.eventStore(name, { value: 'string' });
+    const store = this.#storeOf(name);
     const records = await Array.fromAsync(store.read(key, { backwards, timeoutMs: PATIENCE_MS }));
     return backwards ? records.reverse() : records;
   }
@@ -169,14 +190,14 @@ export class LibraryUser implements KeyUser {
     const options = { id, timeoutMs: this.#random.pick([30, 500, 5_000]) };
     if (topic.isTable) {
       const { key, value } = records[0]!;
-      const table = this.#client.table(topic.name, { value: 'string' });
+      const table = this.#tableOf(topic.name);
       const all = { ...options, expected: conditions.get(key) ?? ('any' as const) };
       const { version } = await (value === null
         ? table.delete(key, all)
         : table.put(key, value, all));
       return new Map([[key, version]]);
     }
-    const store = this.#client.eventStore(topic.name, { value: 'string' });
+    const store = this.#storeOf(topic.name);
     const keys = [...new Set([...records.map(({ key }) => key), ...conditions.keys()])].map(
       (key) => ({
         key,
@@ -192,6 +213,12 @@ export class LibraryUser implements KeyUser {
     const { version } = await store.append(key, events, { ...options, expected });
     return new Map([[key, version]]);
   }
+}
+
+/** The actual versions, if the error is a conflict. */
+export function conflictsOf(error: unknown): Versions | undefined {
+  if (!VarveError.is(error) || error.code !== 'VERSION_CONFLICT') return undefined;
+  return new Map(error.conflicts!.map(({ key, actual }) => [key as string, actual]));
 }
 
 /** Faults may make a call fail, but only with an error that says to try again. */

@@ -7,7 +7,13 @@ import type { SeedSuite } from '../seed-suite.ts';
 import { KeyLoad } from './key-load.ts';
 
 /** A seed with fewer of these is void. */
-const LEAST = { conflicts: 30, 'confirmed reads': 100, 'repeats recognised': 5 };
+const LEAST = {
+  conflicts: 30,
+  'confirmed reads': 100,
+  'repeats recognised': 5,
+  commands: 10,
+  erasures: 1,
+};
 
 /** Without these, green seeds say little. */
 const NEEDED = [
@@ -16,6 +22,10 @@ const NEEDED = [
   'compacted a log',
   'flipped bits in key files',
   'records of subscribers',
+  'erasures told to subscribers',
+  'replicas without erased events',
+  'commands that were duplicates',
+  'commands decided again',
   'calls with OUTCOME_UNKNOWN',
   'a file of the key index is rebuilt from the log',
   'a replica cuts off records that were never safe',

@@ -5,35 +5,12 @@ import type {
   KeyRecords,
   KeyVersion,
 } from '../../../src/rpc/generated/varve/v1/key.ts';
-import { type Method, openStream } from '../../../src/rpc/method.ts';
-import type { Scene } from '../actors/scene.ts';
 import type { Append, SeenRecord, Versions } from './key-history.ts';
 import { type KeyTopic, partitionOfKey } from './key-topics.ts';
-
-type Caller = Pick<Scene, 'env' | 'transport'>;
-
-/** One attempt at one broker, on a connection of its own. Undefined if no answer comes in time. */
-function ask<Request, Response>(
-  { env, transport }: Caller,
-  address: string,
-  method: Method<Request, Response>,
-  request: Request,
-  patienceMs: number,
-): Promise<Response | undefined> {
-  const channel = transport.connect(address, { maxMessageBytes: 16 * 1024 * 1024 });
-  const { promise, resolve } = Promise.withResolvers<Response | undefined>();
-  const giveUp = (): void => resolve(undefined);
-  const timer = env.timers.after(patienceMs, giveUp);
-  const events = { onMessage: resolve, onDrain() {}, onEnd() {}, onClose: giveUp };
-  openStream(channel, method, events).send(request);
-  return promise.finally(() => {
-    timer.cancel();
-    void channel.close();
-  });
-}
+import type { RawCaller } from './raw-caller.ts';
 
 export async function appendAt(
-  caller: Caller,
+  caller: RawCaller,
   address: string,
   { id, topic, records, conditions }: Append,
   patienceMs: number,
@@ -50,7 +27,7 @@ export async function appendAt(
     })),
   };
   const request = { appends: [append] };
-  return (await ask(caller, address, keyMethods.append, request, patienceMs))?.appends[0];
+  return (await caller.ask(address, keyMethods.append, request, patienceMs))?.appends[0];
 }
 
 export const keyRead = (topic: KeyTopic, key: string, more: Partial<KeyRead> = {}): KeyRead => ({
@@ -60,12 +37,12 @@ export const keyRead = (topic: KeyTopic, key: string, more: Partial<KeyRead> = {
 });
 
 export async function readAt(
-  caller: Caller,
+  caller: RawCaller,
   address: string,
   read: KeyRead,
   patienceMs: number,
 ): Promise<KeyRecords | undefined> {
-  return (await ask(caller, address, keyMethods.readKey, { reads: [read] }, patienceMs))?.reads[0];
+  return (await caller.ask(address, keyMethods.readKey, { reads: [read] }, patienceMs))?.reads[0];
 }
 
 const placeOf = (topic: KeyTopic, key: string) => ({

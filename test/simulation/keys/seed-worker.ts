@@ -1,6 +1,9 @@
 import { parentPort } from 'node:worker_threads';
 import { keysSuite } from './keys-suite.ts';
 
+// A seed makes thousands of errors. One that is run alone has their stacks.
+Error.stackTraceLimit = 0;
+
 /** Runs each seed that it is sent, and sends the result. */
 const port = parentPort!;
 port.on('message', (seed: number) => {

@@ -41,7 +41,8 @@ export class PullIterator<T> implements AsyncIterator<T, undefined> {
       const item = this.#puller.pull();
       if (item === undefined) return this.#inTurn(undefined, undefined);
       if (isPromise(item)) return this.#inTurn(undefined, item);
-      return Promise.resolve({ done: false, value: item });
+      // In this order the object has the shape of V8's own results, for which it skips the search for `then`.
+      return Promise.resolve({ value: item, done: false });
     } catch (error) {
       this.#end({ error });
       return Promise.reject(error);

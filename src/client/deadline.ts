@@ -1,5 +1,6 @@
 import type { Timer, Timers } from '../env/ports.ts';
 import { VarveError } from './errors.ts';
+import { Slots } from './slots.ts';
 
 /** The calls of a signal share one listener: adding a listener takes time in proportion to their number. */
 const callsBySignal = new WeakMap<AbortSignal, Set<Deadline>>();
@@ -29,7 +30,7 @@ export class Deadline {
   readonly #signal: AbortSignal | undefined;
   #ended: { readonly reason: unknown } | undefined;
   /** Each rejects one running wait. */
-  readonly #interrupts = new Set<(reason: unknown) => void>();
+  readonly #interrupts = new Slots<(reason: unknown) => void>();
 
   constructor(subject: string, timeoutMs: number, timers: Timers, signal: AbortSignal | undefined) {
     this.#timers = timers;
@@ -44,6 +45,11 @@ export class Deadline {
     else if (signal !== undefined) callsOf(signal).add(this);
   }
 
+  /** Why the call has ended. */
+  get reason(): unknown {
+    return this.#ended?.reason;
+  }
+
   /** Throws if the call has ended. */
   check(): void {
     if (this.#ended !== undefined) throw this.#ended.reason;
@@ -52,10 +58,19 @@ export class Deadline {
   /** Like the promise, but rejects when the call ends. */
   race<T>(promise: Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
-      this.#interrupts.add(reject);
-      if (this.#ended !== undefined) reject(this.#ended.reason);
-      void promise.then(resolve, reject).then(() => this.#interrupts.delete(reject));
+      const watch = this.watch(reject);
+      void promise.then(resolve, reject).then(() => this.unwatch(watch));
     });
+  }
+
+  /** Calls `interrupt` when the call ends, or at once if it has ended. Pass the result to `unwatch`, once. */
+  watch(interrupt: (reason: unknown) => void): number {
+    if (this.#ended !== undefined) interrupt(this.#ended.reason);
+    return this.#interrupts.add(interrupt);
+  }
+
+  unwatch(watch: number): void {
+    this.#interrupts.remove(watch);
   }
 
   async pause(ms: number): Promise<void> {

@@ -34,6 +34,10 @@ export class Fifo<T> {
     this.#head = 0;
   }
 
+  *[Symbol.iterator](): Generator<T, undefined> {
+    for (let at = this.#head; at < this.#items.length; at++) yield this.#items[at] as T;
+  }
+
   toArray(): T[] {
     return this.#items.slice(this.#head) as T[];
   }

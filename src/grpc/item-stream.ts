@@ -7,6 +7,17 @@ import type { TypedStream, TypedStreamEvents } from '../rpc/method.ts';
 /** The answers of one turn share a message of about this size. */
 const MESSAGE_BYTES = 1024 * 1024;
 
+/**
+ * A stream begins this many items in one turn of the event loop. So a large request holds up nobody else, and the
+ * disk and the client work on its first items while the broker does the next.
+ */
+const ITEMS_PER_TURN = 64;
+
+interface ItemWait {
+  readonly ended: Promise<void>;
+  cancel(): void;
+}
+
 /** What an `ItemStream` serves. */
 export interface ItemService<Request, Item, Answer, Response> {
   readonly name: string;
@@ -16,7 +27,7 @@ export interface ItemService<Request, Item, Answer, Response> {
   /** The memory that an item takes until it is answered. */
   bytesOf(item: Item): number;
   /** Begins what an item must wait for before it runs; undefined if there is nothing. */
-  wait?(item: Item): { readonly ended: Promise<void>; cancel(): void } | undefined;
+  wait?(item: Item): ItemWait | undefined;
   run(item: Item): Promise<Answer>;
   refused(item: Item, error: ApiError): Answer;
   sizeOf(answer: Answer): number;
@@ -35,11 +46,13 @@ export class ItemStream<Request, Item, Answer, Response> implements TypedStreamE
     readonly broker: BrokerApi;
     readonly maxUnansweredBytes: number;
   };
-  readonly #waits = new Set<{ cancel(): void }>();
+  readonly #waits = new Set<ItemWait>();
   readonly #ready: Item[] = [];
   #answers: Answer[] = [];
   #answerBytes = 0;
   #running = 0;
+  /** How many more items may begin before the stream waits for the next turn. */
+  #share = ITEMS_PER_TURN;
   #unanswered = 0;
   #unansweredBytes = 0;
   #keepsUp = true;
@@ -67,7 +80,7 @@ export class ItemStream<Request, Item, Answer, Response> implements TypedStreamE
     for (const item of this.#service.itemsOf(request)) {
       this.#unanswered++;
       this.#unansweredBytes += this.#service.bytesOf(item);
-      void this.#admit(item);
+      this.#admit(item);
     }
     this.#proceed();
   }
@@ -94,14 +107,19 @@ export class ItemStream<Request, Item, Answer, Response> implements TypedStreamE
     for (const wait of this.#waits) wait.cancel();
   }
 
-  async #admit(item: Item): Promise<void> {
+  #admit(item: Item): void {
     try {
       const wait = this.#end === 'broker' ? undefined : this.#service.wait?.(item);
-      if (wait === undefined) {
-        this.#ready.push(item);
-        return;
-      }
-      this.#waits.add(wait);
+      if (wait === undefined) this.#ready.push(item);
+      else void this.#park(item, wait);
+    } catch (error) {
+      this.#failed(item, error);
+    }
+  }
+
+  async #park(item: Item, wait: ItemWait): Promise<void> {
+    this.#waits.add(wait);
+    try {
       await wait.ended.finally(() => this.#waits.delete(wait));
       this.#ready.push(item);
     } catch (error) {
@@ -151,11 +169,23 @@ export class ItemStream<Request, Item, Answer, Response> implements TypedStreamE
     if (!this.#stream.send(this.#service.responseOf(answers))) this.#keepsUp = false;
   }
 
+  #runReady(): void {
+    const free = Math.min(this.#service.concurrency - this.#running, this.#share);
+    if (free <= 0 || this.#ready.length === 0) return;
+    const items = this.#ready.splice(0, free);
+    this.#share -= items.length;
+    for (const item of items) void this.#run(item);
+    if (this.#share > 0) return;
+    this.#parts.timers.nextTurn(() => {
+      this.#share = ITEMS_PER_TURN;
+      this.#proceed();
+    });
+  }
+
   /** Runs what may run, and pauses, resumes or ends the stream. */
   #proceed(): void {
     if (this.#isClosed) return;
-    const free = this.#keepsUp ? this.#service.concurrency - this.#running : 0;
-    if (free > 0) for (const item of this.#ready.splice(0, free)) void this.#run(item);
+    if (this.#keepsUp) this.#runReady();
     if (this.#end !== undefined && this.#unanswered === 0 && this.#answers.length === 0) {
       this.#isClosed = true;
       if (this.#end === 'client') this.#stream.end();

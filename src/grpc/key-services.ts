@@ -37,11 +37,15 @@ export const appendService = (
   itemsOf: ({ appends }) => appends,
   bytesOf: ({ records, conditions }) => bytesOfRecords(records) + bytesOfKeys(conditions),
   async run(append) {
-    const result = await broker.appendToKeys(append);
+    const { versions, conflicts, duplicate, endOffset } = await broker.appendToKeys(append);
+    const error = conflicts.length > 0 ? CONFLICT : undefined;
     return {
       correlationId: append.correlationId,
-      error: result.conflicts.length > 0 ? CONFLICT : undefined,
-      ...result,
+      error,
+      versions,
+      conflicts,
+      duplicate,
+      endOffset,
     };
   },
   refused: ({ correlationId }, { error, message }) => ({

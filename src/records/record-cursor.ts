@@ -1,4 +1,5 @@
 import { Compression, decompress } from '../codec/compression.ts';
+import { asciiName } from '../codec/names.ts';
 import { ByteReader, CorruptError } from '../codec/reader.ts';
 import type { Offset } from '../model/ids.ts';
 import type { BatchView } from './batch-view.ts';
@@ -162,7 +163,11 @@ export class RecordCursor {
     const headers: RecordHeader[] = [];
     const reader = new ByteReader(this.#reader.bytes.subarray(this.#headersStart));
     for (let i = 0; i < this.#headerCount; i++) {
-      const key = lenientUtf8.decode(reader.view(reader.varint()));
+      const keyBytes = reader.varint();
+      const at = reader.skip(keyBytes);
+      const key =
+        asciiName(reader.bytes, at, keyBytes) ??
+        lenientUtf8.decode(reader.bytes.subarray(at, at + keyBytes));
       const valueBytes = reader.varint();
       headers.push({ key, value: valueBytes === -1 ? null : reader.view(valueBytes) });
     }

@@ -1,6 +1,7 @@
 import { ApiError, Errors } from '../model/errors.ts';
+import { keyMethods } from '../rpc/api/key-service.ts';
 import { fetchMethod, produceMethod } from '../rpc/api/log-service.ts';
-import { adminMethods, groupMethods, keyMethods } from '../rpc/api/services.ts';
+import { adminMethods, groupMethods } from '../rpc/api/services.ts';
 import { forwardedCaller } from '../rpc/callers.ts';
 import type { HandlerTable } from '../rpc/method.ts';
 import type { CallContext, ServerHandlers } from '../rpc/transport.ts';

@@ -2,12 +2,13 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { CorruptError } from '../../src/codec/reader.ts';
+import { keyMethods } from '../../src/rpc/api/key-service.ts';
 import {
   fetchRequestCodec,
   MAX_ENTRIES,
   produceRequestCodec,
 } from '../../src/rpc/api/log-codecs.ts';
-import { adminMethods, keyMethods } from '../../src/rpc/api/services.ts';
+import { adminMethods } from '../../src/rpc/api/services.ts';
 
 /**
  * How much memory a request takes when it is decoded, and nothing has yet said that it is taken:

@@ -3,6 +3,7 @@ import { CorruptError } from '../../src/codec/reader.ts';
 import { batchOf } from '../../src/grpc/plain-records.ts';
 import { ApiError } from '../../src/model/errors.ts';
 import { BatchBuilder } from '../../src/records/batch-builder.ts';
+import { keyMethods } from '../../src/rpc/api/key-service.ts';
 import {
   fetchRequestCodec,
   fetchResponseCodec,
@@ -10,7 +11,7 @@ import {
   produceResponseCodec,
 } from '../../src/rpc/api/log-codecs.ts';
 import type { ProduceRequest } from '../../src/rpc/api/log-messages.ts';
-import { adminMethods, keyMethods } from '../../src/rpc/api/services.ts';
+import { adminMethods } from '../../src/rpc/api/services.ts';
 import type { MessageCodec } from '../../src/rpc/method.ts';
 import type { Target } from './target.ts';
 

@@ -94,7 +94,8 @@ test('a copy of a store has its events, ids and erasures, with versions and snap
   expect(copies.map(({ version }) => version)).not.toEqual(originals.map(({ version }) => version));
   for (const key of 'acdef') {
     const repeat = await to.append(key, [1, 2], { expected: 'none', id: `id-${key}` });
-    expect(repeat.duplicate).toBe(true);
+    const [, second] = await Array.fromAsync(to.read(key));
+    expect(repeat).toMatchObject({ duplicate: true, version: second.offset });
   }
 
   // The broker does not check the ids of a plain producer.

@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import protobuf from 'protobufjs';
 import { describe, expect, test } from 'vitest';
 import { CorruptError } from '../../src/codec/reader.ts';
+import { keyMethods } from '../../src/rpc/api/key-service.ts';
 import {
   fetchRequestCodec,
   fetchResponseCodec,
@@ -15,7 +16,7 @@ import { loadProto } from '../../src/rpc/protobuf/proto-codec.ts';
 import { effort } from '../support/effort.ts';
 
 /** The hand-written codecs against protobufjs, on messages of every kind and on bytes of none. */
-const root = loadProto('varve/v1/log.proto');
+const roots = { log: loadProto('varve/v1/log.proto'), key: loadProto('varve/v1/key.proto') };
 
 const text = fc.oneof(
   fc.string(),
@@ -51,11 +52,18 @@ const plainRecords = some(
   }),
 );
 
+const version = fc.option(int64, { nil: undefined });
+const keyItem = { correlationId: int32, topic: text, topicId: text, partition: int32 };
+const keyVersions = some(fc.record({ key: bytes, version }));
+const keyRecords = plainRecords.map((records) =>
+  records.map((record) => ({ ...record, key: record.key ?? new Uint8Array(0) })),
+);
+
 interface Kind {
   readonly name: string;
-  // biome-ignore lint/suspicious/noExplicitAny: the four codecs are tested alike
+  // biome-ignore lint/suspicious/noExplicitAny: the codecs are tested alike
   readonly codec: MessageCodec<any>;
-  // biome-ignore lint/suspicious/noExplicitAny: the four codecs are tested alike
+  // biome-ignore lint/suspicious/noExplicitAny: the codecs are tested alike
   readonly message: fc.Arbitrary<any>;
 }
 
@@ -131,6 +139,57 @@ const kinds: Kind[] = [
       ),
     }),
   },
+  {
+    name: 'AppendRequest',
+    codec: keyMethods.append.request,
+    message: fc.record({
+      appends: some(
+        fc.record({
+          ...keyItem,
+          id: text,
+          records: keyRecords,
+          conditions: keyVersions,
+          timeoutMs: int32,
+        }),
+      ),
+    }),
+  },
+  {
+    name: 'AppendResponse',
+    codec: keyMethods.append.response,
+    message: fc.record({
+      appends: some(
+        fc.record({
+          ...{ correlationId: int32, error, versions: keyVersions, conflicts: keyVersions },
+          ...{ duplicate: fc.boolean(), endOffset: int64 },
+        }),
+      ),
+    }),
+  },
+  {
+    name: 'ReadKeyRequest',
+    codec: keyMethods.readKey.request,
+    message: fc.record({
+      reads: some(
+        fc.record({
+          ...{ ...keyItem, key: bytes, after: version, before: version, backwards: fc.boolean() },
+          ...{ limit: int32, stale: fc.boolean(), maxWaitMs: int32, appendId: text },
+        }),
+      ),
+    }),
+  },
+  {
+    name: 'ReadKeyResponse',
+    codec: keyMethods.readKey.response,
+    message: fc.record({
+      reads: some(
+        fc.record({
+          ...{ correlationId: int32, error, records: keyRecords, version, more: fc.boolean() },
+          ...{ appendVersion: version, erasedVersion: version },
+        }),
+      ),
+    }),
+  },
 ];
 
 /** A message for comparing: bytes, also in pieces, as hexadecimal digits. */
@@ -141,7 +200,7 @@ function comparable(value: unknown): unknown {
   if (typeof value !== 'object' || value === null) return value;
   return Object.fromEntries(
     Object.entries(value).map(([key, field]) =>
-      key === 'records' && Array.isArray(field)
+      key === 'records' && 'highWatermark' in value
         ? [key, field.map(comparable).join('')]
         : [key, comparable(field)],
     ),
@@ -163,7 +222,7 @@ function understood(type: protobuf.Type, encoded: Uint8Array): unknown {
           return field.type === 'bytes' ? comparable(new Uint8Array(value as number[])) : value;
         };
         if (field.options?.['proto3_optional'] && !Object.hasOwn(message, field.name)) {
-          return [field.name, field.type === 'bytes' ? undefined : -1];
+          return [field.name, field.type === 'bytes' || type.root === roots.key ? undefined : -1];
         }
         const value = message[field.name];
         return [field.name, field.repeated ? (value as unknown[]).map(one) : one(value)];
@@ -207,7 +266,7 @@ function decodeOrRefuse<T>(codec: MessageCodec<T>, encoded: Uint8Array): T | und
 
 /** One field that no version knows, of every wire type that there is. */
 const unknownField = fc
-  .tuple(fc.integer({ min: 11, max: 100_000 }), fc.constantFrom(0, 1, 2, 5), fc.uint8Array())
+  .tuple(fc.integer({ min: 13, max: 100_000 }), fc.constantFrom(0, 1, 2, 5), fc.uint8Array())
   .map(([field, wireType, content]) => {
     const writer = protobuf.Writer.create().uint32(((field << 3) | wireType) >>> 0);
     if (wireType === 0) writer.int64(-content.length);
@@ -252,7 +311,7 @@ function damaged(encoded: Uint8Array, changes: [string, number, number][]): Uint
 }
 
 describe.each(kinds)('$name', ({ name, codec, message }) => {
-  const type = root.lookupType(`varve.v1.${name}`);
+  const type = roots[/^(Append|ReadKey)/.test(name) ? 'key' : 'log'].lookupType(`varve.v1.${name}`);
 
   test('that is written by hand is what protobufjs understands', () => {
     fc.assert(

@@ -1,5 +1,6 @@
 import type { Timers } from '../../src/env/ports.ts';
 import { Errors, type ProtocolError } from '../../src/model/errors.ts';
+import { keyMethods } from '../../src/rpc/api/key-service.ts';
 import type {
   FetchedPartition,
   FetchRequest,
@@ -7,7 +8,6 @@ import type {
   ProduceResponse,
 } from '../../src/rpc/api/log-messages.ts';
 import { fetchMethod, produceMethod } from '../../src/rpc/api/log-service.ts';
-import { keyMethods } from '../../src/rpc/api/services.ts';
 import { rpcStatusOf, rpcStatusOfError, toErrorMessage } from '../../src/rpc/error-message.ts';
 import type { AppendRequest } from '../../src/rpc/generated/varve/v1/key.ts';
 import {

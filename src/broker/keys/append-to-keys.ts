@@ -1,6 +1,7 @@
 import { Compression } from '../../codec/compression.ts';
 import { offsetOf, type Pointer } from '../../log/derived/keys/entries.ts';
 import { ID_HEADER } from '../../log/derived/keys/key-tables.ts';
+import type { Appended } from '../../log/write/log-appender.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { Offset } from '../../model/ids.ts';
 import { BatchBuilder } from '../../records/batch-builder.ts';
@@ -9,7 +10,7 @@ import type { MemoryBudget } from '../memory-budget.ts';
 import type { PartitionMeters } from '../partition-meters.ts';
 import { ITEM_OVERHEAD_BYTES } from '../produce.ts';
 import { idBytes, KeyedPartition, type KeyParts } from './keyed-partition.ts';
-import { readBatch, versionsOf } from './stored-records.ts';
+import { type PlacedRecord, readAppend, versionsOf } from './stored-records.ts';
 
 const DEFAULT_TIMEOUT_MS = 30_000;
 
@@ -41,21 +42,21 @@ export async function appendToKeys(parts: AppendParts, append: KeyAppend): Promi
   const bytes = 2 * batch.length + ITEM_OVERHEAD_BYTES;
   if (!parts.memory.tryTake(bytes)) throw new ApiError(Errors.BROKER_OVERLOADED);
   try {
-    for (;;) {
-      const tables = await keyed.tables();
+    for (let tables = keyed.currentTables; ; tables = undefined) {
+      tables ??= await keyed.tables();
       const hashes = conditions.map(({ key }) => tables.hashOfKey(key));
       if (id !== undefined) hashes.push(tables.hashOfId(tables.hashOfKey(records[0]!.key), id));
-      const lookUp = await tables.lookUp(hashes);
+      const newest = tables.newestAtHand(hashes) ?? (await tables.lookUp(hashes))();
       // From here to the append nothing waits, so no other record can come between.
-      const newest = keyed.currentTables === tables ? lookUp() : undefined;
-      if (newest === undefined) continue;
+      if (newest === undefined || keyed.currentTables !== tables) continue;
       // The id comes first: the version that a repeat expects is outdated by its own first attempt.
       const stored = newest[conditions.length] ?? -1;
       if (stored >= 0) return await repeated(keyed, offsetOf(stored), records);
       const isMet = conditions.every(({ version }, at) => version === keyed.versionOf(newest[at]));
-      return await (isMet
-        ? store(parts, keyed, batch, records)
-        : conflicting(keyed, append, newest));
+      if (!isMet) return await conflicting(keyed, append, newest);
+      const { baseOffset, lastOffset } = store(parts, keyed, batch, records.length);
+      await keyed.committed(lastOffset);
+      return resultOf(keyed, placedAt(baseOffset, records), false);
     }
   } finally {
     parts.memory.give(bytes);
@@ -90,19 +91,18 @@ function batchOf(
   return builder.build();
 }
 
-async function store(
+function store(
   { partitionMeters }: AppendParts,
   keyed: KeyedPartition,
   batch: Uint8Array,
-  records: readonly KeyRecord[],
-): Promise<AppendResult> {
+  recordCount: number,
+): Appended {
   const outcome = keyed.partition.append(batch, 'client', 'all');
   if (!outcome.ok) throw new ApiError(outcome.error, outcome.detail);
   const { producedRecords, producedBytes } = partitionMeters.of(keyed.partition.topicPartition);
-  producedRecords.add(records.length);
+  producedRecords.add(recordCount);
   producedBytes.add(batch.length);
-  await keyed.committed(outcome.lastOffset);
-  return resultOf(keyed, placedAt(outcome.baseOffset, records), false);
+  return outcome;
 }
 
 async function repeated(
@@ -111,7 +111,7 @@ async function repeated(
   records: readonly KeyRecord[],
 ): Promise<AppendResult> {
   await keyed.committed(at);
-  const stored = await readBatch(keyed.partition, at);
+  const stored = await readAppend(keyed.partition, at);
   // Compaction may have removed the records from a table. A repeat then is all that tells of them.
   return resultOf(keyed, stored[0]?.offset === at ? stored : placedAt(at, records), true);
 }
@@ -132,12 +132,12 @@ async function conflicting(
   return { versions: [], conflicts, duplicate: false, endOffset: 0 };
 }
 
-const placedAt = (baseOffset: Offset, records: readonly KeyRecord[]): KeyRecord[] =>
-  records.map((record, index) => ({ ...record, offset: baseOffset + index }));
+const placedAt = (baseOffset: Offset, records: readonly KeyRecord[]): PlacedRecord[] =>
+  records.map(({ key, value }, index) => ({ key, value, offset: baseOffset + index }));
 
 const resultOf = (
   { isTable }: KeyedPartition,
-  records: readonly KeyRecord[],
+  records: readonly PlacedRecord[],
   duplicate: boolean,
 ): AppendResult => ({
   versions: versionsOf(records, isTable),

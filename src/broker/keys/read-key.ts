@@ -10,7 +10,7 @@ import type { Offset } from '../../model/ids.ts';
 import type { KeyRead, KeyRecords } from '../../rpc/generated/varve/v1/key.ts';
 import { idBytes, KeyedPartition, type KeyParts } from './keyed-partition.ts';
 import type { RecordCache } from './record-cache.ts';
-import { readBatch, readRecords, versionsOf } from './stored-records.ts';
+import { readAppend, readRecords, versionsOf } from './stored-records.ts';
 
 const MAX_EVENTS = 1_000;
 const TIMEOUT_MS = 30_000;
@@ -113,7 +113,7 @@ async function readOnce(
   if (stored === undefined) return undefined;
   if (stored.length === 0) return result;
   const at = offsetOf(stored[0]!);
-  const own = versionsOf(await readBatch(partition, at), false).find(
+  const own = versionsOf(await readAppend(partition, at), false).find(
     ({ key }) => Buffer.compare(key, read.key) === 0,
   );
   return { ...result, appendVersion: own?.version ?? at };

@@ -1,3 +1,4 @@
+import { ID_HEADER } from '../../log/derived/keys/key-tables.ts';
 import { ApiError } from '../../model/errors.ts';
 import type { Offset } from '../../model/ids.ts';
 import { RecordCursor } from '../../records/record-cursor.ts';
@@ -13,6 +14,8 @@ const ANSWER_BYTES = 1024 * 1024;
 const NEAR = 32;
 const JOINED_BYTES = 64 * 1024;
 
+export type PlacedRecord = Pick<KeyRecord, 'key' | 'value' | 'offset'>;
+
 export interface FoundRecords {
   readonly records: KeyRecord[];
   /** How many of the offsets were read. */
@@ -22,7 +25,7 @@ export interface FoundRecords {
 }
 
 /**
- * Reads the committed records at these offsets, in their order, until they fill an answer.
+ * Reads the committed records at these offsets, which rise or fall, until they fill an answer.
  *
  * @throws ApiError
  */
@@ -31,7 +34,7 @@ export async function readRecords(
   offsets: readonly Offset[],
   cache?: CachedRecords,
 ): Promise<FoundRecords> {
-  const wanted = new Set<number>(offsets);
+  const ascending = offsets[0]! > offsets.at(-1)! ? offsets.toReversed() : offsets;
   const records: KeyRecord[] = [];
   let atHand = new Map<number, KeyRecord>();
   let missing: Offset | undefined;
@@ -42,7 +45,7 @@ export async function readRecords(
     if (record === undefined) {
       const distance = (offsets[count + 1] ?? -1) - at;
       const maxBytes = distance > 0 && distance <= NEAR ? JOINED_BYTES : 1;
-      atHand = await readFrom(partition, at, maxBytes, (each) => wanted.has(each));
+      atHand = await readFrom(partition, at, maxBytes, nextAmong(ascending));
       for (const each of atHand.values()) cache?.add(each);
       record = atHand.get(at);
     }
@@ -56,26 +59,43 @@ export async function readRecords(
   return { records, count, missing };
 }
 
-/** The records of the committed batch that holds an offset, from that offset on. */
-export async function readBatch(partition: Partition, at: Offset): Promise<KeyRecord[]> {
-  return [...(await readFrom(partition, at, 1, (each) => each >= at)).values()];
+/** The committed records of the append that begins at an offset. */
+export async function readAppend(partition: Partition, at: Offset): Promise<KeyRecord[]> {
+  const records = [...(await readFrom(partition, at, 1, (from) => Math.max(from, at))).values()];
+  // In a copy of a topic, one batch has many appends. Each begins with its id.
+  const next = records.findIndex(
+    ({ offset, headers }) => offset > at && headers.some(({ key }) => key === ID_HEADER),
+  );
+  return next < 0 ? records : records.slice(0, next);
 }
 
-/** The version that these records, which have their offsets, leave for each of their keys. */
-export function versionsOf(records: readonly KeyRecord[], isTable: boolean): KeyVersion[] {
-  const versions = new Map<string, KeyVersion>();
-  for (const { key, value, offset } of records) {
-    const text = Buffer.from(key.buffer, key.byteOffset, key.length).toString('latin1');
-    versions.set(text, { key, version: isTable && value === undefined ? undefined : offset });
-  }
-  return [...versions.values()];
+/** The version that these records leave for each of their keys. */
+export function versionsOf(records: readonly PlacedRecord[], isTable: boolean): KeyVersion[] {
+  const versions = records.map(({ key, value, offset }) => ({
+    key,
+    version: isTable && value === undefined ? undefined : offset,
+  }));
+  if (versions.length === 1) return versions;
+  const textOf = (key: Uint8Array): string => Buffer.from(key).toString('latin1');
+  return [...new Map(versions.map((each) => [textOf(each.key), each])).values()];
+}
+
+/** Returns the first wanted offset from this one on; undefined if there is none. Its argument only rises. */
+type NextWanted = (from: number) => number | undefined;
+
+function nextAmong(ascending: readonly number[]): NextWanted {
+  let at = 0;
+  return (from) => {
+    while (at < ascending.length && ascending[at]! < from) at++;
+    return ascending[at];
+  };
 }
 
 async function readFrom(
   partition: Partition,
   from: Offset,
   maxBytes: number,
-  isWanted: (at: Offset) => boolean,
+  nextWanted: NextWanted,
 ): Promise<Map<number, KeyRecord>> {
   const read = await partition.read(from, { maxBytes, isolation: 'read_committed' });
   const records = new Map<number, KeyRecord>();
@@ -83,22 +103,29 @@ async function readFrom(
   if (!read.ok && from < partition.log.logStartOffset) return records;
   if (!read.ok) throw new ApiError(read.error, read.detail);
   for (const batch of read.batches.flatMap(splitBatches)) {
+    const { baseOffset, nextOffset } = batch;
+    let wanted = nextWanted(baseOffset) ?? nextOffset;
+    if (wanted >= nextOffset) continue;
     const cursor = new RecordCursor(batch, { maxDecompressedBytes: MAX_DECOMPRESSED_BYTES });
-    while (cursor.advance()) {
-      if (!isWanted(cursor.offset) || !cursor.hasKey) continue;
-      // The bytes are copied, as a view would keep its whole batch in memory.
-      records.set(cursor.offset, {
-        key: copy(cursor.key)!,
-        value: copy(cursor.value),
-        headers: cursor.headers.map(({ key, value }) => ({ key, value: copy(value) })),
-        offset: cursor.offset,
-        timestampMs: cursor.timestamp,
-      });
+    while (wanted < nextOffset && cursor.advance()) {
+      const { offset } = cursor;
+      if (offset < wanted) continue;
+      if (nextWanted(offset) === offset && cursor.hasKey) records.set(offset, recordAt(cursor));
+      wanted = nextWanted(offset + 1) ?? nextOffset;
     }
   }
   read.release?.();
   return records;
 }
+
+/** The bytes are copied, as a view would keep its whole batch in memory. */
+const recordAt = (cursor: RecordCursor): KeyRecord => ({
+  key: copy(cursor.key)!,
+  value: copy(cursor.value),
+  headers: cursor.headers.map(({ key, value }) => ({ key, value: copy(value) })),
+  offset: cursor.offset,
+  timestampMs: cursor.timestamp,
+});
 
 const copy = (bytes: Uint8Array | null): Uint8Array | undefined =>
   bytes === null ? undefined : Buffer.from(bytes);

@@ -66,7 +66,7 @@ export class Append {
   readonly #hasGivenId: boolean;
 
   constructor(topic: KeyedTopic, changes: readonly Change[], options: WriteOptions) {
-    const { random, tracing } = topic.client.parts.env;
+    const { tracing } = topic.client.parts.env;
     const given = options.headers === undefined ? [] : headersOf(options.headers);
     const headers = (tracing?.withContext(given) ?? given).map(({ key, value }) => ({
       key,
@@ -83,7 +83,7 @@ export class Append {
       throw new VarveError('MESSAGE_TOO_LARGE', message);
     }
     const headerBytes = headers.reduce((sum, header) => sum + sizeOf(header), 0);
-    this.#id = checkedId(options.id) ?? Buffer.from(random.bytes(16)).toString('base64url');
+    this.#id = checkedId(options.id) ?? topic.client.newId();
     this.#bytes = topic.checkSize(
       records.reduce((sum, record) => sum + sizeOf(record) + headerBytes, ITEM_BYTES) +
         changes.reduce((sum, { key }) => sum + key.bytes.length, 0) +
@@ -120,7 +120,7 @@ export class Append {
     let answer: KeyAppended;
     try {
       answer = await topic.client.appendTurns.run(names, deadline, async () => {
-        const { topicId, partitionCount } = await topic.open(deadline);
+        const { topicId, partitionCount } = topic.opened ?? (await topic.open(deadline));
         partition = this.#partitionOf(partitionCount);
         const item = {
           correlationId: 0,
@@ -159,6 +159,7 @@ export class Append {
   }
 
   #partitionOf(count: number): number {
+    if (count === 1) return 0;
     const keys = this.#changes.map(({ key }) => key);
     const partitions = keys.map(({ bytes }) => partitionForKey(bytes, count));
     const other = partitions.findIndex((partition) => partition !== partitions[0]);

@@ -8,6 +8,7 @@ import { Deadline } from '../deadline.ts';
 import { argumentError, closedError } from '../errors.ts';
 import { milliseconds } from '../options.ts';
 import type { ProducerLimits } from '../producer/producer-options.ts';
+import { Slots } from '../slots.ts';
 import { KeyRouter } from './key-router.ts';
 import { Turns } from './turns.ts';
 
@@ -31,9 +32,11 @@ export class KeyClient {
   readonly commandTurns: Turns = new Turns();
   /** The source text of the `apply` whose states are the snapshots of a topic and schema. */
   readonly snapshotUsers: Map<string, string> = new Map();
-  readonly #running = { read: new Set<Deadline>(), write: new Set<Deadline>() };
+  readonly #running = { read: new Slots<Deadline>(), write: new Slots<Deadline>() };
   readonly #written = Promise.withResolvers<void>();
   #isClosed = false;
+  #idPrefix: string | undefined;
+  #idCount = 0;
 
   constructor(parts: KeyParts) {
     this.parts = parts;
@@ -49,6 +52,12 @@ export class KeyClient {
     return this.#isClosed;
   }
 
+  /** An id that no other write has. Random bytes for each write would take a tenth of its time. */
+  newId(): string {
+    this.#idPrefix ??= Buffer.from(this.parts.env.random.bytes(12)).toString('base64url');
+    return this.#idPrefix + (this.#idCount++).toString(36);
+  }
+
   /** Runs a call within its time limit. `close` waits for writes, and ends reads. */
   async run<T>(
     kind: 'read' | 'write',
@@ -62,12 +71,12 @@ export class KeyClient {
     if (milliseconds('timeoutMs', timeoutMs, 1) > MAX_TIMEOUT_MS)
       throw argumentError(`timeoutMs must be at most ${MAX_TIMEOUT_MS}, not ${timeoutMs}`);
     const deadline = new Deadline(subject, timeoutMs, env.timers, signal);
-    this.#running[kind].add(deadline);
+    const slot = this.#running[kind].add(deadline);
     try {
       return await work(deadline);
     } finally {
       deadline.dispose();
-      this.#running[kind].delete(deadline);
+      this.#running[kind].remove(slot);
       if (this.#isClosed && this.#running.write.size === 0) this.#written.resolve();
     }
   }
@@ -75,7 +84,7 @@ export class KeyClient {
   async close({ signal }: { readonly signal?: AbortSignal } = {}): Promise<void> {
     this.#isClosed = true;
     const { read, write } = this.#running;
-    const end = (calls: Set<Deadline>): void => {
+    const end = (calls: Slots<Deadline>): void => {
       for (const deadline of calls) deadline.end(closedError('client'));
     };
     const giveUp = (): void => end(write);

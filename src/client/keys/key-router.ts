@@ -7,15 +7,14 @@ import { FenceWatch } from '../cluster/fence-watch.ts';
 import type { Deadline } from '../deadline.ts';
 import { errorOfMessage, VarveError } from '../errors.ts';
 import { mayHaveStored } from '../producer/produce-reactions.ts';
-import { type KeyAnswer, type KeyItem, KeyStream, POLLS, type StreamKind } from './key-stream.ts';
-
-/** An item on its way, over all its attempts. */
-export interface KeyCall<Item extends KeyItem> {
-  readonly item: Item;
-  readonly bytes: number;
-  /** Set once a broker may have carried out an attempt that has failed. */
-  isInDoubt: boolean;
-}
+import {
+  type KeyAnswer,
+  type KeyCall,
+  type KeyItem,
+  KeyStream,
+  POLLS,
+  type StreamKind,
+} from './key-stream.ts';
 
 const WATCH_MS = 100;
 /** After this long without an answer, the client asks the other brokers whether the silent one is fenced. */
@@ -126,11 +125,11 @@ export class KeyRouter {
     const pollsCount = ++this.#ticks % (SILENT_MS / WATCH_MS) === 0;
     const silent = new Set<number>();
     for (const stream of this.#streams) {
-      const oldest = stream.awaited().next().value;
-      const limitMs = oldest === undefined ? IDLE_MS : stream.kind.waitMs + DEAD_MS;
+      const isIdle = !stream.awaits(() => true);
+      const limitMs = isIdle ? IDLE_MS : stream.kind.waitMs + DEAD_MS;
       if (++stream.quietTicks * WATCH_MS > limitMs)
         stream.abandon(`no answer within ${limitMs} ms`);
-      else if (oldest === undefined || nowMs - oldest.sinceMs < SILENT_MS) continue;
+      else if (!stream.awaits(({ sinceMs }) => nowMs - sinceMs >= SILENT_MS)) continue;
       else if (stream.kind !== POLLS || pollsCount) silent.add(stream.nodeId);
     }
     this.#streams = this.#streams.filter(({ isClosed }) => !isClosed);
@@ -141,11 +140,11 @@ export class KeyRouter {
   async #leave(nodeId: number): Promise<void> {
     const streams = this.#streams.filter((stream) => stream.nodeId === nodeId);
     const topics = new Set(
-      streams.flatMap((stream) => [...stream.awaited()]).map(({ item }) => item.topic),
+      streams.flatMap((stream) => [...stream.awaited()]).map(({ call }) => call.item.topic),
     );
     await Promise.all([...topics].map((topic) => this.#metadata.refresh(topic, nodeId)));
     for (const stream of streams) {
-      if ([...stream.awaited()].some(({ item }) => this.#hasMoved(item, nodeId)))
+      if (stream.awaits(({ call }) => this.#hasMoved(call.item, nodeId)))
         stream.abandon('the broker is out of service');
     }
   }
@@ -158,17 +157,16 @@ export class KeyRouter {
 
 async function attemptOn(
   stream: KeyStream,
-  call: KeyCall<KeyItem>,
+  call: KeyCall,
   deadline: Deadline,
 ): Promise<KeyAnswer | VarveError> {
-  const attempt = stream.send(call.item, call.bytes);
-  const outcome = await deadline.race(attempt.outcome.promise).catch((error: unknown) => {
-    stream.withdraw(attempt);
+  const attempt = stream.send(call);
+  const watch = deadline.watch(() => attempt.settle(undefined));
+  const outcome = await attempt.outcome;
+  deadline.unwatch(watch);
+  if (outcome === undefined || outcome instanceof VarveError) {
     call.isInDoubt ||= attempt.isSent;
-    throw error;
-  });
-  if (outcome instanceof VarveError) {
-    call.isInDoubt ||= attempt.isSent;
+    if (outcome === undefined) throw deadline.reason;
     return outcome;
   }
   const { error } = outcome;

@@ -1,4 +1,4 @@
-import { keyMethods } from '../../rpc/api/services.ts';
+import { keyMethods } from '../../rpc/api/key-service.ts';
 import type { Error as ErrorMessage } from '../../rpc/generated/varve/v1/error.ts';
 import type {
   KeyAppend,
@@ -16,10 +16,11 @@ import { type Channel, RpcCode, type RpcStatus } from '../../rpc/transport.ts';
 import type { ClientEnv } from '../client-env.ts';
 import { errorOfStatus, type VarveError } from '../errors.ts';
 import { Fifo } from '../fifo.ts';
+import { Slots } from '../slots.ts';
 
 /** What appends and reads have in common. */
 export interface KeyItem {
-  readonly correlationId: number;
+  correlationId: number;
   readonly topic: string;
   readonly topicId: string;
   readonly partition: number;
@@ -37,6 +38,8 @@ export interface StreamKind<Item extends KeyItem = KeyItem, Answer extends KeyAn
   readonly waitMs: number;
   /** A stream with this many unanswered bytes gets no more items. Another stream is opened. */
   readonly maxBytes: number;
+  /** Further items wait in the client. If their time runs out there, it is sure that they were not carried out. */
+  readonly maxSent: number;
   requestOf(items: readonly Item[]): unknown;
   answersOf(response: unknown): readonly Answer[];
 }
@@ -45,6 +48,7 @@ export const APPENDS: StreamKind<KeyAppend, KeyAppended> = {
   method: keyMethods.append as Method<unknown, unknown>,
   waitMs: 0,
   maxBytes: Number.POSITIVE_INFINITY,
+  maxSent: 4_096,
   requestOf: (appends) => ({ appends }),
   answersOf: ({ appends }: { appends: KeyAppended[] }) => appends,
 };
@@ -53,6 +57,7 @@ export const READS: StreamKind<KeyRead, KeyRecords> = {
   method: keyMethods.readKey as Method<unknown, unknown>,
   waitMs: 0,
   maxBytes: Number.POSITIVE_INFINITY,
+  maxSent: Number.POSITIVE_INFINITY,
   requestOf: (reads) => ({ reads }),
   answersOf: ({ reads }: { reads: KeyRecords[] }) => reads,
 };
@@ -68,17 +73,41 @@ export const POLLS: StreamKind<KeyRead, KeyRecords> = {
 export const ITEM_BYTES = 256;
 const MESSAGE_BYTES = 1024 * 1024;
 
-/** One attempt to get the answer to an item. */
-export interface Attempt<Answer extends KeyAnswer = KeyAnswer> {
-  readonly item: KeyItem;
+/** An item on its way, over all its attempts. */
+export interface KeyCall<Item extends KeyItem = KeyItem> {
+  /** The stream that sends it sets its correlation id. */
+  readonly item: Item;
   readonly bytes: number;
+  /** Set once a broker may have carried out an attempt that has failed. */
+  isInDoubt: boolean;
+}
+
+/** One attempt to get the answer to an item. */
+export class Attempt {
+  readonly call: KeyCall;
   readonly sinceMs: number;
-  /** Gets an error if the stream has ended. */
-  readonly outcome: {
-    readonly promise: Promise<Answer | VarveError>;
-    resolve(outcome: Answer | VarveError): void;
-  };
-  isSent: boolean;
+  /** An error if the stream has ended, and undefined if the call has. */
+  readonly outcome: Promise<KeyAnswer | VarveError | undefined>;
+  isSent = false;
+  #resolve: ((outcome: KeyAnswer | VarveError | undefined) => void) | undefined;
+
+  constructor(call: KeyCall, sinceMs: number) {
+    this.call = call;
+    this.sinceMs = sinceMs;
+    this.outcome = new Promise((resolve) => {
+      this.#resolve = resolve;
+    });
+  }
+
+  get isAwaited(): boolean {
+    return this.#resolve !== undefined;
+  }
+
+  /** Only the first outcome counts. An item that has not left yet never will. */
+  settle(outcome: KeyAnswer | VarveError | undefined): void {
+    this.#resolve?.(outcome);
+    this.#resolve = undefined;
+  }
 }
 
 /** One stream of the key service to one broker. The items of one turn of the event loop share a message. */
@@ -92,12 +121,9 @@ export class KeyStream implements TypedStreamEvents<unknown> {
   readonly #messageBytes: number;
   readonly #stream: TypedStream<unknown>;
   readonly #unsent = new Fifo<Attempt>();
-  /** The attempts that a call waits for, oldest first. */
-  readonly #awaited = new Map<number, Attempt>();
-  /** The sizes of items that the broker still has, although their calls have ended. */
-  readonly #withdrawn = new Map<number, number>();
+  /** What the broker has not answered yet, by correlation id. The call of such an attempt may have ended. */
+  readonly #sent = new Slots<Attempt>();
   #bytes = 0;
-  #correlationId = 0;
   #mayWrite = true;
   #isFlushDue = false;
   #isClosed = false;
@@ -123,35 +149,24 @@ export class KeyStream implements TypedStreamEvents<unknown> {
     return !this.#isClosed && this.#bytes < this.kind.maxBytes;
   }
 
-  /** The attempts that a call waits for, oldest first. */
-  awaited(): IterableIterator<Attempt> {
-    return this.#awaited.values();
+  /** The attempts that a call waits for. */
+  *awaited(): Generator<Attempt, undefined> {
+    for (const attempts of [this.#sent, this.#unsent])
+      for (const attempt of attempts) if (attempt.isAwaited) yield attempt;
   }
 
-  send(item: KeyItem, bytes: number): Attempt {
-    const sinceMs = this.#env.clock.monotonicMs();
+  awaits(matches: (attempt: Attempt) => boolean): boolean {
+    for (const attempt of this.awaited()) if (matches(attempt)) return true;
+    return false;
+  }
+
+  send(call: KeyCall): Attempt {
     if (this.#bytes === 0) this.quietTicks = 0;
-    this.#correlationId = (this.#correlationId % 0x7fff_ffff) + 1;
-    const attempt: Attempt = {
-      item: { ...item, correlationId: this.#correlationId },
-      bytes,
-      sinceMs,
-      outcome: Promise.withResolvers(),
-      isSent: false,
-    };
-    this.#awaited.set(this.#correlationId, attempt);
-    this.#bytes += bytes;
+    const attempt = new Attempt(call, this.#env.clock.monotonicMs());
+    this.#bytes += call.bytes;
     this.#unsent.push(attempt);
-    if (!this.#isFlushDue) this.#env.timers.nextTurn(() => this.#flush());
-    this.#isFlushDue = true;
+    this.#flushSoon();
     return attempt;
-  }
-
-  /** The call has ended. An item that has not left yet never will. */
-  withdraw({ item, bytes, isSent }: Attempt): void {
-    if (!this.#awaited.delete(item.correlationId)) return;
-    if (isSent) this.#withdrawn.set(item.correlationId, bytes);
-    else this.#bytes -= bytes;
   }
 
   /** Ends the stream as if it had broken, so that its calls try again. */
@@ -164,12 +179,11 @@ export class KeyStream implements TypedStreamEvents<unknown> {
   onMessage(response: unknown): void {
     this.quietTicks = 0;
     for (const answer of this.kind.answersOf(response)) {
-      const id = answer.correlationId;
-      const attempt = this.#awaited.get(id);
-      this.#bytes -= attempt?.bytes ?? this.#withdrawn.get(id) ?? 0;
-      (attempt === undefined ? this.#withdrawn : this.#awaited).delete(id);
-      attempt?.outcome.resolve(answer);
+      const attempt = this.#sent.remove(answer.correlationId);
+      this.#bytes -= attempt?.call.bytes ?? 0;
+      attempt?.settle(answer);
     }
+    if (this.#unsent.size > 0) this.#flushSoon();
   }
 
   onDrain(): void {
@@ -183,17 +197,24 @@ export class KeyStream implements TypedStreamEvents<unknown> {
 
   onClose(status: RpcStatus): void {
     this.#isClosed = true;
-    if (this.#awaited.size === 0) return;
-    const error = errorOfStatus(status, this.#name);
-    for (const { outcome } of this.#awaited.values()) outcome.resolve(error);
-    this.#awaited.clear();
+    let error: VarveError | undefined;
+    for (const attempt of this.awaited()) {
+      error ??= errorOfStatus(status, this.#name);
+      attempt.settle(error);
+    }
+  }
+
+  #flushSoon(): void {
+    if (!this.#isFlushDue) this.#env.timers.nextTurn(() => this.#flush());
+    this.#isFlushDue = true;
   }
 
   #flush(): void {
     this.#isFlushDue = false;
-    while (this.#mayWrite && this.#unsent.size > 0) {
+    while (this.#mayWrite) {
       const items = this.#nextMessage();
-      if (items.length > 0) this.#mayWrite = this.#stream.send(this.kind.requestOf(items));
+      if (items.length === 0) return;
+      this.#mayWrite = this.#stream.send(this.kind.requestOf(items));
     }
   }
 
@@ -201,12 +222,18 @@ export class KeyStream implements TypedStreamEvents<unknown> {
     const items: KeyItem[] = [];
     let bytes = 0;
     for (let next = this.#unsent.peek(); next !== undefined; next = this.#unsent.peek()) {
-      if (items.length > 0 && bytes + next.bytes > this.#messageBytes) break;
+      const { call, isAwaited } = next;
+      const isFull = items.length > 0 && bytes + call.bytes > this.#messageBytes;
+      if (isAwaited && (isFull || this.#sent.size >= this.kind.maxSent)) break;
       this.#unsent.shift();
-      if (!this.#awaited.has(next.item.correlationId)) continue;
+      if (!isAwaited) {
+        this.#bytes -= call.bytes;
+        continue;
+      }
       next.isSent = true;
-      bytes += next.bytes;
-      items.push(next.item);
+      call.item.correlationId = this.#sent.add(next);
+      bytes += call.bytes;
+      items.push(call.item);
     }
     return items;
   }

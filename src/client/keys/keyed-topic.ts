@@ -69,12 +69,19 @@ export class KeyedTopic {
     return this.#opened !== undefined;
   }
 
+  /** What `open` has returned. It spares a call the wait for a promise. */
+  get opened(): OpenTopic | undefined {
+    return this.#opened;
+  }
+
   async open(deadline: Deadline): Promise<OpenTopic> {
     for (let attempt = 0; this.#opened === undefined; attempt++) {
       deadline.check();
       this.#opening ??= this.#describe().finally(() => {
         this.#opening = undefined;
       });
+      // `#describe` repeats its questions by itself, so the time may run out before it fails.
+      deadline.obstacle ??= unanswered(this.name);
       try {
         this.#opened = await deadline.race(this.#opening);
       } catch (error) {
@@ -84,6 +91,7 @@ export class KeyedTopic {
         await deadline.pause(retryMs(attempt, this.client.parts.env.random));
       }
     }
+    deadline.obstacle = undefined;
     return this.#opened;
   }
 
@@ -201,6 +209,11 @@ export class KeyedTopic {
     return new VarveError(error.code, message, { retriable: true });
   }
 }
+
+const unanswered = (topic: string): VarveError =>
+  new VarveError('NETWORK_EXCEPTION', `no broker has described topic ${topic}; are they running?`, {
+    retriable: true,
+  });
 
 /** An outage, which ends without the program's help. */
 export const isTransient = (error: unknown): error is VarveError =>

@@ -1,11 +1,14 @@
 import { CorruptError } from '../../codec/reader.ts';
 import {
   bytesTag,
+  type EntryCodec,
+  entriesSize,
   integerFieldSize,
   integerTag,
   messageFieldSize,
   ProtobufReader,
   type ProtobufWriter,
+  presentBytesFieldSize,
   textFieldSize,
 } from '../protobuf/protobuf.ts';
 import type { PlainHeader, PlainRecord, PlainRecords } from './log-messages.ts';
@@ -37,20 +40,16 @@ export function writePlainRecords(
 }
 
 const plainRecordSize = (record: PlainRecord): number =>
-  optionalBytesSize(record.key) +
-  optionalBytesSize(record.value) +
-  record.headers.reduce((size, header) => size + messageFieldSize(headerSize(header)), 0) +
+  presentBytesFieldSize(record.key) +
+  presentBytesFieldSize(record.value) +
+  entriesSize(headerCodec, record.headers) +
   integerFieldSize(record.timestampMs) +
   integerFieldSize(record.offset);
 
 function writePlainRecord(writer: ProtobufWriter, record: PlainRecord): void {
-  writeOptionalBytes(writer, 1, record.key);
-  writeOptionalBytes(writer, 2, record.value);
-  for (const header of record.headers) {
-    writer.startBytes(3, headerSize(header));
-    writer.textField(1, header.key);
-    writeOptionalBytes(writer, 2, header.value);
-  }
+  writer.presentBytesField(1, record.key);
+  writer.presentBytesField(2, record.value);
+  writer.entries(3, headerCodec, record.headers);
   writer.integerField(4, record.timestampMs);
   writer.integerField(5, record.offset);
 }
@@ -93,43 +92,35 @@ export function readPlainRecord(reader: ProtobufReader): PlainRecord {
     const tag = reader.tag();
     if (tag === bytesTag(1)) key = reader.bytes();
     else if (tag === bytesTag(2)) value = reader.bytes();
-    else if (tag === bytesTag(3)) headers.push(readHeader(reader, headers.length));
+    else if (tag === bytesTag(3)) headers.push(reader.entry(headerCodec));
     else if (tag === integerTag(4)) timestampMs = reader.int64();
     else if (tag === integerTag(5)) offset = reader.int64();
     else reader.skip(tag);
+    if (headers.length > MAX_HEADERS)
+      throw new CorruptError(`a record has more than ${MAX_HEADERS} headers`);
   }
   reader.leave(outer);
   return { key, value, headers, timestampMs, offset };
 }
 
-const headerSize = (header: PlainHeader): number =>
-  textFieldSize(header.key) + optionalBytesSize(header.value);
+/** A header of a record. `varve.v1.KeyHeader` has the same fields. */
+export const headerCodec: EntryCodec<PlainHeader> = {
+  size: ({ key, value }) => textFieldSize(key) + presentBytesFieldSize(value),
 
-function readHeader(reader: ProtobufReader, count: number): PlainHeader {
-  if (count === MAX_HEADERS)
-    throw new CorruptError(`a record has more than ${MAX_HEADERS} headers`);
-  let key = '';
-  let value: Uint8Array | undefined;
-  const outer = reader.enter();
-  while (reader.hasMore) {
-    const tag = reader.tag();
-    if (tag === bytesTag(1)) key = reader.text();
-    else if (tag === bytesTag(2)) value = reader.bytes();
-    else reader.skip(tag);
-  }
-  reader.leave(outer);
-  return { key, value };
-}
+  write(writer, { key, value }) {
+    writer.textField(1, key);
+    writer.presentBytesField(2, value);
+  },
 
-const optionalBytesSize = (bytes: Uint8Array | undefined): number =>
-  bytes === undefined ? 0 : messageFieldSize(bytes.length);
-
-function writeOptionalBytes(
-  writer: ProtobufWriter,
-  field: number,
-  bytes: Uint8Array | undefined,
-): void {
-  if (bytes === undefined) return;
-  writer.startBytes(field, bytes.length);
-  writer.append(bytes);
-}
+  read(reader) {
+    let key = '';
+    let value: Uint8Array | undefined;
+    while (reader.hasMore) {
+      const tag = reader.tag();
+      if (tag === bytesTag(1)) key = reader.name();
+      else if (tag === bytesTag(2)) value = reader.bytes();
+      else reader.skip(tag);
+    }
+    return { key, value };
+  },
+};

@@ -1,3 +1,4 @@
+import { asciiName } from '../../codec/names.ts';
 import { CorruptError } from '../../codec/reader.ts';
 import { assert } from '../../model/assert.ts';
 import { toBytes } from '../plain-bytes.ts';
@@ -51,6 +52,14 @@ const NUMBER_HEAP_BYTES = 20;
 export const integerTag = (field: number): number => field << 3;
 /** The tag of a field that holds a text, bytes or a message. */
 export const bytesTag = (field: number): number => (field << 3) | WIRE_BYTES;
+
+/** The codec of a message that is an entry of a repeated field. */
+export interface EntryCodec<T> {
+  size(entry: T): number;
+  write(writer: ProtobufWriter, entry: T): void;
+  /** Reads to the end of the message that the reader has entered. */
+  read(reader: ProtobufReader): T;
+}
 
 /**
  * A cursor over one message from outside. It allocates nothing but its results. A result is never
@@ -122,6 +131,29 @@ export class ProtobufReader {
     } catch (cause) {
       throw new CorruptError('a text is not UTF-8', { cause });
     }
+  }
+
+  /** Like `text`, for one that many entries repeat. */
+  name(): string {
+    const from = this.#position;
+    const length = this.#length();
+    const name = asciiName(this.#bytes, this.#position, length);
+    if (name === undefined) {
+      this.#position = from;
+      return this.text();
+    }
+    this.#pay(TEXT_HEAP_BYTES + length);
+    this.#position += length;
+    return name;
+  }
+
+  /** Reads the message that is the value of a field. */
+  entry<T>(codec: EntryCodec<T>): T {
+    // Counts its object, and the lists in it.
+    const outer = this.enter(2);
+    const entry = codec.read(this);
+    this.leave(outer);
+    return entry;
   }
 
   /** Skips a text that other code will decode, and charges the memory for that. */
@@ -261,6 +293,19 @@ export const integerFieldSize = (value: number): number =>
 export const optionalIntegerFieldSize = (value: number): number =>
   value < 0 ? 0 : 1 + integerSize(value);
 
+/** The size of an `optional` field whose value is undefined if it is not set. */
+export const presentIntegerFieldSize = (value: number | undefined): number =>
+  value === undefined ? 0 : 1 + integerSize(value);
+
+export const presentBytesFieldSize = (bytes: Uint8Array | undefined): number =>
+  bytes === undefined ? 0 : messageFieldSize(bytes.length);
+
+export function entriesSize<T>(codec: EntryCodec<T>, entries: readonly T[]): number {
+  let size = 0;
+  for (const entry of entries) size += messageFieldSize(codec.size(entry));
+  return size;
+}
+
 export const boolFieldSize = (value: boolean): number => (value ? 2 : 0);
 
 export const textFieldSize = (text: string): number => bytesFieldSize(utf8Size(text));
@@ -325,9 +370,27 @@ export class ProtobufWriter {
 
   /** Writes an `optional` field, even if it is 0. A negative number stands for "not set". */
   optionalIntegerField(field: number, value: number): void {
-    if (value < 0) return;
+    if (value >= 0) this.presentIntegerField(field, value);
+  }
+
+  /** Writes an `optional` field, unless its value is undefined. */
+  presentIntegerField(field: number, value: number | undefined): void {
+    if (value === undefined) return;
     this.#byte(integerTag(field));
     this.#integer(value);
+  }
+
+  presentBytesField(field: number, bytes: Uint8Array | undefined): void {
+    if (bytes === undefined) return;
+    this.startBytes(field, bytes.length);
+    this.append(bytes);
+  }
+
+  entries<T>(field: number, codec: EntryCodec<T>, entries: readonly T[]): void {
+    for (const entry of entries) {
+      this.startBytes(field, codec.size(entry));
+      codec.write(this, entry);
+    }
   }
 
   boolField(field: number, value: boolean): void {
@@ -348,9 +411,7 @@ export class ProtobufWriter {
   }
 
   bytesField(field: number, bytes: Uint8Array): void {
-    if (bytes.length === 0) return;
-    this.startBytes(field, bytes.length);
-    this.append(bytes);
+    if (bytes.length > 0) this.presentBytesField(field, bytes);
   }
 
   /** Begins a field of bytes, or a message, of `size` bytes, which must be written next. */

@@ -1,4 +1,4 @@
-import { keyMethods } from '../../../src/rpc/api/services.ts';
+import { keyMethods } from '../../../src/rpc/api/key-service.ts';
 import type {
   KeyAppended,
   KeyRead,

@@ -125,6 +125,17 @@ export class KeyTables {
     for (const watchers of [...this.#watchers.values()]) for (const watcher of watchers) watcher();
   }
 
+  /** The newest pointer of each hash, or -1. Undefined if only the files can tell. */
+  newestAtHand(hashes: readonly Hash[]): Pointer[] | undefined {
+    const newest: Pointer[] = [];
+    for (const hash of hashes) {
+      const pointer = this.#newestInMemory(hash);
+      if (pointer < 0 && this.#mayBeInFiles(hash)) return undefined;
+      newest.push(pointer);
+    }
+    return newest;
+  }
+
   /**
    * Looks hashes up in the files. The result adds what memory has when it is called. So a caller can check
    * versions and append in one synchronous step, and needs no lock.
@@ -133,8 +144,7 @@ export class KeyTables {
     const { files } = this;
     const stored: Pointer[] = [];
     for (const hash of hashes) {
-      const mayBeStored =
-        this.#newestInMemory(hash) < 0 && files.some((file) => file.mayHave(hash, NEWEST));
+      const mayBeStored = this.#newestInMemory(hash) < 0 && this.#mayBeInFiles(hash);
       const found = mayBeStored ? await this.#findInFiles(files, hash, NEWEST) : [];
       if (found === undefined) return () => undefined;
       stored.push(found[0] ?? -1);
@@ -216,6 +226,11 @@ export class KeyTables {
     for (let at = this.sealed.length - 1; pointer < 0 && at >= 0; at--)
       pointer = this.sealed[at]!.newest(hash);
     return pointer;
+  }
+
+  #mayBeInFiles(hash: Hash): boolean {
+    for (const file of this.files) if (file.mayHave(hash, NEWEST)) return true;
+    return false;
   }
 
   async #findInFiles(

@@ -1,4 +1,4 @@
-import { keyMethods } from '../../../../src/rpc/api/services.ts';
+import { keyMethods } from '../../../../src/rpc/api/key-service.ts';
 import type { KeyAppend, KeyRead } from '../../../../src/rpc/generated/varve/v1/key.ts';
 import { ApiWorld, StreamClient } from '../../grpc/api-world.ts';
 
@@ -31,7 +31,7 @@ export class KeysWorld {
     more: Partial<KeyAppend> = {},
   ): number {
     const append = {
-      ...this.#item(),
+      ...{ ...this.#item(), id: '', timeoutMs: 0 },
       records: records.map((record) => {
         const [key, value] = record.split('=').map((part) => Buffer.from(part));
         return { key, value, headers: [] };
@@ -42,7 +42,8 @@ export class KeysWorld {
       })),
       ...more,
     };
-    this.appends.stream.send({ appends: [append] });
+    const whole = append.records.map((record) => ({ offset: 0, timestampMs: 0, ...record }));
+    this.appends.stream.send({ appends: [{ ...append, records: whole }] });
     return append.correlationId;
   }
 
@@ -52,7 +53,8 @@ export class KeysWorld {
   }
 
   sendRead(key: string, more: Partial<KeyRead> = {}): number {
-    const read = { ...this.#item(), key: Buffer.from(key), ...more };
+    const defaults = { backwards: false, limit: 0, stale: false, maxWaitMs: 0, appendId: '' };
+    const read = { ...this.#item(), ...defaults, key: Buffer.from(key), ...more };
     this.reads.stream.send({ reads: [read] });
     return read.correlationId;
   }
@@ -101,6 +103,6 @@ export class KeysWorld {
   }
 
   #item() {
-    return { correlationId: ++this.#correlationId, topic: 'k', partition: 0 };
+    return { correlationId: ++this.#correlationId, topic: 'k', topicId: '', partition: 0 };
   }
 }

@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import { headerText } from '../../../../src/client/consumer/record-headers.ts';
 import { Errors } from '../../../../src/model/errors.ts';
 import { anotherClient } from '../../../support/client-world.ts';
+import { hostOf } from '../../../support/server-cluster.ts';
 import { keysWorld, threeNodes } from './keys-world.ts';
 
 const ANY = { expected: 'any' };
@@ -81,6 +82,27 @@ test('a time-out tells the id with which another client repeats the append', asy
   const repeat = other.append('k', ['a'], { expected: 'none', id: error.appendId });
   expect(await run(repeat)).toMatchObject({ version: 0, duplicate: true });
   expect(await values(store.read('k'))).toEqual(['a']);
+});
+
+test('appends beyond 4,096 wait in the client, so a time-out leaves no doubt about them', async () => {
+  const { store, run, wire } = await keysWorld();
+  const appendAll = async (options) => {
+    const appends = upTo(4_100).map((n) => store.append(`k${n}`, [n], { ...ANY, ...options }));
+    return (await run(Promise.allSettled(appends))).map(({ reason }) => reason?.code);
+  };
+  expect(new Set(await appendAll({}))).toEqual(new Set([undefined]));
+  wire.onAppend = () => 'ignore';
+  expect((await appendAll({ timeoutMs: 500 })).slice(4_095, 4_097)).toEqual([
+    'OUTCOME_UNKNOWN',
+    'DELIVERY_TIMEOUT',
+  ]);
+});
+
+test('a call that finds no broker for its new topic says so', async () => {
+  const { cluster, client, run } = await threeNodes(1, 'createEventStore');
+  for (const id of [1, 2, 3]) cluster.wires.cut('clients', hostOf(id));
+  const append = client.eventStore('k').append('k', [''], { ...ANY, timeoutMs: 500 });
+  await expect(run(append)).rejects.toThrow('no broker has described topic k');
 });
 
 test('an append that was only refused, or never had its turn, is certainly not stored', async () => {

@@ -9,7 +9,7 @@ import {
 import { loadProto } from '../../../../src/rpc/protobuf/proto-codec.ts';
 import { MAX_SUBMESSAGES } from '../../../../src/rpc/protobuf/protobuf.ts';
 
-// Round trips and damage are in test/property/log-codecs.test.ts.
+// Round trips and damage are in test/property/api-codecs.test.ts.
 const root = loadProto('varve/v1/log.proto');
 
 test('entries inside entries are bounded all together', () => {

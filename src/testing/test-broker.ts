@@ -12,7 +12,13 @@ import { unfailingLogger } from '../telemetry/unfailing-logger.ts';
 import { type CaughtUpOptions, caughtUp } from './caught-up.ts';
 import { TestClients } from './test-clients.ts';
 import { testLogger } from './test-logger.ts';
-import { createTopics, type TestOptions, testSettings, topicSpecs } from './test-options.ts';
+import {
+  createTopics,
+  settingTexts,
+  type TestOptions,
+  testSettings,
+  topicSpecs,
+} from './test-options.ts';
 
 export interface TestBrokerOptions extends TestOptions {
   /** The data directory, as for a daemon. Without it the data is in memory and lost on close. */
@@ -93,7 +99,7 @@ export async function startBroker(options: TestBrokerOptions = {}): Promise<Test
     ...testSettings,
     'grpc.listener': options.grpc ?? '127.0.0.1:0',
     'kafka.listeners': options.kafka ?? '',
-    ...options.settings,
+    ...settingTexts(options),
   };
   const server = await Server.start(
     { dataDir: resolve(options.dataDir ?? '/varve'), settings: new Map(Object.entries(settings)) },

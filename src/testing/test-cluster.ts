@@ -11,7 +11,13 @@ import { ClusterNode, PLACE_SETTINGS } from './cluster-node.ts';
 import { PeerNetwork } from './peer-network.ts';
 import { TestClients } from './test-clients.ts';
 import { testLogger } from './test-logger.ts';
-import { createTopics, type TestOptions, testSettings, topicSpecs } from './test-options.ts';
+import {
+  createTopics,
+  settingTexts,
+  type TestOptions,
+  testSettings,
+  topicSpecs,
+} from './test-options.ts';
 import { waitUntil } from './wait-until.ts';
 
 export interface TestClusterOptions extends TestOptions {
@@ -107,7 +113,7 @@ class Cluster implements TestCluster {
   async start(size: number, options: TestOptions): Promise<void> {
     const parts = {
       ...{ size, network: this.#network },
-      settings: { ...testSettings, ...quickSettings, ...options.settings },
+      settings: { ...testSettings, ...quickSettings, ...settingTexts(options) },
       logger: unfailingLogger(options.logger ?? testLogger(() => this.#hasFaults)),
     };
     for (let id = 1; id <= size; id++) this.#nodes.push(await ClusterNode.open(id, parts));

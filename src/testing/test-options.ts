@@ -14,7 +14,7 @@ export interface TestOptions {
   /** Topics that exist when the start resolves, such as `{ orders: 3 }`. */
   readonly topics?: TestTopics;
   /** Settings of a node by key, such as `{ 'log.segment.bytes': '1MiB' }`. */
-  readonly settings?: { readonly [key: string]: string };
+  readonly settings?: { readonly [key: string]: string | number | boolean };
   /** Where the nodes log; a pino logger will do. Warnings of the process if left out. */
   readonly logger?: Logger;
 }
@@ -28,6 +28,9 @@ export const testSettings: Readonly<Record<string, string>> = {
   // As `varve local` and Kafka do.
   'auto.create.topics.enable': 'true',
 };
+
+export const settingTexts = ({ settings = {} }: TestOptions): Record<string, string> =>
+  Object.fromEntries(Object.entries(settings).map(([key, value]) => [key, String(value)]));
 
 export function topicSpecs(topics: TestTopics = {}): TopicSpec[] {
   if (typeof topics !== 'object' || topics === null || Symbol.iterator in topics) {

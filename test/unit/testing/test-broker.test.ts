@@ -59,7 +59,7 @@ test('it can be given an address, settings and a logger', async () => {
   const logger = { ...silentLogger, info: (...line: [LogFields, string]) => void lines.push(line) };
   await using broker = await startBroker({
     grpc: 'localhost:0',
-    settings: { 'num.partitions': '4' },
+    settings: { 'num.partitions': 4 },
     logger,
   });
   expect(broker.address).toMatch(/^localhost:/);

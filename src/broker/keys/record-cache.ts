@@ -54,8 +54,8 @@ export class RecordCache {
 }
 
 /** The memory that a record takes in a message. */
-export const sizeOf = ({ key, value, headers }: KeyRecord): number =>
-  headers.reduce(
-    (sum, header) => sum + 32 + header.key.length + (header.value?.length ?? 0),
-    64 + key.length + (value?.length ?? 0),
-  );
+export function sizeOf({ key, value, headers }: KeyRecord): number {
+  let bytes = 64 + key.length + (value?.length ?? 0);
+  for (const header of headers) bytes += 32 + header.key.length + (header.value?.length ?? 0);
+  return bytes;
+}

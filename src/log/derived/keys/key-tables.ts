@@ -83,7 +83,7 @@ export class KeyTables {
 
   /** The erase markers of a key have entries of their own, so that a read finds the newest at once. */
   hashOfMarker(ofKey: Hash): Hash {
-    return ofKey.map((word) => ~word);
+    return Uint32Array.of(~ofKey[0]!, ~ofKey[1]!, ~ofKey[2]!, ~ofKey[3]!);
   }
 
   /**
@@ -159,10 +159,12 @@ export class KeyTables {
   /** The pointers of a hash within a range, in its order. Undefined if the look-up has to be repeated. */
   async find(hash: Hash, range: PointerRange): Promise<Pointer[] | undefined> {
     const { isBackwards, limit } = range;
-    const memtables = [...this.sealed, this.#active];
-    const recent = (isBackwards ? memtables.reverse() : memtables).flatMap((each) =>
-      each.find(hash, range),
-    );
+    let recent = this.#active.find(hash, range);
+    for (let at = this.sealed.length - 1; at >= 0; at--) {
+      const older = this.sealed[at]!.find(hash, range);
+      recent = isBackwards ? recent.concat(older) : older.concat(recent);
+    }
+    if (!this.#mayBeInFiles(hash)) return this.#isRetired ? undefined : recent.slice(0, limit);
     const rest = { ...range, limit: isBackwards ? limit - recent.length : limit };
     const stored = await this.#findInFiles(this.files, hash, rest);
     if (stored === undefined || this.#isRetired) return undefined;

@@ -102,7 +102,7 @@ test.each([
   [{ orders: 0 }, /partitions of orders must be a whole number from 1 on, not 0/],
   [{ orders: '3' }, /not the text "3"/],
   [{ orders: { numPartitions: 3 } }, /give `partitionCount`/],
-  [{ 'a b': 1 }, /topic a b/],
+  [{ 'a b': 1 }, /topic name "a b"/],
 ])('topics %j are refused, and the folder is free again', async (topics, message) => {
   using folder = new TemporaryFolder();
   const dataDir = folder.path;

@@ -11,6 +11,8 @@ export interface ClusterLoad {
   readonly busy: readonly string[];
   readonly acknowledged: number;
   readonly operations: number;
+  /** What else has occurred too seldom for the load to end. */
+  readonly lacking: readonly string[];
   /** What each replica of a compacted partition must hold in the end, by the name of the partition. */
   readonly compacted: ReadonlyMap<string, ReplicaCheck>;
   /** Resolves when the load is over, and everybody is answered. */
@@ -40,6 +42,7 @@ export function recordsLoad({ scene, history, risky }: ClusterWorld): ClusterLoa
       const { sends, reads, marks, changes } = history;
       return sends.length + reads.length + marks.length + changes;
     },
+    lacking: [],
     compacted,
     async run() {
       const [table] = await Promise.all([writeTable(scene), workload.run(), risky.run(scene)]);

@@ -132,8 +132,11 @@ async function play(
   await within(
     world,
     FINISHING_MS,
-    'too little is done',
-    () => load.acknowledged >= LEAST.acknowledged && load.operations >= LEAST.operations,
+    () => ['too little is done', ...load.lacking].join(', '),
+    () =>
+      load.acknowledged >= LEAST.acknowledged &&
+      load.operations >= LEAST.operations &&
+      load.lacking.length === 0,
   );
   world.endLoad();
   await within(

@@ -37,6 +37,15 @@ import {
 import { LibraryUser, RawUser } from './key-users.ts';
 import { keyRead } from './raw-keys.ts';
 
+/** The load goes on until each of these has occurred so often. */
+const LEAST = {
+  conflicts: 30,
+  'confirmed reads': 100,
+  'repeats recognised': 5,
+  commands: 10,
+  erasures: 2,
+};
+
 /** Writers, readers and subscribers of keys, entities, an eraser, a view, a plain producer, and a consumer that copies the logs. */
 export class KeyLoad implements ClusterLoad {
   readonly #world: ClusterWorld;
@@ -69,6 +78,13 @@ export class KeyLoad implements ClusterLoad {
 
   get operations(): number {
     return this.acknowledged + this.#keys.observations.length;
+  }
+
+  get lacking(): string[] {
+    const { counts } = this.#keys;
+    return Object.entries(LEAST).flatMap(([name, least]) =>
+      (counts.get(name) ?? 0) < least ? [name] : [],
+    );
   }
 
   get compacted(): ReadonlyMap<string, ReplicaCheck> {

@@ -1,19 +1,10 @@
 import { type ClusterPlan, drawPlan } from '../cluster/cluster-plan.ts';
 import { clusterSuite } from '../cluster/cluster-suite.ts';
 import { ALL_FAULTS, ClusterTotals } from '../cluster/cluster-totals.ts';
-import { type ClusterResult, runPlan, voidReason } from '../cluster/run-cluster-seed.ts';
+import { type ClusterResult, runPlan } from '../cluster/run-cluster-seed.ts';
 import { SimulatedRandom } from '../env/simulated-random.ts';
 import type { SeedSuite } from '../seed-suite.ts';
 import { KeyLoad } from './key-load.ts';
-
-/** A seed with fewer of these is void. */
-const LEAST = {
-  conflicts: 30,
-  'confirmed reads': 100,
-  'repeats recognised': 5,
-  commands: 10,
-  erasures: 1,
-};
 
 /** Without these, green seeds say little. */
 const NEEDED = [
@@ -53,11 +44,4 @@ export const keysSuite: SeedSuite<ClusterPlan, ClusterResult> = {
   makeTotals: () => new ClusterTotals(NEEDED),
   drawPlan: drawKeysPlan,
   runPlan: (plan, print) => runPlan(plan, print, (world) => new KeyLoad(world)),
-  voidReason(result) {
-    for (const [name, least] of Object.entries(LEAST)) {
-      const count = result.counts.get(name) ?? 0;
-      if (count < least) return `there were ${count} ${name}`;
-    }
-    return voidReason(result);
-  },
 };

@@ -45,7 +45,7 @@ export async function age(world: ClusterWorld, scene: KeyScene, user: KeyUser): 
     return !scene.isOver();
   };
   for (let count = 0; !scene.isOver(); count++) {
-    await sleep(scene, 10);
+    await sleep(scene, 3);
     await Promise.all(scene.writing);
     const id = `aging/${count}`;
     const copied = await Promise.all([

@@ -76,6 +76,8 @@ const load = (name: string, records: number): EventScenario => ({
   keyIndex: 'events',
   records,
   keys: records / EVENTS_OF_A_KEY,
+  // A read takes the whole batch of an event, and appends make small ones.
+  batchBytes: 4_096,
 });
 
 export const EVENT_SCENARIOS: readonly Scenario[] = [
@@ -89,6 +91,11 @@ export const EVENT_SCENARIOS: readonly Scenario[] = [
   },
   load('100k', 100_000),
   load('10m', 10_000_000),
+  {
+    ...load('10m-imported', 10_000_000),
+    title: 'one reader loads 10 events among 10,000,000 that came in batches of 256 KiB',
+    batchBytes: 256 * 1024,
+  },
   ...WRITING.map((scenario) => ({
     ...scenario,
     name: `replicated-${scenario.name}`,

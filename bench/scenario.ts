@@ -141,6 +141,8 @@ export interface EventScenario extends ScenarioBase, Records {
   readonly work: 'append' | 'handle' | 'send' | 'load';
   /** The topic holds so many before the callers begin. */
   readonly records?: number;
+  /** They were written in batches of at most this size. */
+  readonly batchBytes?: number;
 }
 
 /** Brokers within a process, as tests use them. */

@@ -41,6 +41,7 @@ export interface LoadJob {
   readonly outstandingRecords: number;
   readonly records: number;
   readonly keys?: number;
+  readonly batchBytes?: number;
   readonly keyIndex?: 'events';
   readonly by: 'record' | 'batch';
   readonly compression?: 'zstd';

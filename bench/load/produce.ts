@@ -51,7 +51,8 @@ async function withLoads(
   await ensureTopic(clients[0]!, job);
   const perCall = job.by === 'batch' ? RECORDS_PER_CALL : 1;
   const loadOf = (client: Client) => {
-    const producer = client.producer({ compression: job.compression ?? 'none' });
+    const { compression = 'none', batchBytes } = job;
+    const producer = client.producer({ compression, ...(batchBytes && { batchBytes }) });
     const next = () => {
       const value = values.next();
       // Its number: every key is another, and all partitions get equally many.

@@ -13,6 +13,8 @@ const ANSWER_BYTES = 1024 * 1024;
 /** Records that are at most this many offsets apart share a read of `JOINED_BYTES`. */
 const NEAR = 32;
 const JOINED_BYTES = 64 * 1024;
+/** Each read of a file waits for a thread, so the reads for one answer overlap. */
+const READS_AT_A_TIME = 16;
 
 export type PlacedRecord = Pick<KeyRecord, 'key' | 'value' | 'offset'>;
 
@@ -36,17 +38,26 @@ export async function readRecords(
 ): Promise<FoundRecords> {
   const ascending = offsets[0]! > offsets.at(-1)! ? offsets.toReversed() : offsets;
   const records: KeyRecord[] = [];
-  let atHand = new Map<number, KeyRecord>();
+  const atHand = new Map<number, KeyRecord>();
+  const asked = new Set<number>();
+  const find = (at: number): KeyRecord | undefined => atHand.get(at) ?? cache?.get(at);
   let missing: Offset | undefined;
   let count = 0;
   for (let bytes = 0; count < offsets.length && bytes < ANSWER_BYTES; count++) {
     const at = offsets[count]!;
-    let record = atHand.get(at) ?? cache?.get(at);
-    if (record === undefined) {
-      const distance = (offsets[count + 1] ?? -1) - at;
-      const maxBytes = distance > 0 && distance <= NEAR ? JOINED_BYTES : 1;
-      atHand = await readFrom(partition, at, maxBytes, nextAmong(ascending));
-      for (const each of atHand.values()) cache?.add(each);
+    let record = find(at);
+    if (record === undefined && !asked.has(at)) {
+      // The first record tells how many more the answer is likely to take.
+      const fitting = count === 0 ? 1 : Math.ceil(((ANSWER_BYTES - bytes) * count) / bytes);
+      const next = offsets.slice(count, count + Math.min(fitting, READS_AT_A_TIME));
+      const reads = readsFor(next.filter((each) => find(each) === undefined));
+      const readOne = ({ from, maxBytes }: PointRead) =>
+        readFrom(partition, from, maxBytes, nextAmong(ascending));
+      for (const found of await Promise.all(reads.map(readOne))) {
+        for (const each of found.values()) atHand.set(each.offset, each);
+        for (const each of found.values()) cache?.add(each);
+      }
+      for (const { from } of reads) asked.add(from);
       record = atHand.get(at);
     }
     if (record === undefined) {
@@ -57,6 +68,22 @@ export async function readRecords(
     bytes += sizeOf(record);
   }
   return { records, count, missing };
+}
+
+interface PointRead {
+  readonly from: Offset;
+  maxBytes: number;
+}
+
+/** The first read is always that of the first offset. */
+function readsFor(offsets: readonly Offset[]): PointRead[] {
+  const reads: PointRead[] = [];
+  for (const [index, from] of offsets.entries()) {
+    const distance = from - (offsets[index - 1] ?? Number.NEGATIVE_INFINITY);
+    if (Math.abs(distance) > NEAR) reads.push({ from, maxBytes: 1 });
+    else if (distance > 0) reads.at(-1)!.maxBytes = JOINED_BYTES;
+  }
+  return reads;
 }
 
 /** The committed records of the append that begins at an offset. */

@@ -240,21 +240,24 @@ export class KeyTables {
     hash: Hash,
     range: PointerRange,
   ): Promise<Pointer[] | undefined> {
+    const left = files.filter((file) => file.mayHave(hash, range));
+    if (range.isBackwards) left.reverse();
     const found: Pointer[] = [];
-    for (const file of range.isBackwards ? files.toReversed() : files) {
-      if (found.length >= range.limit) break;
-      if (!file.mayHave(hash, range)) continue;
-      try {
-        found.push(...(await file.find(hash, { ...range, limit: range.limit - found.length })));
-      } catch (error) {
-        this.#failedToRead(file, error);
-        return undefined;
+    while (left.length > 0 && found.length < range.limit) {
+      const rest = { ...range, limit: range.limit - found.length };
+      // Each read waits for a thread, so the reads overlap. Most of these files have an entry at least.
+      const finds = left
+        .splice(0, rest.limit)
+        .map((file) => file.find(hash, rest).catch((error) => this.#failedToRead(file, error)));
+      for (const pointers of await Promise.all(finds)) {
+        if (pointers === undefined) return undefined;
+        found.push(...pointers);
       }
     }
-    return found;
+    return found.slice(0, range.limit);
   }
 
-  #failedToRead(file: KeyFile, error: unknown): void {
+  #failedToRead(file: KeyFile, error: unknown): undefined {
     if (!(error instanceof CorruptError || error instanceof FileError)) throw error;
     // A file that was merged meanwhile is closed, and not damaged.
     if (this.files.includes(file)) this.#settings.onDamage(file.path, error.message);

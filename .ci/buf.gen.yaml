@@ -9,6 +9,7 @@ inputs:
       - proto/varve/v1/group.proto
       - proto/varve/v1/key.proto
       - proto/varve/internal/v1/controller.proto
+      - proto/varve/internal/v1/queue_state.proto
 plugins:
   - local: [node, node_modules/ts-proto/protoc-gen-ts_proto]
     out: src/rpc/generated

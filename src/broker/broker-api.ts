@@ -6,6 +6,7 @@ import { type ClusterUseCases, clusterUseCases } from './use-cases/cluster.ts';
 import { type ConfigUseCases, configUseCases } from './use-cases/configs.ts';
 import { type GroupUseCases, groupUseCases } from './use-cases/groups.ts';
 import { type KeyUseCases, keyUseCases } from './use-cases/keys.ts';
+import { type QueueUseCases, queueUseCases } from './use-cases/queues.ts';
 import { type RecordUseCases, recordUseCases } from './use-cases/records.ts';
 import { type TopicUseCases, topicUseCases } from './use-cases/topics.ts';
 import { authorized, type UseCaseTable } from './use-cases/use-case.ts';
@@ -17,6 +18,7 @@ export interface UseCases
     TopicUseCases,
     ConfigUseCases,
     GroupUseCases,
+    QueueUseCases,
     ClusterUseCases {}
 
 /** The one table of all use cases, each with the rights that it needs. */
@@ -26,6 +28,7 @@ export const useCaseTable: UseCaseTable<UseCases> = {
   ...topicUseCases,
   ...configUseCases,
   ...groupUseCases,
+  ...queueUseCases,
   ...clusterUseCases,
 };
 

@@ -27,6 +27,7 @@ import { MemoryBudget } from './memory-budget.ts';
 import { PartitionMeters } from './partition-meters.ts';
 import { Produce } from './produce.ts';
 import { ProducerIds } from './producer-ids.ts';
+import { Queues } from './queues/queues.ts';
 import { RefusalLog } from './refusal-log.ts';
 import { UncleanElections } from './unclean-elections.ts';
 import type { Authorizer } from './use-cases/rights.ts';
@@ -83,6 +84,7 @@ export interface BrokerServices extends BrokerParts, BrokerSettings {
   readonly produce: Produce;
   readonly producerIds: ProducerIds;
   readonly groups: GroupCoordinator;
+  readonly queues: Queues;
   readonly uncleanElections: UncleanElections;
   readonly departures: Departures;
   readonly memory: MemoryBudget;
@@ -117,6 +119,7 @@ export function makeServices(
       catchUp: async (signal) => metadata.reached(await controller.currentPosition(signal), signal),
       controllerHeardMs: life.controllerHeardMs,
       onLed: () => groups.follow(),
+      onLeaderEpoch: () => queues.followSoon(),
     },
   );
   const image = () => replicas.image;
@@ -138,6 +141,9 @@ export function makeServices(
       ),
     partition: (index) => replicas.partition(GROUPS_TOPIC, index),
   });
+  const partitionCount = (topic: string): number => topicByName(image(), topic)!.partitions.length;
+  const produce = new Produce(clock, lookup, memory, byPartition, partitionCount);
+  const queues: Queues = new Queues({ ...parts, nodeId, replicas, produce });
   const isActive = () => metadata.leaderId === nodeId;
   return {
     ...parts,
@@ -147,13 +153,8 @@ export function makeServices(
     groups,
     memory,
     meters,
-    produce: new Produce(
-      clock,
-      lookup,
-      memory,
-      byPartition,
-      (topic) => topicByName(image(), topic)!.partitions.length,
-    ),
+    produce,
+    queues,
     partitionMeters: byPartition,
     keyWaits: new KeyWaits({ ...parts, replicas }),
     recordCache: new RecordCache(),

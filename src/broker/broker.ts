@@ -77,10 +77,12 @@ export class Broker {
       this.services.departures.follow(before, image);
       this.services.replicas.follow(image);
       this.services.groups.follow();
+      this.services.queues.follow();
     });
     this.services.replicas.start(brokerEpoch, metadata.image);
     this.services.uncleanElections.start();
     this.services.groups.follow();
+    this.services.queues.follow();
     if (registration.isFenced && !signal.aborted) await this.#live(brokerEpoch);
     logger.info({ brokerEpoch, leaders: this.leaderCount }, 'broker registered');
   }
@@ -92,12 +94,14 @@ export class Broker {
 
   /**
    * The offset below which retention may delete. Only the leader deletes; followers take over its
-   * log start.
+   * log start. It stops at the oldest unfinished job of a queue.
    */
   highWatermark(log: Log): Offset {
     const { topic, partition } = log.topicPartition;
     const replica = this.services.replicas.partition(topic, partition);
-    return replica?.log === log && replica.isLed ? replica.highWatermark : log.logStartOffset;
+    if (replica?.log !== log || !replica.isLed) return log.logStartOffset;
+    const end = Math.min(replica.highWatermark, this.services.queues.retainedFrom(replica));
+    return Math.max(end, log.logStartOffset) as Offset;
   }
 
   /** Stops the broker, because its disk has failed. */
@@ -148,6 +152,7 @@ export class Broker {
     this.services.uncleanElections.stop();
     this.#unfollow?.();
     this.services.groups.stop();
+    this.services.queues.stop();
     this.services.replicas.stop(error);
   }
 

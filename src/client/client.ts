@@ -2,6 +2,7 @@ import { adminMethods } from '../rpc/api/services.ts';
 import type { TlsOptions, Transport } from '../rpc/transport.ts';
 import { type Logger, silentLogger } from '../telemetry/logger.ts';
 import { Admin } from './admin/admin.ts';
+import { QueueAdmin } from './admin/queue-admin.ts';
 import type { ClientEnv } from './client-env.ts';
 import { BrokerChannels } from './cluster/broker-channels.ts';
 import { ClusterMetadata } from './cluster/cluster-metadata.ts';
@@ -23,6 +24,7 @@ import { Table } from './keys/table.ts';
 import { milliseconds, onlyKnown, UnknownOptions } from './options.ts';
 import { Producer } from './producer/producer.ts';
 import type { ProducerLimits, ProducerOptions } from './producer/producer-options.ts';
+import { Queue, type QueueOptions } from './queue/queue.ts';
 import {
   DatabaseProjection,
   type DatabaseProjectionOptions,
@@ -99,6 +101,7 @@ export class Client {
       env,
       parts.channels,
       this.#leaders,
+      new QueueAdmin(limits.requestTimeoutMs, env, parts.channels, this),
       this.#unknown,
     );
   }
@@ -137,6 +140,23 @@ export class Client {
         ? new GroupConsumer(options, this.#env, { ...parts, admin: this.#admin })
         : new Consumer(options, this.#env, parts);
     });
+  }
+
+  /** Makes a worker's view of a queue, whose jobs it shares with any number of others. `admin.createQueue` makes the queue. */
+  queue<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>(
+    name: string,
+    options: QueueOptions<K, V> = {},
+  ): Queue<K, V> {
+    return this.#track(
+      (onClosed) =>
+        new Queue(name, options, {
+          env: this.#env,
+          channels: this.#channels,
+          logger: this.#logger.child({ component: 'queue', queue: name }),
+          pacer: this.#pacer,
+          onClosed,
+        }),
+    );
   }
 
   /** Reads the history of a topic or of several, and continues with live records when it has caught up. */
@@ -282,7 +302,7 @@ export class Client {
   }
 
   /**
-   * Closes members of groups and projections first, because their handlers may still send records. Then it closes the
+   * Closes members of groups, queues and projections first, because their handlers may still send records. Then it closes the
    * other readers, and the producers, which may need their delivery timeout to send what they hold.
    */
   close(options?: CloseOptions): Promise<void> {
@@ -321,7 +341,7 @@ export class Client {
 }
 
 const isWorker = (one: Closable): boolean =>
-  one instanceof GroupConsumer || one instanceof Projection || one instanceof DatabaseProjection;
+  [GroupConsumer, Queue, Projection, DatabaseProjection].some((kind) => one instanceof kind);
 
 /** Asks each of the brokers once; fails with NETWORK_EXCEPTION if none answers. */
 export async function openClient(options: ClientOptions, ports: ClientPorts): Promise<Client> {

@@ -15,6 +15,8 @@ const clientCodes = {
   DELIVERY_TIMEOUT: 'DELIVERY_TIMEOUT',
   /** It is unknown whether the record is stored: sending it again may store it twice. */
   OUTCOME_UNKNOWN: 'OUTCOME_UNKNOWN',
+  /** The outcome of a queue's job is not known to be stored, so the job may be delivered again. */
+  JOB_LOST: 'JOB_LOST',
   /** Records or tombstones are gone that a replay or projection never saw. */
   INCOMPLETE_REPLAY: 'INCOMPLETE_REPLAY',
   /** A key, a value or a state could not be turned into bytes or back, or its schema refuses it. */

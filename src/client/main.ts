@@ -34,6 +34,12 @@ export type {
   OffsetReset,
   ResetOffset,
 } from './admin/group-admin.ts';
+export type {
+  QueueDescription,
+  QueueSettings,
+  QueueSpec,
+  RedriveOptions,
+} from './admin/queue-admin.ts';
 export type { Client, ClientOptions, CloseOptions } from './client.ts';
 export { type ClientTls, type ConnectOptions, connect } from './connect.ts';
 export type { Consumer, SeekTarget } from './consumer/consumer.ts';
@@ -72,6 +78,8 @@ export { type Partitioner, partitionForKey } from './producer/partitioner.ts';
 export type { OutgoingHeader, Producer, ProducerRecord, SendOptions } from './producer/producer.ts';
 export type { RecordMetadata } from './producer/producer-batch.ts';
 export type { ProducerOptions } from './producer/producer-options.ts';
+export type { Job, RetryOptions } from './queue/job.ts';
+export type { Queue, QueueOptions, WorkOptions } from './queue/queue.ts';
 export {
   type CheckpointStore,
   fileCheckpoints,

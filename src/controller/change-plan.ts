@@ -30,13 +30,14 @@ const MAX_RECORDS_PER_REQUEST = 20_000;
  * before it leave it.
  */
 export class ChangePlan {
-  readonly #position: number;
+  /** Where the records will be in the log. */
+  readonly position: number;
   readonly #records: MetadataRecord[] = [];
   #image: MetadataImage;
 
   constructor(image: MetadataImage, position: number) {
     this.#image = image;
-    this.#position = position;
+    this.position = position;
   }
 
   /** The metadata including the changes so far. */
@@ -61,7 +62,7 @@ export class ChangePlan {
   add(records: readonly MetadataRecord[]): Refusal | null {
     const refusal = this.checkCapacity(records.length);
     if (refusal !== null) return refusal;
-    const tried = tryRecords(this.#image, records, this.#position);
+    const tried = tryRecords(this.#image, records, this.position);
     if ('error' in tried) return tried;
     this.#image = tried.image;
     for (const record of tried.records) this.#records.push(record);
@@ -70,7 +71,7 @@ export class ChangePlan {
 
   /** Adds changes that must accompany those so far, without a limit. */
   addConsequences(records: readonly MetadataRecord[]): void {
-    this.#image = replayAll(this.#image, records, this.#position);
+    this.#image = replayAll(this.#image, records, this.position);
     for (const record of records) this.#records.push(record);
   }
 }

@@ -42,6 +42,12 @@ export const adminCalls = (facts: ServerFacts): UnaryCall[] =>
       producerEpoch: 0,
     }),
 
+    listQueues({ names }, broker) {
+      const cluster = broker.describeCluster();
+      const queues = broker.findQueues(names);
+      return { queues, brokers: inService(cluster), clusterId: cluster.clusterId };
+    },
+
     listTopics: (_, broker) => ({
       topics: broker.listTopics().map(({ name, topicId, partitions }) => ({
         name,

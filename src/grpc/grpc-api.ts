@@ -4,6 +4,7 @@ import { TimeSlices } from '../env/time-slices.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import { keyMethods } from '../rpc/api/key-service.ts';
 import { fetchMethod, produceMethod } from '../rpc/api/log-service.ts';
+import { workMethod } from '../rpc/api/queue-service.ts';
 import { groupMethods } from '../rpc/api/services.ts';
 import { callerOf } from '../rpc/callers.ts';
 import { HandlerTable, type TypedStreamEvents } from '../rpc/method.ts';
@@ -16,6 +17,7 @@ import type { GrpcConfig } from './grpc-config.ts';
 import { ItemStream } from './item-stream.ts';
 import { appendService, readService } from './key-services.ts';
 import { ProduceStream } from './produce-stream.ts';
+import { WorkStream } from './work-stream.ts';
 
 interface OpenStream<In> extends TypedStreamEvents<In> {
   /** Ends the stream as soon as it has answered the requests that it has read. */
@@ -73,6 +75,9 @@ export class GrpcApi {
     );
     this.handlers.onStream(keyMethods.readKey, (stream, context) =>
       this.#track(new ItemStream(readService(broker.as(callerOf(context))), stream, itemParts)),
+    );
+    this.handlers.onStream(workMethod, (stream, context) =>
+      this.#track(new WorkStream(broker, callerOf(context), stream)),
     );
     this.handlers.onStream(groupMethods.join, (stream, context) =>
       this.#track(new GroupStream(broker, callerOf(context), stream, context.peer)),

@@ -9,7 +9,7 @@ import type { FeatureRange } from './metadata-records.ts';
  * defaults for topics. A broker can be marked as having lost its data directory.
  * 4. Topics can be compacted, and brokers keep consumer groups in such a topic. Older brokers would
  * delete its old segments. Some settings of brokers can change while they run.
- * 5. Topics can have all of Kafka's settings.
+ * 5. Topics can have all of Kafka's settings and a key index. Groups have settings, and there are queues.
  */
 export const METADATA_VERSION = 'metadata.version';
 

@@ -31,6 +31,7 @@ import type {
   TopicRecord,
   UnregisterBrokerRecord,
 } from './metadata-records.ts';
+import { QUEUE_STATE_TOPIC, type QueueImage } from './queues.ts';
 import { RemovedTopics } from './removed-topics.ts';
 
 /** The last registration of a broker, with its current state. */
@@ -84,6 +85,8 @@ export interface MetadataImage {
   readonly brokerConfigs: ReadonlyMap<NodeId | null, ReadonlyMap<string, string>>;
   /** The own settings of consumer groups, by group id. */
   readonly groupConfigs: PersistentMap<string, ReadonlyMap<string, string>>;
+  /** By name. */
+  readonly queues: PersistentMap<string, QueueImage>;
   /** All producer ids below this one are given out. */
   readonly nextProducerId: ProducerId;
 }
@@ -107,6 +110,7 @@ export const emptyImage: MetadataImage = {
   topicDefaults: new Map(),
   brokerConfigs: new Map(),
   groupConfigs: new PersistentMap(),
+  queues: new PersistentMap(),
   nextProducerId: producerId(0),
 };
 
@@ -155,6 +159,7 @@ export const GROUPS_TOPIC = '__consumer_offsets';
  */
 export const COORDINATOR_TOPICS: ReadonlyMap<string, string> = new Map([
   [GROUPS_TOPIC, 'consumer groups'],
+  [QUEUE_STATE_TOPIC, 'the states of queues'],
 ]);
 
 /** Names of internal topics begin with two underscores, as in Kafka. */
@@ -232,6 +237,7 @@ export function* imageRecords(image: MetadataImage): Generator<MetadataRecord> {
   for (const [groupId, configs] of image.groupConfigs) {
     for (const [key, value] of configs) yield { type: 'group-config', groupId, key, value };
   }
+  for (const queue of image.queues.values()) yield { type: 'queue', ...queue };
   for (const topicId of image.removedTopics) yield { type: 'remove-topic', topicId };
   for (const { topicId, name, partitions, configs } of image.topics.values()) {
     yield { type: 'topic', topicId, name };
@@ -273,6 +279,12 @@ function changes(
       return withBrokerConfig(image, record);
     case 'group-config':
       return withGroupConfig(image, record);
+    case 'queue': {
+      const { type: _, ...queue } = record;
+      return { queues: image.queues.set(queue.name, queue) };
+    }
+    case 'remove-queue':
+      return { queues: image.queues.delete(record.name) };
     case 'remove-topic':
       return withoutTopic(image, record.topicId);
     case 'producer-ids':

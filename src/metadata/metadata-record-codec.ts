@@ -40,6 +40,7 @@ import {
   writePartition,
   writePartitionChange,
 } from './partition-record-codec.ts';
+import { readQueue, writeQueue } from './queues.ts';
 import { readText, readTopicId, writeText } from './record-fields.ts';
 
 /** A newer version of the program has written the metadata. */
@@ -67,6 +68,8 @@ const typeNumbers: { readonly [T in MetadataRecord['type']]: number } = {
   'topic-default': 12,
   'broker-config': 13,
   'group-config': 14,
+  queue: 15,
+  'remove-queue': 16,
 };
 
 /**
@@ -99,7 +102,8 @@ function versionOf(record: MetadataRecord): number {
 export const levelOf = (record: MetadataRecord): number => {
   const { type } = record;
   if (type === 'broker-config') return DYNAMIC_SETTINGS_LEVEL;
-  if (type === 'group-config') return KAFKA_SETTINGS_LEVEL;
+  if (type === 'group-config' || type === 'queue' || type === 'remove-queue')
+    return KAFKA_SETTINGS_LEVEL;
   const isNew =
     type === 'topic-default' ||
     (type === 'partition' && record.replicas.length > 1) ||
@@ -144,6 +148,10 @@ let shared = new ByteWriter(SHARED_BYTES);
  *     12 topic-default    key text | value text
  *     13 broker-config    node int32 (-1: all) | key text | 0 int8, or 1 int8 and value text
  *     14 group-config     group id text | key text | 0 int8, or 1 int8 and value text
+ *     15 queue            name text | queue id int64 | topics count int32, and of each text | attempts int32 |
+ *                         first back-off int64 | longest back-off int64 | lock int64 | dead letters text |
+ *                         holds retention int8
+ *     16 remove-queue     name text
  *
  *     topic id: 22 characters of base64url    text: length int32 | UTF-8    nodes: count int32 | int32 each
  *     state: 0 fenced, 1 unfenced, 2 shutting down
@@ -195,6 +203,12 @@ export function encodeMetadataRecord(record: MetadataRecord): Uint8Array {
     case 'group-config':
       writeText(out, record.groupId);
       writeConfig(out, record);
+      break;
+    case 'queue':
+      writeQueue(out, record);
+      break;
+    case 'remove-queue':
+      writeText(out, record.name);
       break;
     case 'topic-default':
       writeText(out, record.key);
@@ -257,6 +271,8 @@ const readers = new Map<number, (reader: ByteReader, version: number) => Metadat
   [typeNumbers['topic-default'], readTopicDefault],
   [typeNumbers['broker-config'], readBrokerConfig],
   [typeNumbers['group-config'], readGroupConfig],
+  [typeNumbers.queue, readQueue],
+  [typeNumbers['remove-queue'], (reader) => ({ type: 'remove-queue', name: readText(reader) })],
 ]);
 
 function readCluster(reader: ByteReader): ClusterRecord {

@@ -169,6 +169,26 @@ export interface GroupConfigRecord {
   readonly value: string | null;
 }
 
+/** Creates a queue, or changes its settings. `CreateQueueRequest` of `admin.proto` explains them. */
+export interface QueueRecord {
+  readonly type: 'queue';
+  readonly name: string;
+  /** The log position at which the queue was created. An image that is past it and lacks the queue has deleted it. */
+  readonly queueId: number;
+  readonly topics: readonly string[];
+  readonly attempts: number;
+  readonly firstBackoffMs: number;
+  readonly maxBackoffMs: number;
+  readonly lockMs: number;
+  readonly deadLetters: string;
+  readonly holdRetention: boolean;
+}
+
+export interface RemoveQueueRecord {
+  readonly type: 'remove-queue';
+  readonly name: string;
+}
+
 /** Changes a dynamic setting. It overrides the value that a broker was started with. */
 export interface BrokerConfigRecord {
   readonly type: 'broker-config';
@@ -205,5 +225,7 @@ export type MetadataRecord =
   | TopicDefaultRecord
   | BrokerConfigRecord
   | GroupConfigRecord
+  | QueueRecord
+  | RemoveQueueRecord
   | RemoveTopicRecord
   | ProducerIdsRecord;

@@ -46,6 +46,8 @@ export const UNCONFIRMED: Refused = {
     'the offset is beyond the end of this replica, which cannot confirm that it is up to date',
 };
 
+const ignore = (): void => {};
+
 /**
  * One replica of a partition on this broker. It holds what both roles share: the log, reads, and the requests that wait
  * for an offset. It has a `LeaderRole` for each epoch in which this broker leads. Otherwise its `FollowerRole` acts.
@@ -57,6 +59,8 @@ export class Partition {
   readonly topicIdBytes: Uint8Array;
   readonly log: Log;
   readonly follower: FollowerRole;
+  /** Called when this broker begins to lead in a new epoch. */
+  onLeaderEpoch: () => void = ignore;
   readonly #self: NodeId;
   readonly #confirm: (partition: Partition) => Promise<boolean>;
   readonly #waiters: PartitionWaiters = {
@@ -166,6 +170,7 @@ export class Partition {
     if (leadership.leaderEpoch > this.leaderEpoch) {
       this.#leader = new LeaderRole(this.#self, leadership, this.log, this.#waiters);
       before?.end(Errors.FENCED_LEADER_EPOCH);
+      this.onLeaderEpoch();
     } else {
       before!.changeReplicas(leadership);
     }

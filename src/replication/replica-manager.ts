@@ -88,6 +88,8 @@ export interface ReplicaManagerParts
   controllerHeardMs(): number;
   /** Called when a replica begins to lead some time after the metadata elected it. */
   onLed(): void;
+  /** Called inside each change in which a replica begins to lead in a new epoch. */
+  readonly onLeaderEpoch?: () => void;
   /** Opens a separate connection to a node; undefined while its address is unknown. */
   connect(nodeId: NodeId): Channel | undefined;
 }
@@ -550,6 +552,7 @@ export class ReplicaManager implements LookupState {
     const partition = new Partition(log, this.nodeId, (asked) =>
       this.#confirmations.confirm(asked),
     );
+    partition.onLeaderEpoch = this.#parts.onLeaderEpoch ?? partition.onLeaderEpoch;
     this.#tailChecks.add(partition);
     const { topic, partition: index } = log.topicPartition;
     const ofTopic = this.#partitions.get(topic) ?? [];

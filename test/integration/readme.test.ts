@@ -177,6 +177,16 @@ test.concurrent('the programs of the page on event stores run in their order', a
   );
 });
 
+test.concurrent('the programs of the page on queues run in their order', async () => {
+  await run(example('src/client/queues.md', 'Create a queue'));
+  expect(await run(example('src/client/queues.md', 'Work on jobs'))).toBe(
+    'mailed ann@example.com at attempt 2\n',
+  );
+  expect(await run(example('src/client/queues.md', 'Dead letters'))).toBe(
+    '{ waiting: 0, running: 0, retrying: 0, dead: 1 }\n{"to":"nobody"} no address\n1 redriven\n',
+  );
+});
+
 test.concurrent("the programs of the client's page run in their order", async () => {
   await run(example('src/client/README.md', 'The TypeScript client'));
   expect(await run(example('src/client/README.md', 'Send records'))).toMatch(/at offset 0\n$/);

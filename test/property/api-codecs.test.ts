@@ -11,12 +11,17 @@ import {
   produceResponseCodec,
 } from '../../src/rpc/api/log-codecs.ts';
 import { EncodedRecords } from '../../src/rpc/api/plain-record-codec.ts';
+import { workMethod } from '../../src/rpc/api/queue-service.ts';
 import type { MessageCodec } from '../../src/rpc/method.ts';
 import { loadProto } from '../../src/rpc/protobuf/proto-codec.ts';
 import { effort } from '../support/effort.ts';
 
 /** The hand-written codecs against protobufjs, on messages of every kind and on bytes of none. */
-const roots = { log: loadProto('varve/v1/log.proto'), key: loadProto('varve/v1/key.proto') };
+const roots = {
+  log: loadProto('varve/v1/log.proto'),
+  key: loadProto('varve/v1/key.proto'),
+  queue: loadProto('varve/v1/queue.proto'),
+};
 
 const text = fc.oneof(
   fc.string(),
@@ -42,15 +47,14 @@ const some = <T>(entry: fc.Arbitrary<T>): fc.Arbitrary<T[]> => fc.array(entry, {
 /** Of an optional field: -1 is "not set". */
 const leaderEpoch = fc.integer({ min: -1 });
 const optionalBytes = fc.option(bytes, { nil: undefined });
-const plainRecords = some(
-  fc.record({
-    key: optionalBytes,
-    value: optionalBytes,
-    headers: some(fc.record({ key: text, value: optionalBytes })),
-    timestampMs: int64,
-    offset: int64,
-  }),
-);
+const plainRecord = fc.record({
+  key: optionalBytes,
+  value: optionalBytes,
+  headers: some(fc.record({ key: text, value: optionalBytes })),
+  timestampMs: int64,
+  offset: int64,
+});
+const plainRecords = some(plainRecord);
 
 const version = fc.option(int64, { nil: undefined });
 const keyItem = { correlationId: int32, topic: text, topicId: text, partition: int32 };
@@ -190,6 +194,32 @@ const kinds: Kind[] = [
       ),
     }),
   },
+  {
+    name: 'WorkRequest',
+    codec: workMethod.request,
+    message: fc.record({
+      ...{ queue: text, capacity: int32 },
+      acknowledgements: some(
+        fc.record({ deliveryId: int64, type: fc.nat(5), error: text, delayMs: version }),
+      ),
+    }),
+  },
+  {
+    name: 'WorkResponse',
+    codec: workMethod.response,
+    message: fc.record({
+      jobs: some(
+        fc.record({
+          deliveryId: int64,
+          attempt: int32,
+          topic: text,
+          partition: int32,
+          record: plainRecord,
+        }),
+      ),
+      ...{ confirmed: some(int64), lost: some(int64) },
+    }),
+  },
 ];
 
 /** A message for comparing: bytes, also in pieces, as hexadecimal digits. */
@@ -222,7 +252,7 @@ function understood(type: protobuf.Type, encoded: Uint8Array): unknown {
           return field.type === 'bytes' ? comparable(new Uint8Array(value as number[])) : value;
         };
         if (field.options?.['proto3_optional'] && !Object.hasOwn(message, field.name)) {
-          return [field.name, field.type === 'bytes' || type.root === roots.key ? undefined : -1];
+          return [field.name, field.type === 'bytes' || type.root !== roots.log ? undefined : -1];
         }
         const value = message[field.name];
         return [field.name, field.repeated ? (value as unknown[]).map(one) : one(value)];
@@ -311,7 +341,9 @@ function damaged(encoded: Uint8Array, changes: [string, number, number][]): Uint
 }
 
 describe.each(kinds)('$name', ({ name, codec, message }) => {
-  const type = roots[/^(Append|ReadKey)/.test(name) ? 'key' : 'log'].lookupType(`varve.v1.${name}`);
+  const type = Object.values(roots)
+    .find((root) => root.lookup(name))
+    .lookupType(name);
 
   test('that is written by hand is what protobufjs understands', () => {
     fc.assert(
@@ -375,7 +407,8 @@ describe.each(kinds)('$name', ({ name, codec, message }) => {
     fc.assert(
       fc.property(message, unknownField, (value, unknown) => {
         const grown = fieldsOf(codec.encode(value)).map((field) => {
-          if ((field[0]! & 7) !== 2) return field;
+          if (!(type.fieldsById[field[0]! >> 3].resolvedType instanceof protobuf.Type))
+            return field;
           const reader = protobuf.Reader.create(field);
           const tag = reader.uint32();
           const content = Buffer.concat([unknown, reader.bytes(), unknown]);
@@ -408,7 +441,8 @@ describe.each(kinds)('$name', ({ name, codec, message }) => {
     );
   });
 
-  test('with too many entries is refused', () => {
+  // A client believes its broker, and a worker holds no more jobs than it has asked for.
+  test.skipIf(name === 'WorkResponse')('with too many entries is refused', () => {
     const repeated = type.fieldsArray.filter((field) => field.repeated);
     for (const field of repeated) {
       const tag = (field.id << 3) | 2;

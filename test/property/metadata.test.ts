@@ -178,6 +178,17 @@ const anyRecord: fc.Arbitrary<MetadataRecord> = fc.oneof(
     key: text,
     value: fc.option(text),
   }),
+  fc.record({
+    ...{ type: fc.constant('queue' as const), name: text, queueId: fc.maxSafeNat() },
+    ...{
+      topics: fc.array(text),
+      attempts: fc.nat(),
+      deadLetters: text,
+      holdRetention: fc.boolean(),
+    },
+    ...{ firstBackoffMs: fc.maxSafeNat(), maxBackoffMs: fc.maxSafeNat(), lockMs: fc.maxSafeNat() },
+  }),
+  fc.record({ type: fc.constant('remove-queue' as const), name: text }),
   fc.record({ type: fc.constant('topic-default' as const), key: text, value: text }),
   fc.record({
     type: fc.constant('topic-config' as const),

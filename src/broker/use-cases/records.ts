@@ -1,4 +1,5 @@
 import { GROUPS_TOPIC } from '../../metadata/image.ts';
+import { QUEUE_STATE_TOPIC } from '../../metadata/queues.ts';
 import { Errors } from '../../model/errors.ts';
 import type { ProducerId } from '../../model/ids.ts';
 import type { Logger } from '../../telemetry/logger.ts';
@@ -129,9 +130,11 @@ export const recordUseCases: UseCaseTable<RecordUseCases> = {
   },
   deleteRecords: {
     needs: (topic) => [onTopic('Delete', topic)],
-    run({ clock, groups, lookup, logger }, topic, partition, before) {
+    run({ clock, groups, queues, lookup, logger }, topic, partition, before) {
       const deadlineMs = clock.monotonicMs() + DELETE_TIMEOUT_MS;
-      const isRepair = topic === GROUPS_TOPIC && groups.hasFailed(partition);
+      const isRepair =
+        (topic === GROUPS_TOPIC && groups.hasFailed(partition)) ||
+        (topic === QUEUE_STATE_TOPIC && queues.coordinator.hasFailed(partition));
       const deleted = deleteRecords(lookup, topic, partition, before, deadlineMs, isRepair);
       return orRefused(logger, 'delete records', deleted);
     },

@@ -33,6 +33,13 @@ import {
   type OffsetReset,
   type ResetOffset,
 } from './group-admin.ts';
+import type {
+  QueueAdmin,
+  QueueDescription,
+  QueueSettings,
+  QueueSpec,
+  RedriveOptions,
+} from './queue-admin.ts';
 
 /** A topic to create. Omitted fields take the broker's defaults. */
 export interface TopicSpec {
@@ -169,6 +176,7 @@ export class Admin {
   readonly #channels: BrokerChannels;
   readonly #leaders: LeaderCalls;
   readonly #groups: GroupAdmin;
+  readonly #queues: QueueAdmin;
   readonly #unknown: UnknownOptions | undefined;
 
   /** @param timeoutMs for calls that give none */
@@ -177,12 +185,14 @@ export class Admin {
     env: ClientEnv,
     channels: BrokerChannels,
     leaders: LeaderCalls,
+    queues: QueueAdmin,
     unknown?: UnknownOptions,
   ) {
     this.#unknown = unknown;
     this.#timeoutMs = timeoutMs;
     this.#channels = channels;
     this.#leaders = leaders;
+    this.#queues = queues;
     this.#groups = new GroupAdmin(timeoutMs, env, channels, this);
   }
 
@@ -639,6 +649,37 @@ export class Admin {
   deleteGroup(groupId: string, options: CallOptions = {}): Promise<void> {
     this.#check('deleteGroup', options);
     return this.#groups.delete(groupId, options);
+  }
+
+  /** Creates a queue, or gives an existing one these settings. Settings that are left out get their defaults. */
+  createQueue(
+    name: string,
+    spec: QueueSpec,
+    options: CallOptions & ValidateOption = {},
+  ): Promise<QueueSettings> {
+    return this.#queues.create(name, spec, options);
+  }
+
+  listQueues(options: CallOptions = {}): Promise<QueueSettings[]> {
+    return this.#queues.list(options);
+  }
+
+  /** The settings of a queue, and the number of its unfinished jobs. */
+  describeQueue(name: string, options: CallOptions = {}): Promise<QueueDescription> {
+    return this.#queues.describe(name, options);
+  }
+
+  /**
+   * Moves the dead letters that a queue has now back to that queue alone, at least once, and returns their number.
+   * They get all attempts again.
+   */
+  redrive(name: string, options: RedriveOptions = {}): Promise<number> {
+    return this.#queues.redrive(name, options);
+  }
+
+  /** Deletes a queue, and forgets which of its jobs are finished. Its topics and its dead letters stay. */
+  deleteQueue(name: string, options: CallOptions = {}): Promise<void> {
+    return this.#queues.delete(name, options);
   }
 
   /** The version and the limits of the broker that answers. */

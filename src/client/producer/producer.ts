@@ -245,10 +245,10 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
   }
 }
 
-/** `offset` is there so that a record that was read may be sent as it is. */
+/** `offset` and `attempt` are there so that a record or job that was read may be sent as it is. */
 const recordFields = {
   ...{ topic: true, key: true, value: true, headers: true },
-  ...{ partition: true, timestampMs: true, offset: true },
+  ...{ partition: true, timestampMs: true, offset: true, attempt: true },
 } as const;
 
 // Hot path: the same as `recordFields`, and faster than a look-up there.
@@ -259,7 +259,8 @@ const isRecordField = (name: string): boolean =>
   name === 'partition' ||
   name === 'headers' ||
   name === 'timestampMs' ||
-  name === 'offset';
+  name === 'offset' ||
+  name === 'attempt';
 
 const timeOf = (timestampMs: number): number =>
   wholeNumber('the timestampMs of a record', timestampMs, { min: 0 });

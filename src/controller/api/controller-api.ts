@@ -23,6 +23,7 @@ import {
   reassignPartitions,
 } from '../partitions/reassign-partitions.ts';
 import { recreatePartition } from '../partitions/recreate-partition.ts';
+import { createQueue, deleteQueue } from '../queues/queues.ts';
 import type { QuorumAdmin } from '../quorum-admin.ts';
 import { alterBrokerConfigs } from '../settings/alter-broker-configs.ts';
 import { alterGroupConfigs } from '../settings/alter-group-configs.ts';
@@ -128,6 +129,8 @@ export interface ControllerApi extends QuorumApi {
   replaceBroker(nodeId: NodeId, caller: Caller): Promise<void>;
   /** Gives up all records of a partition whose brokers are lost for good. */
   readonly beginPartitionAnew: AdminCall<'beginPartitionAnew'>;
+  readonly createQueue: AdminCall<'createQueue'>;
+  readonly deleteQueue: AdminCall<'deleteQueue'>;
   /** Returns a position. An image that has reached it has all that was committed before. */
   currentPosition(signal?: AbortSignal): Promise<number>;
 }
@@ -282,6 +285,19 @@ export const operations: {
     isReadBack: true,
     run: ({ controller }, request) =>
       controller.plan(request.validateOnly, (plan) => recreatePartition(plan, request)),
+  },
+  createQueue: {
+    isRepeatable: always,
+    isReadBack: true,
+    run: ({ controller }, request) =>
+      controller.plan(request.validateOnly, (plan, context) => ({
+        queue: createQueue(plan, request, context),
+      })),
+  },
+  deleteQueue: {
+    isRepeatable: never,
+    isReadBack: true,
+    run: ({ controller }, { name }) => controller.plan(false, (plan) => deleteQueue(plan, name)),
   },
   currentPosition: {
     isRepeatable: always,

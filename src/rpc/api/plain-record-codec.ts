@@ -81,13 +81,15 @@ export class EncodedRecords implements PlainRecords {
   }
 }
 
-export function readPlainRecord(reader: ProtobufReader): PlainRecord {
+export const readPlainRecord = (reader: ProtobufReader): PlainRecord =>
+  reader.entry(plainRecordCodec);
+
+function readFields(reader: ProtobufReader): PlainRecord {
   let key: Uint8Array | undefined;
   let value: Uint8Array | undefined;
   let timestampMs = 0;
   let offset = 0;
   const headers: PlainHeader[] = [];
-  const outer = reader.enter();
   while (reader.hasMore) {
     const tag = reader.tag();
     if (tag === bytesTag(1)) key = reader.bytes();
@@ -99,9 +101,14 @@ export function readPlainRecord(reader: ProtobufReader): PlainRecord {
     if (headers.length > MAX_HEADERS)
       throw new CorruptError(`a record has more than ${MAX_HEADERS} headers`);
   }
-  reader.leave(outer);
   return { key, value, headers, timestampMs, offset };
 }
+
+export const plainRecordCodec: EntryCodec<PlainRecord> = {
+  size: plainRecordSize,
+  write: writePlainRecord,
+  read: readFields,
+};
 
 /** A header of a record. `varve.v1.KeyHeader` has the same fields. */
 export const headerCodec: EntryCodec<PlainHeader> = {

@@ -110,6 +110,17 @@ export class ProtobufReader {
     return value;
   }
 
+  /** Adds the numbers of a repeated field to a list: a single one, or several that are packed. */
+  int64s(tag: number, into: number[]): void {
+    if ((tag & 7) === WIRE_VARINT) into.push(this.int64());
+    else if ((tag & 7) !== WIRE_BYTES) this.skip(tag);
+    else {
+      const outer = this.enter(0);
+      while (this.hasMore) into.push(this.int64());
+      this.leave(outer);
+    }
+  }
+
   bool(): boolean {
     this.#varint();
     return this.#low !== 0 || this.#high !== 0;
@@ -306,6 +317,12 @@ export function entriesSize<T>(codec: EntryCodec<T>, entries: readonly T[]): num
   return size;
 }
 
+export const packedFieldSize = (values: readonly number[]): number =>
+  bytesFieldSize(packedSize(values));
+
+const packedSize = (values: readonly number[]): number =>
+  values.reduce((size, value) => size + integerSize(value), 0);
+
 export const boolFieldSize = (value: boolean): number => (value ? 2 : 0);
 
 export const textFieldSize = (text: string): number => bytesFieldSize(utf8Size(text));
@@ -391,6 +408,12 @@ export class ProtobufWriter {
       this.startBytes(field, codec.size(entry));
       codec.write(this, entry);
     }
+  }
+
+  packedField(field: number, values: readonly number[]): void {
+    if (values.length === 0) return;
+    this.startBytes(field, packedSize(values));
+    for (const value of values) this.#integer(value);
   }
 
   boolField(field: number, value: boolean): void {

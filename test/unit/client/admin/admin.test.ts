@@ -21,7 +21,7 @@ function setUp(answer: unknown) {
   const { env } = simulatedEnv({ seed: 1 });
   const metadata = new ClusterMetadata({ requestTimeoutMs: 2000, maxAgeMs: 60_000 }, env, channels);
   const leaders = new LeaderCalls(env, channels, metadata);
-  return { admin: new Admin(30_000, env, channels, leaders), calls };
+  return { admin: new Admin(30_000, env, channels, leaders, undefined), calls };
 }
 
 const exists = toErrorMessage(Errors.TOPIC_ALREADY_EXISTS);

@@ -433,6 +433,71 @@ export interface UnregisterBrokerRequest {
 export interface UnregisterBrokerResponse {
 }
 
+export interface CreateQueueRequest {
+  readonly name: string;
+  readonly topics: readonly string[];
+  readonly attempts?: number | undefined;
+  readonly firstBackoffMs?: number | undefined;
+  readonly maxBackoffMs?: number | undefined;
+  readonly lockMs?: number | undefined;
+  readonly deadLetters: string;
+  readonly holdRetention?: boolean | undefined;
+  readonly validateOnly: boolean;
+}
+
+export interface CreateQueueResponse {
+  readonly queue?: Queue | undefined;
+}
+
+export interface Queue {
+  readonly name: string;
+  readonly topics: readonly string[];
+  readonly attempts: number;
+  readonly firstBackoffMs: number;
+  readonly maxBackoffMs: number;
+  readonly lockMs: number;
+  readonly deadLetters: string;
+  readonly holdRetention: boolean;
+  readonly redriveTopic: string;
+  readonly leaderIds: readonly number[];
+}
+
+export interface DeleteQueueRequest {
+  readonly name: string;
+}
+
+export interface DeleteQueueResponse {
+}
+
+export interface ListQueuesRequest {
+  readonly names: readonly string[];
+}
+
+export interface ListQueuesResponse {
+  readonly queues: readonly Queue[];
+  readonly brokers: readonly Broker[];
+  readonly clusterId: string;
+}
+
+export interface DescribeQueueRequest {
+  readonly name: string;
+}
+
+export interface DescribeQueueResponse {
+  readonly partitions: readonly QueuePartition[];
+}
+
+export interface QueuePartition {
+  readonly topic: string;
+  readonly partition: number;
+  readonly waiting: number;
+  readonly running: number;
+  readonly retrying: number;
+  readonly dying: number;
+  readonly startOffset: number;
+  readonly obstacle: string;
+}
+
 export interface AdminService {
   getCapabilities(request: GetCapabilitiesRequest): Promise<GetCapabilitiesResponse>;
   describeCluster(request: DescribeClusterRequest): Promise<DescribeClusterResponse>;
@@ -459,4 +524,8 @@ export interface AdminService {
   describeReplicas(request: DescribeReplicasRequest): Promise<DescribeReplicasResponse>;
   electLeaders(request: ElectLeadersRequest): Promise<ElectLeadersResponse>;
   unregisterBroker(request: UnregisterBrokerRequest): Promise<UnregisterBrokerResponse>;
+  createQueue(request: CreateQueueRequest): Promise<CreateQueueResponse>;
+  deleteQueue(request: DeleteQueueRequest): Promise<DeleteQueueResponse>;
+  listQueues(request: ListQueuesRequest): Promise<ListQueuesResponse>;
+  describeQueue(request: DescribeQueueRequest): Promise<DescribeQueueResponse>;
 }

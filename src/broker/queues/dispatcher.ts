@@ -1,0 +1,175 @@
+import type { Timer } from '../../env/ports.ts';
+import type { QueueImage } from '../../metadata/queues.ts';
+import type { ApiError } from '../../model/errors.ts';
+import type { Partition } from '../../replication/partition.ts';
+import type { QueuePartition as Description } from '../../rpc/generated/varve/v1/admin.ts';
+import { type LeadEvents, PartitionLead } from './partition-lead.ts';
+import type { QueuePartition } from './queue-partition.ts';
+import type { QueueParts } from './queue-parts.ts';
+import { CHECKS_PER_LOCK, WorkerSession, type WorkerSink } from './worker-session.ts';
+
+const JOBS_PER_TURN = 2_000;
+/** This many partitions of a queue hold a read of new records at a time. */
+const MAX_BUFFERING = 16;
+/** Due times follow the wall clock, which may jump. */
+const LONGEST_SLEEP_MS = 1_000;
+
+/** One queue on one broker. It hands the jobs of its partitions to its workers, both in turn. */
+export class Dispatcher implements LeadEvents {
+  queue: QueueImage;
+  readonly #parts: QueueParts;
+  readonly #leads = new Map<Partition, PartitionLead>();
+  #partitions: QueuePartition[] = [];
+  /** The one that has waited longest for a job comes first. */
+  readonly #sessions = new Set<WorkerSession>();
+  /** The indexes of the partitions that give a job and read next. */
+  #nextGiver = 0;
+  #nextReader = 0;
+  #isAwake = false;
+  #dueTimer: { readonly dueMs: number; readonly timer: Timer } | undefined;
+  #checkTimer: Timer | undefined;
+
+  constructor(queue: QueueImage, parts: QueueParts) {
+    this.queue = queue;
+    this.#parts = parts;
+  }
+
+  /** @param led the partitions of the queue that this broker leads */
+  follow(queue: QueueImage, led: ReadonlySet<Partition>): void {
+    this.queue = queue;
+    for (const [partition, lead] of this.#leads) {
+      if (!led.has(partition)) lead.end();
+      if (lead.isEnded) this.#leads.delete(partition);
+    }
+    for (const partition of led) {
+      if (!this.#leads.has(partition))
+        this.#leads.set(partition, new PartitionLead(partition, this, this.#parts));
+    }
+  }
+
+  end(error: ApiError): void {
+    for (const session of this.#sessions) session.fail(error);
+    this.follow(this.queue, new Set());
+    this.#dueTimer?.timer.cancel();
+    this.#checkTimer?.cancel();
+  }
+
+  openSession(sink: WorkerSink): WorkerSession {
+    const session = new WorkerSession(sink, () => this.wake());
+    this.#sessions.add(session);
+    if (this.#checkTimer === undefined) this.#checkLater();
+    return session;
+  }
+
+  /** Retention must keep the records from here on. */
+  startOffsetOf(partition: Partition): number {
+    return this.#leads.get(partition)?.startOffset ?? 0;
+  }
+
+  describe(): Description[] {
+    return [...this.#leads.values()].flatMap((lead) =>
+      lead.isEnded ? [] : (lead.describe() ?? []),
+    );
+  }
+
+  opened(partition: QueuePartition): void {
+    this.#partitions.push(partition);
+    this.wake();
+  }
+
+  closed(partition: QueuePartition): void {
+    this.#partitions = this.#partitions.filter((each) => each !== partition);
+    for (const session of this.#sessions) session.forget(partition);
+    this.wake();
+  }
+
+  wake(): void {
+    if (this.#isAwake || this.#sessions.size === 0) return;
+    this.#isAwake = true;
+    this.#parts.timers.nextTurn(() => {
+      this.#isAwake = false;
+      this.#dispatch();
+    });
+  }
+
+  #dispatch(): void {
+    if (this.#handOut() === JOBS_PER_TURN) this.wake();
+    for (const session of this.#sessions) {
+      session.flush();
+      if (session.isClosed) this.#sessions.delete(session);
+    }
+    if (this.#sessions.size > 0) this.#readAhead();
+  }
+
+  /** Gives the workers one job each, round after round. Returns the number of jobs. */
+  #handOut(): number {
+    let count = 0;
+    const served = new Set<WorkerSession>();
+    let round = [...this.#sessions].filter(({ hasRoom }) => hasRoom);
+    while (round.length > 0 && count < JOBS_PER_TURN) {
+      const next: WorkerSession[] = [];
+      for (const session of round) {
+        if (count === JOBS_PER_TURN || !this.#giveOne(session)) continue;
+        count++;
+        served.add(session);
+        if (session.hasRoom) next.push(session);
+      }
+      round = next;
+    }
+    for (const session of served) if (this.#sessions.delete(session)) this.#sessions.add(session);
+    return count;
+  }
+
+  #giveOne(session: WorkerSession): boolean {
+    const partitions = this.#partitions;
+    for (let tried = 0; tried < partitions.length; tried++) {
+      this.#nextGiver = (this.#nextGiver + 1) % partitions.length;
+      const partition = partitions[this.#nextGiver]!;
+      const offer = partition.take(session.maySuspect);
+      if (offer === undefined) continue;
+      session.deliver(partition, offer);
+      return true;
+    }
+    return false;
+  }
+
+  #readAhead(): void {
+    const partitions = this.#partitions;
+    const nowMs = this.#parts.clock.wallMs();
+    let buffering = partitions.filter(({ isBuffering }) => isBuffering).length;
+    let dueMs = Number.POSITIVE_INFINITY;
+    const first = this.#nextReader;
+    for (let step = 0; step < partitions.length; step++) {
+      const at = (first + step) % partitions.length;
+      const partition = partitions[at]!;
+      const wasBuffering = partition.isBuffering;
+      if (wasBuffering || buffering < MAX_BUFFERING) partition.readAhead(nowMs);
+      if (!wasBuffering && partition.isBuffering) {
+        buffering++;
+        this.#nextReader = at + 1;
+      }
+      // What keeps a due job from being read wakes the queue when it ends.
+      if (partition.nextDueMs > nowMs) dueMs = Math.min(dueMs, partition.nextDueMs);
+    }
+    this.#wakeAt(dueMs, nowMs);
+  }
+
+  #wakeAt(dueMs: number, nowMs: number): void {
+    if (dueMs >= (this.#dueTimer?.dueMs ?? Number.POSITIVE_INFINITY)) return;
+    this.#dueTimer?.timer.cancel();
+    const timer = this.#parts.timers.after(Math.min(dueMs - nowMs, LONGEST_SLEEP_MS), () => {
+      this.#dueTimer = undefined;
+      this.wake();
+    });
+    this.#dueTimer = { dueMs, timer };
+  }
+
+  #checkLater(): void {
+    const { lockMs } = this.queue;
+    this.#checkTimer = this.#parts.timers.after(lockMs / CHECKS_PER_LOCK, () => {
+      for (const session of this.#sessions) session.check(lockMs);
+      if (this.#sessions.size > 0) this.#checkLater();
+      else this.#checkTimer = undefined;
+    });
+  }
+}

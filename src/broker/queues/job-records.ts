@@ -1,0 +1,144 @@
+import { CorruptError } from '../../codec/reader.ts';
+import { redriveTopicOf } from '../../metadata/queues.ts';
+import { ApiError, Errors } from '../../model/errors.ts';
+import type { Offset } from '../../model/ids.ts';
+import { revived, type SentRecord } from '../../queue/dead-letters.ts';
+import type { Job } from '../../queue/job-chunks.ts';
+import { RecordCursor } from '../../records/record-cursor.ts';
+import { MAX_DECOMPRESSED_BYTES } from '../../records/record-times.ts';
+import { splitBatches } from '../../records/validate-batch.ts';
+import type { Partition } from '../../replication/partition.ts';
+import type { PlainRecord } from '../../rpc/api/log-messages.ts';
+
+const READ_BYTES = 64 * 1024;
+/** A read of scattered jobs ends after this much of their records, or of the log. */
+const MAX_FOUND_BYTES = 1024 * 1024;
+const MAX_SCANNED_BYTES = 4 * 1024 * 1024;
+
+/** A job with its record. */
+export interface Offer extends SentRecord {
+  readonly job: Job;
+}
+
+export interface FoundJobs {
+  readonly offers: Offer[];
+  /** The log no longer has their records. */
+  readonly gone: Job[];
+  /** The read has ended before them. */
+  readonly unread: Job[];
+}
+
+/** The committed records of one read, in order. A record is decoded only when it is asked for. */
+export class RecordWalk {
+  /** Where the next read begins. */
+  readonly nextOffset: number;
+  readonly bytes: number;
+  readonly #cursors: Iterator<RecordCursor, undefined>;
+  #cursor: RecordCursor | undefined;
+  #isAtRecord = false;
+
+  constructor(batches: readonly Uint8Array[], bytes: number, nextOffset: number) {
+    this.nextOffset = nextOffset;
+    this.bytes = bytes;
+    this.#cursors = cursorsOf(batches);
+  }
+
+  /**
+   * Moves to the first record from an offset on. Undefined if there is none.
+   *
+   * @throws ApiError CORRUPT_MESSAGE
+   */
+  seek(from: number): RecordCursor | undefined {
+    try {
+      while (!this.#isAtRecord || this.#cursor!.offset < from) {
+        this.#isAtRecord = this.#cursor?.advance() ?? false;
+        if (this.#isAtRecord) continue;
+        this.#cursor = this.#cursors.next().value;
+        if (this.#cursor === undefined) return undefined;
+      }
+      return this.#cursor;
+    } catch (cause) {
+      if (!(cause instanceof CorruptError)) throw cause;
+      const detail = `a batch after offset ${from} cannot be read (${cause.message}); to go on without it, delete the records up to its end`;
+      throw new ApiError(Errors.CORRUPT_MESSAGE, detail, { cause });
+    }
+  }
+}
+
+function* cursorsOf(batches: readonly Uint8Array[]): Generator<RecordCursor, undefined> {
+  for (const batch of batches.flatMap(splitBatches)) {
+    if (batch.isControl) continue;
+    yield new RecordCursor(batch, { maxDecompressedBytes: MAX_DECOMPRESSED_BYTES });
+  }
+}
+
+/** Reads the records of one partition for one queue. Its methods throw `ApiError`. */
+export class JobRecords {
+  readonly #partition: Partition;
+  readonly #isRedrive: boolean;
+
+  constructor(queue: string, partition: Partition) {
+    this.#partition = partition;
+    this.#isRedrive = partition.topicPartition.topic === redriveTopicOf(queue);
+  }
+
+  async walk(from: number): Promise<RecordWalk> {
+    const options = { maxBytes: READ_BYTES, isolation: 'read_committed' } as const;
+    // Nobody releases the read, as the records are views of its memory.
+    const read = await this.#partition.read(from as Offset, options);
+    if (read.ok) return new RecordWalk(read.batches, read.bytes, read.nextOffset);
+    const { logStartOffset } = this.#partition.log;
+    if (from < logStartOffset) return new RecordWalk([], 0, logStartOffset);
+    throw new ApiError(read.error, read.detail);
+  }
+
+  /** The record at which the cursor stands, as views of its batch. */
+  offerOf(job: Job, cursor: RecordCursor): Offer {
+    const { topic, partition } = this.#partition.topicPartition;
+    const record: PlainRecord = {
+      key: cursor.key ?? undefined,
+      value: cursor.value ?? undefined,
+      headers: cursor.headers.map(({ key, value }) => ({ key, value: value ?? undefined })),
+      timestampMs: cursor.timestamp,
+      offset: cursor.offset,
+    };
+    const offer = { job, topic, partition, record };
+    return this.#isRedrive ? { job, ...revived(offer) } : offer;
+  }
+
+  /** Reads the records of jobs, the lowest offset first. It decides on one job at least. */
+  async find(wanted: readonly Job[]): Promise<FoundJobs> {
+    const jobs = wanted.toSorted((a, b) => a.offset - b.offset);
+    const offers: Offer[] = [];
+    const gone: Job[] = [];
+    let walk: RecordWalk | undefined;
+    let [foundBytes, scannedBytes] = [0, 0];
+    for (const job of jobs) {
+      if (foundBytes >= MAX_FOUND_BYTES) break;
+      if (walk === undefined || job.offset >= walk.nextOffset) {
+        if (scannedBytes >= MAX_SCANNED_BYTES) break;
+        walk = await this.walk(job.offset);
+        scannedBytes += walk.bytes;
+        // Without this check a read that has ended early would pass for a deleted record.
+        if (walk.nextOffset <= job.offset)
+          throw new ApiError(Errors.OFFSET_NOT_AVAILABLE, `offset ${job.offset} is not committed`);
+      }
+      const cursor = walk.seek(job.offset);
+      if (cursor?.offset !== job.offset) {
+        gone.push(job);
+        continue;
+      }
+      const offer = this.offerOf(job, cursor);
+      offers.push(offer);
+      foundBytes += bytesOf(offer.record);
+    }
+    return { offers, gone, unread: jobs.slice(offers.length + gone.length) };
+  }
+}
+
+/** About the size of a record in a message. */
+export function bytesOf({ key, value, headers }: PlainRecord): number {
+  let bytes = 64 + (key?.length ?? 0) + (value?.length ?? 0);
+  for (const header of headers) bytes += 8 + header.key.length + (header.value?.length ?? 0);
+  return bytes;
+}

@@ -1,0 +1,129 @@
+import type { QueueImage } from '../../metadata/queues.ts';
+import { ApiError, Errors } from '../../model/errors.ts';
+import type { Offset } from '../../model/ids.ts';
+import type { Partition, Subscription } from '../../replication/partition.ts';
+import type { QueuePartition as Description } from '../../rpc/generated/varve/v1/admin.ts';
+import { type PartitionOwner, QueuePartition } from './queue-partition.ts';
+import type { QueueParts } from './queue-parts.ts';
+import { Retrier } from './retrier.ts';
+import { SavedJobs } from './saved-jobs.ts';
+
+/** What a lead tells its queue. */
+export interface LeadEvents {
+  readonly queue: QueueImage;
+  wake(): void;
+  /** The jobs of the partition are loaded. */
+  opened(partition: QueuePartition): void;
+  /** They no longer count. */
+  closed(partition: QueuePartition): void;
+}
+
+/**
+ * One partition of a queue for as long as this broker leads it in one epoch. It loads the jobs, and loads them
+ * again if a late load of its own has fenced it, or after an unexpected error.
+ */
+export class PartitionLead {
+  readonly #partition: Partition;
+  readonly #events: LeadEvents;
+  readonly #parts: QueueParts;
+  readonly #ending = new AbortController();
+  readonly #retrier: Retrier;
+  readonly #subscription: Subscription;
+  #open: { readonly partition: QueuePartition; close(): void } | undefined;
+
+  constructor(partition: Partition, events: LeadEvents, parts: QueueParts) {
+    this.#partition = partition;
+    this.#events = events;
+    this.#parts = parts;
+    this.#retrier = new Retrier('its state cannot be loaded', parts, this.#ending.signal);
+    this.#subscription = {
+      // A queue needs no tombstones, so it holds up no compaction.
+      nextOffset: Number.POSITIVE_INFINITY as Offset,
+      appended() {},
+      offsetsMoved: () => events.wake(),
+      ended: () => this.end(),
+    };
+    partition.subscribe(this.#subscription);
+    parts.background('lead a partition of a queue', this.#lead());
+  }
+
+  get isEnded(): boolean {
+    return this.#ending.signal.aborted;
+  }
+
+  /** Retention must keep the records from here on. */
+  get startOffset(): number {
+    return this.#open?.partition.startOffset ?? 0;
+  }
+
+  /** Undefined while the first load is under way. */
+  describe(): Description | undefined {
+    const { obstacle } = this.#retrier;
+    if (this.#open !== undefined || obstacle === '') return this.#open?.partition.describe();
+    const counts = { waiting: 0, running: 0, retrying: 0, dying: 0, startOffset: -1 };
+    return { ...this.#partition.topicPartition, ...counts, obstacle };
+  }
+
+  end(): void {
+    this.#ending.abort();
+    this.#partition.unsubscribe(this.#subscription);
+    this.#open?.close();
+  }
+
+  async #lead(): Promise<void> {
+    while (!this.isEnded) {
+      try {
+        const saved = await SavedJobs.load(
+          this.#events.queue.queueId,
+          this.#partition,
+          this.#parts,
+        );
+        if (this.isEnded) return;
+        this.#retrier.succeeded();
+        await this.#serve(saved);
+      } catch (error) {
+        await this.#retrier.failed(this.#reported(error));
+      }
+    }
+  }
+
+  /** Resolves at the end of the leadership, and rejects if work of the partition fails. */
+  #serve(saved: SavedJobs): Promise<void> {
+    const events = this.#events;
+    const closing = new AbortController();
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    const close = (): void => {
+      if (closing.signal.aborted) return;
+      closing.abort();
+      this.#open = undefined;
+      events.closed(partition);
+      resolve();
+    };
+    const owner: PartitionOwner = {
+      get queue() {
+        return events.queue;
+      },
+      signal: closing.signal,
+      wake: () => events.wake(),
+      run: (work) =>
+        void work.catch((error: unknown) => {
+          reject(error);
+          close();
+        }),
+    };
+    const partition = new QueuePartition(this.#partition, saved, owner, this.#parts);
+    this.#open = { partition, close };
+    events.opened(partition);
+    return promise;
+  }
+
+  /** A bug costs this partition its locks, and not the node. */
+  #reported(cause: unknown): ApiError {
+    if (cause instanceof ApiError) return cause;
+    const error = new Error(`a partition of queue ${this.#events.queue.name} has failed`, {
+      cause,
+    });
+    this.#parts.background('serve a partition of a queue', Promise.reject(error));
+    return new ApiError(Errors.UNKNOWN_SERVER_ERROR);
+  }
+}

@@ -1,0 +1,124 @@
+import type { CoordinatorRuntime } from '../../coordinator/coordinator-runtime.ts';
+import type { KeyedBytes } from '../../coordinator/partition-log.ts';
+import { ShardHost, type ShardHostParts } from '../../coordinator/shard-host.ts';
+import type { Timer, Timers } from '../../env/ports.ts';
+import { type MetadataImage, topicByName } from '../../metadata/image.ts';
+import { QUEUE_STATE_TOPIC } from '../../metadata/queues.ts';
+import { ApiError, Errors } from '../../model/errors.ts';
+import type { NodeId, TopicId } from '../../model/ids.ts';
+import {
+  loadState,
+  type QueueStates,
+  removeStates,
+  type StateRecord,
+  saveState,
+  stateShard,
+} from '../../queue/state-shard.ts';
+import type {
+  LoadQueueStateRequest,
+  LoadQueueStateResponse,
+  QueueLeader,
+  SaveQueueStateRequest,
+} from '../../rpc/generated/varve/internal/v1/queue_state.ts';
+import type { GroupConfig } from '../groups/group-config.ts';
+
+const MAX_SHARDS = 16;
+/** A save of the most jobs that a partition can change at once must fit into a segment. */
+const SEGMENT_BYTES = 16 * 1024 * 1024;
+const SWEEP_MS = 60_000;
+const SWEEP_RECORDS = 10_000;
+
+export interface QueueCoordinatorParts extends Omit<ShardHostParts, 'topic'> {
+  readonly groupConfig: GroupConfig;
+  image(): MetadataImage;
+}
+
+/** Stores which jobs are unfinished, for the queues whose partition of `__queue_state` this broker leads. */
+export class QueueCoordinator {
+  readonly #host: ShardHost<QueueStates, StateRecord, QueueShard>;
+
+  constructor(parts: QueueCoordinatorParts) {
+    const { offsetsPartitions, offsetsReplicationFactor, commitTimeoutMs } = parts.groupConfig;
+    const topic = {
+      name: QUEUE_STATE_TOPIC,
+      keeps: 'the states of queues',
+      partitionCount: Math.min(offsetsPartitions, MAX_SHARDS),
+      replicationFactor: offsetsReplicationFactor,
+      segmentBytes: SEGMENT_BYTES,
+    };
+    this.#host = new ShardHost(
+      {
+        ...{ topic, shard: stateShard, commitTimeoutMs },
+        open: (runtime, timers) => new QueueShard(runtime, timers, parts.image),
+      },
+      { ...parts, topic: () => topicByName(parts.image(), QUEUE_STATE_TOPIC) },
+    );
+  }
+
+  follow(): void {
+    this.#host.follow();
+  }
+
+  stop(): void {
+    this.#host.stop();
+  }
+
+  hasFailed(index: number): boolean {
+    return this.#host.hasFailed(index);
+  }
+
+  /** @throws ApiError here and below */
+  find(queueId: number): Promise<NodeId> {
+    return this.#host.find(`${queueId}`);
+  }
+
+  async load({ leader }: LoadQueueStateRequest): Promise<LoadQueueStateResponse> {
+    const { runtime } = await this.#shardOf(leader);
+    return await runtime.write((states) => loadState(states, leader!));
+  }
+
+  async save(request: SaveQueueStateRequest): Promise<void> {
+    if (request.progress === undefined) throw new ApiError(Errors.INVALID_REQUEST);
+    const { runtime } = await this.#shardOf(request.leader);
+    await runtime.write((states) => ({ records: saveState(states, request), response: undefined }));
+  }
+
+  #shardOf(leader: QueueLeader | undefined): Promise<QueueShard> {
+    if (leader === undefined) throw new ApiError(Errors.INVALID_REQUEST);
+    return this.#host.shardOf(`${leader.queueId}`);
+  }
+}
+
+/** A shard in service. Now and then it deletes the states of queues and topics that are gone. */
+class QueueShard {
+  readonly runtime: CoordinatorRuntime<QueueStates, StateRecord, KeyedBytes>;
+  readonly #timers: Timers;
+  readonly #image: () => MetadataImage;
+  #sweep: Timer;
+
+  constructor(runtime: QueueShard['runtime'], timers: Timers, image: () => MetadataImage) {
+    this.runtime = runtime;
+    this.#timers = timers;
+    this.#image = image;
+    this.#sweep = timers.after(SWEEP_MS, () => this.#removeGone());
+  }
+
+  end(): void {
+    this.#sweep.cancel();
+  }
+
+  #removeGone(): void {
+    this.#sweep = this.#timers.after(SWEEP_MS, () => this.#removeGone());
+    const { position, queues, removedTopics } = this.#image();
+    const known = new Set(Array.from(queues.values(), ({ queueId }) => queueId));
+    // This broker may not have heard of a new queue yet.
+    const isGone = (queueId: number, topicId: string): boolean =>
+      (queueId < position && !known.has(queueId)) || removedTopics.has(topicId as TopicId);
+    try {
+      this.runtime.append(removeStates(this.runtime.latest, isGone, SWEEP_RECORDS));
+    } catch (error) {
+      // The next sweep tries again.
+      if (!(error instanceof ApiError)) throw error;
+    }
+  }
+}

@@ -1,0 +1,183 @@
+import type { ControllerApi } from '../../controller/api/controller-api.ts';
+import { unknownQueue } from '../../controller/queues/queues.ts';
+import { type MetadataImage, topicByName } from '../../metadata/image.ts';
+import {
+  jobTopicsOf,
+  QUEUE_STATE_TOPIC,
+  type QueueImage,
+  redriveTopicOf,
+} from '../../metadata/queues.ts';
+import { nodeCaller } from '../../model/caller.ts';
+import { ApiError, Errors } from '../../model/errors.ts';
+import type { NodeId } from '../../model/ids.ts';
+import type { Partition } from '../../replication/partition.ts';
+import type { ReplicaManager } from '../../replication/replica-manager.ts';
+import type {
+  AppendDeadLettersRequest,
+  QueueStateService,
+} from '../../rpc/generated/varve/internal/v1/queue_state.ts';
+import type { QueuePartition } from '../../rpc/generated/varve/v1/admin.ts';
+import type { Channel } from '../../rpc/transport.ts';
+import type { Metrics } from '../../telemetry/metrics.ts';
+import type { GroupConfig } from '../groups/group-config.ts';
+import type { Produce } from '../produce.ts';
+import { Dispatcher } from './dispatcher.ts';
+import { QueueCoordinator } from './queue-coordinator.ts';
+import type { QueueParts } from './queue-parts.ts';
+import { QueuePeers } from './queue-peers.ts';
+import type { OpenWorker, WorkerSink } from './worker-session.ts';
+
+const DEAD_LETTER_OPTIONS = { acks: 'all', timeoutMs: 4_000 } as const;
+
+export interface QueuesParts
+  extends Pick<QueueParts, 'clock' | 'timers' | 'random' | 'logger' | 'background'> {
+  readonly nodeId: NodeId;
+  readonly metrics: Metrics;
+  readonly groupConfig: GroupConfig;
+  readonly controller: Pick<ControllerApi, 'createTopics'>;
+  readonly replicas: Pick<ReplicaManager, 'image' | 'partition'>;
+  readonly produce: Produce;
+  connect(nodeId: NodeId): Channel | undefined;
+}
+
+/** The queues of a broker. It hands out the jobs of the partitions that it leads, and stores the states of some queues. */
+export class Queues {
+  readonly coordinator: QueueCoordinator;
+  /** What this broker does for the partitions of queues, its own and those of others. */
+  readonly service: QueueStateService;
+  readonly #parts: QueuesParts;
+  readonly #queueParts: QueueParts;
+  readonly #peers: QueuePeers;
+  readonly #dispatchers = new Map<string, Dispatcher>();
+  /** By topic, the queues whose unfinished jobs retention must keep. */
+  #holders = new Map<string, Dispatcher[]>();
+  #isFollowDue = false;
+  #isStopped = false;
+
+  constructor(parts: QueuesParts) {
+    const { nodeId, replicas, controller, metrics } = parts;
+    this.#parts = parts;
+    this.coordinator = new QueueCoordinator({
+      ...parts,
+      image: () => replicas.image,
+      partition: (index) => replicas.partition(QUEUE_STATE_TOPIC, index),
+      createTopic: async (topic) =>
+        (await controller.createTopics([topic], false, nodeCaller))[0]?.error,
+    });
+    this.service = {
+      loadQueueState: (request) => this.coordinator.load(request),
+      saveQueueState: (request) => this.coordinator.save(request).then(() => ({})),
+      appendDeadLetters: (request) => this.#appendHere(request).then(() => ({})),
+    };
+    this.#peers = new QueuePeers(nodeId, this.service, parts.connect);
+    const outcomes = metrics.counter(
+      'varve_broker_queue_jobs_total',
+      'What became of the jobs of queues: accepted, failed (an attempt), dead, or deleted before they were finished.',
+      ['outcome'],
+    );
+    this.#queueParts = {
+      ...parts,
+      outcomes: {
+        accepted: outcomes.labels('accepted'),
+        failed: outcomes.labels('failed'),
+        dead: outcomes.labels('dead'),
+        deleted: outcomes.labels('deleted'),
+      },
+      coordinatorOf: async (queueId) => this.#peers.at(await this.coordinator.find(queueId)),
+      appendDeadLetters: (topic, spread, records) => this.#appendAnywhere(topic, spread, records),
+    };
+  }
+
+  /** Carries out the metadata, and the leaderships that have begun or ended. */
+  follow(): void {
+    if (this.#isStopped) return;
+    const { image } = this.#parts.replicas;
+    this.coordinator.follow();
+    for (const [name, dispatcher] of this.#dispatchers) {
+      if (image.queues.get(name)?.queueId === dispatcher.queue.queueId) continue;
+      dispatcher.end(unknownQueue(name));
+      this.#dispatchers.delete(name);
+    }
+    this.#holders = new Map();
+    for (const queue of image.queues.values()) {
+      const { name, holdRetention } = queue;
+      const dispatcher = this.#dispatchers.get(name) ?? new Dispatcher(queue, this.#queueParts);
+      this.#dispatchers.set(name, dispatcher);
+      dispatcher.follow(queue, this.#ledOf(queue, image));
+      for (const topic of holdRetention ? jobTopicsOf(queue) : [redriveTopicOf(name)])
+        this.#holders.set(topic, [...(this.#holders.get(topic) ?? []), dispatcher]);
+    }
+  }
+
+  /** A leadership can begin long after the metadata has granted it, and thousands can begin in one turn. */
+  followSoon(): void {
+    if (this.#isFollowDue || this.#dispatchers.size === 0) return;
+    this.#isFollowDue = true;
+    this.#parts.timers.nextTurn(() => {
+      this.#isFollowDue = false;
+      this.follow();
+    });
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    for (const dispatcher of this.#dispatchers.values())
+      dispatcher.end(new ApiError(Errors.BROKER_STOPPING));
+    this.coordinator.stop();
+    this.#peers.close();
+  }
+
+  /** The offset from which retention must keep a partition that this broker leads. */
+  retainedFrom(partition: Partition): number {
+    const holders = this.#holders.get(partition.topicPartition.topic) ?? [];
+    return Math.min(...holders.map((dispatcher) => dispatcher.startOffsetOf(partition)));
+  }
+
+  /** @throws ApiError here and below: UNKNOWN_QUEUE or BROKER_STOPPING */
+  openWorker(name: string, sink: WorkerSink): OpenWorker {
+    return this.#dispatcherOf(name).openSession(sink);
+  }
+
+  describe(name: string): QueuePartition[] {
+    return this.#dispatcherOf(name).describe();
+  }
+
+  #dispatcherOf(name: string): Dispatcher {
+    if (this.#isStopped) throw new ApiError(Errors.BROKER_STOPPING);
+    const dispatcher = this.#dispatchers.get(name);
+    if (dispatcher === undefined) throw unknownQueue(name);
+    return dispatcher;
+  }
+
+  #ledOf(queue: QueueImage, image: MetadataImage): Set<Partition> {
+    const { nodeId, replicas } = this.#parts;
+    const led = new Set<Partition>();
+    for (const topic of jobTopicsOf(queue)) {
+      for (const [index, { leader }] of topicByName(image, topic)?.partitions.entries() ?? []) {
+        const partition = leader === nodeId ? replicas.partition(topic, index) : undefined;
+        if (partition?.isLed) led.add(partition);
+      }
+    }
+    return led;
+  }
+
+  async #appendAnywhere(topic: string, spread: number, records: Uint8Array): Promise<void> {
+    const partitions = topicByName(this.#parts.replicas.image, topic)?.partitions;
+    if (partitions === undefined) {
+      const detail = `topic ${topic} does not exist; create the queue again, which creates it`;
+      throw new ApiError(Errors.UNKNOWN_TOPIC_OR_PARTITION, detail);
+    }
+    const partition = spread % partitions.length;
+    const { leader } = partitions[partition]!;
+    if (leader === null)
+      throw new ApiError(Errors.LEADER_NOT_AVAILABLE, `${topic}-${partition} has no leader`);
+    await this.#peers.at(leader).appendDeadLetters({ topic, partition, records });
+  }
+
+  async #appendHere({ topic, partition, records }: AppendDeadLettersRequest): Promise<void> {
+    // The log keeps the bytes, and wants no `Buffer`.
+    const item = { topic, partition, topicId: new Uint8Array(0), records: new Uint8Array(records) };
+    const { error, detail } = (await this.#parts.produce.run([item], DEAD_LETTER_OPTIONS))[0]!;
+    if (error !== Errors.NONE) throw new ApiError(error, `${topic}-${partition}: ${detail}`);
+  }
+}

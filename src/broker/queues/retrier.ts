@@ -1,0 +1,37 @@
+import { delay } from '../../env/abortable.ts';
+import { type Backoff, backoffMs } from '../../env/backoff.ts';
+import { ApiError } from '../../model/errors.ts';
+import type { QueueParts } from './queue-parts.ts';
+
+const BETWEEN_ATTEMPTS: Backoff = { firstMs: 10, mostMs: 500 };
+
+/** Paces work that a queue repeats for ever, and remembers why it fails. */
+export class Retrier {
+  /** Empty if the last attempt has succeeded. */
+  obstacle = '';
+  readonly #what: string;
+  readonly #parts: Pick<QueueParts, 'timers' | 'random'>;
+  readonly #signal: AbortSignal;
+  #failures = 0;
+
+  /** @param what begins the text of the obstacle */
+  constructor(what: string, parts: Pick<QueueParts, 'timers' | 'random'>, signal: AbortSignal) {
+    this.#what = what;
+    this.#parts = parts;
+    this.#signal = signal;
+  }
+
+  succeeded(): void {
+    this.obstacle = '';
+    this.#failures = 0;
+  }
+
+  /** Waits before the next attempt, or until the signal aborts. Throws an unexpected error on. */
+  async failed(error: unknown): Promise<void> {
+    if (!(error instanceof ApiError)) throw error;
+    this.obstacle = `${this.#what}: ${error.message}`;
+    const { timers, random } = this.#parts;
+    const ms = backoffMs(BETWEEN_ATTEMPTS, this.#failures++, random);
+    await delay(ms, timers, this.#signal).catch(() => {});
+  }
+}

@@ -1,0 +1,74 @@
+import { CorruptError } from '../../codec/reader.ts';
+import type { Log } from '../../log/log.ts';
+import { ApiError, Errors } from '../../model/errors.ts';
+import type { LeaderEpoch, Offset } from '../../model/ids.ts';
+import { type JobChanges, PartitionJobs } from '../../queue/partition-jobs.ts';
+import type { Partition } from '../../replication/partition.ts';
+import type { QueueLeader } from '../../rpc/generated/varve/internal/v1/queue_state.ts';
+import type { QueueParts } from './queue-parts.ts';
+
+/** The jobs of a partition, as their only writer holds them. Its methods reject with `ApiError`. */
+export class SavedJobs {
+  readonly jobs: PartitionJobs;
+  /** The oldest offset that the stored state counts as unfinished. */
+  startOffset: number;
+  readonly #leader: QueueLeader;
+  readonly #stateEpoch: number;
+  readonly #log: Log;
+  readonly #parts: QueueParts;
+  #serial = 0;
+
+  private constructor(
+    jobs: PartitionJobs,
+    writer: { readonly leader: QueueLeader; readonly stateEpoch: number },
+    log: Log,
+    parts: QueueParts,
+  ) {
+    this.jobs = jobs;
+    this.startOffset = jobs.startOffset;
+    this.#leader = writer.leader;
+    this.#stateEpoch = writer.stateEpoch;
+    this.#log = log;
+    this.#parts = parts;
+  }
+
+  /** Fences every earlier writer. */
+  static async load(queueId: number, partition: Partition, parts: QueueParts): Promise<SavedJobs> {
+    const { topicId, topicPartition, leaderEpoch, log } = partition;
+    const leader = { queueId, topicId, partition: topicPartition.partition, leaderEpoch };
+    const coordinator = await parts.coordinatorOf(queueId);
+    const { stateEpoch, progress } = await coordinator.loadQueueState({ leader });
+    const { nextOffset, lastEpoch, chunks } = progress!;
+    // After an unclean election the log has new records at offsets that the state counts as finished.
+    const end = log.leaderEpochs.endOffsetFor(lastEpoch as LeaderEpoch, log.logEndOffset);
+    try {
+      const jobs = new PartitionJobs(nextOffset, chunks, end?.endOffset ?? log.logEndOffset);
+      // What retention has deleted before the queue began was never a job.
+      if (nextOffset === 0) jobs.nextOffset = log.logStartOffset;
+      return new SavedJobs(jobs, { leader, stateEpoch }, log, parts);
+    } catch (cause) {
+      if (!(cause instanceof CorruptError)) throw cause;
+      throw new ApiError(Errors.CORRUPT_MESSAGE, cause.message, { cause });
+    }
+  }
+
+  /** Stores all changes so far, and returns them. Only one call may be under way. */
+  async save(): Promise<JobChanges> {
+    const changes = this.jobs.takeChanges();
+    const { nextOffset, chunks } = changes;
+    const last = Math.max(nextOffset - 1, this.#log.logStartOffset);
+    const lastEpoch = this.#log.leaderEpochs.epochAt(last as Offset);
+    const request = {
+      ...{ leader: this.#leader, stateEpoch: this.#stateEpoch, serial: ++this.#serial },
+      progress: { nextOffset, lastEpoch, chunks },
+    };
+    try {
+      await (await this.#parts.coordinatorOf(this.#leader.queueId)).saveQueueState(request);
+    } catch (error) {
+      this.jobs.restore(changes);
+      throw error;
+    }
+    this.startOffset = changes.startOffset;
+    return changes;
+  }
+}

@@ -1,0 +1,114 @@
+import type { Caller } from '../../env/callers.ts';
+import { partitionName } from '../../model/ids.ts';
+import type { Acknowledgement, DeliveredJob } from '../../rpc/api/queue-service.ts';
+import { VarveError } from '../errors.ts';
+
+/** A broker keeps less of it. */
+const MAX_ERROR_LENGTH = 400;
+
+/** One job from its arrival to the confirmation of its outcome. */
+export class Delivery implements Caller {
+  readonly job: DeliveredJob;
+  /** The outcome that was sent. */
+  type: number | undefined;
+  /** The worker no longer waits for the program to finish it. */
+  isOver = false;
+  /** The tick of the worker in which it has arrived. */
+  arrivedTick = 0;
+  readonly #send: (acknowledgement: Acknowledgement) => void;
+  /** Why its work no longer counts. */
+  #abort: { readonly reason: unknown } | undefined;
+  #controller: AbortController | undefined;
+  #ending: 'confirmed' | VarveError | undefined;
+  #confirmation: PromiseWithResolvers<void> | undefined;
+
+  constructor(job: DeliveredJob, send: (acknowledgement: Acknowledgement) => void) {
+    this.job = job;
+    this.#send = send;
+  }
+
+  get name(): string {
+    return `the job at offset ${this.job.record.offset} of ${partitionName(this.job)}`;
+  }
+
+  /** Whether the worker holds it, and owes an outcome. */
+  get isHeld(): boolean {
+    return this.type === undefined && this.#ending === undefined;
+  }
+
+  get isAborted(): boolean {
+    return this.#abort !== undefined;
+  }
+
+  /** Made on demand: it costs more than all else in a job, and most handlers use none. */
+  get signal(): AbortSignal {
+    this.#controller ??= new AbortController();
+    if (this.#abort !== undefined) this.#controller.abort(this.#abort.reason);
+    return this.#controller.signal;
+  }
+
+  /** Only the first outcome counts. */
+  acknowledge(type: number, reason: unknown = '', delayMs?: number): void {
+    if (!this.isHeld) return;
+    this.type = type;
+    this.#send({ deliveryId: this.job.deliveryId, type, error: errorText(reason), delayMs });
+  }
+
+  abort(reason: unknown): void {
+    this.#abort ??= { reason };
+    this.#controller?.abort(reason);
+  }
+
+  /** Resolves when this outcome is stored. */
+  confirmation(type: number): Promise<void> {
+    if (this.type !== type)
+      return quiet(Promise.reject(this.#lostError('its handler was aborted')));
+    if (this.#confirmation === undefined) {
+      this.#confirmation = Promise.withResolvers();
+      void quiet(this.#confirmation.promise);
+      this.#tell();
+    }
+    return this.#confirmation.promise;
+  }
+
+  confirmed(): void {
+    this.#ending = 'confirmed';
+    this.#tell();
+  }
+
+  /** The broker will not confirm an outcome. */
+  lost(why: string): void {
+    const error = this.#lostError(why);
+    if (this.isHeld) this.abort(error);
+    this.#ending = error;
+    this.#tell();
+  }
+
+  #tell(): void {
+    if (this.#ending === 'confirmed') this.#confirmation?.resolve();
+    else if (this.#ending !== undefined) this.#confirmation?.reject(this.#ending);
+  }
+
+  #lostError(why: string): VarveError {
+    const { topic, partition, record } = this.job;
+    return new VarveError('JOB_LOST', `${this.name} may be delivered again: ${why}`, {
+      record: { topic, partition, offset: record.offset },
+    });
+  }
+}
+
+/** A program need not await a confirmation. The worker warns of lost jobs by itself. */
+function quiet(promise: Promise<void>): Promise<void> {
+  promise.catch(() => {});
+  return promise;
+}
+
+/** Never throws, whatever a handler has thrown. */
+function errorText(reason: unknown): string {
+  try {
+    const isPlain = typeof reason === 'object' && reason?.toString === Object.prototype.toString;
+    return (isPlain ? JSON.stringify(reason) : String(reason)).slice(0, MAX_ERROR_LENGTH);
+  } catch {
+    return 'an error that cannot be shown';
+  }
+}

@@ -1,0 +1,236 @@
+import { continueAs, followPromises, runAs } from '../../env/callers.ts';
+import type { Timer } from '../../env/ports.ts';
+import { AcknowledgeType } from '../../rpc/api/queue-service.ts';
+import { argumentError, closedError, VarveError } from '../errors.ts';
+import type { Handler } from '../group/record-runner.ts';
+import { isPromise } from '../is-promise.ts';
+import { milliseconds, onlyKnown, text, wholeNumber } from '../options.ts';
+import {
+  type Decoder,
+  decoderOf,
+  type OutputOf,
+  type Serialization,
+  serializationError,
+} from '../serializer.ts';
+import type { Delivery } from './delivery.ts';
+import { Job } from './job.ts';
+import type { WorkerParts } from './leader-streams.ts';
+import { Worker } from './worker.ts';
+
+export interface QueueOptions<
+  K extends Serialization = 'bytes',
+  V extends Serialization = 'bytes',
+> {
+  /** `bytes` by default. */
+  readonly key?: K;
+  /** `bytes` by default. A record that cannot be read becomes a dead letter. */
+  readonly value?: V;
+  /** How long `close` waits for running jobs; 10,000 by default. */
+  readonly closeTimeoutMs?: number;
+}
+
+export interface WorkOptions {
+  /** How many jobs run at a time; 16 by default, and at most 10,000. */
+  readonly concurrency?: number;
+  /** After this long a handler's signal aborts, and its attempt has failed; 30 minutes by default. */
+  readonly timeoutMs?: number;
+}
+
+const TIMEOUT_MS = 30 * 60_000;
+
+/** Works on the jobs of a queue, beside any number of other workers. */
+export class Queue<K extends Serialization = 'bytes', V extends Serialization = 'bytes'> {
+  readonly #name: string;
+  readonly #decodeKey: Decoder;
+  readonly #decodeValue: Decoder;
+  readonly #closeTimeoutMs: number;
+  readonly #parts: WorkerParts & { onClosed(): void };
+  readonly #workers = new Set<Worker>();
+  #isClosed = false;
+
+  /** `Client.queue` makes queues. */
+  constructor(
+    name: string,
+    options: QueueOptions<K, V>,
+    parts: WorkerParts & { onClosed(): void },
+  ) {
+    onlyKnown('a queue', options, { key: true, value: true, closeTimeoutMs: true });
+    const { key = 'bytes', value = 'bytes', closeTimeoutMs = 10_000 } = options;
+    this.#name = text('the name of a queue', name);
+    this.#decodeKey = decoderOf(key, 'key');
+    this.#decodeValue = decoderOf(value, 'value');
+    this.#closeTimeoutMs = milliseconds('closeTimeoutMs', closeTimeoutMs, 0);
+    this.#parts = parts;
+  }
+
+  /** Calls the handler for each job. A return accepts the job, and a throw retries it. Resolves after `close`. */
+  run(handler: Handler<Job<OutputOf<K>, OutputOf<V>>>): Promise<void>;
+  run(options: WorkOptions, handler: Handler<Job<OutputOf<K>, OutputOf<V>>>): Promise<void>;
+  async run(first: WorkOptions | Handler<never>, second?: Handler<never>): Promise<void> {
+    const [options, given] = second === undefined ? [{}, first] : [first as WorkOptions, second];
+    if (typeof given !== 'function')
+      throw argumentError('`run` needs a handler: `run(options, (job) => …)`');
+    onlyKnown<WorkOptions>('`run` of a queue', options, { concurrency: true, timeoutMs: true });
+    const { concurrency = 16, timeoutMs = TIMEOUT_MS }: WorkOptions = options;
+    milliseconds('timeoutMs', timeoutMs, 1);
+    const worker = this.#open(wholeNumber('concurrency', concurrency, { min: 1, max: 10_000 }));
+    const plain = given as Handler<Job<unknown, unknown>>;
+    const handler = (this.#parts.env.tracing?.handler(plain) ?? plain) as typeof plain;
+    for (let delivery = await worker.next(); delivery; delivery = await worker.next())
+      void this.#work(worker, delivery, handler, timeoutMs);
+    await left(worker);
+  }
+
+  /** One job at a time. Asking for the next one accepts a job, and leaving the loop retries it. */
+  [Symbol.asyncIterator](): AsyncIterator<Job<OutputOf<K>, OutputOf<V>>, undefined> {
+    followPromises();
+    const results = this.#loop();
+    const next = async (): Promise<IteratorResult<Job<OutputOf<K>, OutputOf<V>>, undefined>> => {
+      const { done, value } = await results.next();
+      if (done) return { done, value: undefined };
+      return {
+        done: false,
+        // The loop reads this in the context of its body, so `close` can tell that the body calls it.
+        get value() {
+          continueAs(value.delivery);
+          return value.job as Job<OutputOf<K>, OutputOf<V>>;
+        },
+      };
+    };
+    return {
+      next,
+      return: () => results.return(undefined) as Promise<IteratorReturnResult<undefined>>,
+    };
+  }
+
+  /**
+   * Begins no more jobs, waits for those that run, and leaves when their outcomes are stored. It waits for jobs at most
+   * for `closeTimeoutMs` or until the signal aborts, and never for the handler or loop that calls it. Unfinished jobs go
+   * to other workers, and their attempts do not count.
+   */
+  async close(options?: { readonly signal?: AbortSignal }): Promise<void> {
+    const signal = options?.signal;
+    const workers = [...this.#workers];
+    const giveUp = (): void => {
+      for (const worker of workers) worker.giveUp();
+    };
+    this.#isClosed = true;
+    for (const worker of workers) worker.close(this.#closeTimeoutMs);
+    if (signal?.aborted) giveUp();
+    signal?.addEventListener('abort', giveUp);
+    await Promise.all(workers.map(({ closed }) => closed));
+    signal?.removeEventListener('abort', giveUp);
+    this.#parts.onClosed();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close();
+  }
+
+  #open(concurrency: number): Worker {
+    if (this.#isClosed) throw closedError('queue');
+    const worker = new Worker(this.#name, concurrency, this.#parts);
+    this.#workers.add(worker);
+    void worker.closed.then(() => this.#workers.delete(worker));
+    return worker;
+  }
+
+  /** Never rejects. */
+  async #work(
+    worker: Worker,
+    delivery: Delivery,
+    handler: Handler<Job<unknown, unknown>>,
+    timeoutMs: number,
+  ): Promise<void> {
+    const timer = this.#limit(worker, delivery, timeoutMs);
+    try {
+      const read = this.#jobOf(worker, delivery);
+      const job = isPromise(read) ? await read : read;
+      if (job === undefined) return;
+      const context = new JobContext(delivery);
+      await runAs(delivery, () => handler(job as Job<unknown, unknown>, context));
+      worker.finish(delivery, AcknowledgeType.accept);
+    } catch (error) {
+      worker.finish(delivery, AcknowledgeType.retry, error ?? 'the handler has thrown nothing');
+    } finally {
+      timer.cancel();
+    }
+  }
+
+  async *#loop(): AsyncGenerator<{ delivery: Delivery; job: Job<unknown, unknown> }, undefined> {
+    const worker = this.#open(1);
+    let delivery: Delivery | undefined;
+    try {
+      for (delivery = await worker.next(); delivery; delivery = await worker.next()) {
+        const job = await this.#jobOf(worker, delivery);
+        if (job === undefined) continue;
+        const timer = this.#limit(worker, delivery, TIMEOUT_MS);
+        try {
+          yield { delivery, job };
+        } finally {
+          timer.cancel();
+        }
+        worker.finish(delivery, AcknowledgeType.accept);
+      }
+    } finally {
+      if (delivery !== undefined)
+        worker.finish(delivery, AcknowledgeType.retry, 'the loop was left during the job');
+      worker.close(0);
+      await left(worker);
+    }
+  }
+
+  #limit(worker: Worker, delivery: Delivery, timeoutMs: number): Timer {
+    const timer = this.#parts.env.timers.after(timeoutMs, () => {
+      const message = `${delivery.name} was not finished within ${timeoutMs} ms`;
+      worker.finish(delivery, AcknowledgeType.retry, message);
+      delivery.abort(new VarveError('REQUEST_TIMED_OUT', message));
+    });
+    // The worker keeps the process alive. A handler that hangs beyond `close` must not.
+    timer.unref();
+    return timer;
+  }
+
+  /** Undefined if the job must not begin. A promise if a schema checks asynchronously. */
+  #jobOf(worker: Worker, delivery: Delivery): Read | Promise<Read> {
+    const { key: keyBytes, value: valueBytes } = delivery.job.record;
+    const reject = (cause: unknown): undefined => {
+      const { message } = serializationError(cause, 'the record cannot be read');
+      worker.finish(delivery, AcknowledgeType.reject, message);
+    };
+    const begin = ([key, value]: unknown[]): Read => {
+      if (delivery.isHeld && !this.#isClosed) return new Job(delivery, key, value);
+      worker.finish(delivery, AcknowledgeType.release);
+      return undefined;
+    };
+    const parts: unknown[] = [];
+    try {
+      parts.push(keyBytes === undefined ? null : this.#decodeKey(keyBytes));
+      parts.push(valueBytes === undefined ? null : this.#decodeValue(valueBytes));
+    } catch (cause) {
+      // The key's check may still be running, and is never awaited now.
+      void Promise.allSettled(parts);
+      return reject(cause);
+    }
+    return parts.some(isPromise) ? Promise.all(parts).then(begin, reject) : begin(parts);
+  }
+}
+
+type Read = Job<unknown, unknown> | undefined;
+
+class JobContext {
+  readonly #delivery: Delivery;
+
+  constructor(delivery: Delivery) {
+    this.#delivery = delivery;
+  }
+
+  get signal(): AbortSignal {
+    return this.#delivery.signal;
+  }
+}
+
+async function left(worker: Worker): Promise<void> {
+  await worker.closed;
+  if (worker.failure !== undefined) throw worker.failure.error;
+}

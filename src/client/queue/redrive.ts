@@ -1,0 +1,62 @@
+import type { TopicPartition } from '../../model/ids.ts';
+import { DeadLetterHeader } from '../../records/dead-letter-headers.ts';
+import type { Queue } from '../../rpc/generated/varve/v1/admin.ts';
+import type { CallOptions, Outcome } from '../admin/admin-calls.ts';
+import type { Consumer } from '../consumer/consumer.ts';
+import type { ConsumerOptions } from '../consumer/consumer-options.ts';
+import { headerText } from '../consumer/record-headers.ts';
+import { type FailedRecord, VarveError } from '../errors.ts';
+import type { Producer } from '../producer/producer.ts';
+import type { ProducerOptions } from '../producer/producer-options.ts';
+
+/** The parts of a client that a redrive uses. */
+export interface RedriveClient {
+  consumer(options: ConsumerOptions): Consumer;
+  producer(options: ProducerOptions): Producer;
+  admin(): {
+    deleteRecords(
+      partitions: readonly (TopicPartition & { readonly beforeOffset: number })[],
+      options: CallOptions,
+    ): Promise<Outcome<object>[]>;
+  };
+}
+
+/** Copies dead letters to the queue's redrive topic, and then deletes them. Returns their number. */
+export async function redrive(
+  client: RedriveClient,
+  { name, deadLetters, redriveTopic }: Queue,
+  limit: number,
+  call: CallOptions & { readonly timeoutMs: number },
+): Promise<number> {
+  // The end is fixed, so jobs that die again meanwhile stay dead.
+  const consumer = client.consumer({ topics: [deadLetters], from: 'earliest', until: 'end' });
+  const producer = client.producer({ deliveryTimeoutMs: call.timeoutMs });
+  let count = 0;
+  try {
+    for await (const { topic, partition, records } of consumer.batches()) {
+      call.signal?.throwIfAborted();
+      const chosen = records.slice(0, limit - count);
+      const foreign = chosen.find((record) => headerText(record, DeadLetterHeader.queue) !== name);
+      if (foreign !== undefined) throw foreignRecord(name, foreign);
+      await producer.sendBatch(
+        chosen.map(({ key, value, headers }) => ({ topic: redriveTopic, key, value, headers })),
+      );
+      const copied = { topic, partition, beforeOffset: chosen.at(-1)!.offset + 1 };
+      const { error } = (await client.admin().deleteRecords([copied], call))[0]!;
+      if (error !== undefined) throw error;
+      count += chosen.length;
+      if (count === limit) break;
+    }
+  } finally {
+    await Promise.all([consumer.close(), producer.close()]);
+  }
+  return count;
+}
+
+/** A redrive deletes what it has copied, so it must not touch records that others have put there. */
+const foreignRecord = (queue: string, { topic, partition, offset }: FailedRecord): VarveError =>
+  new VarveError(
+    'INVALID_ARGUMENT',
+    `the record at offset ${offset} of ${topic}-${partition} is no dead letter of queue ${queue}; to go on, delete the records up to it with \`admin.deleteRecords\``,
+    { record: { topic, partition, offset } },
+  );

@@ -1,0 +1,176 @@
+import { currentCallers } from '../../env/callers.ts';
+import type { Timer } from '../../env/ports.ts';
+import { AcknowledgeType } from '../../rpc/api/queue-service.ts';
+import { closedError } from '../errors.ts';
+import { Fifo } from '../fifo.ts';
+import type { Delivery } from './delivery.ts';
+import { LeaderStreams, type WorkerParts } from './leader-streams.ts';
+
+const TICK_MS = 100;
+/** Beyond its concurrency a worker holds what it finishes in half a tick, and at most this many jobs. */
+const MAX_PREFETCH = 2_000;
+/** How long a closing worker waits for its last confirmations. */
+const CONFIRM_TIMEOUT_MS = 5_000;
+
+/** Takes jobs from the brokers of a queue, as many as its program can begin soon. */
+export class Worker {
+  /** Resolves when the worker has left. */
+  readonly closed: Promise<void>;
+  /** Why the worker has ended by itself. */
+  failure: { readonly error: unknown } | undefined;
+  readonly #concurrency: number;
+  readonly #parts: WorkerParts;
+  readonly #leaders: LeaderStreams;
+  readonly #arrived = new Fifo<Delivery>();
+  readonly #running = new Set<Delivery>();
+  readonly #closed = Promise.withResolvers<void>();
+  #tick: Timer;
+  #ticks = 0;
+  #finishedInTick = 0;
+  #prefetch = 0;
+  #isFlushDue = false;
+  #wake: (() => void) | undefined;
+  #state: 'working' | 'finishing' | 'leaving' = 'working';
+  #limit: Timer | undefined;
+
+  constructor(queue: string, concurrency: number, parts: WorkerParts) {
+    this.closed = this.#closed.promise;
+    this.#concurrency = concurrency;
+    this.#parts = parts;
+    this.#tick = parts.env.timers.after(TICK_MS, () => this.#onTick());
+    this.#leaders = new LeaderStreams(queue, parts, {
+      onJobs: (deliveries) => this.#onJobs(deliveries),
+      onLost: (deliveries, why) => this.#onLost(deliveries, why),
+      onAcknowledged: () => this.#flushSoon(),
+      onChange: () => this.#flushSoon(),
+      onFailed: (error) => {
+        this.failure ??= { error };
+        this.close(0);
+      },
+    });
+  }
+
+  /** The next job that may begin, which counts as running until `finish`. Undefined once the worker closes. */
+  async next(): Promise<Delivery | undefined> {
+    while (this.#state === 'working') {
+      const mayBegin = this.#arrived.size > 0 && this.#running.size < this.#concurrency;
+      const wait = mayBegin ? this.#parts.pacer.pause() : this.#changed();
+      if (wait !== undefined) {
+        await wait;
+        continue;
+      }
+      const delivery = this.#arrived.shift()!;
+      if (!delivery.isHeld) continue;
+      this.#running.add(delivery);
+      return delivery;
+    }
+    return undefined;
+  }
+
+  /** Sends an outcome, unless the job has one. Only the first call for a job counts. */
+  finish(delivery: Delivery, type: number, reason?: unknown): void {
+    if (!this.#running.delete(delivery)) return;
+    delivery.isOver = true;
+    delivery.acknowledge(type, reason);
+    this.#finishedInTick++;
+    this.#wake?.();
+    this.#flushSoon();
+  }
+
+  /** Begins no more jobs, and leaves when those that run have finished. It does not wait for its caller. */
+  close(timeoutMs: number): void {
+    for (const caller of currentCallers() as Delivery[])
+      this.finish(caller, AcknowledgeType.release);
+    if (this.#state !== 'working') return;
+    this.#state = 'finishing';
+    this.#leaders.stop();
+    this.#releaseArrived(Number.POSITIVE_INFINITY);
+    this.#limit = this.#parts.env.timers.after(timeoutMs, () => this.#abortRunning());
+    this.#wake?.();
+    this.#flushSoon();
+  }
+
+  /** Stops waiting for jobs and confirmations. */
+  giveUp(): void {
+    this.#abortRunning();
+    this.#flush();
+    // The last message leaves in this turn.
+    this.#limit?.cancel();
+    this.#limit = this.#parts.env.timers.after(TICK_MS, () => this.#abandonStreams());
+  }
+
+  #changed(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#wake = resolve;
+    });
+  }
+
+  #onJobs(deliveries: readonly Delivery[]): void {
+    for (const delivery of deliveries) {
+      delivery.arrivedTick = this.#ticks;
+      this.#arrived.push(delivery);
+    }
+    if (this.#state !== 'working') this.#releaseArrived(Number.POSITIVE_INFINITY);
+    this.#wake?.();
+    this.#flushSoon();
+  }
+
+  #onLost(deliveries: readonly Delivery[], why: string): void {
+    const begun = deliveries.filter((each) => each.isOver || this.#running.has(each));
+    const count = begun.filter(({ type }) => type !== AcknowledgeType.release).length;
+    for (const delivery of deliveries) delivery.lost(why);
+    if (count > 0)
+      this.#parts.logger.warn({ count, why }, 'a worker has lost jobs, which may run again');
+    this.#flushSoon();
+  }
+
+  #onTick(): void {
+    this.#tick = this.#parts.env.timers.after(TICK_MS, () => this.#onTick());
+    this.#prefetch = Math.min(MAX_PREFETCH, Math.floor(this.#finishedInTick / 2));
+    this.#finishedInTick = 0;
+    // Each broker may fill all the room. What cannot begin here soon may begin elsewhere.
+    if (this.#running.size >= this.#concurrency) this.#releaseArrived(this.#ticks);
+    this.#ticks++;
+    this.#flush();
+    for (const stream of this.#leaders.streams) stream.tick(TICK_MS, this.#leaders.lockMs);
+  }
+
+  #releaseArrived(beforeTick: number): void {
+    while ((this.#arrived.peek()?.arrivedTick ?? beforeTick) < beforeTick)
+      this.#arrived.shift()!.acknowledge(AcknowledgeType.release);
+  }
+
+  #abortRunning(): void {
+    for (const delivery of this.#running) {
+      this.finish(delivery, AcknowledgeType.release);
+      delivery.abort(closedError('queue'));
+    }
+  }
+
+  #abandonStreams(): void {
+    for (const stream of this.#leaders.streams) stream.abandon('the worker has closed');
+  }
+
+  #flushSoon(): void {
+    if (!this.#isFlushDue) this.#parts.env.timers.nextTurn(() => this.#flush());
+    this.#isFlushDue = true;
+  }
+
+  #flush(): void {
+    this.#isFlushDue = false;
+    const { streams } = this.#leaders;
+    const busy = this.#running.size + this.#arrived.size;
+    const room = Math.max(0, this.#concurrency + this.#prefetch - busy);
+    for (const stream of streams) stream.flush(this.#state === 'working' ? room : 0);
+    if (this.#state === 'finishing' && this.#running.size === 0) {
+      this.#state = 'leaving';
+      for (const stream of streams) stream.leave();
+      this.#limit?.cancel();
+      this.#limit = this.#parts.env.timers.after(CONFIRM_TIMEOUT_MS, () => this.#abandonStreams());
+    }
+    if (this.#state !== 'leaving' || streams.size > 0) return;
+    this.#limit?.cancel();
+    this.#tick.cancel();
+    this.#closed.resolve();
+  }
+}

@@ -1,0 +1,166 @@
+import { hasKafkaSettings, type MetadataImage, topicByName } from '../../metadata/image.ts';
+import type { MetadataRecord } from '../../metadata/metadata-records.ts';
+import { jobTopicsOf, type QueueImage, redriveTopicOf } from '../../metadata/queues.ts';
+import { ApiError, type ErrorName, Errors } from '../../model/errors.ts';
+import type { Refusal } from '../../model/refusal.ts';
+import type {
+  CreateQueueRequest,
+  DeleteQueueResponse,
+  Queue,
+} from '../../rpc/generated/varve/v1/admin.ts';
+import type { ChangePlan, DecisionContext } from '../change-plan.ts';
+import { createTopics } from '../topics/create-topics.ts';
+import { hasVersions } from '../topics/keyed-topics.ts';
+
+const MAX_QUEUES = 10_000;
+const MAX_TOPICS = 100;
+const YEAR_MS = 366 * 24 * 3_600_000;
+/** A dead letter is not compressed, and has more headers than its record. */
+const MESSAGE_BYTES = `${8 * 1024 * 1024}`;
+const FOR_EVER = { 'retention.ms': '-1', 'retention.bytes': '-1' };
+
+/**
+ * Creates a queue with the topics that it needs, or gives an existing one these settings.
+ *
+ * @throws ApiError
+ */
+export function createQueue(
+  plan: ChangePlan,
+  request: CreateQueueRequest,
+  context: DecisionContext,
+): Queue {
+  const { image } = plan;
+  if (!hasKafkaSettings(image)) {
+    const detail =
+      'queues need metadata.version 5; update all nodes, then run "varve cluster upgrade"';
+    throw refused('INVALID_REQUEST', detail);
+  }
+  const known = image.queues.get(request.name);
+  const queue = { ...settingsOf(request), queueId: known?.queueId ?? plan.position };
+  if (known === undefined && image.queues.size >= MAX_QUEUES)
+    throw refused('POLICY_VIOLATION', `a cluster has at most ${MAX_QUEUES} queues`);
+  checkTopics(image, queue, known);
+  ensureTopic(plan, queue.deadLetters, FOR_EVER, context);
+  ensureTopic(plan, redriveTopicOf(queue.name), {}, context);
+  if (!isSame(queue, known)) orThrow(plan.add([{ type: 'queue', ...queue }]));
+  return describeQueue(plan.image, queue);
+}
+
+/**
+ * Deletes a queue and its redrive topic. Its dead letters stay.
+ *
+ * @throws ApiError UNKNOWN_QUEUE
+ */
+export function deleteQueue(plan: ChangePlan, name: string): DeleteQueueResponse {
+  if (!plan.image.queues.has(name)) throw unknownQueue(name);
+  const records: MetadataRecord[] = [{ type: 'remove-queue', name }];
+  const redrive = topicByName(plan.image, redriveTopicOf(name));
+  if (redrive !== undefined) records.push({ type: 'remove-topic', topicId: redrive.topicId });
+  orThrow(plan.add(records));
+  return {};
+}
+
+export function describeQueue(image: MetadataImage, queue: QueueImage): Queue {
+  const { queueId: _, ...settings } = queue;
+  const partitions = jobTopicsOf(queue).flatMap(
+    (topic) => topicByName(image, topic)?.partitions ?? [],
+  );
+  const leaderIds = [...new Set(partitions.flatMap(({ leader }) => leader ?? []))];
+  return { ...settings, redriveTopic: redriveTopicOf(queue.name), leaderIds };
+}
+
+export const unknownQueue = (name: string): ApiError =>
+  refused('UNKNOWN_QUEUE', `there is no queue ${JSON.stringify(name.slice(0, 300))}`);
+
+function settingsOf(request: CreateQueueRequest): Omit<QueueImage, 'queueId'> {
+  const { name, attempts = 5, lockMs = 30_000, holdRetention = true } = request;
+  if (!/^[\w.-]{1,200}$/.test(name)) {
+    const detail = `queue name ${JSON.stringify(name.slice(0, 300))} must have 1 to 200 characters of a-z, A-Z, 0-9, ".", "_" and "-"`;
+    throw refused('INVALID_REQUEST', detail);
+  }
+  const within = (what: string, value: number, min: number, max: number): number => {
+    if (value >= min && value <= max) return value;
+    throw refused(
+      'INVALID_CONFIG',
+      `${what} of queue "${name}" must be from ${min} to ${max}, not ${value}`,
+    );
+  };
+  // The default of one back-off gives way to a value of the other.
+  const { firstBackoffMs = Math.min(1_000, request.maxBackoffMs ?? YEAR_MS) } = request;
+  const { maxBackoffMs = Math.max(600_000, firstBackoffMs) } = request;
+  const topics = [...new Set(request.topics)].sort();
+  within('the number of topics', topics.length, 1, MAX_TOPICS);
+  return {
+    name,
+    topics,
+    attempts: within('the attempts', attempts, 1, 1_000_000),
+    firstBackoffMs: within('the first back-off in ms', firstBackoffMs, 0, YEAR_MS),
+    maxBackoffMs: within('the longest back-off in ms', maxBackoffMs, firstBackoffMs, YEAR_MS),
+    lockMs: within('the lock in ms', lockMs, 1_000, 3_600_000),
+    deadLetters: request.deadLetters || `${name}.dead-letters`,
+    holdRetention,
+  };
+}
+
+function checkTopics(image: MetadataImage, queue: QueueImage, known: QueueImage | undefined): void {
+  const { name, topics, deadLetters } = queue;
+  const invalid = (detail: string): ApiError =>
+    refused('INVALID_CONFIG', `queue "${name}" ${detail}`);
+  const missing = topics.find((topic) => topicByName(image, topic) === undefined);
+  if (missing !== undefined)
+    throw invalid(
+      `cannot read topic ${JSON.stringify(missing.slice(0, 300))}, which does not exist; create it first`,
+    );
+  const internal = [...topics, deadLetters].find((topic) => topic.startsWith('__'));
+  if (internal !== undefined) throw invalid(`cannot use "${internal}", which is an internal topic`);
+  const left = known?.topics.find(
+    (topic) => !topics.includes(topic) && topicByName(image, topic) !== undefined,
+  );
+  if (left !== undefined)
+    throw invalid(
+      `reads topic "${left}", whose jobs would be dropped; name it, too, or delete the queue first`,
+    );
+  if (topics.includes(deadLetters)) throw invalid('cannot read its own dead letters');
+  for (const other of image.queues.values()) {
+    if (other.name !== name && other.deadLetters === deadLetters)
+      throw invalid(`cannot share the dead letters "${deadLetters}" with queue "${other.name}"`);
+  }
+  const configs = topicByName(image, deadLetters)?.configs ?? new Map<string, string>();
+  if (hasVersions(configs) || configs.get('cleanup.policy')?.includes('compact'))
+    throw invalid(
+      `needs an ordinary topic for dead letters, but "${deadLetters}" is compacted or an event store`,
+    );
+}
+
+/** An existing topic gets those of the settings for which it has no value of its own. */
+function ensureTopic(
+  plan: ChangePlan,
+  name: string,
+  settings: Readonly<Record<string, string>>,
+  context: DecisionContext,
+): void {
+  const configs = {
+    ...{ 'cleanup.policy': 'delete', durability: 'durable', 'max.message.bytes': MESSAGE_BYTES },
+    ...settings,
+  };
+  const known = topicByName(plan.image, name);
+  if (known === undefined) {
+    const topic = { name, partitionCount: 1, replicationFactor: -1, configs };
+    orThrow(createTopics(plan, [topic], context)[0]!.error);
+    return;
+  }
+  const { topicId } = known;
+  const lacking = Object.entries(settings).filter(([key]) => !known.configs.has(key));
+  orThrow(plan.add(lacking.map(([key, value]) => ({ type: 'topic-config', topicId, key, value }))));
+}
+
+const isSame = (queue: QueueImage, known: QueueImage | undefined): boolean =>
+  Object.entries(queue).every(
+    ([key, value]) => `${value}` === `${known?.[key as keyof QueueImage]}`,
+  );
+
+function orThrow(refusal: Refusal | null | undefined): void {
+  if (refusal) throw new ApiError(refusal.error, refusal.detail);
+}
+
+const refused = (name: ErrorName, detail: string): ApiError => new ApiError(Errors[name], detail);

@@ -1,0 +1,54 @@
+import { type ByteReader, CorruptError } from '../codec/reader.ts';
+import type { ByteWriter } from '../codec/writer.ts';
+import type { QueueRecord } from './metadata-records.ts';
+import { readCount, readText, writeText } from './record-fields.ts';
+
+export type QueueImage = Omit<QueueRecord, 'type'>;
+
+/** The topic in which the coordinators of queues store which jobs are unfinished. */
+export const QUEUE_STATE_TOPIC = '__queue_state';
+
+/** The topic through which dead letters return to their queue alone. */
+export const redriveTopicOf = (queue: string): string => `__redrive.${queue}`;
+
+/** All topics whose records are jobs of a queue. */
+export const jobTopicsOf = ({ name, topics }: QueueImage): string[] => [
+  ...topics,
+  redriveTopicOf(name),
+];
+
+export function writeQueue(out: ByteWriter, queue: QueueRecord): void {
+  writeText(out, queue.name);
+  out.int64(queue.queueId);
+  out.int32(queue.topics.length);
+  for (const topic of queue.topics) writeText(out, topic);
+  out.int32(queue.attempts);
+  for (const ms of [queue.firstBackoffMs, queue.maxBackoffMs, queue.lockMs]) out.int64(ms);
+  writeText(out, queue.deadLetters);
+  out.int8(Number(queue.holdRetention));
+}
+
+export const readQueue = (reader: ByteReader): QueueRecord => ({
+  type: 'queue',
+  name: readText(reader),
+  queueId: readLong(reader),
+  topics: Array.from({ length: reader.count(reader.int32(), 4) }, () => readText(reader)),
+  attempts: readCount(reader),
+  firstBackoffMs: readLong(reader),
+  maxBackoffMs: readLong(reader),
+  lockMs: readLong(reader),
+  deadLetters: readText(reader),
+  holdRetention: readFlag(reader),
+});
+
+function readLong(reader: ByteReader): number {
+  const value = reader.int64();
+  if (value < 0) throw new CorruptError(`a number of a queue is ${value}`);
+  return value;
+}
+
+function readFlag(reader: ByteReader): boolean {
+  const flag = reader.int8();
+  if (flag !== 0 && flag !== 1) throw new CorruptError(`a queue has the flag ${flag}`);
+  return flag === 1;
+}

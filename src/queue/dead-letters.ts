@@ -1,0 +1,55 @@
+import { DeadLetterHeader, isDeadLetterHeader } from '../records/dead-letter-headers.ts';
+import type { NewRecord } from '../records/record.ts';
+import type { PlainRecord } from '../rpc/api/log-messages.ts';
+import type { Job } from './job-chunks.ts';
+
+/** A record with the place to which its producer has sent it. */
+export interface SentRecord {
+  readonly topic: string;
+  readonly partition: number;
+  readonly record: PlainRecord;
+}
+
+const MAX_ERROR_BYTES = 400;
+
+/** Shortens an error, so that all dying jobs of a partition fit into one save. */
+export function storableError(error: string): string {
+  const { read } = new TextEncoder().encodeInto(error, new Uint8Array(MAX_ERROR_BYTES));
+  return error.slice(0, read).toWellFormed();
+}
+
+export function deadLetterOf(
+  queue: string,
+  { topic, partition, record }: SentRecord,
+  job: Job,
+  timestampMs: number,
+): NewRecord {
+  const own = record.headers.filter(({ key }) => !isDeadLetterHeader(key));
+  const added = {
+    [DeadLetterHeader.topic]: topic,
+    [DeadLetterHeader.partition]: partition,
+    [DeadLetterHeader.offset]: record.offset,
+    [DeadLetterHeader.queue]: queue,
+    [DeadLetterHeader.attempts]: job.failures,
+    [DeadLetterHeader.error]: job.fatalError,
+  };
+  const headers = [
+    ...own.map(({ key, value = null }) => ({ key, value })),
+    ...Object.entries(added).map(([key, value]) => ({ key, value: Buffer.from(`${value}`) })),
+  ];
+  return { key: record.key ?? null, value: record.value ?? null, headers, timestampMs };
+}
+
+/** Turns a redriven dead letter into the record that it was. Any other record stays as it is. */
+export function revived(sent: SentRecord): SentRecord {
+  const { headers } = sent.record;
+  const textOf = (name: string): string =>
+    `${Buffer.from(headers.findLast(({ key }) => key === name)?.value ?? [])}`;
+  const topic = textOf(DeadLetterHeader.topic);
+  const partition = textOf(DeadLetterHeader.partition);
+  const offset = textOf(DeadLetterHeader.offset);
+  if (topic === '' || !/^\d{1,9}$/.test(partition) || !/^\d{1,15}$/.test(offset)) return sent;
+  const own = headers.filter(({ key }) => !isDeadLetterHeader(key));
+  const record = { ...sent.record, offset: Number(offset), headers: own };
+  return { topic, partition: Number(partition), record };
+}

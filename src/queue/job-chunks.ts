@@ -1,0 +1,75 @@
+import { ByteReader, CorruptError } from '../codec/reader.ts';
+import { ByteWriter } from '../codec/writer.ts';
+
+/** A record that a worker has got, and that is not finished. */
+export interface Job {
+  readonly offset: number;
+  /** The attempts that have ended without success. */
+  failures: number;
+  /** The wall time before which no worker gets it; 0 for none. */
+  dueMs: number;
+  /** Set once it is to become a dead letter: its last error. */
+  fatalError: string | undefined;
+  /** Its workers have died so often that it may be the cause. This is not stored. */
+  isSuspect: boolean;
+}
+
+/** The unfinished jobs of `CHUNK_OFFSETS` offsets. It is the unit in which they are stored. */
+export interface Chunk {
+  readonly index: number;
+  /** Empty if there is none. */
+  readonly jobs: Uint8Array;
+}
+
+export const CHUNK_OFFSETS = 256;
+
+const FORMAT = 1;
+const NO_JOBS = new Uint8Array(0);
+const writer = new ByteWriter();
+
+/**
+ *     format int8 = 1, and for each job:
+ *     offset within the chunk uvarint | failures varint | due time varlong | length of the fatal error varint (-1: none) | its UTF-8
+ */
+export function encodeJobs(jobs: readonly (Job | undefined)[]): Uint8Array {
+  writer.clear();
+  writer.int8(FORMAT);
+  for (const job of jobs) {
+    if (job === undefined) continue;
+    const { offset, failures, dueMs, fatalError } = job;
+    writer.uvarint(offset % CHUNK_OFFSETS);
+    writer.varint(failures);
+    writer.varlong(dueMs);
+    writer.varint(fatalError === undefined ? -1 : Buffer.byteLength(fatalError));
+    if (fatalError !== undefined) writer.utf8(fatalError);
+  }
+  return writer.length === 1 ? NO_JOBS : writer.toBytes().slice();
+}
+
+/** @throws CorruptError */
+export function decodeJobs({ index, jobs: bytes }: Chunk): Job[] {
+  const jobs: Job[] = [];
+  if (bytes.length === 0) return jobs;
+  const reader = new ByteReader(bytes);
+  const format = reader.int8();
+  if (format !== FORMAT)
+    throw new CorruptError(
+      `the jobs of a queue have format ${format}, which a newer version has written`,
+    );
+  while (reader.remaining > 0) {
+    const at = reader.uvarint();
+    if (at >= CHUNK_OFFSETS) throw new CorruptError(`a chunk of a queue has a job at ${at}`);
+    const failures = reader.varint();
+    const dueMs = reader.varlong();
+    const length = reader.varint();
+    const fatalError = length < 0 ? undefined : reader.utf8(length);
+    jobs.push({
+      offset: index * CHUNK_OFFSETS + at,
+      failures,
+      dueMs,
+      fatalError,
+      isSuspect: false,
+    });
+  }
+  return jobs;
+}

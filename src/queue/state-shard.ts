@@ -1,0 +1,163 @@
+import { ByteReader, CorruptError } from '../codec/reader.ts';
+import { ByteWriter } from '../codec/writer.ts';
+import type { WriteResult } from '../coordinator/coordinator-runtime.ts';
+import type { PartitionedShard } from '../coordinator/partition-shard.ts';
+import { ApiError, Errors } from '../model/errors.ts';
+import { PersistentMap } from '../model/persistent-map.ts';
+import type {
+  LoadQueueStateResponse,
+  QueueLeader,
+  SaveQueueStateRequest,
+} from '../rpc/generated/varve/internal/v1/queue_state.ts';
+
+/** Who may write the state of a partition, and how far its jobs have been handed out. */
+interface Head {
+  readonly leaderEpoch: number;
+  readonly stateEpoch: number;
+  readonly serial: number;
+  readonly nextOffset: number;
+  readonly lastEpoch: number;
+}
+
+interface StoredPartition {
+  /** Compaction may leave chunks before their head. */
+  readonly head: Head | undefined;
+  readonly chunks: PersistentMap<number, Uint8Array>;
+}
+
+/** The states of partitions, by `QUEUE_ID/TOPIC_ID/PARTITION`. */
+export type QueueStates = PersistentMap<string, StoredPartition>;
+
+/** Null deletes the head or chunk. */
+export type StateRecord =
+  | { readonly place: string; readonly head: Head | null }
+  | { readonly place: string; readonly index: number; readonly jobs: Uint8Array | null };
+
+const FORMAT = 1;
+const FIRST: Head = { leaderEpoch: -1, stateEpoch: 0, serial: 0, nextOffset: 0, lastEpoch: -1 };
+const NOTHING: StoredPartition = { head: undefined, chunks: new PersistentMap() };
+
+const placeOf = ({ queueId, topicId, partition }: QueueLeader): string =>
+  `${queueId}/${topicId}/${partition}`;
+
+/**
+ * Raises the state epoch, so that no earlier writer can save any more.
+ *
+ * @throws ApiError FENCED_LEADER_EPOCH here and below
+ */
+export function loadState(
+  states: QueueStates,
+  leader: QueueLeader,
+): WriteResult<StateRecord, LoadQueueStateResponse> {
+  const place = placeOf(leader);
+  const { head: before = FIRST, chunks } = states.get(place) ?? NOTHING;
+  const { leaderEpoch } = leader;
+  if (leaderEpoch < before.leaderEpoch) throw fenced();
+  const head = { ...before, leaderEpoch, stateEpoch: before.stateEpoch + 1, serial: 0 };
+  const { stateEpoch, nextOffset, lastEpoch } = head;
+  const all = Array.from(chunks, ([index, jobs]) => ({ index, jobs }));
+  return {
+    records: [{ place, head }],
+    response: { stateEpoch, progress: { nextOffset, lastEpoch, chunks: all } },
+  };
+}
+
+export function saveState(
+  states: QueueStates,
+  { leader, stateEpoch, serial, progress }: SaveQueueStateRequest,
+): StateRecord[] {
+  const place = placeOf(leader!);
+  const { head = FIRST, chunks: stored } = states.get(place) ?? NOTHING;
+  if (leader!.leaderEpoch !== head.leaderEpoch || stateEpoch !== head.stateEpoch) throw fenced();
+  // A later save has overtaken this one, and had its changes.
+  if (serial <= head.serial) return [];
+  const { nextOffset, lastEpoch, chunks } = progress!;
+  return [
+    { place, head: { ...head, serial, nextOffset, lastEpoch } },
+    ...chunks
+      .filter(({ index, jobs }) => jobs.length > 0 || stored.has(index))
+      // The copy keeps no message in memory.
+      .map(({ index, jobs }) => ({ place, index, jobs: jobs.length > 0 ? copy(jobs) : null })),
+  ];
+}
+
+/** Deletes the states of queues and topics that are gone, with at most `limit` records. */
+export function removeStates(
+  states: QueueStates,
+  isGone: (queueId: number, topicId: string) => boolean,
+  limit: number,
+): StateRecord[] {
+  const records: StateRecord[] = [];
+  for (const [place, { chunks }] of states) {
+    const [queueId, topicId] = place.split('/');
+    if (!isGone(Number(queueId), topicId!)) continue;
+    for (const index of chunks.keys())
+      if (records.push({ place, index, jobs: null }) === limit) return records;
+    if (records.push({ place, head: null }) === limit) break;
+  }
+  return records;
+}
+
+/**
+ * The records of `__queue_state`. The key of a head is `QUEUE_ID/TOPIC_ID/PARTITION`, and its value is
+ *
+ *     format int8 = 1 | leader epoch int32 | state epoch int64 | serial int64 | next offset int64 | last epoch int32
+ *
+ * The key of a chunk has `/INDEX` behind that, and `job-chunks.ts` describes its value.
+ */
+export const stateShard: PartitionedShard<QueueStates, StateRecord> = {
+  initial: new PersistentMap(),
+
+  replay(states, record) {
+    let { head, chunks } = states.get(record.place) ?? NOTHING;
+    if ('head' in record) head = record.head ?? undefined;
+    else if (record.jobs === null) chunks = chunks.delete(record.index);
+    else chunks = chunks.set(record.index, record.jobs);
+    return head === undefined && chunks.size === 0
+      ? states.delete(record.place)
+      : states.set(record.place, { head, chunks });
+  },
+
+  encode: (record) =>
+    'head' in record
+      ? { key: Buffer.from(record.place), value: record.head && encodeHead(record.head) }
+      : { key: Buffer.from(`${record.place}/${record.index}`), value: record.jobs },
+
+  decode({ key, value }) {
+    const [, place, index] = /^(\d+\/[\w-]+\/\d+)(?:\/(\d+))?$/.exec(`${Buffer.from(key)}`) ?? [];
+    if (place === undefined) return undefined;
+    return index === undefined
+      ? { place, head: value && decodeHead(value) }
+      : { place, index: Number(index), jobs: value && copy(value) };
+  },
+};
+
+function encodeHead(head: Head): Uint8Array {
+  const out = new ByteWriter(33);
+  out.int8(FORMAT);
+  out.int32(head.leaderEpoch);
+  for (const number of [head.stateEpoch, head.serial, head.nextOffset]) out.int64(number);
+  out.int32(head.lastEpoch);
+  return out.toBytes();
+}
+
+function decodeHead(bytes: Uint8Array): Head {
+  const reader = new ByteReader(bytes);
+  const format = reader.int8();
+  if (format !== FORMAT)
+    throw new CorruptError(
+      `the state of a queue has format ${format}, which a newer version has written`,
+    );
+  return {
+    leaderEpoch: reader.int32(),
+    stateEpoch: reader.int64(),
+    serial: reader.int64(),
+    nextOffset: reader.int64(),
+    lastEpoch: reader.int32(),
+  };
+}
+
+const copy = (bytes: Uint8Array): Uint8Array => new Uint8Array(bytes);
+
+const fenced = (): ApiError =>
+  new ApiError(Errors.FENCED_LEADER_EPOCH, 'another leader has loaded the state of the queue');

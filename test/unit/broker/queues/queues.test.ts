@@ -1,0 +1,209 @@
+import { expect, test } from 'vitest';
+import { workMethod } from '../../../../src/rpc/api/queue-service.ts';
+import { openStream } from '../../../../src/rpc/method.ts';
+import { fail, hang, IDLE, queueWorld, upTo } from '../../../support/queue-world.ts';
+
+/** A worker that is only a stream. */
+function rawWorker({ cluster }, capacity: number, queue = 'q') {
+  const channel = cluster.servers.transport.connect(cluster.addresses[0], { maxMessageBytes: 1e8 });
+  const worker = { jobs: [], status: undefined };
+  const stream = openStream(channel, workMethod, {
+    onMessage: ({ jobs }) => worker.jobs.push(...jobs),
+    onClose: (status) => Object.assign(worker, { status }),
+    ...{ onDrain() {}, onEnd() {} },
+  });
+  const send = (...acknowledgements) => stream.send({ queue, capacity, acknowledgements });
+  send();
+  return Object.assign(worker, { send, die: () => channel.close() });
+}
+
+const restart = async ({ cluster }): Promise<void> => {
+  cluster.servers.crash(1, 'power');
+  await cluster.startNode(1);
+};
+
+test('after a power cut confirmed jobs stay finished, waiting ones keep their time, and running ones return', async () => {
+  const world = await queueWorld({ backoff: { firstMs: 60_000 } });
+  const { work, send, pass, warnings } = world;
+  const signals = [];
+  const { seen } = work(({ value }, { signal }) => {
+    signals.push(signal);
+    if (value === 'waits') fail();
+    return value === 'runs' && hang();
+  });
+  await send(['done', 'waits', 'runs', 'done']);
+  await pass(200);
+  await restart(world);
+  await pass(20_000);
+  expect(seen.slice(4)).toEqual(['runs#1']);
+  expect(signals.map(({ reason }) => reason?.code).slice(0, 3)).toEqual([
+    undefined,
+    undefined,
+    'JOB_LOST',
+  ]);
+  expect(warnings()).toContain('a worker has lost jobs, which may run again');
+  await pass(41_000);
+  expect(seen.slice(5)).toEqual(['waits#2']);
+});
+
+test('the jobs of a dead worker go to others at once, and those of a silent one after the lock', async () => {
+  const world = await queueWorld();
+  const [dying, silent] = [rawWorker(world, 1), rawWorker(world, 1)];
+  await world.send([0, 1]);
+  await world.pass(200);
+  const { seen } = world.work();
+  await world.run(dying.die());
+  await world.pass(100);
+  expect(seen).toEqual([`${dying.jobs[0].record.offset}#2`]);
+  await world.pass(29_000);
+  expect(seen).toHaveLength(1);
+  await world.pass(9_000);
+  expect([seen.length, silent.status.message]).toEqual([2, expect.stringContaining('was silent')]);
+});
+
+test.each([1, 2, 5])(
+  'a job that kills its workers takes no other with it (%i attempts)',
+  async (attempts) => {
+    const world = await queueWorld({ attempts });
+    await world.send(upTo(20));
+    for (let life = 0; life < 10; life++) {
+      const worker = rawWorker(world, 10);
+      for (let round = 0; round < 30; round++) {
+        await world.pass(20);
+        const jobs = worker.jobs.splice(0);
+        if (jobs.some(({ record }) => record.offset === 3)) break;
+        worker.send(...jobs.map(({ deliveryId }) => ({ deliveryId, type: 1, error: '' })));
+      }
+      await world.run(worker.die());
+    }
+    expect(await world.counts()).toEqual({ ...IDLE, dead: 1 });
+    expect(await world.dead()).toEqual([
+      `3 after ${Math.max(2, attempts)}: the connection to the worker has ended`,
+    ]);
+  },
+);
+
+test('50,000 jobs that wait an hour hold up no other, and 100,000 say that they do', {
+  tags: ['slow'],
+}, async () => {
+  const world = await queueWorld();
+  const { work, send, pass, counts, admin, run } = world;
+  let done = 0;
+  work((job) => (job.value ? done++ : job.retry({ delayMs: 3_600_000 })), { concurrency: 2_000 });
+  await send([...Array(50_000).fill(0), 1]);
+  await pass(2_000);
+  await restart(world);
+  await send([1]);
+  await pass(3_000);
+  expect([done, await counts()]).toEqual([2, { ...IDLE, retrying: 50_000 }]);
+  await send([...Array(50_000).fill(0), 1]);
+  await pass(2_000);
+  expect(await run(admin.describeQueue('q'))).toMatchObject({
+    ...{ waiting: 1, retrying: 100_000 },
+    obstacles: ['t-0: it has 100000 unfinished jobs, and begins no more'],
+  });
+});
+
+test('a dead letter that cannot be stored waits, also through a restart, and holds up no other', async () => {
+  const world = await queueWorld({ attempts: 1 });
+  const { work, send, pass, run, admin, dead, counts } = world;
+  const limit = (bytes) =>
+    run(admin.alterConfigs([{ name: 'q.dead-letters', set: { 'max.message.bytes': bytes } }]));
+  await limit(1_000);
+  const { seen } = work(fail);
+  await send(['x'.repeat(1_000), 'small']);
+  await pass(2_000);
+  await restart(world);
+  await pass(30_000);
+  expect([seen.length, await dead()]).toEqual([2, ['"small" after 1: Error: boom']]);
+  expect((await run(admin.describeQueue('q'))).obstacles[0]).toContain('max.message.bytes');
+  await limit(10_000);
+  await pass(1_000);
+  expect(await counts()).toEqual({ ...IDLE, dead: 2 });
+});
+
+test.each([true, false])(
+  'retention stops at the oldest unfinished job: %s',
+  async (holdRetention) => {
+    const world = await queueWorld(
+      { holdRetention },
+      { settings: { 'log.retention.check.interval.ms': '1000' } },
+    );
+    const { work, send, pass, run, admin, cluster, counts } = world;
+    await run(
+      admin.alterConfigs([{ name: 't', set: { 'retention.ms': 5_000, 'segment.ms': 100 } }]),
+    );
+    const first = work((job) => job.value === 1 && job.retry({ delayMs: 30_000 }));
+    for (const value of upTo(3)) await send([value]).then(() => pass(200));
+    await run(first.queue.close());
+    await send([3]);
+    await pass(20_000);
+    await restart(world);
+    await pass(20_000);
+    expect(await cluster.values('t')).toEqual(holdRetention ? ['1', '2', '3'] : []);
+    const { seen } = work();
+    await pass(10_000);
+    expect(seen.sort()).toEqual(holdRetention ? ['1#2', '3#1'] : []);
+    expect([await counts(), await cluster.values('t')]).toEqual([IDLE, []]);
+  },
+);
+
+test('new partitions, topics and queues begin at their first record', async () => {
+  const { work, send, pass, run, admin, cluster } = await queueWorld();
+  const { seen } = work();
+  await send(['first']);
+  await cluster.growTopic('t', 2);
+  await send(['grown'], { partition: 1 });
+  await cluster.addTopic('u');
+  await send(['added'], { topic: 'u' });
+  await run(admin.createQueue('q', { topics: ['t', 'u'] }));
+  await pass(200);
+  await cluster.addTopic('u');
+  await send(['anew'], { topic: 'u' });
+  await pass(200);
+  await run(admin.deleteQueue('q'));
+  await run(admin.createQueue('q', { topics: ['u'] }));
+  await pass(2_000);
+  expect(seen).toEqual(['first#1', 'grown#1', 'added#1', 'anew#1', 'anew#1']);
+});
+
+test('the state of a deleted queue is removed, and that of others stays', async () => {
+  const { work, send, pass, run, admin, client } = await queueWorld();
+  await run(admin.createQueue('other', { topics: ['t'] }));
+  const { queue } = work((job) => job.retry({ delayMs: 1e9 }));
+  await send([0]);
+  await pass(200);
+  await run(queue.close());
+  const liveKeys = async () => {
+    const all = client.consumer({
+      topics: ['__queue_state'],
+      from: 'earliest',
+      until: 'end',
+      key: 'string',
+    });
+    const newest = new Map((await run(Array.fromAsync(all))).map(({ key, value }) => [key, value]));
+    return [...newest.values()].filter((value) => value !== null).length;
+  };
+  expect(await liveKeys()).toBe(5);
+  await run(admin.deleteQueue('q'));
+  await pass(61_000);
+  expect(await liveKeys()).toBe(2);
+});
+
+test('a wrong request ends its stream, and says what would be right', async () => {
+  const world = await queueWorld();
+  const workers = [
+    rawWorker(world, 10_001),
+    rawWorker(world, 1, 'x'),
+    rawWorker(world, 1),
+    rawWorker(world, 1),
+  ];
+  workers[2].send({ deliveryId: 1, type: 0, error: '' });
+  workers[3].send({ deliveryId: 1, type: 2, error: '', delayMs: -1 });
+  await world.pass(100);
+  expect(workers.map(({ status }) => status.message)).toEqual(
+    ['from 0 to 10000', 'no queue "x"', 'must accept, retry', 'delay of a retry'].map((text) =>
+      expect.stringContaining(text),
+    ),
+  );
+});

@@ -1,0 +1,101 @@
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { decodeJobs } from '../../../src/queue/job-chunks.ts';
+import { PartitionJobs } from '../../../src/queue/partition-jobs.ts';
+import { loadState, saveState, stateShard } from '../../../src/queue/state-shard.ts';
+
+const leaderIn = (leaderEpoch: number) => ({
+  queueId: 7,
+  topicId: 'abc',
+  partition: 0,
+  leaderEpoch,
+});
+
+/** A shard whose records pass through their bytes. */
+function shard() {
+  let states = stateShard.initial;
+  const apply = (records): void => {
+    for (const record of records)
+      states = stateShard.replay(states, stateShard.decode(stateShard.encode(record)), 0);
+  };
+  return {
+    load(epoch: number) {
+      const { records, response } = loadState(states, leaderIn(epoch));
+      apply(records);
+      return response;
+    },
+    save: (epoch, stateEpoch, serial, { nextOffset, chunks }) =>
+      apply(
+        saveState(states, {
+          leader: leaderIn(epoch),
+          stateEpoch,
+          serial,
+          progress: { nextOffset, lastEpoch: 0, chunks },
+        }),
+      ),
+  };
+}
+
+test('a load gives what the last save knew, whichever saves were lost or late before it', () => {
+  const step = fc.tuple(
+    fc.constantFrom('begin', 'finish', 'retry', 'reject', 'save', 'late'),
+    fc.nat(300),
+  );
+  const property = fc.property(fc.array(step, { maxLength: 200, size: 'max' }), (steps) => {
+    const stored = shard();
+    stored.load(0);
+    const jobs = new PartitionJobs(0, [], 0);
+    const [unfinished, taken, late] = [new Set(), [], []];
+    let serial = 0;
+    for (const [what, number] of [...steps, ['save']]) {
+      if (what === 'begin')
+        unfinished.add(taken[taken.push(jobs.begin(jobs.nextOffset + number)) - 1]);
+      else if (what === 'save') stored.save(0, 1, ++serial, jobs.takeChanges());
+      else if (what === 'late')
+        jobs.restore(late[late.push([++serial, jobs.takeChanges()]) - 1][1]);
+      else if (taken.length > 0) {
+        const [job] = taken.splice(number % taken.length, 1);
+        if (what === 'finish') unfinished.delete(job) && jobs.finish(job);
+        else if (what === 'reject') jobs.reject(job, `é${number}`);
+        else jobs.retry(job, 'last', 2, number);
+        taken.push(...jobs.takeDue(100, 9));
+      }
+    }
+    for (const [number, changes] of late) stored.save(0, 1, number, changes);
+    const { nextOffset, chunks } = stored.load(1).progress;
+    const loaded = chunks.flatMap(decodeJobs).sort((a, b) => a.offset - b.offset);
+    expect([nextOffset, loaded]).toEqual([jobs.nextOffset, [...unfinished]]);
+    expect(new PartitionJobs(nextOffset, chunks, nextOffset)).toMatchObject({
+      ...{ size: jobs.size, dyingCount: jobs.dyingCount },
+      startOffset: loaded[0]?.offset ?? nextOffset,
+    });
+  });
+  fc.assert(property, { seed: 1, numRuns: 100 });
+});
+
+test('a load fences every earlier writer', () => {
+  const stored = shard();
+  const nothing = { nextOffset: 5, chunks: [] };
+  stored.load(1);
+  stored.load(1);
+  expect(() => stored.save(1, 1, 1, nothing)).toThrow('another leader');
+  stored.load(2);
+  expect(() => stored.save(1, 2, 1, nothing)).toThrow('another leader');
+  expect(() => stored.load(1)).toThrow('another leader');
+});
+
+test('a save has only the chunks that have changed', () => {
+  const jobs = new PartitionJobs(0, [], 0);
+  for (let offset = 0; offset < 50_000; offset++) jobs.retry(jobs.begin(offset), '', 5, 1e12);
+  jobs.takeChanges();
+  jobs.finish(jobs.begin(60_000));
+  expect(jobs.takeChanges().chunks).toEqual([{ index: 234, jobs: new Uint8Array(0) }]);
+});
+
+test('the state is cut where the logs part', () => {
+  const before = new PartitionJobs(0, [], 0);
+  for (const offset of [3, 9, 600]) before.begin(offset);
+  const jobs = new PartitionJobs(601, before.takeChanges().chunks, 9);
+  expect([jobs.nextOffset, jobs.takeDue(0, 9).map(({ offset }) => offset)]).toEqual([9, [3]]);
+  expect(jobs.takeChanges().chunks.map((chunk) => decodeJobs(chunk).length)).toEqual([1, 0]);
+});

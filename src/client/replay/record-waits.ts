@@ -74,7 +74,7 @@ export class RecordWaits {
    * @param positionOf the offset of the first record that the projection lacks
    */
   settle(
-    replay: Pick<Replay<unknown, unknown>, 'checkTombstones'>,
+    replay: Pick<Replay<unknown, unknown>, 'confirmTombstones'>,
     positionOf: (place: TopicPartition) => number | undefined,
   ): void {
     const due: Wait[] = [];
@@ -86,7 +86,7 @@ export class RecordWaits {
     }
     if (due.length === 0) return;
     for (const wait of due) wait.isDue = true;
-    void replay.checkTombstones().then((isWhole) => {
+    void replay.confirmTombstones().then((isWhole) => {
       for (const wait of due) {
         wait.isDue = isWhole;
         if (isWhole) wait.resolve();

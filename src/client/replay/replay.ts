@@ -98,6 +98,7 @@ const RECORDS_PER_CHECK = 256;
 /** Longer than the cluster takes to replace a leader that is cut off. */
 const CONFIRMATION_MS = 5_000;
 const TOMBSTONE_CHECK_MS = 60_000;
+const TOMBSTONE_RETRY_MS = 500;
 
 /**
  * Reads a topic again, and then goes on live in the same loop:
@@ -123,6 +124,8 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
   #tracks: readonly Track[] = [];
   #recordsUntilCheck = RECORDS_PER_CHECK;
   #checkTimer: Timer | undefined;
+  /** Whether the leaders have answered the last check of tombstones. */
+  #wasAnswered = true;
   #lastCheck = Promise.resolve(true);
   /** Ends the loop with the error that a background check has found. */
   readonly #interruption = new AbortController();
@@ -205,6 +208,17 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
   checkTombstones(): Promise<boolean> {
     this.#lastCheck = this.#lastCheck.then(() => this.#check());
     return this.#lastCheck;
+  }
+
+  /** Like `checkTombstones`, but asks until the leaders have answered. False if the replay closes first. */
+  async confirmTombstones(): Promise<boolean> {
+    while (await this.checkTombstones()) {
+      if (this.#wasAnswered || this.#isClosed) return this.#wasAnswered;
+      await new Promise<void>((resolve) =>
+        this.#parts.timers.after(TOMBSTONE_RETRY_MS, resolve).unref(),
+      );
+    }
+    return false;
   }
 
   [Symbol.asyncIterator](): AsyncIterator<ConsumerRecord<K, V>, undefined> {
@@ -369,6 +383,7 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
   }
 
   async #check(): Promise<boolean> {
+    let wasAnswered = true;
     for (const track of this.#tracks) {
       const all = [...this.#positions(track).keys()];
       const doubted = all.filter((at) => this.#watchOf(track, at).beginCheck());
@@ -377,12 +392,14 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
         doubted.length === 0
           ? []
           : await this.#ask(track.topic, 'earliest', doubted).catch(() => []);
+      wasAnswered &&= answers.length === doubted.length;
       try {
         for (const answer of answers) this.#judge(track, answer);
       } catch (error) {
         this.#interruption.abort(error);
       }
     }
+    this.#wasAnswered = wasAnswered;
     return !this.#interruption.signal.aborted;
   }
 

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { delay } from '../../../../src/env/abortable.ts';
 import { Errors } from '../../../../src/model/errors.ts';
+import { RpcCode, RpcError } from '../../../../src/rpc/transport.ts';
 import { refuseWith } from '../../../support/faulty-transport.ts';
 import { keysWorld } from '../keys/keys-world.ts';
 
@@ -232,6 +233,17 @@ test('reached does not resolve for a missed deletion while its row is there', as
 
 test('nor does it while a view has the deleted key', async () => {
   const { view, deleted, run } = await afterMissedDeletion();
+  await run(view.reached(deleted, { timeoutMs: 200_000 }));
+  expect([...view].map(({ key }) => key)).toEqual(['kept', 'other']);
+});
+
+test('nor while the leader does not tell whether tombstones are gone', async () => {
+  const { view, deleted, run, wire, env } = await afterMissedDeletion();
+  wire.onCall = (method) => {
+    if (method.includes('ListOffsets'))
+      throw new RpcError({ code: RpcCode.UNAVAILABLE, message: 'down' });
+  };
+  env.timers.after(100_000, () => Object.assign(wire, { onCall() {} }));
   await run(view.reached(deleted, { timeoutMs: 200_000 }));
   expect([...view].map(({ key }) => key)).toEqual(['kept', 'other']);
 });

@@ -41,21 +41,29 @@ export async function readRecords(
   const atHand = new Map<number, KeyRecord>();
   const asked = new Set<number>();
   const find = (at: number): KeyRecord | undefined => atHand.get(at) ?? cache?.get(at);
+  let span = 0;
   let missing: Offset | undefined;
   let count = 0;
   for (let bytes = 0; count < offsets.length && bytes < ANSWER_BYTES; count++) {
     const at = offsets[count]!;
     let record = find(at);
     if (record === undefined && !asked.has(at)) {
-      // The first record tells how many more the answer is likely to take.
-      const fitting = count === 0 ? 1 : Math.ceil(((ANSWER_BYTES - bytes) * count) / bytes);
+      // The first read tells how large batches are, and how many more records the answer is likely to take.
+      const fitting =
+        span === 0 || bytes === 0 ? 1 : Math.ceil(((ANSWER_BYTES - bytes) * count) / bytes);
       const next = offsets.slice(count, count + Math.min(fitting, READS_AT_A_TIME));
-      const reads = readsFor(next.filter((each) => find(each) === undefined));
+      const reads = readsFor(
+        next.filter((each) => find(each) === undefined),
+        span,
+      );
       const readOne = ({ from, maxBytes }: PointRead) =>
         readFrom(partition, from, maxBytes, nextAmong(ascending));
       for (const found of await Promise.all(reads.map(readOne))) {
-        for (const each of found.values()) atHand.set(each.offset, each);
-        for (const each of found.values()) cache?.add(each);
+        span = Math.max(span, found.span);
+        for (const each of found.records) {
+          atHand.set(each.offset, each);
+          cache?.add(each);
+        }
       }
       for (const { from } of reads) asked.add(from);
       record = atHand.get(at);
@@ -75,20 +83,20 @@ interface PointRead {
   maxBytes: number;
 }
 
-/** The first read is always that of the first offset. */
-function readsFor(offsets: readonly Offset[]): PointRead[] {
+/** The first read is that of the first offset. Offsets that may share a batch of `span` offsets get one read. */
+function readsFor(offsets: readonly Offset[], span: number): PointRead[] {
   const reads: PointRead[] = [];
   for (const [index, from] of offsets.entries()) {
     const distance = from - (offsets[index - 1] ?? Number.NEGATIVE_INFINITY);
-    if (Math.abs(distance) > NEAR) reads.push({ from, maxBytes: 1 });
-    else if (distance > 0) reads.at(-1)!.maxBytes = JOINED_BYTES;
+    if (Math.abs(distance) > Math.max(NEAR, span)) reads.push({ from, maxBytes: 1 });
+    else if (distance > 0 && distance <= NEAR) reads.at(-1)!.maxBytes = JOINED_BYTES;
   }
   return reads;
 }
 
 /** The committed records of the append that begins at an offset. */
 export async function readAppend(partition: Partition, at: Offset): Promise<KeyRecord[]> {
-  const records = [...(await readFrom(partition, at, 1, (from) => Math.max(from, at))).values()];
+  const { records } = await readFrom(partition, at, 1, (from) => Math.max(from, at));
   // In a copy of a topic, one batch has many appends. Each begins with its id.
   const next = records.findIndex(
     ({ offset, headers }) => offset > at && headers.some(({ key }) => key === ID_HEADER),
@@ -118,31 +126,34 @@ function nextAmong(ascending: readonly number[]): NextWanted {
   };
 }
 
+/** `span` is the most offsets that one of the batches has. */
 async function readFrom(
   partition: Partition,
   from: Offset,
   maxBytes: number,
   nextWanted: NextWanted,
-): Promise<Map<number, KeyRecord>> {
+): Promise<{ readonly records: KeyRecord[]; readonly span: number }> {
   const read = await partition.read(from, { maxBytes, isolation: 'read_committed' });
-  const records = new Map<number, KeyRecord>();
+  const records: KeyRecord[] = [];
+  let span = 1;
   // Retention may have deleted the record since the index was asked.
-  if (!read.ok && from < partition.log.logStartOffset) return records;
+  if (!read.ok && from < partition.log.logStartOffset) return { records, span };
   if (!read.ok) throw new ApiError(read.error, read.detail);
   for (const batch of read.batches.flatMap(splitBatches)) {
     const { baseOffset, nextOffset } = batch;
+    span = Math.max(span, nextOffset - baseOffset);
     let wanted = nextWanted(baseOffset) ?? nextOffset;
     if (wanted >= nextOffset) continue;
     const cursor = new RecordCursor(batch, { maxDecompressedBytes: MAX_DECOMPRESSED_BYTES });
     while (wanted < nextOffset && cursor.advance()) {
       const { offset } = cursor;
       if (offset < wanted) continue;
-      if (nextWanted(offset) === offset && cursor.hasKey) records.set(offset, recordAt(cursor));
+      if (nextWanted(offset) === offset && cursor.hasKey) records.push(recordAt(cursor));
       wanted = nextWanted(offset + 1) ?? nextOffset;
     }
   }
   read.release?.();
-  return records;
+  return { records, span };
 }
 
 /** The bytes are copied, as a view would keep its whole batch in memory. */

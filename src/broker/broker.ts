@@ -96,7 +96,7 @@ export class Broker {
    * The offset below which retention may delete. Only the leader deletes; followers take over its
    * log start. It stops at the oldest unfinished job of a queue.
    */
-  highWatermark(log: Log): Offset {
+  deletableBelow(log: Log): Offset {
     const { topic, partition } = log.topicPartition;
     const replica = this.services.replicas.partition(topic, partition);
     if (replica?.log !== log || !replica.isLed) return log.logStartOffset;

@@ -10,8 +10,8 @@ export interface Job {
   dueMs: number;
   /** Set once it is to become a dead letter: its last error. */
   fatalError: string | undefined;
-  /** Its workers have died so often that it may be the cause. This is not stored. */
-  isSuspect: boolean;
+  /** How many workers in a row were lost while they held it. This is not stored. */
+  losses: number;
 }
 
 /** The unfinished jobs of `CHUNK_OFFSETS` offsets. It is the unit in which they are stored. */
@@ -20,6 +20,9 @@ export interface Chunk {
   /** Empty if there is none. */
   readonly jobs: Uint8Array;
 }
+
+/** Any job may be there when a worker dies. One that is there twice may be the cause. */
+export const isSuspect = ({ losses }: Job): boolean => losses >= 2;
 
 export const CHUNK_OFFSETS = 256;
 
@@ -68,7 +71,7 @@ export function decodeJobs({ index, jobs: bytes }: Chunk): Job[] {
       failures,
       dueMs,
       fatalError,
-      isSuspect: false,
+      losses: 0,
     });
   }
   return jobs;

@@ -1,6 +1,13 @@
 import { assert } from '../model/assert.ts';
 import { Heap } from '../model/heap.ts';
-import { CHUNK_OFFSETS, type Chunk, decodeJobs, encodeJobs, type Job } from './job-chunks.ts';
+import {
+  CHUNK_OFFSETS,
+  type Chunk,
+  decodeJobs,
+  encodeJobs,
+  isSuspect,
+  type Job,
+} from './job-chunks.ts';
 
 /** What has to be stored. */
 export interface JobChanges {
@@ -24,8 +31,7 @@ interface OpenChunk {
  * `finish`, `retry`, `reject`, `release` and `lose`.
  */
 export class PartitionJobs {
-  /** The first offset that no worker has got. */
-  nextOffset: number;
+  #nextOffset: number;
   /** The number of unfinished jobs. */
   size = 0;
   /** How many of them are to become dead letters. */
@@ -46,7 +52,7 @@ export class PartitionJobs {
    * @throws CorruptError
    */
   constructor(nextOffset: number, chunks: readonly Chunk[], endOffset: number) {
-    this.nextOffset = Math.min(nextOffset, endOffset);
+    this.#nextOffset = Math.min(nextOffset, endOffset);
     for (const chunk of chunks.toSorted((a, b) => a.index - b.index)) {
       for (const job of decodeJobs(chunk)) {
         if (job.offset >= this.nextOffset) {
@@ -58,6 +64,11 @@ export class PartitionJobs {
         else this.dyingCount = this.#dying.push(job);
       }
     }
+  }
+
+  /** The first offset that no worker has got. */
+  get nextOffset(): number {
+    return this.#nextOffset;
   }
 
   /** When the next waiting job is due; infinite if none waits. */
@@ -78,11 +89,18 @@ export class PartitionJobs {
   /** Takes a new record as a job. The offsets before it that have no record are finished. */
   begin(offset: number): Job {
     assert(offset >= this.nextOffset, 'a record becomes a job once');
-    const job = { offset, failures: 0, dueMs: 0, fatalError: undefined, isSuspect: false };
-    this.nextOffset = offset + 1;
+    const job = { offset, failures: 0, dueMs: 0, fatalError: undefined, losses: 0 };
+    this.#nextOffset = offset + 1;
     this.#add(job);
     this.#touch(job);
     return job;
+  }
+
+  /** The offsets before this one have no more records. Returns false if that is nothing new. */
+  skipTo(offset: number): boolean {
+    if (offset <= this.#nextOffset) return false;
+    this.#nextOffset = offset;
+    return true;
   }
 
   takeDue(nowMs: number, limit: number): Job[] {
@@ -114,7 +132,7 @@ export class PartitionJobs {
     }
     job.failures++;
     job.dueMs = dueMs;
-    job.isSuspect = false;
+    job.losses = 0;
     this.#touch(job);
     this.#waiting.push(job);
   }
@@ -129,21 +147,21 @@ export class PartitionJobs {
 
   /** No worker has begun the job. */
   release(job: Job): void {
-    if (job.isSuspect) this.#suspects.push(job);
+    if (isSuspect(job)) this.#suspects.push(job);
     else this.#waiting.push(job);
   }
 
   /**
    * The worker has died or fallen silent, and any of its jobs may be the cause. So only a suspect dies of that.
-   * The caller gives no worker two suspects at a time, and so a deadly job takes no other one with it.
+   * A worker runs one suspect at a time, so the jobs that were lost with a deadly one get away from it.
    */
   lose(job: Job, error: string, attempts: number): void {
-    if (job.isSuspect && job.failures + 1 >= attempts) {
+    if (isSuspect(job) && job.failures + 1 >= attempts) {
       this.reject(job, error);
       return;
     }
     job.failures++;
-    job.isSuspect = job.failures >= Math.floor(attempts / 2);
+    job.losses++;
     this.#touch(job);
     this.release(job);
   }

@@ -149,6 +149,10 @@ export class RecordCursor {
     return this.#keyBytes !== -1;
   }
 
+  get headerCount(): number {
+    return this.#headerCount;
+  }
+
   /** False for a tombstone. */
   get hasValue(): boolean {
     return this.#valueBytes !== -1;

@@ -279,7 +279,7 @@ export class Server {
     const { image } = replica;
     const owner: LogDirectoryOwner = {
       describe: (partition, topicId) => describeLog(image, partition, topicId, topicDefaults),
-      highWatermark: (log) => this.#broker?.highWatermark(log) ?? log.logStartOffset,
+      highWatermark: (log) => this.#broker?.deletableBelow(log) ?? log.logStartOffset,
       onFailure: (error) => this.#fail(error),
       onFlushStall: (stalledMs) => logger.warn({ stalledMs }, 'the disk does not answer'),
       onRecovery: (state) => {

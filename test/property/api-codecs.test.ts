@@ -198,7 +198,7 @@ const kinds: Kind[] = [
     name: 'WorkRequest',
     codec: workMethod.request,
     message: fc.record({
-      ...{ queue: text, capacity: int32 },
+      ...{ queue: text, capacity: int32, holdsSuspect: fc.boolean() },
       acknowledgements: some(
         fc.record({ deliveryId: int64, type: fc.nat(5), error: text, delayMs: version }),
       ),
@@ -215,6 +215,7 @@ const kinds: Kind[] = [
           topic: text,
           partition: int32,
           record: plainRecord,
+          suspect: fc.boolean(),
         }),
       ),
       ...{ confirmed: some(int64), lost: some(int64) },

@@ -104,12 +104,16 @@ export class Dispatcher implements LeadEvents {
   /** Gives the workers one job each, round after round. Returns the number of jobs. */
   #handOut(): number {
     let count = 0;
+    let isDrained = false;
     const served = new Set<WorkerSession>();
     let round = [...this.#sessions].filter(({ hasRoom }) => hasRoom);
     while (round.length > 0 && count < JOBS_PER_TURN) {
       const next: WorkerSession[] = [];
       for (const session of round) {
-        if (count === JOBS_PER_TURN || !this.#giveOne(session)) continue;
+        if (count === JOBS_PER_TURN || isDrained) break;
+        const isServed = this.#giveOne(session);
+        isDrained = !isServed && session.maySuspect;
+        if (!isServed) continue;
         count++;
         served.add(session);
         if (session.hasRoom) next.push(session);

@@ -9,6 +9,7 @@ import { MAX_DECOMPRESSED_BYTES } from '../../records/record-times.ts';
 import { splitBatches } from '../../records/validate-batch.ts';
 import type { Partition } from '../../replication/partition.ts';
 import type { PlainRecord } from '../../rpc/api/log-messages.ts';
+import { MAX_HEADERS } from '../../rpc/api/plain-record-codec.ts';
 
 const READ_BYTES = 64 * 1024;
 /** A read of scattered jobs ends after this much of their records, or of the log. */
@@ -92,13 +93,18 @@ export class JobRecords {
     throw new ApiError(read.error, read.detail);
   }
 
-  /** The record at which the cursor stands, as views of its batch. */
-  offerOf(job: Job, cursor: RecordCursor): Offer {
+  /** The record at which the cursor stands, as views of its batch unless `take` copies them. */
+  offerOf(
+    job: Job,
+    cursor: RecordCursor,
+    take: (bytes: Uint8Array | null) => Uint8Array | undefined = viewOf,
+  ): Offer {
+    const headers = cursor.headerCount > MAX_HEADERS ? [] : cursor.headers;
     const { topic, partition } = this.#partition.topicPartition;
     const record: PlainRecord = {
-      key: cursor.key ?? undefined,
-      value: cursor.value ?? undefined,
-      headers: cursor.headers.map(({ key, value }) => ({ key, value: value ?? undefined })),
+      key: take(cursor.key),
+      value: take(cursor.value),
+      headers: headers.map(({ key, value }) => ({ key, value: take(value) })),
       timestampMs: cursor.timestamp,
       offset: cursor.offset,
     };
@@ -128,13 +134,17 @@ export class JobRecords {
         gone.push(job);
         continue;
       }
-      const offer = this.offerOf(job, cursor);
+      // The offer may wait, and a view would keep its whole batch in memory.
+      const offer = this.offerOf(job, cursor, copyOf);
       offers.push(offer);
       foundBytes += bytesOf(offer.record);
     }
     return { offers, gone, unread: jobs.slice(offers.length + gone.length) };
   }
 }
+
+const viewOf = (bytes: Uint8Array | null): Uint8Array | undefined => bytes ?? undefined;
+const copyOf = (bytes: Uint8Array | null): Uint8Array | undefined => bytes?.slice();
 
 /** About the size of a record in a message. */
 export function bytesOf({ key, value, headers }: PlainRecord): number {

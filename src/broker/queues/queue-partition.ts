@@ -3,10 +3,11 @@ import { backoffMs } from '../../env/backoff.ts';
 import type { QueueImage } from '../../metadata/queues.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { deadLetterOf, storableError } from '../../queue/dead-letters.ts';
-import type { Job } from '../../queue/job-chunks.ts';
+import { isSuspect, type Job } from '../../queue/job-chunks.ts';
 import type { PartitionJobs } from '../../queue/partition-jobs.ts';
 import { BatchBuilder } from '../../records/batch-builder.ts';
 import type { Partition } from '../../replication/partition.ts';
+import { MAX_HEADERS } from '../../rpc/api/plain-record-codec.ts';
 import { type Acknowledgement, AcknowledgeType } from '../../rpc/api/queue-service.ts';
 import type { QueuePartition as Description } from '../../rpc/generated/varve/v1/admin.ts';
 import { type FoundJobs, JobRecords, type Offer, type RecordWalk } from './job-records.ts';
@@ -20,6 +21,7 @@ const MAX_UNFINISHED = 100_000;
 const MAX_ACTIVE = 10_000;
 const RETRIES_AT_A_TIME = 1_000;
 const SUSPECTS_AT_A_TIME = 16;
+const DEAD_LETTERS_AT_A_TIME = 1_000;
 
 /** What a partition needs of the queue that it belongs to. */
 export interface PartitionOwner {
@@ -80,7 +82,8 @@ export class QueuePartition {
 
   /** Whether it holds records that it could hand out, or is reading some. */
   get isBuffering(): boolean {
-    return this.#mayOffer && (this.#isReading || (this.#fresh !== undefined && this.#mayBegin));
+    const hasFresh = this.#fresh !== undefined && this.#mayBegin;
+    return this.#mayOffer && (this.#isReading || hasFresh || this.#retries.length > 0);
   }
 
   describe(): Description {
@@ -171,7 +174,9 @@ export class QueuePartition {
     const jobs = this.#jobs;
     try {
       const cursor = walk.seek(jobs.nextOffset);
-      if (cursor !== undefined) return this.#records.offerOf(jobs.begin(cursor.offset), cursor);
+      if (cursor !== undefined && cursor.headerCount <= MAX_HEADERS)
+        return this.#records.offerOf(jobs.begin(cursor.offset), cursor);
+      if (cursor !== undefined) return this.#refuse(jobs.begin(cursor.offset), cursor.headerCount);
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
       // The next read begins at the same place, and reports the error.
@@ -183,11 +188,16 @@ export class QueuePartition {
     return undefined;
   }
 
+  /** No worker could decode the job. Its save wakes the queue for the next one. */
+  #refuse(job: Job, headers: number): undefined {
+    const error = `the record has ${headers} headers, and a job at most ${MAX_HEADERS}; its dead letter lacks them`;
+    this.#jobs.reject(job, error);
+    this.#changed();
+  }
+
   /** The offsets up to there have no records. */
   #skipTo(offset: number): void {
-    if (offset <= this.#jobs.nextOffset) return;
-    this.#jobs.nextOffset = offset;
-    this.#changed();
+    if (this.#jobs.skipTo(offset)) this.#changed();
   }
 
   async #read(wanted: Job[], wantsFresh: boolean): Promise<void> {
@@ -210,7 +220,7 @@ export class QueuePartition {
 
   #takeIn({ offers, gone, unread }: FoundJobs): void {
     for (const offer of offers.toReversed())
-      (offer.job.isSuspect ? this.#suspects : this.#retries).push(offer);
+      (isSuspect(offer.job) ? this.#suspects : this.#retries).push(offer);
     for (const job of unread) this.#jobs.release(job);
     this.#drop(gone);
   }
@@ -273,7 +283,7 @@ export class QueuePartition {
   /** Copies the dying jobs to the dead letters. It never gives one up. */
   async #copy(): Promise<void> {
     this.#isCopying = true;
-    let limit = RETRIES_AT_A_TIME;
+    let limit = DEAD_LETTERS_AT_A_TIME;
     while (this.#dying.length > 0 && !this.#isEnded) {
       const jobs = this.#dying.splice(0, limit);
       try {

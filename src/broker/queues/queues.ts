@@ -104,8 +104,10 @@ export class Queues {
       const dispatcher = this.#dispatchers.get(name) ?? new Dispatcher(queue, this.#queueParts);
       this.#dispatchers.set(name, dispatcher);
       dispatcher.follow(queue, this.#ledOf(queue, image));
-      for (const topic of holdRetention ? jobTopicsOf(queue) : [redriveTopicOf(name)])
-        this.#holders.set(topic, [...(this.#holders.get(topic) ?? []), dispatcher]);
+      for (const topic of holdRetention ? jobTopicsOf(queue) : [redriveTopicOf(name)]) {
+        if (!this.#holders.has(topic)) this.#holders.set(topic, []);
+        this.#holders.get(topic)!.push(dispatcher);
+      }
     }
   }
 

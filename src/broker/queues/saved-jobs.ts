@@ -44,7 +44,7 @@ export class SavedJobs {
     try {
       const jobs = new PartitionJobs(nextOffset, chunks, end?.endOffset ?? log.logEndOffset);
       // What retention has deleted before the queue began was never a job.
-      if (nextOffset === 0) jobs.nextOffset = log.logStartOffset;
+      if (nextOffset === 0) jobs.skipTo(log.logStartOffset);
       return new SavedJobs(jobs, { leader, stateEpoch }, log, parts);
     } catch (cause) {
       if (!(cause instanceof CorruptError)) throw cause;

@@ -1,10 +1,11 @@
 import { ApiError, Errors } from '../../model/errors.ts';
-import type { Job } from '../../queue/job-chunks.ts';
+import { isSuspect, type Job } from '../../queue/job-chunks.ts';
 import {
   type Acknowledgement,
   AcknowledgeType,
   type DeliveredJob,
   MAX_CAPACITY,
+  MAX_DELAY_MS,
   type WorkRequest,
   type WorkResponse,
 } from '../../rpc/api/queue-service.ts';
@@ -12,7 +13,6 @@ import { bytesOf, type Offer } from './job-records.ts';
 import type { QueuePartition } from './queue-partition.ts';
 
 const MESSAGE_BYTES = 1024 * 1024;
-const MAX_DELAY_MS = 366 * 24 * 3_600_000;
 /** A worker is checked this often within the time of a lock. A broker that stands still counts no checks. */
 export const CHECKS_PER_LOCK = 4;
 
@@ -30,7 +30,6 @@ export type OpenWorker = Pick<WorkerSession, 'receive' | 'resume' | 'leave' | 'c
 interface Delivery {
   readonly partition: QueuePartition;
   readonly job: Job;
-  readonly isSuspect: boolean;
 }
 
 /** One worker of a queue at one broker, and the jobs that it holds. The session is their lock. */
@@ -48,6 +47,7 @@ export class WorkerSession {
   #lastId = 0;
   #capacity = 0;
   #holdsSuspect = false;
+  #holdsSuspectElsewhere = false;
   #keepsUp = true;
   #isLeaving = false;
   #silentChecks = 0;
@@ -63,15 +63,16 @@ export class WorkerSession {
   }
 
   get maySuspect(): boolean {
-    return !this.#holdsSuspect;
+    return !this.#holdsSuspect && !this.#holdsSuspectElsewhere;
   }
 
   /** @throws ApiError INVALID_REQUEST */
-  receive({ capacity, acknowledgements }: WorkRequest): void {
+  receive({ capacity, holdsSuspect, acknowledgements }: WorkRequest): void {
     if (this.isClosed || this.#isLeaving) return;
     if (capacity < 0 || capacity > MAX_CAPACITY)
       throw invalid(`the capacity of a worker must be from 0 to ${MAX_CAPACITY}, not ${capacity}`);
     this.#capacity = capacity;
+    this.#holdsSuspectElsewhere = holdsSuspect;
     this.#silentChecks = 0;
     this.#owesAnswer ||= acknowledgements.length === 0;
     this.#wake();
@@ -113,10 +114,10 @@ export class WorkerSession {
 
   deliver(from: QueuePartition, { job, topic, partition, record }: Offer): void {
     const deliveryId = ++this.#lastId;
-    const { isSuspect, failures } = job;
-    this.#held.set(deliveryId, { partition: from, job, isSuspect });
-    this.#holdsSuspect ||= isSuspect;
-    this.#jobs.push({ deliveryId, attempt: failures + 1, topic, partition, record });
+    const suspect = isSuspect(job);
+    this.#held.set(deliveryId, { partition: from, job });
+    this.#holdsSuspect ||= suspect;
+    this.#jobs.push({ deliveryId, attempt: job.failures + 1, topic, partition, record, suspect });
     this.#newsBytes += bytesOf(record) + topic.length;
     if (this.#newsBytes >= MESSAGE_BYTES) this.flush();
   }
@@ -172,9 +173,9 @@ export class WorkerSession {
     });
   }
 
-  #unhold(id: number, { isSuspect }: Delivery): void {
+  #unhold(id: number, { job }: Delivery): void {
     this.#held.delete(id);
-    if (isSuspect) this.#holdsSuspect = false;
+    if (isSuspect(job)) this.#holdsSuspect = false;
   }
 
   #giveBack(give: (delivery: Delivery) => void): void {

@@ -1,11 +1,9 @@
 import type { RecordHeader } from '../../records/record.ts';
-import { AcknowledgeType } from '../../rpc/api/queue-service.ts';
+import { AcknowledgeType, MAX_DELAY_MS } from '../../rpc/api/queue-service.ts';
 import type { ConsumerRecord } from '../consumer/record-decoder.ts';
 import { argumentError } from '../errors.ts';
 import { onlyKnown, wholeNumber } from '../options.ts';
 import type { Delivery } from './delivery.ts';
-
-const MAX_DELAY_MS = 366 * 24 * 3_600_000;
 
 export interface RetryOptions {
   /** How long the job waits, up to a year; the queue's back-off by default. */

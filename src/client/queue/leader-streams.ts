@@ -41,7 +41,7 @@ export class LeaderStreams {
   readonly #stopping = new AbortController();
   /** Ends the pause before the next question. */
   #hurry = new AbortController();
-  /** Streams that have failed since one was last served. */
+  /** How many pauses in a row the end of a stream has cut short. */
   #failures = 0;
 
   constructor(name: string, parts: WorkerParts, events: LeaderEvents) {
@@ -91,7 +91,7 @@ export class LeaderStreams {
           {
             timeoutMs: OUTAGE_MS,
             attemptTimeoutMs: ATTEMPT_TIMEOUT_MS,
-            skipped: round + attempt && 1,
+            skipped: round + attempt === 0 ? 0 : 1,
             signal,
           },
         );

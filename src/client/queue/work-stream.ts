@@ -12,7 +12,7 @@ import { Delivery } from './delivery.ts';
 
 /** So many fit into a request also with the longest errors. */
 const ACKNOWLEDGEMENTS_PER_REQUEST = 500;
-const HEARTBEATS_PER_LOCK = 4;
+const HEARTBEATS_PER_LOCK = 10;
 
 export interface WorkEvents {
   onJobs(deliveries: readonly Delivery[]): void;
@@ -28,8 +28,6 @@ export class WorkStream implements TypedStreamEvents<WorkResponse> {
   readonly nodeId: number;
   /** The jobs for which the worker owes an outcome. */
   held = 0;
-  /** Whether the broker has ever answered. */
-  isServed = false;
   readonly #queue: string;
   readonly #name: string;
   readonly #events: WorkEvents;
@@ -37,8 +35,10 @@ export class WorkStream implements TypedStreamEvents<WorkResponse> {
   readonly #deliveries = new Map<number, Delivery>();
   readonly #unsent: Acknowledgement[] = [];
   #capacity = -1;
+  #holdsSuspect = false;
+  /** When the next heartbeat is due, on the monotonic clock. */
+  #heartbeatMs = Number.NEGATIVE_INFINITY;
   /** Counted in ticks, so a program that blocks its event loop does not take the broker for silent. */
-  #msSinceSent = 0;
   #msSinceHeard = 0;
   #state: 'open' | 'leaving' | 'closed' = 'open';
 
@@ -55,16 +55,20 @@ export class WorkStream implements TypedStreamEvents<WorkResponse> {
   }
 
   /** Sends the outcomes, and tells the broker how many more jobs the worker would take. */
-  flush(room: number): void {
+  flush(room: number, holdsSuspect: boolean): void {
     const capacity = Math.min(this.held + room, MAX_CAPACITY);
-    if (capacity !== this.#capacity || this.#unsent.length > 0) this.#send(capacity);
+    const isNew = capacity !== this.#capacity || holdsSuspect !== this.#holdsSuspect;
+    this.#holdsSuspect = holdsSuspect;
+    if (isNew || this.#unsent.length > 0) this.#send(capacity);
   }
 
-  tick(ms: number, lockMs: number): void {
-    this.#msSinceSent += ms;
+  /** Call it after `flush`. Only a request without acknowledgements is sure to be answered. */
+  tick(ms: number, nowMs: number, lockMs: number): void {
     this.#msSinceHeard += ms;
     if (this.#msSinceHeard > lockMs) this.abandon(`the broker was silent for ${lockMs} ms`);
-    else if (this.#msSinceSent >= lockMs / HEARTBEATS_PER_LOCK) this.#send(this.#capacity);
+    if (nowMs < this.#heartbeatMs) return;
+    this.#heartbeatMs = nowMs + lockMs / HEARTBEATS_PER_LOCK;
+    this.#send(this.#capacity);
   }
 
   /** The broker takes back the jobs without an outcome, confirms the others, and ends the stream. */
@@ -83,7 +87,6 @@ export class WorkStream implements TypedStreamEvents<WorkResponse> {
 
   onMessage({ jobs, confirmed, lost }: WorkResponse): void {
     if (this.#state === 'closed') return;
-    this.isServed = true;
     this.#msSinceHeard = 0;
     const arrived =
       this.#state === 'open' ? jobs.map((job) => new Delivery(job, this.#acknowledge)) : [];
@@ -122,10 +125,14 @@ export class WorkStream implements TypedStreamEvents<WorkResponse> {
     if (this.#state !== 'open') return;
     const queue = this.#capacity < 0 ? this.#queue : '';
     this.#capacity = Math.max(0, capacity);
-    this.#msSinceSent = 0;
     do {
       const acknowledgements = this.#unsent.splice(0, ACKNOWLEDGEMENTS_PER_REQUEST);
-      this.#stream.send({ queue, capacity: this.#capacity, acknowledgements });
+      this.#stream.send({
+        queue,
+        capacity: this.#capacity,
+        acknowledgements,
+        holdsSuspect: this.#holdsSuspect,
+      });
     } while (this.#unsent.length > 0);
   }
 

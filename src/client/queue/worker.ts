@@ -24,6 +24,10 @@ export class Worker {
   readonly #arrived = new Fifo<Delivery>();
   readonly #running = new Set<Delivery>();
   readonly #closed = Promise.withResolvers<void>();
+  /** The only job of this worker that may have killed other workers. */
+  #suspect: Delivery | undefined;
+  /** It begins a tick late, so that the brokers have taken back the other suspects by then. */
+  #waitingSuspect: Delivery | undefined;
   #tick: Timer;
   #ticks = 0;
   #finishedInTick = 0;
@@ -79,12 +83,12 @@ export class Worker {
 
   /** Begins no more jobs, and leaves when those that run have finished. It does not wait for its caller. */
   close(timeoutMs: number): void {
-    for (const caller of currentCallers() as Delivery[])
-      this.finish(caller, AcknowledgeType.release);
+    for (const caller of currentCallers() as Delivery[]) this.#abort(caller);
     if (this.#state !== 'working') return;
     this.#state = 'finishing';
     this.#leaders.stop();
     this.#releaseArrived(Number.POSITIVE_INFINITY);
+    this.#waitingSuspect?.acknowledge(AcknowledgeType.release);
     this.#limit = this.#parts.env.timers.after(timeoutMs, () => this.#abortRunning());
     this.#wake?.();
     this.#flushSoon();
@@ -108,7 +112,9 @@ export class Worker {
   #onJobs(deliveries: readonly Delivery[]): void {
     for (const delivery of deliveries) {
       delivery.arrivedTick = this.#ticks;
-      this.#arrived.push(delivery);
+      if (!delivery.job.suspect) this.#arrived.push(delivery);
+      else if (this.#suspect?.isHeld) delivery.acknowledge(AcknowledgeType.release);
+      else this.#suspect = this.#waitingSuspect = delivery;
     }
     if (this.#state !== 'working') this.#releaseArrived(Number.POSITIVE_INFINITY);
     this.#wake?.();
@@ -130,9 +136,16 @@ export class Worker {
     this.#finishedInTick = 0;
     // Each broker may fill all the room. What cannot begin here soon may begin elsewhere.
     if (this.#running.size >= this.#concurrency) this.#releaseArrived(this.#ticks);
+    if (this.#waitingSuspect !== undefined && this.#waitingSuspect.arrivedTick < this.#ticks) {
+      this.#waitingSuspect.arrivedTick = this.#ticks;
+      this.#arrived.push(this.#waitingSuspect);
+      this.#waitingSuspect = undefined;
+      this.#wake?.();
+    }
     this.#ticks++;
     this.#flush();
-    for (const stream of this.#leaders.streams) stream.tick(TICK_MS, this.#leaders.lockMs);
+    const { streams, lockMs } = this.#leaders;
+    for (const stream of streams) stream.tick(TICK_MS, this.#parts.env.clock.monotonicMs(), lockMs);
   }
 
   #releaseArrived(beforeTick: number): void {
@@ -141,10 +154,15 @@ export class Worker {
   }
 
   #abortRunning(): void {
-    for (const delivery of this.#running) {
-      this.finish(delivery, AcknowledgeType.release);
-      delivery.abort(closedError('queue'));
-    }
+    for (const delivery of this.#running) this.#abort(delivery);
+  }
+
+  /** A job that has no outcome yet goes to another worker. */
+  #abort(delivery: Delivery): void {
+    if (!this.#running.has(delivery)) return;
+    const { isHeld } = delivery;
+    this.finish(delivery, AcknowledgeType.release);
+    if (isHeld) delivery.abort(closedError('queue'));
   }
 
   #abandonStreams(): void {
@@ -159,9 +177,10 @@ export class Worker {
   #flush(): void {
     this.#isFlushDue = false;
     const { streams } = this.#leaders;
-    const busy = this.#running.size + this.#arrived.size;
+    const busy = this.#running.size + this.#arrived.size + (this.#waitingSuspect ? 1 : 0);
     const room = Math.max(0, this.#concurrency + this.#prefetch - busy);
-    for (const stream of streams) stream.flush(this.#state === 'working' ? room : 0);
+    for (const stream of streams)
+      stream.flush(this.#state === 'working' ? room : 0, this.#suspect?.isHeld === true);
     if (this.#state === 'finishing' && this.#running.size === 0) {
       this.#state = 'leaving';
       for (const stream of streams) stream.leave();

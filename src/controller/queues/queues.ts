@@ -3,6 +3,7 @@ import type { MetadataRecord } from '../../metadata/metadata-records.ts';
 import { jobTopicsOf, type QueueImage, redriveTopicOf } from '../../metadata/queues.ts';
 import { ApiError, type ErrorName, Errors } from '../../model/errors.ts';
 import type { Refusal } from '../../model/refusal.ts';
+import { MAX_DELAY_MS } from '../../rpc/api/queue-service.ts';
 import type {
   CreateQueueRequest,
   DeleteQueueResponse,
@@ -14,7 +15,6 @@ import { hasVersions } from '../topics/keyed-topics.ts';
 
 const MAX_QUEUES = 10_000;
 const MAX_TOPICS = 100;
-const YEAR_MS = 366 * 24 * 3_600_000;
 /** A dead letter is not compressed, and has more headers than its record. */
 const MESSAGE_BYTES = `${8 * 1024 * 1024}`;
 const FOR_EVER = { 'retention.ms': '-1', 'retention.bytes': '-1' };
@@ -86,7 +86,7 @@ function settingsOf(request: CreateQueueRequest): Omit<QueueImage, 'queueId'> {
     );
   };
   // The default of one back-off gives way to a value of the other.
-  const { firstBackoffMs = Math.min(1_000, request.maxBackoffMs ?? YEAR_MS) } = request;
+  const { firstBackoffMs = Math.min(1_000, request.maxBackoffMs ?? MAX_DELAY_MS) } = request;
   const { maxBackoffMs = Math.max(600_000, firstBackoffMs) } = request;
   const topics = [...new Set(request.topics)].sort();
   within('the number of topics', topics.length, 1, MAX_TOPICS);
@@ -94,8 +94,8 @@ function settingsOf(request: CreateQueueRequest): Omit<QueueImage, 'queueId'> {
     name,
     topics,
     attempts: within('the attempts', attempts, 1, 1_000_000),
-    firstBackoffMs: within('the first back-off in ms', firstBackoffMs, 0, YEAR_MS),
-    maxBackoffMs: within('the longest back-off in ms', maxBackoffMs, firstBackoffMs, YEAR_MS),
+    firstBackoffMs: within('the first back-off in ms', firstBackoffMs, 0, MAX_DELAY_MS),
+    maxBackoffMs: within('the longest back-off in ms', maxBackoffMs, firstBackoffMs, MAX_DELAY_MS),
     lockMs: within('the lock in ms', lockMs, 1_000, 3_600_000),
     deadLetters: request.deadLetters || `${name}.dead-letters`,
     holdRetention,

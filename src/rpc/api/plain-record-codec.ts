@@ -19,7 +19,7 @@ import type { PlainHeader, PlainRecord, PlainRecords } from './log-messages.ts';
  */
 
 /** Most headers of one record. */
-const MAX_HEADERS = 10_000;
+export const MAX_HEADERS = 10_000;
 
 /** Size of a repeated field of records. */
 export function plainRecordsSize(records: Iterable<PlainRecord> = []): number {

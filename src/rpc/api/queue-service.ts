@@ -1,6 +1,7 @@
 import { CorruptError } from '../../codec/reader.ts';
 import type { MessageCodec, Method } from '../method.ts';
 import {
+  boolFieldSize,
   bytesTag,
   type EntryCodec,
   entriesSize,
@@ -32,6 +33,7 @@ export interface WorkRequest {
   readonly queue: string;
   readonly capacity: number;
   readonly acknowledgements: readonly Acknowledgement[];
+  readonly holdsSuspect: boolean;
 }
 
 export interface DeliveredJob {
@@ -40,6 +42,7 @@ export interface DeliveredJob {
   readonly topic: string;
   readonly partition: number;
   readonly record: PlainRecord;
+  readonly suspect: boolean;
 }
 
 export interface WorkResponse {
@@ -50,6 +53,8 @@ export interface WorkResponse {
 
 /** The most jobs that one stream holds. */
 export const MAX_CAPACITY = 10_000;
+/** The longest wait for a retry: a year. */
+export const MAX_DELAY_MS: number = 366 * 24 * 3_600_000;
 
 const acknowledgementCodec: EntryCodec<Acknowledgement> = {
   size: ({ deliveryId, type, error, delayMs }) =>
@@ -93,7 +98,8 @@ const jobCodec: EntryCodec<DeliveredJob> = {
     integerFieldSize(job.attempt) +
     textFieldSize(job.topic) +
     integerFieldSize(job.partition) +
-    entriesSize(plainRecordCodec, [job.record]),
+    entriesSize(plainRecordCodec, [job.record]) +
+    boolFieldSize(job.suspect),
 
   write(writer, job) {
     writer.integerField(1, job.deliveryId);
@@ -101,10 +107,18 @@ const jobCodec: EntryCodec<DeliveredJob> = {
     writer.textField(3, job.topic);
     writer.integerField(4, job.partition);
     writer.entries(5, plainRecordCodec, [job.record]);
+    writer.boolField(6, job.suspect);
   },
 
   read(reader) {
-    const job = { deliveryId: 0, attempt: 0, topic: '', partition: 0, record: NO_RECORD };
+    const job = {
+      deliveryId: 0,
+      attempt: 0,
+      topic: '',
+      partition: 0,
+      record: NO_RECORD,
+      suspect: false,
+    };
     while (reader.hasMore) {
       const tag = reader.tag();
       if (tag === integerTag(1)) job.deliveryId = reader.int64();
@@ -112,6 +126,7 @@ const jobCodec: EntryCodec<DeliveredJob> = {
       else if (tag === bytesTag(3)) job.topic = reader.name();
       else if (tag === integerTag(4)) job.partition = reader.int32();
       else if (tag === bytesTag(5)) job.record = reader.entry(plainRecordCodec);
+      else if (tag === integerTag(6)) job.suspect = reader.bool();
       else reader.skip(tag);
     }
     return job;
@@ -119,25 +134,33 @@ const jobCodec: EntryCodec<DeliveredJob> = {
 };
 
 const requestCodec: MessageCodec<WorkRequest> = {
-  encode({ queue, capacity, acknowledgements }) {
+  encode({ queue, capacity, acknowledgements, holdsSuspect }) {
     const writer = new ProtobufWriter(
       textFieldSize(queue) +
         integerFieldSize(capacity) +
+        boolFieldSize(holdsSuspect) +
         entriesSize(acknowledgementCodec, acknowledgements),
     );
     writer.textField(1, queue);
     writer.integerField(2, capacity);
     writer.entries(3, acknowledgementCodec, acknowledgements);
+    writer.boolField(4, holdsSuspect);
     return writer.finish();
   },
 
   decode(bytes) {
     const reader = new ProtobufReader(bytes, requestHeapBytes(bytes.length));
-    const request = { queue: '', capacity: 0, acknowledgements: [] as Acknowledgement[] };
+    const request = {
+      queue: '',
+      capacity: 0,
+      acknowledgements: [] as Acknowledgement[],
+      holdsSuspect: false,
+    };
     while (reader.hasMore) {
       const tag = reader.tag();
       if (tag === bytesTag(1)) request.queue = reader.text();
       else if (tag === integerTag(2)) request.capacity = reader.int32();
+      else if (tag === integerTag(4)) request.holdsSuspect = reader.bool();
       else if (tag !== bytesTag(3)) reader.skip(tag);
       else if (request.acknowledgements.push(reader.entry(acknowledgementCodec)) > MAX_ENTRIES)
         throw new CorruptError(`a message has more than ${MAX_ENTRIES} acknowledgements`);

@@ -87,7 +87,7 @@ export class BrokerWorld {
         {
           describe: (partition, topicId) =>
             describeLog(controller.image, partition, topicId, topicDefaults),
-          highWatermark: (log) => this.broker.highWatermark(log),
+          highWatermark: (log) => this.broker.deletableBelow(log),
           onFailure: fail,
           onFlushStall: () => {},
         },

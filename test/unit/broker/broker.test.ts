@@ -329,9 +329,9 @@ test('retention asks for the high watermark of the log that is in service', asyn
   const world = await withTopic();
   await world.produce([item('t', 0, makeBatch({ count: 3 }))]);
   const log = world.logs.log({ topic: 't', partition: 0 })!;
-  expect(world.broker.highWatermark(log)).toBe(3);
+  expect(world.broker.deletableBelow(log)).toBe(3);
   await world.run(world.useCases.deleteTopics([{ name: 't' }]));
-  expect(world.broker.highWatermark(log)).toBe(0);
+  expect(world.broker.deletableBelow(log)).toBe(0);
 });
 
 test('a broker that is fenced leads nothing, and in another epoch when it is back', async () => {

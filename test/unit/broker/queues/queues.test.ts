@@ -78,7 +78,7 @@ test.each([1, 2, 5])(
     }
     expect(await world.counts()).toEqual({ ...IDLE, dead: 1 });
     expect(await world.dead()).toEqual([
-      `3 after ${Math.max(2, attempts)}: the connection to the worker has ended`,
+      `3 after ${Math.max(3, attempts)}: the connection to the worker has ended`,
     ]);
   },
 );
@@ -206,4 +206,40 @@ test('a wrong request ends its stream, and says what would be right', async () =
       expect.stringContaining(text),
     ),
   );
+});
+
+test('a killed worker does not slow its jobs down, however few attempts they have', async () => {
+  const world = await queueWorld({ attempts: 1 });
+  const dying = rawWorker(world, 50);
+  await world.send(upTo(50));
+  await world.pass(200);
+  await world.run(dying.die());
+  const { seen } = world.work(hang, { concurrency: 50 });
+  await world.pass(200);
+  expect(seen).toHaveLength(50);
+});
+
+test('a worker holds one suspect, also of several brokers', async () => {
+  const world = await queueWorld({}, { nodes: 2, partitions: 2 });
+  const { cluster, work, send, pass, run, counts, sleep } = world;
+  for (const partition of upTo(2)) await send([partition], { partition });
+  for (const address of [...cluster.addresses, ...cluster.addresses]) {
+    const dying = rawWorker({ cluster: { servers: cluster.servers, addresses: [address] } }, 1);
+    await pass(200);
+    await run(dying.die());
+  }
+  const { seen } = work(() => sleep(2_000));
+  await pass(1_000);
+  expect([seen.length, await counts()]).toEqual([1, { ...IDLE, running: 1, retrying: 1 }]);
+  await pass(2_000);
+  expect(seen.sort()).toEqual(['0#3', '1#3']);
+});
+
+test('a record with more headers than a worker takes becomes a dead letter', async () => {
+  const { work, send, pass, dead } = await queueWorld();
+  await send([0], { headers: upTo(10_001).map(() => ({ key: 'h', value: null })) });
+  await send([1]);
+  const { seen } = work();
+  await pass(200);
+  expect([seen, await dead()]).toEqual([['1#1'], [expect.stringContaining('has 10001 headers')]]);
 });

@@ -188,3 +188,34 @@ test('a redrive touches no record that is not a dead letter of its queue', async
   expect((await failure(admin.redrive('q'))).message).toContain('is no dead letter of queue q');
   expect(await cluster.values('q.dead-letters')).toEqual(['x']);
 });
+
+test('a handler that closes its queue loses its job, and its signal says so', async () => {
+  const { work, send, run, pass } = await queueWorld();
+  await send([0]);
+  let told: unknown[];
+  const { queue, ended } = work(async (job, { signal }) => {
+    await queue.close();
+    told = [signal.aborted, await job.accept().catch(({ code }) => code)];
+  });
+  await run(ended);
+  await pass(10);
+  expect(told).toEqual([true, 'JOB_LOST']);
+});
+
+test('a worker whose outcomes cannot be saved keeps its stream and its other jobs', async () => {
+  const { work, send, pass, sleep, cluster, admin, run } = await queueWorld(
+    { lockMs: 2_000 },
+    { nodes: 2, settings: { 'offsets.topic.num.partitions': '1' } },
+  );
+  await send(upTo(20));
+  await run(admin.describeQueue('q'));
+  await cluster.move('__queue_state', 0, 2);
+  const signals = [];
+  work(({ value }, { signal }) => signals.push(signal) && sleep(500 + 150 * value), {
+    concurrency: 20,
+  });
+  await pass(400);
+  await cluster.killNode(2);
+  await pass(5_000);
+  expect(signals.map(({ aborted }) => aborted)).toEqual(Array(20).fill(false));
+});

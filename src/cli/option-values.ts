@@ -57,6 +57,9 @@ export function duration(text: string): number {
   throw new InvalidArgumentError('it must be a duration such as 120s or 5m');
 }
 
+export const durationOrZero = (text: string): number =>
+  parseQuantity(text, timeUnits) === 0 ? 0 : duration(text);
+
 /** Node ids, or other numbers from 0, with commas between. */
 export const nodeList = (text: string): readonly number[] =>
   text.split(',').map((id) => wholeNumber(0)(id.trim()));

@@ -41,6 +41,7 @@ import {
   wholeNumber,
 } from './option-values.ts';
 import { addBroker, addPartition } from './placement-commands.ts';
+import { addQueue } from './queue-commands.ts';
 import { START_POSITION_FORMS } from './start-position.ts';
 
 /**
@@ -83,6 +84,7 @@ const commands: ReadonlyMap<string, (program: Command, context: CommandContext) 
   ['events', addEvents],
   ['table', addTable],
   ['group', addConsumerGroup],
+  ['queue', addQueue],
   ['cluster', addCluster],
   ['broker', addBroker],
   ['partition', addPartition],
@@ -188,7 +190,7 @@ function addTopicOfNames(topic: Command, context: CommandContext): void {
     .command('delete')
     .description('delete topics with all their records')
     .argument('<NAME...>')
-    .option('--yes', 'at a terminal, delete also the topic with the offsets of all groups')
+    .option('--yes', 'at a terminal, delete also the internal topics of groups and queues')
     .option('--json', 'print JSON');
   addConnection(remove).action(async (names: string[], options: TopicDeleteOptions) => {
     const { deleteTopics } = await import('./commands/topic-delete.ts');

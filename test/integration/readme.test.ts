@@ -110,6 +110,20 @@ test('the commands for events and tables do what their comments say', async () =
   expect(code).toBe(0);
 });
 
+test('the commands for queues do what their comments say', async () => {
+  const script = `
+    set -euo pipefail
+    varve() { ${process.execPath} ${root}src/cli/main.ts "$@"; }
+    ${example('src/cli/README.md', 'Queues')}`;
+  const env = { ...process.env, VARVE_BROKERS: broker.address };
+  const { code, stdout, stderr } = await finished(
+    spawn('bash', ['--norc', '-c', script], { env, stdio: ['ignore', 'pipe', 'pipe'] }),
+  );
+  expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
+  expect(stdout).toContain('\nbillers: 1 waiting, 0 running, 0 retrying, 0 dead\n');
+  expect(stdout).toContain('\nmoved 0 dead letters back to billers\ndeleted billers\n');
+});
+
 test('the TypeScript client sends, and reads that and what the commands sent', async () => {
   const { child, output, errors, closed } = start(example('README.md', 'From TypeScript'));
   await output.reached(2);

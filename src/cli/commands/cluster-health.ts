@@ -1,21 +1,28 @@
+import { type Admin, VarveError } from '../../client/main.ts';
 import { type Ailment, ailments, problemsOf } from '../../metadata/partition-health.ts';
+import { QUEUE_STATE_TOPIC } from '../../metadata/queues.ts';
 import type { PartitionDescription } from '../../rpc/generated/varve/v1/admin.ts';
 import { formatColumns } from '../columns.ts';
 import type { CommandContext } from '../command-context.ts';
 import { type ConnectionOptions, withClient } from '../connection.ts';
+import { errorText } from '../error-text.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { successes } from '../outcomes.ts';
+import { printable } from '../printable.ts';
 
 export interface ClusterHealthOptions extends ConnectionOptions {
   readonly json?: boolean;
 }
 
-/** `varve cluster health`: lists unhealthy partitions. Fails if there are any, or no controller. */
+/**
+ * `varve cluster health`: lists unhealthy partitions. Fails if there are any, or no controller.
+ * A queue with an obstacle is only a warning: rolling updates wait for this command, and a full queue must not stop them.
+ */
 export async function checkHealth(
   options: ClusterHealthOptions,
   context: CommandContext,
 ): Promise<void> {
-  const { output, signal } = context;
+  const { output, errors, signal } = context;
   await withClient(context, options, async (client) => {
     const admin = client.admin();
     const { controllerId } = await admin.describeCluster({ signal });
@@ -25,6 +32,11 @@ export async function checkHealth(
     );
     const ailing = all.filter(({ problems }) => problems.length > 0);
     const isHealthy = ailing.length === 0 && controllerId >= 0;
+    // Offline partitions would explain the obstacles, and delay the answer. Older brokers know no queues.
+    const asksQueues = isHealthy && topics.some(({ name }) => name === QUEUE_STATE_TOPIC);
+    const queues = asksQueues ? await heldUpQueues(admin, signal) : [];
+    for (const { name, obstacles } of queues)
+      errors.tell(`warning: queue ${name} is held up: ${printable(obstacles[0]!)}\n`);
     const count = (ailment: Ailment): number =>
       ailing.filter(({ problems }) => problems.includes(ailment)).length;
     if (options.json) {
@@ -34,6 +46,7 @@ export async function checkHealth(
         belowMinimumCount: count('below-minimum'),
         underReplicatedCount: count('under-replicated'),
         partitions: ailing,
+        queues,
       });
     } else if (isHealthy) {
       await output.write(`all is well with ${all.length} partitions\n`);
@@ -46,6 +59,25 @@ export async function checkHealth(
     const detail = `${controller}of ${all.length} partitions are ${found}`;
     throw new CommandError(ExitCode.failure, detail);
   });
+}
+
+const QUEUES_AT_A_TIME = 32;
+
+async function heldUpQueues(admin: Admin, signal: AbortSignal) {
+  const heldUp: { readonly name: string; readonly obstacles: readonly string[] }[] = [];
+  const check = async ({ name }: { readonly name: string }): Promise<void> => {
+    try {
+      const { obstacles } = await admin.describeQueue(name, { signal });
+      if (obstacles.length > 0) heldUp.push({ name, obstacles });
+    } catch (error) {
+      if (signal.aborted || !VarveError.is(error)) throw error;
+      if (error.code !== 'UNKNOWN_QUEUE') heldUp.push({ name, obstacles: [errorText(error)] });
+    }
+  };
+  const queues = await admin.listQueues({ signal });
+  for (let at = 0; at < queues.length; at += QUEUES_AT_A_TIME)
+    await Promise.all(queues.slice(at, at + QUEUES_AT_A_TIME).map(check));
+  return heldUp.sort((a, b) => a.name.localeCompare(b.name));
 }
 
 const HEAD = ['TOPIC', 'PARTITION', 'LEADER', 'REPLICAS', 'IN-SYNC', 'OFFLINE', 'PROBLEM'];

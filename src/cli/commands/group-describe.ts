@@ -1,35 +1,27 @@
 import type { GroupDescription, GroupMember } from '../../client/main.ts';
-import { delay } from '../../env/abortable.ts';
 import { formatColumns } from '../columns.ts';
 import type { CommandContext } from '../command-context.ts';
 import { type ConnectionOptions, withClient } from '../connection.ts';
 import { printable } from '../printable.ts';
 import { formatCount } from '../progress.ts';
+import { showOrWatch, type WatchOptions } from '../watch.ts';
 
-export interface GroupDescribeOptions extends ConnectionOptions {
-  readonly watch?: boolean;
-  readonly json?: boolean;
-}
-
-const POLL_MS = 2_000;
+export interface GroupDescribeOptions extends ConnectionOptions, WatchOptions {}
 
 /** `varve group describe`: the members, their partitions and the lag. */
 export async function describeGroup(
   groupId: string,
-  { watch, json, ...connection }: GroupDescribeOptions,
+  options: GroupDescribeOptions,
   context: CommandContext,
 ): Promise<void> {
-  const { output, signal, env } = context;
-  await withClient(context, connection, async (client) => {
-    for (;;) {
+  const { output, signal } = context;
+  await withClient(context, options, (client) =>
+    showOrWatch(options, context, async () => {
       const group = await client.admin().describeGroup(groupId, { signal });
-      if (json) await output.writeJson(groupJson(group));
+      if (options.json) await output.writeJson(groupJson(group));
       else await output.write(groupText(group));
-      if (!watch) return;
-      await delay(POLL_MS, env.timers, signal);
-      if (!json) await output.write('\n');
-    }
-  });
+    }),
+  );
 }
 
 /** The sum over all partitions where it is known. */

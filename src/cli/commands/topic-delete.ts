@@ -1,8 +1,10 @@
 import { GROUPS_TOPIC } from '../../metadata/image.ts';
+import { QUEUE_STATE_TOPIC, redriveTopicOf } from '../../metadata/queues.ts';
 import type { CommandContext } from '../command-context.ts';
 import { type ConnectionOptions, withClient } from '../connection.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { successes, throwIfAnyFailed } from '../outcomes.ts';
+import { printable } from '../printable.ts';
 
 export interface TopicDeleteOptions extends ConnectionOptions {
   readonly json?: boolean;
@@ -15,10 +17,11 @@ export async function deleteTopics(
   context: CommandContext,
 ): Promise<void> {
   const { output, errors, signal } = context;
+  const internal = names.find((name) => contentOf(name) !== undefined);
   // Scripts that delete every topic of a test cluster keep working.
-  if (names.includes(GROUPS_TOPIC) && errors.isTerminal && !options.yes) {
-    const detail = `${GROUPS_TOPIC} holds the offsets of all consumer groups; add --yes to delete them`;
-    throw new CommandError(ExitCode.refused, detail);
+  if (internal !== undefined && errors.isTerminal && !options.yes) {
+    const detail = `${internal} holds ${contentOf(internal)}; add --yes to delete them`;
+    throw new CommandError(ExitCode.refused, printable(detail));
   }
   await withClient(context, options, async (client) => {
     const topics = await client.admin().deleteTopics(names, { signal });
@@ -27,4 +30,13 @@ export async function deleteTopics(
     else if (deleted.length > 0) await output.write(`deleted ${deleted.join(', ')}\n`);
     throwIfAnyFailed(topics, errors);
   });
+}
+
+/** What is lost with an internal topic. Undefined for any other. */
+function contentOf(topic: string): string | undefined {
+  if (topic === GROUPS_TOPIC) return 'the offsets of all consumer groups';
+  if (topic === QUEUE_STATE_TOPIC) return 'the marks by which all queues know their finished jobs';
+  const prefix = redriveTopicOf('');
+  if (!topic.startsWith(prefix)) return undefined;
+  return `the only copies of the redriven jobs of queue ${topic.slice(prefix.length)}`;
 }

@@ -18,5 +18,18 @@ test('a cluster that lacks nothing is told so', async () => {
     belowMinimumCount: 0,
     underReplicatedCount: 0,
     partitions: [],
+    queues: [],
   });
+});
+
+test('a queue with an obstacle is named, and fails nothing', async () => {
+  for (const name of ['sound', 'stuck']) {
+    await run(['queue', 'create', name, '--topic', 't']);
+    await run(['queue', 'describe', name]);
+  }
+  await run(['topic', 'delete', 'stuck.dead-letters']);
+  const { code, stdout, stderr } = await run(['cluster', 'health', '--json']);
+  expect(code).toBe(0);
+  expect(stderr).toMatch(/^warning: queue stuck is held up: .*stuck\.dead-letters.*\n$/);
+  expect(JSON.parse(stdout).queues).toEqual([{ name: 'stuck', obstacles: [expect.any(String)] }]);
 });

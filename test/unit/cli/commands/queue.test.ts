@@ -1,0 +1,104 @@
+import { afterAll, expect, test } from 'vitest';
+import { Interrupted } from '../../../../src/cli/exit-code.ts';
+import { memoryEnv } from '../../../../src/env/memory-env.ts';
+import { HeldTimers } from '../../../support/held-timers.ts';
+import { varveAtBroker } from '../at-broker.ts';
+import { Captured, type RunOptions } from '../run-varve.ts';
+
+const { broker, run } = await varveAtBroker();
+const client = await broker.connect();
+afterAll(() => client.close());
+for (const name of ['mail', 'post']) await run(['topic', 'create', name, '--partitions', '1']);
+await run(['produce', 'mail'], { input: 'a\nb\nc\nd\ne\nf\n' });
+
+const queue = (args: string, options?: RunOptions) => run(['queue', ...args.split(' ')], options);
+const json = async (args: string) => JSON.parse((await queue(`${args} --json`)).stdout);
+
+test('each option reaches the queue, and a second create sets the defaults again', async () => {
+  const options = '--attempts 2 --backoff 0 --max-backoff 1h --lock 5s --dead-letters morgue';
+  const made = await json(`create all --topic post --topic mail ${options} --no-hold-retention`);
+  expect(made).toEqual({
+    ...{ name: 'all', topics: ['mail', 'post'], attempts: 2, lockMs: 5_000 },
+    ...{ backoff: { firstMs: 0, maxMs: 3_600_000 }, deadLetters: 'morgue', holdRetention: false },
+  });
+  expect(await json('list')).toEqual([made]);
+  expect((await queue('list')).stdout.split('\n')).toEqual([
+    'QUEUE  TOPICS     ATTEMPTS  BACK-OFF  LOCK  DEAD-LETTERS  HOLDS-RETENTION',
+    'all    mail,post         2  0-1h      5s    morgue        no',
+    '',
+  ]);
+  expect((await queue('create all --topic mail --topic post')).stdout).toBe(
+    'queue all is ready (topics: mail,post, attempts: 5, back-off: 1s-10m, lock: 30s, dead letters: all.dead-letters, holds retention: yes)\n',
+  );
+  expect(await json('delete all')).toEqual({ name: 'all' });
+  expect(await json('list')).toEqual([]);
+});
+
+test.each([
+  ['create q', 2, "'--topic <TOPIC>' not specified"],
+  ['create q --topic mail --attempts 0', 2, 'a whole number from 1'],
+  ['create q --topic mail --backoff -1s', 2, 'a duration such as'],
+  ['create q --topic mail --lock 30', 4, 'the lock in ms of queue "q" must be from 1000'],
+  ['create q --topic nowhere', 4, 'topic "nowhere", which does not exist'],
+  ['create a/b --topic mail', 4, 'queue name "a/b" must have'],
+  ['redrive q --limit 0', 2, 'a whole number from 1'],
+  ['describe q', 3, 'there is no queue "q"'],
+  ['redrive q', 3, 'there is no queue "q"'],
+  ['delete q', 3, 'there is no queue "q"'],
+])('queue %s exits with %i', async (args, code, part) => {
+  const finished = await queue(args);
+  expect(finished).toEqual({ code, stdout: '', stderr: expect.stringMatching(/^varve: .*\n$/) });
+  expect(finished.stderr).toContain(part);
+});
+
+test('describe counts the jobs in each state, and redrive moves the dead ones back', async () => {
+  await queue('create mailers --topic mail');
+  const worker = client.queue('mailers', { value: 'string', closeTimeoutMs: 0 });
+  const running = worker.run(async (job) => {
+    if (job.value === 'a') return;
+    if (job.value === 'b') return job.retry({ delayMs: 3_600_000 });
+    if (job.value === 'c') return new Promise(() => {});
+    return job.reject('no');
+  });
+  await expect
+    .poll(() => json('describe mailers'))
+    .toMatchObject({ running: 1, retrying: 1, dead: 3, partitions: [{}, { startOffset: 1 }] });
+  expect((await queue('describe mailers')).stdout.split('\n')).toEqual([
+    'mailers: 0 waiting, 1 running, 1 retrying, 3 dead',
+    expect.stringMatching(/^topics: mail, attempts: 5, /),
+    'TOPIC              PARTITION  WAITING  RUNNING  RETRYING  START-OFFSET',
+    '__redrive.mailers          0        0        0         0             0',
+    'mail                       0        0        1         1             1',
+    '',
+  ]);
+  await worker.close();
+  await running;
+
+  expect((await queue('redrive mailers --limit 1')).stdout).toBe(
+    'moved 1 dead letter back to mailers\n',
+  );
+  expect(await json('redrive mailers')).toEqual({ name: 'mailers', count: 2 });
+  const { dead, partitions } = await json('describe mailers');
+  expect(dead).toBe(0);
+  expect(partitions).toContainEqual({
+    ...{ topic: '__redrive.mailers', partition: 0, waiting: 3, running: 0, retrying: 0 },
+    ...{ startOffset: 0, obstacle: null },
+  });
+});
+
+test('--watch shows an obstacle when it comes, and goes on until a signal', async () => {
+  await queue('create watched --topic post');
+  const timers = new HeldTimers(2_000);
+  const stdout = new Captured();
+  const controller = new AbortController();
+  const finished = queue('describe watched --watch', {
+    ...{ signal: controller.signal, stdout, env: { ...memoryEnv(), timers } },
+  });
+  await expect.poll(() => timers.waiting).toBe(1);
+  expect(stdout.text).not.toContain('obstacle');
+  await run(['topic', 'delete', 'watched.dead-letters']);
+  timers.fire();
+  await stdout.until('\nobstacle: ');
+  controller.abort(new Interrupted('SIGINT'));
+  expect((await finished).code).toBe(130);
+});

@@ -1,6 +1,6 @@
 import { deepStrictEqual, match, strictEqual } from 'node:assert/strict';
 import { symlinkSync, writeFileSync } from 'node:fs';
-import type { Client } from '../../../src/client/main.ts';
+import { type Client, headerText } from '../../../src/client/main.ts';
 import { startCluster, type TestCluster } from '../../../src/testing/main.ts';
 import { until } from '../../support/cluster-processes.ts';
 import { example, root } from '../../support/examples.ts';
@@ -101,6 +101,37 @@ export const pythonExampleSuite: Suite<Site> = {
       const places = (partition: number, length: number) =>
         Array.from({ length }, (_, offset) => `${partition} ${offset}`);
       deepStrictEqual(printed, [...places(0, 9), ...places(1, 3)]);
+    },
+
+    'a worker accepts jobs, makes a dead letter, and outlives two nodes': async (site) => {
+      const { cluster, client, folder, env } = site;
+      const program = save(site, example('src/grpc/README.md', 'A worker in Python'), 1);
+      const admin = client.admin();
+      const producer = client.producer({ value: 'string' });
+      const send = async (...values: string[]): Promise<void> => {
+        await producer.sendBatch(
+          values.map((value, at) => ({ topic: 'numbers', partition: at % 3, value })),
+        );
+        await until(`the jobs ${values} are finished`, async () => {
+          const { waiting, running, retrying, obstacles } = await admin.describeQueue('squarers');
+          return waiting + running + retrying + obstacles.length === 0;
+        });
+      };
+
+      await using worker = new Terminal(`exec python ${program}`, folder, env);
+      await until('the queue exists', async () => (await admin.listQueues()).length > 0);
+      await send('1', '2', '3', 'four');
+      for (const id of [2, 3]) await cluster.restart(id);
+      await admin.electLeaders();
+      await send('5', '6', '7');
+      strictEqual(await worker.interrupt(), 0, worker.text);
+      // An accept that a restart has overtaken may be repeated.
+      const squares = new Set(worker.text.match(/(?<=squared is )\d+/g)?.map(Number));
+      deepStrictEqual(squares, new Set([1, 4, 9, 25, 36, 49]));
+      const [letter] = await Array.fromAsync(
+        client.consumer({ topics: ['squarers.dead-letters'], from: 'earliest', until: 'end' }),
+      );
+      match(headerText(letter!, '__dlq.errors.message')!, /^ValueError.*four/);
     },
   },
 };

@@ -1,6 +1,6 @@
 import { type Admin, VarveError } from '../../client/main.ts';
 import { type Ailment, ailments, problemsOf } from '../../metadata/partition-health.ts';
-import { QUEUE_STATE_TOPIC } from '../../metadata/queues.ts';
+import { QUEUE_STATE_TOPIC, redriveTopicOf } from '../../metadata/queues.ts';
 import type { PartitionDescription } from '../../rpc/generated/varve/v1/admin.ts';
 import { formatColumns } from '../columns.ts';
 import type { CommandContext } from '../command-context.ts';
@@ -33,7 +33,7 @@ export async function checkHealth(
     const ailing = all.filter(({ problems }) => problems.length > 0);
     const isHealthy = ailing.length === 0 && controllerId >= 0;
     // Offline partitions would explain the obstacles, and delay the answer. Older brokers know no queues.
-    const asksQueues = isHealthy && topics.some(({ name }) => name === QUEUE_STATE_TOPIC);
+    const asksQueues = isHealthy && topics.some(({ name }) => isOfQueues(name));
     const queues = asksQueues ? await heldUpQueues(admin, signal) : [];
     for (const { name, obstacles } of queues)
       errors.tell(`warning: queue ${name} is held up: ${printable(obstacles[0]!)}\n`);
@@ -60,6 +60,9 @@ export async function checkHealth(
     throw new CommandError(ExitCode.failure, detail);
   });
 }
+
+const isOfQueues = (topic: string): boolean =>
+  topic === QUEUE_STATE_TOPIC || topic.startsWith(redriveTopicOf(''));
 
 const QUEUES_AT_A_TIME = 32;
 

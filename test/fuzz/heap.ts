@@ -8,6 +8,7 @@ import {
   MAX_ENTRIES,
   produceRequestCodec,
 } from '../../src/rpc/api/log-codecs.ts';
+import { workMethod } from '../../src/rpc/api/queue-service.ts';
 import { adminMethods } from '../../src/rpc/api/services.ts';
 
 /**
@@ -100,6 +101,8 @@ export async function measureHeap(): Promise<HeapMeasure[]> {
     ...(await measureKeyRequests(1_000)),
     ...(await measureKeyRequests(9_999)),
     ...(await measureKeyRequests(200_000)),
+    ...(await measureWorkRequests(MAX_ENTRIES)),
+    ...(await measureWorkRequests(200_000)),
   ];
 }
 
@@ -111,6 +114,18 @@ async function measureKeyRequests(count: number): Promise<HeapMeasure[]> {
     await measure(`${count} empty events`, append.request.decode, () => field(1, empty(6))),
     await measure(`${count} empty conditions`, append.request.decode, () => field(1, empty(7))),
     await measure(`${count} empty reads`, readKey.request.decode, () => empty(1)),
+  ];
+}
+
+async function measureWorkRequests(count: number): Promise<HeapMeasure[]> {
+  const { decode } = workMethod.request;
+  return [
+    await measure(`${count} empty acknowledgements`, decode, () =>
+      repeat(count, () => field(3, Buffer.alloc(0))),
+    ),
+    await measure(`${count} acknowledgements with errors`, decode, () =>
+      repeat(count, (at) => field(3, text(3, at))),
+    ),
   ];
 }
 

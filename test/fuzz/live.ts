@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ADMIN, Stranger } from '../integration/stranger.ts';
+import { workMethod } from '../../src/rpc/api/queue-service.ts';
+import { ADMIN, produce, Stranger } from '../integration/stranger.ts';
 import { SimulatedRandom } from '../simulation/env/simulated-random.ts';
 import { Bystander } from '../support/bystander.ts';
 import { BrokerProcess, metric, TemporaryFolder } from '../support/processes.ts';
@@ -11,7 +12,7 @@ import {
   openCall,
   RawConnection,
 } from '../support/raw-http2.ts';
-import { FUZZED_EVENTS, messageTargets } from './message-targets.ts';
+import { FUZZED_EVENTS, FUZZED_QUEUE, messageTargets } from './message-targets.ts';
 import { mutate } from './mutate.ts';
 import { FUZZED_TOPIC, recordSession } from './recording.ts';
 import type { FuzzPlan } from './run-targets.ts';
@@ -21,6 +22,8 @@ const MIB = 1024 * 1024;
 const STREAMS = 50;
 /** How long answers are waited for before the next connection is made; no answer is no violation. */
 const PATIENCE_MS = 30;
+/** The value of each job. */
+const JOB = 'work to do';
 /** Of the inputs so many are whole sessions with damaged frames; they cost a connection each. */
 const SESSIONS = 0.05;
 const MAX_GROWTH_BYTES = 192 * MIB;
@@ -39,7 +42,10 @@ export interface LiveTotals {
 /** Sends mutated traffic to a broker in a process of its own, over sockets. */
 export async function fuzzLive({ seed, inputs }: FuzzPlan): Promise<LiveTotals> {
   const folder = new TemporaryFolder();
-  const settings = ['max.partitions.per.topic=4', 'log.tail.cache.bytes=1MiB'];
+  const settings = [
+    ...['max.partitions.per.topic=4', 'offsets.topic.num.partitions=4'],
+    'log.tail.cache.bytes=1MiB',
+  ];
   const broker = new BrokerProcess(
     `${folder.path}/data`,
     ...settings.flatMap((setting) => ['--set', setting]),
@@ -56,6 +62,7 @@ export async function fuzzLive({ seed, inputs }: FuzzPlan): Promise<LiveTotals> 
 async function besideBystander(broker: BrokerProcess, plan: FuzzPlan): Promise<LiveTotals> {
   const frames = await recordSession(broker.address);
   await createEvents(broker.address);
+  await createQueue(broker.address);
   const bystander = await Bystander.start(broker.address, 'bystander');
   const random = new SimulatedRandom(plan.seed).fork('live');
   const attack = new LiveAttack(broker.address, frames, random);
@@ -77,6 +84,8 @@ async function besideBystander(broker: BrokerProcess, plan: FuzzPlan): Promise<L
   if (appended < 10) violations.push(`void: only ${appended} mutated records were appended`);
   if ((await endOffset(broker.address, FUZZED_EVENTS)) === 0)
     violations.push('void: no mutated append to a key was stored');
+  if ((await metric(broker, 'varve_broker_queue_jobs_total{outcome="accepted"}')) === 0)
+    violations.push('void: no mutated acknowledgement has accepted a job');
   return {
     appended,
     inputs: plan.inputs,
@@ -93,6 +102,16 @@ async function createEvents(address: string): Promise<void> {
   await stranger.unary(`${ADMIN}/CreateTopics`, { topics });
 }
 
+/** With so many attempts, the jobs of broken streams always return. */
+async function createQueue(address: string): Promise<void> {
+  using stranger = new Stranger(address);
+  const name = FUZZED_QUEUE;
+  await stranger.unary(`${ADMIN}/CreateTopics`, { topics: [{ name, partition_count: 1 }] });
+  await stranger.unary(`${ADMIN}/CreateQueue`, { name, topics: [name], attempts: 1_000_000 });
+  const plain_records = Array.from({ length: 5_000 }, () => ({ value: Buffer.from(JOB) }));
+  await produce(stranger, [{ partitions: [{ topic: name, plain_records }] }]);
+}
+
 async function endOffset(address: string, topic: string): Promise<number> {
   using stranger = new Stranger(address);
   const partitions = [{ topic, partition: 0, latest: true }];
@@ -106,6 +125,7 @@ const paths: ReadonlyMap<string, string> = new Map([
   ['FetchRequest', '/varve.v1.LogService/Fetch'],
   ['AppendRequest', '/varve.v1.KeyService/Append'],
   ['ReadKeyRequest', '/varve.v1.KeyService/ReadKey'],
+  ['WorkRequest', workMethod.path],
   ...['CreateTopics', 'DeleteTopics', 'CreatePartitions', 'DescribeTopics', 'DescribeConfigs']
     .concat(['AlterConfigs', 'ListOffsets', 'DeleteRecords'])
     .map((name) => [name, `/varve.v1.AdminService/${name}`] as const),
@@ -144,6 +164,8 @@ class LiveAttack {
       const messages = Array.from({ length: 1 + this.#random.below(3) }, () =>
         grpcMessage(mutate(this.#random, corpus)),
       );
+      if (path === workMethod.path && this.#random.chance(0.5))
+        await takeJobs(raw, stream, corpus[0]!);
       const body = Buffer.concat(messages);
       for (let at = 0; at < body.length; at += 16_384) {
         await raw.send(frame(Frame.data, 0, stream, body.subarray(at, at + 16_384)));
@@ -176,6 +198,13 @@ class LiveAttack {
     for (const each of frames) await raw.send(each);
     await sleep(1);
   }
+}
+
+/** Sends a sound first request, and waits a while for jobs: an acknowledgement reaches only a job that its stream holds. */
+async function takeJobs(raw: RawConnection, stream: number, request: Uint8Array): Promise<void> {
+  const before = raw.received.length;
+  await raw.send(frame(Frame.data, 0, stream, grpcMessage(request)));
+  for (let waits = 0; waits < 40 && !raw.received.includes(JOB, before); waits++) await sleep(5);
 }
 
 /** Mutates a frame, or only what it carries: then its length stays right. */

@@ -11,6 +11,7 @@ import {
   produceResponseCodec,
 } from '../../src/rpc/api/log-codecs.ts';
 import type { ProduceRequest } from '../../src/rpc/api/log-messages.ts';
+import { AcknowledgeType, workMethod } from '../../src/rpc/api/queue-service.ts';
 import { adminMethods } from '../../src/rpc/api/services.ts';
 import type { MessageCodec } from '../../src/rpc/method.ts';
 import type { Target } from './target.ts';
@@ -250,4 +251,37 @@ const keyMessages: readonly Target[] = [
   }),
 ];
 
-export const messageTargets: readonly Target[] = [...logMessages, ...adminMessages, ...keyMessages];
+/** The live fuzzer makes this queue, and a topic of that name with jobs. */
+export const FUZZED_QUEUE = 'jobs';
+
+const acknowledgements = Object.values(AcknowledgeType).map((type, at) => ({
+  ...{ deliveryId: at + 1, type },
+  ...(type === AcknowledgeType.retry
+    ? { error: 'no “x”', delayMs: 5 }
+    : { error: '', delayMs: undefined }),
+}));
+
+const queueMessages: readonly Target[] = [
+  messageTarget('WorkRequest', 4, {
+    codec: workMethod.request,
+    messages: [
+      { queue: FUZZED_QUEUE, capacity: 10, acknowledgements: [] },
+      { queue: FUZZED_QUEUE, capacity: 4, acknowledgements },
+    ],
+  }),
+  messageTarget('WorkResponse', 2, {
+    codec: workMethod.response,
+    messages: [
+      {
+        jobs: [{ deliveryId: 5, attempt: 2, topic: 'orders', partition: 1, record: plainRecord }],
+        confirmed: [1, 2 ** 40],
+        lost: [3],
+      },
+    ],
+  }),
+];
+
+export const messageTargets: readonly Target[] = [
+  ...[...logMessages, ...adminMessages],
+  ...[...keyMessages, ...queueMessages],
+];

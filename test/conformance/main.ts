@@ -25,6 +25,7 @@ import { runKafkaClients } from './kafka/suite.ts';
 import { cutNetworkSuite } from './outages/cut-networks.ts';
 import { powerCutSuite } from './outages/power-cuts.ts';
 import { pythonSuite } from './python.ts';
+import { queueSuite } from './queue/suite.ts';
 
 /**
  * `npm run conformance [-- --suite ID … --client ID,… --server HOST:PORT|kafka --write-table --results FILE | --admin-methods]`:
@@ -57,6 +58,7 @@ const suites: Readonly<Record<string, (folder: string) => Promise<Result[]>>> = 
   'beside-kafka': (folder) => runSuite(besideKafkaSuite, folder),
   cluster: (folder) => runSuite(clusterSuite, folder),
   'event-store': (folder) => runSuite(eventStoreSuite, folder),
+  queue: (folder) => runSuite(queueSuite, folder),
 };
 
 async function main(): Promise<void> {

@@ -651,7 +651,7 @@ export class Admin {
     return this.#groups.delete(groupId, options);
   }
 
-  /** Creates a queue, or gives an existing one these settings. Settings that are left out get their defaults. */
+  /** Creates a queue, or gives an existing one these settings. Those that are left out get their defaults, except `deadLetters`. */
   createQueue(
     name: string,
     spec: QueueSpec,

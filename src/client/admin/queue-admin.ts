@@ -158,7 +158,12 @@ export class QueueAdmin {
     const names = ofJobs.flat().map(partitionName);
     const partitions = names.flatMap((each) => byName.get(each) ?? []);
     const obstacles = [
-      ...topics.filter(({ error }) => error !== undefined).map(({ error }) => error!.message),
+      ...topics
+        .filter(({ error }) => error !== undefined)
+        .map(
+          ({ error }) =>
+            `${error!.message}; create the queue again with the topics that it is to read`,
+        ),
       ...names.flatMap((each) => {
         const { obstacle = 'no leader has loaded its jobs' } = byName.get(each) ?? {};
         return obstacle === '' ? [] : [`${each}: ${obstacle}`];

@@ -37,7 +37,7 @@ export async function redrive(
       call.signal?.throwIfAborted();
       const chosen = records.slice(0, limit - count);
       const foreign = chosen.find((record) => headerText(record, DeadLetterHeader.queue) !== name);
-      if (foreign !== undefined) throw foreignRecord(name, foreign);
+      if (foreign !== undefined) throw foreignRecord(name, foreign, count);
       await producer.sendBatch(
         chosen.map(({ key, value, headers }) => ({ topic: redriveTopic, key, value, headers })),
       );
@@ -47,6 +47,10 @@ export async function redrive(
       count += chosen.length;
       if (count === limit) break;
     }
+  } catch (cause) {
+    if (!VarveError.is(cause) || cause.code !== 'UNKNOWN_TOPIC_OR_PARTITION') throw cause;
+    const message = `${deadLetters} or ${redriveTopic} was deleted; create queue ${name} again, which creates them and keeps its jobs`;
+    throw new VarveError(cause.code, message, { cause });
   } finally {
     await Promise.all([consumer.close(), producer.close()]);
   }
@@ -54,9 +58,13 @@ export async function redrive(
 }
 
 /** A redrive deletes what it has copied, so it must not touch records that others have put there. */
-const foreignRecord = (queue: string, { topic, partition, offset }: FailedRecord): VarveError =>
+const foreignRecord = (
+  queue: string,
+  { topic, partition, offset }: FailedRecord,
+  count: number,
+): VarveError =>
   new VarveError(
     'INVALID_ARGUMENT',
-    `the record at offset ${offset} of ${topic}-${partition} is no dead letter of queue ${queue}; to go on, delete the records up to it with \`admin.deleteRecords\``,
+    `the record at offset ${offset} of ${topic}-${partition} is no dead letter of queue ${queue}, so the redrive has stopped after ${count} letters; save what the topic has up to that record, and delete that with \`admin.deleteRecords\` or kafka-delete-records`,
     { record: { topic, partition, offset } },
   );

@@ -36,7 +36,7 @@ export function createQueue(
     throw refused('INVALID_REQUEST', detail);
   }
   const known = image.queues.get(request.name);
-  const queue = { ...settingsOf(request), queueId: known?.queueId ?? plan.position };
+  const queue = { ...settingsOf(request, known), queueId: known?.queueId ?? plan.position };
   if (known === undefined && image.queues.size >= MAX_QUEUES)
     throw refused('POLICY_VIOLATION', `a cluster has at most ${MAX_QUEUES} queues`);
   checkTopics(image, queue, known);
@@ -72,7 +72,10 @@ export function describeQueue(image: MetadataImage, queue: QueueImage): Queue {
 export const unknownQueue = (name: string): ApiError =>
   refused('UNKNOWN_QUEUE', `there is no queue ${JSON.stringify(name.slice(0, 300))}`);
 
-function settingsOf(request: CreateQueueRequest): Omit<QueueImage, 'queueId'> {
+function settingsOf(
+  request: CreateQueueRequest,
+  known: QueueImage | undefined,
+): Omit<QueueImage, 'queueId'> {
   const { name, attempts = 5, lockMs = 30_000, holdRetention = true } = request;
   if (!/^[\w.-]{1,200}$/.test(name)) {
     const detail = `queue name ${JSON.stringify(name.slice(0, 300))} must have 1 to 200 characters of a-z, A-Z, 0-9, ".", "_" and "-"`;
@@ -97,7 +100,8 @@ function settingsOf(request: CreateQueueRequest): Omit<QueueImage, 'queueId'> {
     firstBackoffMs: within('the first back-off in ms', firstBackoffMs, 0, MAX_DELAY_MS),
     maxBackoffMs: within('the longest back-off in ms', maxBackoffMs, firstBackoffMs, MAX_DELAY_MS),
     lockMs: within('the lock in ms', lockMs, 1_000, 3_600_000),
-    deadLetters: request.deadLetters || `${name}.dead-letters`,
+    // Another topic would hide the dead letters that there are.
+    deadLetters: request.deadLetters || known?.deadLetters || `${name}.dead-letters`,
     holdRetention,
   };
 }

@@ -28,7 +28,7 @@ test('each option reaches the queue, and a second create sets the defaults again
     '',
   ]);
   expect((await queue('create all --topic mail --topic post')).stdout).toBe(
-    'queue all is ready (topics: mail,post, attempts: 5, back-off: 1s-10m, lock: 30s, dead letters: all.dead-letters, holds retention: yes)\n',
+    'queue all is ready (topics: mail,post, attempts: 5, back-off: 1s-10m, lock: 30s, dead letters: morgue, holds retention: yes)\n',
   );
   expect(await json('delete all')).toEqual({ name: 'all' });
   expect(await json('list')).toEqual([]);

@@ -31,6 +31,11 @@ test('dead letters never expire, unless their topic has a retention of its own',
   ]).toEqual(['-1', '-1', '1000']);
 });
 
+test('a queue keeps its dead letters unless others are named', async () => {
+  const { admin, run } = await queueWorld({ deadLetters: 'mine' });
+  expect((await run(admin.createQueue('q', { topics: ['t'] }))).deadLetters).toBe('mine');
+});
+
 test('a queue that could drop jobs is refused, and leaves nothing behind', async () => {
   const { admin, run, failure } = await queueWorld();
   await run(admin.createTable('table'));

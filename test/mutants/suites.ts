@@ -96,6 +96,18 @@ const keyClusters: Suite = {
   }),
 };
 
+/** The same clusters, used by the producers and workers of a queue. */
+const queueClusters: Suite = {
+  ...keyClusters,
+  name: 'queue-clusters',
+  command: (seed, seeds) => ({
+    args: [
+      ...['test/simulation/main.ts', '--suite', 'queues', '--whole', '--workers', '1'],
+      ...['--from', `${seed}`, '--seeds', `${seeds}`],
+    ],
+  }),
+};
+
 /** Drawn programs that use the client. */
 const client: Suite = {
   name: 'client',
@@ -151,6 +163,10 @@ const all: readonly Suite[] = [
   cluster,
   keyClusters,
   vitest('key-scenarios', ['test/simulation/scenarios/keys.smoke.test.ts']),
+  queueClusters,
+  vitest('queue-scenarios', ['test/simulation/scenarios/queues.smoke.test.ts']),
+  vitest('queue-rules', ['test/unit/queue']),
+  vitest('queues', ['test/unit/broker/queues']),
   vitest('raft-transcripts', ['test/transcript/raft']),
   property('log', 200, 15),
   property('quorum', 300),

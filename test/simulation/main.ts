@@ -4,6 +4,7 @@ import { clusterSuite } from './cluster/cluster-suite.ts';
 import { describeStates, runCrashStates } from './crash-states/run-crash-states.ts';
 import { dropSyncs } from './drop-syncs.ts';
 import { keysSuite } from './keys/keys-suite.ts';
+import { queuesSuite } from './queues/queues-suite.ts';
 import { quorumSuite } from './quorum/quorum-suite.ts';
 import { runSeed, type SeedResult } from './run-seed.ts';
 import { runSuite, SUITE_USAGE } from './seed-suite.ts';
@@ -94,7 +95,8 @@ try {
   else if (suite === 'cluster') process.exitCode = await runSuite(clusterSuite, args);
   else if (suite === 'client') process.exitCode = await runSuite(clientSuite, args);
   else if (suite === 'keys') process.exitCode = await runSuite(keysSuite, args);
-  else throw new Error(`there is no suite ${suite}, but raft, cluster, client and keys`);
+  else if (suite === 'queues') process.exitCode = await runSuite(queuesSuite, args);
+  else throw new Error(`there is no suite ${suite}, but raft, cluster, client, keys and queues`);
 } catch (error) {
   console.error(error instanceof Error ? error.message : error);
   console.error(suite === undefined ? USAGE : SUITE_USAGE);

@@ -6,6 +6,7 @@ import {
   RpcCode,
   RpcError,
   type RpcStatus,
+  type ServerHandlers,
   type StreamEvents,
   type Transport,
 } from '../../src/rpc/transport.ts';
@@ -32,6 +33,8 @@ export class Wires {
   attempts = 0;
   /** Messages that were swallowed. */
   swallowed = 0;
+  /** Stands between the network and each service that begins to listen. It lives and dies with the process. */
+  intercept: (host: string, service: ServerHandlers) => ServerHandlers = (_, service) => service;
 
   constructor(network: SimulatedNetwork) {
     this.#network = network;
@@ -68,7 +71,7 @@ export class Wires {
     const open = new Set<Wire>();
     this.#ends.set(incarnation, { end, open });
     return {
-      listen: (at, service, options) => end.listen(at, service, options),
+      listen: (at, service, options) => end.listen(at, this.intercept(address, service), options),
       connect: (to, options) => {
         this.attempts++;
         const passes = (from: string, at: string): boolean => {

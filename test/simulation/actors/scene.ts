@@ -1,4 +1,4 @@
-import { type Client, openClient } from '../../../src/client/client.ts';
+import { type Client, type ClientOptions, openClient } from '../../../src/client/client.ts';
 import type { ClientEnv } from '../../../src/client/client-env.ts';
 import { VarveError } from '../../../src/client/errors.ts';
 import type { Transport } from '../../../src/rpc/transport.ts';
@@ -30,11 +30,14 @@ export const sleep = (scene: Scene, ms: number): Promise<void> =>
   });
 
 /** A client of its own; waits until there is a broker. */
-export async function connected(scene: Scene): Promise<Client> {
+export async function connected(
+  scene: Scene,
+  options: Partial<ClientOptions> = {},
+): Promise<Client> {
   const { brokers, env, transport } = scene;
   for (;;) {
     try {
-      return await openClient({ brokers }, { env, transport });
+      return await openClient({ brokers, ...options }, { env, transport });
     } catch (error) {
       if (!VarveError.is(error) || !error.retriable) throw error;
       await sleep(scene, 20);

@@ -134,9 +134,11 @@ async function play(
     FINISHING_MS,
     () => ['too little is done', ...load.lacking].join(', '),
     () =>
-      load.acknowledged >= LEAST.acknowledged &&
-      load.operations >= LEAST.operations &&
-      load.lacking.length === 0,
+      // Only an error ends a load so early.
+      isFinished ||
+      (load.acknowledged >= LEAST.acknowledged &&
+        load.operations >= LEAST.operations &&
+        load.lacking.length === 0),
   );
   world.endLoad();
   await within(

@@ -1,0 +1,221 @@
+import { AcknowledgeType } from '../../../src/rpc/api/queue-service.ts';
+import type { Violation } from '../checkers/all.ts';
+import {
+  type DeadLetter,
+  type Delivery,
+  QUEUE,
+  type QueueHistory,
+  type QueueRules,
+  type SeenRecord,
+  TOPIC,
+} from './queue-history.ts';
+
+const { accept, retry, reject, release } = AcknowledgeType;
+
+type Checker = (history: QueueHistory) => Iterable<string>;
+
+const CHECKERS: Readonly<Record<string, Checker>> = {
+  'no job is lost': noJobIsLost,
+  'retention keeps unfinished jobs': ({ deleted }) =>
+    deleted === 0 ? [] : [`the records of ${deleted} unfinished jobs were deleted`],
+  'records are unchanged': recordsAreUnchanged,
+  'a finished job does not return': finishedJobsDoNotReturn,
+  'attempts follow each other': attemptsFollowEachOther,
+  'only failed attempts count': onlyFailuresCount,
+  'a retry waits': retriesWait,
+  'dead letters are deserved': lettersAreDeserved,
+  'the client tells the truth': clientTellsTheTruth,
+};
+
+export const queueViolationsOf = (history: QueueHistory): Violation[] =>
+  Object.entries(CHECKERS).flatMap(([checker, check]) =>
+    Array.from(check(history), (problem) => ({ checker, problem })),
+  );
+
+/** How often the checkers had something hard to judge. */
+export function countsOf(history: QueueHistory): [string, number][] {
+  const { runs, letters } = history;
+  const accepted = new Map(runs.flatMap((run) => (run.acceptedStep ? [[run.value, run]] : [])));
+  const late = runs.filter(
+    ({ value, beganStep, isRedriven }) =>
+      !isRedriven && beganStep > (accepted.get(value)?.acceptedStep ?? Infinity),
+  );
+  const moved = [...storedPairs(history)].filter(
+    ([one, next]) => one.outcome!.type === retry && one.host !== next.host,
+  );
+  return [
+    ['dead letters', letters.size],
+    ['dead letters of lost workers', [...letters.values()].filter(tellsOfLostWorker).length],
+    ['deliveries by deposed leaders', [...lateDeliveries(history)].length],
+    ['retries that returned from another broker', moved.length],
+    ['runs after a confirmed accept', late.length],
+  ];
+}
+
+/** In the end a program has done each acknowledged job, and a broker has heard of it; or it is a dead letter. */
+function* noJobIsLost({ jobs, runs, deliveries, lastLetters }: QueueHistory): Iterable<string> {
+  if (lastLetters === undefined) return;
+  const dead = valuesOf(lastLetters);
+  const done = valuesOf(runs.filter(({ isDone }) => isDone));
+  const accepted = valuesOf(deliveries.filter(({ outcome }) => outcome?.type === accept));
+  for (const { value, place } of jobs.values()) {
+    if (place !== undefined && !dead.has(value) && !(done.has(value) && accepted.has(value)))
+      yield `${value} at ${place.partition}/${place.offset} is neither accepted nor a dead letter`;
+  }
+}
+
+/** Jobs, dead letters and redriven jobs have the key, headers and place of the record that was sent. */
+function* recordsAreUnchanged({ jobs, runs, letters }: QueueHistory): Iterable<string> {
+  const describe = ({ topic, partition, offset, key, headers }: SeenRecord): string =>
+    JSON.stringify({ topic, partition, offset, key, headers });
+  for (const seen of [...runs, ...letters.values()]) {
+    const job = jobs.get(seen.value);
+    const sent = job && describe({ ...seen, ...job.place, ...job, topic: TOPIC });
+    if (describe(seen) !== sent)
+      yield `${seen.value} is ${describe(seen)}, and was sent as ${sent}`;
+  }
+}
+
+/**
+ * Once a broker has confirmed the last outcome of a job, only a deposed leader sends it again. That is another broker,
+ * and it can store no outcome. An accepted job becomes no dead letter.
+ */
+function* finishedJobsDoNotReturn(history: QueueHistory): Iterable<string> {
+  for (const [last, late] of lateDeliveries(history)) {
+    if (late.host === last.host || isStored(late))
+      yield `${nameOf(late)} was sent after ${nameOf(last)} had finished it`;
+  }
+  const dead = valuesOf([...history.letters.values(), ...history.deliveries.filter(isRedriven)]);
+  for (const delivery of history.deliveries) {
+    const isAccepted = isStored(delivery) && delivery.outcome!.type === accept;
+    if (isAccepted && !delivery.isRedriven && dead.has(delivery.value))
+      yield `${nameOf(delivery)} was accepted, and is a dead letter, too`;
+  }
+}
+
+/** The deliveries whose outcomes were stored do not overlap, and their attempts rise. */
+function* attemptsFollowEachOther(history: QueueHistory): Iterable<string> {
+  for (const [one, next] of storedPairs(history)) {
+    const overlaps = next.sent.step < one.outcome!.received.step;
+    if (overlaps || isLast(one, history.rules) || next.attempt <= one.attempt)
+      yield `the outcomes of both ${nameOf(one)} and ${nameOf(next)} were stored`;
+  }
+}
+
+function* onlyFailuresCount({ deliveries }: QueueHistory): Iterable<string> {
+  const failed = new Set<string>();
+  for (const delivery of deliveries) {
+    const { value, attempt, outcome, hasLostWorker } = delivery;
+    if (attempt > 1 && !failed.has(`${value} ${delivery.isRedriven} ${attempt - 1}`))
+      yield `${nameOf(delivery)} follows no attempt that has failed`;
+    if (hasLostWorker || outcome?.type === retry)
+      failed.add(`${value} ${delivery.isRedriven} ${attempt}`);
+  }
+}
+
+/** By the wall clocks of the broker that took the retry, and of the one that sends the job again. */
+function* retriesWait(history: QueueHistory): Iterable<string> {
+  const { firstMs, maxMs } = history.rules.backoff;
+  for (const [one, next] of storedPairs(history)) {
+    const { type, received, delayMs } = one.outcome!;
+    if (type !== retry || next.attempt !== one.attempt + 1) continue;
+    const leastMs = delayMs ?? Math.min(firstMs * 2 ** (one.attempt - 1), maxMs) / 2;
+    const waitedMs = next.sent.wallMs - received.wallMs;
+    if (waitedMs < leastMs && !hasJumped(history, next, received.step))
+      yield `${nameOf(next)} was sent after ${waitedMs} of ${leastMs} ms`;
+  }
+}
+
+/** A broker may find a job due, and send it after its clock has jumped back. */
+const hasJumped = (
+  { deliveries }: QueueHistory,
+  { host, sent }: Delivery,
+  since: number,
+): boolean =>
+  deliveries.findLast((each) => each.host === host && each.sent.step < since)?.sent.jumps !==
+  sent.jumps;
+
+/** A dead letter names an attempt that was rejected, or that was the last and has failed. Only such jobs are redriven. */
+function* lettersAreDeserved({ deliveries, letters, rules }: QueueHistory): Iterable<string> {
+  const fatal = Map.groupBy(
+    deliveries.filter((each) => isFatal(each, rules)),
+    ({ value }) => value,
+  );
+  for (const letter of letters.values()) {
+    const { value, queue, attempts, error } = letter;
+    const explains = ({ attempt, outcome }: Delivery): boolean =>
+      attempt === attempts && (outcome ? outcome.error === error : tellsOfLostWorker(letter));
+    if (queue !== QUEUE || !fatal.get(value)?.some(explains))
+      yield `${value} is a dead letter of ${queue} after ${attempts} attempts: ${error}`;
+  }
+  for (const delivery of deliveries.filter(isRedriven))
+    if (!fatal.has(delivery.value)) yield `${nameOf(delivery)} is redriven, and never died`;
+}
+
+/** No delivery runs twice, and `accept()` resolves only after a broker has confirmed it. */
+function* clientTellsTheTruth({ deliveries, runs }: QueueHistory): Iterable<string> {
+  const byValue = Map.groupBy(deliveries, ({ value }) => value);
+  for (const [value, own] of Map.groupBy(runs, ({ value }) => value)) {
+    const sent = byValue.get(value) ?? [];
+    const accepts = sent.filter(({ outcome }) => outcome?.type === accept).length;
+    const confirmed = sent.filter((each) => isStored(each) && each.outcome!.type === accept);
+    if (own.length > sent.length)
+      yield `${value} ran ${own.length} times in ${sent.length} deliveries`;
+    if (accepts > own.filter(({ isDone }) => isDone).length)
+      yield `${value} was accepted more often than it was done`;
+    for (const { acceptedStep } of own) {
+      if (acceptedStep && !confirmed.some((each) => each.confirmed!.step < acceptedStep))
+        yield `the accept of ${value} resolved without a confirmation`;
+    }
+  }
+}
+
+/** The deliveries of each job before any redrive. Redriven copies cannot be told apart. */
+const firstLives = ({ deliveries }: QueueHistory): Iterable<Delivery[]> =>
+  Map.groupBy(
+    deliveries.filter((each) => !each.isRedriven),
+    ({ value }) => value,
+  ).values();
+
+/** Each delivery whose outcome was stored, with the next such one of its job. */
+function* storedPairs(history: QueueHistory): Iterable<readonly [Delivery, Delivery]> {
+  for (const all of firstLives(history)) {
+    const stored = all.filter(isStored);
+    for (let at = 1; at < stored.length; at++) yield [stored[at - 1]!, stored[at]!];
+  }
+}
+
+/** The delivery that has finished a job, with each one that was sent after its confirmation. */
+function* lateDeliveries(history: QueueHistory): Iterable<readonly [Delivery, Delivery]> {
+  for (const all of firstLives(history)) {
+    const last = all.find((each) => isStored(each) && isLast(each, history.rules));
+    if (last === undefined) continue;
+    for (const late of all) if (late.sent.step > last.confirmed!.step) yield [last, late];
+  }
+}
+
+/** A release is confirmed without a save. */
+const isStored = ({ confirmed, outcome }: Delivery): boolean =>
+  confirmed !== undefined && outcome?.type !== release;
+
+const isLast = (delivery: Delivery, rules: QueueRules): boolean =>
+  delivery.outcome?.type === accept || isFatal(delivery, rules);
+
+/** The first lost worker only makes a job a suspect. */
+const isFatal = (
+  { outcome, attempt, hasLostWorker }: Delivery,
+  { attempts }: QueueRules,
+): boolean =>
+  outcome?.type === reject ||
+  (attempt >= attempts && (outcome?.type === retry || (hasLostWorker === true && attempt > 1)));
+
+const isRedriven = (delivery: Delivery): boolean => delivery.isRedriven;
+
+const tellsOfLostWorker = ({ error }: DeadLetter): boolean =>
+  /^the (connection to the worker has ended|worker was silent)/.test(error);
+
+const valuesOf = (records: readonly SeenRecord[]): Set<string> =>
+  new Set(records.map(({ value }) => value));
+
+const nameOf = ({ value, attempt, host }: Delivery): string =>
+  `${value} in attempt ${attempt} at ${host}`;

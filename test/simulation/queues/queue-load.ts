@@ -1,0 +1,256 @@
+import type { Client } from '../../../src/client/client.ts';
+import { headerText } from '../../../src/client/consumer/record-headers.ts';
+import { VarveError } from '../../../src/client/errors.ts';
+import { answered, connected, type Scene, sleep } from '../actors/scene.ts';
+import type { Violation } from '../checkers/all.ts';
+import type { ClusterLoad } from '../cluster/cluster-load.ts';
+import type { ClusterWorld } from '../cluster/cluster-world.ts';
+import type { ReplicaCheck } from '../cluster/compare-replicas.ts';
+import { countsOf, queueViolationsOf } from './queue-checkers.ts';
+import {
+  DEAD_LETTERS,
+  type DeadLetter,
+  headersOf,
+  QUEUE,
+  QueueHistory,
+  type Rule,
+  type SentJob,
+  TOPIC,
+} from './queue-history.ts';
+import { tapWork } from './work-tap.ts';
+import { CLIENT_OPTIONS, WorkerMachine } from './workers.ts';
+
+const PARTITIONS = 3;
+/** Retention would delete a record long before most jobs are finished. */
+const CONFIGS = { 'retention.ms': '200', 'segment.ms': '1500' };
+/** The faults of the cluster also cut off the host `clients`. */
+const WORKER_HOSTS = ['clients', 'worker-1', 'worker-2', 'worker-3'];
+const DELETED = 'records were deleted before their jobs were finished';
+const DAY_MS = 86_400_000;
+
+const WEIGHTS: Readonly<Record<Rule, number>> = {
+  ...{ succeeds: 220, 'is slow': 6, 'fails once': 20, 'is delayed': 20, 'always fails': 4 },
+  ...{ 'fails until it is redriven': 6, 'is rejected': 6, 'kills its worker': 1 },
+};
+const WHEEL = Object.entries(WEIGHTS).flatMap(([rule, weight]) =>
+  Array<Rule>(weight).fill(rule as Rule),
+);
+
+/** The load goes on until each of these has occurred so often. */
+const LEAST = { 'acknowledged jobs': 600, 'runs of handlers': 300, 'redriven jobs': 5 };
+
+/** Producers, workers that come and go, and somebody who redrives. */
+export class QueueLoad implements ClusterLoad {
+  readonly compacted: ReadonlyMap<string, ReplicaCheck> = new Map();
+  readonly #world: ClusterWorld;
+  readonly #scene: Scene;
+  readonly #history: QueueHistory;
+  readonly #workers: WorkerMachine[];
+  readonly #busy = new Set<string>();
+  #working: Promise<unknown> | undefined;
+  #client: Client | undefined;
+
+  constructor(world: ClusterWorld) {
+    const random = world.scene.random.fork('queue');
+    this.#world = world;
+    this.#scene = world.scene;
+    this.#history = new QueueHistory({
+      attempts: random.pick([1, 2, 3, 5]),
+      backoff: { firstMs: random.pick([0, 50, 400]), maxMs: 1_000 },
+      lockMs: random.pick([1_000, 3_000]),
+    });
+    this.#workers = WORKER_HOSTS.map((host) => new WorkerMachine(host, world, this.#history));
+    tapWork(world, this.#history);
+    const { onLogged } = world.cluster;
+    world.cluster.onLogged = (id, line) => {
+      if (line.message === DELETED) this.#history.deleted += Number(line.fields['count']);
+      onLogged(id, line);
+    };
+  }
+
+  get busy(): string[] {
+    return [...this.#busy];
+  }
+
+  get acknowledged(): number {
+    return this.#history.countOf('acknowledged jobs');
+  }
+
+  get operations(): number {
+    return this.#history.deliveries.length;
+  }
+
+  get lacking(): string[] {
+    return Object.entries(LEAST).flatMap(([name, least]) =>
+      this.#history.countOf(name) < least ? [name] : [],
+    );
+  }
+
+  async run(): Promise<void> {
+    this.#client = await connected(this.#scene, CLIENT_OPTIONS);
+    await this.#until('making the queue', this.#makeQueue());
+    this.#working = Promise.all(
+      this.#workers.map((worker) =>
+        worker.run().catch((error) => this.#world.cluster.errors.push(error)),
+      ),
+    );
+    await Promise.all([
+      ...['a', 'b'].map((name) => this.#until(`producer ${name}`, this.#produce(name))),
+      this.#until('the redrives', this.#redrive()),
+    ]);
+  }
+
+  async readAll(): Promise<void> {
+    this.#outrunJumps();
+    await this.#drain();
+    for (const worker of this.#workers) worker.stop();
+    await this.#until('the workers', this.#working!);
+    await this.#until('retention', this.#untilAllIsDeleted());
+    this.#history.lastLetters = await this.#until('the dead letters', this.#readLetters());
+    await this.#client!.close();
+  }
+
+  inspect(): string[] {
+    return [];
+  }
+
+  violations(): Violation[] {
+    return queueViolationsOf(this.#history);
+  }
+
+  counts(): Iterable<readonly [string, number]> {
+    return [...this.#history.counts, ...countsOf(this.#history)];
+  }
+
+  async #makeQueue(): Promise<void> {
+    const admin = this.#client!.admin();
+    const topic = {
+      name: TOPIC,
+      partitionCount: PARTITIONS,
+      replicationFactor: 3,
+      configs: CONFIGS,
+    };
+    await answered(this.#scene, (options) => admin.createTopic(topic, options)).catch((error) => {
+      if (!VarveError.is(error, 'TOPIC_ALREADY_EXISTS')) throw error;
+    });
+    const spec = { topics: [TOPIC], ...this.#history.rules };
+    await answered(this.#scene, (options) => admin.createQueue(QUEUE, spec, options));
+  }
+
+  async #produce(name: string): Promise<void> {
+    const [scene, history] = [this.#scene, this.#history];
+    const random = scene.random.fork(`producer ${name}`);
+    const producer = this.#client!.producer({ key: 'string', value: 'string' });
+    const send = async (value: string): Promise<void> => {
+      const key = random.chance(0.2) ? null : `key ${random.below(50)}`;
+      const headers = [{ key: 'of', value: Buffer.from(value) }].slice(random.below(2));
+      const record = { key, value, timestampMs: scene.env.clock.wallMs() };
+      const job: SentJob = { ...record, headers: headersOf(headers), rule: random.pick(WHEEL) };
+      history.jobs.set(value, job);
+      try {
+        job.place = await producer.send({ topic: TOPIC, ...record, headers });
+        history.count('acknowledged jobs');
+      } catch (error) {
+        if (!isInterruption(error)) throw error;
+      }
+    };
+    const sends: Promise<void>[] = [];
+    while (!scene.isOver()) {
+      for (let left = random.between(1, 8); left > 0; left--)
+        sends.push(send(`job ${name}${sends.length}`));
+      await sleep(scene, random.between(1, 12));
+    }
+    await Promise.all(sends);
+    await producer.close();
+  }
+
+  /** Reads the dead letters first, so that the checkers see them. */
+  async #redrive(): Promise<void> {
+    const scene = this.#scene;
+    const random = scene.random.fork('redrives');
+    while (!scene.isOver()) {
+      await sleep(scene, random.between(10, 80));
+      const { length } = await this.#readLetters();
+      this.#world.note(() => `there are ${length} dead letters`);
+      if (length === 0) continue;
+      const options = { limit: random.between(1, length), timeoutMs: random.pick([500, 10_000]) };
+      try {
+        this.#history.count('redriven jobs', await this.#client!.admin().redrive(QUEUE, options));
+      } catch (error) {
+        if (!isInterruption(error)) throw error;
+        this.#world.note(() => `a redrive is interrupted: ${error}`);
+        this.#history.count('interrupted redrives');
+      }
+    }
+  }
+
+  async #readLetters(): Promise<DeadLetter[]> {
+    const records = await answered(this.#scene, () =>
+      Array.fromAsync(
+        this.#client!.consumer({
+          ...{ topics: [DEAD_LETTERS], from: 'earliest', until: 'end' },
+          ...{ key: 'string', value: 'string' },
+        }),
+      ),
+    );
+    return records.map((record) => {
+      const told = (name: string): string => headerText(record, `__dlq.errors.${name}`) ?? '';
+      const letter = {
+        ...{ topic: told('topic'), partition: +told('partition'), offset: +told('offset') },
+        ...{ key: record.key, value: record.value! },
+        headers: headersOf(record.headers.filter(({ key }) => !key.startsWith('__dlq.'))),
+        ...{ queue: told('group'), attempts: +told('delivery.count'), error: told('message') },
+      };
+      this.#history.letters.set(record.offset, letter);
+      return letter;
+    });
+  }
+
+  /** A retry is due by the wall clock, and some clocks were hours ahead for a while. */
+  #outrunJumps(): void {
+    const { cluster, ids } = this.#world;
+    for (const id of ids) {
+      const { clock } = cluster.node(id).machine;
+      clock.jumpWall(cluster.clients.clock.wallMs() + DAY_MS / 2 - clock.wallMs());
+    }
+  }
+
+  async #drain(): Promise<void> {
+    const admin = this.#client!.admin();
+    for (;;) {
+      const { waiting, running, retrying, obstacles, partitions } = await answered(
+        this.#scene,
+        (options) => admin.describeQueue(QUEUE, options),
+      );
+      this.#busy.clear();
+      if (waiting + running + retrying + obstacles.length === 0) return;
+      this.#busy.add(`the queue has unfinished jobs: ${JSON.stringify({ obstacles, partitions })}`);
+      await sleep(this.#scene, 5);
+    }
+  }
+
+  /** A queue that has nothing to do holds no record back. */
+  async #untilAllIsDeleted(): Promise<void> {
+    const admin = this.#client!.admin();
+    const offsetsAt = async (at: 'earliest' | 'latest'): Promise<string> => {
+      const places = Array.from({ length: PARTITIONS }, (_, partition) => ({
+        ...{ topic: TOPIC, partition, at },
+      }));
+      const found = await answered(this.#scene, (options) => admin.listOffsets(places, options));
+      return `${found.map(({ offset }) => offset)}`;
+    };
+    while ((await offsetsAt('earliest')) !== (await offsetsAt('latest')))
+      await sleep(this.#scene, 5);
+  }
+
+  async #until<T>(name: string, work: Promise<T>): Promise<T> {
+    this.#busy.add(name);
+    const result = await work;
+    this.#busy.delete(name);
+    return result;
+  }
+}
+
+const isInterruption = (error: unknown): boolean =>
+  VarveError.is(error) &&
+  (error.retriable || ['DELIVERY_TIMEOUT', 'OUTCOME_UNKNOWN'].includes(error.code));

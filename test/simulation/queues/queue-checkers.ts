@@ -35,10 +35,9 @@ export const queueViolationsOf = (history: QueueHistory): Violation[] =>
 /** How often the checkers had something hard to judge. */
 export function countsOf(history: QueueHistory): [string, number][] {
   const { runs, letters } = history;
-  const accepted = new Map(runs.flatMap((run) => (run.acceptedStep ? [[run.value, run]] : [])));
+  const accepted = new Map(runs.flatMap((run) => (run.acceptedStep ? [[idOf(run), run]] : [])));
   const late = runs.filter(
-    ({ value, beganStep, isRedriven }) =>
-      !isRedriven && beganStep > (accepted.get(value)?.acceptedStep ?? Infinity),
+    (run) => !run.isRedriven && run.beganStep > (accepted.get(idOf(run))?.acceptedStep ?? Infinity),
   );
   const moved = [...storedPairs(history)].filter(
     ([one, next]) => one.outcome!.type === retry && one.host !== next.host,
@@ -55,22 +54,23 @@ export function countsOf(history: QueueHistory): [string, number][] {
 /** In the end a program has done each acknowledged job, and a broker has heard of it; or it is a dead letter. */
 function* noJobIsLost({ jobs, runs, deliveries, lastLetters }: QueueHistory): Iterable<string> {
   if (lastLetters === undefined) return;
-  const dead = valuesOf(lastLetters);
-  const done = valuesOf(runs.filter(({ isDone }) => isDone));
-  const accepted = valuesOf(deliveries.filter(({ outcome }) => outcome?.type === accept));
+  const dead = idsOf(lastLetters);
+  const done = idsOf(runs.filter(({ isDone }) => isDone));
+  const accepted = idsOf(deliveries.filter(({ outcome }) => outcome?.type === accept));
   for (const { value, place } of jobs.values()) {
-    if (place !== undefined && !dead.has(value) && !(done.has(value) && accepted.has(value)))
-      yield `${value} at ${place.partition}/${place.offset} is neither accepted nor a dead letter`;
+    const id = place && idOf({ ...place, value });
+    if (id !== undefined && !dead.has(id) && !(done.has(id) && accepted.has(id)))
+      yield `${id} is neither accepted nor a dead letter`;
   }
 }
 
-/** Jobs, dead letters and redriven jobs have the key, headers and place of the record that was sent. */
+/** Jobs, dead letters and redriven jobs have the topic, key and headers of the record that was sent. */
 function* recordsAreUnchanged({ jobs, runs, letters }: QueueHistory): Iterable<string> {
-  const describe = ({ topic, partition, offset, key, headers }: SeenRecord): string =>
-    JSON.stringify({ topic, partition, offset, key, headers });
+  const describe = ({ topic, key, headers }: SeenRecord): string =>
+    JSON.stringify({ topic, key, headers });
   for (const seen of [...runs, ...letters.values()]) {
     const job = jobs.get(seen.value);
-    const sent = job && describe({ ...seen, ...job.place, ...job, topic: TOPIC });
+    const sent = job && describe({ ...seen, ...job, topic: TOPIC });
     if (describe(seen) !== sent)
       yield `${seen.value} is ${describe(seen)}, and was sent as ${sent}`;
   }
@@ -85,10 +85,10 @@ function* finishedJobsDoNotReturn(history: QueueHistory): Iterable<string> {
     if (late.host === last.host || isStored(late))
       yield `${nameOf(late)} was sent after ${nameOf(last)} had finished it`;
   }
-  const dead = valuesOf([...history.letters.values(), ...history.deliveries.filter(isRedriven)]);
+  const dead = idsOf([...history.letters.values(), ...history.deliveries.filter(isRedriven)]);
   for (const delivery of history.deliveries) {
     const isAccepted = isStored(delivery) && delivery.outcome!.type === accept;
-    if (isAccepted && !delivery.isRedriven && dead.has(delivery.value))
+    if (isAccepted && !delivery.isRedriven && dead.has(idOf(delivery)))
       yield `${nameOf(delivery)} was accepted, and is a dead letter, too`;
   }
 }
@@ -105,11 +105,11 @@ function* attemptsFollowEachOther(history: QueueHistory): Iterable<string> {
 function* onlyFailuresCount({ deliveries }: QueueHistory): Iterable<string> {
   const failed = new Set<string>();
   for (const delivery of deliveries) {
-    const { value, attempt, outcome, hasLostWorker } = delivery;
-    if (attempt > 1 && !failed.has(`${value} ${delivery.isRedriven} ${attempt - 1}`))
+    const { attempt, outcome, hasLostWorker } = delivery;
+    const life = `${idOf(delivery)} ${delivery.isRedriven}`;
+    if (attempt > 1 && !failed.has(`${life} ${attempt - 1}`))
       yield `${nameOf(delivery)} follows no attempt that has failed`;
-    if (hasLostWorker || outcome?.type === retry)
-      failed.add(`${value} ${delivery.isRedriven} ${attempt}`);
+    if (hasLostWorker || outcome?.type === retry) failed.add(`${life} ${attempt}`);
   }
 }
 
@@ -139,33 +139,33 @@ const hasJumped = (
 function* lettersAreDeserved({ deliveries, letters, rules }: QueueHistory): Iterable<string> {
   const fatal = Map.groupBy(
     deliveries.filter((each) => isFatal(each, rules)),
-    ({ value }) => value,
+    idOf,
   );
   for (const letter of letters.values()) {
-    const { value, queue, attempts, error } = letter;
+    const { queue, attempts, error } = letter;
     const explains = ({ attempt, outcome }: Delivery): boolean =>
       attempt === attempts && (outcome ? outcome.error === error : tellsOfLostWorker(letter));
-    if (queue !== QUEUE || !fatal.get(value)?.some(explains))
-      yield `${value} is a dead letter of ${queue} after ${attempts} attempts: ${error}`;
+    if (queue !== QUEUE || !fatal.get(idOf(letter))?.some(explains))
+      yield `${idOf(letter)} is a dead letter of ${queue} after ${attempts} attempts: ${error}`;
   }
   for (const delivery of deliveries.filter(isRedriven))
-    if (!fatal.has(delivery.value)) yield `${nameOf(delivery)} is redriven, and never died`;
+    if (!fatal.has(idOf(delivery))) yield `${nameOf(delivery)} is redriven, and never died`;
 }
 
 /** No delivery runs twice, and `accept()` resolves only after a broker has confirmed it. */
 function* clientTellsTheTruth({ deliveries, runs }: QueueHistory): Iterable<string> {
-  const byValue = Map.groupBy(deliveries, ({ value }) => value);
-  for (const [value, own] of Map.groupBy(runs, ({ value }) => value)) {
-    const sent = byValue.get(value) ?? [];
+  const byId = Map.groupBy(deliveries, idOf);
+  for (const [id, own] of Map.groupBy(runs, idOf)) {
+    const sent = byId.get(id) ?? [];
     const accepts = sent.filter(({ outcome }) => outcome?.type === accept).length;
     const confirmed = sent.filter((each) => isStored(each) && each.outcome!.type === accept);
     if (own.length > sent.length)
-      yield `${value} ran ${own.length} times in ${sent.length} deliveries`;
+      yield `${id} ran ${own.length} times in ${sent.length} deliveries`;
     if (accepts > own.filter(({ isDone }) => isDone).length)
-      yield `${value} was accepted more often than it was done`;
+      yield `${id} was accepted more often than it was done`;
     for (const { acceptedStep } of own) {
       if (acceptedStep && !confirmed.some((each) => each.confirmed!.step < acceptedStep))
-        yield `the accept of ${value} resolved without a confirmation`;
+        yield `the accept of ${id} resolved without a confirmation`;
     }
   }
 }
@@ -174,7 +174,7 @@ function* clientTellsTheTruth({ deliveries, runs }: QueueHistory): Iterable<stri
 const firstLives = ({ deliveries }: QueueHistory): Iterable<Delivery[]> =>
   Map.groupBy(
     deliveries.filter((each) => !each.isRedriven),
-    ({ value }) => value,
+    idOf,
   ).values();
 
 /** Each delivery whose outcome was stored, with the next such one of its job. */
@@ -214,8 +214,15 @@ const isRedriven = (delivery: Delivery): boolean => delivery.isRedriven;
 const tellsOfLostWorker = ({ error }: DeadLetter): boolean =>
   /^the (connection to the worker has ended|worker was silent)/.test(error);
 
-const valuesOf = (records: readonly SeenRecord[]): Set<string> =>
-  new Set(records.map(({ value }) => value));
+const idsOf = (records: readonly SeenRecord[]): Set<string> => new Set(records.map(idOf));
 
-const nameOf = ({ value, attempt, host }: Delivery): string =>
-  `${value} in attempt ${attempt} at ${host}`;
+/** A producer stores a record twice if retention has deleted the first one before the repeat comes. Those are two jobs. */
+const idOf = ({
+  value,
+  partition,
+  offset,
+}: Pick<SeenRecord, 'value' | 'partition' | 'offset'>): string =>
+  `${value} (${partition}/${offset})`;
+
+const nameOf = (delivery: Delivery): string =>
+  `${idOf(delivery)} in attempt ${delivery.attempt} at ${delivery.host}`;

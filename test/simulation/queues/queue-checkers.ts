@@ -201,13 +201,13 @@ const isStored = ({ confirmed, outcome }: Delivery): boolean =>
 const isLast = (delivery: Delivery, rules: QueueRules): boolean =>
   delivery.outcome?.type === accept || isFatal(delivery, rules);
 
-/** The first lost worker only makes a job a suspect. */
+/** The first two lost workers only make a job a suspect. */
 const isFatal = (
   { outcome, attempt, hasLostWorker }: Delivery,
   { attempts }: QueueRules,
 ): boolean =>
   outcome?.type === reject ||
-  (attempt >= attempts && (outcome?.type === retry || (hasLostWorker === true && attempt > 1)));
+  (attempt >= attempts && (outcome?.type === retry || (hasLostWorker === true && attempt > 2)));
 
 const isRedriven = (delivery: Delivery): boolean => delivery.isRedriven;
 

@@ -31,7 +31,7 @@ export class Dispatcher implements LeadEvents {
 
   constructor(queue: QueueImage, parts: QueueParts) {
     this.queue = queue;
-    this.#parts = parts;
+    this.#parts = { ...parts, logger: parts.logger.child({ queue: queue.name }) };
   }
 
   /** @param led the partitions of the queue that this broker leads */

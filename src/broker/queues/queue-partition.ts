@@ -249,7 +249,7 @@ export class QueuePartition {
     if (count <= 0) return;
     this.#parts.outcomes.deleted.add(count);
     this.#parts.logger.warn(
-      { queue: this.#owner.queue.name, ...this.#partition.topicPartition, count },
+      { ...this.#partition.topicPartition, count },
       'records were deleted before their jobs were finished',
     );
   }

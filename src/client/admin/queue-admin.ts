@@ -1,5 +1,5 @@
 import { delay } from '../../env/abortable.ts';
-import { partitionName } from '../../model/ids.ts';
+import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
 import type { Queue, QueuePartition } from '../../rpc/generated/varve/v1/admin.ts';
 import { retryMs } from '../backoff.ts';
@@ -169,16 +169,11 @@ export class QueueAdmin {
         return obstacle === '' ? [] : [`${each}: ${obstacle}`];
       }),
     ];
-    const offsetSum = async (at: 'earliest' | 'latest'): Promise<number> => {
-      const ends = await admin.listOffsets(
-        ofDead!.map((each) => ({ ...each, at })),
-        options,
-      );
-      const failed = ends.find(({ error }) => error !== undefined);
-      if (failed !== undefined) throw failed.error;
-      return ends.reduce((sum, { offset }) => sum + offset, 0);
-    };
-    const dead = -(await offsetSum('earliest')) + (await offsetSum('latest'));
+    const dead = await this.#countRecords(ofDead!, options).catch((error: unknown) => {
+      if (!VarveError.is(error) || !error.retriable) throw error;
+      obstacles.push(`the dead letters cannot be counted: ${error.message}`);
+      return 0;
+    });
     const sum = (count: 'waiting' | 'running' | 'retrying' | 'dying'): number =>
       partitions.reduce((total, partition) => total + partition[count], 0);
     const counts = {
@@ -192,6 +187,22 @@ export class QueueAdmin {
       description: { ...settingsOf(queue), ...counts, dead, obstacles, partitions },
       isWhole,
     };
+  }
+
+  async #countRecords(
+    partitions: readonly TopicPartition[],
+    options: CallOptions,
+  ): Promise<number> {
+    const sumAt = async (at: 'earliest' | 'latest'): Promise<number> => {
+      const asked = partitions.map((each) => ({ ...each, at }));
+      const limits = { ...options, timeoutMs: DESCRIBE_PATIENCE_MS };
+      const ends = await this.#client.admin().listOffsets(asked, limits);
+      const failed = ends.find(({ error }) => error !== undefined);
+      if (failed !== undefined) throw failed.error;
+      return ends.reduce((sum, { offset }) => sum + offset, 0);
+    };
+    const start = await sumAt('earliest');
+    return (await sumAt('latest')) - start;
   }
 
   /** None if the broker does not answer. */

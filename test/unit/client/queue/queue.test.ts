@@ -219,3 +219,14 @@ test('a worker whose outcomes cannot be saved keeps its stream and its other job
   await pass(5_000);
   expect(signals.map(({ aborted }) => aborted)).toEqual(Array(20).fill(false));
 });
+
+test('a description names dead letters that have no leader', async () => {
+  const settings = { 'offsets.topic.num.partitions': '1' };
+  const { admin, run, cluster } = await queueWorld({}, { nodes: 2, settings });
+  await run(admin.describeQueue('q'));
+  for (const topic of ['__queue_state', '__redrive.q']) await cluster.move(topic, 0, 1);
+  await cluster.move('q.dead-letters', 0, 2);
+  await cluster.killNode(2);
+  const { obstacles } = await run(admin.describeQueue('q'));
+  expect(obstacles).toEqual([expect.stringContaining('the dead letters cannot be counted')]);
+});

@@ -443,7 +443,9 @@ describe.each(kinds)('$name', ({ name, codec, message }) => {
   });
 
   // A client believes its broker, and a worker holds no more jobs than it has asked for.
-  test.skipIf(name === 'WorkResponse')('with too many entries is refused', () => {
+  if (name === 'WorkResponse') return;
+
+  test('with too many entries is refused', () => {
     const repeated = type.fieldsArray.filter((field) => field.repeated);
     for (const field of repeated) {
       const tag = (field.id << 3) | 2;

@@ -89,7 +89,7 @@ test.each([
   [{ brokers: 3 }, '`startCluster` has no `brokers`; it has nodes, topics'],
   [{ settings: { 'node.id': '7' } }, 'sets node.id for each node'],
   [{ settings: { 'log.segment.byte': '1MiB' } }, 'log.segment.byte'],
-  [{ nodes: 1, topics: { t: { replicationFactor: 2 } } }, 'topic t'],
+  [{ nodes: 1, topics: { t: { replicationFactor: 2 } } }, 'topic "t"'],
 ])('options %j are refused', async (options, message) => {
   await expect(startCluster(options as never)).rejects.toThrow(message);
 });

@@ -9,6 +9,7 @@ import type {
   QueueLeader,
   SaveQueueStateRequest,
 } from '../rpc/generated/varve/internal/v1/queue_state.ts';
+import type { EpochStart } from './epoch-history.ts';
 
 /** Who may write the state of a partition, and how far its jobs have been handed out. */
 interface Head {
@@ -16,7 +17,7 @@ interface Head {
   readonly stateEpoch: number;
   readonly serial: number;
   readonly nextOffset: number;
-  readonly lastEpoch: number;
+  readonly epochs: readonly EpochStart[];
 }
 
 interface StoredPartition {
@@ -34,7 +35,7 @@ export type StateRecord =
   | { readonly place: string; readonly index: number; readonly jobs: Uint8Array | null };
 
 const FORMAT = 1;
-const FIRST: Head = { leaderEpoch: -1, stateEpoch: 0, serial: 0, nextOffset: 0, lastEpoch: -1 };
+const FIRST: Head = { leaderEpoch: -1, stateEpoch: 0, serial: 0, nextOffset: 0, epochs: [] };
 const NOTHING: StoredPartition = { head: undefined, chunks: new PersistentMap() };
 
 const placeOf = ({ queueId, topicId, partition }: QueueLeader): string =>
@@ -54,11 +55,11 @@ export function loadState(
   const { leaderEpoch } = leader;
   if (leaderEpoch < before.leaderEpoch) throw fenced();
   const head = { ...before, leaderEpoch, stateEpoch: before.stateEpoch + 1, serial: 0 };
-  const { stateEpoch, nextOffset, lastEpoch } = head;
+  const { stateEpoch, nextOffset, epochs } = head;
   const all = Array.from(chunks, ([index, jobs]) => ({ index, jobs }));
   return {
     records: [{ place, head }],
-    response: { stateEpoch, progress: { nextOffset, lastEpoch, chunks: all } },
+    response: { stateEpoch, progress: { nextOffset, epochs, chunks: all } },
   };
 }
 
@@ -71,9 +72,9 @@ export function saveState(
   if (leader!.leaderEpoch !== head.leaderEpoch || stateEpoch !== head.stateEpoch) throw fenced();
   // A later save has overtaken this one, and had its changes.
   if (serial <= head.serial) return [];
-  const { nextOffset, lastEpoch, chunks } = progress!;
+  const { nextOffset, epochs, chunks } = progress!;
   return [
-    { place, head: { ...head, serial, nextOffset, lastEpoch } },
+    { place, head: { ...head, serial, nextOffset, epochs } },
     ...chunks
       .filter(({ index, jobs }) => jobs.length > 0 || stored.has(index))
       // The copy keeps no message in memory.
@@ -101,7 +102,8 @@ export function removeStates(
 /**
  * The records of `__queue_state`. The key of a head is `QUEUE_ID/TOPIC_ID/PARTITION`, and its value is
  *
- *     format int8 = 1 | leader epoch int32 | state epoch int64 | serial int64 | next offset int64 | last epoch int32
+ *     format int8 = 1 | leader epoch int32 | state epoch int64 | serial int64 | next offset int64 |
+ *     epochs count int32, and of each epoch int32 | start offset int64
  *
  * The key of a chunk has `/INDEX` behind that, and `job-chunks.ts` describes its value.
  */
@@ -133,11 +135,15 @@ export const stateShard: PartitionedShard<QueueStates, StateRecord> = {
 };
 
 function encodeHead(head: Head): Uint8Array {
-  const out = new ByteWriter(33);
+  const out = new ByteWriter();
   out.int8(FORMAT);
   out.int32(head.leaderEpoch);
   for (const number of [head.stateEpoch, head.serial, head.nextOffset]) out.int64(number);
-  out.int32(head.lastEpoch);
+  out.int32(head.epochs.length);
+  for (const { epoch, startOffset } of head.epochs) {
+    out.int32(epoch);
+    out.int64(startOffset);
+  }
   return out.toBytes();
 }
 
@@ -153,7 +159,10 @@ function decodeHead(bytes: Uint8Array): Head {
     stateEpoch: reader.int64(),
     serial: reader.int64(),
     nextOffset: reader.int64(),
-    lastEpoch: reader.int32(),
+    epochs: Array.from({ length: reader.count(reader.int32(), 12) }, () => ({
+      epoch: reader.int32(),
+      startOffset: reader.int64(),
+    })),
   };
 }
 

@@ -1,7 +1,7 @@
 import { CorruptError } from '../../codec/reader.ts';
 import type { Log } from '../../log/log.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
-import type { LeaderEpoch, Offset } from '../../model/ids.ts';
+import { historyOf, sharedEnd } from '../../queue/epoch-history.ts';
 import { type JobChanges, PartitionJobs } from '../../queue/partition-jobs.ts';
 import type { Partition } from '../../replication/partition.ts';
 import type { QueueLeader } from '../../rpc/generated/varve/internal/v1/queue_state.ts';
@@ -38,11 +38,10 @@ export class SavedJobs {
     const leader = { queueId, topicId, partition: topicPartition.partition, leaderEpoch };
     const coordinator = await parts.coordinatorOf(queueId);
     const { stateEpoch, progress } = await coordinator.loadQueueState({ leader });
-    const { nextOffset, lastEpoch, chunks } = progress!;
-    // After an unclean election the log has new records at offsets that the state counts as finished.
-    const end = log.leaderEpochs.endOffsetFor(lastEpoch as LeaderEpoch, log.logEndOffset);
+    const { nextOffset, epochs, chunks } = progress!;
+    const end = sharedEnd(epochs, log.leaderEpochs.entries, log.logEndOffset);
     try {
-      const jobs = new PartitionJobs(nextOffset, chunks, end?.endOffset ?? log.logEndOffset);
+      const jobs = new PartitionJobs(nextOffset, chunks, end);
       // What retention has deleted before the queue began was never a job.
       if (nextOffset === 0) jobs.skipTo(log.logStartOffset);
       return new SavedJobs(jobs, { leader, stateEpoch }, log, parts);
@@ -56,11 +55,10 @@ export class SavedJobs {
   async save(): Promise<JobChanges> {
     const changes = this.jobs.takeChanges();
     const { nextOffset, chunks } = changes;
-    const last = Math.max(nextOffset - 1, this.#log.logStartOffset);
-    const lastEpoch = this.#log.leaderEpochs.epochAt(last as Offset);
+    const epochs = historyOf(this.#log.leaderEpochs.entries, nextOffset);
     const request = {
       ...{ leader: this.#leader, stateEpoch: this.#stateEpoch, serial: ++this.#serial },
-      progress: { nextOffset, lastEpoch, chunks },
+      progress: { nextOffset, epochs, chunks },
     };
     try {
       await (await this.#parts.coordinatorOf(this.#leader.queueId)).saveQueueState(request);

@@ -30,7 +30,7 @@ function shard() {
           leader: leaderIn(epoch),
           stateEpoch,
           serial,
-          progress: { nextOffset, lastEpoch: 0, chunks },
+          progress: { nextOffset, epochs: [{ epoch: 0, startOffset: 0 }], chunks },
         }),
       ),
   };

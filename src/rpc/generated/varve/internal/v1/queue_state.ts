@@ -12,13 +12,18 @@ export interface QueueLeader {
 
 export interface QueueProgress {
   readonly nextOffset: number;
-  readonly lastEpoch: number;
+  readonly epochs: readonly QueueProgress_Epoch[];
   readonly chunks: readonly QueueProgress_Chunk[];
 }
 
 export interface QueueProgress_Chunk {
   readonly index: number;
   readonly jobs: Uint8Array;
+}
+
+export interface QueueProgress_Epoch {
+  readonly epoch: number;
+  readonly startOffset: number;
 }
 
 export interface LoadQueueStateRequest {

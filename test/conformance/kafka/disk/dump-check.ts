@@ -12,8 +12,17 @@ const INDEX_INTERVAL_BYTES = 4096;
  * all indexes are complete; those that a killed broker leaves may end early.
  */
 export function checkDump(dump: Dump, folder: string, isClean: boolean): void {
-  deepStrictEqual(dump.complaints, []);
   const bases = [...dump.logs.keys()].sort((a, b) => a - b);
+  // The kernel ends a write early when its process is killed, so the last segment may end within a batch.
+  const torn = new RegExp(
+    `^Found (\\d+) invalid bytes at the end of ${nameOf(bases.at(-1)!, '.log')}$`,
+  );
+  const tear = isClean ? undefined : dump.complaints.find((complaint) => torn.test(complaint));
+  const tornBytes = Number(tear?.match(torn)?.[1] ?? 0);
+  deepStrictEqual(
+    dump.complaints.filter((complaint) => complaint !== tear),
+    [],
+  );
   let next = bases[0]!;
   for (const base of bases) {
     const batches = dump.logs.get(base)!;
@@ -26,7 +35,8 @@ export function checkDump(dump: Dump, folder: string, isClean: boolean): void {
       next = batch.lastOffset + 1;
       position += batch.size;
     }
-    strictEqual(statSync(join(folder, nameOf(base, '.log'))).size, position);
+    const { size } = statSync(join(folder, nameOf(base, '.log')));
+    strictEqual(size, position + (base === bases.at(-1) ? tornBytes : 0));
     checkIndexes(dump, base, isClean);
   }
   checkSnapshots(dump, [...dump.logs.values()].flat());

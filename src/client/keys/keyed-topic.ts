@@ -65,10 +65,6 @@ export class KeyedTopic {
     this.#kind = kind;
   }
 
-  get isOpen(): boolean {
-    return this.#opened !== undefined;
-  }
-
   /** What `open` has returned. It spares a call the wait for a promise. */
   get opened(): OpenTopic | undefined {
     return this.#opened;

@@ -62,7 +62,7 @@ export class Snapshots {
       const version = wholeNumber('the version of a snapshot', saved.version, { min: 0 });
       return { version, state: saved.tagged ? revive(saved.state) : saved.state };
     } catch (error) {
-      if (!table.isOpen && SETUP_ERRORS.has(Object(error).code)) throw error;
+      if (table.opened === undefined && SETUP_ERRORS.has(Object(error).code)) throw error;
       this.#warn(error, 'a snapshot could not be loaded; the entity reads all events instead');
       return undefined;
     }

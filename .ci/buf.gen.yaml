@@ -5,6 +5,7 @@ inputs:
   - directory: proto
     paths:
       - proto/varve/v1/error.proto
+      - proto/varve/v1/access.proto
       - proto/varve/v1/admin.proto
       - proto/varve/v1/group.proto
       - proto/varve/v1/key.proto

@@ -1,7 +1,10 @@
+import type { Logins } from '../login/logins.ts';
 import type { Caller } from '../model/caller.ts';
+import type { AccessControl } from './access/access-control.ts';
 import type { BrokerServices } from './broker-services.ts';
 import type { MemoryBudget } from './memory-budget.ts';
 import type { RefusalLog } from './refusal-log.ts';
+import { type AccessUseCases, accessUseCases } from './use-cases/access.ts';
 import { type ClusterUseCases, clusterUseCases } from './use-cases/cluster.ts';
 import { type ConfigUseCases, configUseCases } from './use-cases/configs.ts';
 import { type GroupUseCases, groupUseCases } from './use-cases/groups.ts';
@@ -23,6 +26,7 @@ export interface UseCases
     QueueUseCases,
     ScheduleUseCases,
     ShareUseCases,
+    AccessUseCases,
     ClusterUseCases {}
 
 /** The one table of all use cases, each with the rights that it needs. */
@@ -35,6 +39,7 @@ export const useCaseTable: UseCaseTable<UseCases> = {
   ...queueUseCases,
   ...scheduleUseCases,
   ...shareUseCases,
+  ...accessUseCases,
   ...clusterUseCases,
 };
 
@@ -45,6 +50,10 @@ export interface BrokerApi {
    * client may have asked another broker, and a name may mean another topic by the time a controller is found.
    */
   as(caller: Caller): UseCases;
+  /** The only source of a caller's principal. */
+  readonly logins: Logins;
+  /** The listeners charge bytes and connections, and make their clients wait. */
+  readonly quotas: Pick<AccessControl, 'charge'>;
   /** The listeners charge what arrives and leaves, and read no further while it is used up. */
   readonly memory: MemoryBudget;
   readonly refusals: RefusalLog;
@@ -54,6 +63,8 @@ export interface BrokerApi {
 
 export const brokerApi = (services: BrokerServices): BrokerApi => ({
   as: (caller) => authorized(useCaseTable, { ...services, caller }),
+  logins: services.logins,
+  quotas: services.access,
   memory: services.memory,
   refusals: services.refusals,
   reportUnexpected: (what, err) => services.logger.error({ err, what }, 'unexpected error'),

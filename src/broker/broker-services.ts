@@ -1,19 +1,24 @@
+import type { AccessConfig } from '../access/access-config.ts';
 import type { SettingValue } from '../config/setting-values.ts';
 import type { ControllerApi } from '../controller/api/controller-api.ts';
 import type { QuorumApi } from '../controller/api/quorum-api.ts';
 import type { MetadataReplica } from '../controller/metadata-replica.ts';
-import type { Clock, Random, Timers } from '../env/ports.ts';
+import type { Clock, FileSystem, PasswordHashing, Random, Timers } from '../env/ports.ts';
 import type { LogDirectory } from '../log/log-directory.ts';
 import type { TopicLogConfig } from '../log/topic-config.ts';
+import type { LoginConfig } from '../login/login-config.ts';
+import { Logins } from '../login/logins.ts';
 import { GROUPS_TOPIC, topicByName } from '../metadata/image.ts';
 import type { BrokerEpoch, NodeId } from '../model/ids.ts';
 import type { PartitionLookup } from '../replication/partition-lookup.ts';
 import { ReplicaManager } from '../replication/replica-manager.ts';
 import type { LogEndQuestion } from '../replication/tail-checks.ts';
 import type { Channel } from '../rpc/transport.ts';
+import type { AuditLog } from '../telemetry/audit-log.ts';
 import type { Background } from '../telemetry/background.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import type { Metrics } from '../telemetry/metrics.ts';
+import { AccessControl } from './access/access-control.ts';
 import type { BrokerConfig } from './broker-config.ts';
 import { BrokerMeters } from './broker-meters.ts';
 import { Departures } from './departures.ts';
@@ -33,13 +38,14 @@ import { Schedules } from './schedules/schedules.ts';
 import { ShareGroups } from './share/share-groups.ts';
 import { ShareSessions } from './share/share-sessions.ts';
 import { UncleanElections } from './unclean-elections.ts';
-import type { Authorizer } from './use-cases/rights.ts';
 
 /** What the server gives to its broker. */
 export interface BrokerParts {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly random: Random;
+  readonly hashing: PasswordHashing;
+  readonly files: Pick<FileSystem, 'readFile'>;
   /** The active controller, on whichever node it runs. */
   readonly controller: ControllerApi;
   readonly quorum: QuorumApi;
@@ -49,7 +55,11 @@ export interface BrokerParts {
   readonly logger: Logger;
   readonly metrics: Metrics;
   readonly background: Background;
-  readonly authorizer: Authorizer;
+  readonly accessConfig: AccessConfig;
+  readonly loginConfig: LoginConfig;
+  readonly audit: Pick<AuditLog, 'record'>;
+  /** Set if this node's settings would let a client get past the checks. */
+  readonly whyNotEnforce: string | undefined;
   readonly groupConfig: GroupConfig;
   /** The controller fences a broker that has sent no heartbeat for this long. */
   readonly sessionTimeoutMs: number;
@@ -82,6 +92,8 @@ interface Life {
 
 /** The long-lived objects of a broker. `Broker` starts and stops them, and the use cases work with them. */
 export interface BrokerServices extends BrokerParts, BrokerSettings {
+  readonly access: AccessControl;
+  readonly logins: Logins;
   readonly replicas: ReplicaManager;
   readonly lookup: PartitionLookup;
   readonly produce: Produce;
@@ -112,6 +124,10 @@ export function makeServices(
   const servesNearby = config.replicaSelector !== 'leader';
   const logEnds = async (id: NodeId, questions: readonly LogEndQuestion[]) =>
     id === nodeId ? replicas.logEnds(questions) : await askLogEnds(connect(id), questions);
+  const catchUp = async (signal: AbortSignal): Promise<void> =>
+    await metadata.reached(await controller.currentPosition(signal), signal);
+  // The first to follow the metadata, so that a revocation holds before anything else of its entry.
+  const access = new AccessControl(parts.accessConfig, { ...parts, catchUp });
   const replicas: ReplicaManager = new ReplicaManager(
     { nodeId, topicDefaults, lagMaxMs, copyBytesPerSecond, servesNearby, sessionTimeoutMs },
     {
@@ -122,7 +138,7 @@ export function makeServices(
           controller.changeIsr({ nodeId, brokerEpoch: life.brokerEpoch(), changes }),
       },
       handOver: (handOvers) => controller.handOver(nodeId, handOvers),
-      catchUp: async (signal) => metadata.reached(await controller.currentPosition(signal), signal),
+      catchUp,
       controllerHeardMs: life.controllerHeardMs,
       onLed: () => groups.follow(),
       onLeaderEpoch: () => {
@@ -166,6 +182,8 @@ export function makeServices(
   return {
     ...parts,
     ...settings,
+    access,
+    logins: new Logins(parts.loginConfig, { ...parts, access, image: () => metadata.image }),
     replicas,
     lookup,
     groups,

@@ -157,6 +157,7 @@ export class Broker {
     this.services.queues.stop();
     this.services.schedules.stop();
     this.services.replicas.stop(error);
+    this.services.access.stop();
   }
 
   /**

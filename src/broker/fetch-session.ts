@@ -9,6 +9,7 @@ import {
   offset,
   offsetAfter,
 } from '../model/ids.ts';
+import type { Refusal } from '../model/refusal.ts';
 import type { OffsetWaiter } from '../replication/offset-waiters.ts';
 import type { Isolation, Partition, PartitionOffsets } from '../replication/partition.ts';
 import type { PartitionClaim, PartitionLookup } from '../replication/partition-lookup.ts';
@@ -147,14 +148,12 @@ export class FetchSession {
     this.end(start.topic, start.partition);
     if (!Number.isSafeInteger(start.offset) || start.offset < 0) {
       const detail = `offset ${start.offset} of ${start.topic}-${start.partition} is not an offset; they begin at 0`;
-      this.#gather(refused(start, Errors.OFFSET_OUT_OF_RANGE, detail));
-      this.#pumpSoon();
+      this.refuse(start, { error: Errors.OFFSET_OUT_OF_RANGE, detail });
       return;
     }
     const found = this.#lookup(start);
     if ('refusal' in found) {
-      this.#gather(refused(start, found.refusal.error, found.refusal.detail));
-      this.#pumpSoon();
+      this.refuse(start, found.refusal);
       return;
     }
     const resumeOffset = afterLoss(found.partition, start);
@@ -196,6 +195,22 @@ export class FetchSession {
     if (reader === undefined) return;
     if (correlationId === undefined || correlationId === reader.start.correlationId) {
       this.#drop(reader);
+    }
+  }
+
+  /** Stops reading a partition, and tells the client why. */
+  refuse(start: FetchStart, { error, detail }: Refusal): void {
+    this.end(start.topic, start.partition);
+    this.#gather(refused(start, error, detail));
+    this.#pumpSoon();
+  }
+
+  /** Stops reading the topics for which `check` has a refusal. What is being read of them is not sent. */
+  refuseTopics(check: (topic: string) => Refusal | undefined): void {
+    for (const [topic, readers] of this.#readers) {
+      const refusal = check(topic);
+      if (refusal !== undefined)
+        for (const { start } of readers.values()) this.refuse(start, refusal);
     }
   }
 

@@ -20,6 +20,21 @@ let engine: typeof RE2JS | undefined;
  * @throws ExpressionError
  */
 export function linearExpression(expression: string): (text: string) => boolean {
+  const compiled = compile(expression);
+  return (text) => compiled.testExact(text);
+}
+
+/** Like `linearExpression`. The result gives the whole text and the groups of a match. */
+export function linearGroups(expression: string): (text: string) => string[] | undefined {
+  const compiled = compile(expression);
+  return (text) => {
+    const matcher = compiled.matcher(text);
+    if (!matcher.matches()) return undefined;
+    return Array.from({ length: matcher.groupCount() + 1 }, (_, at) => matcher.group(at) ?? '');
+  };
+}
+
+function compile(expression: string): RE2JS {
   if (expression.length > MAX_LENGTH) {
     throw new ExpressionError(
       `it has ${expression.length} characters, and at most ${MAX_LENGTH} are allowed`,
@@ -32,13 +47,11 @@ export function linearExpression(expression: string): (text: string) => boolean 
   }
   // Loaded at the first use, as most processes never need it.
   engine ??= (createRequire(import.meta.url)('re2js') as { RE2JS: typeof RE2JS }).RE2JS;
-  let compiled: RE2JS;
   try {
-    compiled = engine.compile(expression);
+    return engine.compile(expression);
   } catch (cause) {
     throw new ExpressionError(cause instanceof Error ? cause.message : String(cause), { cause });
   }
-  return (text) => compiled.testExact(text);
 }
 
 /** A quotation, an escape, a class of characters, a repetition, a parenthesis or a character. */

@@ -32,6 +32,26 @@ export async function readSettingsFile(
   return reader.given;
 }
 
+/**
+ * Reads a YAML or JSON file that may hold secrets. A mistake is told by its place, without the text.
+ *
+ * @throws SettingError under `key`
+ */
+export async function readYaml(key: string, path: string, text: string): Promise<unknown> {
+  const yaml = await import('yaml');
+  const lineCounter = new yaml.LineCounter();
+  const document = yaml.parseDocument(text, { lineCounter, prettyErrors: false });
+  const mistake = document.errors[0] ?? document.warnings[0];
+  const invalid = (origin: string): SettingError =>
+    new SettingError(key, 'is not valid YAML; put texts with special characters in quotes', origin);
+  if (mistake !== undefined) throw invalid(`${path}:${lineCounter.linePos(mistake.pos[0]).line}`);
+  try {
+    return document.toJS();
+  } catch {
+    throw invalid(path);
+  }
+}
+
 /** These mean "no value" in YAML and JSON, unless they are in quotes. */
 const nothing: ReadonlySet<string> = new Set(['', '~', 'null']);
 

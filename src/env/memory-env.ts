@@ -2,6 +2,7 @@ import { FileTree } from './file-tree.ts';
 import { MemoryFiles } from './memory-files.ts';
 import { MemoryStores } from './memory-stores.ts';
 import { NodeClock } from './node-clock.ts';
+import { nodeHashing } from './node-hashing.ts';
 import { NodeRandom } from './node-random.ts';
 import { NodeTimers } from './node-timers.ts';
 import type { Env } from './ports.ts';
@@ -19,5 +20,6 @@ export function memoryEnv(): Env {
     random: new NodeRandom(),
     files: new MemoryFiles(clock, tree),
     stores: new MemoryStores(clock, tree),
+    hashing: nodeHashing,
   };
 }

@@ -1,4 +1,5 @@
 import { NodeClock } from './node-clock.ts';
+import { nodeHashing } from './node-hashing.ts';
 import { NodeRandom } from './node-random.ts';
 import { NodeStores } from './node-stores.ts';
 import { NodeTimers } from './node-timers.ts';
@@ -14,5 +15,6 @@ export function nodeEnv(): Env {
     random: new NodeRandom(),
     files,
     stores: new NodeStores(files),
+    hashing: nodeHashing,
   };
 }

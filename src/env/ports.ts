@@ -9,6 +9,17 @@ export interface Env {
   readonly random: Random;
   readonly files: FileSystem;
   readonly stores: KeyValueStores;
+  readonly hashing: PasswordHashing;
+}
+
+export interface PasswordHashing {
+  /** PBKDF2, off the event loop. It shares the thread pool with the disk, so run one at a time. */
+  pbkdf2(
+    password: Uint8Array,
+    salt: Uint8Array,
+    iterations: number,
+    hash: { readonly digest: string; readonly bytes: number },
+  ): Promise<Uint8Array>;
 }
 
 export interface Clock {

@@ -9,7 +9,7 @@ import type { FeatureRange } from './metadata-records.ts';
  * defaults for topics. A broker can be marked as having lost its data directory.
  * 4. Topics can be compacted, and brokers keep consumer groups in such a topic. Older brokers would
  * delete its old segments. Some settings of brokers can change while they run.
- * 5. Topics can have all of Kafka's settings and a key index. Groups have settings, and there are queues and scheduled records.
+ * 5. Topics can have all of Kafka's settings and a key index. Groups have settings, and there are queues, scheduled records, users, ACLs and quotas.
  */
 export const METADATA_VERSION = 'metadata.version';
 
@@ -32,6 +32,9 @@ export const KAFKA_SETTINGS_LEVEL = 5;
 
 /** From this level on, every broker that may lead `__scheduled` delivers its records. */
 export const SCHEDULES_LEVEL = 5;
+
+/** From this level on, every broker checks logins, rights and quotas. */
+export const ACCESS_LEVEL = 5;
 
 /** Nodes that know this level compare logs after a truncation, whatever the cluster's level. */
 export const HAND_OVER_LEVEL = 5;

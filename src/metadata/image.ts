@@ -8,7 +8,9 @@ import {
   type TopicId,
 } from '../model/ids.ts';
 import { PersistentMap } from '../model/persistent-map.ts';
+import { type AccessImage, accessRecords, noAccess, replayAccess } from './access.ts';
 import {
+  ACCESS_LEVEL,
   COMPACTION_LEVEL,
   DYNAMIC_SETTINGS_LEVEL,
   KAFKA_SETTINGS_LEVEL,
@@ -88,6 +90,7 @@ export interface MetadataImage {
   readonly groupConfigs: PersistentMap<string, ReadonlyMap<string, string>>;
   /** By name. */
   readonly queues: PersistentMap<string, QueueImage>;
+  readonly access: AccessImage;
   /** All producer ids below this one are given out. */
   readonly nextProducerId: ProducerId;
 }
@@ -112,6 +115,7 @@ export const emptyImage: MetadataImage = {
   brokerConfigs: new Map(),
   groupConfigs: new PersistentMap(),
   queues: new PersistentMap(),
+  access: noAccess,
   nextProducerId: producerId(0),
 };
 
@@ -131,6 +135,9 @@ export const hasKafkaSettings = ({ features }: MetadataImage): boolean =>
 
 export const canSchedule = ({ features }: MetadataImage): boolean =>
   (features.get(METADATA_VERSION) ?? 0) >= SCHEDULES_LEVEL;
+
+export const canControlAccess = ({ features }: MetadataImage): boolean =>
+  (features.get(METADATA_VERSION) ?? 0) >= ACCESS_LEVEL;
 
 /** Whether a broker can lead partitions and get new ones. */
 export const isActive = (broker: BrokerImage | undefined): boolean => broker?.state === 'unfenced';
@@ -244,6 +251,7 @@ export function* imageRecords(image: MetadataImage): Generator<MetadataRecord> {
     for (const [key, value] of configs) yield { type: 'group-config', groupId, key, value };
   }
   for (const queue of image.queues.values()) yield { type: 'queue', ...queue };
+  yield* accessRecords(image.access);
   for (const topicId of image.removedTopics) yield { type: 'remove-topic', topicId };
   for (const { topicId, name, partitions, configs } of image.topics.values()) {
     yield { type: 'topic', topicId, name };
@@ -291,6 +299,13 @@ function changes(
     }
     case 'remove-queue':
       return { queues: image.queues.delete(record.name) };
+    case 'acl':
+    case 'remove-acl':
+    case 'user':
+    case 'remove-user':
+    case 'quota':
+    case 'access-file':
+      return { access: replayAccess(image.access, record) };
     case 'remove-topic':
       return withoutTopic(image, record.topicId);
     case 'producer-ids':

@@ -3,6 +3,14 @@ import { ByteWriter } from '../codec/writer.ts';
 import { unreachable } from '../model/assert.ts';
 import { nodeId, producerId } from '../model/ids.ts';
 import {
+  readAcl,
+  readQuota,
+  readUser,
+  writeAcl,
+  writeQuota,
+  writeUser,
+} from './access-record-codec.ts';
+import {
   readBrokerChange,
   readRegisterBroker,
   readUnregisterBroker,
@@ -12,6 +20,7 @@ import {
   writeState,
 } from './broker-record-codec.ts';
 import {
+  ACCESS_LEVEL,
   DYNAMIC_SETTINGS_LEVEL,
   includesLevel,
   KAFKA_SETTINGS_LEVEL,
@@ -41,7 +50,7 @@ import {
   writePartitionChange,
 } from './partition-record-codec.ts';
 import { readQueue, writeQueue } from './queues.ts';
-import { readText, readTopicId, writeText } from './record-fields.ts';
+import { readCount, readText, readTopicId, writeText } from './record-fields.ts';
 
 /** A newer version of the program has written the metadata. */
 export class NewerFormatError extends Error {
@@ -70,6 +79,12 @@ const typeNumbers: { readonly [T in MetadataRecord['type']]: number } = {
   'group-config': 14,
   queue: 15,
   'remove-queue': 16,
+  acl: 17,
+  'remove-acl': 18,
+  user: 19,
+  'remove-user': 20,
+  quota: 21,
+  'access-file': 22,
 };
 
 /**
@@ -101,6 +116,7 @@ function versionOf(record: MetadataRecord): number {
  */
 export const levelOf = (record: MetadataRecord): number => {
   const { type } = record;
+  if (typeNumbers[type] >= typeNumbers.acl) return ACCESS_LEVEL;
   if (type === 'broker-config') return DYNAMIC_SETTINGS_LEVEL;
   if (type === 'group-config' || type === 'queue' || type === 'remove-queue')
     return KAFKA_SETTINGS_LEVEL;
@@ -155,6 +171,14 @@ let shared = new ByteWriter(SHARED_BYTES);
  *                         headers count int32, and of each name text | values count int32, and of each text |
  *                         starts count int32, and of each topic id | partition int32 | offset int64 | epoch int64
  *     16 remove-queue     name text
+ *     17 acl              principal text | host text | name text | resource int8 | pattern int8 (0 literal,
+ *                         1 prefixed) | operation int8 | permission int8 (0 allow, 1 deny)
+ *     18 remove-acl       as 17
+ *     19 user             name text | user id int64 | verifiers count int32, and of each mechanism int8 (0 SHA-256,
+ *                         1 SHA-512) | iterations int32 | salt length int32 | salt | stored key | server key
+ *     20 remove-user      name text
+ *     21 quota            for user, client id, ip and each of the four rates: 0 int8, or 1 int8 and text
+ *     22 access-file      revision int32
  *
  *     topic id: 22 characters of base64url    text: length int32 | UTF-8    nodes: count int32 | int32 each
  *     state: 0 fenced, 1 unfenced, 2 shutting down
@@ -211,7 +235,21 @@ export function encodeMetadataRecord(record: MetadataRecord): Uint8Array {
       writeQueue(out, record);
       break;
     case 'remove-queue':
+    case 'remove-user':
       writeText(out, record.name);
+      break;
+    case 'acl':
+    case 'remove-acl':
+      writeAcl(out, record);
+      break;
+    case 'user':
+      writeUser(out, record);
+      break;
+    case 'quota':
+      writeQuota(out, record);
+      break;
+    case 'access-file':
+      out.int32(record.revision);
       break;
     case 'topic-default':
       writeText(out, record.key);
@@ -276,6 +314,12 @@ const readers = new Map<number, (reader: ByteReader, version: number) => Metadat
   [typeNumbers['group-config'], readGroupConfig],
   [typeNumbers.queue, readQueue],
   [typeNumbers['remove-queue'], (reader) => ({ type: 'remove-queue', name: readText(reader) })],
+  [typeNumbers.acl, (reader) => ({ type: 'acl', ...readAcl(reader) })],
+  [typeNumbers['remove-acl'], (reader) => ({ type: 'remove-acl', ...readAcl(reader) })],
+  [typeNumbers.user, (reader) => ({ type: 'user', ...readUser(reader) })],
+  [typeNumbers['remove-user'], (reader) => ({ type: 'remove-user', name: readText(reader) })],
+  [typeNumbers.quota, (reader) => ({ type: 'quota', ...readQuota(reader) })],
+  [typeNumbers['access-file'], (reader) => ({ type: 'access-file', revision: readCount(reader) })],
 ]);
 
 function readCluster(reader: ByteReader): ClusterRecord {

@@ -1,4 +1,5 @@
 import type { BrokerEpoch, LeaderEpoch, NodeId, ProducerId, TopicId } from '../model/ids.ts';
+import type { AccessRecord } from './access.ts';
 
 /** The newest metadata format that this program reads and writes. */
 export const METADATA_FORMAT = 1;
@@ -247,5 +248,6 @@ export type MetadataRecord =
   | GroupConfigRecord
   | QueueRecord
   | RemoveQueueRecord
+  | AccessRecord
   | RemoveTopicRecord
   | ProducerIdsRecord;

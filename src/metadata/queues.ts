@@ -2,15 +2,27 @@ import { type ByteReader, CorruptError } from '../codec/reader.ts';
 import type { ByteWriter } from '../codec/writer.ts';
 import type { TopicId } from '../model/ids.ts';
 import type { QueueRecord, QueueStart } from './metadata-records.ts';
-import { readCount, readText, readTopicId, writeText } from './record-fields.ts';
+import {
+  readCount,
+  readList,
+  readLong,
+  readText,
+  readTopicId,
+  writeText,
+} from './record-fields.ts';
 
 export type QueueImage = Omit<QueueRecord, 'type'>;
 
 /** The topic in which the coordinators of queues store which jobs are unfinished. */
 export const QUEUE_STATE_TOPIC = '__queue_state';
 
+const REDRIVE = '__redrive.';
+
 /** The topic through which dead letters return to their queue alone. */
-export const redriveTopicOf = (queue: string): string => `__redrive.${queue}`;
+export const redriveTopicOf = (queue: string): string => REDRIVE + queue;
+
+export const queueOfRedriveTopic = (topic: string): string | undefined =>
+  topic.startsWith(REDRIVE) ? topic.slice(REDRIVE.length) : undefined;
 
 /** All topics whose records are jobs of a queue. */
 export const jobTopicsOf = ({ name, topics }: QueueImage): string[] => [
@@ -90,16 +102,7 @@ export const readQueue = (reader: ByteReader): QueueRecord => ({
   })),
 });
 
-const readList = <T>(reader: ByteReader, leastBytes: number, read: () => T): T[] =>
-  Array.from({ length: reader.count(reader.int32(), leastBytes) }, read);
-
 const readTexts = (reader: ByteReader): string[] => readList(reader, 4, () => readText(reader));
-
-function readLong(reader: ByteReader): number {
-  const value = reader.int64();
-  if (value < 0) throw new CorruptError(`a number of a queue is ${value}`);
-  return value;
-}
 
 function readFlag(reader: ByteReader): boolean {
   const flag = reader.int8();

@@ -48,6 +48,15 @@ export function readCount(reader: ByteReader): number {
   return value;
 }
 
+export function readLong(reader: ByteReader): number {
+  const value = reader.int64();
+  if (value < 0) throw new CorruptError(`a number of a metadata record is ${value}`);
+  return value;
+}
+
+export const readList = <T>(reader: ByteReader, leastBytes: number, read: () => T): T[] =>
+  Array.from({ length: reader.count(reader.int32(), leastBytes) }, read);
+
 export function writeNodes(out: ByteWriter, nodes: readonly NodeId[]): void {
   out.int32(nodes.length);
   for (const node of nodes) out.int32(node);

@@ -1,3 +1,4 @@
+import { accessSettings } from '../access/access-config.ts';
 import { brokerSettings } from '../broker/broker-config.ts';
 import { groupSettings } from '../broker/groups/group-config.ts';
 import type { AnySettingGroup } from '../config/parse-settings.ts';
@@ -7,6 +8,7 @@ import { grpcSettings } from '../grpc/grpc-config.ts';
 import { kafkaSettings } from '../kafka/kafka-config.ts';
 import { logSettings } from '../log/log-config.ts';
 import { topicLogDefaultSettings } from '../log/topic-config.ts';
+import { loginSettings } from '../login/login-config.ts';
 import { quorumSettings } from '../quorum/quorum-config.ts';
 import { serverSettings } from './server-config.ts';
 
@@ -16,6 +18,8 @@ export const allSettings: { readonly [module: string]: AnySettingGroup } = {
   grpc: grpcSettings,
   kafka: kafkaSettings,
   console: consoleSettings,
+  access: accessSettings,
+  logins: loginSettings,
   broker: brokerSettings,
   'consumer groups': groupSettings,
   controller: controllerSettings,

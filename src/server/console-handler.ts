@@ -4,11 +4,11 @@ import type { HttpAnswer } from '../console/http-answer.ts';
 import { Refusal } from '../console/refusal.ts';
 import type { WebConsole } from '../console/web-console.ts';
 import type { Env } from '../env/ports.ts';
+import { isLoopback } from '../model/hosts.ts';
 import { parseAddress } from '../rpc/address.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import type { ServingNode } from './console-client.ts';
 import { json } from './http.ts';
-import { isLoopback } from './listener-policy.ts';
 import type { ServerConfig } from './server-config.ts';
 import { SERVER_VERSION } from './version.ts';
 

@@ -1,11 +1,8 @@
 import { SettingError } from '../config/setting.ts';
+import { isLoopback } from '../model/hosts.ts';
 import { formatAddress, parseAddress } from '../rpc/address.ts';
 import type { TlsOptions } from '../rpc/transport.ts';
 import type { KafkaListenerPlan } from './kafka-listeners.ts';
-
-/** Whether only this machine can reach a listener on that host. */
-export const isLoopback = (host: string): boolean =>
-  host === 'localhost' || host === '::1' || /^127(\.\d{1,3}){3}$/.test(host);
 
 /** The keys of a listener's settings. */
 export interface ListenerKeys {

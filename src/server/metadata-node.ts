@@ -70,6 +70,11 @@ export class MetadataNode {
     return this.#local.controller.replica;
   }
 
+  /** Fires at `giveUp`. */
+  get closing(): AbortSignal {
+    return this.#closing.signal;
+  }
+
   /** The last broker epoch that the disk knew of when the node started, -1 for none. */
   get previousBrokerEpoch(): BrokerEpoch {
     return this.#previousBrokerEpoch;

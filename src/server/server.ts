@@ -1,7 +1,6 @@
 import { Broker } from '../broker/broker.ts';
 import { brokerSettings } from '../broker/broker-config.ts';
 import { groupSettings } from '../broker/groups/group-config.ts';
-import { allowAll } from '../broker/use-cases/rights.ts';
 import { checkUnknown, type GivenSettings, parseSettings } from '../config/parse-settings.ts';
 import { settingValues } from '../config/setting-values.ts';
 import { withoutUnitKeys } from '../config/unit-keys.ts';
@@ -25,6 +24,7 @@ import type { Listener, OnRefused, TlsOptions, Transport } from '../rpc/transpor
 import { makeBackground } from '../telemetry/background.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import type { Metrics } from '../telemetry/metrics.ts';
+import type { CheckedAccess } from './access-file.ts';
 import { allSettings } from './all-settings.ts';
 import { CertificateWatch } from './certificate-watch.ts';
 import type { ServingNode } from './console-client.ts';
@@ -44,6 +44,7 @@ import {
 import { listening } from './listening.ts';
 import { checkMetadataAge } from './metadata-age.ts';
 import { MetadataNode } from './metadata-node.ts';
+import { NodeAccess } from './node-access.ts';
 import { PeerRefusals } from './peer-refusals.ts';
 import type { PeerServer } from './peer-server.ts';
 import { type ServerConfig, serverSettings } from './server-config.ts';
@@ -61,6 +62,8 @@ export interface ServerOptions {
   /** The folder for all data of the node, as an absolute path. It is made if it is missing. */
   readonly dataDir: string;
   readonly settings: GivenSettings;
+  /** The first users and rights, in place of `access.file`. */
+  readonly firstAccess?: CheckedAccess | undefined;
   /** Threads of the pool that does file I/O; the flusher never takes the last two. */
   readonly ioThreads?: number;
   /** Aborts a start that waits for other nodes. The start rejects with the signal's reason. */
@@ -126,6 +129,7 @@ export class Server {
   #peers: PeerServer | undefined;
   #certificates: CertificateWatch | undefined;
   #metadata: MetadataNode | undefined;
+  #access: NodeAccess | undefined;
 
   constructor(config: ServerConfig, parts: ServerParts) {
     this.#config = config;
@@ -248,6 +252,9 @@ export class Server {
     const { env, logger, metrics } = this.#parts;
     const config = this.#config;
     const { tls, kafkaPlans, kafkaTls, peerTls, voters } = await this.#checkListeners();
+    const access = new NodeAccess(options.settings, this.#parts);
+    this.#access = access;
+    await access.open(options.firstAccess);
     const all = [tls, kafkaTls, peerTls].filter((each) => each !== undefined);
     this.#certificates = new CertificateWatch(all, { ...env, logger, metrics });
     await this.#openHttp(options.settings);
@@ -272,6 +279,7 @@ export class Server {
     const { replica } = metadata;
     registerQuorumMetrics(metrics, replica, this.#data.quorum.storage);
     await metadata.enter(() => this.#broker);
+    await access.applyFirst(metadata);
     this.#throwIfEnding();
     const topicDefaults = parseSettings(topicLogDefaultSettings, options.settings);
     this.#notReady = ['recovering the logs'];
@@ -301,7 +309,12 @@ export class Server {
         ...env,
         ...{ controller: metadata.controller, quorum: metadata.controller },
         ...{ metadata: replica, logs, logger, metrics },
-        authorizer: allowAll,
+        ...{
+          accessConfig: access.accessConfig,
+          loginConfig: access.loginConfig,
+          audit: access.audit,
+        },
+        whyNotEnforce: undefined,
         background: makeBackground(logger, metrics),
         sessionTimeoutMs: parseSettings(controllerSettings, options.settings).sessionTimeoutMs,
         groupConfig: parseSettings(groupSettings, options.settings),
@@ -510,6 +523,7 @@ export class Server {
     this.#broker?.stop();
     await this.#console?.close();
     await this.#metadata?.close();
+    await this.#access?.close();
     try {
       if (!(await this.#closeData())) return;
     } finally {

@@ -1,3 +1,4 @@
+import { accessSettings } from '../access/access-config.ts';
 import type { GivenSettings } from '../config/parse-settings.ts';
 import { SettingError } from '../config/setting.ts';
 import { type SettingValue, settingValues } from '../config/setting-values.ts';
@@ -64,6 +65,11 @@ const described = ({ declared, value }: SettingValue): string =>
 export function sharedSettings(given: GivenSettings): ReadonlyMap<string, string> {
   const { electionTimeoutMs, heartbeatIntervalMs } = quorumSettings;
   const timing = { electionTimeoutMs, heartbeatIntervalMs };
-  const groups = [controllerSettings, topicLogDefaultSettings, timing];
+  const groups = [
+    controllerSettings,
+    topicLogDefaultSettings,
+    timing,
+    { mode: accessSettings.mode },
+  ];
   return new Map(settingValues(groups, given).map(({ declared, value }) => [declared.key, value]));
 }

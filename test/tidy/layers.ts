@@ -28,6 +28,8 @@ export const layers: ReadonlyMap<string, Module> = new Map([
   ['quorum', moduleIn(4)],
   ['replication', moduleIn(4)],
   ['client', moduleIn(4)],
+  ['access', pureModuleIn(4)],
+  ['login', moduleIn(4)],
   ['controller', moduleIn(5)],
   ['group', pureModuleIn(5)],
   ['queue', pureModuleIn(5)],
@@ -60,6 +62,8 @@ export const packageModules: ReadonlyMap<string, string> = new Map([
   ['valibot', 'console'],
   ['rolldown', 'console'],
   ['commander', 'cli'],
+  ['jose', 'login'],
+  ['openid-client', 'console'],
 ]);
 
 /** Modules of Node that compute and nothing else; pure modules do without them too. */

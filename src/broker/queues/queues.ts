@@ -29,7 +29,7 @@ import { QueueCoordinator } from './queue-coordinator.ts';
 import { declareQueueMeters, type QueueMeters } from './queue-meters.ts';
 import type { QueueParts } from './queue-parts.ts';
 import type { Worker } from './worker.ts';
-import { type OpenWorker, WorkerSession, type WorkerSink } from './worker-session.ts';
+import { WorkerSession, type WorkerSink } from './worker-session.ts';
 
 const DEAD_LETTER_OPTIONS = { acks: 'all', timeoutMs: 4_000 } as const;
 const BETWEEN_MEASUREMENTS_MS = 5_000;
@@ -144,7 +144,7 @@ export class Queues {
   }
 
   /** @throws ApiError here and below: UNKNOWN_QUEUE or BROKER_STOPPING */
-  openWorker(name: string, sink: WorkerSink): OpenWorker {
+  openWorker(name: string, sink: WorkerSink): WorkerSession {
     return this.addWorker(name, (wake) => new WorkerSession(sink, wake));
   }
 

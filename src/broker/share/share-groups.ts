@@ -28,7 +28,7 @@ import type { GroupConfig } from '../groups/group-config.ts';
 import type { GroupCoordinator } from '../groups/group-coordinator.ts';
 import type { GroupShard } from '../groups/group-shard.ts';
 import type { Queues } from '../queues/queues.ts';
-import { onTopic, type Right } from '../use-cases/rights.ts';
+import { type Need, onTopic } from '../use-cases/rights.ts';
 import { describeAtLeaders, findStarts } from './queue-leaders.ts';
 
 /** A member that waits for a topic to join the queue asks again this soon. */
@@ -48,7 +48,7 @@ export interface ShareGroupsParts {
 export interface Asker {
   readonly caller: Caller;
   /** @throws ApiError if the caller lacks the right */
-  demand(right: Right): void;
+  demand(need: Need): void;
 }
 
 export interface ShareHeartbeatAnswer {

@@ -67,6 +67,7 @@ export interface ClusterUseCases {
 
 const describe = () => [onCluster('Describe')];
 const alter = () => [onCluster('Alter')];
+const ofNode = { needs: alter, changes: (nodeId: NodeId) => [{ nodeId }] };
 
 export const clusterUseCases: UseCaseTable<ClusterUseCases> = {
   describeCluster: {
@@ -90,6 +91,7 @@ export const clusterUseCases: UseCaseTable<ClusterUseCases> = {
   },
   electLeaders: {
     needs: alter,
+    changes: (request) => [{ ...request }],
     run: ({ uncleanElections, controller, caller }, request) =>
       request.isUnclean
         ? uncleanElections.elect(request, caller)
@@ -97,28 +99,32 @@ export const clusterUseCases: UseCaseTable<ClusterUseCases> = {
   },
   reassignPartitions: {
     needs: alter,
+    changes: (request, validateOnly) => (validateOnly ? [] : [{ ...request }]),
     run: ({ controller, caller }, request, validateOnly) =>
       controller.reassignPartitions(request, validateOnly, caller),
   },
   beginPartitionAnew: {
     needs: alter,
+    changes: ({ validateOnly, ...request }) => (validateOnly ? [] : [request]),
     run: ({ controller, caller }, request) => controller.beginPartitionAnew(request, caller),
   },
   unregisterBroker: {
-    needs: alter,
+    ...ofNode,
     run: ({ controller, caller }, nodeId) => controller.unregisterBroker(nodeId, caller),
   },
   replaceBroker: {
-    needs: alter,
+    ...ofNode,
     run: ({ controller, caller }, nodeId) => controller.replaceBroker(nodeId, caller),
   },
   upgradeCluster: {
     needs: alter,
+    changes: ({ validateOnly }) => (validateOnly ? [] : [{}]),
     run: ({ controller, caller }, { validateOnly }) =>
       controller.upgradeCluster(validateOnly, undefined, caller),
   },
   updateFeatures: {
     needs: alter,
+    changes: (updates, validateOnly) => (validateOnly ? [] : [{ updates }]),
     async run({ replicas, controller, caller }, updates, validateOnly) {
       const upgrade = checkFeatureUpdates(replicas.image, updates);
       if (typeof upgrade === 'object') return upgrade;
@@ -129,13 +135,13 @@ export const clusterUseCases: UseCaseTable<ClusterUseCases> = {
     },
   },
   describeQuorum: { needs: describe, run: ({ quorum, caller }) => quorum.describeQuorum(caller) },
-  addVoter: { needs: alter, run: ({ quorum, caller }, nodeId) => quorum.addVoter(nodeId, caller) },
+  addVoter: { ...ofNode, run: ({ quorum, caller }, nodeId) => quorum.addVoter(nodeId, caller) },
   removeVoter: {
-    needs: alter,
+    ...ofNode,
     run: ({ quorum, caller }, nodeId, force) => quorum.removeVoter(nodeId, force, caller),
   },
   transferLeadership: {
-    needs: alter,
+    ...ofNode,
     run: ({ quorum, caller }, nodeId) => quorum.transferLeadership(nodeId, caller),
   },
 };

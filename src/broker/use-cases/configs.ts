@@ -1,3 +1,4 @@
+import { accessSettings, modeOf } from '../../access/access-config.ts';
 import { ChangePlan } from '../../controller/change-plan.ts';
 import { deadLettersOf } from '../../controller/queues/queues.ts';
 import { shareSettings } from '../../controller/queues/share-settings.ts';
@@ -6,12 +7,30 @@ import { alterGroupConfigs } from '../../controller/settings/alter-group-configs
 import type { ConfigChanges, ConfigText } from '../../controller/settings/config-changes.ts';
 import type { ChangedTopic } from '../../controller/topics/change-topics.ts';
 import { hasDynamicSettings, hasKafkaSettings, topicByName } from '../../metadata/image.ts';
+import { ANONYMOUS } from '../../model/caller.ts';
+import { ApiError, Errors } from '../../model/errors.ts';
+import type { Refusal } from '../../model/refusal.ts';
+import type { Change } from '../access/changes.ts';
 import { describeBrokerConfigs } from '../broker-configs.ts';
 import type { ConfigEntry } from '../config-entry.ts';
 import { describeGroupConfigs, type GroupConfigSource } from '../groups/describe-group-configs.ts';
 import { describeConfigs, withEffectiveMinimum } from '../topic-configs.ts';
-import { onCluster, onGroup, onTopic, type Right } from './rights.ts';
-import type { UseCaseTable } from './use-case.ts';
+import {
+  type Needs,
+  onCluster,
+  onDeadLetters,
+  onGroup,
+  onTopic,
+  onTopicsOfQueue,
+} from './rights.ts';
+import {
+  allowedItems,
+  type Context,
+  demand,
+  EACH_ITEM,
+  refusalOf,
+  type UseCaseTable,
+} from './use-case.ts';
 
 type AlterConfigs = (
   changes: readonly ConfigChanges[],
@@ -30,16 +49,46 @@ export interface ConfigUseCases {
   readonly alterGroupConfigs: AlterConfigs;
 }
 
-/** The rights on the topic that a change names for dead letters, as `createQueue` needs them. */
-function onDeadLetters(change: ConfigChanges): Right[] {
-  const { key } = shareSettings.deadLetters;
-  const text = textsOf(change).find((each) => each.key === key);
-  if (text === undefined) return [];
-  const topic = text.value || deadLettersOf(change.name);
-  return (['Create', 'Write', 'AlterConfigs'] as const).map((operation) =>
-    onTopic(operation, topic),
-  );
+/** A change that names a topic for dead letters needs what `createQueue` needs. */
+function toAlterGroup(change: ConfigChanges): Needs {
+  const { name } = change;
+  const text = textsOf(change).find(({ key }) => key === shareSettings.deadLetters.key);
+  if (text === undefined) return [onGroup('AlterConfigs', name)];
+  const deadLetters = onDeadLetters(text.value || deadLettersOf(name));
+  return [onGroup('AlterConfigs', name), ...deadLetters, onTopicsOfQueue(name)];
 }
+
+/** Whoever sets the mode decides about all rights, and must be able to set it back. */
+function checkModeChange(context: Context, changes: readonly ConfigChanges[]): void {
+  const { access, caller, metadata, whyNotEnforce } = context;
+  const { image } = metadata;
+  const plan = new ChangePlan(image, image.position);
+  alterBrokerConfigs(plan, changes);
+  const { key } = accessSettings.mode;
+  // The controller may know a mode that this broker has not heard of yet.
+  const isNamed = changes.some(
+    (change) => 'replacement' in change || textsOf(change).some((text) => text.key === key),
+  );
+  if (isNamed) demand(context, [onCluster('Alter')]);
+  if (access.mode === 'enforce' || modeOf(plan.image, access.ownMode) !== 'enforce') return;
+  const needed = [onCluster('Alter'), onCluster('AlterConfigs')];
+  const lockOut = `${caller.principal} would be locked out: log in as a user with Alter and AlterConfigs on the cluster, which "varve acl grant NAME --admin" gives`;
+  const isLockedOut =
+    caller.principal === ANONYMOUS || !needed.every((right) => access.hasIfEnforced(caller, right));
+  const problem = isLockedOut ? lockOut : whyNotEnforce;
+  if (problem !== undefined)
+    throw new ApiError(Errors.POLICY_VIOLATION, `${key} stays ${access.mode}, as ${problem}`);
+}
+
+const changesOf =
+  (kind: string) =>
+  (changes: readonly ConfigChanges[], validateOnly: boolean): Change[] =>
+    (validateOnly ? [] : changes).map((change) => ({
+      [kind]: change.name,
+      settings: Object.fromEntries(textsOf(change).map(({ key, value }) => [key, value])),
+    }));
+
+const unchanged = (error: Refusal, { name }: ConfigChanges): ChangedTopic => ({ name, error });
 
 /** A setting that goes back to its default has no value. */
 function textsOf(change: ConfigChanges): readonly ConfigText[] {
@@ -85,23 +134,49 @@ export const configUseCases: UseCaseTable<ConfigUseCases> = {
     run: ({ replicas }) => [...replicas.image.groupConfigs.keys()],
   },
   alterTopicConfigs: {
-    needs: (changes) => changes.map(({ name }) => onTopic('AlterConfigs', name)),
-    run: ({ controller, caller }, changes, validateOnly) =>
-      controller.alterTopicConfigs(changes, validateOnly, caller),
+    needs: EACH_ITEM,
+    changes: changesOf('topic'),
+    run: (context, changes, validateOnly) =>
+      allowedItems(
+        changes,
+        ({ name }) => refusalOf(context, [onTopic('AlterConfigs', name)]),
+        unchanged,
+        (allowed) => context.controller.alterTopicConfigs(allowed, validateOnly, context.caller),
+      ),
   },
   alterBrokerConfigs: {
     needs: () => [onCluster('AlterConfigs')],
-    run: async ({ replicas: { image }, controller, caller }, changes, validateOnly) =>
-      hasDynamicSettings(image)
+    changes: changesOf('broker'),
+    async run(context, changes, validateOnly) {
+      const {
+        replicas: { image },
+        controller,
+        caller,
+      } = context;
+      checkModeChange(context, changes);
+      return hasDynamicSettings(image)
         ? await controller.alterBrokerConfigs(changes, validateOnly, caller)
-        : alterBrokerConfigs(new ChangePlan(image, image.position), changes),
+        : alterBrokerConfigs(new ChangePlan(image, image.position), changes);
+    },
   },
   alterGroupConfigs: {
-    needs: (changes) =>
-      changes.flatMap((change) => [onGroup('AlterConfigs', change.name), ...onDeadLetters(change)]),
-    run: async ({ replicas: { image }, controller, caller }, changes, validateOnly) =>
-      hasKafkaSettings(image)
-        ? await controller.alterGroupConfigs(changes, validateOnly, caller)
-        : alterGroupConfigs(new ChangePlan(image, image.position), changes),
+    needs: EACH_ITEM,
+    changes: changesOf('group'),
+    run(context, changes, validateOnly) {
+      const {
+        replicas: { image },
+        controller,
+        caller,
+      } = context;
+      return allowedItems(
+        changes,
+        (change) => refusalOf(context, toAlterGroup(change)),
+        unchanged,
+        async (allowed) =>
+          hasKafkaSettings(image)
+            ? await controller.alterGroupConfigs(allowed, validateOnly, caller)
+            : alterGroupConfigs(new ChangePlan(image, image.position), allowed),
+      );
+    },
   },
 };

@@ -1,11 +1,20 @@
+import { unknownGroup } from '../../group/classic-messages.ts';
 import type { DescribedModernGroup } from '../../group/modern-queries.ts';
 import type { HeartbeatRequest } from '../../group/modern-request.ts';
 import type { OffsetToCommit } from '../../group/offset-rules.ts';
+import type { Right } from '../../model/acl.ts';
 import type { ProtocolError } from '../../model/errors.ts';
+import type { TopicPartition } from '../../model/ids.ts';
 import type { GroupCoordinator } from '../groups/group-coordinator.ts';
 import type { GroupMember, MemberSink, Membership } from '../groups/group-member.ts';
-import { onGroup, onTopic, type Right } from './rights.ts';
-import type { UseCaseTable } from './use-case.ts';
+import { onCluster, onGroup, onTopic } from './rights.ts';
+import {
+  allowedItems,
+  type Context,
+  refusalOf,
+  type UseCaseTable,
+  watchRights,
+} from './use-case.ts';
 
 /** A member as a listener holds it. Only `commitAsMember` commits, as that needs rights on topics. */
 export type OpenMember = Omit<GroupMember, 'commit'>;
@@ -42,19 +51,32 @@ const subscribe = (member: Pick<HeartbeatRequest, 'groupId' | 'subscribedTopicNa
   ...(member.subscribedTopicNames ?? []).map((topic) => onTopic('Describe', topic)),
 ];
 
-const commit = (groupId: string, offsets: readonly OffsetToCommit[]): Right[] => [
-  onGroup('Read', groupId),
-  ...offsets.map(({ partition }) => onTopic('Read', partition.topic)),
-];
+/** Runs those of the items whose topic the caller may read. */
+const onReadable = <Item extends TopicPartition | OffsetToCommit>(
+  context: Context,
+  items: readonly Item[],
+  run: (allowed: readonly Item[]) => Promise<readonly ProtocolError[]>,
+): Promise<ProtocolError[]> =>
+  allowedItems(
+    items,
+    (item) =>
+      refusalOf(context, [onTopic('Read', 'topic' in item ? item.topic : item.partition.topic)]),
+    ({ error }) => error,
+    run,
+  );
 
 export const groupUseCases: UseCaseTable<GroupUseCases> = {
   findCoordinator: { needs: describe, run: ({ groups }, groupId) => groups.find(groupId) },
   listGroups: {
     needs: () => [],
-    shows: ({ groupId }) => onGroup('Describe', groupId),
+    shows: ({ groupId }) => ({ ...onGroup('Describe', groupId), or: onCluster('Describe') }),
     run: ({ groups }) => groups.list(),
   },
-  describeClassicGroup: { needs: describe, run: ({ groups }, groupId) => groups.describe(groupId) },
+  describeClassicGroup: {
+    needs: describe,
+    refused: ({ error }, groupId) => unknownGroup(groupId, error),
+    run: ({ groups }, groupId) => groups.describe(groupId),
+  },
   describeModernGroup: { needs: describe, run: ({ groups }, id) => groups.describeModern(id) },
   findModernGroup: {
     needs: describe,
@@ -62,6 +84,8 @@ export const groupUseCases: UseCaseTable<GroupUseCases> = {
   },
   deleteGroup: {
     needs: (groupId) => [onGroup('Delete', groupId)],
+    refused: ({ error }) => error,
+    changes: (group) => [{ group }],
     run: ({ groups }, groupId) => groups.delete(groupId),
   },
   joinGroup: { needs: read, run: ({ groups }, ...args) => groups.join(...args) },
@@ -69,14 +93,31 @@ export const groupUseCases: UseCaseTable<GroupUseCases> = {
   heartbeatClassic: { needs: read, run: ({ groups }, ...args) => groups.heartbeat(...args) },
   leaveGroup: { needs: read, run: ({ groups }, ...args) => groups.leave(...args) },
   heartbeatModern: { needs: subscribe, run: ({ groups }, beat) => groups.heartbeatModern(beat) },
-  openMember: { needs: subscribe, run: ({ groups }, ...args) => groups.member(...args) },
+  openMember: {
+    needs: subscribe,
+    async run(context, membership, sink) {
+      // The watch begins first, as the right may end while the coordinator loads.
+      watchRights(context, subscribe(membership), (error) => sink.failed(error));
+      return await context.groups.member(membership, sink);
+    },
+  },
   commitAsMember: {
-    needs: ({ groupId }, offsets) => commit(groupId, offsets),
-    run: (_, member, offsets) => (member as GroupMember).commit(offsets),
+    needs: ({ groupId }) => read(groupId),
+    run: (context, member, offsets) =>
+      onReadable(context, offsets, (allowed) => (member as GroupMember).commit(allowed)),
   },
   commitOffsets: {
-    needs: (groupId, { offsets }) => commit(groupId, offsets),
-    run: ({ groups }, ...args) => groups.commit(...args),
+    needs: read,
+    // A commit from outside the group is a reset, or comes from a consumer that chooses its own partitions.
+    isRoutine: true,
+    changes: (group, { memberId, offsets }) =>
+      memberId === ''
+        ? [{ group, topics: [...new Set(offsets.map(({ partition }) => partition.topic))] }]
+        : [],
+    run: (context, groupId, request) =>
+      onReadable(context, request.offsets, (offsets) =>
+        context.groups.commit(groupId, { ...request, offsets }),
+      ),
   },
   fetchOffsets: {
     needs: describe,
@@ -84,10 +125,9 @@ export const groupUseCases: UseCaseTable<GroupUseCases> = {
     run: ({ groups }, ...args) => groups.offsets(...args),
   },
   deleteOffsets: {
-    needs: (groupId, partitions) => [
-      onGroup('Delete', groupId),
-      ...partitions.map(({ topic }) => onTopic('Read', topic)),
-    ],
-    run: ({ groups }, ...args) => groups.deleteOffsets(...args),
+    needs: (groupId) => [onGroup('Delete', groupId)],
+    changes: (group, partitions) => partitions.map((partition) => ({ group, ...partition })),
+    run: (context, groupId, partitions) =>
+      onReadable(context, partitions, (allowed) => context.groups.deleteOffsets(groupId, allowed)),
   },
 };

@@ -1,4 +1,4 @@
-import { describeQueue } from '../../controller/queues/queues.ts';
+import { deadLettersOf, describeQueue } from '../../controller/queues/queues.ts';
 import type {
   CreateQueueRequest,
   CreateQueueResponse,
@@ -10,9 +10,10 @@ import type {
   ResetQueueRequest,
   ResetQueueResponse,
 } from '../../rpc/generated/varve/v1/admin.ts';
+import { mutationQuota } from '../access/mutation-quota.ts';
 import type { OpenWorker, WorkerSink } from '../queues/worker-session.ts';
-import { onGroup, onTopic } from './rights.ts';
-import type { UseCaseTable } from './use-case.ts';
+import { type Needs, onDeadLetters, onGroup, onTopic, onTopicsOfQueue } from './rights.ts';
+import { errorOf, type UseCaseTable, watchRights } from './use-case.ts';
 
 /** The use cases of queues. `admin.proto` and `queue.proto` document them. A queue has the rights of a group. */
 export interface QueueUseCases {
@@ -25,17 +26,28 @@ export interface QueueUseCases {
   openWorker(queue: string, sink: WorkerSink): OpenWorker;
 }
 
+/** What a share consumer needs in Kafka. */
+const toWorkOn = (queue: string): Needs => [onGroup('Read', queue), onTopicsOfQueue(queue)];
+
 export const queueUseCases: UseCaseTable<QueueUseCases> = {
   createQueue: {
-    // Whoever may work on the queue reads these topics through it, so its creator must be allowed to read them.
+    // The records of these topics can end among the dead letters, so the creator must be allowed to read them.
     needs: ({ name, topics, deadLetters }) => [
       onGroup('AlterConfigs', name),
       ...topics.map((topic) => onTopic('Read', topic)),
-      ...(['Create', 'Write', 'AlterConfigs'] as const).map((operation) =>
-        onTopic(operation, deadLetters || `${name}.dead-letters`),
-      ),
+      ({ queues }) =>
+        onDeadLetters(deadLetters || queues.get(name)?.deadLetters || deadLettersOf(name)),
     ],
-    run: ({ controller, caller }, request) => controller.createQueue(request, caller),
+    changes: ({ name, topics, deadLetters, validateOnly }) =>
+      validateOnly ? [] : [{ queue: name, topics, deadLetters }],
+    async run(context, request) {
+      const { controller, caller, metadata } = context;
+      // A new queue brings a topic for dead letters, and one for their return.
+      const isKnown = metadata.image.queues.has(request.name);
+      const refusal = mutationQuota(context, request.validateOnly || isKnown).take(2);
+      if (refusal !== undefined) throw errorOf(refusal);
+      return await controller.createQueue(request, caller);
+    },
   },
   resetQueue: {
     // Kafka asks the same of a reset of a share group.
@@ -43,10 +55,12 @@ export const queueUseCases: UseCaseTable<QueueUseCases> = {
       onGroup('Read', name),
       ...Array.from(new Set(starts.map(({ topic }) => topic)), (topic) => onTopic('Read', topic)),
     ],
+    changes: ({ name, validateOnly }) => (validateOnly ? [] : [{ queue: name }]),
     run: ({ controller, caller }, request) => controller.resetQueue(request, caller),
   },
   deleteQueue: {
     needs: ({ name }) => [onGroup('Delete', name)],
+    changes: ({ name }) => [{ queue: name }],
     run: ({ controller, caller }, request) => controller.deleteQueue(request, caller),
   },
   findQueues: {
@@ -66,7 +80,11 @@ export const queueUseCases: UseCaseTable<QueueUseCases> = {
   },
   openWorker: {
     isSync: true,
-    needs: (queue) => [onGroup('Read', queue)],
-    run: ({ queues }, queue, sink) => queues.openWorker(queue, sink),
+    needs: toWorkOn,
+    run(context, queue, sink) {
+      const worker = context.queues.openWorker(queue, sink);
+      watchRights(context, toWorkOn(queue), (error) => worker.fail(error));
+      return worker;
+    },
   },
 };

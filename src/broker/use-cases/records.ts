@@ -1,7 +1,9 @@
 import { GROUPS_TOPIC } from '../../metadata/image.ts';
 import { QUEUE_STATE_TOPIC } from '../../metadata/queues.ts';
 import { Errors } from '../../model/errors.ts';
-import type { ProducerId } from '../../model/ids.ts';
+import { NO_LEADER_EPOCH, type ProducerId, type TopicId } from '../../model/ids.ts';
+import type { Refusal } from '../../model/refusal.ts';
+import type { PartitionClaim } from '../../replication/partition-lookup.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import { describeProducers, type ProducersAnswer } from '../describe-producers.ts';
 import { FetchOnce, type FetchQuestion, type FetchTerms } from '../fetch-once.ts';
@@ -22,12 +24,25 @@ import {
   offsetForLeaderEpoch,
   refusedOffset,
 } from '../offsets.ts';
-import type { ProduceItem, ProduceOptions, ProduceResult } from '../produce.ts';
-import { onCluster, onTopic } from './rights.ts';
-import type { UseCaseTable } from './use-case.ts';
+import {
+  failedProduce,
+  type ProduceItem,
+  type ProduceOptions,
+  type ProduceResult,
+} from '../produce.ts';
+import { onCluster, onTopic, onTopicWithId } from './rights.ts';
+import {
+  allowedItems,
+  type Context,
+  demand,
+  EACH_ITEM,
+  refusalOf,
+  type UseCaseTable,
+  whileCalling,
+} from './use-case.ts';
 
 /** A fetch session as a listener holds it. Only `beginFetch` adds a partition, as that needs a right. */
-export type OpenFetch = Omit<FetchSession, 'begin'>;
+export type OpenFetch = Omit<FetchSession, 'begin' | 'refuse' | 'refuseTopics'>;
 
 export interface RecordUseCases {
   /** Appends batches; see `Produce.run`. */
@@ -60,10 +75,16 @@ const DELETE_TIMEOUT_MS = 30_000;
 
 export const recordUseCases: UseCaseTable<RecordUseCases> = {
   produce: {
-    needs: (items) => items.map(({ topic }) => onTopic('Write', topic)),
-    run({ produce, meters, refusals }, items, options) {
+    needs: EACH_ITEM,
+    run(context, items, options) {
+      const { produce, meters, refusals } = context;
       const beganMs = meters.produceBegun(items);
-      return produce.run(items, options).then((results) => {
+      return allowedItems(
+        items,
+        byTopic(({ topic }) => refusalOf(context, [onTopic('Write', topic)])),
+        ({ error, detail }) => failedProduce(error, detail),
+        (allowed) => produce.run(allowed, options),
+      ).then((results) => {
         meters.produceEnded(beganMs, results);
         results.forEach((result, at) => {
           refusals.notePartition('Produce', result, items[at]!);
@@ -74,12 +95,18 @@ export const recordUseCases: UseCaseTable<RecordUseCases> = {
   },
   fetchOnce: {
     isSync: true,
-    needs: (questions) => questions.map(({ topic }) => onTopic('Read', topic)),
-    run({ timers, clock, replicas, meters, refusals }, questions, terms) {
+    needs: EACH_ITEM,
+    run(context, questions, terms) {
+      const { timers, clock, replicas, meters, refusals } = context;
       const fetch = new FetchOnce(
         timers,
         clock,
-        (claim) => replicas.findById(claim),
+        // A fetch looks its partitions up again after its wait, so it meets a revocation then.
+        (claim) => {
+          const refusal = refusalToRead(context, claim);
+          if (refusal === undefined) return replicas.findById(claim);
+          return { refusal: { ...refusal, leaderId: -1, leaderEpoch: NO_LEADER_EPOCH } };
+        },
         questions,
         terms,
       );
@@ -99,8 +126,9 @@ export const recordUseCases: UseCaseTable<RecordUseCases> = {
   openFetch: {
     isSync: true,
     needs: () => [],
-    run: ({ timers, memory, lookup, meters, refusals }, limits, sink) =>
-      new FetchSession(limits, { timers, memory }, lookup, {
+    run(context, limits, sink) {
+      const { timers, memory, lookup, meters, refusals } = context;
+      const session = new FetchSession(limits, { timers, memory }, lookup, {
         send: (fetched) => {
           for (const each of fetched) {
             meters.fetched(each, each.batches);
@@ -110,26 +138,36 @@ export const recordUseCases: UseCaseTable<RecordUseCases> = {
         },
         end: () => sink.end(),
         failed: (error) => sink.failed(error),
-      }),
+      });
+      whileCalling(context, () =>
+        session.refuseTopics((topic) => refusalOf(context, [onTopic('Read', topic)])),
+      );
+      return session;
+    },
   },
   beginFetch: {
     isSync: true,
     needs: (_, { topic }) => [onTopic('Read', topic)],
+    refused: (refusal, session, start) => (session as FetchSession).refuse(start, refusal),
     run: (_, session, start) => (session as FetchSession).begin(start),
   },
   listOffset: {
     needs: (topic) => [onTopic('Describe', topic)],
+    refused: ({ error, detail }) => refusedOffset(error, detail),
     run: ({ lookup, logger }, topic, partition, spec, known = {}) =>
       orRefused(logger, 'list an offset', listOffset(lookup, topic, partition, spec, known)),
   },
   offsetForLeaderEpoch: {
     isSync: true,
     needs: (topic) => [onTopic('Describe', topic)],
+    refused: (refusal) => ({ ...refusal, leaderEpoch: NO_LEADER_EPOCH, endOffset: -1 }),
     run: ({ lookup }, topic, partition, currentLeaderEpoch, leaderEpoch) =>
       offsetForLeaderEpoch(lookup, { topic, partition }, currentLeaderEpoch, leaderEpoch),
   },
   deleteRecords: {
     needs: (topic) => [onTopic('Delete', topic)],
+    refused: ({ error, detail }) => refusedOffset(error, detail),
+    changes: (topic, partition, before) => [{ topic, partition, before }],
     run({ clock, groups, queues, lookup, logger }, topic, partition, before) {
       const deadlineMs = clock.monotonicMs() + DELETE_TIMEOUT_MS;
       const isRepair =
@@ -142,13 +180,47 @@ export const recordUseCases: UseCaseTable<RecordUseCases> = {
   describeProducers: {
     isSync: true,
     needs: (topic) => [onTopic('Read', topic)],
+    refused: (refusal) => ({ ...refusal, producers: [] }),
     run: ({ lookup }, topic, partition) => describeProducers(lookup, { topic, partition }),
   },
   allocateProducerId: {
-    needs: () => [onCluster('IdempotentWrite')],
-    run: ({ producerIds }) => producerIds.next(),
+    needs: () => [],
+    async run(context) {
+      const { access, caller, producerIds } = context;
+      // As in Kafka since 2.8, whoever may write any topic needs no right on the cluster.
+      const mayWrite = access.has(caller, { ...onTopic('Write', ''), isOnAny: true });
+      if (!mayWrite)
+        demand(context, [
+          {
+            ...onCluster('IdempotentWrite'),
+            shownAs:
+              'the cluster, or Write on any topic; to grant it, run: varve acl grant NAME --producer TOPIC',
+          },
+        ]);
+      return await producerIds.next();
+    },
   },
 };
+
+/** A request names the partitions of a topic one after the other, so they share one check. */
+function byTopic<Item extends { readonly topic: string }>(
+  check: (item: Item) => Refusal | undefined,
+): (item: Item) => Refusal | undefined {
+  let topic: string | undefined;
+  let refusal: Refusal | undefined;
+  return (item) => {
+    if (item.topic !== topic) [topic, refusal] = [item.topic, check(item)];
+    return refusal;
+  };
+}
+
+/** A claim with an empty name means the topic of its id. */
+function refusalToRead(context: Context, { topic, topicId }: PartitionClaim): Refusal | undefined {
+  if (topic !== '') return refusalOf(context, [onTopic('Read', topic)]);
+  const id = Buffer.from(topicId).toString('base64url') as TopicId;
+  // The look-up reads the image that the broker has carried out, which can still have a deleted topic.
+  return refusalOf(context, onTopicWithId('Read', id)(context.replicas.image));
+}
 
 /** A failure of the disk is the outcome of one partition. The rest of the request goes on. */
 async function orRefused(

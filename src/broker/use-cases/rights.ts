@@ -1,37 +1,19 @@
-import type { Caller } from '../../model/caller.ts';
-import { ApiError, Errors } from '../../model/errors.ts';
+import type { MetadataImage } from '../../metadata/image.ts';
+import { CLUSTER_NAME, type Operation, type Right } from '../../model/acl.ts';
 import type { TopicId } from '../../model/ids.ts';
 
-/** The operations of Kafka's ACLs. */
-export type Operation =
-  | 'Read'
-  | 'Write'
-  | 'Create'
-  | 'Delete'
-  | 'Alter'
-  | 'Describe'
-  | 'DescribeConfigs'
-  | 'AlterConfigs'
-  | 'IdempotentWrite';
-
-/** The right to do one operation on one resource. */
-export interface Right {
-  readonly operation: Operation;
-  readonly resource: 'topic' | 'group' | 'cluster';
-  /** Empty for the cluster. */
-  readonly name: string;
+/** A right that a use case needs. */
+export interface Need extends Right {
+  /** Another right that does as well. */
+  readonly or?: Right;
+  /** The operation on any one resource of the kind does. */
+  readonly isOnAny?: true;
+  /** Stands for the resource in a refusal, if the caller has not named it and must not learn its name. */
+  readonly shownAs?: string;
 }
 
-/** A right on a topic that a request names by its id. The authorizer is asked with the topic's name. */
-export interface RightById {
-  readonly operation: Operation;
-  readonly topicId: TopicId;
-}
-
-/** Decides whether a caller has a right. Every use case passes through it. */
-export type Authorizer = (caller: Caller, right: Right) => boolean;
-
-export const allowAll: Authorizer = () => true;
+/** A function gives rights on what the request names only by way of the metadata. */
+export type Needs = readonly (Need | ((image: MetadataImage) => readonly Need[]))[];
 
 export const onTopic = (operation: Operation, name: string): Right => ({
   operation,
@@ -48,16 +30,34 @@ export const onGroup = (operation: Operation, name: string): Right => ({
 export const onCluster = (operation: Operation): Right => ({
   operation,
   resource: 'cluster',
-  name: '',
+  name: CLUSTER_NAME,
 });
 
-const errors = {
-  topic: Errors.TOPIC_AUTHORIZATION_FAILED,
-  group: Errors.GROUP_AUTHORIZATION_FAILED,
-  cluster: Errors.CLUSTER_AUTHORIZATION_FAILED,
-};
+/** Create on the cluster counts for every topic, as in Kafka. */
+export const toCreate = (topic: string): Need => ({
+  ...onTopic('Create', topic),
+  or: onCluster('Create'),
+});
 
-export function denial({ principal }: Caller, { operation, resource, name }: Right): ApiError {
-  const what = resource === 'cluster' ? 'the cluster' : `${resource} ${JSON.stringify(name)}`;
-  return new ApiError(errors[resource], `${principal} lacks the right ${operation} on ${what}`);
-}
+/** An unknown id needs no right: the use case answers that there is no such topic. */
+export const onTopicWithId =
+  (operation: Operation, topicId: TopicId) =>
+  ({ topics }: MetadataImage): Need[] => {
+    const name = topics.get(topicId)?.name;
+    return name === undefined
+      ? []
+      : [{ ...onTopic(operation, name), shownAs: `the topic with id ${topicId}` }];
+  };
+
+/** Whoever gets the jobs of a queue, or says where its dead letters go, reads its topics. */
+export const onTopicsOfQueue =
+  (queue: string) =>
+  ({ queues }: MetadataImage): Need[] =>
+    (queues.get(queue)?.topics ?? []).map((topic) => onTopic('Read', topic));
+
+/** The broker creates, sets up and writes this topic on behalf of whoever names it. */
+export const onDeadLetters = (topic: string): Need[] => [
+  toCreate(topic),
+  onTopic('Write', topic),
+  onTopic('AlterConfigs', topic),
+];

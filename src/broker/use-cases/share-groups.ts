@@ -3,8 +3,8 @@ import type { Refusal } from '../../model/refusal.ts';
 import type { QueueStart } from '../../rpc/generated/varve/v1/admin.ts';
 import type { Asker, ShareGroups, ShareHeartbeatAnswer } from '../share/share-groups.ts';
 import type { ShareAnswer, ShareRequest } from '../share/share-messages.ts';
-import { denial, onGroup, onTopic } from './rights.ts';
-import type { Context, UseCaseTable } from './use-case.ts';
+import { onCluster, onGroup, onTopic } from './rights.ts';
+import { allowedItems, type Context, demand, refusalOf, type UseCaseTable } from './use-case.ts';
 
 /** `ShareGroups` and `ShareSessions` document these. */
 export interface ShareUseCases {
@@ -21,12 +21,13 @@ export interface ShareUseCases {
   deleteShareGroup(groupId: string): Promise<void>;
 }
 
-const askerOf = ({ authorizer, caller }: Context): Asker => ({
-  caller,
-  demand(right) {
-    if (!authorizer(caller, right)) throw denial(caller, right);
-  },
+const askerOf = (context: Context): Asker => ({
+  caller: context.caller,
+  demand: (need) => demand(context, [need]),
 });
+
+const toRead = (context: Context, topic: string): Refusal | undefined =>
+  refusalOf(context, [onTopic('Read', topic)]);
 
 export const shareUseCases: UseCaseTable<ShareUseCases> = {
   heartbeatShare: {
@@ -39,14 +40,10 @@ export const shareUseCases: UseCaseTable<ShareUseCases> = {
   continueShareSession: {
     // A session remembers its partitions, so the right to read is asked for each of them, at each request.
     needs: ({ groupId }) => [onGroup('Read', groupId)],
-    run: ({ shareSessions, authorizer, caller }, request) =>
-      shareSessions.serve(request, {
-        signal: caller.signal,
-        refusalOn(topic) {
-          if (authorizer(caller, onTopic('Read', topic))) return undefined;
-          const { error, message } = denial(caller, onTopic('Read', topic));
-          return { error, detail: message };
-        },
+    run: (context, request) =>
+      context.shareSessions.serve(request, {
+        signal: context.caller.signal,
+        refusalOn: (topic) => toRead(context, topic),
       }),
   },
   describeShareGroup: {
@@ -54,13 +51,17 @@ export const shareUseCases: UseCaseTable<ShareUseCases> = {
     async run(context, groupId) {
       const group = await context.shareGroups.describe(groupId);
       const topics = new Set(group.members.flatMap((member) => member.subscribedTopicNames));
-      for (const topic of topics) askerOf(context).demand(onTopic('Describe', topic));
+      const shownAs = 'a topic of the group';
+      demand(
+        context,
+        [...topics].map((topic) => ({ ...onTopic('Describe', topic), shownAs })),
+      );
       return group;
     },
   },
   listShareGroups: {
     needs: () => [],
-    shows: ({ groupId }) => onGroup('Describe', groupId),
+    shows: ({ groupId }) => ({ ...onGroup('Describe', groupId), or: onCluster('Describe') }),
     run: ({ shareGroups }) => shareGroups.list(),
   },
   listShareOffsets: {
@@ -69,22 +70,30 @@ export const shareUseCases: UseCaseTable<ShareUseCases> = {
     run: ({ shareGroups }, groupId) => shareGroups.offsets(groupId),
   },
   resetShareOffsets: {
-    needs: (groupId, starts) => [
-      onGroup('Read', groupId),
-      ...starts.map(({ topic }) => onTopic('Read', topic)),
-    ],
-    run: (context, groupId, starts) => context.shareGroups.reset(groupId, starts, askerOf(context)),
+    needs: (groupId) => [onGroup('Read', groupId)],
+    changes: (group, starts) => starts.map((start) => ({ group, ...start })),
+    run: (context, groupId, starts) =>
+      allowedItems(
+        starts,
+        ({ topic }) => toRead(context, topic),
+        (refusal): Refusal | undefined => refusal,
+        (allowed) => context.shareGroups.reset(groupId, allowed, askerOf(context)),
+      ),
   },
   deleteShareOffsets: {
-    needs: (groupId, topics) => [
-      onGroup('Delete', groupId),
-      ...topics.map((topic) => onTopic('Read', topic)),
-    ],
-    run: ({ shareGroups, caller }, groupId, topics) =>
-      shareGroups.removeTopics(groupId, topics, caller),
+    needs: (groupId) => [onGroup('Delete', groupId)],
+    changes: (group, topics) => topics.map((topic) => ({ group, topic })),
+    run: (context, groupId, topics) =>
+      allowedItems(
+        topics,
+        (topic) => toRead(context, topic),
+        (refusal): Refusal | undefined => refusal,
+        (allowed) => context.shareGroups.removeTopics(groupId, allowed, context.caller),
+      ),
   },
   deleteShareGroup: {
     needs: (groupId) => [onGroup('Delete', groupId)],
+    changes: (group) => [{ group }],
     run: ({ shareGroups, caller }, groupId) => shareGroups.delete(groupId, caller),
   },
 };

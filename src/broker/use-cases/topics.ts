@@ -16,9 +16,10 @@ import {
 import { isMoving, type ReplicaStates, replicaStates } from '../../metadata/partition-health.ts';
 import { minInSyncOf } from '../../metadata/topic-safety.ts';
 import type { TopicId } from '../../model/ids.ts';
-import { refuse } from '../../model/refusal.ts';
-import { onCluster, onTopic } from './rights.ts';
-import type { UseCaseTable } from './use-case.ts';
+import { type Refusal, refuse } from '../../model/refusal.ts';
+import { type MutationQuota, mutationQuota } from '../access/mutation-quota.ts';
+import { onCluster, onTopic, onTopicWithId, toCreate } from './rights.ts';
+import { allowedItems, type Context, EACH_ITEM, refusalOf, type UseCaseTable } from './use-case.ts';
 
 export type PartitionView = PartitionImage;
 
@@ -73,39 +74,98 @@ export const topicUseCases: UseCaseTable<TopicUseCases> = {
   },
   findTopicById: {
     isSync: true,
-    needs: (topicId) => [{ operation: 'Describe', topicId }],
+    needs: (topicId) => [onTopicWithId('Describe', topicId)],
     run({ replicas: { image } }, topicId) {
       const topic = image.topics.get(topicId);
       return topic && viewOf(image, topic);
     },
   },
   createTopics: {
-    needs: (topics) => topics.map(({ name }) => onTopic('Create', name)),
-    run: ({ controller, caller }, topics, validateOnly) =>
-      controller.createTopics(topics, validateOnly, caller),
+    needs: EACH_ITEM,
+    changes: (topics, validateOnly) =>
+      validateOnly ? [] : topics.map(({ name }) => ({ topic: name })),
+    async run(context, topics, validateOnly) {
+      const quota = mutationQuota(context, validateOnly);
+      const created = await allowedItems(
+        topics,
+        ({ name, partitionCount }) =>
+          refusalOf(context, [toCreate(name)]) ?? quota.take(Math.max(partitionCount, 1)),
+        (error, { name, partitionCount, replicationFactor }) => ({
+          name,
+          error,
+          partitionCount,
+          replicationFactor,
+        }),
+        (allowed) => context.controller.createTopics(allowed, validateOnly, context.caller),
+      );
+      quota.settle(
+        created.reduce((sum, { error, partitionCount }) => sum + (error ? 0 : partitionCount), 0),
+      );
+      return created;
+    },
   },
   deleteTopics: {
-    needs: (choices) =>
-      choices.map((choice) =>
-        'name' in choice
-          ? onTopic('Delete', choice.name)
-          : { operation: 'Delete', topicId: choice.topicId },
-      ),
-    async run({ config, controller, caller }, choices) {
-      if (config.deleteTopicEnabled) return await controller.deleteTopics(choices, caller);
-      const error = refuse(
-        'TOPIC_DELETION_DISABLED',
-        'delete.topic.enable is false on this broker',
+    needs: EACH_ITEM,
+    changes: (choices) =>
+      choices.map((choice) => ('name' in choice ? { topic: choice.name } : choice)),
+    run(context, choices) {
+      const quota = mutationQuota(context, false);
+      return allowedItems(
+        choices,
+        (choice) => checkDeletion(context, choice, quota),
+        (error, choice): DeletedTopic => ({ name: '', ...choice, error }),
+        (allowed) => context.controller.deleteTopics(allowed, context.caller),
       );
-      return choices.map((choice) => ({ name: '', ...choice, error }));
     },
   },
   createPartitions: {
-    needs: (topics) => topics.map(({ name }) => onTopic('Alter', name)),
-    run: ({ controller, caller }, topics, validateOnly) =>
-      controller.createPartitions(topics, validateOnly, caller),
+    needs: EACH_ITEM,
+    changes: (topics, validateOnly) =>
+      validateOnly
+        ? []
+        : topics.map(({ name, totalCount }) => ({ topic: name, partitions: totalCount })),
+    async run(context, topics, validateOnly) {
+      const quota = mutationQuota(context, validateOnly);
+      const { image } = context.metadata;
+      const added = ({ name, totalCount }: NewPartitions): number =>
+        Math.max(totalCount - (topicByName(image, name)?.partitions.length ?? totalCount), 0);
+      const changed = await allowedItems(
+        topics,
+        (topic) => refusalOf(context, [onTopic('Alter', topic.name)]) ?? quota.take(added(topic)),
+        (error, { name }): ChangedTopic => ({ name, error }),
+        (allowed) => context.controller.createPartitions(allowed, validateOnly, context.caller),
+      );
+      quota.settle(
+        topics.reduce((sum, topic, at) => sum + (changed[at]!.error ? 0 : added(topic)), 0),
+      );
+      return changed;
+    },
   },
 };
+
+function checkDeletion(
+  context: Context,
+  choice: TopicChoice,
+  quota: MutationQuota,
+): Refusal | undefined {
+  const {
+    access,
+    config,
+    metadata: { image },
+  } = context;
+  const isByName = 'name' in choice;
+  const topic = isByName ? topicByName(image, choice.name) : image.topics.get(choice.topicId);
+  const refusal = refusalOf(context, [
+    isByName ? onTopic('Delete', choice.name) : onTopicWithId('Delete', choice.topicId),
+  ]);
+  if (refusal !== undefined) return refusal;
+  if (!config.deleteTopicEnabled)
+    return refuse('TOPIC_DELETION_DISABLED', 'delete.topic.enable is false on this broker');
+  // The controller may know the id, but without its name this broker cannot check the right.
+  if (!isByName && topic === undefined && access.mode === 'enforce')
+    return refuse('UNKNOWN_TOPIC_ID', `there is no topic of id ${choice.topicId}`);
+  return quota.take(topic?.partitions.length ?? 0);
+}
 
 const viewOf = (image: MetadataImage, topic: TopicImage): TopicView => ({
   name: topic.name,

@@ -1,18 +1,30 @@
 import type { Caller } from '../../model/caller.ts';
+import { ApiError } from '../../model/errors.ts';
+import type { Refusal } from '../../model/refusal.ts';
+import { type Change, recordChanges } from '../access/changes.ts';
 import type { BrokerServices } from '../broker-services.ts';
-import { denial, type Right, type RightById } from './rights.ts';
+import type { Need, Needs } from './rights.ts';
 
 /** What a use case works with, and who asks for it. */
 export interface Context extends BrokerServices {
   readonly caller: Caller;
 }
 
+/** Says that `run` checks each item with `allowedItems` or `refusalOf`, so that one refusal leaves the others alone. */
+export const EACH_ITEM = 'each item';
+
 /** One thing that a client can ask of a broker. */
 export interface UseCase<Args extends readonly unknown[], Result> {
   /** The rights that the caller must have. `run` does not begin without all of them. */
-  needs(...args: Args): readonly (Right | RightById)[];
+  readonly needs: ((...args: Args) => Needs) | typeof EACH_ITEM;
+  /** For a result that can tell an error: the result in place of the exception of a refusal. */
+  refused?(refusal: Refusal, ...args: Args): Awaited<Result>;
   /** For a list: the right without which an item is left out. */
-  shows?(item: Awaited<Result> extends readonly (infer Item)[] ? Item : never): Right;
+  shows?(item: Awaited<Result> extends readonly (infer Item)[] ? Item : never): Need;
+  /** For the audit log: what the call changes, item by item. It must hold no secret. */
+  changes?(...args: Args): readonly Change[];
+  /** Programs repeat such a change all the time, so the audit log only counts the repeats. */
+  readonly isRoutine?: true;
   run(context: Context, ...args: Args): Result;
 }
 
@@ -28,7 +40,7 @@ export type UseCaseTable<Api> = {
 
 type AnyUseCase = Omit<UseCase<unknown[], unknown>, 'shows'> & {
   readonly isSync?: true;
-  shows?(item: unknown): Right;
+  shows?(item: unknown): Need;
 };
 
 /** The use cases of a table as one caller may use them. Nothing else calls `run`. */
@@ -36,32 +48,126 @@ export function authorized<Api>(table: UseCaseTable<Api>, context: Context): Api
   const api: { [name: string]: unknown } = {};
   for (const name in table) {
     const useCase = table[name] as AnyUseCase;
-    api[name] = (...args: unknown[]) => carryOut(useCase, context, args);
+    api[name] =
+      useCase.changes === undefined
+        ? (...args: unknown[]) => carryOut(useCase, context, args)
+        : (...args: unknown[]) => carryOutChange(name, useCase, context, args);
   }
   return api as Api;
 }
 
 function carryOut(
-  { needs, shows, run, isSync }: AnyUseCase,
+  { needs, refused, shows, run, isSync }: AnyUseCase,
   context: Context,
   args: unknown[],
 ): unknown {
-  const { authorizer, caller } = context;
-  for (const needed of needs(...args)) {
-    const right = 'topicId' in needed ? byName(needed, context) : needed;
-    if (right === undefined || authorizer(caller, right)) continue;
-    if (isSync) throw denial(caller, right);
-    return Promise.reject(denial(caller, right));
+  const { access, caller } = context;
+  const refusal = needs === EACH_ITEM ? undefined : refusalOf(context, needs(...args));
+  if (refusal !== undefined) {
+    if (refused !== undefined)
+      return isSync ? refused(refusal, ...args) : Promise.resolve(refused(refusal, ...args));
+    if (isSync) throw errorOf(refusal);
+    return Promise.reject(errorOf(refusal));
   }
   const result = run(context, ...args);
   if (shows === undefined) return result;
   const shown = (items: unknown) =>
-    (items as unknown[]).filter((item) => authorizer(caller, shows(item)));
+    (items as unknown[]).filter((item) => access.shows(caller, shows(item)));
   return isSync ? shown(result) : (result as Promise<unknown>).then(shown);
 }
 
-/** An unknown id needs no right: the use case answers that there is no such topic. */
-function byName({ operation, topicId }: RightById, { replicas }: Context): Right | undefined {
-  const name = replicas.image.topics.get(topicId)?.name;
-  return name === undefined ? undefined : { operation, resource: 'topic', name };
+async function carryOutChange(
+  name: string,
+  useCase: AnyUseCase,
+  context: Context,
+  args: unknown[],
+): Promise<unknown> {
+  const { access, audit, caller, metadata } = context;
+  const isAudited = (): boolean => access.mode !== 'off' || context.accessConfig.auditFile !== '';
+  const wasAudited = isAudited();
+  const rules = metadata.image.access;
+  const record = (result: unknown): void => {
+    // While access control is off, the log of the node tells only what changes access control itself.
+    if (!wasAudited && !isAudited() && rules === metadata.image.access) return;
+    const kind = { action: name, isRoutine: useCase.isRoutine ?? false };
+    recordChanges(audit, caller, kind, useCase.changes!(...args), result);
+  };
+  try {
+    const result = await carryOut(useCase, context, args);
+    record(result);
+    return result;
+  } catch (error) {
+    record(error);
+    throw error;
+  }
+}
+
+/** The refusal for the first of these rights that the caller lacks. */
+export function refusalOf(
+  { access, caller, metadata }: Context,
+  needs: Needs,
+): Refusal | undefined {
+  for (const each of needs)
+    for (const need of typeof each === 'function' ? each(metadata.image) : [each]) {
+      const refusal = access.refusal(caller, need);
+      if (refusal !== undefined) return refusal;
+    }
+  return undefined;
+}
+
+export const errorOf = ({ error, detail }: Refusal): ApiError => new ApiError(error, detail);
+
+/** @throws ApiError if the caller lacks one of these rights */
+export function demand(context: Context, needs: Needs): void {
+  const refusal = refusalOf(context, needs);
+  if (refusal !== undefined) throw errorOf(refusal);
+}
+
+/** Runs the items that are not refused. The results stand in the order of all items. */
+export function allowedItems<Item, Result>(
+  items: readonly Item[],
+  check: (item: Item) => Refusal | undefined,
+  refused: (refusal: Refusal, item: Item) => Result,
+  run: (allowed: readonly Item[]) => Promise<readonly Result[]>,
+): Promise<Result[]> {
+  const refusals = items.map(check);
+  if (refusals.every((refusal) => refusal === undefined)) return run(items) as Promise<Result[]>;
+  const allowed = items.filter((_, at) => refusals[at] === undefined);
+  return (allowed.length === 0 ? Promise.resolve([]) : run(allowed)).then((results) => {
+    const next = results.values();
+    return refusals.map((refusal, at) =>
+      refusal === undefined ? next.next().value! : refused(refusal, items[at]!),
+    );
+  });
+}
+
+/**
+ * For something that stays open: calls `onRefusal` in the turn in which the caller loses one of the rights. The
+ * watch ends then, or with the caller's signal.
+ */
+export function watchRights(
+  context: Context,
+  needs: Needs,
+  onRefusal: (error: ApiError) => void,
+): void {
+  whileCalling(context, (stop) => {
+    const refusal = refusalOf(context, needs);
+    if (refusal === undefined) return;
+    stop();
+    onRefusal(errorOf(refusal));
+  });
+}
+
+/** Calls `listener` at each change of the rights, until the caller's signal fires. */
+export function whileCalling(
+  { access, caller: { signal } }: Context,
+  listener: (stop: () => void) => void,
+): void {
+  if (signal.aborted) return;
+  const stop = (): void => {
+    unlisten();
+    signal.removeEventListener('abort', stop);
+  };
+  const unlisten = access.onChange(() => listener(stop));
+  signal.addEventListener('abort', stop);
 }

@@ -4,10 +4,16 @@ import type { BrokerEpoch, NodeId, ProducerId } from '../../model/ids.ts';
 import type { HandOver } from '../../replication/tail-checks.ts';
 import type { AdminMethods } from '../../rpc/api/services.ts';
 import type {
+  ApplyAccessFileRequest,
+  ApplyAccessFileResponse,
   ChangeShareGroupRequest,
   ChangeShareGroupResponse,
 } from '../../rpc/generated/varve/internal/v1/controller.ts';
 import type { Method } from '../../rpc/method.ts';
+import { applyAccessFile } from '../access/access-file.ts';
+import { createAcls, deleteAcls } from '../access/acls.ts';
+import { alterQuotas } from '../access/quotas.ts';
+import { alterUsers } from '../access/users.ts';
 import { allocateProducerIds } from '../brokers/allocate-producer-ids.ts';
 import { type BrokerHeartbeat, type HeartbeatAnswer, heartbeat } from '../brokers/heartbeat.ts';
 import { giveUpNode, registerNode } from '../brokers/node-replacement.ts';
@@ -141,6 +147,14 @@ export interface ControllerApi extends QuorumApi {
     request: ChangeShareGroupRequest,
     caller: Caller,
   ): Promise<ChangeShareGroupResponse>;
+  readonly createAcls: AdminCall<'createAcls'>;
+  readonly deleteAcls: AdminCall<'deleteAcls'>;
+  readonly alterUsers: AdminCall<'alterUsers'>;
+  readonly alterQuotas: AdminCall<'alterQuotas'>;
+  applyAccessFile(
+    request: ApplyAccessFileRequest,
+    caller: Caller,
+  ): Promise<ApplyAccessFileResponse>;
   /** Returns a position. An image that has reached it has all that was committed before. */
   currentPosition(signal?: AbortSignal): Promise<number>;
 }
@@ -327,6 +341,37 @@ export const operations: {
         changeShareGroup(plan, request, context);
         return {};
       }),
+  },
+  // A late repeat of these could undo a revocation, or the other way round.
+  createAcls: {
+    isRepeatable: never,
+    isReadBack: true,
+    run: ({ controller }, { acls }) =>
+      controller.plan(false, (plan) => ({ results: createAcls(plan, acls) })),
+  },
+  deleteAcls: {
+    isRepeatable: never,
+    isReadBack: true,
+    run: ({ controller }, { filters }) =>
+      controller.plan(false, (plan) => ({ results: deleteAcls(plan, filters) })),
+  },
+  alterUsers: {
+    isRepeatable: never,
+    isReadBack: true,
+    run: ({ controller }, { changes }) =>
+      controller.plan(false, (plan) => ({ results: alterUsers(plan, changes) })),
+  },
+  alterQuotas: {
+    isRepeatable: ({ validateOnly }) => validateOnly,
+    isReadBack: true,
+    run: ({ controller }, { changes, validateOnly }) =>
+      controller.plan(validateOnly, (plan) => ({ results: alterQuotas(plan, changes) })),
+  },
+  applyAccessFile: {
+    isRepeatable: always,
+    isPatient: true,
+    run: ({ controller }, request) =>
+      controller.plan(false, (plan) => ({ isApplied: applyAccessFile(plan, request) })),
   },
   currentPosition: {
     isRepeatable: always,

@@ -1,3 +1,4 @@
+import { accessSettings } from '../../access/access-config.ts';
 import { type AnySettingGroup, hintFor } from '../../config/parse-settings.ts';
 import { type Setting, setting } from '../../config/setting.ts';
 import { hasDynamicSettings } from '../../metadata/image.ts';
@@ -34,6 +35,7 @@ export const alterableSettings: AnySettingGroup = {
   ...dynamicSettings,
   cordonSetting,
   followerRateSetting,
+  accessMode: accessSettings.mode,
 };
 
 const keys = Object.values(alterableSettings).map(({ key }) => key);
@@ -41,7 +43,7 @@ const keys = Object.values(alterableSettings).map(({ key }) => key);
 class BrokerConfigRules extends TopicConfigRules {
   override checkKey(key: string): Refusal | null {
     if (keys.includes(key)) return null;
-    const detail = `${shownKey(key)} cannot change while a broker runs: only defaults for topics, ${copyRateSetting.key} and ${cordonSetting.key} can, other settings need a restart`;
+    const detail = `${shownKey(key)} cannot change while a broker runs: only defaults for topics, ${accessSettings.mode.key}, ${copyRateSetting.key} and ${cordonSetting.key} can, other settings need a restart`;
     return refuse('INVALID_REQUEST', `${detail}${hintFor(key, keys)}`);
   }
 }
@@ -82,7 +84,7 @@ function alter(plan: ChangePlan, change: ConfigChanges): Refusal | null {
       );
     }
     if (nodeId !== null && !keysOfOneBroker.includes(key)) {
-      const detail = `${key} must be the same for all replicas: set it for all brokers (without --node, or with --entity-default)`;
+      const detail = `${key} must be the same for all ${key === accessSettings.mode.key ? 'brokers' : 'replicas'}: set it for all brokers (without --node, or with --entity-default)`;
       return refuse('INVALID_CONFIG', detail);
     }
     records.push({ type: 'broker-config', nodeId, key, value });

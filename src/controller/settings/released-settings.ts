@@ -35,6 +35,7 @@ function needsLevel5(key: string, value: string): boolean {
     case 'log.index.size.max.bytes':
       return Number(value) < 1024 || Number(value) > 256 * 1024 ** 2;
     case 'key.index':
+    case 'access.mode':
     case 'follower.replication.throttled.rate':
       return true;
     default:

@@ -1,3 +1,4 @@
+import { pbkdf2Sync } from 'node:crypto';
 import type { Env } from '../../../src/env/ports.ts';
 import { assert } from '../../../src/model/assert.ts';
 import type { DiskState } from './disk-state.ts';
@@ -90,6 +91,10 @@ export class SimulatedMachine {
       random: random.fork('process'),
       files: new SimulatedFiles(this.disk, incarnation),
       stores: new SimulatedStores(this.disk, incarnation, random),
+      hashing: {
+        pbkdf2: async (password, salt, iterations, { digest, bytes }) =>
+          pbkdf2Sync(password, salt, iterations, bytes, digest),
+      },
     };
   }
 }

@@ -1,10 +1,11 @@
+import { accessSettings } from '../../../src/access/access-config.ts';
 import { Broker } from '../../../src/broker/broker.ts';
 import type { UseCases } from '../../../src/broker/broker-api.ts';
 import { brokerSettings } from '../../../src/broker/broker-config.ts';
 import type { BrokerParts } from '../../../src/broker/broker-services.ts';
 import { groupSettings } from '../../../src/broker/groups/group-config.ts';
 import type { ProduceItem, ProduceResult } from '../../../src/broker/produce.ts';
-import { type Authorizer, allowAll } from '../../../src/broker/use-cases/rights.ts';
+import type { Need } from '../../../src/broker/use-cases/rights.ts';
 import { parseSettings } from '../../../src/config/parse-settings.ts';
 import { settingValues } from '../../../src/config/setting-values.ts';
 import type { BrokerRegistration } from '../../../src/controller/brokers/register-broker.ts';
@@ -15,12 +16,14 @@ import { QuorumAdmin } from '../../../src/controller/quorum-admin.ts';
 import type { NewTopic } from '../../../src/controller/topics/create-topics.ts';
 import type { LogDirectory } from '../../../src/log/log-directory.ts';
 import { topicLogDefaultSettings, topicLogSettings } from '../../../src/log/topic-config.ts';
-import { nodeCaller } from '../../../src/model/caller.ts';
+import { loginSettings } from '../../../src/login/login-config.ts';
+import { type Caller, nodeCaller } from '../../../src/model/caller.ts';
 import { nodeId } from '../../../src/model/ids.ts';
 import type { RequiredAcks } from '../../../src/replication/partition.ts';
 import { allSettings } from '../../../src/server/all-settings.ts';
 import { DataDirectory } from '../../../src/server/data-directory.ts';
 import { describeLog } from '../../../src/server/describe-log.ts';
+import type { AuditEvent } from '../../../src/telemetry/audit-log.ts';
 import { makeBackground } from '../../../src/telemetry/background.ts';
 import { noMetrics } from '../../../src/telemetry/no-metrics.ts';
 import { type SimulatedMachine, simulatedEnv } from '../../simulation/env/simulated-env.ts';
@@ -41,8 +44,10 @@ export class BrokerWorld {
   controller!: AskedController;
   broker!: Broker;
   useCases!: UseCases;
-  /** May be replaced at any time. */
-  authorizer: Authorizer = allowAll;
+  /** Decides in place of the ACLs. It may be set at any time. */
+  authorizer: ((caller: Caller, right: Need) => boolean) | undefined;
+  /** The lines of the audit log. */
+  readonly audited: AuditEvent[] = [];
   /** How the broker sees the metadata; may be set before `load`. */
   metadataOf: (replica: MetadataReplica) => BrokerParts['metadata'] = (replica) => replica;
 
@@ -102,10 +107,15 @@ export class BrokerWorld {
       groupConfig: parseSettings(groupSettings, settings),
       settings: settingValues(Object.values(allSettings), settings),
       onReplaced: fail,
-      authorizer: (...asked) => this.authorizer(...asked),
+      accessConfig: parseSettings(accessSettings, settings),
+      loginConfig: parseSettings(loginSettings, settings),
+      audit: { record: (event) => this.audited.push(event) },
     };
     const own = { config: parseSettings(brokerSettings, settings), nodeId: NODE, topicDefaults };
     this.broker = new Broker(own, parts);
+    const { access } = this.broker.services;
+    const has = access.has.bind(access);
+    access.has = (...asked) => (this.authorizer ?? has)(...asked);
     this.useCases = this.broker.api.as(nodeCaller);
   }
 

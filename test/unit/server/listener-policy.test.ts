@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
+import { isLoopback } from '../../../src/model/hosts.ts';
 import {
   checkAdvertised,
   checkHttpListener,
   checkListener,
-  isLoopback,
 } from '../../../src/server/listener-policy.ts';
 
 const cert = new Uint8Array(1);

@@ -19,7 +19,7 @@ import { BrokerWorld, item } from '../broker-world.ts';
 function watch(world: BrokerWorld, isDenied = (_: string) => false) {
   const asked = { rights: new Set<string>(), callers: [] };
   world.authorizer = (caller, { operation, resource, name }) => {
-    const right = `${operation} ${resource} ${name}`.trim();
+    const right = `${operation} ${resource} ${resource === 'cluster' ? '' : name}`.trim();
     asked.rights.add(right);
     asked.callers.push(caller);
     return !isDenied(right);
@@ -78,7 +78,7 @@ test('each Kafka API asks for the rights that Kafka asks for', async () => {
     CreateTopics: Create topic t
     DeleteTopics: Delete topic t
     DeleteRecords: Delete topic t
-    InitProducerId: IdempotentWrite cluster
+    InitProducerId: Write topic
     OffsetForLeaderEpoch: Describe topic t
     DescribeConfigs: DescribeConfigs topic t
     AlterConfigs: AlterConfigs topic t
@@ -109,41 +109,39 @@ test('each Kafka API asks for the rights that Kafka asks for', async () => {
   `);
 });
 
-test('only lists, the addresses of brokers and an empty fetch session need no right', () => {
+test('few use cases begin without a right', () => {
   const free = Object.entries(useCaseTable).filter(
     ([, { needs, shows }]) => needs.length === 0 && needs().length === 0 && !shows,
   );
-  expect(free.map(([name]) => name)).toEqual(['openFetch', 'describeCluster']);
+  expect(free.map(([name]) => name)).toEqual([
+    'openFetch',
+    'allocateProducerId',
+    'describeCaller',
+    'explainAccess',
+    'allowedOperations',
+    'describeCluster',
+  ]);
 });
 
-test('a use case does not begin without all its rights, and says which one is missing', async () => {
+test('an item without its right is refused, and the others go on', async () => {
   const world = await BrokerWorld.open();
   for (const name of ['a', 'b']) await world.createTopic(name);
   const { useCases } = world;
   const { topicId } = useCases.findTopic('b');
   watch(world, (right) => right.endsWith('topic b'));
   const produced = world.produce([item('a', 0, makeBatch()), item('b', 0, makeBatch())]);
-  await expect(produced).rejects.toMatchObject({
-    error: { name: 'TOPIC_AUTHORIZATION_FAILED' },
-    message: 'Node:self lacks the right Write on topic "b"',
-  });
-  expect((await world.run(useCases.listOffset('a', 0, 'latest'))).offset).toBe(0);
-  await expect(useCases.deleteTopics([{ topicId }])).rejects.toThrow('Delete on topic "b"');
-  expect(() => useCases.findTopicById(topicId)).toThrow('Describe on topic "b"');
+  expect(await produced).toMatchObject([
+    { error: { name: 'NONE' } },
+    { detail: expect.stringContaining('Node:self lacks the right Write on topic "b"') },
+  ]);
+  expect((await world.run(useCases.listOffset('a', 0, 'latest'))).offset).toBe(1);
+  const [deleted] = await useCases.deleteTopics([{ topicId }]);
+  expect(deleted.error.detail).toBe(
+    `Node:self lacks the right Delete on the topic with id ${topicId}`,
+  );
+  expect(() => useCases.findTopicById(topicId)).toThrow('Describe on the topic with id');
   expect(useCases.listTopics().map(({ name }) => name)).toEqual(['a']);
   expect(world.broker.image.topics.size).toBe(2);
-});
-
-test('a stream needs the right for each partition that it begins to read', async () => {
-  const grpc = await ApiWorld.open();
-  await grpc.world.produce([item('t', 0, makeBatch())]);
-  watch(grpc.world, (right) => right === 'Read topic t');
-  const reader = grpc.fetch();
-  reader.send({ 0: 0 });
-  expect(await reader.closed()).toBe(
-    `TOPIC_AUTHORIZATION_FAILED: ${ANONYMOUS} lacks the right Read on topic "t"`,
-  );
-  expect(reader.bytes).toBe(0);
 });
 
 test('a Kafka request has the name and host of its client', async () => {

@@ -2,6 +2,26 @@
 // source: varve/v1/admin.proto
 
 /* eslint-disable */
+import type {
+  AlterQuotasRequest,
+  AlterQuotasResponse,
+  AlterUsersRequest,
+  AlterUsersResponse,
+  CreateAclsRequest,
+  CreateAclsResponse,
+  DeleteAclsRequest,
+  DeleteAclsResponse,
+  DescribeCallerRequest,
+  DescribeCallerResponse,
+  ExplainAccessRequest,
+  ExplainAccessResponse,
+  ListAclsRequest,
+  ListAclsResponse,
+  ListQuotasRequest,
+  ListQuotasResponse,
+  ListUsersRequest,
+  ListUsersResponse,
+} from "./access.ts";
 import type { Error } from "./error.ts";
 
 export const ConfigSource = {
@@ -562,4 +582,13 @@ export interface AdminService {
   resetQueue(request: ResetQueueRequest): Promise<ResetQueueResponse>;
   listQueues(request: ListQueuesRequest): Promise<ListQueuesResponse>;
   describeQueue(request: DescribeQueueRequest): Promise<DescribeQueueResponse>;
+  describeCaller(request: DescribeCallerRequest): Promise<DescribeCallerResponse>;
+  explainAccess(request: ExplainAccessRequest): Promise<ExplainAccessResponse>;
+  createAcls(request: CreateAclsRequest): Promise<CreateAclsResponse>;
+  deleteAcls(request: DeleteAclsRequest): Promise<DeleteAclsResponse>;
+  listAcls(request: ListAclsRequest): Promise<ListAclsResponse>;
+  alterUsers(request: AlterUsersRequest): Promise<AlterUsersResponse>;
+  listUsers(request: ListUsersRequest): Promise<ListUsersResponse>;
+  alterQuotas(request: AlterQuotasRequest): Promise<AlterQuotasResponse>;
+  listQuotas(request: ListQuotasRequest): Promise<ListQuotasResponse>;
 }

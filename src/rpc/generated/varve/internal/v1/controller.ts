@@ -2,6 +2,7 @@
 // source: varve/internal/v1/controller.proto
 
 /* eslint-disable */
+import type { Acl, UserChange } from "../../v1/access.ts";
 import type { QueueStart } from "../../v1/admin.ts";
 import type { Error } from "../../v1/error.ts";
 
@@ -314,6 +315,16 @@ export interface ChangeShareGroupRequest {
 export interface ChangeShareGroupResponse {
 }
 
+export interface ApplyAccessFileRequest {
+  readonly revision: number;
+  readonly users: readonly UserChange[];
+  readonly acls: readonly Acl[];
+}
+
+export interface ApplyAccessFileResponse {
+  readonly isApplied: boolean;
+}
+
 export interface ControllerService {
   createTopics(request: CreateTopicsRequest): Promise<CreateTopicsResponse>;
   deleteTopics(request: DeleteTopicsRequest): Promise<DeleteTopicsResponse>;
@@ -322,6 +333,7 @@ export interface ControllerService {
   alterBrokerConfigs(request: AlterBrokerConfigsRequest): Promise<AlterBrokerConfigsResponse>;
   alterGroupConfigs(request: AlterGroupConfigsRequest): Promise<AlterGroupConfigsResponse>;
   changeShareGroup(request: ChangeShareGroupRequest): Promise<ChangeShareGroupResponse>;
+  applyAccessFile(request: ApplyAccessFileRequest): Promise<ApplyAccessFileResponse>;
   registerBroker(request: RegisterBrokerRequest): Promise<RegisterBrokerResponse>;
   heartbeat(request: HeartbeatRequest): Promise<HeartbeatResponse>;
   changeIsr(request: ChangeIsrRequest): Promise<ChangeIsrResponse>;

@@ -1,0 +1,69 @@
+import { SettingError, type SettingGroup, setting } from '../config/setting.ts';
+import type { MetadataImage } from '../metadata/image.ts';
+
+export const ACCESS_MODES = ['off', 'audit', 'enforce'] as const;
+export type AccessMode = (typeof ACCESS_MODES)[number];
+
+export interface AccessConfig {
+  readonly mode: AccessMode;
+  readonly superUsers: string;
+  readonly maxStalenessMs: number;
+  readonly file: string;
+  readonly auditFile: string;
+  readonly auditFileBytes: number;
+}
+
+export const accessSettings: SettingGroup<AccessConfig> = {
+  mode: setting.oneOf({
+    key: 'access.mode',
+    default: 'off',
+    values: ACCESS_MODES,
+    doc: 'With enforce, a caller may do only what ACLs allow. With audit, it may do everything, and the audit log tells what would be denied. `varve config set access.mode` overrides it on all nodes.',
+  }),
+  superUsers: setting.text({
+    key: 'super.users',
+    default: '',
+    doc: 'Principals that may do everything, whatever the ACLs say, with semicolons between: User:admin;User:CN=ops,O=Example.',
+  }),
+  maxStalenessMs: setting.ms({
+    key: 'access.max.staleness.ms',
+    default: 300_000,
+    min: 1_000,
+    doc: 'While rights are enforced, a broker that has not heard the controller for this long refuses clients, as it may have missed a revocation.',
+  }),
+  file: setting.text({
+    key: 'access.file',
+    default: '',
+    doc: 'YAML or JSON file with the first users and grants. The cluster applies it once, and again when its `revision` is raised.',
+  }),
+  auditFile: setting.text({
+    key: 'access.audit.file',
+    default: '',
+    doc: 'File for the audit log. Empty: its lines go into the log of the node.',
+  }),
+  auditFileBytes: setting.bytes({
+    key: 'access.audit.file.bytes',
+    default: 64 * 1024 * 1024,
+    min: 1024,
+    doc: 'At this size the audit file is renamed to FILE.1. Nine such files are kept.',
+  }),
+};
+
+/** The cluster's mode if it has one, or else the node's own. A text that it cannot read never opens a broker. */
+export function modeOf({ brokerConfigs }: MetadataImage, own: AccessMode): AccessMode {
+  const text = brokerConfigs.get(null)?.get(accessSettings.mode.key);
+  return text === undefined ? own : (ACCESS_MODES.find((mode) => mode === text) ?? 'enforce');
+}
+
+/**
+ * Reads a setting that lists principals. The subject of a certificate has commas, so semicolons separate them.
+ *
+ * @throws SettingError
+ */
+export function principalsIn(key: string, text: string): ReadonlySet<string> {
+  const principals = text.split(';').flatMap((each) => each.trim() || []);
+  const wrong = principals.find((each) => !/^User:(?!\*$)./.test(each) || /,\s*User:/.test(each));
+  if (wrong === undefined) return new Set(principals);
+  const right = 'give principals such as User:admin, with semicolons between';
+  throw new SettingError(key, `${JSON.stringify(wrong)} is not one principal; ${right}`);
+}

@@ -1,0 +1,37 @@
+import type { Caller } from '../../model/caller.ts';
+import { type Refusal, refuse } from '../../model/refusal.ts';
+import type { AccessControl } from './access-control.ts';
+
+/** Counts the partitions that one request creates or deletes (KIP-599). */
+export interface MutationQuota {
+  /** Charges an item before it runs, so that requests at the same time see it. Refuses it while there is a debt. */
+  take(partitions: number): Refusal | undefined;
+  /** Corrects the charge to what the request has really changed. */
+  settle(partitions: number): void;
+}
+
+const KEY = 'controller_mutation_rate';
+
+export function mutationQuota(
+  { access, caller }: { readonly access: AccessControl; readonly caller: Caller },
+  validateOnly: boolean,
+): MutationQuota {
+  let taken = 0;
+  return {
+    take(partitions) {
+      if (validateOnly) return undefined;
+      const waitMs = access.charge(caller, KEY, 0);
+      if (waitMs > 0)
+        return refuse(
+          'THROTTLING_QUOTA_EXCEEDED',
+          `${caller.principal} is over its ${KEY}; try again in ${waitMs} ms`,
+        );
+      taken += partitions;
+      access.charge(caller, KEY, partitions);
+      return undefined;
+    },
+    settle(partitions) {
+      if (!validateOnly) access.charge(caller, KEY, partitions - taken);
+    },
+  };
+}

@@ -1,0 +1,124 @@
+import { candidatesFor, checkFilter, matches } from '../../access/acl-filter.ts';
+import { checkAccessLevel } from '../../controller/access/access-checks.ts';
+import {
+  CLUSTER_NAME,
+  OPERATIONS,
+  type Operation,
+  type Resource,
+  type Right,
+} from '../../model/acl.ts';
+import type * as messages from '../../rpc/generated/varve/v1/access.ts';
+import { onCluster } from './rights.ts';
+import { type Context, demand, errorOf, type UseCaseTable } from './use-case.ts';
+
+/** `access.proto` documents these. */
+export interface AccessUseCases {
+  describeCaller(): messages.DescribeCallerResponse;
+  explainAccess(request: messages.ExplainAccessRequest): messages.ExplainAccessResponse;
+  /** The operations that the caller may do on a resource, whether or not it exists. The cluster needs no name. */
+  allowedOperations(resource: Resource, name?: string): Operation[];
+  createAcls(request: messages.CreateAclsRequest): Promise<messages.CreateAclsResponse>;
+  deleteAcls(request: messages.DeleteAclsRequest): Promise<messages.DeleteAclsResponse>;
+  listAcls(request: messages.ListAclsRequest): messages.ListAclsResponse;
+  alterUsers(request: messages.AlterUsersRequest): Promise<messages.AlterUsersResponse>;
+  listUsers(): messages.ListUsersResponse;
+  alterQuotas(request: messages.AlterQuotasRequest): Promise<messages.AlterQuotasResponse>;
+  listQuotas(): messages.ListQuotasResponse;
+}
+
+/** An older controller does not know these calls, so this node tells what is missing. */
+function upgraded({ metadata, controller }: Context): Context['controller'] {
+  checkAccessLevel(metadata.image);
+  return controller;
+}
+
+export const accessUseCases: UseCaseTable<AccessUseCases> = {
+  describeCaller: {
+    isSync: true,
+    needs: () => [],
+    run: ({ caller: { principal, host }, access: { mode } }) => ({ principal, host, mode }),
+  },
+  explainAccess: {
+    isSync: true,
+    needs: () => [],
+    run(context, { principal, host, operation, resource, name }) {
+      const { access, caller } = context;
+      const isOwn = principal === '' || principal === caller.principal;
+      if (!isOwn) demand(context, [onCluster('Describe')]);
+      const wrong = checkFilter({ operation, resource });
+      if (wrong !== null) throw errorOf(wrong);
+      const subject = isOwn ? { ...caller, host: host || caller.host } : { principal, host };
+      const right = { operation, resource, name: resource === 'cluster' ? CLUSTER_NAME : name };
+      return { ...access.explain(subject, right as Right), mode: access.mode };
+    },
+  },
+  allowedOperations: {
+    isSync: true,
+    needs: () => [],
+    run: ({ access, caller }, resource, name = CLUSTER_NAME) =>
+      OPERATIONS.filter(
+        (operation) => operation !== 'All' && access.shows(caller, { operation, resource, name }),
+      ),
+  },
+  createAcls: {
+    needs: () => [onCluster('Alter')],
+    changes: ({ acls }) => acls.map((acl) => ({ ...acl })),
+    run: async (context, request) => await upgraded(context).createAcls(request, context.caller),
+  },
+  deleteAcls: {
+    needs: () => [onCluster('Alter')],
+    changes: ({ filters }) => filters.map((filter) => ({ ...filter })),
+    run: async (context, request) => await upgraded(context).deleteAcls(request, context.caller),
+  },
+  listAcls: {
+    isSync: true,
+    needs: () => [onCluster('Describe')],
+    run({ metadata }, { filter = {} }) {
+      const wrong = checkFilter(filter);
+      if (wrong !== null) throw errorOf(wrong);
+      return {
+        acls: [...candidatesFor(metadata.image.access, filter)].filter((acl) =>
+          matches(filter, acl),
+        ),
+      };
+    },
+  },
+  alterUsers: {
+    needs: () => [onCluster('Alter')],
+    changes: ({ changes }) =>
+      changes.map(({ name, passwords, removedMechanisms, removeAll }) => ({
+        user: name,
+        set: passwords.map(({ mechanism }) => mechanism),
+        removed: removeAll ? 'all' : removedMechanisms,
+      })),
+    run: async (context, request) => await upgraded(context).alterUsers(request, context.caller),
+  },
+  listUsers: {
+    isSync: true,
+    needs: () => [onCluster('Describe')],
+    run: ({ metadata }) => ({
+      users: Array.from(metadata.image.access.users.values(), ({ name, verifiers }) => ({
+        name,
+        passwords: verifiers.map(({ mechanism, iterations }) => ({ mechanism, iterations })),
+      })).sort((a, b) => (a.name < b.name ? -1 : 1)),
+    }),
+  },
+  alterQuotas: {
+    needs: () => [onCluster('AlterConfigs')],
+    changes: ({ changes, validateOnly }) =>
+      validateOnly ? [] : changes.map(({ entity, rates }) => ({ ...entity, rates })),
+    run: async (context, request) => await upgraded(context).alterQuotas(request, context.caller),
+  },
+  listQuotas: {
+    isSync: true,
+    needs: () => [onCluster('DescribeConfigs')],
+    run: ({ metadata }) => ({
+      quotas: [...metadata.image.access.quotas]
+        .sort(([a], [b]) => (a < b ? -1 : 1))
+        .map(([, { entity, rates }]) => ({
+          entity,
+          rates: Object.entries(rates).map(([key, value]) => ({ key, value })),
+        })),
+    }),
+  },
+};

@@ -1,0 +1,25 @@
+import { canControlAccess, type MetadataImage } from '../../metadata/image.ts';
+import { ApiError, Errors } from '../../model/errors.ts';
+import { type Refusal, refuse } from '../../model/refusal.ts';
+import { toErrorMessage } from '../../rpc/error-message.ts';
+import type { ItemResult } from '../../rpc/generated/varve/v1/access.ts';
+
+/** As long as a group id may be. */
+const MAX_TEXT = 1_024;
+
+/** @throws ApiError INVALID_REQUEST */
+export function checkAccessLevel(image: MetadataImage): void {
+  if (canControlAccess(image)) return;
+  const detail =
+    'users, ACLs and quotas need metadata.version 5; update all nodes, then run "varve cluster upgrade"';
+  throw new ApiError(Errors.INVALID_REQUEST, detail);
+}
+
+export function checkText(what: string, text: string): Refusal | null {
+  if (text !== '' && text.length <= MAX_TEXT && !/[\p{Cc}\p{Cs}]/u.test(text)) return null;
+  const detail = `${what} ${JSON.stringify(text.slice(0, 100))} must have 1 to ${MAX_TEXT} characters, and no control character`;
+  return refuse('INVALID_REQUEST', detail);
+}
+
+export const resultOf = (refusal: Refusal | null): ItemResult =>
+  refusal === null ? {} : { error: toErrorMessage(refusal.error, refusal.detail) };

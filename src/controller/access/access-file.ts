@@ -1,0 +1,22 @@
+import { fromErrorMessage } from '../../rpc/error-message.ts';
+import type { ApplyAccessFileRequest } from '../../rpc/generated/varve/internal/v1/controller.ts';
+import type { ChangePlan } from '../change-plan.ts';
+import { createAcls } from './acls.ts';
+import { alterUsers } from './users.ts';
+
+/**
+ * Adds the users and ACLs of a node's access file, all or none. Returns false if the cluster has had this
+ * revision: what people have changed since then must not come back at a restart.
+ *
+ * @throws ApiError
+ */
+export function applyAccessFile(
+  plan: ChangePlan,
+  { revision, users, acls }: ApplyAccessFileRequest,
+): boolean {
+  if (revision <= plan.image.access.fileRevision) return false;
+  const failed = [...alterUsers(plan, users), ...createAcls(plan, acls)].find(({ error }) => error);
+  if (failed !== undefined) throw fromErrorMessage(failed.error!);
+  plan.addConsequences([{ type: 'access-file', revision }]);
+  return true;
+}

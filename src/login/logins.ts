@@ -1,0 +1,242 @@
+import { isScram, SCRAM_MECHANISMS, type ScramMechanism } from '../codec/scram.ts';
+import type { Timer, Timers } from '../env/ports.ts';
+import { ANONYMOUS } from '../model/caller.ts';
+import { ApiError, Errors } from '../model/errors.ts';
+import { isLoopback } from '../model/hosts.ts';
+import type { AuditLog } from '../telemetry/audit-log.ts';
+import { principalMapper } from './certificates.ts';
+import { CheckQueue } from './check-queue.ts';
+import { type Login, LoginError, type Origin } from './login.ts';
+import type { LoginConfig } from './login-config.ts';
+import { type PasswordParts, Passwords } from './passwords.ts';
+import { readBearer, readPlain, textOf } from './sasl-messages.ts';
+import { ScramExchange } from './scram-exchange.ts';
+import { type TokenParts, Tokens } from './tokens.ts';
+
+/** What logins need to know of the rules of access. */
+export interface AccessState {
+  readonly mode: 'off' | 'audit' | 'enforce';
+  /** Set while the broker may have missed a revocation. */
+  readonly staleness: ApiError | undefined;
+  /** Calls `listener` when one of these changes, or a user. The result removes it. */
+  onChange(listener: () => void): () => void;
+}
+
+export interface LoginParts extends PasswordParts, TokenParts {
+  readonly timers: Timers;
+  readonly audit: Pick<AuditLog, 'record'>;
+  readonly access: AccessState;
+}
+
+/** Takes the client's next message. The last step has the login. After it, and after a rejection, all steps fail. */
+export type SaslExchange = (
+  message: Uint8Array,
+) => Promise<{ readonly reply: Uint8Array; readonly login?: Login }>;
+
+/** A caller who has proved nothing. */
+export const NO_LOGIN: Login = { principal: ANONYMOUS, expiresMs: Number.POSITIVE_INFINITY };
+
+const NOTHING = new Uint8Array(0);
+
+/**
+ * All ways to log in, for all listeners. Each attempt goes into the audit log. A failure is an `ApiError`:
+ * SASL_AUTHENTICATION_FAILED, or one that clients retry. It never falls back to `NO_LOGIN`.
+ */
+export class Logins {
+  readonly #config: LoginConfig;
+  readonly #parts: LoginParts;
+  readonly #passwords: Passwords;
+  readonly #tokens: Tokens;
+  readonly #principalOf: (certificate: Uint8Array) => string;
+
+  constructor(config: LoginConfig, parts: LoginParts) {
+    this.#config = config;
+    this.#parts = parts;
+    const queue = new CheckQueue(parts);
+    this.#passwords = new Passwords(parts, queue);
+    this.#tokens = new Tokens(config, parts, queue);
+    this.#principalOf = principalMapper(config.principalRules);
+  }
+
+  withPassword(origin: Origin, name: string, password: string): Promise<Login> {
+    return this.#attempt(origin, 'password', () => this.#password(origin, name, password));
+  }
+
+  withToken(origin: Origin, token: string): Promise<Login> {
+    return this.#attempt(origin, 'token', () => this.#token(origin, token));
+  }
+
+  /** For the claims of an ID token that the caller has verified. They name the user as a token's do. */
+  withClaims(origin: Origin, claims: Readonly<Record<string, unknown>>): Promise<Login> {
+    return this.#attempt(origin, 'OpenID Connect', async () => this.#tokens.loginOf(claims));
+  }
+
+  /** @param certificate in DER. The TLS handshake must have verified it. */
+  withCertificate(origin: Origin, certificate: Uint8Array): Login {
+    // A cluster that only requires certificates has no use for their names.
+    const isQuiet = this.#parts.access.mode === 'off';
+    try {
+      const login = { ...NO_LOGIN, principal: this.#principalOf(certificate) };
+      return isQuiet ? login : this.#passed(origin, 'certificate', login);
+    } catch (error) {
+      throw this.#failed(origin, 'certificate', error);
+    }
+  }
+
+  /** The SASL mechanisms that a client may use on this connection. */
+  mechanisms(origin: Origin): string[] {
+    if (!isPrivate(origin)) return [...SCRAM_MECHANISMS];
+    return [...SCRAM_MECHANISMS, 'PLAIN', ...(this.#config.jwksUrl === '' ? [] : ['OAUTHBEARER'])];
+  }
+
+  /** @param mechanism one of `mechanisms` */
+  sasl(origin: Origin, mechanism: string): SaslExchange {
+    let step: ((message: string) => Step | Promise<Step>) | undefined = isScram(mechanism)
+      ? (message) => this.#scram(mechanism, message)
+      : (message) =>
+          mechanism === 'PLAIN' ? this.#plain(origin, message) : this.#bearer(origin, message);
+    return async (message) => {
+      const current = step;
+      step = undefined;
+      if (current === undefined)
+        throw new ApiError(Errors.ILLEGAL_SASL_STATE, 'this login has ended');
+      try {
+        const { reply, login, next } = await current(textOf(message));
+        step = next;
+        const bytes = reply === undefined ? NOTHING : new TextEncoder().encode(reply);
+        return login === undefined
+          ? { reply: bytes }
+          : { reply: bytes, login: this.#passed(origin, mechanism, login) };
+      } catch (error) {
+        throw this.#failed(origin, mechanism, error);
+      }
+    };
+  }
+
+  /**
+   * Why a login does not hold now: it has expired, its user is deleted, or the broker's metadata are stale.
+   *
+   * @param isNeeded whether `NO_LOGIN` is refused while rights are enforced, in place of being checked as a principal
+   */
+  whyEnded(login: Login, isNeeded = false): ApiError | undefined {
+    const { access, clock, image } = this.#parts;
+    const { user, expiresMs } = login;
+    if (login === NO_LOGIN && isNeeded && access.mode === 'enforce')
+      return new LoginError(
+        'this cluster needs a login: give a user name and password, a token, or a client certificate',
+      );
+    if (user !== undefined && image().access.users.get(user.name)?.userId !== user.userId)
+      return new LoginError(`user ${JSON.stringify(user.name)} has been deleted`, login.principal);
+    if (clock.wallMs() >= expiresMs) return new ApiError(Errors.LOGIN_EXPIRED);
+    return access.staleness;
+  }
+
+  /** Calls `onEnd` once, when `whyEnded` has a reason, and never inside this call. The result stops the watch. */
+  watch(login: Login, onEnd: (reason: ApiError) => void, isNeeded = false): () => void {
+    const { access, clock, timers } = this.#parts;
+    let timer: Timer | undefined;
+    const stop = (): void => {
+      timer?.cancel();
+      unlisten();
+    };
+    const arm = (): void => {
+      const restMs = this.whyEnded(login, isNeeded) ? 0 : login.expiresMs - clock.wallMs();
+      if (Number.isFinite(restMs)) timer = timers.after(restMs, look);
+    };
+    const look = (): void => {
+      timer?.cancel();
+      const reason = this.whyEnded(login, isNeeded);
+      if (reason === undefined) {
+        arm();
+        return;
+      }
+      stop();
+      onEnd(reason);
+    };
+    const unlisten = access.onChange(look);
+    arm();
+    return stop;
+  }
+
+  #scram(mechanism: ScramMechanism, first: string): Step {
+    const { image, random } = this.#parts;
+    const nonce = Buffer.from(random.bytes(18)).toString('hex');
+    const exchange = new ScramExchange(image(), mechanism, first, nonce);
+    const next = (last: string): Step => {
+      const { login, serverFinal } = exchange.finish(image(), last);
+      return { login, reply: serverFinal };
+    };
+    return { reply: exchange.serverFirst, next };
+  }
+
+  async #plain(origin: Origin, message: string): Promise<Step> {
+    const { name, password } = readPlain(message);
+    return { login: await this.#password(origin, name, password) };
+  }
+
+  async #bearer(origin: Origin, message: string): Promise<Step> {
+    const { token, authorizationId } = readBearer(message);
+    const login = await this.#token(origin, token);
+    if (
+      authorizationId === undefined ||
+      login.principal === `User:${this.#config.subjectPrefix}${authorizationId}`
+    )
+      return { login };
+    throw new LoginError('a user cannot log in as another one', login.principal);
+  }
+
+  #password(origin: Origin, name: string, password: string): Promise<Login> {
+    checkPrivate(origin, 'a password');
+    return this.#passwords.check(origin.host, name, password);
+  }
+
+  #token(origin: Origin, token: string): Promise<Login> {
+    checkPrivate(origin, 'a token');
+    return this.#tokens.check(origin.host, token);
+  }
+
+  async #attempt(origin: Origin, mechanism: string, check: () => Promise<Login>): Promise<Login> {
+    try {
+      return this.#passed(origin, mechanism, await check());
+    } catch (error) {
+      throw this.#failed(origin, mechanism, error);
+    }
+  }
+
+  #passed({ host, listener }: Origin, mechanism: string, login: Login): Login {
+    const ended = this.whyEnded(login);
+    if (ended !== undefined) throw ended;
+    this.#parts.audit.record({
+      event: 'login',
+      principal: login.principal,
+      host,
+      listener,
+      mechanism,
+      outcome: 'ok',
+    });
+    return login;
+  }
+
+  #failed({ host, listener }: Origin, mechanism: string, error: unknown): unknown {
+    if (!(error instanceof ApiError)) return error;
+    // With stale metadata a right password may look wrong, and the client should try another broker.
+    const told = this.#parts.access.staleness ?? error;
+    const principal = told instanceof LoginError ? told.principal : undefined;
+    const failure = { outcome: told.error.name, reason: told.message };
+    this.#parts.audit.record({ event: 'login', principal, host, listener, mechanism, ...failure });
+    return told;
+  }
+}
+
+interface Step {
+  readonly reply?: string;
+  readonly login?: Login;
+  readonly next?: (message: string) => Step;
+}
+
+const isPrivate = ({ host, isEncrypted }: Origin): boolean =>
+  isEncrypted || host === '' || isLoopback(host);
+
+function checkPrivate(origin: Origin, secret: string): void {
+  if (!isPrivate(origin)) throw new LoginError(`${secret} from another machine needs TLS`);
+}

@@ -1,0 +1,159 @@
+import type { Verifier } from '../codec/scram.ts';
+import { type Acl, CLUSTER_NAME } from '../model/acl.ts';
+import { PersistentMap } from '../model/persistent-map.ts';
+
+/** A user with a password. */
+export interface User {
+  readonly name: string;
+  /** The log position of its creation. It tells a user from an earlier one of the same name. */
+  readonly userId: number;
+  /** At least one, and one for each mechanism at most. */
+  readonly verifiers: readonly Verifier[];
+}
+
+/** Whom a quota is for. A missing part does not count, and '' is the default for all of its kind. */
+export interface QuotaEntity {
+  readonly user?: string | undefined;
+  readonly clientId?: string | undefined;
+  readonly ip?: string | undefined;
+}
+
+/** The metadata store the index. */
+export const QUOTA_KEYS = [
+  'producer_byte_rate',
+  'consumer_byte_rate',
+  'controller_mutation_rate',
+  'connection_creation_rate',
+] as const;
+export type QuotaKey = (typeof QUOTA_KEYS)[number];
+
+export interface Quota {
+  readonly entity: QuotaEntity;
+  /** For each second and broker. */
+  readonly rates: { readonly [key in QuotaKey]?: number };
+}
+
+export type AccessRecord =
+  | ({ readonly type: 'acl' } & Acl)
+  | ({ readonly type: 'remove-acl' } & Acl)
+  | ({ readonly type: 'user' } & User)
+  | { readonly type: 'remove-user'; readonly name: string }
+  /** Replaces all rates of the entity. */
+  | ({ readonly type: 'quota' } & Quota)
+  /** The cluster has applied the access file of this revision. */
+  | { readonly type: 'access-file'; readonly revision: number };
+
+/** The ACLs of one principal, arranged so that a check takes a few look-ups however many there are. */
+export interface PrincipalAcls {
+  /** By `patternKey`. */
+  readonly byPattern: PersistentMap<string, readonly Acl[]>;
+  /** How many prefixed ACLs have a name of each length. */
+  readonly prefixLengths: ReadonlyMap<number, number>;
+}
+
+export interface AccessImage {
+  /** By principal. */
+  readonly acls: PersistentMap<string, PrincipalAcls>;
+  readonly aclCount: number;
+  readonly users: PersistentMap<string, User>;
+  /** By `entityKey`. */
+  readonly quotas: PersistentMap<string, Quota>;
+  /** 0 if no access file was applied. */
+  readonly fileRevision: number;
+}
+
+export const noAccess: AccessImage = {
+  acls: new PersistentMap(),
+  aclCount: 0,
+  users: new PersistentMap(),
+  quotas: new PersistentMap(),
+  fileRevision: 0,
+};
+
+const NO_ACLS: PrincipalAcls = { byPattern: new PersistentMap(), prefixLengths: new Map() };
+
+export const patternKey = (
+  resource: Acl['resource'],
+  pattern: Acl['pattern'],
+  name: string,
+): string => (resource === 'cluster' ? CLUSTER_NAME : `${resource} ${pattern[0]}${name}`);
+
+export const entityKey = ({ user, clientId, ip }: QuotaEntity): string =>
+  JSON.stringify([user, clientId, ip]);
+
+/** The ACLs with the principal and the resources of this one. */
+export const siblingsOf = ({ acls }: AccessImage, acl: Acl): readonly Acl[] =>
+  acls.get(acl.principal)?.byPattern.get(patternKey(acl.resource, acl.pattern, acl.name)) ?? [];
+
+export const hasAcl = (access: AccessImage, acl: Acl): boolean =>
+  siblingsOf(access, acl).some((each) => isSameSibling(each, acl));
+
+const isSameSibling = (a: Acl, b: Acl): boolean =>
+  a.operation === b.operation && a.permission === b.permission && a.host === b.host;
+
+export function* allAcls({ acls }: AccessImage): Generator<Acl> {
+  for (const { byPattern } of acls.values()) for (const some of byPattern.values()) yield* some;
+}
+
+export function replayAccess(access: AccessImage, record: AccessRecord): AccessImage {
+  const { users, quotas } = access;
+  switch (record.type) {
+    case 'acl':
+    case 'remove-acl': {
+      const { type, ...acl } = record;
+      return withAcl(access, acl, type === 'acl');
+    }
+    case 'user': {
+      const { type: _, ...user } = record;
+      return { ...access, users: users.set(user.name, user) };
+    }
+    case 'remove-user':
+      return { ...access, users: users.delete(record.name) };
+    case 'quota': {
+      const { entity, rates } = record;
+      const key = entityKey(entity);
+      const isGone = Object.keys(rates).length === 0;
+      return {
+        ...access,
+        quotas: isGone ? quotas.delete(key) : quotas.set(key, { entity, rates }),
+      };
+    }
+    case 'access-file':
+      return { ...access, fileRevision: record.revision };
+  }
+}
+
+function withAcl(access: AccessImage, acl: Acl, isThere: boolean): AccessImage {
+  const before = siblingsOf(access, acl);
+  const after = before.filter((each) => !isSameSibling(each, acl)).concat(isThere ? [acl] : []);
+  const added = after.length - before.length;
+  if (added === 0) return access;
+  const { byPattern, prefixLengths } = access.acls.get(acl.principal) ?? NO_ACLS;
+  const key = patternKey(acl.resource, acl.pattern, acl.name);
+  const own: PrincipalAcls = {
+    byPattern: after.length === 0 ? byPattern.delete(key) : byPattern.set(key, after),
+    prefixLengths:
+      acl.pattern === 'prefixed' ? counted(prefixLengths, acl.name.length, added) : prefixLengths,
+  };
+  const isEmpty = own.byPattern.size === 0;
+  const acls = isEmpty ? access.acls.delete(acl.principal) : access.acls.set(acl.principal, own);
+  return { ...access, acls, aclCount: access.aclCount + added };
+}
+
+function counted(
+  counts: ReadonlyMap<number, number>,
+  key: number,
+  added: number,
+): Map<number, number> {
+  const changed = new Map(counts).set(key, (counts.get(key) ?? 0) + added);
+  if (changed.get(key) === 0) changed.delete(key);
+  return changed;
+}
+
+/** The records of a snapshot. */
+export function* accessRecords(access: AccessImage): Generator<AccessRecord> {
+  for (const user of access.users.values()) yield { type: 'user', ...user };
+  for (const acl of allAcls(access)) yield { type: 'acl', ...acl };
+  for (const quota of access.quotas.values()) yield { type: 'quota', ...quota };
+  if (access.fileRevision > 0) yield { type: 'access-file', revision: access.fileRevision };
+}

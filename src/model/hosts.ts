@@ -1,0 +1,21 @@
+const OCTET = '(?:25[0-5]|2[0-4]\\d|1\\d\\d|[1-9]?\\d)';
+const IPV4 = new RegExp(`^${OCTET}(?:\\.${OCTET}){3}$`);
+
+/**
+ * One spelling for each IP address; undefined for any other text. A listener on `::` sees an IPv4 client
+ * as `::ffff:1.2.3.4`, and Java writes `::1` as `0:0:0:0:0:0:0:1`.
+ */
+export function canonicalAddress(text: string): string | undefined {
+  if (IPV4.test(text)) return text;
+  const address = text.replace(/%[\w.-]+$/, '');
+  if (!/^[\da-f:.]{2,45}$/i.test(address)) return undefined;
+  const host = URL.parse(`http://[${address}]`)?.hostname.slice(1, -1);
+  const mapped = /^::ffff:(\w+):(\w+)$/.exec(host ?? '');
+  if (mapped === null) return host;
+  const halves = mapped.slice(1).map((half) => Number.parseInt(half, 16));
+  return halves.flatMap((half) => [half >> 8, half & 255]).join('.');
+}
+
+/** Whether only this machine can reach that host, or come from it. */
+export const isLoopback = (host: string): boolean =>
+  host === 'localhost' || /^(?:127\.|::1$)/.test(canonicalAddress(host) ?? '');

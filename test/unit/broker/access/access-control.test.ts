@@ -1,0 +1,160 @@
+import { expect, test } from 'vitest';
+import { NO_LOGIN } from '../../../../src/login/logins.ts';
+import { accessWorld } from '../../../support/access-world.ts';
+import { makeBatch } from '../../log/log-world.ts';
+import { item } from '../broker-world.ts';
+
+const OPTIONS = { acks: 'all', timeoutMs: 1_000 };
+const claim = {
+  topic: 't',
+  partition: 0,
+  topicId: new Uint8Array(0),
+  leaderEpoch: -1,
+  offset: 0,
+  maxBytes: 1e6,
+};
+const topic = (name: string, partitionCount = 1) => ({
+  name,
+  partitionCount,
+  replicationFactor: -1,
+  configs: {},
+});
+const mode = (value: string) => [{ name: '', set: { 'access.mode': value }, unset: [] }];
+
+async function open(settings = {}) {
+  const access = await accessWorld(settings);
+  await access.world.createTopic('t');
+  const write = async (user: string) =>
+    (await access.world.run(access.as(user).produce([item('t', 0, makeBatch())], OPTIONS)))[0].error
+      .name;
+  return { ...access, write };
+}
+
+test('enforce refuses, audit only tells, and off does neither', async () => {
+  const { world, write, setMode } = await open();
+  const outcomes = [];
+  for (const each of ['enforce', 'audit', 'off']) {
+    await setMode(each);
+    world.audited.length = 0;
+    outcomes.push([await write('ann'), ...world.audited.map(({ outcome }) => outcome)]);
+  }
+  const denied = 'TOPIC_AUTHORIZATION_FAILED';
+  expect(outcomes).toEqual([[denied, denied], ['NONE', 'would be denied'], ['NONE']]);
+});
+
+test('no denial stops a super user', async () => {
+  const { write, grant } = await open({ 'super.users': 'User:CN=a,O=b; User:root' });
+  await grant({ user: '*', admin: true, deny: true });
+  expect([await write('root'), await write('CN=a,O=b'), await write('CN=a')]).toEqual([
+    'NONE',
+    'NONE',
+    'TOPIC_AUTHORIZATION_FAILED',
+  ]);
+});
+
+test('a fetch that waits while Read is revoked does not get the next record', async () => {
+  const { world, as, grant, revoke } = await open();
+  await grant({ user: 'ann', consumer: 't' });
+  const terms = { minBytes: 1, maxBytes: 1e6, maxWaitMs: 60_000, isolation: 'read_uncommitted' };
+  const { answered } = as('ann').fetchOnce([claim], terms);
+  await revoke({ user: 'ann', consumer: 't' });
+  await world.produce([item('t', 0, makeBatch())]);
+  expect(await world.run(answered)).toMatchObject([
+    { error: { name: 'TOPIC_AUTHORIZATION_FAILED' }, bytes: 0 },
+  ]);
+});
+
+test('a stream loses the topic whose right is revoked, and keeps the other', async () => {
+  const { world, as, grant, revoke } = await open();
+  await world.createTopic('u');
+  await grant({ user: 'ann', consumer: ['t', 'u'] });
+  const got = [];
+  const ann = as('ann');
+  const send = (fetched) =>
+    got.push(...fetched.map(({ topic, error, bytes }) => `${topic} ${error.name} ${bytes > 0}`)) >
+    0;
+  const session = ann.openFetch({ creditBytes: 1e6, messageBytes: 1e6 }, { send });
+  for (const name of ['t', 'u', 'missing'])
+    ann.beginFetch(session, { ...claim, topic: name, correlationId: 1 });
+  session.grant(1e6);
+  await revoke({ user: 'ann', consumer: 't' });
+  await world.produce([item('t', 0, makeBatch()), item('u', 0, makeBatch())]);
+  await world.createTopic('later');
+  expect(got).toEqual([
+    ...['missing TOPIC_AUTHORIZATION_FAILED false', 't NONE false', 'u NONE false'],
+    ...['t TOPIC_AUTHORIZATION_FAILED false', 'u NONE true'],
+  ]);
+});
+
+test('whoever would lose Alter on the cluster cannot enforce', async () => {
+  const { world, as, grant } = await open({ 'access.mode': 'off' });
+  const enforce = (user: string) => world.run(as(user).alterBrokerConfigs(mode('enforce'), false));
+  await grant(
+    { user: 'ann', operation: 'Alter', cluster: true },
+    { user: 'ANONYMOUS', admin: true },
+  );
+  for (const user of ['ann', 'bob', 'ANONYMOUS'])
+    await expect(enforce(user)).rejects.toThrow('would be locked out');
+  await grant({ user: 'ann', admin: true });
+  await enforce('ann');
+  expect(as('ann').describeCaller().mode).toBe('enforce');
+});
+
+test.each([
+  [mode('off')],
+  [[{ name: '', set: {}, unset: ['access.mode'] }]],
+  [[{ name: '', replacement: [] }]],
+  [[{ name: '', operations: [{ key: 'access.mode', operation: 'delete', value: null }] }]],
+])('AlterConfigs alone does not switch the checks off: %j', async (changes) => {
+  const { world, as, grant, setMode } = await open({ 'access.mode': 'off' });
+  await setMode('enforce');
+  await grant({ user: 'ann', operation: 'AlterConfigs', cluster: true });
+  await expect(world.run(as('ann').alterBrokerConfigs(changes, false))).rejects.toThrow(
+    'Alter on the cluster',
+  );
+});
+
+test('a caller without a login is sent away when the cluster begins to enforce', async () => {
+  const { logins, setMode } = await open({ 'access.mode': 'audit' });
+  const ends = [];
+  logins.watch(NO_LOGIN, () => ends.push('grpc'), true);
+  logins.watch(NO_LOGIN, () => ends.push('kafka'));
+  await setMode('enforce');
+  expect(ends).toEqual(['grpc']);
+});
+
+test('the quota of changes refuses topics while its debt lasts, and a refused topic costs nothing', async () => {
+  const { world, as, setQuota } = await open({ 'access.mode': 'off' });
+  await setQuota({ user: 'ann' }, 'controller_mutation_rate', 2);
+  const create = async (...topics) =>
+    (await world.run(as('ann').createTopics(topics, false))).map(({ error }) => error?.error.name);
+  expect(await create(topic('t', 1000))).toEqual(['TOPIC_ALREADY_EXISTS']);
+  expect(await create(topic('a', 10), topic('b'))).toEqual([
+    undefined,
+    'THROTTLING_QUOTA_EXCEEDED',
+  ]);
+  await world.run(new Promise((resolve) => world.machine.env.timers.after(4_100, resolve)));
+  expect(await create(topic('b'))).toEqual([undefined]);
+});
+
+test('the audit log has each change with its outcome, and no secret', async () => {
+  const { world, as, grant, setPassword } = await open();
+  await grant({ user: 'ann', producer: 'a*' }, { user: 'root', admin: true });
+  world.audited.length = 0;
+  await world.run(as('ann').createTopics([topic('a1'), topic('b1')], false));
+  await world.run(as('ann').createTopics([topic('a2')], true));
+  await world.run(
+    as('root').alterBrokerConfigs(
+      [{ name: '', set: { 'ssl.key.password': 'hunter2' }, unset: [] }],
+      false,
+    ),
+  );
+  await setPassword('bob', 'hunter2');
+  expect(world.audited.map((line) => JSON.stringify(line)).join('\n')).toMatchInlineSnapshot(`
+    "{"event":"denial","principal":"User:ann","host":"10.0.0.1","clientId":"c","operation":"Create","resource":"topic","name":"b1","outcome":"TOPIC_AUTHORIZATION_FAILED"}
+    {"event":"change","principal":"User:ann","host":"10.0.0.1","clientId":"c","action":"createTopics","subject":{"topic":"a1"},"outcome":"ok"}
+    {"event":"change","principal":"User:ann","host":"10.0.0.1","clientId":"c","action":"createTopics","subject":{"topic":"b1"},"outcome":"TOPIC_AUTHORIZATION_FAILED"}
+    {"event":"change","principal":"User:root","host":"10.0.0.1","clientId":"c","action":"alterBrokerConfigs","subject":{"broker":"","settings":["ssl.key.password"]},"outcome":"INVALID_REQUEST"}
+    {"event":"change","principal":"Node:self","host":"","clientId":"","action":"alterUsers","subject":{"user":"bob","set":["SCRAM-SHA-256","SCRAM-SHA-512"],"removed":[]},"outcome":"ok"}"
+  `);
+});

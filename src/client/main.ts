@@ -2,6 +2,18 @@
 
 import '../env/supported-node.ts';
 
+export type { Acl, AclFilter, Operation } from '../model/acl.ts';
+export type { Grant } from '../model/grants.ts';
+export type {
+  AccessExplanation,
+  AccessMode,
+  AccessQuestion,
+  CallerDescription,
+  Quota,
+  QuotaEntity,
+  QuotaRates,
+  UserDescription,
+} from './admin/access-admin.ts';
 export type {
   Admin,
   BrokerConfigs,

@@ -18,6 +18,7 @@ import { chosenOf, type TopicChoice } from '../consumer/consumer-options.ts';
 import { argumentError, errorOfMessage, VarveError, varveErrorOf } from '../errors.ts';
 import { snapshotTableOf } from '../keys/snapshots.ts';
 import { onlyKnown, topicName, type UnknownOptions, wholeNumber } from '../options.ts';
+import { AccessAdmin } from './access-admin.ts';
 import type {
   CallOptions,
   OffsetSpec,
@@ -166,7 +167,7 @@ export interface Capabilities {
  * only if the call itself fails. Methods for a single item throw its error. A call whose response
  * was lost is retried, so it may report "already exists" for a topic that it created.
  */
-export class Admin {
+export class Admin extends AccessAdmin {
   readonly #timeoutMs: number;
   readonly #channels: BrokerChannels;
   readonly #leaders: LeaderCalls;
@@ -183,6 +184,7 @@ export class Admin {
     queues: QueueAdmin,
     unknown?: UnknownOptions,
   ) {
+    super(env, (method, request, options) => this.#call(method, request, options));
     this.#unknown = unknown;
     this.#timeoutMs = timeoutMs;
     this.#channels = channels;
@@ -726,7 +728,7 @@ export class Admin {
     { timeoutMs = this.#timeoutMs, signal }: CallOptions,
   ): Promise<Response> {
     // When a broker hangs, another one can answer a read. A change is not repeated: it may be under way.
-    const isRead = /\/(Describe|Get|List)[A-Za-z]*$/.test(method.path);
+    const isRead = /\/(Describe|Explain|Get|List)[A-Za-z]*$/.test(method.path);
     const patience = isRead ? { attemptTimeoutMs: READ_ATTEMPT_MS } : {};
     return this.#channels.callAny(method, request, { timeoutMs, signal, ...patience });
   }

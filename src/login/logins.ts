@@ -58,6 +58,12 @@ export class Logins {
     this.#principalOf = principalMapper(config.principalRules);
   }
 
+  /** False in an open cluster, which has no use for a password or token. */
+  get isSetUp(): boolean {
+    const { access, image } = this.#parts;
+    return access.mode !== 'off' || this.#config.jwksUrl !== '' || image().access.users.size > 0;
+  }
+
   withPassword(origin: Origin, name: string, password: string): Promise<Login> {
     return this.#attempt(origin, 'password', () => this.#password(origin, name, password));
   }

@@ -8,7 +8,7 @@ import { isLoopback } from '../model/hosts.ts';
 import { RecentMap } from '../model/recent-map.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import type { CheckQueue } from './check-queue.ts';
-import { type Login, LoginError, principalFor } from './login.ts';
+import { ExpiredToken, type Login, LoginError, principalFor } from './login.ts';
 import { type LoginConfig, loginSettings } from './login-config.ts';
 
 const MAX_TOKEN = 16 * 1024;
@@ -116,7 +116,7 @@ export class Tokens {
     } catch (error) {
       if (error instanceof ApiError) throw error;
       // The claims that a failure carries stay behind.
-      if (error instanceof jose.errors.JWTExpired) throw new LoginError('the token has expired');
+      if (error instanceof jose.errors.JWTExpired) throw new ExpiredToken('the token has expired');
       if (error instanceof jose.errors.JWTClaimValidationFailed)
         throw new LoginError(
           `the claim "${error.claim}" of the token is missing, or not as this cluster expects it`,

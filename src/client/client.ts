@@ -5,6 +5,7 @@ import { Admin } from './admin/admin.ts';
 import { QueueAdmin } from './admin/queue-admin.ts';
 import type { ClientEnv } from './client-env.ts';
 import { BrokerChannels } from './cluster/broker-channels.ts';
+import { type ClientAuth, withLogin } from './cluster/client-login.ts';
 import { ClusterMetadata } from './cluster/cluster-metadata.ts';
 import { LeaderCalls } from './cluster/leader-calls.ts';
 import { Consumer, type ConsumerParts } from './consumer/consumer.ts';
@@ -36,6 +37,10 @@ import type { InputOf, OutputOf, Serialization } from './serializer.ts';
 export interface ClientOptions {
   /** `HOST:PORT` of the gRPC listener of some brokers; the others are found through them. */
   readonly brokers: readonly string[];
+  /** A user name and password, or a function that gives tokens. It wins over a client certificate. */
+  readonly auth?: ClientAuth | undefined;
+  /** The name of this program, for quotas and the audit log. Nothing proves it. */
+  readonly clientId?: string | undefined;
   /** Where log lines go; without it `connect` turns warnings into warnings of the process. */
   readonly logger?: Logger;
   /** Default time limit of calls, in ms; 30,000 by default. */
@@ -346,7 +351,8 @@ const isWorker = (one: Closable): boolean =>
 /** Asks each of the brokers once; fails with NETWORK_EXCEPTION if none answers. */
 export async function openClient(options: ClientOptions, ports: ClientPorts): Promise<Client> {
   const { signal, logger = silentLogger, requestTimeoutMs: givenMs = 30_000 } = options;
-  const { env, transport, tls } = ports;
+  const { env, tls } = ports;
+  const transport = withLogin(ports.transport, options, { env, logger });
   const requestTimeoutMs = milliseconds('requestTimeoutMs', givenMs, 1);
   const channels = new BrokerChannels({ bootstrap: options.brokers, tls }, env, transport);
   try {

@@ -29,7 +29,9 @@ export interface ConnectOptions extends ClientOptions {
 }
 
 const names = {
+  auth: true,
   brokers: true,
+  clientId: true,
   logger: true,
   requestTimeoutMs: true,
   signal: true,

@@ -53,6 +53,7 @@ export type {
 } from './admin/queue-admin.ts';
 export type { JobFilter, QueueSettings, QueueSpec } from './admin/queue-spec.ts';
 export type { Client, ClientOptions, CloseOptions } from './client.ts';
+export type { ClientAuth } from './cluster/client-login.ts';
 export { type ClientTls, type ConnectOptions, connect } from './connect.ts';
 export type { Consumer, SeekTarget } from './consumer/consumer.ts';
 export type { ConsumerOptions, StartPosition, TopicChoice } from './consumer/consumer-options.ts';

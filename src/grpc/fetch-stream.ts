@@ -3,7 +3,7 @@ import type { FetchedRecords } from '../broker/fetch-session.ts';
 import type { OpenFetch } from '../broker/use-cases/records.ts';
 import { CorruptError } from '../codec/reader.ts';
 import type { Caller } from '../model/caller.ts';
-import { Errors, type ProtocolError } from '../model/errors.ts';
+import { type ApiError, Errors, type ProtocolError } from '../model/errors.ts';
 import { NO_LEADER_EPOCH } from '../model/ids.ts';
 import type { Isolation } from '../replication/partition.ts';
 import {
@@ -100,9 +100,9 @@ export class FetchStream implements TypedStreamEvents<FetchRequest> {
     else this.#session.finish();
   }
 
-  /** The broker stops. The reader goes to another broker, or comes back later. */
-  shutdown(): void {
-    this.#fail(Errors.BROKER_STOPPING, Errors.BROKER_STOPPING.message);
+  /** The broker stops, or the login has ended. The reader goes to another broker, or comes back later. */
+  shutdown({ error, message }: ApiError): void {
+    this.#fail(error, message);
   }
 
   onClose(): void {

@@ -54,8 +54,8 @@ export class GroupStream implements TypedStreamEvents<JoinRequest> {
     void this.#last.then(() => this.#stream.end());
   }
 
-  shutdown(): void {
-    this.#fail(new ApiError(Errors.BROKER_STOPPING));
+  shutdown(reason: ApiError): void {
+    this.#fail(reason);
   }
 
   onClose(): void {

@@ -1,6 +1,7 @@
 import type { BrokerApi } from '../broker/broker-api.ts';
 import type { Clock, Timers } from '../env/ports.ts';
 import { TimeSlices } from '../env/time-slices.ts';
+import type { Caller } from '../model/caller.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import { keyMethods } from '../rpc/api/key-service.ts';
 import { fetchMethod, produceMethod } from '../rpc/api/log-service.ts';
@@ -8,7 +9,13 @@ import { workMethod } from '../rpc/api/queue-service.ts';
 import { scheduleMethod } from '../rpc/api/schedule-service.ts';
 import { groupMethods } from '../rpc/api/services.ts';
 import { callerOf } from '../rpc/callers.ts';
-import { HandlerTable, type TypedStreamEvents } from '../rpc/method.ts';
+import { callerGone } from '../rpc/error-message.ts';
+import {
+  HandlerTable,
+  type Method,
+  type TypedStream,
+  type TypedStreamEvents,
+} from '../rpc/method.ts';
 import type { OnRefused, RpcStatus } from '../rpc/transport.ts';
 import { adminCalls, type ServerFacts } from './admin-handlers.ts';
 import { FetchStream } from './fetch-stream.ts';
@@ -17,13 +24,21 @@ import { GroupStream } from './group-stream.ts';
 import type { GrpcConfig } from './grpc-config.ts';
 import { ItemStream } from './item-stream.ts';
 import { appendService, readService } from './key-services.ts';
+import { LoginGate } from './login-gate.ts';
 import { ProduceStream } from './produce-stream.ts';
 import { WorkStream } from './work-stream.ts';
 
 interface OpenStream<In> extends TypedStreamEvents<In> {
   /** Ends the stream as soon as it has answered the requests that it has read. */
-  shutdown(): void;
+  shutdown(reason: ApiError): void;
 }
+
+export interface GrpcFacts extends Pick<ServerFacts, 'serverVersion'> {
+  /** Whether a call without a login is refused also while rights are not enforced. */
+  readonly demandsLogin?: boolean;
+}
+
+const GONE = callerGone();
 
 /** The gRPC API: everything it serves, and the streams that are open. */
 export class GrpcApi {
@@ -36,7 +51,7 @@ export class GrpcApi {
     config: GrpcConfig,
     env: { readonly clock: Clock; readonly timers: Timers },
     broker: BrokerApi,
-    facts: Pick<ServerFacts, 'serverVersion'>,
+    { serverVersion, demandsLogin = false }: GrpcFacts,
     onRefused: OnRefused,
   ) {
     this.handlers = new HandlerTable(
@@ -44,7 +59,10 @@ export class GrpcApi {
       (path, response, peer) => broker.refusals.noteAnswer(path, response, peer),
       new TimeSlices(env.clock, env.timers),
     );
-    const admin = adminCalls({ ...facts, maxMessageBytes: config.maxMessageBytes });
+    const { logins, quotas } = broker;
+    const gate = new LoginGate(demandsLogin, { ...env, logins, quotas, onRefused });
+    this.handlers.admit = (call) => gate.admit(call);
+    const admin = adminCalls({ serverVersion, maxMessageBytes: config.maxMessageBytes });
     for (const [method, serve] of [...admin, ...groupCalls]) {
       this.handlers.onCall(method, async (request, context) =>
         serve(request, broker.as(callerOf(context))),
@@ -57,6 +75,9 @@ export class GrpcApi {
       this.handlers.unary.set(path, async (request, context) => {
         await this.#begun.promise;
         if (this.#isStopping) throw new ApiError(Errors.BROKER_STOPPING);
+        // The request may have come long after its headers.
+        const ended = context.admission?.whyEnded();
+        if (ended !== undefined) throw ended;
         try {
           return await handler(request, context);
         } catch (error) {
@@ -67,24 +88,24 @@ export class GrpcApi {
         }
       });
     }
-    this.handlers.onStream(produceMethod, (stream, context) =>
-      this.#track(new ProduceStream(config, env, broker, callerOf(context), stream)),
+    this.#serve(
+      produceMethod,
+      (stream, caller) => new ProduceStream(config, env, broker, caller, stream),
     );
-    this.handlers.onStream(fetchMethod, (stream, context) =>
-      this.#track(new FetchStream(config, broker, callerOf(context), stream)),
-    );
+    this.#serve(fetchMethod, (stream, caller) => new FetchStream(config, broker, caller, stream));
     const itemParts = { timers: env.timers, broker, maxUnansweredBytes: config.produceCreditBytes };
-    this.handlers.onStream(keyMethods.append, (stream, context) =>
-      this.#track(new ItemStream(appendService(broker.as(callerOf(context))), stream, itemParts)),
+    this.#serve(
+      keyMethods.append,
+      (stream, caller) => new ItemStream(appendService(broker.as(caller)), stream, itemParts),
     );
-    this.handlers.onStream(keyMethods.readKey, (stream, context) =>
-      this.#track(new ItemStream(readService(broker.as(callerOf(context))), stream, itemParts)),
+    this.#serve(
+      keyMethods.readKey,
+      (stream, caller) => new ItemStream(readService(broker.as(caller)), stream, itemParts),
     );
-    this.handlers.onStream(workMethod, (stream, context) =>
-      this.#track(new WorkStream(broker, callerOf(context), stream)),
-    );
-    this.handlers.onStream(groupMethods.join, (stream, context) =>
-      this.#track(new GroupStream(broker, callerOf(context), stream, context.peer)),
+    this.#serve(workMethod, (stream, caller) => new WorkStream(broker, caller, stream));
+    this.#serve(
+      groupMethods.join,
+      (stream, caller, peer) => new GroupStream(broker, caller, stream, peer),
     );
   }
 
@@ -104,21 +125,33 @@ export class GrpcApi {
   stop(): void {
     this.#isStopping = true;
     this.#begun.resolve();
-    for (const stream of this.#open) stream.shutdown();
+    for (const stream of this.#open) stream.shutdown(new ApiError(Errors.BROKER_STOPPING));
   }
 
-  #track<In>(stream: OpenStream<In>): TypedStreamEvents<In> {
-    this.#open.add(stream);
-    // A stream can still arrive between the stop and the end of its connection.
-    if (this.#isStopping) stream.shutdown();
-    return {
-      onMessage: (message) => stream.onMessage(message),
-      onDrain: () => stream.onDrain(),
-      onEnd: () => stream.onEnd(),
-      onClose: (status: RpcStatus) => {
-        this.#open.delete(stream);
-        stream.onClose(status);
-      },
-    };
+  #serve<In, Out>(
+    method: Method<In, Out>,
+    open: (stream: TypedStream<Out>, caller: Caller, peer: string) => OpenStream<In>,
+  ): void {
+    this.handlers.onStream(method, (typed, context) => {
+      // The signal of the call fires only if the client breaks off. What watches rights must stop at every end.
+      const over = new AbortController();
+      // It begins first, so that a client whose login has ended is told that, and not that it lacks a right.
+      const unwatch = context.admission?.watch((reason) => stream.shutdown(reason));
+      const stream = open(typed, { ...callerOf(context), signal: over.signal }, context.peer);
+      this.#open.add(stream);
+      // A stream can still arrive between the stop and the end of its connection.
+      if (this.#isStopping) stream.shutdown(new ApiError(Errors.BROKER_STOPPING));
+      return {
+        onMessage: (message) => stream.onMessage(message),
+        onDrain: () => stream.onDrain(),
+        onEnd: () => stream.onEnd(),
+        onClose: (status: RpcStatus) => {
+          this.#open.delete(stream);
+          unwatch?.();
+          stream.onClose(status);
+          over.abort(GONE);
+        },
+      };
+    });
   }
 }

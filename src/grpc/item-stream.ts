@@ -1,7 +1,7 @@
 import type { BrokerApi } from '../broker/broker-api.ts';
 import type { Timers } from '../env/ports.ts';
 import { ApiError, Errors } from '../model/errors.ts';
-import { rpcStatusOfError } from '../rpc/error-message.ts';
+import { rpcStatusOf } from '../rpc/error-message.ts';
 import type { TypedStream, TypedStreamEvents } from '../rpc/method.ts';
 
 /** The answers of one turn share a message of about this size. */
@@ -58,7 +58,7 @@ export class ItemStream<Request, Item, Answer, Response> implements TypedStreamE
   #keepsUp = true;
   #isPaused = false;
   /** Why no more requests come. */
-  #end: 'client' | 'broker' | undefined;
+  #end: 'client' | ApiError | undefined;
   #isClosed = false;
 
   constructor(
@@ -76,7 +76,7 @@ export class ItemStream<Request, Item, Answer, Response> implements TypedStreamE
   }
 
   onMessage(request: Request): void {
-    if (this.#isClosed) return;
+    if (this.#isClosed || this.#end instanceof ApiError) return;
     for (const item of this.#service.itemsOf(request)) {
       this.#unanswered++;
       this.#unansweredBytes += this.#service.bytesOf(item);
@@ -95,9 +95,9 @@ export class ItemStream<Request, Item, Answer, Response> implements TypedStreamE
     this.#proceed();
   }
 
-  /** The broker stops. The stream ends when it has answered the items that it has read. */
-  shutdown(): void {
-    this.#end = 'broker';
+  /** The broker stops, or the login has ended. The stream ends when it has answered the items that it has read. */
+  shutdown(reason: ApiError): void {
+    this.#end = reason;
     for (const wait of this.#waits) wait.cancel();
     this.#proceed();
   }
@@ -109,7 +109,7 @@ export class ItemStream<Request, Item, Answer, Response> implements TypedStreamE
 
   #admit(item: Item): void {
     try {
-      const wait = this.#end === 'broker' ? undefined : this.#service.wait?.(item);
+      const wait = this.#service.wait?.(item);
       if (wait === undefined) this.#ready.push(item);
       else void this.#park(item, wait);
     } catch (error) {
@@ -189,11 +189,11 @@ export class ItemStream<Request, Item, Answer, Response> implements TypedStreamE
     if (this.#end !== undefined && this.#unanswered === 0 && this.#answers.length === 0) {
       this.#isClosed = true;
       if (this.#end === 'client') this.#stream.end();
-      else this.#stream.fail(rpcStatusOfError(Errors.BROKER_STOPPING));
+      else this.#stream.fail(rpcStatusOf(this.#end));
       return;
     }
     const mustPause =
-      this.#end === 'broker' ||
+      this.#end instanceof ApiError ||
       !this.#keepsUp ||
       this.#unansweredBytes >= this.#parts.maxUnansweredBytes;
     if (mustPause === this.#isPaused) return;

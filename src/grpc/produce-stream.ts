@@ -49,7 +49,7 @@ export class ProduceStream implements TypedStreamEvents<ProduceRequest> {
   #holdOffTimer: Timer | undefined;
   #paused = false;
   #ended = false;
-  #isStopping = false;
+  #stopReason: ApiError | undefined;
   #closed = false;
 
   constructor(
@@ -69,7 +69,8 @@ export class ProduceStream implements TypedStreamEvents<ProduceRequest> {
   }
 
   onMessage(request: ProduceRequest): void {
-    if (this.#closed) return;
+    // A message may arrive after the pause. The client sends it again on its next stream.
+    if (this.#closed || this.#stopReason !== undefined) return;
     const acks = requiredAcks(request.acks);
     if (acks === undefined) {
       this.#fail(Errors.INVALID_REQUIRED_ACKS, `acks is ${request.acks}; ACKS_ALL or ACKS_LEADER`);
@@ -121,11 +122,11 @@ export class ProduceStream implements TypedStreamEvents<ProduceRequest> {
   }
 
   /**
-   * The broker stops. The stream reads no more requests, and ends when it has answered the earlier
-   * ones.
+   * The broker stops, or the login has ended. The stream reads no more requests, and ends when it
+   * has answered the earlier ones.
    */
-  shutdown(): void {
-    this.#isStopping = true;
+  shutdown(reason: ApiError): void {
+    this.#stopReason ??= reason;
     this.#regulate();
     this.#endWhenAnswered();
   }
@@ -196,7 +197,7 @@ export class ProduceStream implements TypedStreamEvents<ProduceRequest> {
   /** Pauses or resumes reading, by how much is unanswered and how much the client has not read. */
   #regulate(): void {
     const mustPause =
-      this.#isStopping ||
+      this.#stopReason !== undefined ||
       this.#holdOffTimer !== undefined ||
       this.#answersWait ||
       this.#unansweredBytes >= this.#config.produceCreditBytes;
@@ -209,7 +210,7 @@ export class ProduceStream implements TypedStreamEvents<ProduceRequest> {
   #endWhenAnswered(): void {
     if (this.#unansweredRequests > 0 || this.#closed) return;
     if (this.#ended) this.#stream.end();
-    else if (this.#isStopping) this.#fail(Errors.BROKER_STOPPING, Errors.BROKER_STOPPING.message);
+    else if (this.#stopReason) this.#fail(this.#stopReason.error, this.#stopReason.message);
   }
 
   #fail(error: ProtocolError, detail: string): void {

@@ -1,7 +1,7 @@
 import type { BrokerApi } from '../broker/broker-api.ts';
 import type { OpenWorker } from '../broker/queues/worker-session.ts';
 import type { Caller } from '../model/caller.ts';
-import { ApiError, Errors } from '../model/errors.ts';
+import { ApiError } from '../model/errors.ts';
 import type { WorkRequest, WorkResponse } from '../rpc/api/queue-service.ts';
 import { rpcStatusOf } from '../rpc/error-message.ts';
 import type { TypedStream, TypedStreamEvents } from '../rpc/method.ts';
@@ -46,9 +46,10 @@ export class WorkStream implements TypedStreamEvents<WorkRequest> {
     else this.#worker.leave();
   }
 
-  shutdown(): void {
+  /** The jobs that the worker holds go to others, and their attempts do not count. */
+  shutdown(reason: ApiError): void {
     this.#worker?.close();
-    this.#end(new ApiError(Errors.BROKER_STOPPING));
+    this.#end(reason);
   }
 
   onClose(): void {

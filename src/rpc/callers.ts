@@ -2,11 +2,16 @@ import { ANONYMOUS, type Caller } from '../model/caller.ts';
 import type { CallContext } from './transport.ts';
 
 /** A Kafka client may give itself a name of 32 KB, which would not fit into the headers of a call. */
-const MAX_CLIENT_ID = 256;
+export const MAX_CLIENT_ID = 256;
 
 /** The caller of a call on the gRPC listener. A client's own `onBehalfOf` is ignored. */
-export const callerOf = ({ caller, peer, signal }: CallContext): Caller =>
-  caller ?? { principal: ANONYMOUS, clientId: '', host: hostOf(peer), signal };
+export const callerOf = ({ caller, admission, peer, signal }: CallContext): Caller =>
+  caller ?? {
+    principal: admission?.principal ?? ANONYMOUS,
+    clientId: admission?.clientId ?? '',
+    host: admission?.host ?? hostOf(peer),
+    signal,
+  };
 
 /** The value of `onBehalfOf` by which a node tells another whose request it passes on. */
 export const onBehalfOf = ({ principal, clientId, host }: Omit<Caller, 'signal'>): string =>
@@ -26,4 +31,8 @@ export function forwardedCaller({ onBehalfOf: text, signal }: CallContext): Call
   };
 }
 
-const hostOf = (peer: string): string => /^\[?(.+?)\]?:\d+$/.exec(peer)?.[1] ?? '';
+export const IN_PROCESS = 'in-process';
+
+/** The IP address of a peer, or '' for this process. A peer that has just gone is neither. */
+export const hostOf = (peer: string): string =>
+  peer === IN_PROCESS ? '' : (/^\[?(.+?)\]?:\d+$/.exec(peer)?.[1] ?? peer);

@@ -47,7 +47,7 @@ const errorByRpcCode: ReadonlyMap<RpcCode, ProtocolError> = new Map([
   [RpcCode.INVALID_ARGUMENT, Errors.INVALID_REQUEST],
   [RpcCode.UNIMPLEMENTED, Errors.UNSUPPORTED_VERSION],
   [RpcCode.PERMISSION_DENIED, Errors.CLUSTER_AUTHORIZATION_FAILED],
-  [RpcCode.UNAUTHENTICATED, Errors.CLUSTER_AUTHORIZATION_FAILED],
+  [RpcCode.UNAUTHENTICATED, Errors.SASL_AUTHENTICATION_FAILED],
 ]);
 
 /** The error that a status carries. If a library or the network made the status, the nearest error. */

@@ -88,6 +88,7 @@ export class HandlerTable implements ServerHandlers {
     new Map();
   readonly streams: Map<string, (stream: MessageStream, context: CallContext) => StreamEvents> =
     new Map();
+  admit: ServerHandlers['admit'];
   readonly #onRefused: OnRefused;
   readonly #onAnswer: OnAnswer;
   readonly #slices: Pick<TimeSlices, 'run'>;

@@ -1,4 +1,5 @@
 import type { Caller } from '../model/caller.ts';
+import type { ApiError } from '../model/errors.ts';
 
 /**
  * The port through which calls and streams enter and leave the program. Messages are encoded bytes
@@ -28,6 +29,42 @@ export interface ConnectOptions {
   readonly tls?: TlsOptions;
   /** Largest message accepted, in bytes. */
   readonly maxMessageBytes: number;
+  /** Asked at the start of each call. No `authorization` leaves this machine without TLS. */
+  readonly headers?: () => CallHeaders;
+}
+
+/** What a client says about itself in each call. */
+export interface CallHeaders {
+  /** `Basic …` or `Bearer …`. */
+  readonly authorization?: string | undefined;
+  /** Nothing proves it. */
+  readonly clientId?: string | undefined;
+  /** A random text. A newer token that comes with it prolongs the streams that came with it. */
+  readonly loginId?: string | undefined;
+}
+
+/** All calls of a connection get the same object. */
+export interface Connection {
+  readonly isEncrypted: boolean;
+  /** In DER. Set only if the TLS handshake has verified it. */
+  readonly certificate?: Uint8Array;
+  /** Why the client's certificate is not valid, if it has shown such a one. */
+  readonly certificateProblem?: string;
+}
+
+/** All that is known of a call before its messages are read. */
+export interface Credentials extends CallHeaders {
+  /** As in `CallContext`. */
+  readonly peer: string;
+  readonly connection: Connection;
+}
+
+/** The login under which a call was let in. */
+export interface Admission extends Omit<Caller, 'signal'> {
+  /** Why it no longer holds, if so. */
+  whyEnded(): ApiError | undefined;
+  /** Calls `onEnd` once, when it ends, and never inside this call. The result stops the watch. */
+  watch(onEnd: (reason: ApiError) => void): () => void;
 }
 
 export interface ListenOptions extends ConnectOptions {
@@ -48,6 +85,10 @@ export interface ListenOptions extends ConnectOptions {
   readonly messageTimeoutMs: number;
   /** Milliseconds that a message may wait for its client to read it. */
   readonly stalledReaderMs: number;
+  /** With `tls`: connections without TLS are served, too. */
+  readonly takesPlain?: boolean;
+  /** With `tls.ca`: clients without a valid certificate may connect, too. */
+  readonly isCertificateOptional?: boolean;
   /**
    * Charged for messages that have arrived and are not dealt with yet, and for messages that wait
    * to be sent.
@@ -200,6 +241,8 @@ export interface CallContext {
   readonly onBehalfOf?: string | undefined;
   /** Set by a node that has established the caller. A transport never sets it. */
   readonly caller?: Caller;
+  /** What `ServerHandlers.admit` has returned. */
+  readonly admission?: Admission | undefined;
 }
 
 /**
@@ -208,6 +251,11 @@ export interface CallContext {
  * reported, and the caller learns only that something unexpected happened.
  */
 export interface ServerHandlers {
+  /**
+   * Checks each call but those of health, before any of its messages is read. It refuses a call as
+   * a handler does.
+   */
+  readonly admit?: ((call: Credentials) => Admitted | Promise<Admitted>) | undefined;
   readonly unary: ReadonlyMap<
     string,
     (request: Uint8Array, context: CallContext) => Promise<Uint8Array>
@@ -217,6 +265,8 @@ export interface ServerHandlers {
     (stream: MessageStream, context: CallContext) => StreamEvents
   >;
 }
+
+export type Admitted = Admission | undefined;
 
 export interface Listener {
   /** `host:port` with the port that was picked. */

@@ -115,7 +115,10 @@ export class NetworkEnd implements Transport {
 
   /** The service as long as the process lives. */
   #mortal(service: ServerHandlers): ServerHandlers {
+    const { admit } = service;
     return {
+      // The calls of a dead process end in its handlers.
+      admit: admit && ((call) => (this.#incarnation.isAlive ? admit(call) : undefined)),
       unary: mapped(service.unary, (path, handler) => (request, context) => {
         return this.#call(path, context, (own) => handler(request, own));
       }),

@@ -71,7 +71,8 @@ export class Wires {
     const open = new Set<Wire>();
     this.#ends.set(incarnation, { end, open });
     return {
-      listen: (at, service, options) => end.listen(at, this.intercept(address, service), options),
+      listen: (at, service, options) =>
+        end.listen(at, { ...this.intercept(address, service), admit: service.admit }, options),
       connect: (to, options) => {
         this.attempts++;
         const passes = (from: string, at: string): boolean => {

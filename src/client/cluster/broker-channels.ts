@@ -3,16 +3,11 @@ import { formatAddress } from '../../rpc/address.ts';
 import { errorOfRpcStatus } from '../../rpc/error-message.ts';
 import type { Broker } from '../../rpc/generated/varve/v1/admin.ts';
 import { call, type Method } from '../../rpc/method.ts';
-import {
-  type Channel,
-  RpcCode,
-  RpcError,
-  type TlsOptions,
-  type Transport,
-} from '../../rpc/transport.ts';
+import { type Channel, RpcCode, RpcError, type TlsOptions } from '../../rpc/transport.ts';
 import { retryMs } from '../backoff.ts';
 import type { ClientEnv } from '../client-env.ts';
 import { argumentError, closedError, errorOfCall, VarveError } from '../errors.ts';
+import type { LoginTransport } from './client-login.ts';
 
 export interface BrokerChannelsSettings {
   /** `host:port` of brokers to begin with; any of the cluster will do. */
@@ -47,7 +42,7 @@ const MAX_MESSAGE_BYTES = 128 * 1024 * 1024;
 export class BrokerChannels {
   readonly #settings: BrokerChannelsSettings;
   readonly #env: ClientEnv;
-  readonly #transport: Pick<Transport, 'connect'>;
+  readonly #transport: LoginTransport;
   readonly #channels = new Map<string, Channel>();
   readonly #addresses = new Map<number, string>();
   #known: readonly string[] = [];
@@ -59,11 +54,7 @@ export class BrokerChannels {
   #clusterId = '';
   #closed = false;
 
-  constructor(
-    settings: BrokerChannelsSettings,
-    env: ClientEnv,
-    transport: Pick<Transport, 'connect'>,
-  ) {
+  constructor(settings: BrokerChannelsSettings, env: ClientEnv, transport: LoginTransport) {
     if (settings.bootstrap.length === 0) {
       throw argumentError('option `brokers` is empty; give at least one HOST:PORT');
     }
@@ -215,6 +206,7 @@ export class BrokerChannels {
 
   async close(): Promise<void> {
     this.#closed = true;
+    this.#transport.close?.();
     await Promise.all([...this.#channels.values()].map((channel) => channel.close()));
   }
 

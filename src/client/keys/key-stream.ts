@@ -192,7 +192,7 @@ export class KeyStream implements TypedStreamEvents<unknown> {
   }
 
   onEnd(): void {
-    this.abandon('the broker ended it');
+    // The close follows, and its status may tell of a refusal.
   }
 
   onClose(status: RpcStatus): void {

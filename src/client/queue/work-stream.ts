@@ -104,7 +104,7 @@ export class WorkStream implements TypedStreamEvents<WorkResponse> {
   onDrain(): void {}
 
   onEnd(): void {
-    this.abandon('the broker ended it');
+    // The close follows, and its status may tell of a refusal.
   }
 
   onClose(status: RpcStatus): void {

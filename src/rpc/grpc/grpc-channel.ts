@@ -6,16 +6,20 @@ import type {
   ClientDuplexStream,
   ClientOptions,
   ClientUnaryCall,
+  Metadata,
   StatusObject,
 } from '@grpc/grpc-js';
 import { totalLength } from '../../codec/pieces.ts';
 import type { Clock, Timer, Timers } from '../../env/ports.ts';
 import { realTime } from '../../env/real-time.ts';
+import { Errors } from '../../model/errors.ts';
+import { isLoopback } from '../../model/hosts.ts';
 import { type Address, formatAddress, parseAddress } from '../address.ts';
-import { isOutcome, rpcStatusOf } from '../error-message.ts';
+import { isOutcome, rpcStatusOf, rpcStatusOfError } from '../error-message.ts';
 import { joined, toBuffer, toBytes } from '../plain-bytes.ts';
 import { StreamOwner } from '../stream-owner.ts';
 import {
+  type CallHeaders,
   type CallOptions,
   type Channel,
   type ConnectOptions,
@@ -26,7 +30,7 @@ import {
   type StreamEvents,
   type TlsOptions,
 } from '../transport.ts';
-import { withOnBehalfOf } from './grpc-headers.ts';
+import { withHeaders } from './grpc-headers.ts';
 import { http2StreamOf, useAssembler, writeMessage } from './grpc-internals.ts';
 import { checkTimers, type GrpcLibrary, grpcLibrary } from './grpc-library.ts';
 import { fromGrpcStatus } from './grpc-status.ts';
@@ -59,6 +63,9 @@ export class GrpcChannel implements Channel {
   readonly #client: Client;
   /** The open calls and streams. `fail` ends one; `done` resolves when its owner is notified. */
   readonly #open = new Set<{ fail(status: RpcStatus): void; readonly done: Promise<void> }>();
+  readonly #headers: () => CallHeaders;
+  /** Set if calls would send a secret in the clear. */
+  readonly #exposure: RpcStatus | undefined;
   #closed = false;
 
   constructor(
@@ -70,6 +77,8 @@ export class GrpcChannel implements Channel {
     this.#timers = env.timers;
     this.#reportUnexpected = env.reportUnexpected;
     const parsed = parseAddress(address);
+    this.#headers = options.headers ?? (() => ({}));
+    if (options.tls === undefined && !isLoopback(parsed.host)) this.#exposure = exposure(address);
     this.#client = new this.#grpc.Client(
       `dns:${formatAddress(parsed)}`,
       clientCredentials(this.#grpc, options.tls, parsed),
@@ -84,6 +93,8 @@ export class GrpcChannel implements Channel {
     const { timeoutMs, signal } = options;
     if (signal?.aborted) throw new RpcError({ ...CALLER_ABORTED, neverSent: true });
     if (this.#closed) throw new RpcError({ ...CHANNEL_CLOSED, neverSent: true });
+    const metadata = this.#metadata(options.onBehalfOf);
+    if (metadata === undefined) throw new RpcError(this.#exposure!);
     checkTimers(this.#grpc);
     const answer = Promise.withResolvers<Uint8Array>();
     const done = Promise.withResolvers<void>();
@@ -94,7 +105,7 @@ export class GrpcChannel implements Channel {
       toBuffer,
       toBytes,
       request,
-      withOnBehalfOf(new this.#grpc.Metadata(), options.onBehalfOf),
+      metadata,
       { deadline },
       (error, response) => {
         if (error === null) answer.resolve(response!);
@@ -121,12 +132,15 @@ export class GrpcChannel implements Channel {
   }
 
   stream(path: string, events: StreamEvents, onBehalfOf?: string): MessageStream {
-    if (this.#closed) return closedStream(events, this.#reportUnexpected);
+    if (this.#closed) return closedStream(events, CHANNEL_CLOSED, this.#reportUnexpected);
+    const metadata = this.#metadata(onBehalfOf);
+    if (metadata === undefined)
+      return closedStream(events, this.#exposure!, this.#reportUnexpected);
     const call = this.#client.makeBidiStreamRequest<Uint8Array, Uint8Array>(
       path,
       toBuffer,
       toBytes,
-      withOnBehalfOf(new this.#grpc.Metadata(), onBehalfOf),
+      metadata,
     );
     const stream = new GrpcClientStream(call, events, this.#reportUnexpected);
     const connecting = this.#awaitConnection(call, (status) => stream.fail(status));
@@ -136,6 +150,13 @@ export class GrpcChannel implements Channel {
       this.#open.delete(stream);
     });
     return stream;
+  }
+
+  /** Undefined if the call must not be made. */
+  #metadata(onBehalfOf: string | undefined): Metadata | undefined {
+    const headers = this.#headers();
+    if (headers.authorization !== undefined && this.#exposure !== undefined) return undefined;
+    return withHeaders(new this.#grpc.Metadata(), headers, onBehalfOf);
   }
 
   /**
@@ -157,6 +178,14 @@ export class GrpcChannel implements Channel {
     this.#client.close();
   }
 }
+
+const exposure = (address: string): RpcStatus => ({
+  ...rpcStatusOfError(
+    Errors.SASL_AUTHENTICATION_FAILED,
+    `the client sends no password or token to ${address} without TLS, as others could read it; give the option \`tls\``,
+  ),
+  neverSent: true,
+});
 
 type Connecting = Pick<ClientUnaryCall, 'getPeer'>;
 
@@ -281,11 +310,12 @@ class GrpcClientStream implements MessageStream {
 
 function closedStream(
   events: StreamEvents,
+  status: RpcStatus,
   reportUnexpected: (error: unknown) => void,
 ): MessageStream {
   const owner = new StreamOwner(reportUnexpected);
   owner.attach(events);
-  realTime.queueMicrotask(() => owner.close(CHANNEL_CLOSED));
+  realTime.queueMicrotask(() => owner.close(status));
   return {
     send: () => false,
     sendPieces: () => false,

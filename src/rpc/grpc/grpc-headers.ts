@@ -1,11 +1,74 @@
+import type { Http2Session, Http2Stream, IncomingHttpHeaders } from 'node:http2';
+import type { TLSSocket } from 'node:tls';
 import type { Metadata } from '@grpc/grpc-js';
+import { MAX_CLIENT_ID } from '../callers.ts';
+import type { CallHeaders, Connection, Credentials } from '../transport.ts';
 
 const ON_BEHALF_OF = 'varve-on-behalf-of';
+const CLIENT_ID = 'varve-client-id';
+const LOGIN_ID = 'varve-login-id';
 
-export function withOnBehalfOf(headers: Metadata, text: string | undefined): Metadata {
-  if (text !== undefined) headers.set(ON_BEHALF_OF, text);
-  return headers;
+export function withHeaders(
+  metadata: Metadata,
+  { authorization, clientId, loginId }: CallHeaders,
+  onBehalfOf: string | undefined,
+): Metadata {
+  if (onBehalfOf !== undefined) metadata.set(ON_BEHALF_OF, onBehalfOf);
+  if (authorization !== undefined) metadata.set('authorization', authorization);
+  if (clientId) metadata.set(CLIENT_ID, encodeURIComponent(clientId.toWellFormed()));
+  if (loginId !== undefined) metadata.set(LOGIN_ID, loginId);
+  return metadata;
 }
 
 export const onBehalfOfIn = (headers: Metadata): string | undefined =>
   headers.get(ON_BEHALF_OF)[0]?.toString();
+
+const authorizations = new WeakMap<Http2Stream, string>();
+const connections = new WeakMap<Http2Session, Connection>();
+
+/**
+ * Takes the `authorization` header away before grpc-js sees it. That would print one with an
+ * illegal character, and drop it, so that the call would pass for one without a login.
+ */
+export function takeAuthorization(stream: Http2Stream, headers: IncomingHttpHeaders): void {
+  if (headers.authorization === undefined) return;
+  authorizations.set(stream, headers.authorization);
+  delete headers.authorization;
+}
+
+export const credentialsOf = (
+  stream: Http2Stream,
+  headers: Metadata,
+  peer: string,
+): Credentials => ({
+  peer,
+  connection: connectionOf(stream.session),
+  authorization: authorizations.get(stream),
+  clientId: decoded(headers.get(CLIENT_ID)[0]?.toString() ?? '').slice(0, MAX_CLIENT_ID),
+  loginId: headers.get(LOGIN_ID)[0]?.toString(),
+});
+
+function decoded(text: string): string {
+  try {
+    return decodeURIComponent(text);
+  } catch {
+    return text;
+  }
+}
+
+function connectionOf(session: Http2Session | undefined): Connection {
+  if (session === undefined) return { isEncrypted: false };
+  let connection = connections.get(session);
+  if (connection === undefined) {
+    connection = session.encrypted ? secured(session.socket as TLSSocket) : { isEncrypted: false };
+    connections.set(session, connection);
+  }
+  return connection;
+}
+
+function secured(socket: TLSSocket): Connection {
+  const certificate = socket.getPeerCertificate()?.raw;
+  if (certificate === undefined) return { isEncrypted: true };
+  if (socket.authorized) return { isEncrypted: true, certificate };
+  return { isEncrypted: true, certificateProblem: String(socket.authorizationError) };
+}

@@ -99,6 +99,10 @@ export function replaceDecoder(
   return true;
 }
 
+/** The HTTP/2 stream of a server's call. */
+export const streamOf = (call: ServerInterceptingCallInterface): ServerHttp2Stream =>
+  (call as unknown as CallFields).stream!;
+
 /** Shorter messages are copied into one buffer, which costs less than sending a second one. */
 const SMALL_MESSAGE_BYTES = 4096;
 

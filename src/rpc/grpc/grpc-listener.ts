@@ -1,5 +1,6 @@
 import type { SecureContextOptions } from 'node:tls';
 import {
+  type Metadata,
   type Responder,
   type Server,
   type ServerCredentials,
@@ -14,9 +15,11 @@ import {
 import type { Timer, Timers } from '../../env/ports.ts';
 import { Errors, type ProtocolError } from '../../model/errors.ts';
 import { formatAddress, parseAddress } from '../address.ts';
-import { rpcStatusOfError } from '../error-message.ts';
+import { admit } from '../admit.ts';
+import { isOutcome, rpcStatusOf, rpcStatusOfError } from '../error-message.ts';
 import { toBuffer, toBytes } from '../plain-bytes.ts';
 import type {
+  Admitted,
   Listener,
   ListenOptions,
   RpcStatus,
@@ -24,11 +27,12 @@ import type {
   TlsOptions,
 } from '../transport.ts';
 import { ConnectionGuard } from './connection-guard.ts';
-import { replaceDecoder, resetCall, setUpSessions } from './grpc-internals.ts';
+import { credentialsOf, takeAuthorization } from './grpc-headers.ts';
+import { replaceDecoder, resetCall, setUpSessions, streamOf } from './grpc-internals.ts';
 import { grpcLibrary } from './grpc-library.ts';
 import { GrpcServerCall, peerName } from './grpc-server-call.ts';
 import { GrpcServerStream } from './grpc-server-stream.ts';
-import { addStandardServices, type StandardServices } from './grpc-standard-services.ts';
+import { addStandardServices, isHealth, type StandardServices } from './grpc-standard-services.ts';
 import { toGrpcStatus } from './grpc-status.ts';
 import { MessageIntake } from './message-intake.ts';
 import { Outbox, STALL_TICKS, UnsentMessages } from './unsent-messages.ts';
@@ -68,6 +72,9 @@ class GrpcListener implements Listener {
   readonly #timers: Timers;
   readonly #reportUnexpected: (error: unknown) => void;
   readonly #options: ListenOptions;
+  readonly #service: ServerHandlers;
+  /** Of unary calls, by their headers. */
+  readonly #admissions = new WeakMap<Metadata, Admitted>();
   readonly #server: Server;
   readonly #guard: ConnectionGuard;
   readonly #standard: StandardServices;
@@ -84,6 +91,7 @@ class GrpcListener implements Listener {
     this.#timers = env.timers;
     this.#reportUnexpected = env.reportUnexpected;
     this.#options = options;
+    this.#service = service;
     const { Server } = grpcLibrary();
     this.#server = new Server({
       'grpc.max_receive_message_length': options.maxMessageBytes,
@@ -98,6 +106,7 @@ class GrpcListener implements Listener {
     this.#guard = new ConnectionGuard(options, env.timers);
     const isSetUp = setUpSessions(this.#server, options.handshakeTimeoutMs, (server) => {
       this.#guard.watch(server);
+      server.prependListener('stream', takeAuthorization);
       options.tls?.whenRenewed?.(() => server.setSecureContext?.(secureContextOf(options.tls!)));
     });
     if (!isSetUp) {
@@ -173,7 +182,7 @@ class GrpcListener implements Listener {
   #interceptor(service: ServerHandlers): ServerInterceptor {
     return (method, call) => {
       const handler = service.streams.get(method.path);
-      if (handler === undefined) return this.#unaryCall(call, service.unary.has(method.path));
+      if (handler === undefined) return this.#unaryCall(call, method.path);
       const end = (error: ProtocolError, detail: string): void =>
         stream.fail(rpcStatusOfError(error, detail));
       const intake = this.#makeIntake(call, end);
@@ -184,15 +193,28 @@ class GrpcListener implements Listener {
           this.#intakes.delete(intake);
         },
       });
-      const listener = stream.listen((opened, context) => {
+      const listener = stream.listen(handler, (headers, open) => {
         // Not earlier: if a call is cancelled before this point, grpc-js never reports its end.
         this.#open.add(stream);
         this.#intakes.set(intake, end);
         intake.open();
-        return handler(opened, context);
+        this.#admit(call, headers, open, (status) => stream.fail(status));
       });
       return new ServerInterceptingCall(call, { start: (next) => next(listener) });
     };
+  }
+
+  #admit(
+    call: ServerInterceptingCallInterface,
+    headers: Metadata,
+    onAdmitted: (admission: Admitted) => void,
+    refuse: (status: RpcStatus) => void,
+  ): void {
+    const credentials = () => credentialsOf(streamOf(call), headers, peerName(call.getPeer()));
+    admit(this.#service, credentials, onAdmitted, (error) => {
+      if (!isOutcome(error)) this.#reportUnexpected(error);
+      refuse(rpcStatusOf(error));
+    });
   }
 
   /**
@@ -238,7 +260,9 @@ class GrpcListener implements Listener {
    * Handles a unary call, or a call of health or reflection. Streams of those end only when the
    * client ends them, or when the listener closes.
    */
-  #unaryCall(call: ServerInterceptingCallInterface, isOurs: boolean): ServerInterceptingCall {
+  #unaryCall(call: ServerInterceptingCallInterface, path: string): ServerInterceptingCall {
+    const isOurs = this.#service.unary.has(path);
+    let isOver = false;
     const end = (error: ProtocolError, detail: string): void =>
       call.sendStatus(toGrpcStatus(rpcStatusOfError(error, detail)));
     const intake = this.#makeIntake(call, end);
@@ -258,7 +282,13 @@ class GrpcListener implements Listener {
             if (!isOurs) this.#standardCalls.add(call);
             this.#intakes.set(intake, end);
             intake.open();
-            pass(metadata);
+            const begin = (admission: Admitted): void => {
+              this.#admissions.set(metadata, admission);
+              if (!isOver) pass(metadata);
+            };
+            if (isHealth(path)) pass(metadata);
+            else
+              this.#admit(call, metadata, begin, (status) => call.sendStatus(toGrpcStatus(status)));
           },
           onReceiveMessage: (message, pass) => {
             // A request of our own services stays charged until it is answered.
@@ -270,6 +300,7 @@ class GrpcListener implements Listener {
             pass();
           },
           onCancel: () => {
+            isOver = true;
             this.#standardCalls.delete(call);
             this.#intakes.delete(intake);
             intake.close();
@@ -291,7 +322,7 @@ class GrpcListener implements Listener {
           onClosed: () => this.#open.delete(call),
         });
         this.#open.add(call);
-        void call.run(handler);
+        void call.run(handler, this.#admissions.get(unary.metadata));
       };
     }
     return implementation;

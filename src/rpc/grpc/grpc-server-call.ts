@@ -1,6 +1,6 @@
 import type { ServerUnaryCall, sendUnaryData } from '@grpc/grpc-js';
 import { callerGone, isOutcome, rpcStatusOf } from '../error-message.ts';
-import type { CallContext, RpcStatus } from '../transport.ts';
+import type { Admitted, CallContext, RpcStatus } from '../transport.ts';
 import { onBehalfOfIn } from './grpc-headers.ts';
 import { toGrpcStatus } from './grpc-status.ts';
 
@@ -35,11 +35,12 @@ export class GrpcServerCall {
     });
   }
 
-  async run(handler: UnaryHandler): Promise<void> {
+  async run(handler: UnaryHandler, admission: Admitted): Promise<void> {
     const context = {
       peer: peerName(this.#call.getPeer()),
       signal: this.#gone.signal,
       onBehalfOf: onBehalfOfIn(this.#call.metadata),
+      admission,
     };
     try {
       const response = await handler(this.#call.request, context);

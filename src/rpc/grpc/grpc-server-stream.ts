@@ -1,10 +1,11 @@
-import type { ServerInterceptingCallInterface, ServerListener } from '@grpc/grpc-js';
+import type { Metadata, ServerInterceptingCallInterface, ServerListener } from '@grpc/grpc-js';
 import { totalLength } from '../../codec/pieces.ts';
 import type { Timer, Timers } from '../../env/ports.ts';
 import { realTime } from '../../env/real-time.ts';
 import { isOutcome, rpcStatusOf } from '../error-message.ts';
 import { StreamOwner } from '../stream-owner.ts';
 import {
+  type Admitted,
   type CallContext,
   type MessageStream,
   RpcCode,
@@ -69,9 +70,13 @@ export class GrpcServerStream implements MessageStream, SendingCall {
   }
 
   /** Receives grpc-js's events for the call, and passes none on to grpc-js's own handler. */
-  listen(handler: StreamHandler): ServerListener {
+  listen(
+    handler: StreamHandler,
+    begin: (headers: Metadata, open: (admission: Admitted) => void) => void,
+  ): ServerListener {
     return {
-      onReceiveMetadata: (headers) => this.#open(handler, onBehalfOfIn(headers)),
+      onReceiveMetadata: (headers) =>
+        begin(headers, (admission) => this.#open(handler, onBehalfOfIn(headers), admission)),
       onReceiveMessage: (message: Uint8Array) => {
         this.#mayRead = true;
         this.#intake.taken();
@@ -154,9 +159,12 @@ export class GrpcServerStream implements MessageStream, SendingCall {
     this.#call.sendStatus(toGrpcStatus(status));
   }
 
-  #open(handler: StreamHandler, onBehalfOf: string | undefined): void {
+  #open(handler: StreamHandler, onBehalfOf: string | undefined, admission: Admitted): void {
+    // The stream may have ended while its login was checked.
+    if (this.#outcome !== undefined) return;
     try {
-      this.#owner.attach(handler(this, { peer: this.peer, signal: this.#gone.signal, onBehalfOf }));
+      const context = { peer: this.peer, signal: this.#gone.signal, onBehalfOf, admission };
+      this.#owner.attach(handler(this, context));
     } catch (error) {
       this.#threw(error);
     }

@@ -52,6 +52,8 @@ export function addStandardServices(
   };
 }
 
+export const isHealth = (path: string): boolean => path.startsWith('/grpc.health.v1.Health/');
+
 const unary = { requestStream: false, responseStream: false } as const;
 
 const healthMethods: readonly MethodShape[] = [

@@ -1,10 +1,15 @@
 import type { Timers } from '../../env/ports.ts';
+import { admit } from '../admit.ts';
+import { IN_PROCESS as PEER } from '../callers.ts';
 import { callerGone, isOutcome, rpcStatusOf } from '../error-message.ts';
 import {
+  type Admitted,
   type CallContext,
   type CallOptions,
   type Channel,
+  type Connection,
   type ConnectOptions,
+  type Credentials,
   type MessageStream,
   RpcCode,
   RpcError,
@@ -13,8 +18,6 @@ import {
 } from '../transport.ts';
 import type { InProcessListener, OpenCall } from './in-process-listener.ts';
 import { InProcessEnd, tooLarge } from './in-process-stream.ts';
-
-const PEER = 'in-process';
 
 export interface InProcessNetwork {
   readonly reportUnexpected: (error: unknown) => void;
@@ -25,6 +28,8 @@ export interface InProcessNetwork {
 /** The client's side of `InProcessTransport`. Calls look for their listener when they begin. */
 export class InProcessChannel implements Channel {
   readonly #maxMessageBytes: number;
+  readonly #headers: ConnectOptions['headers'];
+  readonly #connection: Connection = { isEncrypted: false };
   readonly #timers: Timers;
   readonly #network: InProcessNetwork;
   readonly #open = new Set<OpenCall>();
@@ -33,6 +38,7 @@ export class InProcessChannel implements Channel {
 
   constructor(options: ConnectOptions, timers: Timers, network: InProcessNetwork) {
     this.#maxMessageBytes = options.maxMessageBytes;
+    this.#headers = options.headers;
     this.#timers = timers;
     this.#network = network;
   }
@@ -43,6 +49,7 @@ export class InProcessChannel implements Channel {
     if (this.#closing) throw new RpcError(unsent(cancelled('the channel was closed')));
     const answer = Promise.withResolvers<Uint8Array>();
     const gone = new AbortController();
+    const credentials = this.#credentials();
     let isSent = false;
     const call: OpenCall = {
       fail: (status) => {
@@ -61,7 +68,7 @@ export class InProcessChannel implements Channel {
       if (gone.signal.aborted) return;
       isSent = true;
       const context = { peer: PEER, signal: gone.signal, onBehalfOf };
-      this.#serve(path, request, call, context).then(answer.resolve, answer.reject);
+      this.#serve(path, request, call, context, credentials).then(answer.resolve, answer.reject);
     });
     try {
       return await answer.promise;
@@ -92,12 +99,14 @@ export class InProcessChannel implements Channel {
     }
     const listener = this.#tryReach(path, client);
     if (listener === undefined) return client;
+    let isOver = false;
     const server = new InProcessEnd(
       {
         side: 'server',
         maxMessageBytes: listener.maxMessageBytes,
         reportUnexpected,
         onClosed: (status) => {
+          isOver = true;
           if (status.code === RpcCode.CANCELLED) gone.abort(callerGone());
           listener.ended(opened);
         },
@@ -107,15 +116,22 @@ export class InProcessChannel implements Channel {
     const opened: OpenCall = { fail: (status) => server.breakOff(status) };
     InProcessEnd.connect(client, server);
     listener.opened(opened);
-    this.#timers.nextTurn(() => {
+    const refuse = (error: unknown): void => {
+      if (!isOutcome(error)) reportUnexpected(error);
+      server.fail(rpcStatusOf(error));
+    };
+    const open = (admission: Admitted): void => {
+      // The stream may have ended while its login was checked.
+      if (isOver) return;
       try {
         const handler = listener.service.streams.get(path)!;
-        server.attach(handler(server, { peer: PEER, signal: gone.signal, onBehalfOf }));
+        server.attach(handler(server, { peer: PEER, signal: gone.signal, onBehalfOf, admission }));
       } catch (error) {
-        if (!isOutcome(error)) reportUnexpected(error);
-        server.fail(rpcStatusOf(error));
+        refuse(error);
       }
-    });
+    };
+    const credentials = this.#credentials();
+    this.#timers.nextTurn(() => admit(listener.service, () => credentials, open, refuse));
     return client;
   }
 
@@ -123,6 +139,10 @@ export class InProcessChannel implements Channel {
     this.#closing = true;
     for (const call of [...this.#open]) call.fail(cancelled('the channel was closed'));
     if (this.#open.size > 0) await this.#allClosed.promise;
+  }
+
+  #credentials(): Credentials {
+    return { ...this.#headers?.(), peer: PEER, connection: this.#connection };
   }
 
   #ended(call: OpenCall): void {
@@ -149,6 +169,7 @@ export class InProcessChannel implements Channel {
     request: Uint8Array,
     call: OpenCall,
     context: CallContext,
+    credentials: Credentials,
   ): Promise<Uint8Array> {
     const listener = this.#network.reach();
     const handler = listener.service.unary.get(path);
@@ -159,7 +180,10 @@ export class InProcessChannel implements Channel {
     context.signal.addEventListener('abort', () => listener.ended(call), { once: true });
     let response: Uint8Array;
     try {
-      response = await handler(request, context);
+      let admission = listener.service.admit?.(credentials);
+      if (admission !== undefined && 'then' in admission) admission = await admission;
+      context.signal.throwIfAborted();
+      response = await handler(request, { ...context, admission });
     } catch (error) {
       if (!isOutcome(error)) this.#network.reportUnexpected(error);
       throw new RpcError(rpcStatusOf(error));

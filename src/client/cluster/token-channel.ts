@@ -1,0 +1,131 @@
+import { delay, orAbort } from '../../env/abortable.ts';
+import { Errors } from '../../model/errors.ts';
+import { adminMethods } from '../../rpc/api/services.ts';
+import { rpcStatusOfError } from '../../rpc/error-message.ts';
+import { call } from '../../rpc/method.ts';
+import {
+  type CallOptions,
+  type Channel,
+  type MessageStream,
+  RpcError,
+  type RpcStatus,
+  type StreamEvents,
+} from '../../rpc/transport.ts';
+import { retryMs } from '../backoff.ts';
+import type { ClientEnv } from '../client-env.ts';
+import { type Token, type TokenSource, tokenFailure } from './token-source.ts';
+
+const PROLONG_TIMEOUT_MS = 5_000;
+const OPEN_AGAIN: RpcStatus = { ...rpcStatusOfError(Errors.LOGIN_EXPIRED), neverSent: true };
+
+/** A connection whose calls wait for a token, and whose streams go on under each new one. */
+export class TokenChannel implements Channel {
+  readonly #inner: Channel;
+  readonly #tokens: TokenSource;
+  readonly #env: ClientEnv;
+  readonly #closing = new AbortController();
+  #streamCount = 0;
+
+  constructor(inner: Channel, tokens: TokenSource, env: ClientEnv) {
+    this.#inner = inner;
+    this.#tokens = tokens;
+    this.#env = env;
+    tokens.onRenewed(() => void this.#prolong());
+  }
+
+  async unary(path: string, request: Uint8Array, options: CallOptions): Promise<Uint8Array> {
+    for (let isRepeat = false; ; isRepeat = true) {
+      if (!this.#tokens.current?.isUsable) {
+        const signals = [this.#closing.signal, options.signal ?? []].flat();
+        await orAbort(this.#tokens.renew(), AbortSignal.any(signals));
+      }
+      const token = this.#tokens.current!;
+      try {
+        const answer = await this.#inner.unary(path, request, options);
+        accepted(token);
+        return answer;
+      } catch (error) {
+        if (!(error instanceof RpcError) || !isExpiry(error.status)) throw error;
+        // The broker has not carried out the call.
+        const status = expired(token, error.status);
+        if (isRepeat || !isExpiry(status)) throw new RpcError(status);
+      }
+    }
+  }
+
+  stream(path: string, events: StreamEvents, onBehalfOf?: string): MessageStream {
+    const token = this.#tokens.current;
+    if (!token?.isUsable) return this.#awaitToken(events);
+    this.#streamCount++;
+    const watched: StreamEvents = {
+      onMessage: (message) => {
+        accepted(token);
+        events.onMessage(message);
+      },
+      onDrain: () => events.onDrain(),
+      onEnd: () => events.onEnd(),
+      onClose: (status) => {
+        this.#streamCount--;
+        events.onClose(isExpiry(status) ? expired(token, status) : status);
+      },
+    };
+    return this.#inner.stream(path, watched, onBehalfOf);
+  }
+
+  close(): Promise<void> {
+    this.#closing.abort();
+    return this.#inner.close();
+  }
+
+  /** A stream that sends nothing, and closes when there is a token. Its owner then opens the next one. */
+  #awaitToken(events: StreamEvents): MessageStream {
+    const closed = Promise.withResolvers<RpcStatus>();
+    orAbort(this.#tokens.renew(), this.#closing.signal).then(
+      () => closed.resolve(OPEN_AGAIN),
+      (error: unknown) => closed.resolve(error instanceof RpcError ? error.status : OPEN_AGAIN),
+    );
+    void closed.promise.then((status) => events.onClose(status));
+    const nothing = (): void => {};
+    return {
+      ...{ send: () => false, sendPieces: () => false, fail: closed.resolve },
+      ...{ pause: nothing, resume: nothing, end: nothing },
+    };
+  }
+
+  /** Any call with the new token prolongs the open streams. If none gets through, they end and are opened again. */
+  async #prolong(): Promise<void> {
+    const { timers, random } = this.#env;
+    const { signal } = this.#closing;
+    const token = this.#tokens.current;
+    const isNeeded = (): boolean =>
+      this.#streamCount > 0 && token === this.#tokens.current && !signal.aborted;
+    for (let attempt = 0; isNeeded(); attempt++) {
+      try {
+        await call(
+          this.#inner,
+          adminMethods.getCapabilities,
+          {},
+          { timeoutMs: PROLONG_TIMEOUT_MS },
+        );
+        return;
+      } catch (error) {
+        if (error instanceof RpcError && error.status.code === OPEN_AGAIN.code) return;
+        await delay(retryMs(attempt, random), timers, signal).catch(() => {});
+      }
+    }
+  }
+}
+
+const isExpiry = ({ errorCode }: RpcStatus): boolean => errorCode === Errors.LOGIN_EXPIRED.code;
+
+function accepted(token: Token): void {
+  if (token.state === 'doubted') token.state = 'good';
+}
+
+/** Notes that a broker has called the token expired, and returns what the owner of the call is told. */
+function expired(token: Token, status: RpcStatus): RpcStatus {
+  if (token.isUsable) token.state = token.state === 'good' ? 'expired' : 'hopeless';
+  if (token.state === 'expired') return status;
+  return tokenFailure('returns tokens that the broker takes for expired; it must get a new one')
+    .status;
+}

@@ -1,16 +1,22 @@
 import type { Api } from './api.ts';
+import { alterClientQuotas } from './apis/alter-client-quotas.ts';
 import { alterConfigs } from './apis/alter-configs.ts';
 import { alterPartitionReassignments } from './apis/alter-partition-reassignments.ts';
 import { alterShareGroupOffsets } from './apis/alter-share-group-offsets.ts';
+import { alterUserScramCredentials } from './apis/alter-user-scram-credentials.ts';
 import { apiVersions } from './apis/api-versions.ts';
 import { consumerGroupDescribe } from './apis/consumer-group-describe.ts';
 import { consumerGroupHeartbeat } from './apis/consumer-group-heartbeat.ts';
+import { createAcls } from './apis/create-acls.ts';
 import { createPartitions } from './apis/create-partitions.ts';
 import { createTopics } from './apis/create-topics.ts';
+import { deleteAcls } from './apis/delete-acls.ts';
 import { deleteGroups } from './apis/delete-groups.ts';
 import { deleteRecords } from './apis/delete-records.ts';
 import { deleteShareGroupOffsets } from './apis/delete-share-group-offsets.ts';
 import { deleteTopics } from './apis/delete-topics.ts';
+import { describeAcls } from './apis/describe-acls.ts';
+import { describeClientQuotas } from './apis/describe-client-quotas.ts';
 import { describeCluster } from './apis/describe-cluster.ts';
 import { describeConfigs } from './apis/describe-configs.ts';
 import { describeGroups } from './apis/describe-groups.ts';
@@ -19,6 +25,7 @@ import { describeProducers } from './apis/describe-producers.ts';
 import { describeQuorum } from './apis/describe-quorum.ts';
 import { describeShareGroupOffsets } from './apis/describe-share-group-offsets.ts';
 import { describeTopicPartitions } from './apis/describe-topic-partitions.ts';
+import { describeUserScramCredentials } from './apis/describe-user-scram-credentials.ts';
 import { electLeaders } from './apis/elect-leaders.ts';
 import { fetch } from './apis/fetch.ts';
 import { findCoordinator } from './apis/find-coordinator.ts';
@@ -37,6 +44,8 @@ import { offsetDelete } from './apis/offset-delete.ts';
 import { offsetFetch } from './apis/offset-fetch.ts';
 import { offsetForLeaderEpoch } from './apis/offset-for-leader-epoch.ts';
 import { produce } from './apis/produce.ts';
+import { saslAuthenticate } from './apis/sasl-authenticate.ts';
+import { saslHandshake } from './apis/sasl-handshake.ts';
 import { shareAcknowledge } from './apis/share-acknowledge.ts';
 import { shareFetch } from './apis/share-fetch.ts';
 import { shareGroupDescribe } from './apis/share-group-describe.ts';
@@ -91,6 +100,15 @@ const others: readonly Api[] = [
   describeShareGroupOffsets,
   deleteShareGroupOffsets,
   alterShareGroupOffsets,
+  saslHandshake,
+  saslAuthenticate,
+  describeAcls,
+  createAcls,
+  deleteAcls,
+  describeClientQuotas,
+  alterClientQuotas,
+  describeUserScramCredentials,
+  alterUserScramCredentials,
 ];
 
 export const servedApis: readonly Api[] = [

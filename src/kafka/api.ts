@@ -1,4 +1,5 @@
 import { ByteReader } from '../codec/reader.ts';
+import type { QuotaKey } from '../metadata/access.ts';
 import type { Fields, MessageOf } from './fields.ts';
 import type { FrameWriter } from './frame-writer.ts';
 import { type MessageCodec, messageCodec } from './message-codec.ts';
@@ -29,6 +30,10 @@ export interface ApiSchema<Request extends Fields, Response extends Fields> {
    * Whether the header of a flexible response is flexible too. True for all APIs but ApiVersions.
    */
   readonly hasFlexibleHeader?: boolean;
+  /** Set for the APIs that a client may use before it has logged in. */
+  readonly role?: 'versions' | 'sasl';
+  /** A request does not start while its client is over this quota. */
+  readonly quota?: QuotaKey;
 }
 
 /**
@@ -57,6 +62,8 @@ export interface Api {
   readonly flexible: VersionRange;
   readonly overlaps: boolean;
   readonly hasFlexibleHeader: boolean;
+  readonly role: 'versions' | 'sasl' | undefined;
+  readonly quota: QuotaKey | undefined;
   readonly request: Fields;
   readonly response: Fields;
   /**
@@ -105,6 +112,8 @@ export function api<Request extends Fields, Response extends Fields>(
     flexible,
     overlaps: schema.overlaps ?? false,
     hasFlexibleHeader: schema.hasFlexibleHeader ?? true,
+    role: schema.role,
+    quota: schema.quota,
     request: schema.request,
     response: schema.response,
     open(body, version) {

@@ -2,9 +2,11 @@ import type { UseCases } from '../broker/broker-api.ts';
 import { totalLength } from '../codec/pieces.ts';
 import { ByteReader, CorruptError } from '../codec/reader.ts';
 import type { Clock, Timer, Timers } from '../env/ports.ts';
-import { ANONYMOUS } from '../model/caller.ts';
+import { ANONYMOUS, type Caller } from '../model/caller.ts';
 import { callerGone } from '../rpc/error-message.ts';
 import type { Api, OpenRequest, RunRequest } from './api.ts';
+import { rawSaslMessage } from './apis/sasl-authenticate.ts';
+import { ConnectionLogin, MAX_LOGIN_BYTES } from './connection-login.ts';
 import { type Frame, FrameIntake } from './frame-intake.ts';
 import { FrameWriter } from './frame-writer.ts';
 import type { ListenerFacts, RequestContext } from './request-context.ts';
@@ -14,6 +16,7 @@ import {
   readRequestHeader,
   writeResponseHeader,
 } from './request-header.ts';
+import { Throttle } from './throttle.ts';
 import { includes } from './versions.ts';
 
 /** The socket below a connection. */
@@ -32,6 +35,12 @@ export interface Wire {
 /** All served APIs, by API key. */
 export type ApiTable = ReadonlyMap<number, Api>;
 
+/** What the TLS handshake of a connection has shown. */
+export interface Encryption {
+  /** The client's, in DER, if the listener has verified one. */
+  readonly certificate?: Uint8Array | undefined;
+}
+
 /** What the Kafka API gives to a connection. */
 export interface ConnectionParts extends ListenerFacts {
   readonly clock: Clock;
@@ -39,6 +48,7 @@ export interface ConnectionParts extends ListenerFacts {
   readonly apis: ApiTable;
   /** The address of the client. */
   readonly peer: string;
+  readonly encryption?: Encryption | undefined;
   /**
    * Reports that the connection was ended. `reason` is the setting whose limit it exceeded, or one
    * of a few fixed texts.
@@ -68,7 +78,15 @@ interface Slot {
   onClosed: (() => void)[];
 }
 
+/** The client as the broker knows it. */
+interface Client {
+  readonly caller: Caller;
+  readonly useCases: UseCases;
+  readonly charge: RequestContext['charge'];
+}
+
 const API_VERSIONS_KEY = 18;
+const NO_HEADER: RequestHeader = { apiKey: -1, apiVersion: 0, correlationId: 0 };
 /** The limits are checked this many times within the shortest of them. */
 const CHECKS_PER_LIMIT = 4;
 
@@ -78,13 +96,15 @@ const CHECKS_PER_LIMIT = 4;
  * Requests are answered in the order in which they came. A request starts when all before it are
  * answered, so that it sees their effects. Produce requests are the exception: they start right
  * behind each other, in order, so that their batches share commits. The connection reads nothing
- * while it has too many unanswered requests, while its socket is full, or while the memory budget
- * is exhausted.
+ * while it has too many unanswered requests, while its socket is full, while the memory budget
+ * is exhausted, or while its client is over a quota.
  */
 export class Connection {
   readonly #wire: Wire;
   readonly #parts: ConnectionParts;
   readonly #intake: FrameIntake;
+  readonly #login: ConnectionLogin;
+  readonly #throttle: Throttle;
   /** In the order of arrival. The first `#begun` have started. */
   readonly #slots: Slot[] = [];
   #begun = 0;
@@ -105,7 +125,8 @@ export class Connection {
   #isClientGone = false;
   /** Fires when no more answers can reach the client. */
   readonly #gone = new AbortController();
-  #client: { readonly clientId: string; readonly useCases: UseCases } | undefined;
+  #goneSinceMs = Number.POSITIVE_INFINITY;
+  #client: Client | undefined;
   /** The number of answers that the operating system has not taken yet. */
   #unsent = 0;
   #timer: Timer | null = null;
@@ -122,6 +143,20 @@ export class Connection {
     this.#frameSinceMs = nowMs;
     this.#unsentSinceMs = nowMs;
     this.#watch();
+    const { clock, timers, config, broker, peer: host, encryption } = parts;
+    this.#throttle = new Throttle(broker.quotas, timers, () => this.#throttleEnded());
+    this.#login = new ConnectionLogin({
+      ...{ clock, timers, config, logins: broker.logins },
+      origin: { host, listener: 'kafka', isEncrypted: encryption !== undefined },
+      end: (reason, detail) => this.#refuse(reason, detail),
+      endInTurn: (reason, detail) => this.#refuseInTurn(reason, detail),
+    });
+  }
+
+  /** Call it once, before any bytes come. It closes a connection whose certificate names no user. */
+  start(): void {
+    if (this.#parts.needsSasl) this.#login.awaitSasl();
+    else this.#login.admit(this.#parts.encryption?.certificate);
   }
 
   data(bytes: Uint8Array): void {
@@ -155,6 +190,7 @@ export class Connection {
   closed(): void {
     if (this.#isClosed || this.#isClientGone) return;
     this.#isClientGone = true;
+    this.#goneSinceMs = this.#parts.clock.monotonicMs();
     this.#isWireFull = false;
     this.#gone.abort(callerGone());
     for (const slot of this.#slots) callAll(slot.onClosed);
@@ -187,7 +223,8 @@ export class Connection {
         this.#begin();
         continue;
       }
-      const frame = this.#intake.next();
+      const isStranger = this.#login.principal === undefined;
+      const frame = this.#intake.next(isStranger ? MAX_LOGIN_BYTES : undefined);
       if (frame === 'no-room') {
         this.#waitForRoom();
         return;
@@ -213,7 +250,9 @@ export class Connection {
 
   #mayTake(): boolean {
     if (this.#isClosed || this.#isStopping || this.#refusal !== null) return false;
-    if (this.#isWireFull || this.#waitsForRoom) return false;
+    if (this.#isWireFull || this.#waitsForRoom || this.#throttle.isOn) return false;
+    // A step of a login decides what the next frame may be.
+    if (this.#slots.at(-1)?.api.role === 'sasl') return false;
     return this.#slots.length < this.#parts.config.pipelinedRequests;
   }
 
@@ -228,6 +267,14 @@ export class Connection {
     }
     this.#waitsForRoom = true;
     this.#noRoomSinceMs ??= this.#parts.clock.monotonicMs();
+  }
+
+  /** The time for which the client had to wait counts toward no limit. */
+  #throttleEnded(): void {
+    this.#activeMs = this.#parts.clock.monotonicMs();
+    this.#noRoomSinceMs &&= this.#activeMs;
+    this.#restartFrameClock();
+    this.#advance();
   }
 
   /** The client could not send while its answers were due, so that time does not count. */
@@ -255,6 +302,10 @@ export class Connection {
     this.#activeMs = nowMs;
     this.#frameSinceMs = nowMs;
     try {
+      if (this.#login.expectsRawMessage) {
+        this.#admit(rawSaslMessage, NO_HEADER, '', 0, bytes, heldBytes);
+        return;
+      }
       const reader = new ByteReader(bytes);
       const header = readRequestHeader(reader);
       const api = this.#parts.apis.get(header.apiKey);
@@ -266,29 +317,46 @@ export class Connection {
         this.#refuseInTurn('version not served', `${what}; ApiVersions says what is served`);
         return;
       }
+      const objection = this.#login.objectionTo(api);
+      if (objection !== undefined) {
+        this.#parts.broker.memory.give(heldBytes);
+        this.#refuseInTurn('no login', objection);
+        return;
+      }
       // ApiVersions in an unknown version is answered in version 0, with the versions that are
       // served (KIP-511).
       const version = isServed ? header.apiVersion : 0;
       const clientId = isServed ? readClientId(reader, includes(api.flexible, version)) : '';
       const body = isServed ? bytes.subarray(reader.position) : new Uint8Array(0);
-      const opened = api.open(body, version);
-      const slot: Slot = {
-        api,
-        header,
-        clientId,
-        version,
-        run: null,
-        heldBytes,
-        answer: undefined,
-        isRefused: false,
-        onSent: [],
-        onClosed: [],
-      };
-      this.#waiting = { slot, opened };
+      this.#admit(api, header, clientId, version, body, heldBytes);
     } catch (error) {
       this.#parts.broker.memory.give(heldBytes);
       throw error;
     }
+  }
+
+  #admit(
+    api: Api,
+    header: RequestHeader,
+    clientId: string,
+    version: number,
+    body: Uint8Array,
+    heldBytes: number,
+  ): void {
+    const opened = api.open(body, version);
+    const slot: Slot = {
+      api,
+      header,
+      clientId,
+      version,
+      run: null,
+      heldBytes,
+      answer: undefined,
+      isRefused: false,
+      onSent: [],
+      onClosed: [],
+    };
+    this.#waiting = { slot, opened };
   }
 
   /** Starts every request that may start now. */
@@ -297,9 +365,15 @@ export class Connection {
       const slot = this.#slots[this.#begun]!;
       const isAlone = this.#begun === 0;
       if (!isAlone && !(slot.api.overlaps && this.#slots[0]!.api.overlaps)) return;
+      if (this.#mustWait(slot)) return;
       this.#begun++;
       void this.#run(slot, slot.run!);
     }
+  }
+
+  /** The debt may be that of another connection of the client, or of an earlier one. */
+  #mustWait({ api: { quota }, clientId }: Slot): boolean {
+    return quota !== undefined && this.#clientOf(clientId).charge(quota, 0) > 0;
   }
 
   /** Never rejects: an answer that cannot be written ends only its own connection. */
@@ -322,19 +396,34 @@ export class Connection {
   }
 
   /** Every request names its client, but the name hardly ever changes within a connection. */
-  #useCasesOf(clientId: string): UseCases {
-    if (this.#client?.clientId !== clientId) {
-      const { broker, peer: host } = this.#parts;
-      const caller = { principal: ANONYMOUS, clientId, host, signal: this.#gone.signal };
-      this.#client = { clientId, useCases: broker.as(caller) };
-    }
-    return this.#client.useCases;
+  #clientOf(clientId: string): Client {
+    // Before its login a client can use only APIs that need no right.
+    const principal = this.#login.principal ?? ANONYMOUS;
+    const known = this.#client;
+    if (known?.caller.clientId === clientId && known.caller.principal === principal) return known;
+    const { broker, peer: host } = this.#parts;
+    const caller = { principal, clientId, host, signal: this.#gone.signal };
+    this.#client = {
+      caller,
+      useCases: broker.as(caller),
+      charge: (key, amount) => this.#throttle.charge(caller, key, amount),
+    };
+    return this.#client;
   }
+
+  readonly #awaitThrottle = async (): Promise<boolean> => {
+    await this.#throttle.ended;
+    return !this.#gone.signal.aborted;
+  };
 
   #contextOf(slot: Slot): RequestContext {
     const { broker, config, endpoints, peer } = this.#parts;
+    const { useCases, charge } = this.#clientOf(slot.clientId);
     return {
-      broker: this.#useCasesOf(slot.clientId),
+      broker: useCases,
+      login: this.#login,
+      charge,
+      throttleEnded: this.#awaitThrottle,
       refusals: broker.refusals,
       config,
       endpoints,
@@ -358,7 +447,7 @@ export class Connection {
   #frameOf({ api, header, version }: Slot, answer: (writer: FrameWriter) => void): Uint8Array[] {
     const writer = new FrameWriter();
     const isFlexible = api.hasFlexibleHeader && includes(api.flexible, version);
-    writeResponseHeader(writer, header.correlationId, isFlexible);
+    if (header !== NO_HEADER) writeResponseHeader(writer, header.correlationId, isFlexible);
     answer(writer);
     return writer.finish();
   }
@@ -431,6 +520,9 @@ export class Connection {
     if (this.#unsent > 0) {
       return nowMs - this.#unsentSinceMs >= stalledReaderMs ? 'kafka.stalled.reader.ms' : null;
     }
+    // Nobody waits for the requests of a client that has gone, and they hold memory.
+    if (this.#throttle.isOn)
+      return nowMs - this.#goneSinceMs >= requestTimeoutMs ? 'kafka.request.timeout.ms' : null;
     if (this.#slots.length > 0) return null;
     if (this.#intake.isInFrame || this.#noRoomSinceMs !== null) {
       const sinceMs = this.#noRoomSinceMs ?? this.#frameSinceMs;
@@ -466,6 +558,8 @@ export class Connection {
     this.#gone.abort(callerGone());
     const { memory } = this.#parts.broker;
     this.#timer?.cancel();
+    this.#login.stop();
+    this.#throttle.stop();
     memory.stopWaiting(this.#onRoom);
     memory.give(this.#intake.heldBytes);
     const slots = [...this.#slots, ...(this.#waiting === null ? [] : [this.#waiting.slot])];

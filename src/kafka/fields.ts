@@ -2,6 +2,7 @@ import { NO_VERSIONS, type VersionRange, versions } from './versions.ts';
 import {
   BOOL,
   BYTES,
+  FLOAT64,
   INT8,
   INT16,
   INT32,
@@ -92,6 +93,7 @@ export const uint16: Maker<number> = maker(UINT16);
 export const int32: Maker<number> = maker(INT32);
 /** Values beyond ±(2^53 - 1) are read as that limit. No offset, time or id of Varve gets there. */
 export const int64: Maker<number> = maker(INT64);
+export const float64: Maker<number> = maker(FLOAT64);
 export const bool: Maker<boolean> = maker(BOOL);
 export const uuid: Maker<Uint8Array> = maker(UUID);
 export const string: NullableMaker<string> = maker(STRING);

@@ -87,13 +87,13 @@ export class FrameIntake {
    *
    * @throws CorruptError if the announced size is too large or negative
    */
-  next(): Frame | 'more' | 'no-room' {
+  next(maxBytesBeforeLogin?: number): Frame | 'more' | 'no-room' {
     while (this.#sizeBytes < SIZE_BYTES) {
       if (this.#rest.length === 0) return 'more';
       this.#size = (this.#size << 8) | this.#rest[0]!;
       this.#rest = restOf(this.#rest, 1);
       this.#sizeBytes++;
-      if (this.#sizeBytes === SIZE_BYTES) this.#checkSize();
+      if (this.#sizeBytes === SIZE_BYTES) this.#checkSize(maxBytesBeforeLogin);
     }
     const count = Math.min(this.#size - this.#filled, this.#rest.length);
     if (!this.#makeRoom(this.#filled + count)) return 'no-room';
@@ -110,12 +110,18 @@ export class FrameIntake {
     return frame;
   }
 
-  #checkSize(): void {
+  #checkSize(maxBytesBeforeLogin = Number.POSITIVE_INFINITY): void {
+    if (this.#size > maxBytesBeforeLogin)
+      this.#refuseSize(`before a login the limit is ${maxBytesBeforeLogin}`);
     if (this.#size >= 0 && this.#size <= this.#maxBytes) return;
+    this.#refuseSize(`socket.request.max.bytes is ${this.#maxBytes}`);
+  }
+
+  #refuseSize(limit: string): never {
     const other = otherProtocol(this.#size);
     throw new CorruptError(
       other === undefined
-        ? `a request of ${this.#size} bytes is announced, socket.request.max.bytes is ${this.#maxBytes}`
+        ? `a request of ${this.#size} bytes is announced, ${limit}`
         : `the client speaks ${other} where this listener expects Kafka's protocol`,
     );
   }

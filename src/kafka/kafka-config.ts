@@ -11,7 +11,11 @@ export interface KafkaConfig {
   readonly requestTimeoutMs: number;
   readonly stalledReaderMs: number;
   readonly autoCreateTopics: boolean;
+  readonly saslMechanisms: readonly string[];
+  readonly maxReauthMs: number;
 }
+
+const MECHANISMS = ['SCRAM-SHA-256', 'SCRAM-SHA-512', 'PLAIN', 'OAUTHBEARER'];
 
 export const kafkaSettings: SettingGroup<KafkaConfig> = {
   maxRequestBytes: setting.bytes({
@@ -69,5 +73,18 @@ export const kafkaSettings: SettingGroup<KafkaConfig> = {
     key: 'auto.create.topics.enable',
     default: false,
     doc: 'Whether the broker creates a missing topic, with the defaults, when a Kafka client asks for it.',
+  }),
+  saslMechanisms: setting.list({
+    key: 'sasl.enabled.mechanisms',
+    default: MECHANISMS,
+    values: MECHANISMS,
+    min: 1,
+    doc: 'How Kafka clients may log in at a SASL listener. PLAIN and OAUTHBEARER also need TLS or a client on this machine, and OAUTHBEARER needs sasl.oauthbearer.jwks.endpoint.url.',
+  }),
+  maxReauthMs: setting.ms({
+    key: 'connections.max.reauth.ms',
+    default: 0,
+    min: 0,
+    doc: 'A Kafka client at a SASL listener must log in again within this time, or its connection is closed; 0 for never. A login with a token also ends when the token expires.',
   }),
 };

@@ -1,9 +1,13 @@
 import type { Clock, Timers } from '../env/ports.ts';
+import { ANONYMOUS } from '../model/caller.ts';
 import { servedApis } from './api-table.ts';
-import { type ApiTable, Connection, type Wire } from './connection.ts';
+import { type ApiTable, Connection, type Encryption, type Wire } from './connection.ts';
 import type { ListenerFacts } from './request-context.ts';
 
 const apis: ApiTable = new Map(servedApis.map((api) => [api.key, api]));
+
+/** The longest time for which `connection_creation_rate` holds a connection back. */
+const MAX_DELAY_MS = 1_000;
 
 export interface KafkaConnectionsParts {
   readonly clock: Clock;
@@ -29,8 +33,25 @@ export class KafkaConnections {
     return this.#open.size;
   }
 
+  /** Decides whether an address may open another connection. If it is over its quota, the decision waits (KIP-612). */
+  admit(host: string, { broker }: ListenerFacts, decided: (isAdmitted: boolean) => void): void {
+    const client = { principal: ANONYMOUS, clientId: '', host };
+    const charge = (count: number): number =>
+      broker.quotas.charge(client, 'connection_creation_rate', count);
+    const decide = (): void => {
+      // A refused connection does not count, or a client that retries would never get in.
+      const isAdmitted = charge(0) === 0;
+      if (isAdmitted) charge(1);
+      else this.#parts.onRefused('connection_creation_rate', host);
+      decided(isAdmitted);
+    };
+    const waitMs = charge(0);
+    if (waitMs === 0) decide();
+    else this.#parts.timers.after(Math.min(waitMs, MAX_DELAY_MS), decide);
+  }
+
   /** Starts to serve a connection that a listener has accepted. */
-  connected(wire: Wire, peer: string, facts: ListenerFacts): Connection {
+  connected(wire: Wire, peer: string, facts: ListenerFacts, encryption?: Encryption): Connection {
     const { clock, timers, onRefused } = this.#parts;
     const connection: Connection = new Connection(wire, {
       ...facts,
@@ -38,10 +59,12 @@ export class KafkaConnections {
       timers,
       apis,
       peer,
+      encryption,
       onRefused: (reason, detail) => onRefused(reason, peer, detail),
       onClosed: () => this.#open.delete(connection),
     });
     this.#open.add(connection);
+    connection.start();
     if (this.#isStopping) connection.stop();
     return connection;
   }

@@ -1,5 +1,7 @@
 import { ApiError, Errors, type ProtocolError } from '../model/errors.ts';
 import type { Refusal } from '../model/refusal.ts';
+import { fromErrorMessage } from '../rpc/error-message.ts';
+import type { ItemResult } from '../rpc/generated/varve/v1/access.ts';
 import { inKafkaWords } from './kafka-wording.ts';
 
 /** Codes from here on are Varve's own, which Kafka clients do not know. */
@@ -33,4 +35,29 @@ export const errorFields = (
 export function outcomeOf(error: unknown): Refusal {
   if (!(error instanceof ApiError)) throw error;
   return { error: error.error, detail: error.message };
+}
+
+/** The result of a use case that returns no promise, or why it has refused. */
+export function orRefusal<T>(useCase: () => T): T | Refusal {
+  try {
+    return useCase();
+  } catch (thrown) {
+    return outcomeOf(thrown);
+  }
+}
+
+/** The error fields for each item of a change, with its result unless the whole change was refused. */
+export async function itemErrors<Result extends ItemResult>(
+  items: readonly unknown[],
+  change: Promise<{ readonly results: readonly Result[] }>,
+): Promise<(ReturnType<typeof errorFields> & { readonly result?: Result })[]> {
+  try {
+    return (await change).results.map((result) => ({
+      ...errorFields(result.error && outcomeOf(fromErrorMessage(result.error))),
+      result,
+    }));
+  } catch (thrown) {
+    const fields = errorFields(outcomeOf(thrown));
+    return items.map(() => fields);
+  }
 }

@@ -1,10 +1,4 @@
-import {
-  type AddressInfo,
-  createServer,
-  type Server,
-  type ServerOpts,
-  type Socket,
-} from 'node:net';
+import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import {
   createServer as createTlsServer,
   type SecureContextOptions,
@@ -13,11 +7,11 @@ import {
 import { type Address, formatAddress, parseAddress } from '../rpc/address.ts';
 import { ConnectionLimits } from '../rpc/grpc/connection-limits.ts';
 import { type TlsError, tlsRefusal } from '../rpc/grpc/tls-refusal.ts';
-import type { Wire } from './connection.ts';
+import type { Encryption, Wire } from './connection.ts';
 import type { KafkaConnections } from './kafka-connections.ts';
 import type { ListenerFacts } from './request-context.ts';
 
-/** Certificate and key in PEM. With `ca`, clients must present a certificate signed by it. */
+/** Certificate and key in PEM. With `ca`, clients that do not log in with SASL must present a certificate signed by it. */
 export interface ListenerTls {
   readonly cert: Uint8Array;
   readonly key: Uint8Array;
@@ -52,15 +46,17 @@ export class KafkaListener {
     { tls, begun, onRefused }: KafkaListenOptions,
   ) {
     const limits = new ConnectionLimits(facts.config);
-    const serve = (socket: Socket): void => {
-      if (begun === undefined) this.#serve(socket, connections, facts);
-      else void begun.then(() => this.#serve(socket, connections, facts));
-    };
-    const options = { noDelay: true, keepAlive: true, allowHalfOpen: false };
-    this.#server =
-      tls === undefined ? createServer(options, serve) : createSecureServer(options, tls, serve);
-    // A TLS server emits this event too, before the handshake.
-    this.#server.prependListener('connection', (socket: Socket) => {
+    const serve = (socket: Socket, encryption?: Encryption): void =>
+      this.#serve(socket, connections, facts, encryption);
+    const open = tls === undefined ? serve : handshaking(tls, facts, serve, onRefused);
+    // The quota comes before the TLS handshake, which is what makes a connection costly.
+    const admit = (socket: Socket, address: string): void =>
+      connections.admit(address, facts, (isAdmitted) => {
+        if (isAdmitted && !socket.destroyed) open(socket);
+        else socket.destroy();
+      });
+    const options = { noDelay: true, keepAlive: true, allowHalfOpen: false, pauseOnConnect: true };
+    this.#server = createServer(options, (socket) => {
       const address = socket.remoteAddress ?? '';
       const exceeded = limits.enter(address);
       if (exceeded !== null) {
@@ -75,11 +71,8 @@ export class KafkaListener {
         limits.left(address);
         this.#sockets.delete(socket);
       });
-    });
-    this.#server.on('tlsClientError', (error: TlsError, socket: TLSSocket) => {
-      const reason = tlsRefusal(error, socket);
-      if (reason) onRefused('TLS handshake', socket.remoteAddress ?? 'unknown', reason);
-      socket.destroy();
+      if (begun === undefined) admit(socket, address);
+      else void begun.then(() => admit(socket, address));
     });
   }
 
@@ -128,30 +121,49 @@ export class KafkaListener {
     for (const socket of this.#sockets) socket.destroy();
   }
 
-  #serve(socket: Socket, connections: KafkaConnections, facts: ListenerFacts): void {
+  #serve(
+    socket: Socket,
+    connections: KafkaConnections,
+    facts: ListenerFacts,
+    encryption: Encryption | undefined,
+  ): void {
     if (socket.destroyed) return;
     socket.on('error', () => {});
     const connection = connections.connected(
       new SocketWire(socket),
       socket.remoteAddress ?? '',
       facts,
+      encryption,
     );
     socket.on('data', (bytes) => connection.data(bytes));
     socket.on('drain', () => connection.drained());
     socket.on('end', () => connection.closed());
     socket.on('close', () => connection.closed());
+    socket.resume();
   }
 }
 
-function createSecureServer(
-  options: ServerOpts,
+/** Returns the function that does the TLS handshake on a socket, and then serves it. */
+function handshaking(
   tls: ListenerTls,
-  serve: (socket: Socket) => void,
-): Server {
-  const handshake = { handshakeTimeout: HANDSHAKE_MS, requestCert: tls.ca !== undefined };
-  const server = createTlsServer({ ...options, ...handshake, ...secureContextOf(tls) }, serve);
+  { needsSasl }: ListenerFacts,
+  serve: (socket: Socket, encryption: Encryption) => void,
+  onRefused: KafkaListenOptions['onRefused'],
+): (socket: Socket) => void {
+  const requestCert = tls.ca !== undefined && !needsSasl;
+  const options = { handshakeTimeout: HANDSHAKE_MS, requestCert, ...secureContextOf(tls) };
+  const server = createTlsServer(options, (socket) => {
+    const certificate = socket.authorized ? socket.getPeerCertificate().raw : undefined;
+    if (requestCert && certificate === undefined) socket.destroy();
+    else serve(socket, { certificate });
+  });
+  server.on('tlsClientError', (error: TlsError, socket: TLSSocket) => {
+    const reason = tlsRefusal(error, socket);
+    if (reason) onRefused('TLS handshake', socket.remoteAddress ?? 'unknown', reason);
+    socket.destroy();
+  });
   tls.whenRenewed?.(() => server.setSecureContext(secureContextOf(tls)));
-  return server;
+  return (socket) => server.emit('connection', socket);
 }
 
 const secureContextOf = ({ cert, key, ca }: ListenerTls): SecureContextOptions => ({

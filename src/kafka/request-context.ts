@@ -1,4 +1,6 @@
 import type { BrokerApi, UseCases } from '../broker/broker-api.ts';
+import type { QuotaKey } from '../metadata/access.ts';
+import type { ConnectionLogin } from './connection-login.ts';
 import type { KafkaConfig } from './kafka-config.ts';
 
 /** The address at which clients of one listener reach a broker. */
@@ -14,15 +16,18 @@ export interface KafkaEndpoint {
 export interface ListenerFacts {
   readonly broker: BrokerApi;
   readonly config: KafkaConfig;
+  /** Whether clients must log in with SASL. */
+  readonly needsSasl?: boolean;
   /** The brokers that clients of this listener can reach, and those of `departed`, sorted by node id. */
   endpoints(departed?: readonly number[]): readonly KafkaEndpoint[];
 }
 
 /** What a handler gets besides the fields of its request. */
-export interface RequestContext extends Omit<ListenerFacts, 'broker'> {
+export interface RequestContext extends Pick<ListenerFacts, 'config' | 'endpoints'> {
   /** What this client may ask for. */
   readonly broker: UseCases;
   readonly refusals: BrokerApi['refusals'];
+  readonly login: Pick<ConnectionLogin, 'handshake' | 'authenticate'>;
   readonly version: number;
   readonly clientId: string;
   /** The address from which the client has connected. */
@@ -32,6 +37,10 @@ export interface RequestContext extends Omit<ListenerFacts, 'broker'> {
    * that the answer used.
    */
   whenSent(fn: () => void): void;
+  /** Counts `amount` against a quota, and returns the throttle time. The connection is not read for so long. */
+  charge(key: QuotaKey, amount: number): number;
+  /** Resolves when the throttle time is over; with false if the client has gone. */
+  throttleEnded(): Promise<boolean>;
   /** Ends the connection instead of answering, for errors that no answer can tell. */
   close(): void;
   /** Calls back if the connection closes before the request is answered. */

@@ -1,11 +1,11 @@
-import type { PartitionView } from '../broker/use-cases/topics.ts';
+import type { UseCases } from '../broker/broker-api.ts';
+import type { PartitionView, TopicView } from '../broker/use-cases/topics.ts';
 import { checkTopicName } from '../controller/topics/topic-name.ts';
 import { Errors, type ProtocolError } from '../model/errors.ts';
 import type { TopicId } from '../model/ids.ts';
+import type { Refusal } from '../model/refusal.ts';
+import { orRefusal } from './kafka-errors.ts';
 import type { RequestContext } from './request-context.ts';
-
-/** Stands for "not known" in the field of operations that the client is authorized for. */
-export const UNKNOWN_OPERATIONS: number = -2_147_483_648;
 
 /** A topic id as the metadata has it: base64url text. */
 export const idText = (bytes: Uint8Array): TopicId =>
@@ -14,9 +14,24 @@ export const idText = (bytes: Uint8Array): TopicId =>
 /** A topic id as messages carry it: 16 bytes. */
 export const idBytes = (id: TopicId): Uint8Array => new Uint8Array(Buffer.from(id, 'base64url'));
 
-/** All zeros for a topic that does not exist. */
-export const idBytesOf = (topic: { readonly topicId: TopicId } | undefined): Uint8Array =>
-  topic === undefined ? new Uint8Array(16) : idBytes(topic.topicId);
+/** A topic, why the client may not know whether there is one, or undefined if there is none. */
+export type FoundTopic = TopicView | Refusal | undefined;
+
+export const topicNamed = (broker: UseCases, name: string): FoundTopic =>
+  orRefusal(() => broker.findTopic(name));
+
+export const topicWithId = (broker: UseCases, id: TopicId): FoundTopic =>
+  orRefusal(() => broker.findTopicById(id));
+
+export const isTopic = (found: FoundTopic): found is TopicView =>
+  found !== undefined && !('error' in found);
+
+export const refusalIn = (found: FoundTopic): Refusal | undefined =>
+  isTopic(found) ? undefined : found;
+
+/** All zeros for a topic that does not exist, or that the client may not see. */
+export const idBytesOf = (found: FoundTopic): Uint8Array =>
+  isTopic(found) ? idBytes(found.topicId) : new Uint8Array(16);
 
 /** Whether a message names a topic by its id. An id of all zeros means that it does not. */
 export const isTopicId = (bytes: Uint8Array): boolean => bytes.some((byte) => byte !== 0);

@@ -92,6 +92,17 @@ export const INT64: WireType<number> = fixed(
   (r) => within2To53(r.int32() * 0x1_0000_0000 + r.uint32()),
   (w, v) => w.fields.int64(v),
 );
+export const FLOAT64: WireType<number> = fixed(
+  'float64',
+  8,
+  0,
+  (r) => Buffer.from(r.view(8)).readDoubleBE(),
+  (w, v) => {
+    const bytes = Buffer.alloc(8);
+    bytes.writeDoubleBE(v);
+    w.fields.bytes(bytes);
+  },
+);
 export const BOOL: WireType<boolean> = fixed(
   'bool',
   1,

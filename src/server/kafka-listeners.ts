@@ -9,12 +9,16 @@ export interface KafkaListenerPlan {
   /** The address that clients are told, or null for the address where it listens. */
   readonly advertised: Address | null;
   readonly isTls: boolean;
+  /** Whether clients must log in with SASL. */
+  readonly isSasl: boolean;
 }
 
 type KafkaSettings = Pick<
   ServerConfig,
   'kafkaListeners' | 'kafkaAdvertisedListeners' | 'kafkaSecurityProtocols'
 >;
+
+const PROTOCOLS = ['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL'];
 
 /** The name of a listener that is given as a bare address. */
 const DEFAULT_NAME = 'PLAINTEXT';
@@ -42,14 +46,15 @@ export function planKafkaListeners(config: KafkaSettings): KafkaListenerPlan[] {
     if (protocol === undefined) {
       throw new SettingError(
         'kafka.listener.security.protocol.map',
-        `nothing is said of listener ${name}; add ${name}:PLAINTEXT or ${name}:SSL`,
+        `nothing is said of listener ${name}; add ${name}:PROTOCOL with one of ${PROTOCOLS.join(', ')}`,
       );
     }
     return {
       name,
       address: formatAddress(address),
       advertised: advertised.get(name) ?? null,
-      isTls: protocol === 'SSL',
+      isTls: protocol.endsWith('SSL'),
+      isSasl: protocol.startsWith('SASL_'),
     };
   });
 }
@@ -75,13 +80,16 @@ function namedAddresses(key: string, text: string): Map<string, Address> {
   return found;
 }
 
-function protocolsOf(text: string): Map<string, 'PLAINTEXT' | 'SSL'> {
+function protocolsOf(text: string): Map<string, string> {
   const key = 'kafka.listener.security.protocol.map';
   return new Map(
     items(text).map((item) => {
-      const [name, protocol, ...rest] = item.split(':');
-      if ((protocol !== 'PLAINTEXT' && protocol !== 'SSL') || rest.length > 0 || name === '') {
-        throw new SettingError(key, `"${item}" is not NAME:PLAINTEXT or NAME:SSL`);
+      const [name, protocol = '', ...rest] = item.split(':');
+      if (!PROTOCOLS.includes(protocol) || rest.length > 0 || name === '') {
+        throw new SettingError(
+          key,
+          `"${item}" is not NAME:PROTOCOL with one of ${PROTOCOLS.join(', ')}`,
+        );
       }
       return [name!, protocol];
     }),

@@ -82,7 +82,7 @@ export class KafkaServer {
 
   async #listen(plan: KafkaListenerPlan, tls: ListenerTls | undefined): Promise<void> {
     const { broker, config, onRefused } = this.#parts;
-    const { name, isTls } = plan;
+    const { name, isTls, isSasl } = plan;
     const { describeCluster } = broker.as(nodeCaller);
     const begun = this.#begun.promise;
     const opening = KafkaListener.listen(
@@ -91,6 +91,7 @@ export class KafkaServer {
       {
         broker,
         config,
+        needsSasl: isSasl,
         endpoints: (departed) => endpointsOf(describeCluster().brokers, name, departed),
       },
       { onRefused, begun, ...(isTls && tls !== undefined ? { tls } : {}) },
@@ -98,6 +99,7 @@ export class KafkaServer {
     const listener = await listening('kafka.listeners', plan.address, opening);
     this.#listeners.push(listener);
     const address = plan.advertised ?? listener.address;
-    this.#advertised.push({ name, ...address, securityProtocol: isTls ? 'SSL' : 'PLAINTEXT' });
+    const securityProtocol = (isSasl ? 'SASL_' : '') + (isTls ? 'SSL' : 'PLAINTEXT');
+    this.#advertised.push({ name, ...address, securityProtocol });
   }
 }

@@ -44,9 +44,9 @@ const KAFKA_KEYS: ListenerKeys = {
   tlsPrefix: 'kafka.tls',
 };
 
-/** Checks a Kafka listener as `checkListener` does. One with TLS also needs certificates. */
+/** Checks a Kafka listener as `checkListener` does. One with TLS also needs certificates. SASL_SSL may be anywhere. */
 export function checkKafkaListener(
-  { name, address, advertised, isTls }: KafkaListenerPlan,
+  { name, address, advertised, isTls, isSasl }: KafkaListenerPlan,
   tls: TlsOptions | undefined,
   insecure: boolean,
 ): void {
@@ -56,7 +56,13 @@ export function checkKafkaListener(
       `listener ${name} speaks SSL: give a certificate, and its key in kafka.tls.key.file`,
     );
   }
-  checkListener(address, isTls ? tls : undefined, insecure, KAFKA_KEYS);
+  if (!isSasl) checkListener(address, isTls ? tls : undefined, insecure, KAFKA_KEYS);
+  else if (!isTls && !insecure && !isLoopback(parseAddress(address).host)) {
+    throw new SettingError(
+      KAFKA_KEYS.key,
+      `${address} can be reached from other machines, and SASL_PLAINTEXT lets anybody on the way read and take over a connection: use SASL_SSL, listen on 127.0.0.1, or set insecure=true`,
+    );
+  }
   checkAdvertised(advertised === null ? address : formatAddress(advertised), KAFKA_KEYS);
 }
 

@@ -128,23 +128,23 @@ export const serverSettings: SettingGroup<ServerConfig> = {
   }),
   kafkaSecurityProtocols: setting.text({
     key: 'kafka.listener.security.protocol.map',
-    default: 'PLAINTEXT:PLAINTEXT,SSL:SSL',
-    doc: 'What the listeners of a name speak, as NAME:PLAINTEXT or NAME:SSL.',
+    default: 'PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL',
+    doc: 'What the listeners of a name speak, as NAME:PROTOCOL: PLAINTEXT, SSL, or with a login SASL_PLAINTEXT or SASL_SSL.',
   }),
   kafkaTlsCertFile: setting.text({
     key: 'kafka.tls.cert.file',
     default: '',
-    doc: 'PEM file with the certificate chain of the Kafka listeners that speak SSL.',
+    doc: 'PEM file with the certificate chain of the Kafka listeners that speak SSL or SASL_SSL.',
   }),
   kafkaTlsKeyFile: setting.text({
     key: 'kafka.tls.key.file',
     default: '',
-    doc: 'PEM file with the private key of the Kafka listeners that speak SSL.',
+    doc: 'PEM file with the private key of the Kafka listeners that speak SSL or SASL_SSL.',
   }),
   kafkaTlsClientCaFile: setting.text({
     key: 'kafka.tls.client.ca.file',
     default: '',
-    doc: 'PEM file with the authorities whose client certificates the Kafka listeners accept; with it every client must present one (mTLS).',
+    doc: 'PEM file with the authorities whose client certificates the Kafka listeners accept; with it every client of an SSL listener must present one (mTLS), which names its user. SASL_SSL asks for none.',
   }),
   shutdownTimeoutMs: setting.ms({
     key: 'shutdown.timeout.ms',

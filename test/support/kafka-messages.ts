@@ -87,6 +87,7 @@ const values: ReadonlyMap<string, fc.Arbitrary<unknown>> = new Map<string, fc.Ar
   ['uint16', fc.nat(65_535)],
   ['int32', integer(32)],
   ['int64', fc.oneof(fc.maxSafeInteger(), fc.constantFrom(...edges(54).slice(0, 4), 2 ** 32))],
+  ['float64', fc.double({ noNaN: true })],
   ['bool', fc.boolean()],
   ['uuid', uuid],
   ['string', text],

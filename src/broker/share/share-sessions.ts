@@ -45,6 +45,8 @@ export interface ShareCaller {
   readonly signal: AbortSignal;
   /** Why it may not read a topic; undefined if it may. */
   refusalOn(topic: string): Refusal | undefined;
+  /** Calls `listener` in the turn in which rights change. The result removes it. */
+  onRightsChange(listener: () => void): () => void;
 }
 
 /** A session with what the protocol keeps between its requests. */
@@ -205,11 +207,21 @@ export class ShareSessions {
       limits.maxWaitMs,
       led.size < partitions.size ? REFUSAL_MS : Infinity,
     );
+    // The queue hands jobs to a waiting fetch without asking, so a revocation must end the wait.
+    const unlisten = caller.onRightsChange(() => {
+      for (const [{ topicPartition }, each] of led) {
+        const denial = caller.refusalOn(topicPartition.topic);
+        if (denial === undefined) continue;
+        answerIn(answers, each).fetchRefusal = denial;
+        session.cancelFetch();
+      }
+    });
     const acquired = await session.acquire(
       new Set(led.keys()),
       { ...limits, maxWaitMs, maxBytes: Math.max(1, limits.maxBytes) },
       caller.signal,
     );
+    unlisten();
     for (const [partition, records] of acquired)
       answerIn(answers, led.get(partition)!).acquired = records;
   }

@@ -40,11 +40,19 @@ export const shareUseCases: UseCaseTable<ShareUseCases> = {
   continueShareSession: {
     // A session remembers its partitions, so the right to read is asked for each of them, at each request.
     needs: ({ groupId }) => [onGroup('Read', groupId)],
-    run: (context, request) =>
-      context.shareSessions.serve(request, {
+    async run(context, request) {
+      const group = onGroup('Read', request.groupId);
+      // The request names its topics by id.
+      const shownAs = 'the topic with this id';
+      const answer = await context.shareSessions.serve(request, {
         signal: context.caller.signal,
-        refusalOn: (topic) => toRead(context, topic),
-      }),
+        refusalOn: (topic) => refusalOf(context, [group, { ...onTopic('Read', topic), shownAs }]),
+        onRightsChange: (listener) => context.access.onChange(listener),
+      });
+      // Clients expect this refusal for the whole request, also if the right has ended during its wait.
+      demand(context, [group]);
+      return answer;
+    },
   },
   describeShareGroup: {
     needs: (groupId) => [onGroup('Describe', groupId)],

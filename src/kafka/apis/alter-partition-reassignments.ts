@@ -64,7 +64,12 @@ export const alterPartitionReassignments: Api = api(
         })),
       };
     } catch (thrown) {
-      return { throttleTimeMs: 0, ...errorFields(outcomeOf(thrown)), responses: [] };
+      const failure = errorFields(outcomeOf(thrown));
+      const responses = topics.map(({ name, partitions: ofTopic }) => ({
+        name,
+        partitions: ofTopic.map(({ partitionIndex }) => ({ partitionIndex, ...failure })),
+      }));
+      return { throttleTimeMs: 0, ...failure, responses };
     }
   },
 );

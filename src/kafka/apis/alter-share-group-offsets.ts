@@ -1,7 +1,7 @@
 import { type Api, api } from '../api.ts';
 import { array, int16, int32, int64, string, uuid } from '../fields.ts';
 import { errorFields, outcomeOf } from '../kafka-errors.ts';
-import { idBytesOf } from '../topics.ts';
+import { idBytesOf, topicNamed } from '../topics.ts';
 
 const request = {
   groupId: string('0+'),
@@ -41,7 +41,7 @@ export const alterShareGroupOffsets: Api = api(
       const refusals = await broker.resetShareOffsets(groupId, starts);
       let next = 0;
       const responses = topics.map(({ topicName, partitions }) => ({
-        ...{ topicName, topicId: idBytesOf(broker.findTopic(topicName)) },
+        ...{ topicName, topicId: idBytesOf(topicNamed(broker, topicName)) },
         partitions: partitions.map(({ partitionIndex }) => ({
           ...{ partitionIndex, ...errorFields(refusals[next++]) },
         })),

@@ -84,6 +84,7 @@ export function apiVersions(
       flexible: '3+',
       // The client may not know the version of this answer, and must be able to read its header.
       hasFlexibleHeader: false,
+      role: 'versions',
       request,
       response,
     },

@@ -5,7 +5,7 @@ import { type Api, api } from '../api.ts';
 import { array, arrayOf, bool, int8, int16, int32, string, struct, uuid } from '../fields.ts';
 import { codeOf, outcomeOf, textOf } from '../kafka-errors.ts';
 import type { RequestContext } from '../request-context.ts';
-import { UNKNOWN_OPERATIONS } from '../topics.ts';
+import { authorizedOperations, UNKNOWN_OPERATIONS, visibleTopics } from '../rights.ts';
 import { INT32, STRING } from '../wire-types.ts';
 
 /** The protocols that a member may speak. */
@@ -49,6 +49,7 @@ const response = {
   }),
 };
 
+/** @throws ApiError if the client may not describe one of the topics, so that it gets nothing of the group, as in Kafka */
 const shown = (of: Assignment, broker: UseCases) => ({
   topicPartitions: [...of].map(([topicId, partitions]) => ({
     topicId: Buffer.from(topicId, 'base64url'),
@@ -57,16 +58,21 @@ const shown = (of: Assignment, broker: UseCases) => ({
   })),
 });
 
-async function described(groupId: string, { broker }: RequestContext) {
+async function described(groupId: string, withOperations: boolean, { broker }: RequestContext) {
   const base = { groupId, authorizedOperations: UNKNOWN_OPERATIONS };
   try {
     const group = await broker.describeModernGroup(groupId);
+    const isVisible = visibleTopics(broker);
     return {
       ...{ ...base, errorCode: Errors.NONE.code, errorMessage: null },
+      ...(withOperations && {
+        authorizedOperations: authorizedOperations(broker, 'group', groupId),
+      }),
       ...{ groupState: group.state, groupEpoch: group.epoch, assignorName: group.assignor },
       assignmentEpoch: group.targetEpoch,
       members: group.members.map((member) => ({
         ...member,
+        subscribedTopicNames: member.subscribedTopicNames.filter(isVisible),
         assignment: shown(member.assigned, broker),
         targetAssignment: shown(member.target, broker),
         memberType: member.classic ? CLASSIC : CONSUMER,
@@ -84,8 +90,10 @@ async function described(groupId: string, { broker }: RequestContext) {
 /** Describes groups whose members use the newer protocol (KIP-848). */
 export const consumerGroupDescribe: Api = api(
   { key: 69, name: 'ConsumerGroupDescribe', versions: '0-1', flexible: '0+', request, response },
-  async ({ groupIds }, context) => ({
+  async ({ groupIds, includeAuthorizedOperations: withOperations }, context) => ({
     throttleTimeMs: 0,
-    groups: await Promise.all(groupIds.map((groupId) => described(groupId, context))),
+    groups: await Promise.all(
+      groupIds.map((groupId) => described(groupId, withOperations, context)),
+    ),
   }),
 );

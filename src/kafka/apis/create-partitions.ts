@@ -1,7 +1,8 @@
 import type { ChangedTopic } from '../../controller/topics/change-topics.ts';
 import { type Api, api } from '../api.ts';
 import { array, arrayOf, bool, int16, int32, string } from '../fields.ts';
-import { errorFields, outcomeOf } from '../kafka-errors.ts';
+import { errorFields } from '../kafka-errors.ts';
+import { changeTopics } from '../topic-changes.ts';
 import { INT32 } from '../wire-types.ts';
 
 const request = {
@@ -34,15 +35,17 @@ export const createPartitions: Api = api(
         ? {}
         : { replicaAssignments: assignments.map(({ brokerIds }) => brokerIds) }),
     }));
-    let changed: readonly ChangedTopic[];
-    try {
-      changed = await context.broker.createPartitions(wanted, validateOnly);
-    } catch (thrown) {
-      const error = outcomeOf(thrown);
-      changed = wanted.map(({ name }) => ({ name, error }));
-    }
+    const { results: changed, throttleTimeMs } = await changeTopics(
+      {
+        items: wanted,
+        quotaErrorSince: 3,
+        run: (some) => context.broker.createPartitions(some, validateOnly),
+        failed: ({ name }, error): ChangedTopic => ({ name, error }),
+      },
+      context,
+    );
     return {
-      throttleTimeMs: 0,
+      throttleTimeMs,
       results: changed.map(({ name, error }) => ({
         name,
         ...errorFields(error),

@@ -13,8 +13,10 @@ import {
   string,
   uuid,
 } from '../fields.ts';
-import { errorFields, outcomeOf } from '../kafka-errors.ts';
+import { codeOf, errorFields, orRefusal } from '../kafka-errors.ts';
 import type { RequestContext } from '../request-context.ts';
+import { may } from '../rights.ts';
+import { changeTopics } from '../topic-changes.ts';
 import { idBytes } from '../topics.ts';
 import { INT32, NO_UUID } from '../wire-types.ts';
 
@@ -61,18 +63,16 @@ type TopicAnswer = MessageOf<typeof response>['topics'][number];
 export const createTopics: Api = api(
   { key: 19, name: 'CreateTopics', versions: '2-7', flexible: '5+', request, response },
   async ({ topics, validateOnly }, context) => {
-    const wanted = topics.map(newTopicOf);
-    let created: readonly CreatedTopic[];
-    try {
-      created = await context.broker.createTopics(wanted, validateOnly);
-    } catch (thrown) {
-      const error = outcomeOf(thrown);
-      created = wanted.map((topic) => ({ ...topic, error }));
-    }
-    return {
-      throttleTimeMs: 0,
-      topics: created.map((topic) => answerOf(topic, context)),
-    };
+    const { results, throttleTimeMs } = await changeTopics(
+      {
+        items: topics.map(newTopicOf),
+        quotaErrorSince: 6,
+        run: (some) => context.broker.createTopics(some, validateOnly),
+        failed: (topic, error): CreatedTopic => ({ ...topic, error }),
+      },
+      context,
+    );
+    return { throttleTimeMs, topics: results.map((topic) => answerOf(topic, context)) };
   },
 );
 
@@ -100,11 +100,17 @@ function answerOf(topic: CreatedTopic, { broker }: RequestContext): TopicAnswer 
       ...errorFields(error),
     };
   }
-  const made = topicId === undefined ? undefined : broker.describeTopicConfigs(name, 'effective');
+  const created = { ...nothing, name, topicId: topicId === undefined ? NO_UUID : idBytes(topicId) };
+  if (!may(broker, 'DescribeConfigs', 'topic', name))
+    return { ...created, topicConfigErrorCode: Errors.TOPIC_AUTHORIZATION_FAILED.code };
+  const made =
+    topicId === undefined
+      ? undefined
+      : orRefusal(() => broker.describeTopicConfigs(name, 'effective'));
+  if (made !== undefined && 'error' in made)
+    return { ...created, topicConfigErrorCode: codeOf(made.error) };
   return {
-    ...nothing,
-    name,
-    topicId: topicId === undefined ? NO_UUID : idBytes(topicId),
+    ...created,
     numPartitions: partitionCount,
     replicationFactor,
     configs: (made ?? []).map((entry) => ({

@@ -1,7 +1,7 @@
 import { type Api, api } from '../api.ts';
 import { array, int16, int32, string, uuid } from '../fields.ts';
 import { errorFields, outcomeOf } from '../kafka-errors.ts';
-import { idBytesOf } from '../topics.ts';
+import { idBytesOf, topicNamed } from '../topics.ts';
 
 const request = { groupId: string('0+'), topics: array('0+', { topicName: string('0+') }) };
 
@@ -25,7 +25,7 @@ export const deleteShareGroupOffsets: Api = api(
     try {
       const refusals = await broker.deleteShareOffsets(groupId, names);
       const responses = names.map((topicName, at) => ({
-        ...{ topicName, topicId: idBytesOf(broker.findTopic(topicName)) },
+        ...{ topicName, topicId: idBytesOf(topicNamed(broker, topicName)) },
         ...errorFields(refusals[at]),
       }));
       return { throttleTimeMs: 0, ...errorFields(undefined), responses };

@@ -1,7 +1,8 @@
 import type { DeletedTopic, TopicChoice } from '../../controller/topics/change-topics.ts';
 import { type Api, api } from '../api.ts';
 import { array, arrayOf, int16, int32, type MessageOf, string, uuid } from '../fields.ts';
-import { errorFields, outcomeOf } from '../kafka-errors.ts';
+import { errorFields } from '../kafka-errors.ts';
+import { changeTopics } from '../topic-changes.ts';
 import { idBytes, idText, isTopicId } from '../topics.ts';
 import { NO_UUID, STRING } from '../wire-types.ts';
 
@@ -44,15 +45,17 @@ export const deleteTopics: Api = api(
     const { broker, version } = context;
     const choices: TopicChoice[] =
       version < IDS_SINCE ? topicNames.map((name) => ({ name })) : topics.map(choiceOf);
-    let deleted: readonly DeletedTopic[];
-    try {
-      deleted = await broker.deleteTopics(choices);
-    } catch (thrown) {
-      const error = outcomeOf(thrown);
-      deleted = choices.map((choice) => ({ name: '', ...choice, error }));
-    }
+    const { results: deleted, throttleTimeMs } = await changeTopics(
+      {
+        items: choices,
+        quotaErrorSince: 5,
+        run: (some) => broker.deleteTopics(some),
+        failed: (choice, error): DeletedTopic => ({ name: '', ...choice, error }),
+      },
+      context,
+    );
     return {
-      throttleTimeMs: 0,
+      throttleTimeMs,
       responses: deleted.map(({ name, topicId, error }) => ({
         // For an unknown id the answer repeats the id, with a null name.
         name: name === '' && version >= IDS_SINCE ? null : name,

@@ -3,7 +3,7 @@ import { type Api, api } from '../api.ts';
 import { array, bool, int8, int16, int32, string } from '../fields.ts';
 import { textOf } from '../kafka-errors.ts';
 import { brokerOf, controllerOf } from '../node-endpoints.ts';
-import { UNKNOWN_OPERATIONS } from '../topics.ts';
+import { authorizedOperations, UNKNOWN_OPERATIONS } from '../rights.ts';
 
 const request = {
   includeClusterAuthorizedOperations: bool('0+'),
@@ -32,7 +32,7 @@ const CONTROLLERS = 2;
 /** Lists the brokers. It does not list controllers, as clients cannot connect to them. */
 export const describeCluster: Api = api(
   { key: 60, name: 'DescribeCluster', versions: '0-1', flexible: '0+', request, response },
-  async ({ endpointType }, { broker, endpoints }) => {
+  async ({ endpointType, includeClusterAuthorizedOperations }, { broker, endpoints }) => {
     const error = errorOf(endpointType);
     return {
       throttleTimeMs: 0,
@@ -44,7 +44,9 @@ export const describeCluster: Api = api(
       brokers: endpoints()
         .map(brokerOf)
         .map(({ nodeId, ...rest }) => ({ brokerId: nodeId, ...rest })),
-      clusterAuthorizedOperations: UNKNOWN_OPERATIONS,
+      clusterAuthorizedOperations: includeClusterAuthorizedOperations
+        ? authorizedOperations(broker, 'cluster')
+        : UNKNOWN_OPERATIONS,
     };
   },
 );

@@ -5,7 +5,7 @@ import type { Refusal } from '../../model/refusal.ts';
 import { type Api, api } from '../api.ts';
 import { configSourceOf, GROUP, refusedResource, spelled, TOPIC } from '../config-resources.ts';
 import { array, arrayOf, bool, int8, int16, int32, type MessageOf, string } from '../fields.ts';
-import { codeOf, textOf } from '../kafka-errors.ts';
+import { codeOf, orRefusal, textOf } from '../kafka-errors.ts';
 import type { RequestContext } from '../request-context.ts';
 import { unknownTopicError } from '../topics.ts';
 import { STRING } from '../wire-types.ts';
@@ -56,7 +56,7 @@ export const describeConfigs: Api = api(
     throttleTimeMs: 0,
     results: distinct(given.resources).map((resource) => {
       const { resourceType, resourceName, configurationKeys } = resource;
-      const entries = entriesOf(resource, context);
+      const entries = orRefusal(() => entriesOf(resource, context));
       const about = { resourceType, resourceName };
       if ('error' in entries) {
         const { error, detail } = entries;

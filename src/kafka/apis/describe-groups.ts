@@ -2,7 +2,7 @@ import { Errors } from '../../model/errors.ts';
 import { type Api, api } from '../api.ts';
 import { array, arrayOf, bool, bytes, int16, int32, string } from '../fields.ts';
 import { codeOf, textOf } from '../kafka-errors.ts';
-import { UNKNOWN_OPERATIONS } from '../topics.ts';
+import { authorizedOperations, UNKNOWN_OPERATIONS } from '../rights.ts';
 import { STRING } from '../wire-types.ts';
 
 const request = { groups: arrayOf('0+', STRING), includeAuthorizedOperations: bool('3+') };
@@ -31,7 +31,7 @@ const response = {
 /** Describes groups and their members. */
 export const describeGroups: Api = api(
   { key: 15, name: 'DescribeGroups', versions: '0-6', flexible: '5+', request, response },
-  async ({ groups }, { broker, version }) => {
+  async ({ groups, includeAuthorizedOperations }, { broker, version }) => {
     const described = await Promise.all(
       groups.map((groupId) => broker.describeClassicGroup(groupId)),
     );
@@ -56,7 +56,10 @@ export const describeGroups: Api = api(
             memberMetadata: member.metadata,
             memberAssignment: member.assignment,
           })),
-          authorizedOperations: UNKNOWN_OPERATIONS,
+          authorizedOperations:
+            includeAuthorizedOperations && error === Errors.NONE
+              ? authorizedOperations(broker, 'group', group.groupId)
+              : UNKNOWN_OPERATIONS,
         };
       }),
     };

@@ -2,7 +2,7 @@ import type { PartitionSize } from '../../broker/describe-logs.ts';
 import { Errors } from '../../model/errors.ts';
 import { type Api, api } from '../api.ts';
 import { array, arrayOf, bool, int16, int32, int64, type MessageOf, string } from '../fields.ts';
-import { codeOf } from '../kafka-errors.ts';
+import { codeOf, outcomeOf } from '../kafka-errors.ts';
 import { INT32 } from '../wire-types.ts';
 
 const request = {
@@ -40,10 +40,12 @@ export const describeLogDirs: Api = api(
   { key: 35, name: 'DescribeLogDirs', versions: '1-4', flexible: '2+', request, response },
   async ({ topics }, { broker }) => {
     const isWanted = wantedOf(topics);
+    const dirs = await broker.describeLogDirs().catch(outcomeOf);
+    if ('error' in dirs) return { throttleTimeMs: 0, errorCode: codeOf(dirs.error), results: [] };
     return {
       throttleTimeMs: 0,
       errorCode: Errors.NONE.code,
-      results: (await broker.describeLogDirs()).map(({ path, error, partitions, ...disk }) => ({
+      results: dirs.map(({ path, error, partitions, ...disk }) => ({
         errorCode: codeOf(error),
         logDir: path,
         topics: byTopic(partitions.filter(isWanted)),

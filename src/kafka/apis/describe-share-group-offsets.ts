@@ -3,7 +3,7 @@ import { array, arrayOf, int16, int32, int64, type MessageOf, string, uuid } fro
 import { groupByTopic } from '../group-by-topic.ts';
 import { errorFields, outcomeOf } from '../kafka-errors.ts';
 import type { RequestContext } from '../request-context.ts';
-import { idBytesOf } from '../topics.ts';
+import { idBytesOf, refusalIn, topicNamed } from '../topics.ts';
 import { INT32 } from '../wire-types.ts';
 
 const request = {
@@ -52,13 +52,16 @@ async function described({ groupId, topics: asked }: Asked, { broker }: RequestC
         topicName: name,
         partitions: partitions.map(({ partition }) => partition),
       }));
-    const topics = wanted.map(({ topicName, partitions }) => ({
-      ...{ topicName, topicId: idBytesOf(broker.findTopic(topicName)) },
-      partitions: partitions.map((partitionIndex) => ({
-        ...(byName.get(`${topicName} ${partitionIndex}`) ?? UNKNOWN),
-        ...{ partitionIndex, ...errorFields(undefined) },
-      })),
-    }));
+    const topics = wanted.map(({ topicName, partitions }) => {
+      const found = topicNamed(broker, topicName);
+      return {
+        ...{ topicName, topicId: idBytesOf(found) },
+        partitions: partitions.map((partitionIndex) => ({
+          ...(byName.get(`${topicName} ${partitionIndex}`) ?? UNKNOWN),
+          ...{ partitionIndex, ...errorFields(refusalIn(found)) },
+        })),
+      };
+    });
     return { groupId, topics, ...errorFields(undefined) };
   } catch (thrown) {
     return { groupId, topics: [], ...errorFields(outcomeOf(thrown)) };

@@ -1,5 +1,5 @@
 import type { TopicView } from '../../broker/use-cases/topics.ts';
-import { Errors } from '../../model/errors.ts';
+import { Errors, type ProtocolError } from '../../model/errors.ts';
 import { type Api, api } from '../api.ts';
 import {
   array,
@@ -12,11 +12,14 @@ import {
   string,
   uuid,
 } from '../fields.ts';
+import { codeOf } from '../kafka-errors.ts';
+import { authorizedOperations, UNKNOWN_OPERATIONS } from '../rights.ts';
 import {
   describePartition,
   idBytes,
+  isTopic,
   reachableNodes,
-  UNKNOWN_OPERATIONS,
+  topicNamed,
   unknownTopicError,
 } from '../topics.ts';
 import { INT32, NO_UUID } from '../wire-types.ts';
@@ -71,9 +74,9 @@ export const describeTopicPartitions: Api = api(
     const answers: Topic[] = [];
     for (const name of names) {
       if (from !== null && name < from.topicName) continue;
-      const topic = broker.findTopic(name);
-      if (topic === undefined) {
-        answers.push(unknown(name));
+      const topic = topicNamed(broker, name);
+      if (!isTopic(topic)) {
+        answers.push(unknown(name, topic?.error ?? unknownTopicError(name)));
         continue;
       }
       const first = from?.topicName === name ? Math.max(0, from.partitionIndex) : 0;
@@ -82,7 +85,10 @@ export const describeTopicPartitions: Api = api(
         break;
       }
       const end = Math.min(topic.partitions.length, first + left);
-      answers.push(describe(topic, first, end, reachable));
+      answers.push({
+        ...describe(topic, first, end, reachable),
+        topicAuthorizedOperations: authorizedOperations(broker, 'topic', name),
+      });
       left -= Math.max(0, end - first);
       if (end < topic.partitions.length) {
         nextCursor = { topicName: name, partitionIndex: end };
@@ -93,8 +99,8 @@ export const describeTopicPartitions: Api = api(
   },
 );
 
-const unknown = (name: string): Topic => ({
-  errorCode: unknownTopicError(name).code,
+const unknown = (name: string, error: ProtocolError): Topic => ({
+  errorCode: codeOf(error),
   name,
   topicId: NO_UUID,
   isInternal: false,
@@ -107,7 +113,7 @@ const describe = (
   first: number,
   end: number,
   reachable: ReadonlySet<number>,
-): Topic => ({
+): Omit<Topic, 'topicAuthorizedOperations'> => ({
   errorCode: Errors.NONE.code,
   name: topic.name,
   topicId: idBytes(topic.topicId),
@@ -118,5 +124,4 @@ const describe = (
     eligibleLeaderReplicas: [],
     lastKnownElr: [],
   })),
-  topicAuthorizedOperations: UNKNOWN_OPERATIONS,
 });

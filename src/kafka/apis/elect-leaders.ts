@@ -45,15 +45,20 @@ export const electLeaders: Api = api(
     const nothing = { throttleTimeMs: 0, errorCode: Errors.NONE.code, replicaElectionResults: [] };
     // An empty list asks for nothing, while null asks for all partitions.
     if (topicPartitions !== null && partitions.length === 0) return nothing;
-    let elected: readonly ElectedLeader[];
+    let elected: readonly Pick<ElectedLeader, 'topic' | 'partition' | 'error'>[];
+    let errorCode = Errors.NONE.code;
     try {
       const isUnclean = electionType === UNCLEAN;
       elected = await broker.electLeaders({ partitions, isUnclean });
     } catch (thrown) {
-      return { ...nothing, errorCode: codeOf(outcomeOf(thrown).error) };
+      const error = outcomeOf(thrown);
+      errorCode = codeOf(error.error);
+      // Version 0 has no error for the whole request.
+      elected = partitions.map((each) => ({ ...each, error }));
     }
     return {
       ...nothing,
+      errorCode,
       replicaElectionResults: groupByTopic(elected).map(({ name, partitions: ofTopic }) => ({
         topic: name,
         partitionResult: ofTopic.map(({ partition, error }) => ({

@@ -19,7 +19,7 @@ import {
 import { codeOf } from '../kafka-errors.ts';
 import { leaderEndpoints, nodeEndpoints } from '../node-endpoints.ts';
 import type { RequestContext } from '../request-context.ts';
-import { idText } from '../topics.ts';
+import { idText, isTopic, topicWithId } from '../topics.ts';
 import { INT32 } from '../wire-types.ts';
 
 const request = {
@@ -119,6 +119,7 @@ export const fetch: Api = api(
     key: 1,
     name: 'Fetch',
     carriesRecords: true,
+    quota: 'consumer_byte_rate',
     versions: '4-17',
     flexible: '12+',
     request,
@@ -139,7 +140,12 @@ export const fetch: Api = api(
     const answers = await fetching.answered;
     // The client has gone and the fetch was cancelled.
     if (answers.length < questions.length) return nothing;
-    for (const { release } of answers) if (release !== undefined) context.whenSent(release);
+    let sentBytes = 0;
+    for (const { release, bytes } of answers) {
+      if (release !== undefined) context.whenSent(release);
+      sentBytes += bytes;
+    }
+    const throttleTimeMs = context.charge('consumer_byte_rate', sentBytes);
     let next = 0;
     const responses = given.topics.map(({ topic, topicId, partitions }) => ({
       topic,
@@ -148,7 +154,12 @@ export const fetch: Api = api(
         answerOf(partition, answers[next++]!, context.version, isCommitted),
       ),
     }));
-    return { ...nothing, responses, nodeEndpoints: leaderEndpoints(responses, context) };
+    return {
+      ...nothing,
+      throttleTimeMs,
+      responses,
+      nodeEndpoints: leaderEndpoints(responses, context),
+    };
   },
 );
 
@@ -170,8 +181,9 @@ function questionsOf(
   const canReach = (node: NodeId): boolean => endpoints().some(({ nodeId }) => nodeId === node);
   return topics.flatMap(({ topic, topicId, partitions }) => {
     const hasId = version >= IDS_SINCE;
-    // The broker answers an unknown id with an error. It gets an empty name for it.
-    const name = hasId ? (broker.findTopicById(idText(topicId))?.name ?? '') : topic;
+    // With an empty name the broker looks the id up for each partition, and tells what is wrong with it.
+    const found = hasId ? topicWithId(broker, idText(topicId)) : undefined;
+    const name = isTopic(found) ? found.name : topic;
     return partitions.map(({ partition, currentLeaderEpoch, fetchOffset, partitionMaxBytes }) => ({
       topic: name,
       partition,

@@ -3,6 +3,7 @@ import { type Api, api } from '../api.ts';
 import { array, arrayOf, int8, int16, int32, string } from '../fields.ts';
 import { codeOf, outcomeOf, textOf } from '../kafka-errors.ts';
 import type { RequestContext } from '../request-context.ts';
+import { may } from '../rights.ts';
 import { STRING } from '../wire-types.ts';
 
 const GROUP = 0;
@@ -36,6 +37,8 @@ const nobody = { key: '', nodeId: -1, host: '', port: -1, errorCode: 0, errorMes
 async function coordinatorOf(key: string, keyType: number, { broker, endpoints }: RequestContext) {
   try {
     if (keyType === TRANSACTION) {
+      if (!may(broker, 'Describe', 'transactional-id', key))
+        throw new ApiError(Errors.TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
       const detail = 'transactions are not supported yet; there are only coordinators of groups';
       throw new ApiError(Errors.UNSUPPORTED_VERSION, detail);
     }

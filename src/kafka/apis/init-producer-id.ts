@@ -2,6 +2,7 @@ import { Errors } from '../../model/errors.ts';
 import { type Api, api } from '../api.ts';
 import { int16, int32, int64, string } from '../fields.ts';
 import { codeOf, outcomeOf } from '../kafka-errors.ts';
+import { may } from '../rights.ts';
 
 const request = {
   transactionalId: string('0+', { nullable: '0+' }),
@@ -28,6 +29,8 @@ const refused = (errorCode: number) => ({
 export const initProducerId: Api = api(
   { key: 22, name: 'InitProducerId', versions: '0-5', flexible: '2+', request, response },
   async ({ transactionalId }, { broker }) => {
+    if (transactionalId !== null && !may(broker, 'Write', 'transactional-id', transactionalId))
+      return refused(Errors.TRANSACTIONAL_ID_AUTHORIZATION_FAILED.code);
     // There are no transactions. Clients can tell, as ApiVersions lists none of their APIs.
     if (transactionalId !== null) return refused(Errors.INVALID_REQUEST.code);
     try {

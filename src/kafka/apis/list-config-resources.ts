@@ -3,6 +3,7 @@ import { Errors } from '../../model/errors.ts';
 import { type Api, api } from '../api.ts';
 import { BROKER, GROUP, TOPIC } from '../config-resources.ts';
 import { array, arrayOf, int8, int16, int32, string } from '../fields.ts';
+import { codeOf, orRefusal } from '../kafka-errors.ts';
 import { INT8 } from '../wire-types.ts';
 
 const BROKER_LOGGER = 8;
@@ -19,10 +20,13 @@ const response = {
   }),
 };
 
-const namesByType = new Map<number, (broker: UseCases) => readonly string[]>([
+const namesByType = new Map<
+  number,
+  (broker: UseCases, groups: readonly string[]) => readonly string[]
+>([
   [TOPIC, (broker) => broker.listTopics().map(({ name }) => name)],
   [BROKER, (broker) => broker.describeCluster().brokers.map(({ nodeId }) => `${nodeId}`)],
-  [GROUP, (broker) => broker.listConfiguredGroups()],
+  [GROUP, (_, groups) => groups],
   [BROKER_LOGGER, () => []],
   [CLIENT_METRICS, () => []],
 ]);
@@ -31,12 +35,16 @@ const namesByType = new Map<number, (broker: UseCases) => readonly string[]>([
 export const listConfigResources: Api = api(
   { key: 74, name: 'ListConfigResources', versions: '1', flexible: '0+', request, response },
   async ({ resourceTypes }, { broker }) => {
+    // Kafka asks for the right of this use case whatever the types are.
+    const groups = orRefusal(() => broker.listConfiguredGroups());
+    if ('error' in groups)
+      return { throttleTimeMs: 0, errorCode: codeOf(groups.error), configResources: [] };
     const types = [...new Set(resourceTypes.length === 0 ? namesByType.keys() : resourceTypes)];
     if (!types.every((type) => namesByType.has(type))) {
       return { throttleTimeMs: 0, errorCode: Errors.UNSUPPORTED_VERSION.code, configResources: [] };
     }
     const configResources = types.flatMap((resourceType) =>
-      namesByType.get(resourceType)!(broker).map((resourceName) => ({
+      namesByType.get(resourceType)!(broker, groups).map((resourceName) => ({
         resourceName,
         resourceType,
       })),

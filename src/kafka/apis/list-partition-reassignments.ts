@@ -1,7 +1,7 @@
 import { isMoving } from '../../metadata/partition-health.ts';
 import { type Api, api } from '../api.ts';
 import { array, arrayOf, int16, int32, string } from '../fields.ts';
-import { errorFields } from '../kafka-errors.ts';
+import { errorFields, orRefusal } from '../kafka-errors.ts';
 import { INT32 } from '../wire-types.ts';
 
 const request = {
@@ -35,9 +35,9 @@ export const listPartitionReassignments: Api = api(
     ...{ request, response },
   },
   async ({ topics }, { broker }) => {
-    const moved = new Map(
-      broker.listMovingTopics().map(({ name, partitions }) => [name, partitions]),
-    );
+    const found = orRefusal(() => broker.listMovingTopics());
+    if ('error' in found) return { throttleTimeMs: 0, ...errorFields(found), topics: [] };
+    const moved = new Map(found.map(({ name, partitions }) => [name, partitions]));
     const asked =
       topics ??
       [...moved].map(([name, partitions]) => ({ name, partitionIndexes: [...partitions.keys()] }));

@@ -5,13 +5,16 @@ import { array, arrayOf, bool, int16, int32, type MessageOf, string, uuid } from
 import { codeOf, outcomeOf } from '../kafka-errors.ts';
 import { brokerOf, controllerOf } from '../node-endpoints.ts';
 import type { RequestContext } from '../request-context.ts';
+import { authorizedOperations, UNKNOWN_OPERATIONS } from '../rights.ts';
 import {
   describePartition,
   idBytes,
   idText,
+  isTopic,
   isTopicId,
   reachableNodes,
-  UNKNOWN_OPERATIONS,
+  topicNamed,
+  topicWithId,
   unknownTopicError,
 } from '../topics.ts';
 import { INT32, NO_UUID } from '../wire-types.ts';
@@ -79,7 +82,9 @@ export const metadata: Api = api(
       clusterId,
       controllerId: controllerOf(context),
       topics,
-      clusterAuthorizedOperations: UNKNOWN_OPERATIONS,
+      clusterAuthorizedOperations: given.includeClusterAuthorizedOperations
+        ? authorizedOperations(context.broker, 'cluster')
+        : UNKNOWN_OPERATIONS,
     };
   },
 );
@@ -89,24 +94,24 @@ async function topicsOf(given: Request, context: RequestContext): Promise<Topic[
   const wanted = given.topics;
   // Version 0 has no null: an empty array means all topics.
   const areAll = wanted === null || (version === 0 && wanted.length === 0);
-  if (areAll) return broker.listTopics().map(describing(context));
+  if (areAll) return broker.listTopics().map(describing(given, context));
   const mayCreate = context.config.autoCreateTopics && given.allowAutoTopicCreation;
-  const missing = wanted.flatMap(({ name, topicId }) =>
-    name !== null && !isById({ topicId }) && broker.findTopic(name) === undefined ? [name] : [],
+  const missing = (mayCreate ? wanted : []).flatMap(({ name, topicId }) =>
+    name !== null && !isById({ topicId }) && topicNamed(broker, name) === undefined ? [name] : [],
   );
-  const refusals = mayCreate ? await create([...new Set(missing)], context) : new Map();
+  const refusals = await create([...new Set(missing)], context);
   // From here on the metadata includes the topics that were just created.
-  const describe = describing(context);
+  const describe = describing(given, context);
   return distinct(wanted).map(({ name, topicId }) => {
     if (name === null || isById({ topicId })) {
-      const topic = broker.findTopicById(idText(topicId));
-      return topic === undefined
-        ? unknown(version < NULL_NAME_SINCE ? '' : null, topicId, Errors.UNKNOWN_TOPIC_ID)
-        : describe(topic);
+      const topic = topicWithId(broker, idText(topicId));
+      if (isTopic(topic)) return describe(topic);
+      const error = topic?.error ?? Errors.UNKNOWN_TOPIC_ID;
+      return unknown(version < NULL_NAME_SINCE ? '' : null, topicId, error);
     }
-    const topic = broker.findTopic(name);
-    if (topic !== undefined) return describe(topic);
-    return unknown(name, NO_UUID, refusals.get(name) ?? unknownTopicError(name));
+    const topic = topicNamed(broker, name);
+    if (isTopic(topic)) return describe(topic);
+    return unknown(name, NO_UUID, topic?.error ?? refusals.get(name) ?? unknownTopicError(name));
   });
 }
 
@@ -119,6 +124,12 @@ const distinct = (wanted: readonly Wanted[]): Wanted[] => [
     wanted.map((one) => [isById(one) ? ` ${idText(one.topicId)}` : one.name, one]),
   ).values(),
 ];
+
+/** After these a client hears that the topic is unknown, so it asks again. */
+const PASSING: ReadonlySet<ProtocolError> = new Set([
+  Errors.TOPIC_ALREADY_EXISTS,
+  Errors.THROTTLING_QUOTA_EXCEEDED,
+]);
 
 /** Creates topics with the defaults. Returns the errors of those that it could not create. */
 async function create(
@@ -134,9 +145,7 @@ async function create(
     );
     return new Map(
       created.flatMap(({ name, error }) =>
-        error === undefined || error.error === Errors.TOPIC_ALREADY_EXISTS
-          ? []
-          : [[name, error.error]],
+        error === undefined || PASSING.has(error.error) ? [] : [[name, error.error]],
       ),
     );
   } catch (thrown) {
@@ -154,7 +163,7 @@ const unknown = (name: string | null, topicId: Uint8Array, error: ProtocolError)
   topicAuthorizedOperations: UNKNOWN_OPERATIONS,
 });
 
-function describing(context: RequestContext): (topic: TopicView) => Topic {
+function describing(given: Request, context: RequestContext): (topic: TopicView) => Topic {
   const reachable = reachableNodes(context);
   const isKnown = context.version >= LISTENER_NOT_FOUND_SINCE;
   const error = isKnown ? Errors.LISTENER_NOT_FOUND : Errors.LEADER_NOT_AVAILABLE;
@@ -164,6 +173,8 @@ function describing(context: RequestContext): (topic: TopicView) => Topic {
     topicId: idBytes(topicId),
     isInternal,
     partitions: partitions.map((each, index) => describePartition(each, index, reachable, error)),
-    topicAuthorizedOperations: UNKNOWN_OPERATIONS,
+    topicAuthorizedOperations: given.includeTopicAuthorizedOperations
+      ? authorizedOperations(context.broker, 'topic', name)
+      : UNKNOWN_OPERATIONS,
   });
 }

@@ -7,6 +7,7 @@ import { array, arrayOf, bool, int16, int32, int64, string } from '../fields.ts'
 import { groupByTopic } from '../group-by-topic.ts';
 import { codeOf, outcomeOf } from '../kafka-errors.ts';
 import type { RequestContext } from '../request-context.ts';
+import { refusalIn, topicNamed } from '../topics.ts';
 import { INT32 } from '../wire-types.ts';
 
 const request = {
@@ -75,7 +76,7 @@ const answerOf = (
 async function offsetsOf(
   groupId: string,
   topics: readonly AskedTopic[] | null,
-  { broker }: RequestContext,
+  { broker, version }: RequestContext,
   asker?: OffsetsAsker,
 ) {
   let error = Errors.NONE;
@@ -88,14 +89,18 @@ async function offsetsOf(
     name: topic.name,
     partitionIndexes: topic.partitions.map(({ partition }) => partition),
   }));
+  // Version 1 has no error for the whole group.
+  const isDenied = error === Errors.GROUP_AUTHORIZATION_FAILED && version > 1;
   return {
     groupId,
-    topics: (topics ?? all).map(({ name, partitionIndexes }) => ({
-      name,
-      partitions: partitionIndexes.map((partition) =>
-        answerOf(partition, byName.get(partitionName({ topic: name, partition })), error),
-      ),
-    })),
+    topics: (isDenied ? [] : (topics ?? all)).map(({ name, partitionIndexes }) => {
+      const denial = error === Errors.NONE ? refusalIn(topicNamed(broker, name)) : undefined;
+      const partitions = partitionIndexes.map((partition) => {
+        const offset = byName.get(partitionName({ topic: name, partition }));
+        return answerOf(partition, offset, denial?.error ?? error);
+      });
+      return { name, partitions };
+    }),
     errorCode: codeOf(error),
   };
 }

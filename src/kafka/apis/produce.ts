@@ -59,6 +59,7 @@ type Topic = MessageOf<typeof response>['responses'][number];
 type PartitionAnswer = Topic['partitionResponses'][number];
 
 const NO_ID = new Uint8Array(0);
+const QUOTA = 'producer_byte_rate';
 
 /**
  * Appends batches exactly as the client sent them. Versions below 3 carry older record formats and
@@ -74,6 +75,7 @@ export const produce: Api = api(
     advertised: '0-11',
     flexible: '9+',
     overlaps: true,
+    quota: QUOTA,
     request,
     response,
   },
@@ -97,7 +99,8 @@ export const produce: Api = api(
       if (errors.some((error) => error !== Errors.NONE)) context.close();
       return null;
     }
-    return { responses, throttleTimeMs: 0, nodeEndpoints: leaderEndpoints(responses, context) };
+    const throttleTimeMs = context.charge(QUOTA, 0);
+    return { responses, throttleTimeMs, nodeEndpoints: leaderEndpoints(responses, context) };
   },
 );
 
@@ -112,8 +115,10 @@ async function append(given: Request, context: RequestContext): Promise<ProduceR
   const items: ProduceItem[] = [];
   /** The error for each partition whose batch was refused; null for one that was passed on. */
   const places: (ProtocolError | null)[] = [];
+  let bytes = 0;
   for (const { name, partitionData } of given.topicData) {
     for (const { index, records: pieces } of partitionData) {
+      bytes += pieces?.[0]?.length ?? 0;
       const batch = onlyBatch(pieces?.[0], context.version);
       if (!(batch instanceof Uint8Array)) {
         places.push(batch);
@@ -123,6 +128,8 @@ async function append(given: Request, context: RequestContext): Promise<ProduceR
       items.push({ topic: name, partition: index, topicId: NO_ID, records: batch });
     }
   }
+  // Before the commit, so that the requests behind this one meet the debt.
+  context.charge(QUOTA, bytes);
   const done = await context.broker.produce(items, {
     acks: given.acks === -1 ? 'all' : 'leader',
     timeoutMs: given.timeoutMs,

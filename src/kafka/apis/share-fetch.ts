@@ -1,4 +1,5 @@
 import type { SharePartitionAnswer } from '../../broker/share/share-messages.ts';
+import { totalLength } from '../../codec/pieces.ts';
 import { type Api, api } from '../api.ts';
 import {
   array,
@@ -81,6 +82,7 @@ export const shareFetch: Api = api(
     key: 78,
     name: 'ShareFetch',
     carriesRecords: true,
+    quota: 'consumer_byte_rate',
     versions: '1-2',
     flexible: '0+',
     request,
@@ -100,8 +102,13 @@ export const shareFetch: Api = api(
         partitions: askedPartitions(asked.topics),
         fetch: { maxWaitMs, minBytes, maxBytes, maxRecords, forgotten },
       });
+      const bytes = partitions.reduce(
+        (sum, { acquired }) => sum + totalLength(acquired?.batches ?? []),
+        0,
+      );
+      const throttleTimeMs = context.charge('consumer_byte_rate', bytes);
       return {
-        ...{ throttleTimeMs: 0, ...errorFields(undefined), acquisitionLockTimeoutMs: lockMs },
+        ...{ throttleTimeMs, ...errorFields(undefined), acquisitionLockTimeoutMs: lockMs },
         ...answeredPartitions(partitions, fieldsOf, context),
       };
     } catch (thrown) {

@@ -2,8 +2,8 @@ import { type Api, api } from '../api.ts';
 import { array, arrayOf, bool, int16, int32, string, struct, uuid } from '../fields.ts';
 import { errorFields, outcomeOf } from '../kafka-errors.ts';
 import type { RequestContext } from '../request-context.ts';
+import { authorizedOperations, UNKNOWN_OPERATIONS } from '../rights.ts';
 import { assignedPartitions } from '../share-partitions.ts';
-import { UNKNOWN_OPERATIONS } from '../topics.ts';
 import { INT32, STRING } from '../wire-types.ts';
 
 const request = { groupIds: arrayOf('0+', STRING), includeAuthorizedOperations: bool('0+') };
@@ -37,12 +37,15 @@ const response = {
   }),
 };
 
-async function described(groupId: string, { broker }: RequestContext) {
+async function described(groupId: string, withOperations: boolean, { broker }: RequestContext) {
   const base = { groupId, authorizedOperations: UNKNOWN_OPERATIONS };
   try {
     const { state, epoch, members } = await broker.describeShareGroup(groupId);
     return {
       ...{ ...base, ...errorFields(undefined), assignorName: 'simple' },
+      ...(withOperations && {
+        authorizedOperations: authorizedOperations(broker, 'group', groupId),
+      }),
       ...{ groupState: state, groupEpoch: epoch, assignmentEpoch: epoch },
       members: members.map((each) => ({
         ...each,
@@ -60,8 +63,10 @@ async function described(groupId: string, { broker }: RequestContext) {
 /** Describes share groups with their members. It answers each once, so a short request gets no huge answer. */
 export const shareGroupDescribe: Api = api(
   { key: 77, name: 'ShareGroupDescribe', versions: '1', flexible: '0+', request, response },
-  async ({ groupIds }, context) => ({
+  async ({ groupIds, includeAuthorizedOperations: withOperations }, context) => ({
     throttleTimeMs: 0,
-    groups: await Promise.all([...new Set(groupIds)].map((id) => described(id, context))),
+    groups: await Promise.all(
+      [...new Set(groupIds)].map((id) => described(id, withOperations, context)),
+    ),
   }),
 );

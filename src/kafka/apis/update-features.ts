@@ -1,3 +1,4 @@
+import { Errors } from '../../model/errors.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
 import { type Api, api } from '../api.ts';
 import { featureOf, SHARE_VERSION, shareVersionOf, shownFeatures } from '../features.ts';
@@ -39,20 +40,21 @@ export const updateFeatures: Api = api(
     const refusals = featureUpdates.map((update) =>
       update.feature === SHARE_VERSION ? shareRefusalOf(update, shareVersion) : refusalOf(update),
     );
-    let refusal = refusals.find((each) => each !== undefined);
-    if (refusal === undefined) {
-      const updates = featureUpdates
-        .filter(({ feature }) => feature !== SHARE_VERSION)
-        .map(({ feature, maxVersionLevel: level }) => ({
-          ...{ name: featureOf(feature)!, level },
-        }));
-      refusal = await broker.updateFeatures(updates, validateOnly).catch(outcomeOf);
-    }
+    const invalid = refusals.find((each) => each !== undefined);
+    // An invalid request changes nothing, but a missing right is told first.
+    const updates = (invalid ? [] : featureUpdates)
+      .filter(({ feature }) => feature !== SHARE_VERSION)
+      .map(({ feature, maxVersionLevel: level }) => ({ name: featureOf(feature)!, level }));
+    const failure = await broker
+      .updateFeatures(updates, validateOnly || invalid !== undefined)
+      .catch(outcomeOf);
+    const refusal = failure ?? invalid;
+    const isDenied = failure?.error === Errors.CLUSTER_AUTHORIZATION_FAILED;
     return {
       throttleTimeMs: 0,
       // Later versions have no results, only one error for the whole request.
-      ...errorFields(version > RESULTS_UNTIL ? refusal : undefined),
-      results: featureUpdates.map(({ feature }, at) => ({
+      ...errorFields(version > RESULTS_UNTIL || isDenied ? refusal : undefined),
+      results: (isDenied ? [] : featureUpdates).map(({ feature }, at) => ({
         ...{ feature, ...errorFields(refusals[at] ?? refusal) },
       })),
     };

@@ -1,7 +1,7 @@
 import { parseSettings } from '../../../src/config/parse-settings.ts';
 import { type Api, type ApiSchema, api } from '../../../src/kafka/api.ts';
 import { servedApis } from '../../../src/kafka/api-table.ts';
-import { type ApiTable, Connection } from '../../../src/kafka/connection.ts';
+import { type ApiTable, Connection, type ConnectionParts } from '../../../src/kafka/connection.ts';
 import { int32, type MessageOf, string } from '../../../src/kafka/fields.ts';
 import { kafkaSettings } from '../../../src/kafka/kafka-config.ts';
 import type { RequestContext } from '../../../src/kafka/request-context.ts';
@@ -50,7 +50,7 @@ export class ConnectionWorld {
     return new ConnectionWorld(world);
   }
 
-  constructor(world: BrokerWorld, wire = new TwinWire()) {
+  constructor(world: BrokerWorld, wire = new TwinWire(), more: Partial<ConnectionParts> = {}) {
     this.world = world;
     this.wire = wire;
     this.scripted = { Overlap: this.#scripted('Overlap'), Alone: this.#scripted('Alone') };
@@ -72,7 +72,9 @@ export class ConnectionWorld {
       onClosed: () => {
         this.closed++;
       },
+      ...more,
     });
+    this.connection.start();
   }
 
   #scripted(name: ScriptedName): Api {

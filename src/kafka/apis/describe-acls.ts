@@ -1,0 +1,38 @@
+import { aclFilterFields, fromKafkaFilter, toKafkaAcl } from '../acls.ts';
+import { type Api, api } from '../api.ts';
+import { array, int8, int16, int32, string } from '../fields.ts';
+import { errorFields, orRefusal } from '../kafka-errors.ts';
+
+const request = aclFilterFields;
+
+const response = {
+  throttleTimeMs: int32('0+'),
+  errorCode: int16('0+'),
+  errorMessage: string('0+', { nullable: '0+' }),
+  resources: array('0+', {
+    resourceType: int8('0+'),
+    resourceName: string('0+'),
+    patternType: int8('1+', { default: 3 }),
+    acls: array('0+', {
+      principal: string('0+'),
+      host: string('0+'),
+      operation: int8('0+'),
+      permissionType: int8('0+'),
+    }),
+  }),
+};
+
+/** Lists the ACLs that a filter selects, by resource. */
+export const describeAcls: Api = api(
+  { key: 29, name: 'DescribeAcls', versions: '1-3', flexible: '2+', request, response },
+  async (filter, { broker }) => {
+    const found = orRefusal(() => broker.listAcls({ filter: fromKafkaFilter(filter) }));
+    if ('error' in found) return { throttleTimeMs: 0, ...errorFields(found), resources: [] };
+    const byResource = Map.groupBy(
+      found.acls.map(toKafkaAcl),
+      (acl) => `${acl.resourceType} ${acl.patternType} ${acl.resourceName}`,
+    );
+    const resources = Array.from(byResource.values(), (acls) => ({ ...acls[0]!, acls }));
+    return { throttleTimeMs: 0, ...errorFields(undefined), resources };
+  },
+);

@@ -1,0 +1,63 @@
+import type { BrokerApi } from '../broker/broker-api.ts';
+import type { Timer, Timers } from '../env/ports.ts';
+import type { QuotaKey } from '../metadata/access.ts';
+import type { Caller } from '../model/caller.ts';
+
+/** A quota may change while a client waits for it. */
+const ASK_AGAIN_MS = 1_000;
+
+/** Knows whether the client of a connection is over a quota. The debt itself is the broker's, so it outlasts a connection. */
+export class Throttle {
+  readonly #quotas: BrokerApi['quotas'];
+  readonly #timers: Timers;
+  readonly #onEnd: () => void;
+  #wait: (PromiseWithResolvers<void> & { timer?: Timer }) | undefined;
+  #isStopped = false;
+
+  constructor(quotas: BrokerApi['quotas'], timers: Timers, onEnd: () => void) {
+    this.#quotas = quotas;
+    this.#timers = timers;
+    this.#onEnd = onEnd;
+  }
+
+  get isOn(): boolean {
+    return this.#wait !== undefined;
+  }
+
+  /** Resolves when the client need not wait any more, or its connection has ended. */
+  get ended(): Promise<void> {
+    return this.#wait?.promise ?? Promise.resolve();
+  }
+
+  /** Counts `amount`, and returns the milliseconds for which the client has to wait. */
+  charge(caller: Caller, key: QuotaKey, amount: number): number {
+    const waitMs = this.#quotas.charge(caller, key, amount);
+    if (waitMs === 0 || this.isOn || this.#isStopped) return waitMs;
+    this.#wait = Promise.withResolvers<void>();
+    this.#askAfter(waitMs, caller, key);
+    return waitMs;
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#release();
+  }
+
+  #askAfter(waitMs: number, caller: Caller, key: QuotaKey): void {
+    this.#wait!.timer = this.#timers.after(Math.min(waitMs, ASK_AGAIN_MS), () => {
+      const restMs = this.#quotas.charge(caller, key, 0);
+      if (restMs > 0) {
+        this.#askAfter(restMs, caller, key);
+        return;
+      }
+      this.#release();
+      this.#onEnd();
+    });
+  }
+
+  #release(): void {
+    this.#wait?.timer?.cancel();
+    this.#wait?.resolve();
+    this.#wait = undefined;
+  }
+}

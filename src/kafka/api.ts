@@ -1,5 +1,6 @@
 import { ByteReader } from '../codec/reader.ts';
 import type { QuotaKey } from '../metadata/access.ts';
+import type { LoginRole } from './connection-login.ts';
 import type { Fields, MessageOf } from './fields.ts';
 import type { FrameWriter } from './frame-writer.ts';
 import { type MessageCodec, messageCodec } from './message-codec.ts';
@@ -31,7 +32,7 @@ export interface ApiSchema<Request extends Fields, Response extends Fields> {
    */
   readonly hasFlexibleHeader?: boolean;
   /** Set for the APIs that a client may use before it has logged in. */
-  readonly role?: 'versions' | 'sasl';
+  readonly role?: LoginRole;
   /** A request does not start while its client is over this quota. */
   readonly quota?: QuotaKey;
 }
@@ -62,7 +63,7 @@ export interface Api {
   readonly flexible: VersionRange;
   readonly overlaps: boolean;
   readonly hasFlexibleHeader: boolean;
-  readonly role: 'versions' | 'sasl' | undefined;
+  readonly role: LoginRole | undefined;
   readonly quota: QuotaKey | undefined;
   readonly request: Fields;
   readonly response: Fields;

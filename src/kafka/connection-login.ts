@@ -4,7 +4,6 @@ import { type Login, LoginError, type Origin } from '../login/login.ts';
 import { type Logins, NO_LOGIN, type SaslExchange } from '../login/logins.ts';
 import { Errors, type ProtocolError } from '../model/errors.ts';
 import { type Refusal, refuse } from '../model/refusal.ts';
-import type { Api } from './api.ts';
 import type { KafkaConfig } from './kafka-config.ts';
 import { outcomeOf } from './kafka-errors.ts';
 
@@ -14,6 +13,9 @@ const LOGIN_MS = 10_000;
 /** Slows down whoever guesses passwords, or retries at once. */
 const FAILURE_MS = 100;
 const MIN_RENEWAL_INTERVAL_MS = 1_000;
+
+/** What an API does that a client may use before it has logged in. */
+export type LoginRole = 'versions' | 'sasl';
 
 export interface ConnectionLoginParts {
   readonly clock: Clock;
@@ -82,7 +84,10 @@ export class ConnectionLogin {
   }
 
   /** Why the connection must end in place of a request of this API, if so. */
-  objectionTo(api: Api): string | undefined {
+  objectionTo(api: {
+    readonly name: string;
+    readonly role: LoginRole | undefined;
+  }): string | undefined {
     const login = this.#login;
     if (login === undefined) {
       const isInTurn = api.role === 'sasl' || (api.role === 'versions' && !this.#exchange);

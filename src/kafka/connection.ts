@@ -371,9 +371,8 @@ export class Connection {
     }
   }
 
-  /** The debt may be that of another connection of the client, or of an earlier one. */
   #mustWait({ api: { quota }, clientId }: Slot): boolean {
-    return quota !== undefined && this.#clientOf(clientId).charge(quota, 0) > 0;
+    return quota !== undefined && this.#throttle.holdsBack(this.#clientOf(clientId).caller, quota);
   }
 
   /** Never rejects: an answer that cannot be written ends only its own connection. */

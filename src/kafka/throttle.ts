@@ -12,6 +12,8 @@ export class Throttle {
   readonly #timers: Timers;
   readonly #onEnd: () => void;
   #wait: (PromiseWithResolvers<void> & { timer?: Timer }) | undefined;
+  /** The quota whose wait the connection has just served. */
+  #served: QuotaKey | undefined;
   #isStopped = false;
 
   constructor(quotas: BrokerApi['quotas'], timers: Timers, onEnd: () => void) {
@@ -38,6 +40,17 @@ export class Throttle {
     return waitMs;
   }
 
+  /**
+   * Whether a request must wait for a debt, which may be that of other or earlier connections. After one wait it goes
+   * through, as in Kafka. Otherwise the connection that wakes first would keep the others waiting for ever.
+   */
+  holdsBack(caller: Caller, key: QuotaKey): boolean {
+    if (this.isOn) return true;
+    const hasServed = this.#served === key;
+    this.#served = undefined;
+    return !hasServed && this.charge(caller, key, 0) > 0;
+  }
+
   stop(): void {
     this.#isStopped = true;
     this.#release();
@@ -45,11 +58,12 @@ export class Throttle {
 
   #askAfter(waitMs: number, caller: Caller, key: QuotaKey): void {
     this.#wait!.timer = this.#timers.after(Math.min(waitMs, ASK_AGAIN_MS), () => {
-      const restMs = this.#quotas.charge(caller, key, 0);
+      const restMs = Math.min(waitMs - ASK_AGAIN_MS, this.#quotas.charge(caller, key, 0));
       if (restMs > 0) {
         this.#askAfter(restMs, caller, key);
         return;
       }
+      this.#served = key;
       this.#release();
       this.#onEnd();
     });

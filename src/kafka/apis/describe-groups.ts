@@ -1,8 +1,13 @@
+import {
+  assignedPartitions,
+  CONSUMER_PROTOCOL,
+  subscribedTopics,
+} from '../../group/consumer-protocol.ts';
 import { Errors } from '../../model/errors.ts';
 import { type Api, api } from '../api.ts';
 import { array, arrayOf, bool, bytes, int16, int32, string } from '../fields.ts';
 import { codeOf, textOf } from '../kafka-errors.ts';
-import { authorizedOperations, UNKNOWN_OPERATIONS } from '../rights.ts';
+import { authorizedOperations, UNKNOWN_OPERATIONS, visibleTopics } from '../rights.ts';
 import { STRING } from '../wire-types.ts';
 
 const request = { groups: arrayOf('0+', STRING), includeAuthorizedOperations: bool('3+') };
@@ -28,13 +33,21 @@ const response = {
   }),
 };
 
-/** Describes groups and their members. */
+const HIDDEN = { memberMetadata: new Uint8Array(0), memberAssignment: new Uint8Array(0) };
+
+const topicsOf = (member: { metadata: Uint8Array; assignment: Uint8Array }): string[] => [
+  ...(subscribedTopics(member.metadata) ?? []),
+  ...(assignedPartitions(member.assignment) ?? []).map(({ topic }) => topic),
+];
+
+/** Describes groups and their members. It hides what a member reads if the client may not describe all of that. */
 export const describeGroups: Api = api(
   { key: 15, name: 'DescribeGroups', versions: '0-6', flexible: '5+', request, response },
   async ({ groups, includeAuthorizedOperations }, { broker, version }) => {
     const described = await Promise.all(
       groups.map((groupId) => broker.describeClassicGroup(groupId)),
     );
+    const isVisible = visibleTopics(broker);
     return {
       throttleTimeMs: 0,
       groups: described.map((group) => {
@@ -53,8 +66,9 @@ export const describeGroups: Api = api(
             groupInstanceId: member.instanceId,
             clientId: member.clientId,
             clientHost: member.clientHost,
-            memberMetadata: member.metadata,
-            memberAssignment: member.assignment,
+            ...(group.protocolType === CONSUMER_PROTOCOL && !topicsOf(member).every(isVisible)
+              ? HIDDEN
+              : { memberMetadata: member.metadata, memberAssignment: member.assignment }),
           })),
           authorizedOperations:
             includeAuthorizedOperations && error === Errors.NONE

@@ -80,6 +80,8 @@ export const produce: Api = api(
     response,
   },
   async (given, context) => {
+    // Before the commit, so that the requests behind this one meet the debt.
+    const throttleTimeMs = context.charge(QUOTA, bytesIn(given));
     const refusal = refusalOf(given);
     const results = refusal === null ? await append(given, context) : null;
     let next = 0;
@@ -99,10 +101,16 @@ export const produce: Api = api(
       if (errors.some((error) => error !== Errors.NONE)) context.close();
       return null;
     }
-    const throttleTimeMs = context.charge(QUOTA, 0);
     return { responses, throttleTimeMs, nodeEndpoints: leaderEndpoints(responses, context) };
   },
 );
+
+function bytesIn({ topicData }: Request): number {
+  let bytes = 0;
+  for (const { partitionData } of topicData)
+    for (const { records: pieces } of partitionData) bytes += pieces?.[0]?.length ?? 0;
+  return bytes;
+}
 
 /** The error if the whole request is refused. */
 function refusalOf({ acks, transactionalId }: Request): ProtocolError | null {
@@ -115,10 +123,8 @@ async function append(given: Request, context: RequestContext): Promise<ProduceR
   const items: ProduceItem[] = [];
   /** The error for each partition whose batch was refused; null for one that was passed on. */
   const places: (ProtocolError | null)[] = [];
-  let bytes = 0;
   for (const { name, partitionData } of given.topicData) {
     for (const { index, records: pieces } of partitionData) {
-      bytes += pieces?.[0]?.length ?? 0;
       const batch = onlyBatch(pieces?.[0], context.version);
       if (!(batch instanceof Uint8Array)) {
         places.push(batch);
@@ -128,8 +134,6 @@ async function append(given: Request, context: RequestContext): Promise<ProduceR
       items.push({ topic: name, partition: index, topicId: NO_ID, records: batch });
     }
   }
-  // Before the commit, so that the requests behind this one meet the debt.
-  context.charge(QUOTA, bytes);
   const done = await context.broker.produce(items, {
     acks: given.acks === -1 ? 'all' : 'leader',
     timeoutMs: given.timeoutMs,

@@ -74,15 +74,20 @@ test('each Kafka API asks for the rights that Kafka asks for', async () => {
     SyncGroup: Read group t
     DescribeGroups: Describe group t
     ListGroups: -
+    SaslHandshake: -
     ApiVersions: -
     CreateTopics: Create topic t
     DeleteTopics: Delete topic t
     DeleteRecords: Delete topic t
     InitProducerId: Write topic
     OffsetForLeaderEpoch: Describe topic t
+    DescribeAcls: Describe cluster
+    CreateAcls: Alter cluster
+    DeleteAcls: Alter cluster
     DescribeConfigs: DescribeConfigs topic t
     AlterConfigs: AlterConfigs topic t
     DescribeLogDirs: Describe cluster
+    SaslAuthenticate: -
     CreatePartitions: Alter topic t
     DeleteGroups: Delete group t
     ElectLeaders: Alter cluster
@@ -90,6 +95,10 @@ test('each Kafka API asks for the rights that Kafka asks for', async () => {
     AlterPartitionReassignments: Alter cluster
     ListPartitionReassignments: Describe cluster
     OffsetDelete: Delete group t, Read topic t
+    DescribeClientQuotas: DescribeConfigs cluster
+    AlterClientQuotas: AlterConfigs cluster
+    DescribeUserScramCredentials: Describe cluster
+    AlterUserScramCredentials: Alter cluster
     DescribeQuorum: Describe cluster
     UpdateFeatures: Alter cluster
     DescribeCluster: -
@@ -97,8 +106,8 @@ test('each Kafka API asks for the rights that Kafka asks for', async () => {
     UnregisterBroker: Alter cluster
     ConsumerGroupHeartbeat: Read group t, Describe topic t
     ConsumerGroupDescribe: Describe group t
-    ListConfigResources: Describe topic t, DescribeConfigs cluster
-    DescribeTopicPartitions: Describe topic t
+    ListConfigResources: DescribeConfigs cluster, Describe topic t
+    DescribeTopicPartitions: Describe topic t, Read topic t, Write topic t, Create topic t, Delete topic t, Alter topic t, ClusterAction topic t, DescribeConfigs topic t, AlterConfigs topic t, IdempotentWrite topic t
     ShareGroupHeartbeat: Read group t, Describe topic t
     ShareGroupDescribe: Describe group t
     ShareFetch: Read group t

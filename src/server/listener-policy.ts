@@ -3,6 +3,7 @@ import { isLoopback } from '../model/hosts.ts';
 import { formatAddress, parseAddress } from '../rpc/address.ts';
 import type { TlsOptions } from '../rpc/transport.ts';
 import type { KafkaListenerPlan } from './kafka-listeners.ts';
+import type { ServerConfig } from './server-config.ts';
 
 /** The keys of a listener's settings. */
 export interface ListenerKeys {
@@ -36,6 +37,45 @@ export function checkListener(
       tls === undefined ? 'neither TLS nor' : 'no'
     } client certificates are set: set ${tlsPrefix}.cert.file, ${tlsPrefix}.key.file and ${caKey}, listen on 127.0.0.1, or set insecure=true to let anybody do anything`,
   );
+}
+
+/** Whether other machines reach a listener that is not meant for everybody. */
+export const mustKnowCallers = (listener: string, insecure: boolean): boolean =>
+  !insecure && !isLoopback(parseAddress(listener).host);
+
+/** Refuses a gRPC listener beyond loopback that takes calls without TLS, unless `insecure` is set. */
+export function checkGrpcListener(
+  config: Pick<ServerConfig, 'grpcListener' | 'insecure' | 'tlsMode' | 'tlsClientAuth'>,
+  tls: TlsOptions | undefined,
+): void {
+  const { grpcListener: listener, insecure } = config;
+  if (config.tlsClientAuth === 'requested' && tls?.ca === undefined)
+    throw new SettingError(
+      'grpc.tls.client.auth',
+      'give the authorities of the clients in grpc.tls.client.ca.file',
+    );
+  if (config.tlsMode === 'optional') checkPassingMode(listener, tls, insecure, 'grpc.tls');
+  if (tls !== undefined || !mustKnowCallers(listener, insecure)) return;
+  throw new SettingError(
+    GRPC_KEYS.key,
+    `${listener} can be reached from other machines, and neither TLS nor client certificates are set: set grpc.tls.cert.file and grpc.tls.key.file so that clients can log in, listen on 127.0.0.1, or set insecure=true to let anybody do anything`,
+  );
+}
+
+/** A listener that takes connections with and without TLS is as open as one without. */
+export function checkPassingMode(
+  listener: string,
+  tls: TlsOptions | undefined,
+  insecure: boolean,
+  prefix: string,
+): void {
+  if (tls === undefined)
+    throw new SettingError(`${prefix}.mode`, `it needs ${prefix}.cert.file and ${prefix}.key.file`);
+  if (mustKnowCallers(listener, insecure))
+    throw new SettingError(
+      `${prefix}.mode`,
+      `${listener} would take connections without TLS from other machines: keep insecure=true until the mode is required`,
+    );
 }
 
 const KAFKA_KEYS: ListenerKeys = {

@@ -40,6 +40,7 @@ import type { Logger } from '../telemetry/logger.ts';
 import { CopyGuard } from './copy-guard.ts';
 import type { DataDirectory } from './data-directory.ts';
 import { listening } from './listening.ts';
+import { PeerGate, type PeerGateOptions } from './peer-gate.ts';
 import { serveRelay } from './relay.ts';
 
 /** The memory for messages from peers. It fits the chunks of two snapshots, and other traffic. */
@@ -62,6 +63,7 @@ export interface PeerServerOptions {
   readonly clusterId: string;
   readonly heartbeatIntervalMs: number;
   readonly tls: TlsOptions | undefined;
+  readonly gate: Omit<PeerGateOptions, 'tls' | 'addresses'>;
   /** The id under which the broker of this process registers. */
   readonly incarnationId: string;
   /** See `sharedSettings`. */
@@ -83,6 +85,7 @@ export interface PeerServerParts {
 export class PeerServer {
   /** For calls to the other nodes. */
   readonly channels: NodeChannels;
+  readonly gate: PeerGate;
   readonly #options: PeerServerOptions;
   readonly #parts: PeerServerParts;
   readonly #data: DataDirectory;
@@ -104,7 +107,11 @@ export class PeerServer {
     this.#options = options;
     this.#parts = parts;
     this.#self = { id: identity.nodeId, directoryId: identity.directoryId };
-    const { advertised, voters, listener, tls, heartbeatIntervalMs, clusterId } = options;
+    const { advertised, voters, listener, heartbeatIntervalMs, clusterId } = options;
+    const ofNodes = { tls: options.tls, addresses: [...voters.values()] };
+    this.gate = new PeerGate({ ...options.gate, ...ofNodes }, parts.logger, parts.onRefused);
+    // In the first round of a move to TLS, other nodes do not take it yet.
+    const tls = options.gate.peerTlsMode === 'accept' ? undefined : options.tls;
     const { incarnationId } = options;
     this.#address = advertised || (voters.get(this.#self.id) ?? listener);
     this.channels = new NodeChannels(
@@ -172,7 +179,7 @@ export class PeerServer {
    */
   async listen(node: ControllerNode, broker: () => Broker | undefined): Promise<void> {
     const { transport, onRefused } = this.#parts;
-    const { listener, tls } = this.#options;
+    const { listener, tls, gate } = this.#options;
     const table = new HandlerTable(onRefused);
     serveController(table, node);
     serveReplicas(table, () => broker()?.services.replicas.network);
@@ -182,6 +189,7 @@ export class PeerServer {
     serveRelay(table, this.#parts.grpcHandlers);
     this.#peers.addHandlers(table);
     this.#bootstrap.addHandlers(table);
+    if (tls !== undefined) this.gate.guard(table);
     const opening = transport.listen(listener, table, {
       maxMessageBytes: PEER_MESSAGE_BYTES_MAX,
       maxStreamsPerConnection: STREAMS_PER_CONNECTION,
@@ -193,6 +201,7 @@ export class PeerServer {
       stalledReaderMs: MESSAGE_TIMEOUT_MS,
       memory: new MemoryBudget(MEMORY_BYTES),
       onRefused,
+      takesPlain: gate.peerTlsMode !== 'required',
       ...(tls === undefined ? {} : { tls }),
     });
     this.#listener = await listening('peer.listener', listener, opening);
@@ -242,6 +251,8 @@ export class PeerServer {
       if (isActive) this.#peers.retry();
     });
     this.#image = () => replica.image;
+    this.gate.follow(replica.image);
+    replica.onImage((_, image) => this.gate.follow(image));
     this.#peers.start(identity.clusterId, quorum);
     replica.whenMembersChange(({ voters, learners }) =>
       this.#peers.keepOnly([...voters, ...learners]),

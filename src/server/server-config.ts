@@ -11,6 +11,8 @@ export interface ServerConfig {
   readonly peerTlsCertFile: string;
   readonly peerTlsKeyFile: string;
   readonly peerTlsCaFile: string;
+  readonly peerTlsMode: 'accept' | 'dial' | 'required';
+  readonly peerPrincipals: string;
   readonly grpcListener: string;
   readonly grpcAdvertisedListener: string;
   readonly httpListener: string;
@@ -19,6 +21,8 @@ export interface ServerConfig {
   readonly tlsCertFile: string;
   readonly tlsKeyFile: string;
   readonly tlsClientCaFile: string;
+  readonly tlsMode: 'optional' | 'required';
+  readonly tlsClientAuth: 'requested' | 'required';
   readonly kafkaListeners: string;
   readonly kafkaAdvertisedListeners: string;
   readonly kafkaSecurityProtocols: string;
@@ -76,6 +80,17 @@ export const serverSettings: SettingGroup<ServerConfig> = {
     default: '',
     doc: 'PEM file with the authorities whose certificates other nodes must present.',
   }),
+  peerTlsMode: setting.oneOf({
+    key: 'peer.tls.mode',
+    default: 'required',
+    values: ['accept', 'dial', 'required'],
+    doc: 'Switches a running cluster to TLS between nodes, with one round of restarts for each value. accept: the peer listener takes connections with and without TLS. dial: the node also connects with TLS. required: it takes no others.',
+  }),
+  peerPrincipals: setting.text({
+    key: 'peer.principals',
+    default: '',
+    doc: 'The principals of the certificates of all nodes, with semicolons between: User:CN=node-1;User:CN=node-2. The peer listener refuses all others. Empty: it takes every certificate of its authorities, which then must sign no clients.',
+  }),
   grpcListener: setting.text({
     key: 'grpc.listener',
     default: '127.0.0.1:9095',
@@ -114,7 +129,19 @@ export const serverSettings: SettingGroup<ServerConfig> = {
   tlsClientCaFile: setting.text({
     key: 'grpc.tls.client.ca.file',
     default: '',
-    doc: 'PEM file with the authorities whose client certificates are accepted; with it every client must present one (mTLS).',
+    doc: 'PEM file with the authorities whose client certificates are accepted; with it every client must present one (mTLS), unless grpc.tls.client.auth is requested.',
+  }),
+  tlsMode: setting.oneOf({
+    key: 'grpc.tls.mode',
+    default: 'required',
+    values: ['optional', 'required'],
+    doc: 'With optional, a gRPC listener that has a certificate also takes connections without TLS, while clients move to it.',
+  }),
+  tlsClientAuth: setting.oneOf({
+    key: 'grpc.tls.client.auth',
+    default: 'required',
+    values: ['requested', 'required'],
+    doc: 'With requested, a gRPC client may log in with a password or token in place of a certificate of grpc.tls.client.ca.file.',
   }),
   kafkaListeners: setting.text({
     key: 'kafka.listeners',

@@ -36,10 +36,11 @@ import { type KafkaListenerPlan, planKafkaListeners } from './kafka-listeners.ts
 import type { KafkaServer } from './kafka-server.ts';
 import {
   checkAdvertised,
+  checkGrpcListener,
   checkHttpListener,
   checkKafkaListener,
-  checkListener,
   checkPeerListener,
+  mustKnowCallers,
 } from './listener-policy.ts';
 import { listening } from './listening.ts';
 import { checkMetadataAge } from './metadata-age.ts';
@@ -274,7 +275,7 @@ export class Server {
     );
     this.#throwIfEnding();
     const { identity } = this.#data;
-    const metadata = await this.#openMetadata(voters, peerTls, options.settings);
+    const metadata = await this.#openMetadata(voters, peerTls, [tls, kafkaTls], options.settings);
     this.#throwIfEnding();
     const { replica } = metadata;
     registerQuorumMetrics(metrics, replica, this.#data.quorum.storage);
@@ -314,7 +315,7 @@ export class Server {
           loginConfig: access.loginConfig,
           audit: access.audit,
         },
-        whyNotEnforce: undefined,
+        whyNotEnforce: this.#peers?.gate.whyNotEnforce,
         background: makeBackground(logger, metrics),
         sessionTimeoutMs: parseSettings(controllerSettings, options.settings).sessionTimeoutMs,
         groupConfig: parseSettings(groupSettings, options.settings),
@@ -372,6 +373,7 @@ export class Server {
   async #openMetadata(
     voters: ReadonlyMap<NodeId, string>,
     tls: TlsOptions | undefined,
+    clientTls: readonly (TlsOptions | undefined)[],
     settings: GivenSettings,
   ): Promise<MetadataNode> {
     const { env, transport, logger } = this.#parts;
@@ -382,6 +384,7 @@ export class Server {
         clusterId,
       } = this.#config;
       const { heartbeatIntervalMs } = parseSettings(quorumSettings, settings);
+      const { accessConfig, loginConfig } = this.#access!;
       this.#notReady = ['waiting for the other nodes'];
       // A node without peers starts faster without this module.
       const { PeerServer } = await import('./peer-server.ts');
@@ -389,6 +392,7 @@ export class Server {
         this.#data!,
         {
           ...{ voters, listener, advertised, clusterId, heartbeatIntervalMs, tls },
+          gate: { ...this.#config, clientTls, ownMode: accessConfig.mode, ...loginConfig },
           ...{ incarnationId: this.#incarnationId, settings: sharedSettings(settings) },
         },
         {
@@ -418,7 +422,7 @@ export class Server {
       env.files,
       logger,
     );
-    checkListener(config.grpcListener, tls, config.insecure);
+    checkGrpcListener(config, tls);
     checkAdvertised(config.grpcAdvertisedListener || config.grpcListener);
     const kafkaPlans = planKafkaListeners(config);
     const kafkaTls = await readTlsFiles(
@@ -494,13 +498,18 @@ export class Server {
     const { env, transport } = this.#parts;
     const grpc = parseSettings(grpcSettings, settings);
     const onRefused = this.#onRefused;
-    const facts = { serverVersion: SERVER_VERSION };
+    const { grpcListener, insecure, tlsMode, tlsClientAuth } = this.#config;
+    const facts = {
+      serverVersion: SERVER_VERSION,
+      demandsLogin: mustKnowCallers(grpcListener, insecure),
+    };
     this.#grpcApi = new GrpcApi(grpc, env, this.#broker!.api, facts, onRefused);
-    const { grpcListener } = this.#config;
     const listener = transport.listen(grpcListener, this.#grpcApi.handlers, {
       ...grpc,
       memory: this.#broker!.api.memory,
       onRefused,
+      takesPlain: tlsMode === 'optional',
+      isCertificateOptional: tlsClientAuth === 'requested',
       ...(grpc.reflectionEnabled ? { reflection: PROTOS } : {}),
       ...(tls === undefined ? {} : { tls }),
     });

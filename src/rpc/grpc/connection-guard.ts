@@ -21,6 +21,8 @@ export class ConnectionGuard {
   readonly #limits: Limits;
   readonly #timers: Timers;
   readonly #counts: ConnectionLimits;
+  /** A connection without TLS may pass from one server to another. */
+  readonly #counted = new WeakSet<Socket>();
 
   constructor(limits: Limits, timers: Timers) {
     this.#limits = limits;
@@ -49,6 +51,8 @@ export class ConnectionGuard {
   }
 
   #connected(socket: Socket): void {
+    if (this.#counted.has(socket)) return;
+    this.#counted.add(socket);
     const address = socket.remoteAddress ?? '';
     const exceeded = this.#counts.enter(address);
     if (exceeded !== null) {

@@ -8,6 +8,7 @@ import type {
 import type { ClientDuplexStream, Server, ServerInterceptingCallInterface } from '@grpc/grpc-js';
 import { totalLength } from '../../codec/pieces.ts';
 import { joined, toBuffer } from '../plain-bytes.ts';
+import type { ListenOptions } from '../transport.ts';
 import { FRAME_BYTES, MessageAssembler } from './message-assembler.ts';
 
 /**
@@ -24,12 +25,15 @@ import { FRAME_BYTES, MessageAssembler } from './message-assembler.ts';
 export const RECEIVE_WINDOW_BYTES: number = 2 * 1024 * 1024;
 
 /** The `http2.Server` that grpc-js makes for an address. */
-export type SocketServer = Pick<Http2Server, 'on' | 'prependListener'> &
+export type SocketServer = Pick<
+  Http2Server,
+  'on' | 'prependListener' | 'listeners' | 'removeAllListeners' | 'listening'
+> &
   // Only a TLS server has this.
   Partial<Pick<Http2SecureServer, 'setSecureContext'>>;
 
 interface ServerFields {
-  commonServerOptions?: ServerOptions & { handshakeTimeout?: number };
+  commonServerOptions?: ServerOptions & { handshakeTimeout?: number; rejectUnauthorized?: boolean };
   createHttp2Server?: (credentials: unknown) => SocketServer;
 }
 
@@ -49,12 +53,15 @@ const MAX_HEADER_BYTES = 16 * 1024;
 
 /**
  * Sets what grpc-js has no options for on servers: the receive window, for each stream and for the
- * connection, and the limits of HTTP/2. `onServer` gets each server before it listens. Must be
+ * connection, the limits of HTTP/2, and optional client certificates. `onServer` gets each server before it listens. Must be
  * called before binding.
  */
 export function setUpSessions(
   server: Server,
-  handshakeTimeoutMs: number,
+  {
+    handshakeTimeoutMs,
+    isCertificateOptional,
+  }: Pick<ListenOptions, 'handshakeTimeoutMs' | 'isCertificateOptional'>,
   onServer: (server: SocketServer) => void,
 ): boolean {
   const fields = server as unknown as ServerFields;
@@ -64,6 +71,7 @@ export function setUpSessions(
   Object.assign(options, PROTOCOL_LIMITS, {
     handshakeTimeout: handshakeTimeoutMs,
     unknownProtocolTimeout: handshakeTimeoutMs,
+    rejectUnauthorized: isCertificateOptional !== true,
   });
   options.settings = {
     ...options.settings,

@@ -1,3 +1,4 @@
+import type { Socket } from 'node:net';
 import type { SecureContextOptions } from 'node:tls';
 import {
   type Metadata,
@@ -27,6 +28,7 @@ import type {
   TlsOptions,
 } from '../transport.ts';
 import { ConnectionGuard } from './connection-guard.ts';
+import { divertPlain } from './first-byte.ts';
 import { credentialsOf, takeAuthorization } from './grpc-headers.ts';
 import { replaceDecoder, resetCall, setUpSessions, streamOf } from './grpc-internals.ts';
 import { grpcLibrary } from './grpc-library.ts';
@@ -48,6 +50,8 @@ const TICKS = 4;
 const STANDARD_ANSWER_BYTES = 64 * 1024;
 /** Time for the status of aborted streams to reach the clients before the connections close. */
 const CUT_GRACE_MS = 200;
+
+type ConnectionInjector = ReturnType<Server['createConnectionInjector']>;
 
 export interface GrpcListenerEnv {
   readonly timers: Timers;
@@ -92,7 +96,7 @@ class GrpcListener implements Listener {
     this.#reportUnexpected = env.reportUnexpected;
     this.#options = options;
     this.#service = service;
-    const { Server } = grpcLibrary();
+    const { Server, ServerCredentials } = grpcLibrary();
     this.#server = new Server({
       'grpc.max_receive_message_length': options.maxMessageBytes,
       'grpc.max_send_message_length': -1,
@@ -104,7 +108,14 @@ class GrpcListener implements Listener {
       interceptors: [this.#interceptor(service)],
     });
     this.#guard = new ConnectionGuard(options, env.timers);
-    const isSetUp = setUpSessions(this.#server, options.handshakeTimeoutMs, (server) => {
+    let plain: ConnectionInjector | undefined;
+    const onPlain = (socket: Socket): void => {
+      plain ??= this.#server.createConnectionInjector(ServerCredentials.createInsecure());
+      plain.injectConnection(socket);
+    };
+    const isSetUp = setUpSessions(this.#server, options, (server) => {
+      if (options.takesPlain && server.setSecureContext)
+        divertPlain(server, onPlain, options, env.timers);
       this.#guard.watch(server);
       server.prependListener('stream', takeAuthorization);
       options.tls?.whenRenewed?.(() => server.setSecureContext?.(secureContextOf(options.tls!)));

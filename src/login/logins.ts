@@ -36,6 +36,8 @@ export type SaslExchange = (
 /** A caller who has proved nothing. */
 export const NO_LOGIN: Login = { principal: ANONYMOUS, expiresMs: Number.POSITIVE_INFINITY };
 
+type Claims = Readonly<Record<string, unknown>>;
+
 const NOTHING = new Uint8Array(0);
 
 /**
@@ -72,9 +74,13 @@ export class Logins {
     return this.#attempt(origin, 'token', () => this.#token(origin, token));
   }
 
-  /** For the claims of an ID token that the caller has verified. They name the user as a token's do. */
-  withClaims(origin: Origin, claims: Readonly<Record<string, unknown>>): Promise<Login> {
-    return this.#attempt(origin, 'OpenID Connect', async () => this.#tokens.loginOf(claims));
+  /**
+   * For the claims of an ID token that the caller has verified. They name the user as a token's do.
+   *
+   * @param claims a promise that rejects with `LoginError` puts the failure into the audit log
+   */
+  withClaims(origin: Origin, claims: Claims | Promise<Claims>): Promise<Login> {
+    return this.#attempt(origin, 'OpenID Connect', async () => this.#tokens.loginOf(await claims));
   }
 
   /** @param certificate in DER. The TLS handshake must have verified it. */

@@ -6,6 +6,8 @@ export interface Caller {
   readonly clientId: string;
   /** The IP address that the request came from, or '' if it came from this process. */
   readonly host: string;
+  /** Set by the console for what it asks by itself, again and again. A denial then stays out of the audit log. */
+  readonly isPolling?: boolean;
   /** Aborts when the caller no longer waits for the answer. */
   readonly signal: AbortSignal;
 }

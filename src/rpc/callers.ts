@@ -14,8 +14,13 @@ export const callerOf = ({ caller, admission, peer, signal }: CallContext): Call
   };
 
 /** The value of `onBehalfOf` by which a node tells another whose request it passes on. */
-export const onBehalfOf = ({ principal, clientId, host }: Omit<Caller, 'signal'>): string =>
-  `${new URLSearchParams({ principal, clientId: clientId.slice(0, MAX_CLIENT_ID), host })}`;
+export const onBehalfOf = ({
+  principal,
+  clientId,
+  host,
+  isPolling,
+}: Omit<Caller, 'signal'>): string =>
+  `${new URLSearchParams({ principal, clientId: clientId.slice(0, MAX_CLIENT_ID), host })}${isPolling ? '&polling' : ''}`;
 
 /**
  * The caller whose request another node passes on. Use it only for calls on the peer listener. A node of
@@ -27,6 +32,7 @@ export function forwardedCaller({ onBehalfOf: text, signal }: CallContext): Call
     principal: fields.get('principal') ?? ANONYMOUS,
     clientId: fields.get('clientId') ?? '',
     host: fields.get('host') ?? '',
+    ...(fields.has('polling') ? { isPolling: true } : {}),
     signal,
   };
 }

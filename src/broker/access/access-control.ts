@@ -118,10 +118,17 @@ export class AccessControl {
       shownAs === undefined
         ? denial(caller.principal, need, acl !== undefined)
         : namelessDenial(caller.principal, need, shownAs);
-    this.#parts.audit.record({
-      ...{ event: 'denial', ...whoIs(caller), operation, resource, name: name.slice(0, MAX_TEXT) },
-      outcome: isAudit ? 'would be denied' : refusal.error.name,
-    });
+    if (!caller.isPolling)
+      this.#parts.audit.record({
+        ...{
+          event: 'denial',
+          ...whoIs(caller),
+          operation,
+          resource,
+          name: name.slice(0, MAX_TEXT),
+        },
+        outcome: isAudit ? 'would be denied' : refusal.error.name,
+      });
     return isAudit ? undefined : refusal;
   }
 

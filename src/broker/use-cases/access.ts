@@ -1,12 +1,14 @@
 import { candidatesFor, checkFilter, matches } from '../../access/acl-filter.ts';
 import { checkAccessLevel } from '../../controller/access/access-checks.ts';
 import {
+  type Acl,
   CLUSTER_NAME,
   OPERATIONS,
   type Operation,
   type Resource,
   type Right,
 } from '../../model/acl.ts';
+import { refuse } from '../../model/refusal.ts';
 import type * as messages from '../../rpc/generated/varve/v1/access.ts';
 import { onCluster } from './rights.ts';
 import { type Context, demand, errorOf, type UseCaseTable } from './use-case.ts';
@@ -73,14 +75,14 @@ export const accessUseCases: UseCaseTable<AccessUseCases> = {
   listAcls: {
     isSync: true,
     needs: () => [onCluster('Describe')],
-    run({ metadata }, { filter = {} }) {
+    run({ metadata }, { filter = {}, limit = Number.POSITIVE_INFINITY }) {
       const wrong = checkFilter(filter);
       if (wrong !== null) throw errorOf(wrong);
-      return {
-        acls: [...candidatesFor(metadata.image.access, filter)].filter((acl) =>
-          matches(filter, acl),
-        ),
-      };
+      if (limit < 1) throw errorOf(refuse('INVALID_REQUEST', 'the limit must be at least 1'));
+      const acls: Acl[] = [];
+      for (const acl of candidatesFor(metadata.image.access, filter))
+        if (matches(filter, acl) && acls.push(acl) === limit) break;
+      return { acls };
     },
   },
   alterUsers: {

@@ -14,7 +14,7 @@ import type * as messages from '../../rpc/generated/varve/v1/access.ts';
 import type { Method } from '../../rpc/method.ts';
 import type { ClientEnv } from '../client-env.ts';
 import { argumentError, varveErrorOf } from '../errors.ts';
-import { onlyKnown, text } from '../options.ts';
+import { onlyKnown, text, wholeNumber } from '../options.ts';
 import type { CallOptions } from './admin-calls.ts';
 
 export type AccessMode = 'off' | 'audit' | 'enforce';
@@ -143,9 +143,14 @@ export class AccessAdmin {
     return deleted.flat();
   }
 
-  /** Sorted by principal, then by resource. */
-  async listAcls(filter: AclFilter = {}, options: CallOptions = {}): Promise<Acl[]> {
-    const { acls } = await this.#call(adminMethods.listAcls, { filter: checked(filter) }, options);
+  /** Sorted by principal, then by resource. With `limit` the broker chooses which of them it returns. */
+  async listAcls(
+    filter: AclFilter = {},
+    { limit, ...options }: CallOptions & { readonly limit?: number } = {},
+  ): Promise<Acl[]> {
+    if (limit !== undefined) wholeNumber('limit', limit, { min: 1, max: 2 ** 31 - 1 });
+    const request = { filter: checked(filter), limit };
+    const { acls } = await this.#call(adminMethods.listAcls, request, options);
     return sorted(acls as Acl[]);
   }
 

@@ -75,6 +75,7 @@ export interface DeletedAcls {
 
 export interface ListAclsRequest {
   readonly filter?: AclFilter | undefined;
+  readonly limit?: number | undefined;
 }
 
 export interface ListAclsResponse {

@@ -49,7 +49,7 @@ export class Quotas {
 }
 
 /** The most specific quota, in Kafka's order. A default gives each user, client id or address a bucket of its own. */
-function quotaOf(
+export function quotaOf(
   { quotas }: AccessImage,
   client: QuotaClient,
   key: QuotaKey,

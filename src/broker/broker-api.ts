@@ -53,7 +53,7 @@ export interface BrokerApi {
   /** The only source of a caller's principal. */
   readonly logins: Logins;
   /** The listeners charge bytes and connections, and make their clients wait. */
-  readonly quotas: Pick<AccessControl, 'charge'>;
+  readonly quotas: Pick<AccessControl, 'charge' | 'rateOf'>;
   /** The listeners charge what arrives and leaves, and read no further while it is used up. */
   readonly memory: MemoryBudget;
   readonly refusals: RefusalLog;

@@ -97,6 +97,8 @@ interface Reader {
  * refusal for each position that was requested while the sink was full.
  */
 export class FetchSession {
+  /** Under a quota, reads and messages are no larger than this, unless one batch is. */
+  sliceBytes: number = Number.POSITIVE_INFINITY;
   readonly #limits: FetchLimits;
   readonly #timers: Timers;
   readonly #memory: MemoryBudget;
@@ -256,13 +258,17 @@ export class FetchSession {
       if (heldBytes === undefined) break;
       this.#ready.delete(reader);
       this.#read(reader, heldBytes);
-      if (this.#gatheredBytes >= this.#limits.messageBytes) this.#flush();
+      if (this.#gatheredBytes >= this.#messageBytes) this.#flush();
     }
     this.#flush();
     if (this.#isFinishing && this.#isSpent && !this.#closed) {
       this.close();
       this.#sink.end();
     }
+  }
+
+  get #messageBytes(): number {
+    return Math.min(this.#limits.messageBytes, this.sliceBytes);
   }
 
   /** Whether no read or message is pending, and none will be without another request. */
@@ -291,7 +297,7 @@ export class FetchSession {
    */
   #read(reader: Reader, heldBytes: number): void {
     const { start, partition } = reader;
-    const maxBytes = Math.min(start.maxBytes, this.#creditBytes);
+    const maxBytes = Math.min(start.maxBytes, this.#creditBytes, this.sliceBytes);
     // Credit is reserved before the read, so that concurrent reads do not overdraw it. Even the
     // smallest read returns a whole batch.
     const largestBytes = Math.max(maxBytes, partition.log.config.maxMessageBytes);
@@ -408,7 +414,7 @@ export class FetchSession {
       let bytes = sizeOf(this.#gathered[0]!);
       while (count < this.#gathered.length) {
         const size = sizeOf(this.#gathered[count]!);
-        if (bytes + size > this.#limits.messageBytes) break;
+        if (bytes + size > this.#messageBytes) break;
         bytes += size;
         count++;
       }

@@ -6,7 +6,7 @@ import {
   principalsIn,
 } from '../../access/access-config.ts';
 import { decidingAcl, isAllowed, isAllowedOnAny, type Subject } from '../../access/decision.ts';
-import { Quotas } from '../../access/quotas.ts';
+import { Quotas, quotaOf } from '../../access/quotas.ts';
 import { denial, namelessDenial, reasonOf } from '../../access/wording.ts';
 import type { MetadataReplica } from '../../controller/metadata-replica.ts';
 import type { QuotaKey } from '../../metadata/access.ts';
@@ -175,6 +175,13 @@ export class AccessControl {
     const waitMs = this.#quotas.charge(access, client, key, amount, clock.monotonicMs());
     if (waitMs > 0 && amount > 0) this.#throttled.labels(key).add(1);
     return waitMs;
+  }
+
+  /** What a quota allows the client in a second; infinite if none applies. */
+  rateOf(client: Omit<Caller, 'signal'>, key: QuotaKey): number {
+    const { access } = this.#parts.metadata.image;
+    const isFree = access.quotas.size === 0 || client.principal === nodeCaller.principal;
+    return (isFree ? undefined : quotaOf(access, client, key)?.rate) ?? Number.POSITIVE_INFINITY;
   }
 
   #isSuper({ principal }: Subject): boolean {

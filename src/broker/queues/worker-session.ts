@@ -24,7 +24,7 @@ export interface WorkerSink {
 }
 
 /** What a listener does with a session. */
-export type OpenWorker = Pick<WorkerSession, 'receive' | 'resume' | 'leave' | 'close'>;
+export type OpenWorker = Pick<WorkerSession, 'receive' | 'resume' | 'limit' | 'leave' | 'close'>;
 
 interface Delivery {
   readonly partition: QueuePartition;
@@ -42,6 +42,7 @@ export class WorkerSession implements Worker {
   #confirmed: number[] = [];
   #lost: number[] = [];
   #newsBytes = 0;
+  #sliceBytes = Number.POSITIVE_INFINITY;
   #owesAnswer = false;
   #lastId = 0;
   #capacity = 0;
@@ -58,7 +59,7 @@ export class WorkerSession implements Worker {
   }
 
   get hasRoom(): boolean {
-    return this.#held.size < this.#capacity && this.#keepsUp;
+    return this.#held.size < this.#capacity && this.#keepsUp && this.#newsBytes < this.#sliceBytes;
   }
 
   get maySuspect(): boolean {
@@ -85,6 +86,12 @@ export class WorkerSession implements Worker {
   resume(): void {
     this.#keepsUp = true;
     this.#wake();
+  }
+
+  /** For a quota: the next message gets no further job once it has so many bytes. Heartbeats are answered also with 0. */
+  limit(bytes: number): void {
+    if (bytes > 0 && Number.isFinite(Math.min(bytes, this.#sliceBytes))) this.#wake();
+    this.#sliceBytes = bytes;
   }
 
   /** The worker takes no more jobs, and has begun none of those that it holds. */

@@ -65,7 +65,8 @@ export const queueUseCases: UseCaseTable<QueueUseCases> = {
   },
   findQueues: {
     isSync: true,
-    needs: () => [],
+    // To leave out a queue that was asked for would say that it does not exist.
+    needs: (names) => names.map((name) => onGroup('Describe', name)),
     shows: ({ name }) => onGroup('Describe', name),
     run({ replicas: { image } }, names) {
       const chosen = [...new Set(names.length === 0 ? image.queues.keys() : names)].sort();

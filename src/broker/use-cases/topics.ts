@@ -28,6 +28,8 @@ export interface TopicView {
   readonly name: string;
   readonly topicId: TopicId;
   readonly isInternal: boolean;
+  /** Its `key.index`, if it has set one. Clients need it without the right to read all settings. */
+  readonly keyIndex: string | undefined;
   /** By partition index. */
   readonly partitions: readonly PartitionView[];
   /** Computed on demand: most answers do without it, and a topic may have thousands of partitions. */
@@ -171,6 +173,7 @@ const viewOf = (image: MetadataImage, topic: TopicImage): TopicView => ({
   name: topic.name,
   topicId: topic.topicId,
   isInternal: isInternalTopic(topic.name),
+  keyIndex: topic.configs.get('key.index'),
   partitions: topic.partitions,
   healthOf: (partition) => ({
     ...replicaStates(image, partition),

@@ -1,3 +1,4 @@
+import type { UseCases } from '../broker/broker-api.ts';
 import type { ConfigSource } from '../broker/config-entry.ts';
 import { type OffsetSpec, PARTITIONS_AT_A_TIME } from '../broker/offsets.ts';
 import type { BrokerView, ClusterView } from '../broker/use-cases/cluster.ts';
@@ -11,6 +12,7 @@ import { toErrorMessage } from '../rpc/error-message.ts';
 import type * as messages from '../rpc/generated/varve/v1/admin.ts';
 import type { Error as ErrorMessage } from '../rpc/generated/varve/v1/error.ts';
 import { errorOf, nodeIdOf, nothing } from './admin-values.ts';
+import { orDenied } from './refusals.ts';
 import { replicaTranslations } from './replica-handlers.ts';
 import { type UnaryCall, unaryCalls } from './unary-calls.ts';
 
@@ -60,10 +62,17 @@ export const adminCalls = (facts: ServerFacts): UnaryCall[] =>
       const topics =
         names.length === 0
           ? broker.listTopics().map(describeTopic)
-          : distinct(names).map((name) => {
-              const topic = broker.findTopic(name);
-              return topic === undefined ? unknownTopic(name) : describeTopic(topic);
-            });
+          : distinct(names).map((name) =>
+              orDenied(
+                () => {
+                  const topic = broker.findTopic(name);
+                  return topic === undefined
+                    ? undescribed(name, unknownTopic(name))
+                    : describeTopic(topic);
+                },
+                (error) => undescribed(name, error),
+              ),
+            );
       return { topics, brokers: inService(cluster), clusterId: cluster.clusterId };
     },
     async createTopics({ topics, validateOnly }, broker) {
@@ -93,14 +102,12 @@ export const adminCalls = (facts: ServerFacts): UnaryCall[] =>
     }),
 
     describeConfigs: ({ topics }, broker) => ({
-      topics: distinct(topics).map((name) => {
-        const entries = broker.describeTopicConfigs(name);
-        if (entries === undefined) return { name, error: unknownTopic(name).error, entries: [] };
-        return {
-          name,
-          entries: entries.map((entry) => ({ ...entry, source: sourceNames[entry.source] })),
-        };
-      }),
+      topics: distinct(topics).map((name) =>
+        orDenied(
+          () => describeConfigs(broker, name),
+          (error) => ({ name, error, entries: [] }),
+        ),
+      ),
     }),
     describeBrokerConfigs: (_, broker) => ({
       nodeId: broker.describeCluster().nodeId,
@@ -194,6 +201,7 @@ const describeTopic = (topic: TopicView): messages.TopicDescription => ({
   name: topic.name,
   topicId: topic.topicId,
   internal: topic.isInternal,
+  keyIndex: topic.keyIndex,
   partitions: topic.partitions.map((partition, index) => {
     const { inSync, offline, minInSync } = topic.healthOf(partition);
     return {
@@ -210,12 +218,21 @@ const describeTopic = (topic: TopicView): messages.TopicDescription => ({
   }),
 });
 
-const unknownTopic = (name: string): messages.TopicDescription => ({
+function describeConfigs(broker: UseCases, name: string): messages.TopicConfigs {
+  const entries = broker.describeTopicConfigs(name);
+  if (entries === undefined) return { name, error: unknownTopic(name), entries: [] };
+  return {
+    name,
+    entries: entries.map((entry) => ({ ...entry, source: sourceNames[entry.source] })),
+  };
+}
+
+const unknownTopic = (name: string): ErrorMessage =>
+  toErrorMessage(Errors.UNKNOWN_TOPIC_OR_PARTITION, `there is no topic ${JSON.stringify(name)}`);
+
+const undescribed = (name: string, error: ErrorMessage): messages.TopicDescription => ({
   name,
-  error: toErrorMessage(
-    Errors.UNKNOWN_TOPIC_OR_PARTITION,
-    `there is no topic ${JSON.stringify(name)}`,
-  ),
+  error,
   topicId: '',
   internal: false,
   partitions: [],

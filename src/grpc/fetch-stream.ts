@@ -2,6 +2,7 @@ import type { BrokerApi, UseCases } from '../broker/broker-api.ts';
 import type { FetchedRecords } from '../broker/fetch-session.ts';
 import type { OpenFetch } from '../broker/use-cases/records.ts';
 import { CorruptError } from '../codec/reader.ts';
+import type { Clock, Timers } from '../env/ports.ts';
 import type { Caller } from '../model/caller.ts';
 import { type ApiError, Errors, type ProtocolError } from '../model/errors.ts';
 import { NO_LEADER_EPOCH } from '../model/ids.ts';
@@ -16,6 +17,7 @@ import { rpcStatusOfError, toErrorMessage } from '../rpc/error-message.ts';
 import type { TypedStream, TypedStreamEvents } from '../rpc/method.ts';
 import type { GrpcConfig } from './grpc-config.ts';
 import { portionsOf } from './plain-records.ts';
+import { Throttle } from './throttle.ts';
 
 const DEFAULT_PARTITION_BYTES = 1024 * 1024;
 /** The answers of one turn share a message of at most this size, unless one read is larger. */
@@ -30,6 +32,8 @@ export class FetchStream implements TypedStreamEvents<FetchRequest> {
   readonly #stream: TypedStream<FetchResponse>;
   readonly #broker: BrokerApi;
   readonly #useCases: UseCases;
+  readonly #throttle: Throttle;
+  #keepsUp = true;
   /** Undefined until the first request, which says whether the client wants plain records. */
   #session: OpenFetch | undefined;
   #plain = false;
@@ -39,6 +43,7 @@ export class FetchStream implements TypedStreamEvents<FetchRequest> {
 
   constructor(
     config: GrpcConfig,
+    env: { readonly clock: Clock; readonly timers: Timers },
     broker: BrokerApi,
     caller: Caller,
     stream: TypedStream<FetchResponse>,
@@ -47,6 +52,12 @@ export class FetchStream implements TypedStreamEvents<FetchRequest> {
     this.#stream = stream;
     this.#broker = broker;
     this.#useCases = broker.as(caller);
+    const parts = { ...env, quotas: broker.quotas };
+    this.#throttle = new Throttle(caller, 'consumer_byte_rate', parts, {
+      onFree: () => this.#goOn(),
+    });
+    this.#throttle.charge(0);
+    if (this.#throttle.isWaiting) stream.pause();
   }
 
   onMessage(request: FetchRequest): void {
@@ -60,6 +71,7 @@ export class FetchStream implements TypedStreamEvents<FetchRequest> {
     const isCommitted = request.isolationLevel === IsolationLevel.readCommitted;
     this.#isolation ??= isCommitted ? 'read_committed' : 'read_uncommitted';
     const session = this.#session;
+    session.sliceBytes = this.#throttle.sliceBytes;
     for (const { topic, partition } of request.stops) session.end(topic, partition);
     for (const position of request.positions) {
       const { offset, clientRack: rack = '' } = position;
@@ -89,9 +101,8 @@ export class FetchStream implements TypedStreamEvents<FetchRequest> {
   }
 
   onDrain(): void {
-    if (this.#closed) return;
-    this.#stream.resume();
-    this.#session?.drained();
+    this.#keepsUp = true;
+    this.#goOn();
   }
 
   /** The client will ask for nothing more, but still gets what it granted credit for. */
@@ -107,7 +118,14 @@ export class FetchStream implements TypedStreamEvents<FetchRequest> {
 
   onClose(): void {
     this.#closed = true;
+    this.#throttle.close();
     this.#session?.close();
+  }
+
+  #goOn(): void {
+    if (this.#closed || !this.#keepsUp || this.#throttle.isWaiting) return;
+    this.#stream.resume();
+    this.#session?.drained();
   }
 
   #open(plain: boolean): OpenFetch {
@@ -128,10 +146,11 @@ export class FetchStream implements TypedStreamEvents<FetchRequest> {
   }
 
   #send(fetched: readonly FetchedRecords[]): boolean {
-    let keepsUp = true;
-    if (!this.#plain) keepsUp = this.#sendBatches(fetched);
-    else for (const each of fetched) keepsUp = this.#sendPlain(each);
-    if (keepsUp) return true;
+    if (!this.#plain) this.#keepsUp = this.#sendBatches(fetched);
+    else for (const each of fetched) this.#keepsUp = this.#sendPlain(each);
+    this.#throttle.charge(fetched.reduce((sum, { bytes }) => sum + bytes, 0));
+    this.#session!.sliceBytes = this.#throttle.sliceBytes;
+    if (this.#keepsUp && !this.#throttle.isWaiting) return true;
     // Error answers take memory, too, so the stream reads no request until the client has caught
     // up.
     this.#stream.pause();

@@ -1,11 +1,11 @@
 import type { UseCases } from '../broker/broker-api.ts';
 import { assignedPartitions, CONSUMER_PROTOCOL } from '../group/consumer-protocol.ts';
 import { ApiError, Errors, type ProtocolError } from '../model/errors.ts';
-import type { TopicPartition } from '../model/ids.ts';
+import type { TopicId, TopicPartition } from '../model/ids.ts';
 import { groupMethods } from '../rpc/api/services.ts';
-import { toErrorMessage } from '../rpc/error-message.ts';
 import type { CommittedOffset, GroupMember } from '../rpc/generated/varve/v1/group.ts';
 import { offsetOf } from './group-stream.ts';
+import { denialText, offsetError, topicFilter } from './refusals.ts';
 import { type UnaryCall, unaryCalls } from './unary-calls.ts';
 
 const { join: _, ...unaryMethods } = groupMethods;
@@ -29,16 +29,21 @@ export const groupCalls: UnaryCall[] = unaryCalls(unaryMethods, {
     });
     // A group with members takes a commit from outside for that of an unknown member.
     if (errors.includes(Errors.UNKNOWN_MEMBER_ID)) throw nonEmpty(groupId);
-    return { offsets: outcomes(offsets, errors) };
+    return { offsets: outcomes(broker, offsets, errors) };
   },
   async deleteOffsets({ groupId, partitions }, broker) {
     const asked = partitions.map(({ topic, partition }) => ({ topic, partition }));
-    return { partitions: outcomes(asked, await broker.deleteOffsets(groupId, asked)) };
+    return { partitions: outcomes(broker, asked, await broker.deleteOffsets(groupId, asked)) };
   },
   async deleteGroup({ groupId }, broker) {
     const error = await broker.deleteGroup(groupId);
     if (error === Errors.NON_EMPTY_GROUP) throw nonEmpty(groupId);
     if (error === Errors.GROUP_ID_NOT_FOUND) throw notFound(groupId);
+    if (error === Errors.GROUP_AUTHORIZATION_FAILED)
+      throw new ApiError(
+        error,
+        denialText(broker, { operation: 'Delete', resource: 'group', name: groupId }),
+      );
     if (error !== Errors.NONE) throw new ApiError(error);
     return {};
   },
@@ -54,12 +59,13 @@ const notFound = (groupId: string): ApiError =>
   new ApiError(Errors.GROUP_ID_NOT_FOUND, `there is no group ${JSON.stringify(groupId)}`);
 
 const outcomes = (
+  broker: UseCases,
   partitions: readonly TopicPartition[],
   errors: readonly ProtocolError[],
 ): CommittedOffset[] =>
   partitions.map(({ topic, partition }, at) => ({
     ...{ topic, partition },
-    error: errors[at] === Errors.NONE ? undefined : toErrorMessage(errors[at]!),
+    error: offsetError(broker, topic, errors[at]!),
   }));
 
 async function describe(
@@ -68,11 +74,12 @@ async function describe(
 ): Promise<{ state: string; type: string; members: GroupMember[] }> {
   const modern = await broker.findModernGroup(groupId);
   if (modern !== undefined) {
+    const nameOf = topicNames(broker);
     const members = modern.members.map((member) => ({
       ...{ memberId: member.memberId, instanceId: member.instanceId ?? '' },
       ...{ clientId: member.clientId, host: member.clientHost },
       partitions: [...member.assigned].flatMap(([topicId, partitions]) => {
-        const topic = broker.findTopicById(topicId)?.name;
+        const topic = nameOf(topicId);
         return topic === undefined ? [] : partitions.map((partition) => ({ topic, partition }));
       }),
     }));
@@ -82,10 +89,19 @@ async function describe(
   if (classic.error !== Errors.NONE) throw new ApiError(classic.error);
   if (classic.state === 'Dead') throw notFound(groupId);
   const readsTopics = classic.protocolType === CONSUMER_PROTOCOL;
+  const isShown = topicFilter(broker);
   const members = classic.members.map((member) => ({
     ...{ memberId: member.memberId, instanceId: member.instanceId ?? '' },
     ...{ clientId: member.clientId, host: member.clientHost },
-    partitions: (readsTopics && assignedPartitions(member.assignment)) || [],
+    partitions: ((readsTopics && assignedPartitions(member.assignment)) || []).filter(isShown),
   }));
   return { state: classic.state, type: 'classic', members };
+}
+
+/** Names only the topics that the caller may describe. To ask for another one by its id would be a denial. */
+function topicNames(broker: UseCases): (topicId: TopicId) => string | undefined {
+  if (broker.describeCaller().mode === 'off')
+    return (topicId) => broker.findTopicById(topicId)?.name;
+  const names = new Map(broker.listTopics().map(({ topicId, name }) => [topicId, name]));
+  return (topicId) => names.get(topicId);
 }

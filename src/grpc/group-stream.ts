@@ -1,12 +1,12 @@
 import type { BrokerApi, UseCases } from '../broker/broker-api.ts';
-import type { MemberNews } from '../broker/groups/group-member.ts';
+import type { AssignedPartition, MemberNews } from '../broker/groups/group-member.ts';
 import type { OpenMember } from '../broker/use-cases/groups.ts';
 import type { TopicPartitions } from '../group/modern-assignment.ts';
 import type { OffsetToCommit } from '../group/offset-rules.ts';
 import type { Caller } from '../model/caller.ts';
 import { ApiError, Errors, type ProtocolError } from '../model/errors.ts';
 import type { TopicId } from '../model/ids.ts';
-import { rpcStatusOf, rpcStatusOfError, toErrorMessage } from '../rpc/error-message.ts';
+import { rpcStatusOf, rpcStatusOfError } from '../rpc/error-message.ts';
 import type {
   JoinRequest,
   JoinResponse,
@@ -14,6 +14,7 @@ import type {
   OwnedPartition,
 } from '../rpc/generated/varve/v1/group.ts';
 import type { TypedStream, TypedStreamEvents } from '../rpc/method.ts';
+import { offsetError, topicFilter } from './refusals.ts';
 
 /** A member that follows the protocol never has this many unanswered messages. */
 const MAX_UNANSWERED = 1_000;
@@ -26,6 +27,9 @@ export class GroupStream implements TypedStreamEvents<JoinRequest> {
   readonly #peer: string;
   #member: OpenMember | undefined;
   #last: Promise<void> = Promise.resolve();
+  #partlyHidden:
+    | { readonly all: readonly AssignedPartition[]; readonly shownCount: number }
+    | undefined;
   #unanswered = 0;
   #isClosed = false;
 
@@ -114,20 +118,29 @@ export class GroupStream implements TypedStreamEvents<JoinRequest> {
     errors: readonly ProtocolError[] = [],
   ): void {
     if (this.#isClosed) return;
-    const {
-      assignment = null,
-      assignmentNumber: number = 0,
-      memberId = '',
-      memberEpoch = 0,
-    } = news ?? {};
+    const { assignmentNumber: number = 0, memberId = '', memberEpoch = 0 } = news ?? {};
+    const assignment = news && this.#shown(news.assignment);
     this.#stream.send({
       ...{ correlationId, memberId, memberEpoch },
       assignment: assignment === null ? undefined : { partitions: assignment, number },
       commits: commits.map(({ topic, partition }, at) => ({
         ...{ topic, partition },
-        error: errors[at] === Errors.NONE ? undefined : toErrorMessage(errors[at]!),
+        error: offsetError(this.#useCases, topic, errors[at]!),
       })),
     });
+  }
+
+  /**
+   * A pattern may match topics that the member must not see. It is told of them with the first
+   * answer after it has got the right. Null if there is no news.
+   */
+  #shown(changed: MemberNews['assignment']): MemberNews['assignment'] {
+    const all = changed ?? this.#partlyHidden?.all;
+    if (all === undefined) return null;
+    const shown = all.filter(topicFilter(this.#useCases));
+    if (changed === null && shown.length === this.#partlyHidden!.shownCount) return null;
+    this.#partlyHidden = shown.length < all.length ? { all, shownCount: shown.length } : undefined;
+    return shown;
   }
 
   #fail(error: unknown): void {

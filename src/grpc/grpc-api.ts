@@ -26,6 +26,7 @@ import { ItemStream } from './item-stream.ts';
 import { appendService, readService } from './key-services.ts';
 import { LoginGate } from './login-gate.ts';
 import { ProduceStream } from './produce-stream.ts';
+import { payloadBytes, throttleCall } from './throttle.ts';
 import { WorkStream } from './work-stream.ts';
 
 interface OpenStream<In> extends TypedStreamEvents<In> {
@@ -68,9 +69,14 @@ export class GrpcApi {
         serve(request, broker.as(callerOf(context))),
       );
     }
-    this.handlers.onCall(scheduleMethod, (request, context) =>
-      broker.as(callerOf(context)).schedule(request),
-    );
+    this.handlers.onCall(scheduleMethod, async (request, context) => {
+      const caller = callerOf(context);
+      await throttleCall(caller, 'producer_byte_rate', payloadBytes(request.entries), {
+        ...env,
+        quotas,
+      });
+      return await broker.as(caller).schedule(request);
+    });
     for (const [path, handler] of this.handlers.unary) {
       this.handlers.unary.set(path, async (request, context) => {
         await this.#begun.promise;
@@ -92,17 +98,22 @@ export class GrpcApi {
       produceMethod,
       (stream, caller) => new ProduceStream(config, env, broker, caller, stream),
     );
-    this.#serve(fetchMethod, (stream, caller) => new FetchStream(config, broker, caller, stream));
-    const itemParts = { timers: env.timers, broker, maxUnansweredBytes: config.produceCreditBytes };
+    this.#serve(
+      fetchMethod,
+      (stream, caller) => new FetchStream(config, env, broker, caller, stream),
+    );
+    const itemParts = { ...env, broker, maxUnansweredBytes: config.produceCreditBytes };
     this.#serve(
       keyMethods.append,
-      (stream, caller) => new ItemStream(appendService(broker.as(caller)), stream, itemParts),
+      (stream, caller) =>
+        new ItemStream(appendService(broker.as(caller)), stream, { ...itemParts, caller }),
     );
     this.#serve(
       keyMethods.readKey,
-      (stream, caller) => new ItemStream(readService(broker.as(caller)), stream, itemParts),
+      (stream, caller) =>
+        new ItemStream(readService(broker.as(caller)), stream, { ...itemParts, caller }),
     );
-    this.#serve(workMethod, (stream, caller) => new WorkStream(broker, caller, stream));
+    this.#serve(workMethod, (stream, caller) => new WorkStream(env, broker, caller, stream));
     this.#serve(
       groupMethods.join,
       (stream, caller, peer) => new GroupStream(broker, caller, stream, peer),

@@ -1,8 +1,10 @@
 import type { BrokerApi } from '../broker/broker-api.ts';
-import type { Timers } from '../env/ports.ts';
+import type { Clock, Timers } from '../env/ports.ts';
+import type { Caller } from '../model/caller.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import { rpcStatusOf } from '../rpc/error-message.ts';
 import type { TypedStream, TypedStreamEvents } from '../rpc/method.ts';
+import { Throttle } from './throttle.ts';
 
 /** The answers of one turn share a message of about this size. */
 const MESSAGE_BYTES = 1024 * 1024;
@@ -12,6 +14,17 @@ const MESSAGE_BYTES = 1024 * 1024;
  * disk and the client work on its first items while the broker does the next.
  */
 const ITEMS_PER_TURN = 64;
+
+/** What a read costs is known only afterwards, so few run at a time under a quota. */
+const READS_UNDER_QUOTA = 2;
+
+export interface ItemStreamParts {
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly broker: BrokerApi;
+  readonly caller: Caller;
+  readonly maxUnansweredBytes: number;
+}
 
 interface ItemWait {
   readonly ended: Promise<void>;
@@ -23,6 +36,9 @@ export interface ItemService<Request, Item, Answer, Response> {
   readonly name: string;
   /** At most this many items run at a time. Further ones wait for their turn. */
   readonly concurrency: number;
+  /** The bytes that a quota counts: those of the items, or those of the answers. */
+  readonly written?: (item: Item) => number;
+  readonly read?: (answer: Answer) => number;
   itemsOf(request: Request): readonly Item[];
   /** The memory that an item takes until it is answered. */
   bytesOf(item: Item): number;
@@ -36,16 +52,13 @@ export interface ItemService<Request, Item, Answer, Response> {
 
 /**
  * A stream whose requests carry independent items, each with one answer. Its memory is bounded: it reads
- * no request while too much is unanswered, and runs no item while the client does not read its answers.
+ * no request while too much is unanswered, and runs no item while the client does not read its answers, or is over its quota.
  */
 export class ItemStream<Request, Item, Answer, Response> implements TypedStreamEvents<Request> {
   readonly #service: ItemService<Request, Item, Answer, Response>;
   readonly #stream: TypedStream<Response>;
-  readonly #parts: {
-    readonly timers: Timers;
-    readonly broker: BrokerApi;
-    readonly maxUnansweredBytes: number;
-  };
+  readonly #parts: ItemStreamParts;
+  readonly #throttle: Throttle;
   readonly #waits = new Set<ItemWait>();
   readonly #ready: Item[] = [];
   #answers: Answer[] = [];
@@ -64,15 +77,23 @@ export class ItemStream<Request, Item, Answer, Response> implements TypedStreamE
   constructor(
     service: ItemService<Request, Item, Answer, Response>,
     stream: TypedStream<Response>,
-    parts: {
-      readonly timers: Timers;
-      readonly broker: BrokerApi;
-      readonly maxUnansweredBytes: number;
-    },
+    parts: ItemStreamParts,
   ) {
     this.#service = service;
     this.#stream = stream;
     this.#parts = parts;
+    const key = service.read === undefined ? 'producer_byte_rate' : 'consumer_byte_rate';
+    this.#throttle = new Throttle(
+      parts.caller,
+      key,
+      { ...parts, quotas: parts.broker.quotas },
+      {
+        onFree: () => this.#proceed(),
+        // An empty response tells the client that its items are not lost.
+        onWaiting: () => this.#isClosed || stream.send(service.responseOf([])),
+      },
+    );
+    this.#throttle.charge(0);
   }
 
   onMessage(request: Request): void {
@@ -104,6 +125,7 @@ export class ItemStream<Request, Item, Answer, Response> implements TypedStreamE
 
   onClose(): void {
     this.#isClosed = true;
+    this.#throttle.close();
     for (const wait of this.#waits) wait.cancel();
   }
 
@@ -131,7 +153,11 @@ export class ItemStream<Request, Item, Answer, Response> implements TypedStreamE
   async #run(item: Item): Promise<void> {
     this.#running++;
     try {
-      this.#answer(item, await this.#service.run(item));
+      const { written, read } = this.#service;
+      if (written !== undefined) this.#throttle.charge(written(item));
+      const answer = await this.#service.run(item);
+      if (read !== undefined) this.#throttle.charge(read(answer));
+      this.#answer(item, answer);
     } catch (error) {
       this.#failed(item, error);
     }
@@ -170,11 +196,22 @@ export class ItemStream<Request, Item, Answer, Response> implements TypedStreamE
   }
 
   #runReady(): void {
-    const free = Math.min(this.#service.concurrency - this.#running, this.#share);
-    if (free <= 0 || this.#ready.length === 0) return;
+    if (this.#ready.length === 0) return;
+    const { concurrency, read } = this.#service;
+    const isLimited = read !== undefined && Number.isFinite(this.#throttle.sliceBytes);
+    const free = Math.min(
+      (isLimited ? READS_UNDER_QUOTA : concurrency) - this.#running,
+      this.#share,
+    );
+    if (free <= 0 || this.#throttle.isWaiting) return;
     const items = this.#ready.splice(0, free);
     this.#share -= items.length;
-    for (const item of items) void this.#run(item);
+    for (const [at, item] of items.entries()) {
+      void this.#run(item);
+      if (!this.#throttle.isWaiting) continue;
+      this.#ready.unshift(...items.slice(at + 1));
+      break;
+    }
     if (this.#share > 0) return;
     this.#parts.timers.nextTurn(() => {
       this.#share = ITEMS_PER_TURN;
@@ -186,6 +223,10 @@ export class ItemStream<Request, Item, Answer, Response> implements TypedStreamE
   #proceed(): void {
     if (this.#isClosed) return;
     if (this.#keepsUp) this.#runReady();
+    // The end of a login must not wait for a debt.
+    if (this.#end instanceof ApiError && this.#throttle.isWaiting)
+      for (const item of this.#ready.splice(0))
+        this.#answer(item, this.#service.refused(item, this.#end));
     if (this.#end !== undefined && this.#unanswered === 0 && this.#answers.length === 0) {
       this.#isClosed = true;
       if (this.#end === 'client') this.#stream.end();

@@ -15,6 +15,7 @@ import type {
   ReadKeyResponse,
 } from '../rpc/generated/varve/v1/key.ts';
 import type { ItemService } from './item-stream.ts';
+import { payloadBytes } from './throttle.ts';
 
 /** The memory of an item beside its keys and records. */
 const ITEM_BYTES = 256;
@@ -34,6 +35,7 @@ export const appendService = (
 ): ItemService<AppendRequest, KeyAppend, KeyAppended, AppendResponse> => ({
   name: 'Append',
   concurrency: Number.POSITIVE_INFINITY,
+  written: ({ records }) => payloadBytes(records),
   itemsOf: ({ appends }) => appends,
   bytesOf: ({ records, conditions }) => bytesOfRecords(records) + bytesOfKeys(conditions),
   async run(append) {
@@ -66,6 +68,7 @@ export const readService = (
 ): ItemService<ReadKeyRequest, KeyRead, KeyRecords, ReadKeyResponse> => ({
   name: 'ReadKey',
   concurrency: READS_AT_A_TIME,
+  read: ({ records }) => payloadBytes(records),
   itemsOf: ({ reads }) => reads,
   bytesOf: ({ key }) => ITEM_BYTES + key.length,
   wait: (read) => (read.maxWaitMs > 0 ? broker.waitForKey(read) : undefined),

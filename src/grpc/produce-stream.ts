@@ -15,6 +15,7 @@ import { rpcStatusOfError, toErrorMessage } from '../rpc/error-message.ts';
 import type { TypedStream, TypedStreamEvents } from '../rpc/method.ts';
 import type { GrpcConfig } from './grpc-config.ts';
 import { batchOf } from './plain-records.ts';
+import { Throttle } from './throttle.ts';
 
 const DEFAULT_TIMEOUT_MS = 30_000;
 /** The stream reads from a refused client again after this long, even if memory is still short. */
@@ -32,7 +33,8 @@ interface Unanswered {
 
 /**
  * One `Produce` stream. Its memory is bounded: it stops reading while more than the credit is
- * unanswered, while the client does not read its answers, and while the broker is short of memory.
+ * unanswered, while the client does not read its answers, while the broker is short of memory,
+ * and while the client is over its quota.
  */
 export class ProduceStream implements TypedStreamEvents<ProduceRequest> {
   readonly #config: GrpcConfig;
@@ -41,6 +43,7 @@ export class ProduceStream implements TypedStreamEvents<ProduceRequest> {
   readonly #broker: BrokerApi;
   readonly #useCases: UseCases;
   readonly #stream: TypedStream<ProduceResponse>;
+  readonly #throttle: Throttle;
   /** The memory of all unanswered requests, so that many small ones count, too. */
   #unansweredBytes = 0;
   #unansweredRequests = 0;
@@ -66,6 +69,18 @@ export class ProduceStream implements TypedStreamEvents<ProduceRequest> {
     this.#useCases = broker.as(caller);
     this.#stream = stream;
     this.#send({ correlationId: 0, creditBytes: config.produceCreditBytes, partitions: [] });
+    this.#throttle = new Throttle(
+      caller,
+      'producer_byte_rate',
+      { ...env, quotas: broker.quotas },
+      {
+        onFree: () => this.#regulate(),
+        // An empty grant tells the client that its requests are not lost.
+        onWaiting: () => this.#send({ correlationId: 0, creditBytes: 0, partitions: [] }),
+      },
+    );
+    this.#throttle.charge(0);
+    this.#regulate();
   }
 
   onMessage(request: ProduceRequest): void {
@@ -100,6 +115,7 @@ export class ProduceStream implements TypedStreamEvents<ProduceRequest> {
     const unanswered = unansweredOf(request, items);
     this.#unansweredBytes += unanswered.bytes;
     this.#unansweredRequests++;
+    this.#throttle.charge(unanswered.bytes - items.length * ITEM_OVERHEAD_BYTES);
     this.#regulate();
     const timeoutMs = request.timeoutMs === 0 ? DEFAULT_TIMEOUT_MS : request.timeoutMs;
     this.#useCases.produce(items, { acks, timeoutMs }).then(
@@ -133,6 +149,7 @@ export class ProduceStream implements TypedStreamEvents<ProduceRequest> {
 
   onClose(): void {
     this.#closed = true;
+    this.#throttle.close();
     this.#endHoldOff();
   }
 
@@ -200,6 +217,7 @@ export class ProduceStream implements TypedStreamEvents<ProduceRequest> {
       this.#stopReason !== undefined ||
       this.#holdOffTimer !== undefined ||
       this.#answersWait ||
+      this.#throttle.isWaiting ||
       this.#unansweredBytes >= this.#config.produceCreditBytes;
     if (mustPause === this.#paused || this.#closed) return;
     this.#paused = mustPause;

@@ -1,6 +1,8 @@
 import { toElected, toReassigned } from '../controller/api/controller-codecs.ts';
 import type { adminMethods } from '../rpc/api/services.ts';
+import type { PartitionReplicas } from '../rpc/generated/varve/v1/admin.ts';
 import { errorOf, nodeIdOf, nothing } from './admin-values.ts';
+import { orDenied } from './refusals.ts';
 import type { Translations } from './unary-calls.ts';
 
 type ReplicaMethod =
@@ -9,6 +11,8 @@ type ReplicaMethod =
   | 'electLeaders'
   | 'unregisterBroker'
   | 'replaceBroker';
+
+const NO_PROGRESS = { logStartOffset: 0, logEndOffset: 0, sizeBytes: 0, replicas: [] };
 
 /** The calls of `varve.v1.AdminService` that say where replicas are and which of them leads. */
 export const replicaTranslations: Translations<Pick<typeof adminMethods, ReplicaMethod>> = {
@@ -21,10 +25,15 @@ export const replicaTranslations: Translations<Pick<typeof adminMethods, Replica
     return toReassigned(await broker.reassignPartitions(wanted, validateOnly));
   },
   describeReplicas: ({ partitions }, broker) => ({
-    partitions: partitions.map(({ topic, partition }) => {
-      const { error, detail, ...progress } = broker.describeReplicas(topic, partition);
-      return { topic, partition, error: errorOf({ error, detail }), ...progress };
-    }),
+    partitions: partitions.map(({ topic, partition }) =>
+      orDenied(
+        (): PartitionReplicas => {
+          const { error, detail, ...progress } = broker.describeReplicas(topic, partition);
+          return { topic, partition, error: errorOf({ error, detail }), ...progress };
+        },
+        (error) => ({ topic, partition, error, ...NO_PROGRESS }),
+      ),
+    ),
   }),
   electLeaders: ({ partitions, unclean: isUnclean }, broker) =>
     broker.electLeaders({ partitions, isUnclean }).then(toElected),

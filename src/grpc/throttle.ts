@@ -1,6 +1,8 @@
 import type { BrokerApi } from '../broker/broker-api.ts';
+import { delay } from '../env/abortable.ts';
 import type { Clock, Timer, Timers } from '../env/ports.ts';
 import type { Caller } from '../model/caller.ts';
+import { ApiError, Errors } from '../model/errors.ts';
 
 type Charge = BrokerApi['quotas']['charge'];
 
@@ -12,11 +14,12 @@ export interface ThrottleParts {
 
 export interface ThrottleEvents {
   onFree(): void;
-  /** Called each second of a wait, so that the client can be told that the broker is alive. */
+  /** Called about once a second while there are waits, so that the client can be told that the broker is alive. */
   onWaiting?(): void;
 }
 
 const LOOK_MS = 1_000;
+const SLICES_PER_SECOND = 10;
 
 /**
  * Makes one stream or connection wait for a quota. It waits off the debt as it was at its own last charge, so
@@ -28,6 +31,7 @@ export class Throttle {
   readonly #parts: ThrottleParts;
   readonly #events: ThrottleEvents;
   #untilMs = 0;
+  #toldMs = Number.NEGATIVE_INFINITY;
   #timer: Timer | undefined;
   #isClosed = false;
 
@@ -45,6 +49,11 @@ export class Throttle {
 
   get isWaiting(): boolean {
     return this.#timer !== undefined;
+  }
+
+  /** The most that should be sent at once, so that the rate is even; infinite without a quota. */
+  get sliceBytes(): number {
+    return Math.ceil(this.#parts.quotas.rateOf(this.#client, this.#key) / SLICES_PER_SECOND);
   }
 
   /** A new stream charges 0, and so takes over the debt of those before it. */
@@ -68,8 +77,55 @@ export class Throttle {
       const debtMs = quotas.charge(this.#client, this.#key, 0);
       const restMs = Math.min(debtMs, this.#untilMs - clock.monotonicMs());
       this.#timer = restMs >= 1 ? this.#lookAfter(restMs) : undefined;
-      if (this.isWaiting) this.#events.onWaiting?.();
-      else this.#events.onFree();
+      if (clock.monotonicMs() - this.#toldMs >= LOOK_MS / 2) {
+        this.#toldMs = clock.monotonicMs();
+        this.#events.onWaiting?.();
+      }
+      if (!this.isWaiting) this.#events.onFree();
     });
   }
+}
+
+/** Less than a client waits for one attempt. */
+const MAX_CALL_WAIT_MS = 2_000;
+
+/**
+ * Charges a unary call, and lets it wait off the debt that it has found. It has a deadline, so with a large debt it
+ * is refused after a while, and is not charged.
+ */
+export async function throttleCall(
+  caller: Caller,
+  key: Parameters<Charge>[1],
+  amount: number,
+  { quotas, timers }: ThrottleParts,
+): Promise<void> {
+  const debtMs = quotas.charge(caller, key, 0);
+  if (debtMs > MAX_CALL_WAIT_MS) {
+    await delay(LOOK_MS, timers, caller.signal);
+    throw new ApiError(Errors.THROTTLING_QUOTA_EXCEEDED, `${caller.principal} is over its ${key}`);
+  }
+  quotas.charge(caller, key, amount);
+  if (debtMs > 0) await delay(debtMs, timers, caller.signal);
+}
+
+interface Payload {
+  readonly key?: Uint8Array | null | undefined;
+  readonly value?: Uint8Array | null | undefined;
+  readonly headers: readonly {
+    readonly key: string;
+    readonly value?: Uint8Array | null | undefined;
+  }[];
+}
+
+/** About what a record takes in a batch beside its payload, so that empty ones count, too. */
+const RECORD_BYTES = 8;
+
+/** What a quota counts for records that travel without a batch. */
+export function payloadBytes(records: readonly Payload[]): number {
+  let bytes = 0;
+  for (const { key, value, headers } of records) {
+    bytes += RECORD_BYTES + (key?.length ?? 0) + (value?.length ?? 0);
+    for (const header of headers) bytes += header.key.length + (header.value?.length ?? 0);
+  }
+  return bytes;
 }

@@ -1,32 +1,46 @@
 import type { BrokerApi } from '../broker/broker-api.ts';
 import type { OpenWorker } from '../broker/queues/worker-session.ts';
+import type { Clock, Timers } from '../env/ports.ts';
 import type { Caller } from '../model/caller.ts';
 import { ApiError } from '../model/errors.ts';
 import type { WorkRequest, WorkResponse } from '../rpc/api/queue-service.ts';
 import { rpcStatusOf } from '../rpc/error-message.ts';
 import type { TypedStream, TypedStreamEvents } from '../rpc/method.ts';
+import { payloadBytes, Throttle } from './throttle.ts';
 
 /** One `Work` stream: a worker of a queue. */
 export class WorkStream implements TypedStreamEvents<WorkRequest> {
   readonly #broker: BrokerApi;
   readonly #caller: Caller;
   readonly #stream: TypedStream<WorkResponse>;
+  readonly #throttle: Throttle;
   #worker: OpenWorker | undefined;
   #isClosed = false;
 
-  constructor(broker: BrokerApi, caller: Caller, stream: TypedStream<WorkResponse>) {
+  constructor(
+    env: { readonly clock: Clock; readonly timers: Timers },
+    broker: BrokerApi,
+    caller: Caller,
+    stream: TypedStream<WorkResponse>,
+  ) {
     this.#broker = broker;
     this.#caller = caller;
     this.#stream = stream;
+    const parts = { ...env, quotas: broker.quotas };
+    this.#throttle = new Throttle(caller, 'consumer_byte_rate', parts, {
+      onFree: () => this.#limit(),
+    });
+    this.#throttle.charge(0);
   }
 
   onMessage(request: WorkRequest): void {
     if (this.#isClosed) return;
     try {
       this.#worker ??= this.#broker.as(this.#caller).openWorker(request.queue, {
-        send: (news) => this.#stream.send(news),
+        send: (news) => this.#send(news),
         end: (error) => this.#end(error),
       });
+      this.#limit();
       this.#worker.receive(request);
     } catch (error) {
       if (!(error instanceof ApiError)) this.#broker.reportUnexpected('Work', error);
@@ -54,7 +68,21 @@ export class WorkStream implements TypedStreamEvents<WorkRequest> {
 
   onClose(): void {
     this.#isClosed = true;
+    this.#throttle.close();
     this.#worker?.close('the connection to the worker has ended');
+  }
+
+  #send(news: WorkResponse): boolean {
+    if (news.jobs.length > 0) {
+      this.#throttle.charge(payloadBytes(news.jobs.map(({ record }) => record)));
+      this.#limit();
+    }
+    return this.#stream.send(news);
+  }
+
+  /** A worker over its quota gets no new jobs. It is still read and answered, so it keeps those that it holds. */
+  #limit(): void {
+    this.#worker?.limit(this.#throttle.isWaiting ? 0 : this.#throttle.sliceBytes);
   }
 
   #end(error: unknown): void {

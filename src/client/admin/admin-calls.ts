@@ -20,6 +20,8 @@ export interface TopicDescription {
   readonly name: string;
   readonly topicId: string;
   readonly internal: boolean;
+  /** The setting `key.index`, if the topic has set it. */
+  readonly keyIndex?: string | undefined;
   readonly partitions: readonly PartitionDescription[];
 }
 

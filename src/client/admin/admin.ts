@@ -1,3 +1,4 @@
+import { delay } from '../../env/abortable.ts';
 import type { ErrorName } from '../../model/errors.ts';
 import type { TopicPartition } from '../../model/ids.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
@@ -11,6 +12,7 @@ import type {
 } from '../../rpc/generated/varve/v1/admin.ts';
 import type { Error as ErrorMessage } from '../../rpc/generated/varve/v1/error.ts';
 import type { Method } from '../../rpc/method.ts';
+import { retryMs } from '../backoff.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';
 import type { LeaderCalls, Waited } from '../cluster/leader-calls.ts';
@@ -169,6 +171,7 @@ export interface Capabilities {
  */
 export class Admin extends AccessAdmin {
   readonly #timeoutMs: number;
+  readonly #env: ClientEnv;
   readonly #channels: BrokerChannels;
   readonly #leaders: LeaderCalls;
   readonly #groups: GroupAdmin;
@@ -187,6 +190,7 @@ export class Admin extends AccessAdmin {
     super(env, (method, request, options) => this.#call(method, request, options));
     this.#unknown = unknown;
     this.#timeoutMs = timeoutMs;
+    this.#env = env;
     this.#channels = channels;
     this.#leaders = leaders;
     this.#queues = queues;
@@ -208,8 +212,9 @@ export class Admin extends AccessAdmin {
       })),
       validateOnly: options.validateOnly ?? false,
     };
-    const answer = await this.#call(adminMethods.createTopics, request, options);
-    return answer.topics.map(topicOutcome);
+    const call = (some: typeof request.topics, limits: CallOptions) =>
+      this.#call(adminMethods.createTopics, { ...request, topics: some }, limits);
+    return (await this.#withinQuota(request.topics, call, options)).map(topicOutcome);
   }
 
   async createTopic(
@@ -223,10 +228,16 @@ export class Admin extends AccessAdmin {
   async createEventStore(name: string, options: EventStoreOptions = {}): Promise<CreatedTopic> {
     onlyKnown('`createEventStore`', options, { ...keyedNames, snapshots: true });
     const { snapshots = false, ...ofEvents } = options;
-    const { topic, configs } = await this.#createKeyed(name, 'events', ofEvents);
+    const { topic, configs, isNew } = await this.#createKeyed(name, 'events', ofEvents);
     if (!snapshots) return topic;
     // A snapshot has the data of its events, so an erasure must reach it as soon.
-    const lag = configs['max.compaction.lag.ms'];
+    const { signal, timeoutMs } = ofEvents;
+    const call = { ...(signal && { signal }), ...(timeoutMs && { timeoutMs }) };
+    const [present] = isNew ? [] : await this.describeConfigs([name], call);
+    // A producer may not read the settings of a topic that exists. Then those of this call count.
+    if (present?.error && present.error.code !== 'TOPIC_AUTHORIZATION_FAILED') throw present.error;
+    const key = 'max.compaction.lag.ms';
+    const lag = present?.entries.find((entry) => entry.name === key)?.value ?? configs[key];
     await this.#createKeyed(snapshotTableOf(name), 'table', {
       ...ofEvents,
       configs: lag === undefined ? {} : { 'max.compaction.lag.ms': lag },
@@ -245,7 +256,7 @@ export class Admin extends AccessAdmin {
     name: string,
     kind: string,
     options: KeyedTopicOptions,
-  ): Promise<{ topic: CreatedTopic; configs: NonNullable<TopicSpec['configs']> }> {
+  ): Promise<{ topic: CreatedTopic; configs: NonNullable<TopicSpec['configs']>; isNew: boolean }> {
     const { partitionCount = 1, replicationFactor = 0, configs = {}, ...call } = options;
     if ((configs['key.index'] ?? kind) !== kind)
       throw argumentError(`this call sets key.index=${kind}; leave it out of \`configs\``);
@@ -255,16 +266,13 @@ export class Admin extends AccessAdmin {
       call,
     );
     if (outcome!.error?.code !== 'TOPIC_ALREADY_EXISTS')
-      return { topic: only([outcome!]), configs };
-    const { entries } = only(await this.describeConfigs([name], call));
-    const present = Object.fromEntries(entries.map((entry) => [entry.name, entry.value]));
-    const found = present['key.index'] ?? 'none';
-    const { topicId, partitions } = await this.describeTopic(name, call);
+      return { topic: only([outcome!]), configs, isNew: true };
+    const { topicId, partitions, keyIndex: found = 'none' } = await this.describeTopic(name, call);
     const count = partitions.length;
     if (found === kind && count === (options.partitionCount ?? count)) {
       const replicas = partitions[0]!.replicaIds.length;
       const topic = { name, topicId, partitionCount: count, replicationFactor: replicas };
-      return { topic, configs: present };
+      return { topic, configs, isNew: false };
     }
     const difference =
       found === kind
@@ -281,9 +289,9 @@ export class Admin extends AccessAdmin {
     options: CallOptions = {},
   ): Promise<Outcome<{ readonly name: string }>[]> {
     this.#check('deleteTopics', options);
-    const request = { names: names.map(topicName) };
-    const answer = await this.#call(adminMethods.deleteTopics, request, options);
-    return answer.topics.map(topicOutcome);
+    const call = (some: readonly string[], limits: CallOptions) =>
+      this.#call(adminMethods.deleteTopics, { names: some }, limits);
+    return (await this.#withinQuota(names.map(topicName), call, options)).map(topicOutcome);
   }
 
   async deleteTopic(name: string, options: CallOptions = {}): Promise<void> {
@@ -316,9 +324,10 @@ export class Admin extends AccessAdmin {
     options: CallOptions & ValidateOption = {},
   ): Promise<Outcome<{ readonly name: string }>[]> {
     this.#check('createPartitions', options, 'validateOnly');
-    const request = { topics, validateOnly: options.validateOnly ?? false };
-    const answer = await this.#call(adminMethods.createPartitions, request, options);
-    return answer.topics.map(topicOutcome);
+    const { validateOnly = false } = options;
+    const call = (some: typeof topics, limits: CallOptions) =>
+      this.#call(adminMethods.createPartitions, { topics: some, validateOnly }, limits);
+    return (await this.#withinQuota(topics, call, options)).map(topicOutcome);
   }
 
   async describeConfigs(
@@ -722,6 +731,30 @@ export class Admin extends AccessAdmin {
     return this.#leaders.call(method, items, requestOf, isFinal, { timeoutMs, signal });
   }
 
+  /** Repeats the items that a broker has put off, for a quota or for stale metadata, while there is time. */
+  async #withinQuota<Item, Answer extends { readonly error?: ErrorMessage | undefined }>(
+    items: readonly Item[],
+    call: (items: Item[], limits: CallOptions) => Promise<{ readonly topics: readonly Answer[] }>,
+    options: CallOptions,
+  ): Promise<Answer[]> {
+    const { clock, timers, random } = this.#env;
+    const deadlineMs = clock.monotonicMs() + (options.timeoutMs ?? this.#timeoutMs);
+    const answers = [...(await call([...items], options)).topics];
+    for (let attempt = 0; ; attempt++) {
+      const left = [...answers.keys()].filter((at) => putOff.has(answers[at]!.error?.name ?? ''));
+      if (left.length === 0) return answers;
+      const waitMs = retryMs(attempt, random);
+      const timeoutMs = deadlineMs - clock.monotonicMs() - waitMs;
+      if (timeoutMs < LAST_ATTEMPT_MS) return answers;
+      await delay(waitMs, timers, options.signal);
+      const { topics } = await call(
+        left.map((at) => items[at]!),
+        { ...options, timeoutMs },
+      );
+      for (const [i, at] of left.entries()) answers[at] = topics[i]!;
+    }
+  }
+
   #call<Request, Response>(
     method: Method<Request, Response>,
     request: Request,
@@ -736,12 +769,19 @@ export class Admin extends AccessAdmin {
 
 /** Time limit per broker for a read that any broker can answer. */
 const READ_ATTEMPT_MS = 5_000;
+/** With less time than this, a repeated change might end with an unknown outcome. */
+const LAST_ATTEMPT_MS = 1_000;
+const putOff: ReadonlySet<string> = new Set<ErrorName>([
+  'THROTTLING_QUOTA_EXCEEDED',
+  'STALE_METADATA',
+]);
 
 /** Errors that mean that the partition's leader has changed or is about to. */
 const moving: ReadonlySet<string> = new Set<ErrorName>([
   'NOT_LEADER_OR_FOLLOWER',
   'LEADER_NOT_AVAILABLE',
   'OFFSET_NOT_AVAILABLE',
+  'STALE_METADATA',
 ]);
 
 function outcome<T extends { readonly error?: ErrorMessage | undefined }>(

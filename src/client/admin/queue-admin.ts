@@ -181,9 +181,10 @@ export class QueueAdmin {
     const obstacles = [
       ...topics
         .filter(({ error }) => error !== undefined)
-        .map(
-          ({ error }) =>
-            `${error!.message}; create the queue again with the topics that it is to read`,
+        .map(({ error }) =>
+          error!.code === 'UNKNOWN_TOPIC_OR_PARTITION'
+            ? `${error!.message}; create the queue again with the topics that it is to read`
+            : error!.message,
         ),
       ...names.flatMap((each) => {
         const { obstacle = 'no leader has loaded its jobs' } = byName.get(each) ?? {};

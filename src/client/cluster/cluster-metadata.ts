@@ -19,6 +19,8 @@ export interface TopicMetadata {
   readonly topicId: string;
   /** The same id as 16 bytes. */
   readonly topicIdBytes: Uint8Array;
+  /** The setting `key.index`. */
+  readonly keyIndex: string;
   /** By index. */
   readonly partitions: readonly PartitionLeader[];
   /** Monotonic time in ms of the request. Later changes may be missing. */
@@ -45,6 +47,8 @@ export const UNKNOWN_TOPIC_PATIENCE_MS: number = 3000;
  * came from a copy of the cluster, or the cluster was restored from a backup.
  */
 const CONTRADICTIONS = { count: 5, ms: 5000 };
+/** A final refusal stands for this long. Then the client asks again, as the right may have been granted. */
+export const REFUSAL_MS = 1000;
 /** A broker that takes longer is skipped: any other can answer as well. */
 const ATTEMPT_TIMEOUT_MS = 5000;
 
@@ -58,6 +62,8 @@ export class ClusterMetadata {
   readonly #channels: BrokerChannels;
   readonly #topics = new Map<string, TopicMetadata>();
   readonly #errors = new Map<string, VarveError>();
+  /** When the question was answered that brought each of these errors. */
+  readonly #errorTimes = new WeakMap<VarveError, number>();
   readonly #listeners = new Set<() => void>();
   /** By topic: consecutive responses that were older than the cache. */
   readonly #older = new Map<string, { count: number; readonly sinceMs: number }>();
@@ -82,7 +88,11 @@ export class ClusterMetadata {
 
   /** Why a topic is not known, or can no longer be found. */
   errorOf(name: string): VarveError | undefined {
-    return this.#errors.get(name);
+    const error = this.#errors.get(name);
+    if (error === undefined || error.retriable) return error;
+    return this.#env.clock.monotonicMs() - this.#errorTimes.get(error)! < REFUSAL_MS
+      ? error
+      : undefined;
   }
 
   /** Calls `listener` after each answer, and after each call that failed. */
@@ -210,16 +220,21 @@ export class ClusterMetadata {
         for (const nodeId of doubted) this.#doubted.add(nodeId);
         return;
       }
-      for (const name of names) this.#errors.set(name, asVarveError(error, name));
+      for (const name of names) this.#failed(name, asVarveError(error, name));
     }
     for (const listener of this.#listeners) listener();
   }
 
+  #failed(name: string, error: VarveError): void {
+    this.#errors.set(name, error);
+    this.#errorTimes.set(error, this.#env.clock.monotonicMs());
+  }
+
   #take(topic: TopicDescription, askedMs: number): void {
-    const { name, topicId } = topic;
+    const { name, topicId, keyIndex = 'none' } = topic;
     if (topic.error !== undefined) {
       this.#topics.delete(name);
-      this.#errors.set(name, describeError(topic));
+      this.#failed(name, describeError(topic));
       return;
     }
     this.#errors.delete(name);
@@ -237,7 +252,7 @@ export class ClusterMetadata {
     // One and the same topic never has fewer partitions than before.
     const partitions = [...told, ...(same?.partitions.slice(told.length) ?? [])];
     const topicIdBytes = same?.topicIdBytes ?? new Uint8Array(Buffer.from(topicId, 'base64url'));
-    this.#topics.set(name, { name, topicId, topicIdBytes, partitions, askedMs });
+    this.#topics.set(name, { name, topicId, topicIdBytes, keyIndex, partitions, askedMs });
   }
 
   #isOverruled(

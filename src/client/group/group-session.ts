@@ -1,7 +1,7 @@
 import { delay } from '../../env/abortable.ts';
 import type { Timer } from '../../env/ports.ts';
 import { Errors, type ProtocolError } from '../../model/errors.ts';
-import { groupMethods } from '../../rpc/api/services.ts';
+import { adminMethods, groupMethods } from '../../rpc/api/services.ts';
 import { errorOfRpcStatus } from '../../rpc/error-message.ts';
 import type {
   AssignedPartition,
@@ -17,7 +17,6 @@ import type { Logger } from '../../telemetry/logger.ts';
 import { retryMs } from '../backoff.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';
-import type { ClusterMetadata } from '../cluster/cluster-metadata.ts';
 import { closedError, errorOfMessage, errorOfStatus, VarveError } from '../errors.ts';
 import { partitionKey } from './member-state.ts';
 
@@ -35,7 +34,6 @@ export interface GroupSessionSettings {
 
 export interface GroupSessionParts {
   readonly channels: BrokerChannels;
-  readonly metadata: ClusterMetadata;
   readonly logger: Logger;
 }
 
@@ -234,22 +232,23 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
 
   async #connect(): Promise<void> {
     const { signal } = this.#over;
-    const { group, topics, requestTimeoutMs: timeoutMs } = this.#settings;
+    const { group, requestTimeoutMs: timeoutMs } = this.#settings;
     while (!signal.aborted && this.#stream === undefined) {
       try {
         if (this.#attempts > 0) {
           await delay(retryMs(this.#attempts - 1, this.#env.random), this.#env.timers, signal);
         }
         this.#attempts++;
-        const { channels, metadata } = this.#parts;
+        const { channels } = this.#parts;
         const request = { groupId: group };
         const options = { timeoutMs, attemptTimeoutMs: ATTEMPT_TIMEOUT_MS, signal };
         const { nodeId } = await channels.callAny(groupMethods.findCoordinator, request, options);
         if (signal.aborted) return;
         const channel = channels.channelOf(nodeId);
         if (channel === undefined) {
-          // The metadata brings the addresses of the brokers.
-          await metadata.refresh(topics[0] ?? '');
+          channels.learn(
+            (await channels.callAny(adminMethods.describeCluster, {}, options)).brokers,
+          );
           continue;
         }
         this.#openedMs = this.#env.clock.monotonicMs();

@@ -1,11 +1,9 @@
 import { partitionForKey } from '../../codec/murmur2.ts';
-import { adminMethods } from '../../rpc/api/services.ts';
 import type { KeyRead, KeyRecords } from '../../rpc/generated/varve/v1/key.ts';
 import type { CallOptions } from '../admin/admin-calls.ts';
 import { retryMs } from '../backoff.ts';
-import { isHopeless } from '../cluster/cluster-metadata.ts';
 import type { Deadline } from '../deadline.ts';
-import { argumentError, errorOfMessage, VarveError } from '../errors.ts';
+import { argumentError, VarveError } from '../errors.ts';
 import { topicName } from '../options.ts';
 import type { Serialization } from '../serializer.ts';
 import type { KeyClient } from './key-client.ts';
@@ -38,9 +36,6 @@ const kinds = {
   events: { noun: 'an event store', open: 'eventStore', create: 'createEventStore' },
   table: { noun: 'a table', open: 'table', create: 'createTable' },
 } as const;
-
-/** Any broker knows the settings of a topic, so one that takes longer is skipped. */
-const ATTEMPT_TIMEOUT_MS = 2_000;
 
 /** A topic with a key index, as one event store or table sees it. It stays bound to the id that it finds first. */
 export class KeyedTopic {
@@ -153,32 +148,13 @@ export class KeyedTopic {
     );
   }
 
-  /** The id comes first: if the topic is replaced between the two questions, no call with that id succeeds. */
   async #describe(): Promise<OpenTopic> {
-    const { metadata, channels, limits, env } = this.client.parts;
-    const { name } = this;
-    const timeoutMs = limits.requestTimeoutMs;
-    const startMs = env.clock.monotonicMs();
-    for (let skipped = 0; ; skipped++) {
-      const { topicId, partitions } = await metadata.load(name, { timeoutMs }).catch((error) => {
-        throw this.#explained(error);
-      });
-      const options = { timeoutMs, attemptTimeoutMs: ATTEMPT_TIMEOUT_MS, skipped };
-      const answer = await channels.callAny(
-        adminMethods.describeConfigs,
-        { topics: [name] },
-        options,
-      );
-      const { error, entries } = answer.topics[0]!;
-      if (error === undefined) {
-        const kind = entries.find((entry) => entry.name === 'key.index')?.value ?? 'none';
-        return { kind: this.#checkedKind(kind), topicId, partitionCount: partitions.length };
-      }
-      const failure = errorOfMessage(error, `topic ${name}`);
-      const isLagging = failure.code === 'UNKNOWN_TOPIC_OR_PARTITION';
-      if (!isLagging || isHopeless(failure, env.clock.monotonicMs() - startMs))
-        throw this.#explained(failure);
-    }
+    const { metadata, limits } = this.client.parts;
+    const loading = metadata.load(this.name, { timeoutMs: limits.requestTimeoutMs });
+    const { topicId, keyIndex, partitions } = await loading.catch((error) => {
+      throw this.#explained(error);
+    });
+    return { kind: this.#checkedKind(keyIndex), topicId, partitionCount: partitions.length };
   }
 
   /** Every kind of index can look a key up. */

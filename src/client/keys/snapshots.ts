@@ -102,6 +102,7 @@ export class Snapshots {
 const SETUP_ERRORS: ReadonlySet<unknown> = new Set([
   'UNKNOWN_TOPIC_OR_PARTITION',
   'INVALID_ARGUMENT',
+  'TOPIC_AUTHORIZATION_FAILED',
 ]);
 
 export const snapshotTableOf = (store: string): string => `${store}.snapshots`;
@@ -125,19 +126,27 @@ export async function eraseSnapshot(
 }
 
 /**
- * A broker describes topics from its own metadata, which may lag. A change is checked by the active controller, and
- * key.index=table passes that check only for a topic that has it.
+ * A broker describes topics from its own metadata, which may lag. The active controller checks a creation, so a dry
+ * run of one tells for sure that there is no table. A producer has the right to it.
  */
 async function isTable({ name, client }: KeyedTopic, options: CallOptions): Promise<boolean> {
-  const { channels, limits } = client.parts;
+  const { channels, metadata, limits } = client.parts;
   const { timeoutMs = limits.requestTimeoutMs, signal } = options;
   const { topics } = await channels.callAny(
-    adminMethods.alterConfigs,
-    { topics: [{ name, set: { 'key.index': 'table' }, unset: [] }], validateOnly: true },
+    adminMethods.createTopics,
+    {
+      topics: [{ name, partitionCount: 1, replicationFactor: 1, configs: {} }],
+      validateOnly: true,
+    },
     { timeoutMs, signal, attemptTimeoutMs: ATTEMPT_TIMEOUT_MS },
   );
   const { error } = topics[0]!;
-  if (error === undefined) return true;
-  if (error.name === 'UNKNOWN_TOPIC_OR_PARTITION' || error.name === 'INVALID_CONFIG') return false;
-  throw errorOfMessage(error, `topic ${name}`);
+  if (error?.name === 'TOPIC_ALREADY_EXISTS')
+    return (await metadata.load(name, { timeoutMs, signal })).keyIndex === 'table';
+  if (error?.retriable || error?.name === 'TOPIC_AUTHORIZATION_FAILED')
+    throw errorOfMessage(
+      error,
+      `the events are erased, but a snapshot in topic ${name} may remain`,
+    );
+  return false;
 }

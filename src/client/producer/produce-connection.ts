@@ -58,6 +58,8 @@ export class ProduceConnection implements TypedStreamEvents<ProduceResponse> {
   readonly #closed = Promise.withResolvers<void>();
   #correlationId = 0;
   #isWelcomed = false;
+  /** When the broker last said that it holds requests back for a quota. */
+  #throttledMs = Number.NEGATIVE_INFINITY;
   #mayWrite = true;
   #isClosing = false;
   #watch: Timer | undefined;
@@ -143,6 +145,8 @@ export class ProduceConnection implements TypedStreamEvents<ProduceResponse> {
   }
 
   onMessage(response: ProduceResponse): void {
+    if (this.#isWelcomed && response.correlationId === 0 && response.creditBytes === 0)
+      this.#throttledMs = this.#clock.monotonicMs();
     this.#isWelcomed = true;
     if (response.creditBytes > 0) this.#credit.grant(response.creditBytes);
     if (response.correlationId !== 0) this.#answered(response);
@@ -203,7 +207,7 @@ export class ProduceConnection implements TypedStreamEvents<ProduceResponse> {
   /** Since when the broker owes its greeting or an answer; undefined if it owes nothing. */
   get waitingSinceMs(): number | undefined {
     if (!this.#isWelcomed) return this.#openedMs;
-    for (const { sentMs } of this.#inFlight.values()) return sentMs;
+    for (const { sentMs } of this.#inFlight.values()) return Math.max(sentMs, this.#throttledMs);
     return undefined;
   }
 

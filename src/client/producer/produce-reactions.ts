@@ -25,6 +25,7 @@ const reactions: ReadonlyMap<number, ProduceReaction> = new Map(
       ['UNKNOWN_TOPIC_ID', 'refresh'],
       ['INCONSISTENT_TOPIC_ID', 'refresh'],
       ['BROKER_STOPPING', 'refresh'],
+      ['STALE_METADATA', 'refresh'],
       // A leader that is cut off from its followers waits for them, while another one leads.
       ['REQUEST_TIMED_OUT', 'refresh'],
       ['OUT_OF_ORDER_SEQUENCE_NUMBER', 'sequence'],
@@ -81,6 +82,10 @@ const appendedNothing: ReadonlySet<number> = new Set(
       'UNKNOWN_TOPIC_ID',
       'INCONSISTENT_TOPIC_ID',
       'BROKER_OVERLOADED',
+      'SASL_AUTHENTICATION_FAILED',
+      'LOGIN_EXPIRED',
+      'STALE_METADATA',
+      'THROTTLING_QUOTA_EXCEEDED',
       'DISK_FULL',
       'REQUEST_TOO_LARGE',
     ] satisfies ErrorName[]

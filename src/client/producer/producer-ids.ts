@@ -3,6 +3,7 @@ import { producerId } from '../../model/ids.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
 import { retryMs } from '../backoff.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';
+import { REFUSAL_MS } from '../cluster/cluster-metadata.ts';
 import { errorOfCall, VarveError } from '../errors.ts';
 import type { ProducerIdentity } from './producer-batch.ts';
 
@@ -38,7 +39,8 @@ export class ProducerIds {
 
   /** Why there is no id. */
   get error(): VarveError | undefined {
-    return this.#error;
+    const isOld = this.#env.clock.monotonicMs() - this.#askAtMs >= REFUSAL_MS;
+    return isOld && this.#error?.retriable === false ? undefined : this.#error;
   }
 
   /** When `ask` may be called again after a failure. */

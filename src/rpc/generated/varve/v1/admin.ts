@@ -101,6 +101,7 @@ export interface TopicDescription {
   readonly topicId: string;
   readonly internal: boolean;
   readonly partitions: readonly PartitionDescription[];
+  readonly keyIndex?: string | undefined;
 }
 
 export interface PartitionDescription {

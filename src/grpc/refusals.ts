@@ -1,0 +1,47 @@
+import { denial } from '../access/wording.ts';
+import type { UseCases } from '../broker/broker-api.ts';
+import type { Right } from '../model/acl.ts';
+import { ApiError, Errors, type ProtocolError } from '../model/errors.ts';
+import { toErrorMessage } from '../rpc/error-message.ts';
+import type { Error as ErrorMessage } from '../rpc/generated/varve/v1/error.ts';
+
+/** Answers one item of a request. A missing right spoils only this item, and any other error the whole call. */
+export function orDenied<T>(answer: () => T, denied: (error: ErrorMessage) => T): T {
+  try {
+    return answer();
+  } catch (error) {
+    if (!(error instanceof ApiError) || error.error.grpc !== 'PERMISSION_DENIED') throw error;
+    return denied(toErrorMessage(error.error, error.message));
+  }
+}
+
+/** The words for a denial that a use case has given as a bare code. */
+export function denialText(broker: UseCases, right: Right): string {
+  const { acl } = broker.explainAccess({ principal: '', host: '', ...right });
+  return denial(broker.describeCaller().principal, right, acl?.permission === 'deny').detail;
+}
+
+/** The outcome of a change of a group's offset in this topic. */
+export function offsetError(
+  broker: UseCases,
+  topic: string,
+  error: ProtocolError,
+): ErrorMessage | undefined {
+  if (error === Errors.NONE) return undefined;
+  if (error !== Errors.TOPIC_AUTHORIZATION_FAILED) return toErrorMessage(error);
+  return toErrorMessage(
+    error,
+    denialText(broker, { operation: 'Read', resource: 'topic', name: topic }),
+  );
+}
+
+/** Returns the test of whether the caller may learn the name of a topic. It holds for one answer. */
+export function topicFilter(broker: UseCases): (item: { readonly topic: string }) => boolean {
+  if (broker.describeCaller().mode !== 'enforce') return () => true;
+  const known = new Map<string, boolean>();
+  return ({ topic }) => {
+    if (!known.has(topic))
+      known.set(topic, broker.allowedOperations('topic', topic).includes('Describe'));
+    return known.get(topic)!;
+  };
+}

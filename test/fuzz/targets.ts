@@ -1,3 +1,4 @@
+import { authorizationTarget } from './authorization-target.ts';
 import { configTargets } from './config-targets.ts';
 import { controllerTargets } from './controller-targets.ts';
 import { fileTargets } from './file-targets.ts';
@@ -18,4 +19,5 @@ export const targets: readonly Target[] = [
   ...peerTargets,
   ...fileTargets,
   ...configTargets,
+  authorizationTarget,
 ];

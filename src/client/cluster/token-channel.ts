@@ -15,7 +15,7 @@ import { retryMs } from '../backoff.ts';
 import type { ClientEnv } from '../client-env.ts';
 import { type Token, type TokenSource, tokenFailure } from './token-source.ts';
 
-const PROLONG_TIMEOUT_MS = 5_000;
+const PROBE: CallOptions = { timeoutMs: 5_000 };
 const OPEN_AGAIN: RpcStatus = { ...rpcStatusOfError(Errors.LOGIN_EXPIRED), neverSent: true };
 
 /** A connection whose calls wait for a token, and whose streams go on under each new one. */
@@ -80,7 +80,8 @@ export class TokenChannel implements Channel {
   /** A stream that sends nothing, and closes when there is a token. Its owner then opens the next one. */
   #awaitToken(events: StreamEvents): MessageStream {
     const closed = Promise.withResolvers<RpcStatus>();
-    orAbort(this.#tokens.renew(), this.#closing.signal).then(
+    // The call shows whether the broker takes the new token. Else the owner would open streams for ever.
+    call(this, adminMethods.getCapabilities, {}, PROBE).then(
       () => closed.resolve(OPEN_AGAIN),
       (error: unknown) => closed.resolve(error instanceof RpcError ? error.status : OPEN_AGAIN),
     );
@@ -101,12 +102,7 @@ export class TokenChannel implements Channel {
       this.#streamCount > 0 && token === this.#tokens.current && !signal.aborted;
     for (let attempt = 0; isNeeded(); attempt++) {
       try {
-        await call(
-          this.#inner,
-          adminMethods.getCapabilities,
-          {},
-          { timeoutMs: PROLONG_TIMEOUT_MS },
-        );
+        await call(this.#inner, adminMethods.getCapabilities, {}, PROBE);
         return;
       } catch (error) {
         if (error instanceof RpcError && error.status.code === OPEN_AGAIN.code) return;

@@ -194,6 +194,8 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
     } catch (cause) {
       if (!VarveError.is(cause) || (written === undefined && cause.code !== 'OUTCOME_UNKNOWN'))
         throw cause;
+      // A repeat would meet the same refusal, and its message says that a snapshot may remain.
+      if (cause.code === 'TOPIC_AUTHORIZATION_FAILED') throw cause;
       // The marker has changed the version, so a repeat that expects the old one would not reach the snapshot.
       const message = `key ${shownKey(change.key)} of ${this.#topic.name} may be erased only in part; call \`erase\` again, without \`expected\``;
       throw new VarveError('OUTCOME_UNKNOWN', message, { cause, retriable: cause.retriable });

@@ -50,7 +50,7 @@ export class Snapshots {
     snapshotUsers.set(name, `${apply}`);
   }
 
-  /** Undefined if none fits. Throws if the table is missing or of another kind, which the program must mend. */
+  /** Undefined if none fits. Throws if the table is missing, of another kind or not allowed, which the program must mend. */
   async load({ bytes }: Key, topicId: string): Promise<Snapshot | undefined> {
     const table = this.#table;
     try {
@@ -62,7 +62,9 @@ export class Snapshots {
       const version = wholeNumber('the version of a snapshot', saved.version, { min: 0 });
       return { version, state: saved.tagged ? revive(saved.state) : saved.state };
     } catch (error) {
-      if (table.opened === undefined && SETUP_ERRORS.has(Object(error).code)) throw error;
+      const { code } = Object(error);
+      const isSetUpWrong = table.opened === undefined && SETUP_ERRORS.has(code);
+      if (isSetUpWrong || code === 'TOPIC_AUTHORIZATION_FAILED') throw error;
       this.#warn(error, 'a snapshot could not be loaded; the entity reads all events instead');
       return undefined;
     }
@@ -102,7 +104,6 @@ export class Snapshots {
 const SETUP_ERRORS: ReadonlySet<unknown> = new Set([
   'UNKNOWN_TOPIC_OR_PARTITION',
   'INVALID_ARGUMENT',
-  'TOPIC_AUTHORIZATION_FAILED',
 ]);
 
 export const snapshotTableOf = (store: string): string => `${store}.snapshots`;
@@ -117,12 +118,18 @@ export async function eraseSnapshot(
   options: CallOptions,
 ): Promise<void> {
   const table = tableOf(events);
-  if (!(await isTable(table, options))) return;
-  await Append.run(
-    table,
-    [{ key: table.codec.key(bytes), expected: 'any', values: [Buffer.from('{}')] }],
-    options,
-  );
+  try {
+    if (!(await isTable(table, options))) return;
+    await Append.run(
+      table,
+      [{ key: table.codec.key(bytes), expected: 'any', values: [Buffer.from('{}')] }],
+      options,
+    );
+  } catch (cause) {
+    if (!VarveError.is(cause) || cause.code !== 'TOPIC_AUTHORIZATION_FAILED') throw cause;
+    const message = `the events are erased, but a snapshot may remain until \`erase\` is called again: ${cause.message}`;
+    throw new VarveError(cause.code, message, { cause });
+  }
 }
 
 /**
@@ -144,9 +151,6 @@ async function isTable({ name, client }: KeyedTopic, options: CallOptions): Prom
   if (error?.name === 'TOPIC_ALREADY_EXISTS')
     return (await metadata.load(name, { timeoutMs, signal })).keyIndex === 'table';
   if (error?.retriable || error?.name === 'TOPIC_AUTHORIZATION_FAILED')
-    throw errorOfMessage(
-      error,
-      `the events are erased, but a snapshot in topic ${name} may remain`,
-    );
+    throw errorOfMessage(error, `topic ${name}`);
   return false;
 }

@@ -9,7 +9,8 @@ test('a large request begins 64 items in each turn, and answers each once', asyn
     run: async (item) => begun.push(item) - 1,
   };
   const stream = { send: (answers) => answered.push(...answers) > 0 };
-  const parts = { timers: { nextTurn: (fn) => turns.push(fn) }, maxUnansweredBytes: 1_000 };
+  const broker = { quotas: { charge: () => 0 } };
+  const parts = { broker, timers: { nextTurn: (fn) => turns.push(fn) }, maxUnansweredBytes: 1_000 };
   const items = Array.from({ length: 150 }, (_, item) => item);
   new ItemStream(service, stream, parts).onMessage(items);
   for (const count of [64, 128, 150]) {

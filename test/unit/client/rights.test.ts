@@ -1,0 +1,207 @@
+import { expect, test } from 'vitest';
+import type { Client } from '../../../src/client/client.ts';
+import type { Grant } from '../../../src/model/grants.ts';
+import { type SecuredWorld, securedWorld } from '../../support/secured-world.ts';
+
+type Rights = readonly Omit<Grant, 'user'>[];
+
+async function open(): Promise<SecuredWorld> {
+  const world = await securedWorld();
+  const { run, admin, root } = world;
+  await run(admin.createTopic({ name: 't' }));
+  await run(admin.createEventStore('e', { snapshots: true }));
+  await run(admin.createTable('k'));
+  await run(admin.createQueue('q', { topics: ['t'], attempts: 1 }));
+  await run(root.producer().send({ topic: 't', value: 'x' }));
+  return world;
+}
+
+const first = (items: AsyncIterable<unknown>) => items[Symbol.asyncIterator]().next();
+const entity = (client: Client) =>
+  client
+    .eventStore('e', { value: 'string' })
+    .entity({ initial: 0, apply: (sum) => sum + 1, snapshots: { every: 1, schema: 1 } });
+
+async function work(client: Client, outcome: () => void = () => {}): Promise<void> {
+  const queue = client.queue('q');
+  await queue.run(() => {
+    void queue.close();
+    outcome();
+  });
+}
+
+async function member(client: Client, options: object): Promise<void> {
+  const consumer = client.consumer({ group: 'g', topics: ['t'], ...options });
+  await consumer.run(() => consumer.stop());
+  await consumer.commit();
+  await consumer.lag();
+}
+
+const WRITER = { producer: 't' };
+const READER = { consumer: 't' };
+
+/** Each feature with the least that it needs. */
+const features: readonly (readonly [string, Rights, (client: Client) => Promise<unknown>])[] = [
+  ['send', [WRITER], (c) => c.producer().send({ topic: 't', value: 'y' })],
+  ['schedule', [WRITER], (c) => c.producer().schedule({ topic: 't', value: 'y', delayMs: 5 })],
+  ['createTopic', [{ producer: 'n' }], (c) => c.admin().createTopic({ name: 'n' })],
+  ['consumer', [READER], (c) => first(c.consumer({ topics: ['t'], from: 'earliest' }))],
+  ['replay', [READER], (c) => first(c.replay('t'))],
+  [
+    'projection',
+    [READER],
+    (c) => c.projection('t', { initial: 0, apply: (sum) => sum + 1 }).caughtUp,
+  ],
+  ['group', [READER, { group: 'g' }], (c) => member(c, {})],
+  ['worker', [READER, { group: 'q' }], (c) => work(c)],
+  [
+    'append',
+    [{ producer: 'e' }],
+    (c) => c.eventStore('e', { value: 'string' }).append('a', ['x'], { expected: 'any' }),
+  ],
+  [
+    'append with a version',
+    [{ producer: 'e' }, { consumer: 'e' }],
+    (c) => c.eventStore('e', { value: 'string' }).append('a', ['x'], { expected: 'none' }),
+  ],
+  ['read', [{ consumer: 'e' }], (c) => first(c.eventStore('e').read('a'))],
+  [
+    'entity',
+    [{ producer: 'e*' }, { consumer: 'e' }, { consumer: 'e.snapshots' }],
+    (c) => entity(c).handle('a', () => ['x']),
+  ],
+  ['erase', [{ producer: 'e' }, { producer: 'e.snapshots' }], (c) => c.eventStore('e').erase('a')],
+  [
+    'createEventStore again',
+    [{ producer: 'e' }, { producer: 'e.snapshots' }],
+    (c) => c.admin().createEventStore('e', { snapshots: true }),
+  ],
+  ['put', [{ producer: 'k' }], (c) => c.table('k', { value: 'string' }).put('a', 'x')],
+  ['get', [{ consumer: 'k' }], (c) => c.table('k').get('a')],
+  ['findByKey', [{ consumer: 'k' }], (c) => c.findByKey('k', 'a')],
+  ['describeQueue', [{ group: 'q' }], (c) => c.admin().describeQueue('q')],
+];
+
+/** These use more rights if they have them. */
+const ASK_FOR_MORE = ['createEventStore again', 'describeQueue'];
+const DENIAL = /User:\w+ lacks the right .*; to grant it, run: varve acl grant /;
+
+test.for(features)(
+  '%s works with its roles, and fails at once without any of them',
+  async ([name, rights, use]) => {
+    const world = await open();
+    for (const at of rights.keys()) {
+      const client = await world.user(`lacking${at}`, ...rights.toSpliced(at, 1));
+      const beganMs = world.elapsedMs();
+      const { code, message } = await world.failure(use(client));
+      expect({ code, message }).toEqual({
+        code: expect.stringMatching(/_AUTHORIZATION_FAILED$/),
+        message: expect.stringMatching(DENIAL),
+      });
+      expect(world.elapsedMs() - beganMs).toBeLessThan(1000);
+    }
+    const { log } = world.cluster.servers.node(1);
+    const client = await world.user('ann', ...rights);
+    await world.run(use(client));
+    await world.run(client.close());
+    expect(world.cluster.errors).toEqual([]);
+    // Else the audit log of a cluster that is being secured would never be quiet.
+    const denials = log.filter((line) => /"denial".*User:ann/.test(JSON.stringify(line)));
+    if (!ASK_FOR_MORE.includes(name)) expect(denials).toEqual([]);
+  },
+);
+
+test('a redrive needs the settings of the queue, and its dead letters', async () => {
+  const world = await open();
+  await world.run(
+    work(world.root, () => {
+      throw new Error('no');
+    }),
+  );
+  await world.pass(1000);
+  const client = await world.user(
+    'ann',
+    { operation: ['Read', 'Delete'], topic: 'q.dead-letters' },
+    { group: 'q' },
+  );
+  expect((await world.failure(client.admin().redrive('q'))).message).toMatch(DENIAL);
+  await world.grant('ann', { operation: 'AlterConfigs', group: 'q' });
+  expect(await world.run(client.admin().redrive('q'))).toBe(1);
+});
+
+test.for<[string, Rights, (client: Client) => Promise<unknown>]>([
+  ['a consumer', [READER], (c) => Array.fromAsync(c.consumer({ topics: ['t'] }))],
+  [
+    'a member',
+    [READER, { group: 'g' }],
+    (c) => c.consumer({ group: 'g', topics: ['t'] }).run(() => {}),
+  ],
+  ['a worker', [READER, { group: 'q' }], (c) => c.queue('q').run(() => {})],
+  ['a subscription', [{ consumer: 'e' }], (c) => Array.fromAsync(c.eventStore('e').subscribe('a'))],
+])('%s fails when a right is revoked, or its user is deleted', async ([, rights, use]) => {
+  for (const right of [...rights, undefined]) {
+    const world = await open();
+    const running = use(await world.user('ann', ...rights)).catch((error: Error) => error.message);
+    await world.pass(2000);
+    if (right === undefined) await world.run(world.admin.deleteUser('ann'));
+    else await world.run(world.admin.revoke({ user: 'ann', ...right }));
+    expect(await world.run(running)).toMatch(right ? DENIAL : /has been deleted|password is wrong/);
+  }
+});
+
+test('a producer that was refused sends again once it has the right', async () => {
+  const world = await open();
+  const producer = (await world.user('ann', { operation: 'Describe', topic: 't' })).producer();
+  const send = () => producer.send({ topic: 't', value: 'y' });
+  for (let round = 0; round < 2; round++) {
+    expect((await world.failure(send())).message).toMatch(DENIAL);
+    await world.pass(70_000);
+    await world.grant('ann', WRITER);
+    await world.pass(2000);
+    await world.run(send());
+    await world.run(world.admin.revoke({ user: 'ann', ...WRITER }));
+  }
+});
+
+test('a refused commit names the right', async () => {
+  const world = await open();
+  const client = await world.user('ann', { group: 'g' }, { operation: 'Describe', topic: 't' });
+  const [reset] = await world.run(
+    client.admin().resetGroupOffsets('g', [{ topic: 't', to: 'latest' }]),
+  );
+  expect(reset!.error!.message).toMatch(/varve acl grant ann --operation Read --topic t$/);
+});
+
+test('a member with a pattern, and who describes its group, see only their topics', async () => {
+  const world = await open();
+  const { run, admin, root } = world;
+  await run(admin.createTopic({ name: 't-hidden' }));
+  await run(root.producer().send({ topic: 't-hidden', value: 'x' }));
+  const client = await world.user('ann', READER, { group: 'g' });
+  const consumer = client.consumer({ group: 'g', topics: /^t/ });
+  const read: string[] = [];
+  void consumer.run(({ topic }) => void read.push(topic));
+  await world.pass(5000);
+  expect(read).toEqual(['t']);
+  expect(JSON.stringify(await run(client.admin().describeGroup('g')))).not.toContain('hidden');
+  await world.grant('ann', { consumer: 't-hidden' });
+  await world.pass(5000);
+  expect(read).toEqual(['t', 't-hidden']);
+});
+
+test('one hidden topic spoils only its own item', async () => {
+  const world = await open();
+  const admin = (await world.user('ann', { operation: 'All', topic: 't' })).admin();
+  const places = ['k', 't'].map((topic) => ({ topic, partition: 0 }));
+  for (const items of [
+    admin.describeTopics(['k', 't']),
+    admin.describeConfigs(['k', 't']),
+    admin.describeReplicas(places),
+  ]) {
+    const outcomes = await world.run<readonly { error?: { code: string } | undefined }[]>(items);
+    expect(outcomes.map(({ error }) => error?.code)).toEqual([
+      'TOPIC_AUTHORIZATION_FAILED',
+      undefined,
+    ]);
+  }
+});

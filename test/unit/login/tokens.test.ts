@@ -1,0 +1,177 @@
+import { createHmac, generateKeyPairSync, type KeyObject, sign } from 'node:crypto';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { expect, onTestFinished, test } from 'vitest';
+import { parseSettings } from '../../../src/config/parse-settings.ts';
+import type { Timers } from '../../../src/env/ports.ts';
+import { CheckQueue } from '../../../src/login/check-queue.ts';
+import { ExpiredToken, LoginError } from '../../../src/login/login.ts';
+import { type LoginConfig, loginSettings } from '../../../src/login/login-config.ts';
+import { checkTokenSettings, Tokens } from '../../../src/login/tokens.ts';
+import { type LogLine, recordingLogger } from '../../support/recording-logger.ts';
+
+const NOW = 1_800_000_000;
+const [first, second] = [1, 2].map(() => generateKeyPairSync('ec', { namedCurve: 'P-256' }));
+const jwk = (key: KeyObject, kid: string) => ({ ...key.export({ format: 'jwk' }), kid });
+const encoded = (part: unknown): string => Buffer.from(JSON.stringify(part)).toString('base64url');
+const CLAIMS = { iss: 'https://issuer.test', aud: 'varve', sub: 'ann', exp: NOW + 3600 };
+const CONFIG: LoginConfig = {
+  ...parseSettings(loginSettings, new Map()),
+  ...{
+    jwksUrl: new URL('keys.json', import.meta.url).href,
+    issuer: CLAIMS.iss,
+    audiences: ['varve'],
+  },
+};
+
+function token(claims: object = {}, header: object = {}, key = first!.privateKey): string {
+  const signed = `${encoded({ alg: 'ES256', kid: '1', ...header })}.${encoded({ ...CLAIMS, ...claims })}`;
+  const signature = sign('sha256', Buffer.from(signed), { key, dsaEncoding: 'ieee-p1363' });
+  return `${signed}.${signature.toString('base64url')}`;
+}
+
+function open(config: Partial<LoginConfig> = {}) {
+  const state = {
+    passedMs: 0,
+    reads: 0,
+    keys: [jwk(first!.publicKey, '1')] as object[] | undefined,
+  };
+  const clock = { wallMs: () => NOW * 1000 + state.passedMs, monotonicMs: () => state.passedMs };
+  const timers = { after: (_: number, fn: () => void) => setImmediate(fn) } as unknown as Timers;
+  const readFile = async (): Promise<Uint8Array> => {
+    state.reads++;
+    if (state.keys === undefined) throw new Error('ENOENT');
+    return Buffer.from(JSON.stringify({ keys: state.keys }));
+  };
+  const log: LogLine[] = [];
+  const parts = { clock, files: { readFile }, logger: recordingLogger(log) };
+  const tokens = new Tokens({ ...CONFIG, ...config }, parts, new CheckQueue({ clock, timers }));
+  return { state, log, check: (text: string) => tokens.check('10.0.0.1', text) };
+}
+
+/** A provider on this machine, which counts its requests. */
+async function provider(answer: () => object | undefined) {
+  const asked: string[] = [];
+  const server = createServer(({ url }, response) => {
+    asked.push(url!);
+    response.writeHead(answer() === undefined ? 503 : 200).end(JSON.stringify(answer()));
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => server.close().closeAllConnections());
+  return { asked, url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/keys` };
+}
+
+test('a token names its user behind a prefix, and lasts until its expiry with the skew', async () => {
+  const login = { principal: 'User:oidc:ann', expiresMs: (NOW + 3630) * 1000 };
+  expect(await open().check(token({ aud: ['other', 'varve'] }))).toEqual(login);
+});
+
+const unsigned = (alg: string): string => `${encoded({ alg, kid: '1' })}.${encoded(CLAIMS)}`;
+const publicPem = first!.publicKey.export({ type: 'spki', format: 'pem' });
+const withPublicKey = createHmac('sha256', publicPem).update(unsigned('HS256')).digest('base64url');
+const [head, , signature] = token().split('.');
+
+test.for<[string, string, string]>([
+  ['alg none', `${unsigned('none')}.`, 'must be signed with'],
+  ['alg None', `${unsigned('None')}.`, 'must be signed with'],
+  ['no alg', token({}, { alg: undefined }), 'must be signed with'],
+  ['HS256 with the public key', `${unsigned('HS256')}.${withPublicKey}`, 'must be signed with'],
+  ['an algorithm that is not listed', token({}, { alg: 'ES384' }), 'must be signed with'],
+  ['the algorithm of another kind of key', token({}, { alg: 'RS256' }), 'names no key'],
+  ['an empty signature', `${unsigned('ES256')}.`, 'signature of the token is wrong'],
+  [
+    'a signature of zeros',
+    `${unsigned('ES256')}.${'A'.repeat(86)}`,
+    'signature of the token is wrong',
+  ],
+  ['changed claims', `${head}.${encoded({ ...CLAIMS, sub: 'root' })}.${signature}`, 'is wrong'],
+  ['another key', token({}, {}, second!.privateKey), 'signature of the token is wrong'],
+  [
+    'a key of its own',
+    token({}, { jwk: jwk(second!.publicKey, '1') }, second!.privateKey),
+    'is wrong',
+  ],
+  ['an unknown kid', token({}, { kid: '../../keys' }), 'names no key'],
+  ['an unknown critical header', token({}, { crit: ['x'], x: 1 }), 'no signed JSON Web Token'],
+  ['another issuer', token({ iss: 'https://issuer.test.evil' }), '"iss"'],
+  ['no issuer', token({ iss: undefined }), '"iss"'],
+  ['another audience', token({ aud: ['varve2'] }), '"aud"'],
+  ['no audience', token({ aud: undefined }), '"aud"'],
+  ['no expiry', token({ exp: undefined }), '"exp"'],
+  ['an expiry that is text', token({ exp: `${NOW + 60}` }), '"exp"'],
+  ['an expiry in the past', token({ exp: NOW - 31 }), 'has expired'],
+  ['a start in the future', token({ nbf: NOW + 31 }), '"nbf"'],
+  ['no subject', token({ sub: undefined }), 'no claim "sub"'],
+  ['a subject that is a list', token({ sub: ['root'] }), 'no claim "sub"'],
+  ['a subject with a line break', token({ sub: 'a\nb' }), 'no user may have'],
+  ['one part', 'opaque-secret', 'no signed JSON Web Token'],
+  ['five parts', `${token()}.a.b`, 'no signed JSON Web Token'],
+  ['too many characters', token({ more: 'x'.repeat(20_000) }), 'at most'],
+])('a token with %s is refused, and is not repeated', async ([, text, reason]) => {
+  const error = await open()
+    .check(text)
+    .catch((thrown: Error) => thrown);
+  expect(error).toBeInstanceOf(LoginError);
+  expect((error as Error).message).toContain(reason);
+  expect((error as Error).message).not.toContain(text.slice(-13));
+});
+
+test.for(['*', 'ANONYMOUS'])('without a prefix the subject %s is refused', async (sub) => {
+  await expect(open({ subjectPrefix: '' }).check(token({ sub }))).rejects.toThrow(
+    'no user may have',
+  );
+});
+
+test('a cluster without the address of the keys refuses every token', async () => {
+  await expect(open({ jwksUrl: '' }).check(token())).rejects.toThrow('takes no tokens');
+});
+
+test('the broker asks no address that a token names', async () => {
+  const { url, asked } = await provider(() => ({ keys: [jwk(second!.publicKey, '2')] }));
+  const text = token({}, { kid: '2', jku: url, x5u: url }, second!.privateKey);
+  await expect(open().check(text)).rejects.toThrow('names no key');
+  expect(asked).toEqual([]);
+});
+
+test('a token that has passed is refused after its expiry', async () => {
+  const { state, check } = open();
+  const text = token({ exp: NOW + 10 });
+  await check(text);
+  state.passedMs = 41_000;
+  await expect(check(text)).rejects.toBeInstanceOf(ExpiredToken);
+});
+
+test('after a rotation the new key counts, and the old one no longer', async () => {
+  const { state, check } = open();
+  const [old, fresh] = [token(), token({}, { kid: '2' }, second!.privateKey)];
+  await check(old);
+  await expect(check(fresh)).rejects.toThrow('names no key');
+  state.keys = [jwk(second!.publicKey, '2')];
+  state.passedMs = 5_000;
+  await check(fresh);
+  await expect(check(token({ sub: 'bob' }))).rejects.toThrow('names no key');
+  state.passedMs = 600_000;
+  await expect(check(old)).rejects.toThrow('names no key');
+});
+
+test('while the provider is down, clients are told to retry, and it is not flooded', async () => {
+  let keys: object | undefined;
+  const { url, asked } = await provider(() => keys);
+  const { state, check, log } = open({ jwksUrl: url });
+  for (let i = 0; i < 5; i++)
+    await expect(check(token())).rejects.toMatchObject({ error: { retriable: true } });
+  expect([asked.length, log.length]).toEqual([1, 1]);
+  keys = { keys: state.keys };
+  state.passedMs = 5_000;
+  expect(await check(token())).toMatchObject({ principal: 'User:oidc:ann' });
+});
+
+test.for<[Partial<LoginConfig>, string]>([
+  [{ jwksUrl: 'http://issuer.test/keys' }, 'jwks.endpoint.url'],
+  [{ jwksUrl: 'keys.json' }, 'jwks.endpoint.url'],
+  [{ issuer: '' }, 'expected.issuer'],
+  [{ audiences: [] }, 'expected.audience'],
+])('the settings %j are refused', ([config, key]) => {
+  expect(() => checkTokenSettings({ ...CONFIG, ...config })).toThrow(key);
+});

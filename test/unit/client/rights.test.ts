@@ -22,12 +22,9 @@ const entity = (client: Client) =>
     .eventStore('e', { value: 'string' })
     .entity({ initial: 0, apply: (sum) => sum + 1, snapshots: { every: 1, schema: 1 } });
 
-async function work(client: Client, outcome: () => void = () => {}): Promise<void> {
+async function work(client: Client): Promise<void> {
   const queue = client.queue('q');
-  await queue.run(() => {
-    void queue.close();
-    outcome();
-  });
+  await queue.run(() => void queue.close());
 }
 
 async function member(client: Client, options: object): Promise<void> {
@@ -113,12 +110,10 @@ test.for(features)(
 
 test('a redrive needs the settings of the queue, and its dead letters', async () => {
   const world = await open();
-  await world.run(
-    work(world.root, () => {
-      throw new Error('no');
-    }),
-  );
-  await world.pass(1000);
+  const queue = world.root.queue('q');
+  void queue.run((job) => job.reject('no'));
+  await world.pass(2000);
+  await world.run(queue.close());
   const client = await world.user(
     'ann',
     { operation: ['Read', 'Delete'], topic: 'q.dead-letters' },
@@ -204,4 +199,32 @@ test('one hidden topic spoils only its own item', async () => {
       undefined,
     ]);
   }
+});
+
+test('a broker that may have missed a revocation holds sends and reads up, and fails none', async () => {
+  const world = await securedWorld({
+    nodes: 2,
+    settings: { 'access.max.staleness.ms': '2000', 'broker.session.timeout.ms': '60000' },
+  });
+  const { run, pass, admin, root, cluster } = world;
+  await run(admin.createTopic({ name: 't', partitionCount: 2, replicationFactor: 1 }));
+  const { partition } = (await run(admin.describeTopic('t'))).partitions.find(
+    ({ leaderId }) => leaderId === 2,
+  )!;
+  const producer = root.producer();
+  const send = () => producer.send({ topic: 't', partition, value: 'x' });
+  await run(send());
+  const consumer = root.consumer({ topics: ['t'], from: 'earliest' });
+  const offsets: number[] = [];
+  void Array.fromAsync(consumer, ({ offset }) => offsets.push(offset));
+  cluster.servers.wires.cut(...(cluster.addresses as [string, string]));
+  await pass(5000);
+  const sending = send();
+  expect(await run(admin.listTopics())).toHaveLength(1);
+  await pass(5000);
+  expect(offsets).toEqual([0]);
+  cluster.servers.wires.mend();
+  await run(sending);
+  await pass(2000);
+  expect(offsets).toEqual([0, 1]);
 });

@@ -30,7 +30,7 @@ import {
   type ProduceOptions,
   type ProduceResult,
 } from '../produce.ts';
-import { onCluster, onTopic, onTopicWithId } from './rights.ts';
+import { onCluster, onGroup, onTopic, onTopicWithId } from './rights.ts';
 import {
   allowedItems,
   type Context,
@@ -188,7 +188,10 @@ export const recordUseCases: UseCaseTable<RecordUseCases> = {
     async run(context) {
       const { access, caller, producerIds } = context;
       // As in Kafka since 2.8, whoever may write any topic needs no right on the cluster.
-      const mayWrite = access.has(caller, { ...onTopic('Write', ''), isOnAny: true });
+      // AlterConfigs on a queue is the right to write its redrive topic.
+      const mayWrite = [onTopic('Write', ''), onGroup('AlterConfigs', '')].some((right) =>
+        access.has(caller, { ...right, isOnAny: true }),
+      );
       if (!mayWrite)
         demand(context, [
           {

@@ -1,15 +1,32 @@
+import type {
+  AccessExplanation,
+  AccessMode,
+  Quota,
+  UserDescription,
+} from '../client/admin/access-admin.ts';
 import type { ConfigEntry, QuorumDescription } from '../client/admin/admin.ts';
 import type { GroupDescription, GroupListing } from '../client/admin/group-admin.ts';
 import type { QueueDescription } from '../client/admin/queue-admin.ts';
 import type { Ailment } from '../metadata/partition-health.ts';
+import type { Acl, Operation, Resource } from '../model/acl.ts';
 import type { PartitionDescription } from '../rpc/generated/varve/v1/admin.ts';
 
 /**
  * The calls of the page: `POST api/NAME` with JSON in both directions. Page and node come from one
  * build, so this is no public API. A number that is not known is `null`.
  */
-export interface Api {
-  node(input: Nothing): NodeView;
+export interface Api extends LoginApi, UserApi {}
+
+/** The calls that need no login. */
+export interface LoginApi {
+  visitor(input: Nothing): VisitorView;
+  login(input: { name: string; password: string }): Nothing;
+  logout(input: Nothing): Nothing;
+  beginOidc(input: Nothing): { url: string };
+  finishOidc(input: { query: string }): Nothing;
+}
+
+export interface UserApi {
   cluster(input: Nothing): ClusterView;
   quorum(input: Nothing): QuorumDescription;
   brokerSettings(input: { nodeId: number }): readonly ConfigEntry[];
@@ -22,6 +39,10 @@ export interface Api {
   group(input: { group: string }): GroupView;
   queues(input: Nothing): readonly QueueRow[];
   queue(input: { queue: string }): QueueDescription;
+  users(input: { part?: string | undefined }): Some<UserDescription>;
+  acls(input: AclQuery): Some<Acl>;
+  quotas(input: { part?: string | undefined }): Some<Quota>;
+  explain(input: Question): AccessExplanation;
   preview(input: { change: ChangeName; input: unknown }): Preview & { token: string };
   confirm(input: { token: string }): { done: string };
 }
@@ -37,6 +58,50 @@ export interface NodeView {
   readonly nodeId: number;
   readonly version: string;
   readonly isReadOnly: boolean;
+}
+
+export interface VisitorView {
+  readonly ways: {
+    readonly isNeeded: boolean;
+    /** False if a login would cross the network without TLS. */
+    readonly isPrivate: boolean;
+    readonly byPassword: boolean;
+    readonly byOidc: boolean;
+  };
+  /** The browser has a cookie whose login no longer holds. */
+  readonly hasEnded: boolean;
+  /** Null for a stranger. */
+  readonly inside: InsideView | null;
+}
+
+export interface InsideView extends NodeView {
+  /** Null without a login. */
+  readonly principal: string | null;
+  readonly mode: AccessMode;
+  /** Changes with the visitor's rights. */
+  readonly rights: string;
+}
+
+/** A part of a list that may be long. */
+export interface Some<Row> {
+  readonly rows: readonly Row[];
+  readonly hasMore: boolean;
+}
+
+export interface AclQuery {
+  readonly user?: string | undefined;
+  readonly resource?: Resource | undefined;
+  /** Selects the ACLs that apply to this name: by itself, by a prefix or by `*`. */
+  readonly name?: string | undefined;
+}
+
+export interface Question {
+  /** By default the visitor. */
+  readonly user?: string | undefined;
+  readonly host?: string | undefined;
+  readonly operation: Operation;
+  readonly resource: Resource;
+  readonly name?: string | undefined;
 }
 
 /** What a partition, a topic or the cluster holds, counting one replica. */
@@ -195,7 +260,14 @@ export type ClusterChange =
   | 'removeVoter'
   | 'transferLeadership'
   | 'upgradeCluster';
-export type ChangeName = TopicChange | GroupChange | QueueChange | ClusterChange;
+export type AccessChange =
+  | 'createUser'
+  | 'setPassword'
+  | 'deleteUser'
+  | 'grant'
+  | 'revoke'
+  | 'setQuota';
+export type ChangeName = TopicChange | GroupChange | QueueChange | ClusterChange | AccessChange;
 
 /** What a change would do. */
 export interface Preview {

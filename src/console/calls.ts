@@ -1,24 +1,27 @@
 import * as v from 'valibot';
 import type { Client } from '../client/client.ts';
 import type { ClientEnv } from '../client/client-env.ts';
+import { OPERATIONS, RESOURCES } from '../model/acl.ts';
 import { formatAddress } from '../rpc/address.ts';
 import type { Logger } from '../telemetry/logger.ts';
-import type { Api, ChangeName, NodeView, Output } from './api.ts';
-import { succeeded } from './change.ts';
+import { accessChanges } from './access-changes.ts';
+import type { ChangeName, NodeView, Output, Some, UserApi } from './api.ts';
+import { type Call, call } from './call.ts';
+import { type Change, succeeded } from './change.ts';
 import { clusterChanges } from './cluster-changes.ts';
-import type { Confirmations } from './confirmations.ts';
 import { groupChanges } from './group-changes.ts';
 import {
-  type Fields,
+  aclName,
   group,
   nodeId,
   offset,
   offsetOrTime,
-  parse,
+  oneOf,
   partition,
   queue,
   text,
   topic,
+  user,
 } from './inputs.ts';
 import { readMessage, readMessages } from './messages.ts';
 import { queueChanges } from './queue-changes.ts';
@@ -27,35 +30,33 @@ import type { Session } from './session.ts';
 import { topicChanges } from './topic-changes.ts';
 import { clusterView, groupsView, groupView, queuesView, topicsView, topicView } from './views.ts';
 
-/** What the console needs from its node. */
-export interface ConsoleParts {
+export interface CallContext {
   readonly node: NodeView;
   readonly env: ClientEnv;
   readonly logger: Logger;
-  /** Opens a client that first asks the broker with this advertised address, or else this node. */
-  connect(address?: string): Promise<Client>;
-}
-
-export interface CallContext extends ConsoleParts {
   readonly session: Session;
-  readonly confirmations: Confirmations;
-  /** The address of the browser. */
-  readonly peer: string;
+  readonly who: { readonly principal: string; readonly host: string };
+  /** Opens a client of the visitor that first asks the broker with this advertised address. */
+  connect(address: string, isPolling: boolean): Promise<Client>;
   /** Aborts when the browser no longer waits for the answer. */
   readonly signal: AbortSignal;
 }
 
-type Call<Answer> = (input: unknown, context: CallContext) => Promise<Answer>;
+/** The most users, ACLs or quotas in one answer. */
+const ROWS_MAX = 500;
 
-const call =
-  <Entries extends v.ObjectEntries, Answer>(
-    entries: Entries,
-    answer: (input: Fields<Entries>, context: CallContext) => Promise<Answer>,
-  ): Call<Answer> =>
-  async (input, context) =>
-    answer(parse(entries, input), context);
+const some = <Row>(rows: readonly Row[]): Some<Row> => ({
+  rows: rows.slice(0, ROWS_MAX),
+  hasMore: rows.length > ROWS_MAX,
+});
 
-const changes = { ...topicChanges, ...groupChanges, ...queueChanges, ...clusterChanges };
+const has = (name: string | undefined, part: string): boolean =>
+  name?.toLowerCase().includes(part.toLowerCase()) ?? false;
+
+export const changes: Readonly<Record<ChangeName, Change>> = {
+  ...{ ...topicChanges, ...groupChanges, ...queueChanges },
+  ...{ ...clusterChanges, ...accessChanges },
+};
 const changeNames = Object.keys(changes) as ChangeName[];
 const offsets = v.optional(
   v.record(
@@ -66,19 +67,21 @@ const offsets = v.optional(
 );
 const sought = v.optional(text(1, 1024));
 
-export const calls: { readonly [Name in keyof Api]: Call<Output<Name>> } = {
-  node: call({}, async (_, { node }) => node),
+export const calls: { readonly [Name in keyof UserApi]: Call<Output<Name>, CallContext> } = {
   cluster: call({}, (_, { session }) => clusterView(session)),
-  quorum: call({}, (_, { session }) => session.admin.describeQuorum()),
+  quorum: call({}, (_, { session }) => session.polling.describeQuorum()),
   topics: call({}, (_, { session }) => topicsView(session)),
   topic: call({ topic }, ({ topic }, { session }) => topicView(session, topic)),
   groups: call({}, (_, { session }) => groupsView(session)),
   group: call({ group }, ({ group }, { session }) => groupView(session, group)),
   queues: call({}, (_, { session }) => queuesView(session)),
-  queue: call({ queue }, ({ queue }, { session }) => session.admin.describeQueue(queue)),
+  queue: call({ queue }, ({ queue }, { session }) =>
+    session.adminFor('queue', queue).describeQueue(queue),
+  ),
 
   topicSettings: call({ topic }, async ({ topic }, { session }) => {
-    const [configs] = succeeded(await session.admin.describeConfigs([topic]));
+    const admin = session.adminFor('topicSettings', topic);
+    const [configs] = succeeded(await admin.describeConfigs([topic]));
     return configs!.entries;
   }),
 
@@ -86,7 +89,7 @@ export const calls: { readonly [Name in keyof Api]: Call<Output<Name>> } = {
     const { brokers } = await session.admin.describeCluster();
     const broker = brokers.find((each) => each.nodeId === nodeId);
     if (broker === undefined) throw new Refusal(404, `broker ${nodeId} is not in service`);
-    const client = await connect(formatAddress(broker));
+    const client = await connect(formatAddress(broker), session.isRepeat('brokerSettings', nodeId));
     try {
       return (await client.admin().describeBrokerConfigs()).entries;
     } finally {
@@ -105,11 +108,47 @@ export const calls: { readonly [Name in keyof Api]: Call<Output<Name>> } = {
       cursor: offsets,
       since: offsets,
     },
-    (query, { session: { client }, env, signal }) => readMessages(query, { client, env, signal }),
+    (query, { session, env, signal }) =>
+      readMessages(query, { client: session.clientFor('messages', query.topic), env, signal }),
   ),
 
   message: call({ topic, partition, offset }, (place, { session: { client }, env, signal }) =>
     readMessage(place, { client, env, signal }),
+  ),
+
+  users: call({ part: sought }, async ({ part = '' }, { session }) => {
+    const users = await session.adminFor('users').listUsers();
+    return some(users.filter(({ name }) => has(name, part)));
+  }),
+
+  acls: call(
+    { user: v.optional(user), resource: v.optional(oneOf(RESOURCES)), name: v.optional(aclName) },
+    async ({ user: principal, resource, name }, { session }) => {
+      const filter = { principal, resource, name, pattern: 'match' };
+      return some(await session.adminFor('acls').listAcls(filter, { limit: ROWS_MAX + 1 }));
+    },
+  ),
+
+  quotas: call({ part: sought }, async ({ part = '' }, { session }) => {
+    const quotas = await session.adminFor('quotas').listQuotas();
+    return some(
+      quotas.filter(({ user, clientId, ip }) =>
+        [user, clientId, ip].some((name) => has(name, part)),
+      ),
+    );
+  }),
+
+  explain: call(
+    {
+      ...{ user: v.optional(user), host: v.optional(text(1, 64)), name: v.optional(aclName) },
+      ...{ operation: oneOf(OPERATIONS), resource: oneOf(RESOURCES) },
+    },
+    ({ resource, name, ...who }, { session }) => {
+      if (name === undefined && resource !== 'cluster') throw new Refusal(400, 'name is missing');
+      const field = resource === 'transactional-id' ? 'transactionalId' : resource;
+      const question = { ...who, [field]: resource === 'cluster' || name };
+      return session.adminFor('explain', who.user ?? '').explainAccess(question);
+    },
   ),
 
   preview: call(
@@ -117,17 +156,18 @@ export const calls: { readonly [Name in keyof Api]: Call<Output<Name>> } = {
       change: v.picklist(changeNames, `must be one of ${changeNames.join(', ')}`),
       input: v.unknown(),
     },
-    async ({ change, input }, { node, session, confirmations }) => {
+    async ({ change, input }, { node, session }) => {
       if (node.isReadOnly) throw new Refusal(403, 'console.read.only forbids changes');
       const plan = await changes[change](input, session);
       const { apply: _, ...preview } = plan;
-      return { ...preview, token: confirmations.offer(plan) };
+      return { ...preview, token: session.confirmations.offer(plan) };
     },
   ),
 
-  confirm: call({ token: text(1, 64) }, async ({ token }, { confirmations, logger, peer }) => {
-    const plan = confirmations.take(token);
-    logger.info({ change: plan.summary, peer }, 'a change was confirmed in the console');
+  confirm: call({ token: text(1, 64) }, async ({ token }, { session, logger, who }) => {
+    const plan = session.confirmations.take(token);
+    const { principal, host: peer } = who;
+    logger.info({ change: plan.summary, principal, peer }, 'a change was confirmed in the console');
     return { done: await plan.apply() };
   }),
 };

@@ -1,15 +1,9 @@
 import type { ObjectEntries } from 'valibot';
 import type { Outcome } from '../client/admin/admin-calls.ts';
-import type { Preview } from './api.ts';
+import type { Plan } from './confirmations.ts';
 import { type Fields, parse } from './inputs.ts';
-import { Refusal } from './refusal.ts';
+import { isDenial, Refusal } from './refusal.ts';
 import type { Session } from './session.ts';
-
-/** A change that is checked and waits for its confirmation. */
-export interface Plan extends Preview {
-  /** Makes the change, and says what it has done. */
-  apply(): Promise<string>;
-}
 
 /** Checks an input and makes a plan of it. It changes nothing. */
 export type Change = (input: unknown, session: Session) => Promise<Plan>;
@@ -28,7 +22,8 @@ export const DRY_RUN: { readonly validateOnly: true } = { validateOnly: true };
 export function succeeded<T>(outcomes: readonly Outcome<T>[]): readonly T[] {
   const errors = outcomes.flatMap(({ error }) => error ?? []);
   if (errors.length === 0) return outcomes;
-  if (outcomes.length === 1) throw errors[0]!;
+  if (outcomes.length === 1 || (errors.length === outcomes.length && errors.every(isDenial)))
+    throw errors[0]!;
   throw new Refusal(409, `${errors.length} of ${outcomes.length} failed. ${errors[0]!.message}`);
 }
 

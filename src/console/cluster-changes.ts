@@ -2,7 +2,8 @@ import * as v from 'valibot';
 import type { Admin, ReassignmentRequest } from '../client/admin/admin.ts';
 import { partitionName, type TopicPartition } from '../model/ids.ts';
 import type { ClusterChange } from './api.ts';
-import { type Change, change, counted, DRY_RUN, type Plan, riskOf, succeeded } from './change.ts';
+import { type Change, change, counted, DRY_RUN, riskOf, succeeded } from './change.ts';
+import type { Plan } from './confirmations.ts';
 import { list, nodeId, partition, text, topic } from './inputs.ts';
 import { Refusal } from './refusal.ts';
 

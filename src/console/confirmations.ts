@@ -1,10 +1,16 @@
 import type { ClientEnv } from '../client/client-env.ts';
 import { randomId } from '../env/random-id.ts';
-import type { Plan } from './change.ts';
+import type { Preview } from './api.ts';
 import { Refusal } from './refusal.ts';
 
 const VALID_MS = 5 * 60_000;
 const WAITING_MAX = 32;
+
+/** A change that is checked and waits for its confirmation. */
+export interface Plan extends Preview {
+  /** Makes the change, and says what it has done. */
+  apply(): Promise<string>;
+}
 
 /**
  * The plans that wait for a confirmation, each under a random token. A token works once and for its

@@ -4,7 +4,19 @@ export interface HttpAnswer {
   readonly status: number;
   readonly type: string;
   readonly body: string;
-  readonly headers?: Readonly<Record<string, string>>;
+  readonly headers?: Readonly<Record<string, string | string[]>>;
+}
+
+/** How a request has reached the node. */
+export interface Route {
+  /** The IP address of the browser. */
+  readonly host: string;
+  /** The browser speaks TLS, to the node or to a trusted proxy. */
+  readonly isEncrypted: boolean;
+  /** It is encrypted, or comes from this machine. */
+  readonly isPrivate: boolean;
+  /** The settings ask for a login, whatever `access.mode` is. */
+  readonly needsLogin: boolean;
 }
 
 /**

@@ -22,6 +22,11 @@ export function whole(min: number, max: number = 2 ** 31 - 1): Schema<number> {
 export const list = <T>(item: Schema<T>, max: number): Schema<T[]> =>
   v.pipe(v.array(item, 'must be a list'), v.maxLength(max, `may have at most ${max} items`));
 
+export const oneOf = <const Word extends string>(words: readonly Word[]): Schema<Word> =>
+  v.picklist(words, `must be one of ${words.join(', ')}`);
+
+export const user: Schema<string> = text(1, 1024);
+export const aclName: Schema<string> = text(1, 1024);
 export const topic: Schema<string> = text(1, 249);
 export const group: Schema<string> = text(1, 32_767);
 export const queue: Schema<string> = text(1, 249);

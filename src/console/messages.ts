@@ -13,7 +13,7 @@ import type { Input, Message, MessagePage, MessageQuery } from './api.ts';
 import { partitionsOf } from './inputs.ts';
 import { PartitionScan, type ScanParts } from './partition-scan.ts';
 import { matcherOf, messageOf, WHOLE } from './record-view.ts';
-import { Refusal } from './refusal.ts';
+import { isDenial, Refusal } from './refusal.ts';
 import { BRIEFLY } from './usage.ts';
 
 const PAGE_SIZE = 50;
@@ -78,8 +78,7 @@ async function finderOf(
   { client, signal }: Reading,
 ): Promise<ScanParts['find']> {
   if (key === undefined) return undefined;
-  const [described] = await client.admin().describeConfigs([topic], BRIEFLY);
-  const kind = described?.entries?.find(({ name }) => name === 'key.index')?.value;
+  const { keyIndex: kind } = await client.admin().describeTopic(topic, BRIEFLY);
   if (kind !== 'events' && kind !== 'lookup') return undefined;
   return (partition, low, high) =>
     client.findByKey(topic, Buffer.from(key), {
@@ -182,7 +181,7 @@ async function findRanges(
 
 /** A failure of the cluster costs a page only the partitions that it concerns. */
 function warn(warnings: Set<string>, error: unknown): void {
-  if (!VarveError.is(error)) throw error;
+  if (!VarveError.is(error) || isDenial(error)) throw error;
   warnings.add(`Some messages are missing: ${error.message}`);
 }
 

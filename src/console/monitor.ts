@@ -5,6 +5,7 @@ import type { Clock } from '../env/ports.ts';
 import { partitionName, type TopicPartition } from '../model/ids.ts';
 import type { QueueRow, Usage } from './api.ts';
 import { History } from './history.ts';
+import { deadOf, isHeldUp } from './obstacles.ts';
 import { Samples } from './samples.ts';
 import { topicPages } from './topic-pages.ts';
 import {
@@ -81,8 +82,8 @@ export class Monitor {
     await this.queues.take(new Set(queues.map(({ name }) => name)), async (name) => {
       const queue = await orNothing(this.#admin.describeQueue(name, BRIEFLY));
       if (queue === undefined) return undefined;
-      const { waiting, running, retrying, dead, obstacles } = queue;
-      return { waiting, running, retrying, dead, isHeldUp: obstacles.length > 0 };
+      const { waiting, running, retrying } = queue;
+      return { waiting, running, retrying, dead: deadOf(queue), isHeldUp: isHeldUp(queue) };
     });
   }
 }

@@ -2,7 +2,9 @@ import type { Admin } from '../client/admin/admin.ts';
 import type { Client } from '../client/client.ts';
 import type { ClientEnv } from '../client/client-env.ts';
 import { delay } from '../env/abortable.ts';
+import { RecentMap } from '../model/recent-map.ts';
 import type { Logger } from '../telemetry/logger.ts';
+import { Confirmations } from './confirmations.ts';
 import { Monitor } from './monitor.ts';
 import { orNothing } from './usage.ts';
 
@@ -11,43 +13,103 @@ const SAMPLE_MS = 5_000;
 const FIRST_SAMPLES_MS = [1_000, 1_000, 2_000];
 /** How long the first view waits for figures. After that it is shown without them. */
 const FIRST_VIEW_MS = 300;
+const ASKED_MAX = 200;
 
-/** What the console holds while it is in use: a client of the cluster and a running monitor. */
+/** Both have the visitor's rights. What `polling` is denied stays out of the audit log. */
+export interface Clients {
+  readonly client: Client;
+  readonly polling: Client;
+}
+
+/** What a session has learnt under one version of its visitor's rights. */
+interface Knowledge {
+  readonly rights: string;
+  readonly monitor: Monitor;
+  readonly sampled: Promise<unknown>;
+  readonly asked: RecentMap<string, true>;
+  readonly ending: AbortController;
+}
+
+/** What the console holds for one visitor: clients of the cluster, a running monitor, and previews. */
 export class Session {
   readonly client: Client;
   readonly admin: Admin;
-  readonly monitor: Monitor;
-  /** Resolves when the first samples are there, or after `FIRST_VIEW_MS`. */
-  readonly sampled: Promise<unknown>;
+  /** For what the console asks by itself. */
+  readonly polling: Admin;
+  readonly confirmations: Confirmations;
+  readonly #pollingClient: Client;
   readonly #env: ClientEnv;
   readonly #logger: Logger;
-  readonly #closing = new AbortController();
+  #known: Knowledge;
 
-  constructor(client: Client, env: ClientEnv, logger: Logger) {
+  constructor({ client, polling }: Clients, rights: string, env: ClientEnv, logger: Logger) {
     this.client = client;
     this.admin = client.admin();
-    this.monitor = new Monitor(this.admin, env.clock);
+    this.polling = polling.admin();
+    this.confirmations = new Confirmations(env);
+    this.#pollingClient = polling;
     this.#env = env;
     this.#logger = logger;
+    this.#known = this.#begin(rights);
+  }
+
+  get monitor(): Monitor {
+    return this.#known.monitor;
+  }
+
+  /** Resolves when the first samples are there, or after `FIRST_VIEW_MS`. */
+  get sampled(): Promise<unknown> {
+    return this.#known.sampled;
+  }
+
+  /** Forgets all samples if the rights have changed: even a total can tell of what is hidden now. */
+  follow(rights: string): void {
+    if (rights === this.#known.rights || this.#known.ending.signal.aborted) return;
+    this.#known.ending.abort();
+    this.#known = this.#begin(rights);
+  }
+
+  /** Whether the visitor has asked this before. Only the first time is their own act; then the page polls. */
+  isRepeat(...question: readonly (string | number)[]): boolean {
+    const key = question.join(' ');
+    const isKnown = this.#known.asked.get(key) ?? false;
+    this.#known.asked.set(key, true);
+    return isKnown;
+  }
+
+  clientFor(...question: readonly string[]): Client {
+    return this.isRepeat(...question) ? this.#pollingClient : this.client;
+  }
+
+  adminFor(...question: readonly string[]): Admin {
+    return this.isRepeat(...question) ? this.polling : this.admin;
+  }
+
+  async close(): Promise<void> {
+    const { ending } = this.#known;
+    ending.abort();
+    const now = { signal: ending.signal };
+    await Promise.all([this.client.close(now), this.#pollingClient.close(now)]);
+  }
+
+  #begin(rights: string): Knowledge {
+    const monitor = new Monitor(this.polling, this.#env.clock);
+    const ending = new AbortController();
     const first = Promise.all([
-      this.#repeat(() => this.monitor.sampleTopics()),
-      this.#repeat(() => this.monitor.sampleGroups()),
-      this.#repeat(() => this.monitor.sampleQueues()),
+      this.#repeat(() => monitor.sampleTopics(), ending.signal),
+      this.#repeat(() => monitor.sampleGroups(), ending.signal),
+      this.#repeat(() => monitor.sampleQueues(), ending.signal),
     ]);
-    this.sampled = Promise.race([first, delay(FIRST_VIEW_MS, env.timers)]);
+    const sampled = Promise.race([first, delay(FIRST_VIEW_MS, this.#env.timers)]);
+    return { rights, monitor, sampled, asked: new RecentMap(ASKED_MAX), ending };
   }
 
-  close(): Promise<void> {
-    this.#closing.abort();
-    return this.client.close({ signal: this.#closing.signal });
-  }
-
-  async #repeat(sample: () => Promise<void>, round = 0): Promise<void> {
+  async #repeat(sample: () => Promise<void>, signal: AbortSignal, round = 0): Promise<void> {
     await orNothing(sample()).catch((err: unknown) =>
       this.#logger.error({ err }, 'the console could not sample the cluster'),
     );
-    delay(FIRST_SAMPLES_MS[round] ?? SAMPLE_MS, this.#env.timers, this.#closing.signal).then(
-      () => this.#repeat(sample, round + 1),
+    delay(FIRST_SAMPLES_MS[round] ?? SAMPLE_MS, this.#env.timers, signal).then(
+      () => this.#repeat(sample, signal, round + 1),
       () => {},
     );
   }

@@ -21,7 +21,11 @@ import { BRIEFLY, lagOf, measureLogs, totalOf, usageOf } from './usage.ts';
 
 const TROUBLED_MAX = 200;
 
-export async function clusterView({ admin, monitor, sampled }: Session): Promise<ClusterView> {
+export async function clusterView({
+  polling: admin,
+  monitor,
+  sampled,
+}: Session): Promise<ClusterView> {
   const [cluster] = await Promise.all([admin.describeCluster(), sampled]);
   const partitions: PartitionState[] = [];
   const totals: Usage[] = [];
@@ -50,7 +54,11 @@ export async function clusterView({ admin, monitor, sampled }: Session): Promise
   };
 }
 
-export async function topicsView({ admin, monitor, sampled }: Session): Promise<TopicRow[]> {
+export async function topicsView({
+  polling: admin,
+  monitor,
+  sampled,
+}: Session): Promise<TopicRow[]> {
   await sampled;
   const rows: TopicRow[] = [];
   for await (const topics of topicPages(admin)) {
@@ -62,7 +70,9 @@ export async function topicsView({ admin, monitor, sampled }: Session): Promise<
   return rows;
 }
 
-export async function topicView({ admin, monitor }: Session, name: string): Promise<TopicView> {
+export async function topicView(session: Session, name: string): Promise<TopicView> {
+  const { monitor } = session;
+  const admin = session.adminFor('topic', name);
   const topic = await admin.describeTopic(name);
   const logs = await measureLogs(admin, [topic]);
   const partitions = statesOf(topic).map((state) => {
@@ -77,7 +87,11 @@ export async function topicView({ admin, monitor }: Session, name: string): Prom
   return { ...topicRow(topic, partitions), partitions, rates: monitor.rates.of(name) };
 }
 
-export async function groupsView({ admin, monitor, sampled }: Session): Promise<Output<'groups'>> {
+export async function groupsView({
+  polling: admin,
+  monitor,
+  sampled,
+}: Session): Promise<Output<'groups'>> {
   const [{ groups, errors }] = await Promise.all([admin.listGroups(BRIEFLY), sampled]);
   return {
     groups: groups.map((listing) => {
@@ -93,12 +107,16 @@ export async function groupsView({ admin, monitor, sampled }: Session): Promise<
   };
 }
 
-export async function groupView({ admin, monitor }: Session, groupId: string): Promise<GroupView> {
-  const group = await admin.describeGroup(groupId);
-  return { ...group, lag: lagOf(group), lags: monitor.lags.of(groupId) };
+export async function groupView(session: Session, groupId: string): Promise<GroupView> {
+  const group = await session.adminFor('group', groupId).describeGroup(groupId);
+  return { ...group, lag: lagOf(group), lags: session.monitor.lags.of(groupId) };
 }
 
-export async function queuesView({ admin, monitor, sampled }: Session): Promise<QueueRow[]> {
+export async function queuesView({
+  polling: admin,
+  monitor,
+  sampled,
+}: Session): Promise<QueueRow[]> {
   const [queues] = await Promise.all([admin.listQueues(), sampled]);
   return queues.map(({ name, topics }) => ({
     ...{ name, topics, waiting: null, running: null, retrying: null, dead: null, isHeldUp: false },

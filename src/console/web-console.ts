@@ -1,125 +1,166 @@
 import type { IncomingMessage } from 'node:http';
 import { VarveError } from '../client/errors.ts';
 import { orAbort } from '../env/abortable.ts';
-import type { Timer } from '../env/ports.ts';
-import type { Api } from './api.ts';
-import { type ConsoleParts, calls } from './calls.ts';
-import { Confirmations } from './confirmations.ts';
+import { ApiError } from '../model/errors.ts';
+import type { LoginApi, NodeView, UserApi } from './api.ts';
+import { calls } from './calls.ts';
+import type { ConsoleConfig } from './console-config.ts';
+import { Gate, type Visit } from './gate.ts';
 import { checkHost, checkOrigin, SECURITY_HEADERS } from './guard.ts';
-import type { HttpAnswer } from './http-answer.ts';
+import type { HttpAnswer, Route } from './http-answer.ts';
+import { loginCalls } from './login-calls.ts';
+import { Oidc, type OidcParts } from './oidc.ts';
 import { type PageFiles, pageFiles } from './page-files.ts';
-import { Refusal } from './refusal.ts';
-import { Session } from './session.ts';
+import { isDenial, Refusal } from './refusal.ts';
+import { type SessionParts, Sessions } from './sessions.ts';
+import { Slots } from './slots.ts';
 
 const BODY_BYTES_MAX = 1024 * 1024;
-const CALLS_MAX = 24;
-/** Calls that read records take memory and time from the broker. */
-const READS_MAX = 4;
+const LOGIN_BYTES_MAX = 8 * 1024;
 /** Shorter than the HTTP listener's idle timeout. */
 const CALL_MS = 25_000;
-/** After this long without a call the console stops sampling and drops its client. */
-const IDLE_MS = 15 * 60_000;
+
+/** What the console needs from its node. */
+export type ConsoleParts = SessionParts & OidcParts & { readonly node: NodeView };
 
 /** Answers the requests of browsers: the files of the page, and its calls. */
 export class WebConsole {
-  readonly #allowedHosts: readonly string[];
+  readonly #config: ConsoleConfig;
   readonly #parts: ConsoleParts;
-  readonly #confirmations: Confirmations;
-  readonly #free = { calls: CALLS_MAX, reads: READS_MAX };
+  readonly #gate: Gate;
+  readonly #oidc: Oidc | undefined;
+  readonly #sessions: Sessions;
+  readonly #calls = new Slots(24, 16);
+  /** Calls that read records take memory and time from the broker. */
+  readonly #reads = new Slots(4, 3);
+  /** By address. Strangers have slots of their own, so that they hold up nobody who is logged in. */
+  readonly #logins = new Slots(32, 4);
   #files: Promise<PageFiles> | undefined;
-  #session: Promise<Session> | undefined;
-  #idle: Timer | undefined;
 
-  constructor(allowedHosts: readonly string[], parts: ConsoleParts) {
-    this.#allowedHosts = allowedHosts;
+  constructor(config: ConsoleConfig, parts: ConsoleParts) {
+    this.#config = config;
     this.#parts = parts;
-    this.#confirmations = new Confirmations(parts.env);
+    this.#gate = new Gate(config, parts);
+    this.#oidc = config.oidcIssuer === '' ? undefined : new Oidc(config, parts);
+    this.#sessions = new Sessions(config.sessionsMax, parts);
   }
 
   /** @param gone fires when the browser has gone away */
-  async answer(request: IncomingMessage, path: string, gone: AbortSignal): Promise<HttpAnswer> {
+  async answer(
+    request: IncomingMessage,
+    path: string,
+    route: Route,
+    gone: AbortSignal,
+  ): Promise<HttpAnswer> {
     const name = /^\/console\/api\/(.*)/.exec(path)?.[1];
     const methods = name === undefined ? ['GET', 'HEAD'] : ['POST'];
     const headers = { ...SECURITY_HEADERS, allow: methods.join(', ') };
     const type = 'application/json; charset=utf-8';
+    const visit = { ...route, headers: request.headers };
     try {
-      checkHost(request.headers, this.#allowedHosts);
+      checkHost(request.headers, this.#config.allowedHosts);
       if (!methods.includes(request.method ?? '')) throw new Refusal(405, `use ${methods[0]}`);
-      if (name === undefined) return { status: 200, headers, ...(await this.#file(path)) };
+      if (name === undefined) return { status: 200, headers, ...(await this.#file(path, visit)) };
       checkOrigin(request.headers);
-      const body = JSON.stringify(await this.#call(name, request, gone));
-      return { status: 200, headers, type, body };
+      const cookies: string[] = [];
+      const answer = Object.hasOwn(loginCalls, name)
+        ? await this.#loginCall(name as keyof LoginApi, request, visit, cookies)
+        : await this.#call(name, request, visit, gone);
+      const body = JSON.stringify(answer);
+      return { status: 200, headers: { ...headers, 'set-cookie': cookies }, type, body };
     } catch (error) {
       const { status, message } = refusalOf(error, gone);
       return { status, headers, type, body: JSON.stringify({ error: message }) };
     }
   }
 
-  /** Ends the session. A later call begins a new one. */
-  async release(): Promise<void> {
-    const session = this.#session;
-    this.#session = undefined;
-    this.#idle?.cancel();
-    await session?.then((open) => open.close()).catch(() => {});
+  /** Closes all sessions. A later call begins a new one. */
+  release(): Promise<void> {
+    return this.#sessions.close();
   }
 
-  async #file(path: string): Promise<Pick<HttpAnswer, 'type' | 'body'>> {
+  async #file(path: string, visit: Visit): Promise<Pick<HttpAnswer, 'type' | 'body'>> {
     // The first sample is taken while the browser loads the page. A call reports a failure.
-    if (path === '/') this.#use().catch(() => {});
+    if (path === '/') (async () => this.#sessions.of(this.#gate.admit(visit)))().catch(() => {});
     this.#files ??= pageFiles();
     const file = (await this.#files)[path];
     if (file === undefined) throw new Refusal(404, 'the console has no such file; open /');
     return file;
   }
 
-  async #call(name: string, request: IncomingMessage, gone: AbortSignal): Promise<unknown> {
+  async #loginCall(
+    name: keyof LoginApi,
+    request: IncomingMessage,
+    visit: Visit,
+    cookies: string[],
+  ): Promise<unknown> {
+    const input = await readJson(request, LOGIN_BYTES_MAX);
+    // These two wait for nothing, and must work while others guess passwords.
+    const free =
+      name === 'visitor' || name === 'logout' ? undefined : this.#logins.take(visit.host);
+    try {
+      return await loginCalls[name](input, {
+        ...{ config: this.#config, node: this.#parts.node, access: this.#parts.access() },
+        ...{ gate: this.#gate, oidc: this.#oidc, sessions: this.#sessions, visit, cookies },
+      });
+    } finally {
+      free?.();
+    }
+  }
+
+  async #call(
+    name: string,
+    request: IncomingMessage,
+    visit: Visit,
+    gone: AbortSignal,
+  ): Promise<unknown> {
+    const { id, login } = this.#gate.admit(visit);
     if (!Object.hasOwn(calls, name)) throw new Refusal(404, 'the console has no such call');
-    const kind = name === 'messages' || name === 'message' ? 'reads' : 'calls';
-    if (this.#free[kind] === 0) throw new Refusal(429, 'the console is busy; try again');
+    const slots = name === 'messages' || name === 'message' ? this.#reads : this.#calls;
+    const free = slots.take(id === '' ? undefined : login.principal);
     const late = new AbortController();
     const timer = this.#parts.env.timers.after(CALL_MS, () => {
       const doubt = name === 'confirm' ? '; the change may still be made' : '';
       late.abort(new Refusal(504, `the cluster did not answer in ${CALL_MS / 1000} s${doubt}`));
     });
     const signal = AbortSignal.any([gone, late.signal]);
-    this.#free[kind]--;
     // The slot stays taken until the work ends, even if the browser has gone.
-    const work = this.#run(name as keyof Api, request, signal).finally(() => {
-      this.#free[kind]++;
+    const work = this.#run(name as keyof UserApi, request, visit, signal).finally(() => {
+      free();
       timer.cancel();
     });
     return await orAbort(work, signal);
   }
 
-  async #run(name: keyof Api, request: IncomingMessage, signal: AbortSignal): Promise<unknown> {
-    return await calls[name](await readJson(request), {
-      ...this.#parts,
-      session: await this.#use(),
-      confirmations: this.#confirmations,
-      peer: request.socket.remoteAddress ?? '',
-      signal,
-    });
-  }
-
-  #use(): Promise<Session> {
-    const { env, logger, connect } = this.#parts;
-    this.#idle?.cancel();
-    this.#idle = env.timers.after(IDLE_MS, () => void this.release());
-    this.#session ??= connect().then(
-      (client) => new Session(client, env, logger),
-      (error: unknown) => {
-        this.#session = undefined;
-        throw error;
-      },
-    );
-    return this.#session;
+  async #run(
+    name: keyof UserApi,
+    request: IncomingMessage,
+    visit: Visit,
+    signal: AbortSignal,
+  ): Promise<unknown> {
+    const input = await readJson(request, BODY_BYTES_MAX);
+    // The login may have ended while the body arrived.
+    const visitor = this.#gate.admit(visit);
+    const { node, env, logger, connect } = this.#parts;
+    const who = { principal: visitor.login.principal, host: visitor.host };
+    try {
+      return await calls[name](input, {
+        ...{ node, env, logger, who, signal },
+        session: await this.#sessions.of(visitor),
+        connect: (address, isPolling) => connect({ ...who, isPolling }, address),
+      });
+    } catch (error) {
+      // The end of a login closes its clients, and explains their errors best.
+      if (VarveError.is(error)) this.#gate.admit(visit);
+      throw error;
+    }
   }
 }
 
-async function readJson(request: IncomingMessage): Promise<unknown> {
+async function readJson(request: IncomingMessage, maxBytes: number): Promise<unknown> {
   // Node reads no more than the length that a request has declared.
-  if (!(Number(request.headers['content-length']) <= BODY_BYTES_MAX)) {
-    throw new Refusal(413, `a call must declare a length of at most ${BODY_BYTES_MAX} bytes`);
+  if (!(Number(request.headers['content-length']) <= maxBytes)) {
+    throw new Refusal(413, `a call must declare a length of at most ${maxBytes} bytes`);
   }
   try {
     const bytes = Buffer.concat(await request.toArray());
@@ -133,7 +174,11 @@ async function readJson(request: IncomingMessage): Promise<unknown> {
 function refusalOf(error: unknown, gone: AbortSignal): Refusal {
   if (error instanceof Refusal) return error;
   if (gone.aborted && error === gone.reason) return new Refusal(408, 'the browser has gone away');
+  // A login has failed.
+  if (error instanceof ApiError)
+    return new Refusal(error.error.retriable ? 503 : 401, error.message);
   if (!VarveError.is(error)) throw error;
+  if (isDenial(error)) return new Refusal(403, error.message);
   const isMissing = ['UNKNOWN_TOPIC_OR_PARTITION', 'GROUP_ID_NOT_FOUND', 'UNKNOWN_QUEUE'].includes(
     error.code,
   );

@@ -1,7 +1,11 @@
+import type { BrokerApi } from '../broker/broker-api.ts';
+import type { BrokerServices } from '../broker/broker-services.ts';
 import { type Client, openClient } from '../client/client.ts';
+import type { AccessView } from '../console/gate.ts';
+import type { ConsoleCaller } from '../console/sessions.ts';
 import type { Env } from '../env/ports.ts';
 import { listedBrokers, type MetadataImage } from '../metadata/image.ts';
-import { ANONYMOUS } from '../model/caller.ts';
+import { EVERY_USER } from '../model/acl.ts';
 import type { NodeId } from '../model/ids.ts';
 import { formatAddress } from '../rpc/address.ts';
 import { onBehalfOf } from '../rpc/callers.ts';
@@ -20,13 +24,16 @@ import { relayedPath, serveRelay } from './relay.ts';
 
 /** The parts of a node that serves. */
 export interface ServingNode {
-  readonly broker: { readonly nodeId: NodeId; readonly image: MetadataImage };
+  readonly broker: {
+    readonly nodeId: NodeId;
+    readonly image: MetadataImage;
+    readonly api: Pick<BrokerApi, 'logins'>;
+    readonly services: Pick<BrokerServices, 'access' | 'metadata'>;
+  };
   readonly handlers: ServerHandlers;
   readonly peers: NodeChannels | undefined;
 }
 
-/** The console has no login, so all its visitors are one caller. */
-const VISITOR = { principal: ANONYMOUS, clientId: 'varve-console', host: '' };
 const SELF = 'this-node:1';
 const REQUEST_TIMEOUT_MS = 15_000;
 const REQUEST_BYTES_MAX = 16 * 1024 * 1024;
@@ -38,6 +45,7 @@ const REQUEST_BYTES_MAX = 16 * 1024 * 1024;
 export async function openConsoleClient(
   { broker, handlers, peers }: ServingNode,
   { env, logger }: { readonly env: Env; readonly logger: Logger },
+  caller: ConsoleCaller,
   first: string = SELF,
 ): Promise<Client> {
   const onUnexpectedError = (err: unknown): void => logger.error({ err }, 'unexpected error');
@@ -48,7 +56,7 @@ export async function openConsoleClient(
   await inside.listen(SELF, relay, { maxMessageBytes: REQUEST_BYTES_MAX });
   const self = broker.image.brokers.get(broker.nodeId);
   const ownAddress = self && formatAddress(self);
-  const named = onBehalfOf(VISITOR);
+  const named = onBehalfOf({ ...caller, clientId: 'varve-console' });
 
   function connect(address: string, options: ConnectOptions): Channel {
     const isSelf = address === SELF || address === ownAddress;
@@ -74,6 +82,31 @@ export async function openConsoleClient(
     { brokers: [first], requestTimeoutMs: REQUEST_TIMEOUT_MS },
     { env, transport: { connect } },
   );
+}
+
+export function accessOf({ broker: { nodeId, api, services } }: ServingNode): AccessView {
+  const { access, cluster } = services.metadata.image;
+  const { mode } = services.access;
+  return {
+    logins: api.logins,
+    mode,
+    hasUsers: access.users.size > 0,
+    nodeName: `${cluster?.clusterId} ${nodeId}`,
+    versionOfRights: (principal) =>
+      mode === 'enforce'
+        ? [principal, EVERY_USER].map((each) => serialOf(access.acls.get(each))).join()
+        : mode,
+  };
+}
+
+const serials = new WeakMap<object, number>();
+let lastSerial = 0;
+
+/** The image is immutable, so other ACLs are another object. */
+function serialOf(acls: object | undefined): number {
+  if (acls === undefined) return 0;
+  if (!serials.has(acls)) serials.set(acls, ++lastSerial);
+  return serials.get(acls)!;
 }
 
 function explainOlder(error: unknown): never {

@@ -1,8 +1,16 @@
-import type { IncomingMessage, Server, ServerOptions, ServerResponse } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import type {
+  IncomingMessage,
+  RequestListener,
+  Server,
+  ServerOptions,
+  ServerResponse,
+} from 'node:http';
+import type { AddressInfo, Socket } from 'node:net';
 import type { HttpAnswer as Answer, AnswersHttp } from '../console/http-answer.ts';
 import type { RecoveryState } from '../log/recovery/recovery-progress.ts';
+import { isLoopback } from '../model/hosts.ts';
 import { formatAddress, parseAddress } from '../rpc/address.ts';
+import type { TlsOptions } from '../rpc/transport.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import type { Metrics } from '../telemetry/metrics.ts';
 
@@ -30,6 +38,11 @@ export interface HttpSources {
   readonly readiness: () => Readiness;
   readonly logger: Logger;
   readonly console?: AnswersHttp;
+  readonly tls?: TlsOptions | undefined;
+  /** People on other machines use the console, so there are more connections. */
+  readonly isShared?: boolean;
+  /** Metrics and health are only for this machine. */
+  readonly hidesPages?: boolean;
 }
 
 export interface HttpEndpoint {
@@ -53,10 +66,18 @@ export interface HttpEndpoint {
  */
 export async function serveHttp(address: string, sources: HttpSources): Promise<HttpEndpoint> {
   const { host, port } = parseAddress(address);
-  const server = createServer(limits, (request, response) => {
-    void handle(request, response, sources);
+  const serve: RequestListener = (request, response) => void handle(request, response, sources);
+  const { tls, isShared } = sources;
+  const server = tls === undefined ? createServer(limits, serve) : createSecureServer(tls, serve);
+  server.maxConnections = isShared ? MAX_SHARED_CONNECTIONS : MAX_CONNECTIONS;
+  // `closeAllConnections` does not know those that are still in their TLS handshake.
+  const sockets = new Set<Socket>();
+  server.on('connection', (socket) => {
+    const own = [...sockets].filter((each) => each.remoteAddress === socket.remoteAddress);
+    if (own.length >= MAX_CONNECTIONS_OF_ADDRESS) socket.destroy();
+    sockets.add(socket);
+    socket.once('close', () => sockets.delete(socket));
   });
-  server.maxConnections = MAX_CONNECTIONS;
   server.setTimeout(IDLE_MS);
   await new Promise<void>((resolve, reject) => {
     server.once('error', reject);
@@ -66,11 +87,27 @@ export async function serveHttp(address: string, sources: HttpSources): Promise<
     });
   });
   const bound = (server.address() as AddressInfo).port;
-  return { address: formatAddress({ host, port: bound }), close: () => closeServer(server) };
+  return {
+    address: formatAddress({ host, port: bound }),
+    close: () => closeServer(server, sockets),
+  };
+}
+
+function createSecureServer(tls: TlsOptions, serve: RequestListener): Server {
+  const context = () => ({ cert: Buffer.from(tls.cert!), key: Buffer.from(tls.key!) });
+  const server = process
+    .getBuiltinModule('node:https')
+    .createServer({ ...limits, ...context(), handshakeTimeout: HANDSHAKE_MS }, serve);
+  tls.whenRenewed?.(() => server.setSecureContext(context()));
+  return server;
 }
 
 /** This is enough for scraping. Each connection takes a file descriptor that segments need. */
 const MAX_CONNECTIONS = 64;
+/** A browser keeps up to six. */
+const MAX_SHARED_CONNECTIONS = 512;
+const MAX_CONNECTIONS_OF_ADDRESS = 128;
+const HANDSHAKE_MS = 5_000;
 /** The server closes a connection that is idle for this long. */
 const IDLE_MS = 30_000;
 
@@ -90,7 +127,7 @@ async function handle(
   try {
     answer = await route(request, response, sources);
   } catch (err) {
-    sources.logger.error({ err, path: request.url }, 'an HTTP request failed');
+    sources.logger.error({ err, path: pathOf(request) }, 'an HTTP request failed');
     answer = json(500, { error: 'the request failed, the log says why' });
   }
   const { status, type, body, headers } = answer;
@@ -104,12 +141,15 @@ async function handle(
   response.end(body);
 }
 
+/** Without the query, which may hold the code of a login. */
+const pathOf = ({ url = '' }: IncomingMessage): string => url.split('?', 1)[0]!;
+
 async function route(
   request: IncomingMessage,
   response: ServerResponse,
   sources: HttpSources,
 ): Promise<Answer> {
-  const path = request.url?.split('?', 1)[0] ?? '';
+  const path = pathOf(request);
   if (sources.console !== undefined && (path === '/' || path.startsWith('/console/'))) {
     const gone = new AbortController();
     response.once('close', () => gone.abort());
@@ -121,6 +161,11 @@ async function route(
   }
   if (request.method !== 'GET' && request.method !== 'HEAD') {
     return json(405, { error: 'this page can only be read, use GET' });
+  }
+  if (sources.hidesPages && !isLoopback(request.socket.remoteAddress ?? '')) {
+    return json(403, {
+      error: 'other machines read metrics and health only with http.insecure=true',
+    });
   }
   return page(sources);
 }
@@ -157,9 +202,9 @@ export const json = (status: number, body: unknown): Answer => ({
   body: `${JSON.stringify(body)}\n`,
 });
 
-function closeServer(server: Server): Promise<void> {
+function closeServer(server: Server, sockets: ReadonlySet<Socket>): Promise<void> {
   return new Promise((resolve) => {
     server.close(() => resolve());
-    server.closeAllConnections();
+    for (const socket of sockets) socket.destroy();
   });
 }

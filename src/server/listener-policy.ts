@@ -132,14 +132,14 @@ export function checkPeerListener(
 }
 
 /**
- * Refuses an HTTP listener beyond loopback unless `insecure` is set, as it has neither TLS nor
- * passwords.
+ * Refuses an HTTP listener beyond loopback unless `insecure` is set, as metrics and health have no login.
+ * With TLS it may serve other machines the console alone.
  */
-export function checkHttpListener(listener: string, insecure: boolean): void {
-  if (isLoopback(parseAddress(listener).host) || insecure) return;
+export function checkHttpListener(listener: string, insecure: boolean, hasTls = false): void {
+  if (isLoopback(parseAddress(listener).host) || insecure || hasTls) return;
   throw new SettingError(
     'http.listener',
-    `${listener} can be reached from other machines, and anybody there could read metrics and health: listen on 127.0.0.1, or set http.insecure=true to let them`,
+    `${listener} can be reached from other machines, and anybody there could read metrics and health: listen on 127.0.0.1, or set http.insecure=true to let them; with http.tls.cert.file and http.tls.key.file they get only the console`,
   );
 }
 

@@ -18,6 +18,8 @@ export interface ServerConfig {
   readonly httpListener: string;
   readonly insecure: boolean;
   readonly httpInsecure: boolean;
+  readonly httpTlsCertFile: string;
+  readonly httpTlsKeyFile: string;
   readonly tlsCertFile: string;
   readonly tlsKeyFile: string;
   readonly tlsClientCaFile: string;
@@ -115,6 +117,16 @@ export const serverSettings: SettingGroup<ServerConfig> = {
     key: 'http.insecure',
     default: false,
     doc: 'Allows an HTTP listener beyond loopback: anybody who reaches it can read metrics and health. `insecure` allows it, too.',
+  }),
+  httpTlsCertFile: setting.text({
+    key: 'http.tls.cert.file',
+    default: '',
+    doc: 'PEM file with the certificate chain of the HTTP listener; with the key file it switches TLS on. The console then works beyond loopback and beside client certificates, with a login.',
+  }),
+  httpTlsKeyFile: setting.text({
+    key: 'http.tls.key.file',
+    default: '',
+    doc: 'PEM file with the private key of the HTTP listener.',
   }),
   tlsCertFile: setting.text({
     key: 'grpc.tls.cert.file',

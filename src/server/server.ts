@@ -201,7 +201,8 @@ export class Server {
 
   /** The URL of the console; empty if it is off. */
   get consoleUrl(): string {
-    return this.#console?.whyOff === '' ? `http://${this.httpAddress}/` : '';
+    const scheme = this.#config.httpTlsCertFile === '' ? 'http' : 'https';
+    return this.#console?.whyOff === '' ? `${scheme}://${this.httpAddress}/` : '';
   }
 
   /** `HOST:PORT` of each Kafka listener. */
@@ -256,9 +257,12 @@ export class Server {
     const access = new NodeAccess(options.settings, this.#parts);
     this.#access = access;
     await access.open(options.firstAccess);
-    const all = [tls, kafkaTls, peerTls].filter((each) => each !== undefined);
+    const { httpTlsCertFile: certFile, httpTlsKeyFile: keyFile } = config;
+    const ofHttp = { prefix: 'http.tls', certFile, keyFile, clientCaFile: '' };
+    const httpTls = await readTlsFiles(ofHttp, env.files, logger);
+    const all = [tls, kafkaTls, peerTls, httpTls].filter((each) => each !== undefined);
     this.#certificates = new CertificateWatch(all, { ...env, logger, metrics });
-    await this.#openHttp(options.settings);
+    await this.#openHttp(options.settings, httpTls);
     this.#throwIfEnding();
     this.#data = await DataDirectory.open(
       {
@@ -455,17 +459,22 @@ export class Server {
     return { tls, kafkaPlans, kafkaTls, peerTls, voters };
   }
 
-  async #openHttp(settings: GivenSettings): Promise<void> {
+  async #openHttp(settings: GivenSettings, tls: Certificates | undefined): Promise<void> {
     const { httpListener, insecure, httpInsecure } = this.#config;
     if (httpListener === '') return;
-    checkHttpListener(httpListener, insecure || httpInsecure);
     const { env, metrics, logger } = this.#parts;
     this.#console = new ConsoleHandler(
       { ...this.#config, ...parseSettings(consoleSettings, settings) },
       { env, logger, serving: () => this.#serving() },
     );
+    const isOpen = insecure || httpInsecure;
+    checkHttpListener(httpListener, isOpen, this.#console.hasTls);
+    await this.#console.open(this.#access!.loginConfig.issuer);
     const readiness = (): Readiness => this.readiness;
-    const serving = serveHttp(httpListener, { metrics, readiness, logger, console: this.#console });
+    const serving = serveHttp(httpListener, {
+      ...{ metrics, readiness, logger, console: this.#console },
+      ...{ tls, isShared: this.#console.hasTls, hidesPages: !isOpen },
+    });
     this.#http = await listening('http.listener', httpListener, serving);
   }
 

@@ -1,5 +1,6 @@
 import { authorizationTarget } from './authorization-target.ts';
 import { configTargets } from './config-targets.ts';
+import { consoleTargets } from './console-targets.ts';
 import { controllerTargets } from './controller-targets.ts';
 import { fileTargets } from './file-targets.ts';
 import { kafkaTargets } from './kafka-targets.ts';
@@ -20,4 +21,5 @@ export const targets: readonly Target[] = [
   ...fileTargets,
   ...configTargets,
   authorizationTarget,
+  ...consoleTargets,
 ];

@@ -85,7 +85,10 @@ export const nodeModules: ReadonlyMap<string, readonly string[]> = new Map([
   // A clone bundles the page from its sources.
   ['console', ['node:fs/promises', 'node:module']],
   ['telemetry', ['node:module']],
-  ['server', ['node:fs/promises', 'node:http', 'node:module', 'node:os', 'node:process']],
+  [
+    'server',
+    ['node:fs/promises', 'node:http', 'node:module', 'node:net', 'node:os', 'node:process'],
+  ],
   [
     'cli',
     // A cluster for trying things out has processes of its own.

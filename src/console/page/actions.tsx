@@ -185,7 +185,7 @@ function Effects({ summary, table: [head = [], ...rows] = [], typed }: Preview):
       <p>{summary}</p>
       {rows.length > 0 && (
         <div class="card">
-          <Table rows={rows} columns={columns} id={(row) => row[0]!} pageSize={8} />
+          <Table rows={rows} columns={columns} id={(row) => row.join()} pageSize={8} />
         </div>
       )}
       {typed !== undefined && (

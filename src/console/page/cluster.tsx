@@ -57,7 +57,13 @@ export function ClusterPage(): VNode {
                 />
               </Card>
             )}
-            {!loaded.error && <Show loaded={quorum}>{(known) => <Quorum {...known} />}</Show>}
+            {quorum.isDenied ? (
+              <Card title="Quorum">
+                <p class="empty">{quorum.error}</p>
+              </Card>
+            ) : (
+              !loaded.error && <Show loaded={quorum}>{(known) => <Quorum {...known} />}</Show>
+            )}
           </>
         )}
       </Show>

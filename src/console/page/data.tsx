@@ -16,6 +16,9 @@ export function onChange(listener: () => void): () => void {
   return () => document.removeEventListener(CHANGE_EVENT, listener);
 }
 
+/** A login or a right is missing. */
+class Denial extends Error {}
+
 export async function call<Name extends keyof Api>(
   name: Name,
   input: Input<Name>,
@@ -31,7 +34,10 @@ export async function call<Name extends keyof Api>(
   });
   const answer = await response.json().catch(() => undefined);
   if (response.ok && answer !== undefined) return answer;
-  throw new Error(answer?.error ?? `The answer cannot be read (HTTP ${response.status}).`);
+  const message = answer?.error ?? `The answer cannot be read (HTTP ${response.status}).`;
+  throw response.status === 401 || response.status === 403
+    ? new Denial(message)
+    : new Error(message);
 }
 
 /** Runs `work` now and after each pause, while the tab is visible. Returns how to stop that. */
@@ -55,23 +61,27 @@ export function repeat(pauseMs: number, work: (signal: AbortSignal) => Promise<v
 export interface Loaded<T> {
   readonly data?: T | undefined;
   readonly error?: string;
+  readonly isDenied?: boolean;
 }
 
-/** Keeps the answer of a call fresh. After a failure it has the last answer and the error. */
+/** Keeps the answer of a call fresh. After a failure it has the error, and the last answer unless that is now denied. */
 export function useCall<Name extends keyof Api>(
   name: Name,
   input: Input<Name>,
+  pauseMs: number = REFRESH_MS,
 ): Loaded<Output<Name>> {
   const key = JSON.stringify([name, input]);
   const [state, setState] = useState<Loaded<Output<Name>> & { key: string }>({ key });
   useLayoutEffect(() => {
     let data: Output<Name> | undefined;
-    return repeat(REFRESH_MS, async (signal) => {
+    return repeat(pauseMs, async (signal) => {
       try {
         data = await call(name, input, signal);
         setState({ key, data });
       } catch (error) {
-        if (!signal.aborted) setState({ key, data, error: (error as Error).message });
+        const isDenied = error instanceof Denial;
+        if (isDenied) data = undefined;
+        if (!signal.aborted) setState({ key, data, isDenied, error: (error as Error).message });
       }
     });
   }, [key]);
@@ -79,7 +89,7 @@ export function useCall<Name extends keyof Api>(
 }
 
 export function Show<T>({
-  loaded: { data, error },
+  loaded: { data, error, isDenied },
   children,
 }: {
   loaded: Loaded<T>;
@@ -88,7 +98,7 @@ export function Show<T>({
   return (
     <>
       {error !== undefined && (
-        <Notice tone="bad">
+        <Notice tone={isDenied ? 'warn' : 'bad'}>
           {error}
           {data !== undefined && <small>This view shows the last known state.</small>}
         </Notice>

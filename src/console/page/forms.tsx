@@ -1,4 +1,5 @@
-import type { VNode } from 'preact';
+import type { RefObject, VNode } from 'preact';
+import { useLayoutEffect, useRef } from 'preact/hooks';
 import type { ConfigEntry } from '../../client/admin/admin.ts';
 import type { ChangeName, GroupView, PartitionState, TopicView } from '../api.ts';
 import { go, type Params } from './route.ts';
@@ -54,20 +55,31 @@ const Lines = ({ label, name, blank }: FieldProps): VNode => (
 
 type Options = readonly (readonly [value: string, text: string])[];
 
+/** Chooses an option once, so that a refresh of the page does not undo what the user has chosen since. */
+function useInitial(initial: string | undefined): RefObject<HTMLSelectElement | null> {
+  const select = useRef<HTMLSelectElement>(null);
+  useLayoutEffect(() => {
+    if (initial !== undefined) select.current!.value = initial;
+  }, []);
+  return select;
+}
+
 export const Choice = ({
   label,
   name,
   options,
   value,
+  initial,
 }: {
   label: string;
   name: string;
   options: Options;
   value?: string;
+  initial?: string | undefined;
 }): VNode => (
   <label>
     {label}
-    <select name={name} aria-label={label} value={value}>
+    <select name={name} aria-label={label} value={value} ref={useInitial(initial)}>
       {options.map(([value, text]) => (
         <option key={value} value={value}>
           {text}

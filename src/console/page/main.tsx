@@ -1,12 +1,15 @@
 import { render, type VNode } from 'preact';
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import type { InsideView, VisitorView } from '../api.ts';
+import { AccessPage } from './access.tsx';
 import { BeginAction, ChangeDialog } from './actions.tsx';
 import { BrokerPage, ClusterPage } from './cluster.tsx';
-import { useCall } from './data.tsx';
+import { Show, useCall } from './data.tsx';
 import type { Action } from './forms.tsx';
 import { GroupPage, GroupsPage } from './groups.tsx';
 import { JumpDialog, SECTIONS } from './jump.tsx';
 import { handleKey } from './keys.ts';
+import { Account, finishOidc, LoginPage } from './login.tsx';
 import { Badge, Title } from './parts.tsx';
 import { QueuePage, QueuesPage } from './queues.tsx';
 import { href, type Params, useRoute } from './route.ts';
@@ -15,7 +18,7 @@ import { TopicPage, TopicsPage } from './topics.tsx';
 const TOAST_MS = 6_000;
 const THEME_KEY = 'varve-theme';
 
-type Page = (props: { name: string; params: Params }) => VNode;
+type Page = (props: { name: string; params: Params; mode: InsideView['mode'] }) => VNode;
 
 const PAGES = new Map<string, readonly [section: string, page: Page]>([
   ['cluster', ['Cluster', ClusterPage]],
@@ -26,23 +29,57 @@ const PAGES = new Map<string, readonly [section: string, page: Page]>([
   ['group', ['Groups', GroupPage]],
   ['queues', ['Queues', QueuesPage]],
   ['queue', ['Queues', QueuePage]],
+  ['access', ['Access', AccessPage]],
 ]);
 
 const NotFound: Page = () => <Title above="Cluster" text="No such page" />;
 
-function App(): VNode {
+function App({ failure }: { failure: string }): VNode {
+  const loaded = useCall('visitor', {});
+  const [asked, setAsked] = useState(failure === '' ? undefined : { failure });
+  if (loaded.data === undefined)
+    return (
+      <main>
+        <Show loaded={loaded}>{() => null}</Show>
+      </main>
+    );
+  const { ways, hasEnded, inside } = loaded.data;
+  if (inside === null || (asked !== undefined && inside.principal === null)) {
+    const done = (): void => setAsked(undefined);
+    return <LoginPage {...{ ways, hasEnded }} failure={asked?.failure ?? ''} onDone={done} />;
+  }
+  // Nothing that one user has seen stays for the next.
+  return (
+    <Frame
+      key={inside.principal}
+      node={inside}
+      ways={ways}
+      onLogin={() => setAsked({ failure: '' })}
+    />
+  );
+}
+
+function Frame({
+  node,
+  ways,
+  onLogin,
+}: {
+  node: InsideView;
+  ways: VisitorView['ways'];
+  onLogin(): void;
+}): VNode {
   const { page, params } = useRoute();
   const { name = '' } = params;
   const [section, Page] = PAGES.get(page) ?? ['', NotFound];
-  const node = useCall('node', {}).data;
   const main = useRef<HTMLElement>(null);
   const [action, setAction] = useState<Action>();
   const [isJumping, setJumping] = useState(false);
   const [toast, setToast] = useState('');
-  useLayoutEffect(
-    () => addEventListener('keydown', (event) => handleKey(event, () => setJumping(true))),
-    [],
-  );
+  useLayoutEffect(() => {
+    const listener = (event: KeyboardEvent): void => handleKey(event, () => setJumping(true));
+    addEventListener('keydown', listener);
+    return () => removeEventListener('keydown', listener);
+  }, []);
   useLayoutEffect(() => {
     setAction(undefined);
     main.current!.focus();
@@ -53,7 +90,7 @@ function App(): VNode {
     return () => clearTimeout(timer);
   }, [toast]);
   return (
-    <BeginAction.Provider value={node?.isReadOnly === false ? setAction : undefined}>
+    <BeginAction.Provider value={node.isReadOnly ? undefined : setAction}>
       <header class="top">
         <a class="brand" href={href('cluster')} aria-label="Varve">
           <img src="console/icon.svg" alt="" />
@@ -66,11 +103,10 @@ function App(): VNode {
             </a>
           ))}
         </nav>
-        {node && (
-          <span class="note wide">
-            {node.isReadOnly && <Badge>read-only</Badge>} Node {node.nodeId} · v{node.version}
-          </span>
-        )}
+        <span class="note wide">
+          {node.isReadOnly && <Badge>read-only</Badge>} Node {node.nodeId} · v{node.version}
+        </span>
+        <Account inside={node} ways={ways} onLogin={onLogin} tell={setToast} />
         <button type="button" onClick={() => setJumping(true)}>
           Go to <kbd class="wide">Ctrl K</kbd>
         </button>
@@ -82,7 +118,8 @@ function App(): VNode {
         />
       </header>
       <main ref={main} tabIndex={-1}>
-        <Page key={name} name={name} params={params} />
+        {/* A page begins anew when rights change, so that it drops the messages that it holds. */}
+        <Page key={`${node.rights} ${name}`} name={name} params={params} mode={node.mode} />
       </main>
       {action && (
         <ChangeDialog action={action} onClose={() => setAction(undefined)} tell={setToast} />
@@ -102,6 +139,8 @@ function switchTheme(): void {
   localStorage.setItem(THEME_KEY, style.colorScheme);
 }
 
-render(<App />, document.getElementById('app')!);
+void finishOidc().then((failure) =>
+  render(<App failure={failure} />, document.getElementById('app')!),
+);
 // Last, because a browser that blocks storage throws here.
 style.colorScheme = localStorage.getItem(THEME_KEY) ?? '';

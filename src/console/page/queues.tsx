@@ -2,6 +2,7 @@ import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { QueueDescription } from '../../client/admin/queue-admin.ts';
 import type { DeadLetter, Message, QueueRow } from '../api.ts';
+import { deadOf, isHeldUp } from '../obstacles.ts';
 import { ActionButton } from './actions.tsx';
 import { Show, useCall } from './data.tsx';
 import { age, count, duration, someOf, time, UNKNOWN } from './format.ts';
@@ -45,7 +46,7 @@ export function QueuesPage(): VNode {
             rows={queues}
             columns={queueColumns}
             id={(row) => row.name}
-            empty="No queues yet. Create one with admin.createQueue or varve queue create."
+            empty="No queues that you may see. Create one with admin.createQueue or varve queue create."
           />
         )}
       </Show>
@@ -58,7 +59,7 @@ export function QueuePage({ name }: { name: string }): VNode {
   const { data } = loaded;
   return (
     <>
-      <Title above="Queues" text={name} badge={data?.obstacles[0] && <HeldUp />}>
+      <Title above="Queues" text={name} badge={data && isHeldUp(data) && <HeldUp />}>
         {data && data.dead > 0 && <ActionButton action={redrive(name)} />}
       </Title>
       <Show loaded={loaded}>{(queue) => <Queue {...queue} />}</Show>
@@ -84,7 +85,7 @@ const partitionColumns: readonly Column<QueueDescription['partitions'][number]>[
 ];
 
 function Queue(queue: QueueDescription): VNode {
-  const { waiting, blocked, running, retrying, dead, oldestMs, partitions } = queue;
+  const { waiting, blocked, running, retrying, oldestMs, partitions } = queue;
   return (
     <>
       <Warnings of={warningsOf(queue)} />
@@ -94,7 +95,7 @@ function Queue(queue: QueueDescription): VNode {
           ...(queue.order === 'key' ? { 'Blocked by key': count(blocked) } : {}),
           Running: count(running),
           Retrying: count(retrying),
-          Dead: count(dead),
+          Dead: count(deadOf(queue)),
           'Oldest job': oldestMs === null ? UNKNOWN : age(Date.now() - oldestMs),
         }}
       />

@@ -45,7 +45,7 @@ export function TopicsPage(): VNode {
             rows={topics.toSorted((a, b) => Number(a.isInternal) - Number(b.isInternal))}
             columns={topicColumns}
             id={(row) => row.name}
-            empty="The cluster has no topics yet."
+            empty="The cluster has no topics that you may see."
           />
         )}
       </Show>

@@ -6,17 +6,21 @@ import { type Client, connect } from '../../../src/client/main.ts';
 import { ClusterProcesses, LONG_SESSIONS, until } from '../../support/cluster-processes.ts';
 import { launchBrowser } from './browser.ts';
 
-const pem = (name: string): string =>
+export const pem = (name: string): string =>
   fileURLToPath(new URL(`../../fixtures/tls/${name}`, import.meta.url));
 
 /** Both listeners ask for certificates, of two authorities, and the console has none of its own. */
-const SETTINGS = {
+export const WITH_CERTIFICATES: Readonly<Record<string, string>> = {
   'grpc.tls.cert.file': pem('server.crt'),
   'grpc.tls.key.file': pem('server.key'),
   'grpc.tls.client.ca.file': pem('ca.crt'),
   'peer.tls.cert.file': pem('node.crt'),
   'peer.tls.key.file': pem('node.key'),
   'peer.tls.ca.file': pem('nodes-ca.crt'),
+};
+
+const SETTINGS = {
+  ...WITH_CERTIFICATES,
   'console.enable': 'true',
   'offsets.topic.num.partitions': '6',
 };

@@ -1,6 +1,8 @@
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { PAGES, PHONE, sendOrders, startScene, visit } from './scene.ts';
+import { logIn, startSecured } from './secured.ts';
 
 /** `npx node test/conformance/console/screenshots.ts FOLDER`: each page in light, in dark and on a phone. */
 const folder = process.argv[2];
@@ -32,6 +34,23 @@ await billing.stop();
 await traffic;
 await cluster.node(3).stop();
 await shootAll({ trouble: 'cluster' }, '[aria-label="Actions for broker 3"]');
+
+await using secured = await startSecured(scene.browser);
+for (const [look, options] of Object.entries(looks)) {
+  await secured.visit(
+    'access',
+    async (page) => {
+      const shoot = () => sleep(700).then(() => page.screenshot());
+      writeFileSync(join(folder, `${look}-login.png`), await shoot());
+      await logIn(page, 'root');
+      for (const tab of ['Users', 'Rights', 'Quotas', 'Explain']) {
+        await page.locator('.tabs').getByText(tab).click();
+        writeFileSync(join(folder, `${look}-${tab.toLowerCase()}.png`), await shoot());
+      }
+    },
+    options,
+  );
+}
 
 async function shootAll(
   pages: Readonly<Record<string, string>>,

@@ -17,6 +17,7 @@ import {
   startScene,
   visit,
 } from './scene.ts';
+import { logIn, type Secured, startSecured } from './secured.ts';
 
 const ORDERS = 3_000;
 /** One order a second. */
@@ -56,15 +57,20 @@ const on =
   (scene: Scene): Promise<void> =>
     visit(scene, place, (page) => check(page, scene), options);
 
+type Scenes = Scene & { readonly secured: Secured };
+
+const goTo = (page: Page, place: string) => page.goto(page.url().replace(/#.*/, `#/${place}`));
+
 /** The console in Chromium, against three nodes whose listeners ask for certificates. */
-export const consoleSuite: Suite<Scene> = {
+export const consoleSuite: Suite<Scenes> = {
   name: 'console',
   async prepare() {
     await using stack = new AsyncDisposableStack();
     const scene = stack.use(await startScene());
     await sendOrders(scene.client, 0, ORDERS, timeOf);
-    stack.move();
-    return scene;
+    const secured = stack.use(await startSecured(scene.browser));
+    const owned = stack.move();
+    return { ...scene, secured, [Symbol.asyncDispose]: () => owned.disposeAsync() };
   },
   checks: {
     'shows brokers, racks, the quorum and the settings of another broker': on(
@@ -361,6 +367,96 @@ export const consoleSuite: Suite<Scene> = {
       await page.goto(`${base.replace('127.0.0.1', 'elsewhere.test')}/healthz`);
       assert.equal(await post('/console/api/topics', '{}'), 403);
     },
+
+    'logs in by password over TLS, at two nodes of one host, and out again': ({ secured }) =>
+      secured.visit('topics', async (page) => {
+        await logIn(page, 'root', 'wrong');
+        await see(page, 'the user name or the password is wrong');
+        await logIn(page, 'root');
+        await see(page, 'payroll');
+        assert.equal(await page.evaluate('document.cookie'), '');
+        await page.goto(`${secured.urlOf(2)}#/topics`);
+        await logIn(page, 'ann');
+        await see(page, 'shop-orders');
+        await page.goto(`${secured.urlOf(1)}#/topics`);
+        await click(page, 'root');
+        await click(page, 'Log out');
+        await see(page, 'Log in to Varve');
+      }),
+
+    'shows a user with few rights their part, and drops what is revoked': ({ secured }) =>
+      secured.visit('cluster', async (page) => {
+        await logIn(page, 'ann');
+        for (const [place, text] of Object.entries({
+          cluster: 'User:ann lacks the right Describe on the cluster',
+          'broker?name=2': 'User:ann lacks the right DescribeConfigs on the cluster',
+          topics: 'shop-orders',
+          groups: 'shop-orders',
+          'group?name=shop': 'Lag over time',
+          'queue?name=shop-mailers': 'Oldest job',
+          access: 'User:ann lacks the right Describe on the cluster',
+          'topic?name=shop-orders': 'order-1',
+        })) {
+          await goTo(page, place);
+          await see(page, text);
+          assert.doesNotMatch((await page.textContent('body'))!, /payroll|accountants/);
+        }
+        await see(page, 'order-0');
+        await choose(page, 'the topic', 'Add partitions');
+        await click(page, 'Review');
+        await see(page, 'User:ann lacks the right Alter on topic "shop-orders"');
+        await secured.client.admin().grant({ user: 'ann', consumer: 'shop-orders', deny: true });
+        await see(page, 'User:ann lacks the right Read on topic "shop-orders"');
+        assert.equal(await page.getByText('order-1').count(), 0);
+      }),
+
+    'creates a user, grants, explains, limits, revokes and deletes, on a phone': ({ secured }) =>
+      secured.visit(
+        'access',
+        async (page) => {
+          await logIn(page, 'root');
+          await click(page, 'Create user');
+          await fill(page, 'Name', 'dan');
+          for (const label of ['Password', 'Password again']) await fill(page, label, 'nad');
+          await click(page, 'Review');
+          await confirm(page, 'Created dan');
+          await choose(page, 'user dan', 'Grant rights');
+          await fill(page, 'Topics', 'pay*');
+          await click(page, 'Review');
+          await confirm(page, 'Created 2 ACLs');
+          await goTo(page, 'access?tab=explain');
+          await fill(page, 'User', 'dan');
+          await fill(page, 'Name', 'payroll');
+          await click(page, 'Explain');
+          await see(page, 'this ACL allows Read on topic "payroll"');
+          await goTo(page, 'access?tab=quotas');
+          await choose(page, 'user ann', 'Change quota');
+          await fill(page, 'Bytes in a second', '2048');
+          await click(page, 'Review');
+          await confirm(page, 'Changed the quota of user ann');
+          await goTo(page, 'access?tab=rights&user=dan');
+          await choose(page, 'allow User:dan Read on every topic that begins with "pay"', 'Revoke');
+          await confirm(page, 'Deleted 1 ACL');
+          assert.equal(
+            await page.evaluate('document.documentElement.scrollWidth'),
+            PHONE.viewport!.width,
+          );
+          await goTo(page, 'access');
+          await choose(page, 'user dan', 'Delete user');
+          await page.locator('[name=typed]').fill('dan');
+          await confirm(page, 'Deleted dan');
+        },
+        PHONE,
+      ),
+
+    'logs in at an OpenID provider, and comes back to its place': ({ secured }) =>
+      secured.visit('topics', async (page) => {
+        await click(page, 'Log in with single sign-on');
+        await see(page, 'oidc:carol');
+        await see(page, 'payroll');
+        assert.equal(page.url(), `${secured.urlOf(1)}#/topics`);
+        assert.equal(await page.getByText('shop-orders').count(), 0);
+      }),
 
     'shows a dead broker, still reads all messages, and says when its own node is gone': on(
       'cluster',

@@ -1,7 +1,6 @@
 import { openClient } from '../../../src/client/client.ts';
-import type { Api, ChangeName, Input, Output } from '../../../src/console/api.ts';
+import type { ChangeName, Input, Output, UserApi } from '../../../src/console/api.ts';
 import { type CallContext, calls } from '../../../src/console/calls.ts';
-import { Confirmations } from '../../../src/console/confirmations.ts';
 import { Session } from '../../../src/console/session.ts';
 import { type LogLine, recordingLogger } from '../../support/recording-logger.ts';
 import { hostOf, ServerCluster } from '../../support/server-cluster.ts';
@@ -21,12 +20,12 @@ export async function consoleWorld(ids: readonly number[] = [1]) {
   const lines: LogLine[] = [];
   const logger = recordingLogger(lines);
   const context: CallContext = {
-    ...{ env, logger, connect, peer: '::1', signal: new AbortController().signal },
+    ...{ env, logger, connect, signal: new AbortController().signal },
     node: { nodeId: 1, version: '1', isReadOnly: false },
-    session: new Session(client, env, logger),
-    confirmations: new Confirmations(env),
+    who: { principal: 'User:ANONYMOUS', host: '::1' },
+    session: new Session({ client, polling: client }, '', env, logger),
   };
-  const call = <Name extends keyof Api>(
+  const call = <Name extends keyof UserApi>(
     name: Name,
     input: Input<Name>,
     other: Partial<CallContext> = {},

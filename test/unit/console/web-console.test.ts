@@ -1,13 +1,27 @@
 import type { IncomingMessage } from 'node:http';
 import { Readable } from 'node:stream';
 import { expect, test, vi } from 'vitest';
+import { parseSettings } from '../../../src/config/parse-settings.ts';
+import { consoleSettings } from '../../../src/console/console-config.ts';
+import type { AccessView } from '../../../src/console/gate.ts';
 import { WebConsole } from '../../../src/console/web-console.ts';
 import { consoleWorld } from './console-world.ts';
 
 async function started() {
   const { context, cluster, pass } = await consoleWorld();
-  const connect = vi.fn(context.connect);
-  const web = new WebConsole(['Ops.test'], { ...context, connect });
+  const connect = vi.fn(() => context.connect('127.0.0.1:9095', false));
+  const config = parseSettings(consoleSettings, new Map([['console.allowed.hosts', 'Ops.test']]));
+  const access = {
+    logins: { watch: () => () => {} },
+    mode: 'off',
+    nodeName: 'n',
+    versionOfRights: () => 'off',
+  };
+  const web = new WebConsole(config, {
+    ...{ ...context, connect, oidcSecret: async () => '' },
+    access: () => access as unknown as AccessView,
+  });
+  const route = { host: '::1', isEncrypted: false, isPrivate: true, needsLogin: false };
   function begin(name: string, body = '{}', given: object = {}, method = 'POST') {
     const headers = {
       host: 'localhost:1',
@@ -20,7 +34,7 @@ async function started() {
       headers,
       socket: {},
     });
-    return web.answer(request as IncomingMessage, `/console/api/${name}`, context.signal);
+    return web.answer(request as IncomingMessage, `/console/api/${name}`, route, context.signal);
   }
   const ask = (...args: Parameters<typeof begin>) => cluster.run(begin(...args));
   return { begin, ask, connect, cluster, pass };

@@ -17,7 +17,9 @@ test('reaches another broker through its peer port, which ordinary clients canno
   const brokers = new Map([[2, { nodeId: 2, host: 'outside.test', port: 1, state: 'active' }]]);
   const open = (peers: NodeChannels, address: string) => {
     const node = { broker: { nodeId: 1, image: { brokers } }, peers } as unknown as ServingNode;
-    return cluster.run(openConsoleClient(node, { env: cluster.clients.env, logger }, address));
+    const caller = { principal: 'User:ANONYMOUS', host: '::1', isPolling: false };
+    const { env } = cluster.clients;
+    return cluster.run(openConsoleClient(node, { env, logger }, caller, address));
   };
   const peers = peersAt(9093);
   const client = await open(peers, 'outside.test:1');

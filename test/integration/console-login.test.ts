@@ -1,0 +1,218 @@
+import { once } from 'node:events';
+import { copyFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
+import { exportJWK, generateKeyPair, SignJWT } from 'jose';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { TemporaryFolder } from '../support/processes.ts';
+import { type Browser, consoleNode, passwordOf, pem } from './console-node.ts';
+
+type Node = Awaited<ReturnType<typeof consoleNode>>;
+
+const root = { name: 'root', password: passwordOf('root') };
+const statusOf = async (browser: Browser): Promise<number | undefined> =>
+  (await browser.call('topics')).status;
+
+describe('a password', () => {
+  let node: Node;
+  beforeAll(async () => {
+    node = await consoleNode({
+      'http.tls.cert.file': pem('server.crt'),
+      'http.tls.key.file': pem('server.key'),
+    });
+  });
+  afterAll(() => node[Symbol.asyncDispose]());
+
+  test('gives a cookie that no script and no other site can use', async () => {
+    expect(node.server.consoleUrl).toMatch(/^https:/);
+    expect((await node.browser().call('login', root)).set).toEqual([
+      expect.stringMatching(
+        /^__Host-varve-login-[\w-]+=[\w-]{44}; Path=\/; HttpOnly; SameSite=Strict; Secure$/,
+      ),
+    ]);
+  });
+
+  test.each([
+    ['a wrong password', { ...root, password: 'x' }, {}, 401],
+    ['an unknown user', { ...root, name: 'hush' }, {}, 401],
+    ['no password', { ...root, password: '' }, {}, 400],
+    ['a place to go on to', { ...root, next: 'https://other.test/' }, {}, 400],
+    ['a large body', { ...root, password: 'x'.repeat(9000) }, {}, 413],
+    ['another origin', root, { origin: 'https://other.test' }, 403],
+    ['another site', root, { 'sec-fetch-site': 'cross-site' }, 403],
+    ['a form', root, { 'content-type': 'text/plain' }, 415],
+  ])('with %s gives none', async (_, input, headers, status) => {
+    expect(await node.browser().call('login', input, headers)).toMatchObject({ status, set: [] });
+    expect(JSON.stringify(node.lines)).not.toContain('hush');
+  });
+
+  test.each(['logout', 'topics', 'confirm'])(
+    'another origin cannot use the cookie for %s',
+    async (name) => {
+      const browser = await node.browser().logIn('root');
+      expect((await browser.call(name, {}, { origin: 'https://localhost:1' })).status).toBe(403);
+      expect(await statusOf(browser)).toBe(200);
+    },
+  );
+
+  test.each<[string, (browser: Browser, cookie: string) => Promise<unknown> | string]>([
+    ['is changed', (_, cookie) => `${cookie}A`],
+    ['is empty', (_, cookie) => cookie.replace(/=.*/, '=')],
+    ['comes twice', (_, cookie) => `${cookie}; ${cookie}`],
+    ['lacks the prefix of its host', (_, cookie) => cookie.replace('__Host-', '')],
+    ['has logged out', (browser) => browser.call('logout')],
+    ['was there before a login', (browser) => browser.logIn('ann')],
+  ])('a cookie that %s is refused', async (_, spoil) => {
+    const browser = await node.browser().logIn('root');
+    const sound = [...browser.cookies][0]!.join('=');
+    const spoilt = await spoil(browser, sound);
+    const cookie = typeof spoilt === 'string' ? spoilt : sound;
+    expect((await browser.call('topics', {}, { cookie })).status).toBe(401);
+  });
+
+  test('a login ends with its user, also if the name comes back', async () => {
+    const bob = await node.browser().logIn('bob');
+    expect(await statusOf(bob)).toBe(200);
+    await node.admin.deleteUser('bob');
+    await node.admin.createUser('bob', passwordOf('bob'));
+    expect(await statusOf(bob)).toBe(401);
+  });
+
+  test("another node on the same host neither takes nor replaces this one's cookie", async () => {
+    await using other = await consoleNode({
+      'http.tls.cert.file': pem('server.crt'),
+      'http.tls.key.file': pem('server.key'),
+    });
+    const browser = await node.browser().logIn('root');
+    browser.url = other.server.consoleUrl;
+    expect(await statusOf(browser)).toBe(401);
+    await browser.logIn('ann');
+    browser.url = node.server.consoleUrl;
+    expect((await browser.call('visitor')).body.inside.principal).toBe('User:root');
+  });
+});
+
+test('a login is needed from the moment in which rights are enforced, and a dead one never counts as none', async () => {
+  await using node = await consoleNode({ 'access.mode': 'off' });
+  const [stranger, ann] = [node.browser(), await node.browser().logIn('ann')];
+  await node.admin.deleteUser('ann');
+  expect([await statusOf(stranger), await statusOf(ann)]).toEqual([200, 401]);
+  await node.admin.alterBrokerConfigs({ set: { 'access.mode': 'audit' } });
+  const { token } = (
+    await stranger.call('preview', { change: 'createTopic', input: { topic: 't' } })
+  ).body;
+  await node.admin.alterBrokerConfigs({ set: { 'access.mode': 'enforce' } });
+  expect((await stranger.call('confirm', { token })).status).toBe(401);
+  expect((await stranger.call('visitor')).body).toMatchObject({
+    inside: null,
+    ways: { isNeeded: true },
+  });
+});
+
+test('the listener takes a renewed certificate', async () => {
+  using folder = new TemporaryFolder();
+  const [cert, key] = [join(folder.path, 'crt'), join(folder.path, 'key')];
+  const put = (name: string): void => {
+    copyFileSync(pem(`${name}.crt`), cert);
+    copyFileSync(pem(`${name}.key`), key);
+  };
+  put('elsewhere');
+  await using node = await consoleNode({ 'http.tls.cert.file': cert, 'http.tls.key.file': key });
+  await expect(statusOf(node.browser())).rejects.toThrow('altnames');
+  put('server');
+  await node.server.renewCertificates();
+  expect(await statusOf(node.browser())).toBe(401);
+});
+
+describe('OpenID Connect', async () => {
+  const [keys, otherKeys] = [await generateKeyPair('RS256'), await generateKeyPair('RS256')];
+  let node: Node;
+  let issuer = '';
+  let idToken = '';
+  /** A provider that hands out whatever token the test has made. */
+  const provider = createServer(async ({ url }, response) => {
+    const answers = {
+      '/.well-known/openid-configuration': {
+        ...{ issuer, authorization_endpoint: `${issuer}/auth` },
+        ...{ token_endpoint: `${issuer}/token`, jwks_uri: `${issuer}/keys` },
+      },
+      '/keys': { keys: [await exportJWK(keys.publicKey)] },
+      '/token': { access_token: 'hush-token', token_type: 'Bearer', id_token: idToken },
+    };
+    response.setHeader('content-type', 'application/json').end(JSON.stringify(answers[url!]));
+  });
+  beforeAll(async () => {
+    await once(provider.listen(0, '127.0.0.1'), 'listening');
+    issuer = `http://127.0.0.1:${(provider.address() as AddressInfo).port}`;
+    node = await consoleNode({ 'console.oidc.issuer': issuer, 'console.oidc.client.id': 'varve' });
+  });
+  afterAll(async () => {
+    await node[Symbol.asyncDispose]();
+    provider.close().closeAllConnections();
+  });
+
+  interface Flaw {
+    readonly claims?: object;
+    readonly query?: object;
+    readonly key?: typeof keys.privateKey;
+    readonly meanwhile?: (browser: Browser) => unknown;
+  }
+
+  async function logIn({ claims, query, key = keys.privateKey, meanwhile }: Flaw) {
+    const browser = node.browser();
+    const asked = Object.fromEntries(
+      new URL((await browser.call('beginOidc')).body.url).searchParams,
+    );
+    const iat = Math.floor(Date.now() / 1000);
+    const sound = {
+      iss: issuer,
+      aud: 'varve',
+      sub: 'root',
+      nonce: asked['nonce'],
+      iat,
+      exp: iat + 600,
+    };
+    idToken = await new SignJWT({ ...sound, ...claims })
+      .setProtectedHeader({ alg: 'RS256' })
+      .sign(key);
+    await meanwhile?.(browser);
+    const back = new URLSearchParams({ code: 'hush-code', state: asked['state']!, ...query });
+    return { browser, asked, answer: await browser.call('finishOidc', { query: `?${back}` }) };
+  }
+
+  test('gives the principal of a token, which is not that of a password', async () => {
+    const { browser, asked } = await logIn({});
+    expect(asked).toMatchObject({
+      code_challenge_method: 'S256',
+      redirect_uri: node.server.consoleUrl,
+    });
+    expect((await browser.call('visitor')).body.inside.principal).toBe('User:oidc:root');
+    expect((await browser.call('users')).status).toBe(403);
+    expect(browser.cookies.size).toBe(1);
+  });
+
+  test.each<[string, Flaw]>([
+    ['another state', { query: { state: 'other' } }],
+    ['a browser that has begun nothing', { meanwhile: (browser) => browser.cookies.clear() }],
+    [
+      'a browser that has begun another login',
+      { meanwhile: (browser) => browser.call('beginOidc') },
+    ],
+    ['a refusal', { query: { error: 'access_denied' } }],
+    ['another issuer in the query', { query: { iss: 'https://other.test' } }],
+    ['another nonce', { claims: { nonce: 'other' } }],
+    ['no nonce', { claims: { nonce: undefined } }],
+    ['another issuer', { claims: { iss: 'https://other.test' } }],
+    ['another audience', { claims: { aud: 'other' } }],
+    ['an expired token', { claims: { exp: 1 } }],
+    ['a name with a control character', { claims: { sub: 'a\nb' } }],
+    ['another key', { key: otherKeys.privateKey }],
+  ])('refuses %s', async (_, flaw) => {
+    const { browser, answer } = await logIn(flaw);
+    expect(answer).toMatchObject({ status: 401, set: [] });
+    expect(await statusOf(browser)).toBe(401);
+    expect(node.audit('login').map((line) => line!['reason'])).toContain(answer.body.error);
+    expect(JSON.stringify([answer, node.lines])).not.toMatch(/hush|eyJ/);
+  });
+});

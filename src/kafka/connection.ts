@@ -86,6 +86,8 @@ interface Client {
 }
 
 const API_VERSIONS_KEY = 18;
+/** From the answer to a failed login to the end of its connection. kafka-python drops an answer that comes with the end. */
+const LINGER_MS = 100;
 const NO_HEADER: RequestHeader = { apiKey: -1, apiVersion: 0, correlationId: 0 };
 /** The limits are checked this many times within the shortest of them. */
 const CHECKS_PER_LIMIT = 4;
@@ -119,7 +121,8 @@ export class Connection {
    * Set when the client sent something that cannot be served. Nothing more is read, and the
    * connection ends once the earlier requests are answered.
    */
-  #refusal: { readonly reason: string; readonly detail: string } | null = null;
+  #refusal: { readonly reason: string; readonly detail: string; readonly lingers: boolean } | null =
+    null;
   #isStopping = false;
   /** The client has closed the connection: no more bytes come, and answers are dropped. */
   #isClientGone = false;
@@ -130,6 +133,7 @@ export class Connection {
   /** The number of answers that the operating system has not taken yet. */
   #unsent = 0;
   #timer: Timer | null = null;
+  #linger: Timer | undefined;
   #activeMs: number;
   #frameSinceMs: number;
   #unsentSinceMs: number;
@@ -149,7 +153,7 @@ export class Connection {
       ...{ clock, timers, config, logins: broker.logins },
       origin: { host, listener: 'kafka', isEncrypted: encryption !== undefined },
       end: (reason, detail) => this.#refuse(reason, detail),
-      endInTurn: (reason, detail) => this.#refuseInTurn(reason, detail),
+      endInTurn: (reason, detail) => this.#refuseInTurn(reason, detail, true),
     });
   }
 
@@ -534,15 +538,18 @@ export class Connection {
    * Ends the connection behind the answers to earlier requests. Kafka does the same, as it reads a
    * request only when those before it are answered.
    */
-  #refuseInTurn(reason: string, detail: string): void {
-    this.#refusal = { reason, detail };
+  #refuseInTurn(reason: string, detail: string, lingers = false): void {
+    this.#refusal = { reason, detail, lingers };
     this.#wire.pause();
     this.#endInTurn();
   }
 
   #endInTurn(): void {
     if (this.#refusal === null || this.#slots.length > 0 || this.#unsent > 0) return;
-    this.#refuse(this.#refusal.reason, this.#refusal.detail);
+    const { reason, detail, lingers } = this.#refusal;
+    if (lingers)
+      this.#linger ??= this.#parts.timers.after(LINGER_MS, () => this.#refuse(reason, detail));
+    else this.#refuse(reason, detail);
   }
 
   #refuse(reason: string, detail?: string): void {
@@ -557,6 +564,7 @@ export class Connection {
     this.#gone.abort(callerGone());
     const { memory } = this.#parts.broker;
     this.#timer?.cancel();
+    this.#linger?.cancel();
     this.#login.stop();
     this.#throttle.stop();
     memory.stopWaiting(this.#onRoom);

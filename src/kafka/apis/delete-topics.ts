@@ -1,9 +1,13 @@
+import type { UseCases } from '../../broker/broker-api.ts';
 import type { DeletedTopic, TopicChoice } from '../../controller/topics/change-topics.ts';
+import { Errors } from '../../model/errors.ts';
+import { type Refusal, refuse } from '../../model/refusal.ts';
 import { type Api, api } from '../api.ts';
 import { array, arrayOf, int16, int32, type MessageOf, string, uuid } from '../fields.ts';
 import { errorFields } from '../kafka-errors.ts';
+import { may } from '../rights.ts';
 import { changeTopics } from '../topic-changes.ts';
-import { idBytes, idText, isTopicId } from '../topics.ts';
+import { idBytes, idText, isTopicId, topicNamed } from '../topics.ts';
 import { NO_UUID, STRING } from '../wire-types.ts';
 
 const request = {
@@ -38,6 +42,13 @@ function choiceOf({ name, topicId }: Named): TopicChoice {
   return isTopicId(topicId) ? { name, topicId: idText(topicId) } : { name };
 }
 
+/** As in Kafka, a client that may describe a topic hears that it is missing, rather than that it may not delete it. */
+const isMissing = (name: string, refusal: Refusal | undefined, broker: UseCases): boolean =>
+  refusal?.error === Errors.TOPIC_AUTHORIZATION_FAILED &&
+  name !== '' &&
+  may(broker, 'Describe', 'topic', name) &&
+  topicNamed(broker, name) === undefined;
+
 /** Deletes topics, by name or by id. */
 export const deleteTopics: Api = api(
   { key: 20, name: 'DeleteTopics', versions: '1-6', flexible: '4+', request, response },
@@ -60,7 +71,11 @@ export const deleteTopics: Api = api(
         // For an unknown id the answer repeats the id, with a null name.
         name: name === '' && version >= IDS_SINCE ? null : name,
         topicId: topicId === undefined ? NO_UUID : idBytes(topicId),
-        ...errorFields(error),
+        ...errorFields(
+          isMissing(name, error, broker)
+            ? refuse('UNKNOWN_TOPIC_OR_PARTITION', `there is no topic "${name}"`)
+            : error,
+        ),
       })),
     };
   },

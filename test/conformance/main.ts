@@ -11,6 +11,7 @@ import { manualSuite } from './deploy/manual.ts';
 import { podUpdateSuite } from './deploy/pod-updates.ts';
 import { exampleSuite } from './examples/commands.ts';
 import { pythonExampleSuite } from './examples/python.ts';
+import { accessSuite } from './kafka/access/suite.ts';
 import { writeAdminMethods } from './kafka/admin/admin-methods.ts';
 import { besideKafkaSuite } from './kafka/beside-kafka/suite.ts';
 import { clusterSuite } from './kafka/cluster/cluster-suite.ts';
@@ -56,6 +57,7 @@ const suites: Readonly<Record<string, (folder: string) => Promise<Result[]>>> = 
   'group-rules': (folder) => runSuite(groupRulesSuite, folder),
   'kafka-go': (folder) => runSuite(kafkaGoSuite, folder),
   'pod-updates': (folder) => runSuite(podUpdateSuite, folder),
+  access: (folder) => runSuite(accessSuite, folder),
   'beside-kafka': (folder) => runSuite(besideKafkaSuite, folder),
   cluster: (folder) => runSuite(clusterSuite, folder),
   'event-store': (folder) => runSuite(eventStoreSuite, folder),

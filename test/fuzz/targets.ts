@@ -4,6 +4,7 @@ import { consoleTargets } from './console-targets.ts';
 import { controllerTargets } from './controller-targets.ts';
 import { fileTargets } from './file-targets.ts';
 import { kafkaTargets } from './kafka-targets.ts';
+import { loginTargets } from './login-targets.ts';
 import { messageTargets } from './message-targets.ts';
 import { peerTargets } from './peer-targets.ts';
 import { recordTargets } from './record-targets.ts';
@@ -17,6 +18,7 @@ export const targets: readonly Target[] = [
   ...scheduleTargets,
   ...controllerTargets,
   ...kafkaTargets,
+  ...loginTargets,
   ...peerTargets,
   ...fileTargets,
   ...configTargets,

@@ -21,6 +21,7 @@ export async function javaProgram(mainClass: string): Promise<Program> {
       'Tools',
       'Group',
       'Transcript',
+      'ToolRunner',
     ];
     const paths = files.map((file) => join(sources, `${file}.java`));
     await execute('javac', ['-cp', jars, '-d', folder, ...paths]);

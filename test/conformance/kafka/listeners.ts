@@ -16,7 +16,7 @@ export const CERTIFICATES: Certificates = {
 };
 
 /** What the listeners show, for `localhost` and 127.0.0.1. */
-const BROKER = pair('server');
+export const BROKER = pair('server');
 
 /** A listener as Kafka's settings have it, and ours. */
 export interface NamedListener {

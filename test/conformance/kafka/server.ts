@@ -84,7 +84,10 @@ async function startCluster(
 }
 
 /** Apache Kafka as the bench installs it: what passes there is what a client expects. */
-export async function startKafka(workspace: Workspace): Promise<Server> {
+export async function startKafka(
+  workspace: Workspace,
+  properties: readonly string[] = [],
+): Promise<Server> {
   const kafka = new Kafka(workspace);
   await kafka.prepare();
   const plans = await planListeners();
@@ -94,6 +97,7 @@ export async function startKafka(workspace: Workspace): Promise<Server> {
   // The last line of a name is the one that counts.
   const file = join(place.folder, 'server.properties');
   appendFileSync(file, kafkaProperties(readFileSync(file, 'utf8'), Object.values(plans)));
+  appendFileSync(file, properties.join('\n'));
   const options = { mode: 'no-fsync', settings: [], deadlineMs: SERVER_DEADLINE_MS } as const;
   const start = (): Child => kafka.startServer({ ...place, ...options });
   return {

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import { connect as connectTls } from 'node:tls';
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, expect, test, vi } from 'vitest';
 import { parseSettings } from '../../../src/config/parse-settings.ts';
 import { memoryEnv } from '../../../src/env/memory-env.ts';
 import { kafkaSettings } from '../../../src/kafka/kafka-config.ts';
@@ -38,14 +38,14 @@ class Opened {
     this.connections = new KafkaConnections({ ...memoryEnv(), onRefused });
   }
 
-  async listen(tls?: ListenerTls, address = '127.0.0.1:0'): Promise<void> {
+  async listen(tls?: ListenerTls, address = '127.0.0.1:0', needsSasl = false): Promise<void> {
     const { world, connections, refused } = this;
     const endpoints = () => [{ nodeId: 1, ...this.listener.address, rack: '' }];
     const config = parseSettings(kafkaSettings, world.settings);
     this.listener = await KafkaListener.listen(
       address,
       connections,
-      { broker: world.broker.api, config, endpoints },
+      { broker: world.broker.api, config, endpoints, needsSasl },
       {
         ...(tls === undefined ? {} : { tls }),
         onRefused: (reason, peer, detail) =>
@@ -219,4 +219,27 @@ test('closing lets no one in, and lets those that are there finish', async () =>
   isAnswer(await client.next(), port);
   await closing;
   expect([client.isClosed || (await client.next()) === null, connections.size]).toEqual([true, 0]);
+});
+
+test('a SASL listener asks for no certificate, although there is an authority', async () => {
+  const self = new Opened(await BrokerWorld.open());
+  await self.listen({ ...serverTls, ca }, undefined, true);
+  const handshake = requestFrame(apiNamed('SaslHandshake'), 1, 1, { mechanism: 'PLAIN' });
+  expect(await self.secure().ask(handshake)).not.toBeNull();
+  expect(await self.secure('client').ask(question)).toBeNull();
+});
+
+test('a client certificate gives its principal', async () => {
+  const self = await open({}, { ...serverTls, ca });
+  const as = vi.spyOn(self.world.broker.api, 'as');
+  await self.secure('client').ask(question);
+  expect(as.mock.calls).toMatchObject([[{ principal: 'User:CN=varve test client' }]]);
+});
+
+test('a connection over its quota is closed before the TLS handshake', async () => {
+  const self = await open({}, serverTls);
+  vi.spyOn(self.world.broker.api.quotas, 'charge').mockReturnValue(1);
+  const client = self.secure();
+  await client.closed();
+  expect([client.socket.bytesRead, self.refused]).toEqual([0, ['connection_creation_rate']]);
 });

@@ -14,7 +14,7 @@ import type { Prepared } from './suite.ts';
 const PATIENCE_MS = 240_000;
 
 /** The Kafka here has one node, so MirrorMaker's own topics there have one replica. */
-const oneNode = (source: string, target: string): string[] => [
+export const oneNode = (source: string, target: string): string[] => [
   'offset-syncs.topic.replication.factor = 1',
   ...['config', 'offset', 'status'].map(
     (each) => `${source}.${each}.storage.replication.factor = 1`,
@@ -23,10 +23,10 @@ const oneNode = (source: string, target: string): string[] => [
 ];
 
 /** Runs MirrorMaker until the result is disposed. */
-async function startMirrorMaker(
-  { workspace, classPath }: Prepared,
+export async function startMirrorMaker(
+  { workspace, classPath }: Pick<Prepared, 'workspace' | 'classPath'>,
   properties: readonly string[],
-): Promise<Disposable> {
+): Promise<Disposable & { log(): string }> {
   const pom = new URL('pom.xml', import.meta.url);
   const jars = await installOnce('mirror-maker', readFileSync(pom, 'utf8'), async (cwd) => {
     copyFileSync(pom, join(cwd, 'pom.xml'));
@@ -46,7 +46,9 @@ async function startMirrorMaker(
     args: [...JVM_FLAGS, '-cp', all, 'org.apache.kafka.connect.mirror.MirrorMaker', file],
     deadlineMs: 3 * PATIENCE_MS,
   });
-  return { [Symbol.dispose]: () => child.kill() };
+  const lines: string[] = [];
+  child.seek((line) => void lines.push(line)).catch(() => {});
+  return { log: () => lines.join('\n'), [Symbol.dispose]: () => child.kill() };
 }
 
 /** The file that the manual gives for a move. */

@@ -4,6 +4,7 @@ import { JVM_FLAGS } from '../disk/java-programs.ts';
 
 /** Main classes that the scripts of a Kafka start. */
 export const TOOLS = {
+  'kafka-acls': 'org.apache.kafka.tools.AclCommand',
   'kafka-configs': 'kafka.admin.ConfigCommand',
   'kafka-console-consumer': 'org.apache.kafka.tools.consumer.ConsoleConsumer',
   'kafka-console-producer': 'org.apache.kafka.tools.ConsoleProducer',

@@ -1,10 +1,10 @@
 import { once } from 'node:events';
 import { copyFileSync } from 'node:fs';
 import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import { type AddressInfo, Socket } from 'node:net';
 import { join } from 'node:path';
 import { exportJWK, generateKeyPair, SignJWT } from 'jose';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { TemporaryFolder } from '../support/processes.ts';
 import { type Browser, consoleNode, passwordOf, pem } from './console-node.ts';
 
@@ -123,6 +123,15 @@ test('the listener takes a renewed certificate', async () => {
   put('server');
   await node.server.renewCertificates();
   expect(await statusOf(node.browser())).toBe(401);
+});
+
+test.each([
+  ['false', 403],
+  ['true', 200],
+])('with http.insecure=%s another machine gets %i for metrics', async (insecure, status) => {
+  await using node = await consoleNode({ 'http.insecure': insecure });
+  using _ = vi.spyOn(Socket.prototype, 'remoteAddress', 'get').mockReturnValue('192.0.2.1');
+  expect((await fetch(`${node.server.consoleUrl}metrics`)).status).toBe(status);
 });
 
 describe('OpenID Connect', async () => {

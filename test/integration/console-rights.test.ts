@@ -30,7 +30,7 @@ const CALLS: Record<keyof UserApi, readonly [input: object, status: number]> = {
   groups: [{}, 200],
   group: [{ group }, 403],
   queues: [{}, 200],
-  queue: [{ queue }, 404],
+  queue: [{ queue }, 403],
   users: [{}, 403],
   acls: [{}, 403],
   quotas: [{}, 403],
@@ -160,9 +160,7 @@ describe('the walk of all calls and changes', () => {
 
   test.each(Object.entries(CHANGES))('a user without rights cannot %s', async (change, input) => {
     const { status, text } = await nobody.make(change, input);
-    if (change === 'redrive') expect(status).toBe(404);
-    else
-      expect([status, text]).toEqual([403, expect.stringContaining('User:nobody lacks the right')]);
+    expect([status, text]).toEqual([403, expect.stringContaining('User:nobody lacks the right')]);
     expect(text).not.toMatch(/secret|hush/);
     expect(await stateOf(node)).toEqual(before);
   });

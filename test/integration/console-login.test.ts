@@ -1,10 +1,11 @@
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import { copyFileSync } from 'node:fs';
 import { createServer } from 'node:http';
-import { type AddressInfo, Socket } from 'node:net';
+import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { exportJWK, generateKeyPair, SignJWT } from 'jose';
-import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { TemporaryFolder } from '../support/processes.ts';
 import { type Browser, consoleNode, passwordOf, pem } from './console-node.ts';
 
@@ -130,7 +131,12 @@ test.each([
   ['true', 200],
 ])('with http.insecure=%s another machine gets %i for metrics', async (insecure, status) => {
   await using node = await consoleNode({ 'http.insecure': insecure });
-  using _ = vi.spyOn(Socket.prototype, 'remoteAddress', 'get').mockReturnValue('192.0.2.1');
+  const disguise = (accepted: unknown): void =>
+    void Object.defineProperty((accepted as { socket: object }).socket, 'remoteAddress', {
+      value: '192.0.2.1',
+    });
+  subscribe('net.server.socket', disguise);
+  onTestFinished(() => void unsubscribe('net.server.socket', disguise));
   expect((await fetch(`${node.server.consoleUrl}metrics`)).status).toBe(status);
 });
 

@@ -1,5 +1,6 @@
 import { delay } from '../env/abortable.ts';
 import type { Timers } from '../env/ports.ts';
+import { SerialLane } from '../env/serial-lane.ts';
 import { ApiError, Errors, type ProtocolError } from '../model/errors.ts';
 import type { NodeId } from '../model/ids.ts';
 import type { MetadataQuorum } from '../quorum/metadata-quorum.ts';
@@ -38,6 +39,7 @@ const DESCRIBE_TRIES = 4;
  */
 export class QuorumAdmin implements QuorumApi {
   readonly #selfId: NodeId;
+  readonly #leaving = new Map<NodeId, SerialLane>();
   readonly #quorum: AdministeredQuorum;
   readonly #timers: Timers;
 
@@ -99,6 +101,18 @@ export class QuorumAdmin implements QuorumApi {
       if (member === undefined) throw hindered('unknown-member', id);
       return this.#remove(member, force, status);
     });
+  }
+
+  /** Runs the steps that take a node out, one such job at a time. */
+  whileLeaving(id: NodeId, steps: () => Promise<void>): Promise<void> {
+    const lane = this.#leaving.get(id) ?? new SerialLane();
+    this.#leaving.set(id, lane);
+    return lane.run(steps).finally(() => lane.isBusy || this.#leaving.delete(id));
+  }
+
+  /** Resolves when the steps that have begun for this node have ended. */
+  hasLeft(id: NodeId): Promise<void> | undefined {
+    return this.#leaving.has(id) ? this.whileLeaving(id, async () => {}) : undefined;
   }
 
   /** Like `removeVoter`, but does nothing if this data directory is no member. */

@@ -38,13 +38,15 @@ export async function giveUpNode(
         ? replaceBroker(image, position, id, role)
         : { records: [], response: undefined },
     );
-  await giveUpBroker();
-  if (!isStopped) return;
-  // The voter with the lost disk may have voted or acknowledged entries. An empty disk with its
-  // vote would break those promises.
-  await quorum.removeMember({ id, directoryId });
-  // A registration that the node sent before it died may have been applied meanwhile.
-  await giveUpBroker();
+  await quorum.whileLeaving(id, async () => {
+    await giveUpBroker();
+    if (!isStopped) return;
+    // The voter with the lost disk may have voted or acknowledged entries. An empty disk with its
+    // vote would break those promises.
+    await quorum.removeMember({ id, directoryId });
+    // A registration that the node sent before it died may have been applied meanwhile.
+    await giveUpBroker();
+  });
 }
 
 /** Registers a broker. If it replaces a lost voter, it gets the vote. */
@@ -54,6 +56,8 @@ export async function registerNode(
   registration: BrokerRegistration,
 ): Promise<BrokerEpoch> {
   const { nodeId: id, directoryId } = registration;
+  // A node that comes back with its disk just now would keep a vote that it is about to lose.
+  await quorum.hasLeft(id);
   // First, because the registration deletes `lostAs`.
   if (controller.image.brokers.get(id)?.lostAs === 'voter') {
     await quorum.promote({ id, directoryId });

@@ -1,4 +1,5 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
+import { QuorumAdmin } from '../../../src/controller/quorum-admin.ts';
 import { adminMethods } from '../../../src/rpc/api/services.ts';
 import { effort } from '../../support/effort.ts';
 import { ServerCluster } from '../../support/server-cluster.ts';
@@ -73,3 +74,22 @@ test.each([0, 200, 400])(
     expect(await voters(cluster)).toEqual([1, 2, 3]);
   },
 );
+
+// Seeds 360, 427 and 1076 of the queues.
+test('a node that comes back with its disk while it is being given up gets its vote back', async () => {
+  const cluster = await ServerCluster.started(1);
+  const controller = await cluster.controller(1);
+  const id = 1 + (controller % 3);
+  cluster.crash(id);
+  await cluster.pass(3_000);
+  const { removeMember } = QuorumAdmin.prototype;
+  using late = vi.spyOn(QuorumAdmin.prototype, 'removeMember');
+  late.mockImplementationOnce(async function (member) {
+    void cluster.start(id);
+    await new Promise((resolve) => cluster.scheduler.after(2_000, resolve));
+    await removeMember.call(this, member);
+  });
+  await cluster.run(cluster.replaceBroker(controller, id));
+  await cluster.pass(8_000);
+  expect([late.mock.calls.length, await voters(cluster)]).toEqual([1, [1, 2, 3]]);
+});

@@ -150,5 +150,8 @@ export class MetadataNode {
     const { signal } = this.#closing;
     const position = await this.controller.currentPosition(signal);
     await this.replica.reached(position, signal);
+    // The first leader commits the entry that forms the cluster after that of its election.
+    while (this.replica.image.cluster === null)
+      await this.replica.reached(this.replica.position + 1, signal);
   }
 }

@@ -156,6 +156,7 @@ export function makeServices(
   const memory = new MemoryBudget(config.requestMemoryBytes);
   const groups = new GroupCoordinator(parts.groupConfig, {
     ...parts,
+    access,
     meters: new GroupMeters(metrics),
     image,
     endOffsets: (partitions) =>

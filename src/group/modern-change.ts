@@ -1,8 +1,7 @@
 import { assert } from '../model/assert.ts';
 import { type ModernGroup, replayModern } from './modern-group.ts';
 import type { ModernRecord } from './modern-records.ts';
-import { matchingTopics } from './subscription-expression.ts';
-import { type GroupTopics, hashOfTopics } from './subscription-topics.ts';
+import { type GroupTopics, hashOfTopics, resolve } from './subscription-topics.ts';
 
 /** Collects the records of a decision, and applies them so that later steps see their effect. */
 export class GroupChange {
@@ -48,7 +47,7 @@ function resolveExpressions(change: GroupChange, topics: GroupTopics): void {
   const used = new Set([...subscriptions.values()].map(({ expression }) => expression));
   for (const expression of [...used].sort()) {
     if (expression === null) continue;
-    const matching = matchingTopics(expression, topics.names);
+    const matching = resolve(expression, topics);
     if (isSameList(expressions.get(expression)?.topics, matching)) continue;
     const { version, timestamp } = topics;
     const value = { topics: matching, version, timestamp };

@@ -14,6 +14,8 @@ export interface HeartbeatRequest {
   readonly rackId: string | null;
   readonly clientId: string;
   readonly clientHost: string;
+  /** Whose rights limit a regular expression. It is not stored. */
+  readonly caller?: { readonly principal: string; readonly host: string } | undefined;
   readonly rebalanceTimeoutMs: number | null;
   readonly subscribedTopicNames: readonly string[] | null;
   /** An empty string removes the expression. */

@@ -23,12 +23,20 @@ export interface GroupTopics {
   /** The names that regular expressions are matched with. */
   readonly names: readonly string[];
   byName(name: string): GroupTopic | undefined;
+  /** Leaves out the topics that the members who subscribe with this expression may not see. */
+  visible?(expression: string, matching: readonly string[]): readonly string[];
+}
+
+/** The names that an expression stands for, sorted. @throws ApiError INVALID_REGULAR_EXPRESSION */
+export function resolve(expression: string, topics: GroupTopics): readonly string[] {
+  const matching = matchingTopics(expression, topics.names);
+  return topics.visible?.(expression, matching) ?? matching;
 }
 
 /** The topics of a subscription that exist, sorted by name. */
 export function topicsOf(subscription: Subscription, topics: GroupTopics): readonly GroupTopic[] {
   const { names, expression } = subscription;
-  const matching = expression === null ? [] : matchingTopics(expression, topics.names);
+  const matching = expression === null ? [] : resolve(expression, topics);
   const all = matching.length === 0 ? names : [...new Set([...names, ...matching])].sort();
   return all.map((name) => topics.byName(name)).filter((topic) => topic !== undefined);
 }

@@ -32,7 +32,7 @@ import { type GroupLagParts, largestLags } from './group-lag.ts';
 import { GroupMember, type MemberSink, type Membership } from './group-member.ts';
 import type { GroupMeters } from './group-meters.ts';
 import type { CommitRequest, OffsetsAsker } from './group-offsets.ts';
-import { groupShard } from './group-runtime.ts';
+import { type GroupShardParts, groupShard } from './group-runtime.ts';
 import { GroupShard, type ListedGroup } from './group-shard.ts';
 
 /** Longest id of a group, in UTF-16 units. */
@@ -42,6 +42,7 @@ const MAX_NAME = 200;
 
 export interface GroupCoordinatorParts extends Pick<GroupLagParts, 'endOffsets'> {
   readonly meters: GroupMeters;
+  readonly access: GroupShardParts['access'];
   readonly clock: Clock;
   readonly timers: Timers;
   readonly random: Random;
@@ -65,6 +66,8 @@ export class GroupCoordinator {
   readonly #slices: TimeSlices;
   /** The topics as the groups last saw them. */
   #topics: MetadataImage['topics'] | undefined;
+  /** The ACLs that were enforced then. They decide what a regular expression stands for. */
+  #acls: MetadataImage['access']['acls'] | undefined;
   #sweep: Timer | undefined;
   #lagTimer: Timer | undefined;
   #isStopped = false;
@@ -85,9 +88,10 @@ export class GroupCoordinator {
   /** Takes over the groups that this broker is to coordinate now. */
   follow(): void {
     this.#host.follow();
-    const { topics } = this.#parts.image();
-    if (topics === this.#topics) return;
-    this.#topics = topics;
+    const { topics, access } = this.#parts.image();
+    const acls = this.#parts.access.mode === 'enforce' ? access.acls : undefined;
+    if (topics === this.#topics && acls === this.#acls) return;
+    [this.#topics, this.#acls] = [topics, acls];
     for (const shard of this.#host.loaded) shard.modern.topicsChanged();
   }
 

@@ -196,9 +196,10 @@ export class GroupMember {
     memberEpoch: number,
     joining?: Membership,
   ): HeartbeatRequest {
-    const { groupId, memberId, instanceId, clientId, clientHost } = this.#membership;
+    const { groupId, memberId, instanceId, clientId, clientHost, caller } = this.#membership;
     return {
       ...{ groupId, memberId, memberEpoch, instanceId, clientId, clientHost, ownedPartitions },
+      caller,
       rackId: joining?.rackId ?? null,
       rebalanceTimeoutMs: joining?.rebalanceTimeoutMs ?? null,
       subscribedTopicNames: joining?.subscribedTopicNames ?? null,

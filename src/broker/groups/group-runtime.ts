@@ -6,6 +6,7 @@ import { decodeGroupRecord, encodeGroupRecord } from '../../group/group-record-c
 import type { GroupRecord } from '../../group/group-records.ts';
 import { emptyGroupState, type GroupState, replayGroupRecord } from '../../group/group-state.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
+import type { AccessControl } from '../access/access-control.ts';
 import type { GroupMeters } from './group-meters.ts';
 
 /** How the state of groups follows from their log. */
@@ -22,5 +23,6 @@ export interface GroupShardParts {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly meters: GroupMeters;
+  readonly access: Pick<AccessControl, 'mode' | 'shows'>;
   image(): MetadataImage;
 }

@@ -33,6 +33,7 @@ import type { TopicPartition } from '../../model/ids.ts';
 import type { GroupConfig } from './group-config.ts';
 import type { GroupRuntime, GroupShardParts } from './group-runtime.ts';
 import { GroupTopicCache } from './group-topics.ts';
+import { PatternViewers } from './pattern-viewers.ts';
 
 type Decide<Response> = (
   state: GroupState,
@@ -76,6 +77,7 @@ export class ModernMembers {
   readonly #runtime: GroupRuntime;
   readonly #parts: GroupShardParts;
   readonly #topics = new GroupTopicCache();
+  readonly #viewers: PatternViewers;
   /** By group id, then by member id. */
   readonly #sessions = new Map<string, Map<string, Session>>();
   readonly #watchers = new Map<string, Map<string, MemberWatcher>>();
@@ -88,6 +90,7 @@ export class ModernMembers {
     this.#config = config;
     this.#runtime = runtime;
     this.#parts = parts;
+    this.#viewers = new PatternViewers(parts.access);
     for (const [groupId, { members }] of runtime.latest.modern) {
       for (const memberId of members.keys()) {
         this.#heard(groupId, memberId);
@@ -132,7 +135,23 @@ export class ModernMembers {
       );
       return { records: [...upgrade, ...records], response };
     };
-    return this.#serve(groupId, memberId, decide, origin);
+    const stored = () =>
+      this.#runtime.latest.modern.get(groupId)?.members.get(memberId)?.subscribedTopicRegex;
+    const { caller, subscribedTopicRegex } = request;
+    const expression = subscribedTopicRegex ?? stored();
+    const before = this.#viewers.get(groupId, memberId);
+    const viewer =
+      caller && expression
+        ? { principal: caller.principal, host: caller.host, expression }
+        : undefined;
+    const isNews = this.#viewers.set(groupId, memberId, viewer);
+    const answer = this.#serve(groupId, memberId, decide, origin);
+    if (!isNews) return answer;
+    // A request that was refused has not changed the subscription, and may not have made a member.
+    if ((stored() || undefined) !== viewer?.expression)
+      this.#viewers.set(groupId, memberId, stored() ? before : undefined);
+    else if (viewer !== undefined) this.#resolveAgain(groupId);
+    return answer;
   }
 
   /** This and the next three serve classic requests to a group that is modern now. */
@@ -184,7 +203,7 @@ export class ModernMembers {
     const { latest } = this.#runtime;
     let records: readonly GroupRecord[] | undefined;
     const answer = this.#runtime.write((state) => {
-      const decided = decide(state, this.#topicsNow());
+      const decided = decide(state, this.#topicsNow(groupId));
       ({ records } = decided);
       return decided;
     });
@@ -231,10 +250,13 @@ export class ModernMembers {
 
   /** Reassigns the partitions of groups whose topics have changed. */
   topicsChanged(): void {
-    const topics = this.#topicsNow();
     for (const [groupId, group] of this.#runtime.latest.modern) {
-      if (group.members.size > 0) this.#change(groupId, () => updateMetadata(group, topics));
+      if (group.members.size > 0) this.#resolveAgain(groupId);
     }
+  }
+
+  #resolveAgain(groupId: string): void {
+    this.#change(groupId, (state, topics) => updateMetadata(state.modern.get(groupId), topics));
   }
 
   /**
@@ -277,8 +299,12 @@ export class ModernMembers {
     else if (state !== 'Empty') this.#rebalancingSinceMs.set(groupId, sinceMs);
   }
 
-  #topicsNow(): GroupTopics {
-    return this.#topics.at(this.#parts.image(), this.#parts.clock.wallMs());
+  #topicsNow(groupId: string): GroupTopics {
+    return {
+      ...this.#topics.at(this.#parts.image(), this.#parts.clock.wallMs()),
+      visible: (...asked) =>
+        this.#viewers.visible(groupId, this.#runtime.latest.modern.get(groupId), ...asked),
+    };
   }
 
   #timesOf(groupId: string): GroupTimes {
@@ -332,6 +358,9 @@ export class ModernMembers {
   }
 
   #forget(groupId: string, memberId: string): void {
+    // The others may see more than the member that has gone.
+    if (this.#viewers.set(groupId, memberId, undefined) && this.#parts.access.mode === 'enforce')
+      this.#parts.timers.nextTurn(() => this.#resolveAgain(groupId));
     const sessions = this.#sessions.get(groupId);
     const session = sessions?.get(memberId);
     session?.silent?.cancel();
@@ -346,7 +375,7 @@ export class ModernMembers {
     change: (state: GroupState, topics: GroupTopics) => readonly GroupRecord[],
   ): boolean {
     try {
-      const records = change(this.#runtime.latest, this.#topicsNow());
+      const records = change(this.#runtime.latest, this.#topicsNow(groupId));
       this.#runtime.append(records);
       if (records.length > 0) this.#changed(groupId, records);
       return true;

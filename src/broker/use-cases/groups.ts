@@ -92,13 +92,16 @@ export const groupUseCases: UseCaseTable<GroupUseCases> = {
   syncGroup: { needs: read, run: ({ groups }, ...args) => groups.sync(...args) },
   heartbeatClassic: { needs: read, run: ({ groups }, ...args) => groups.heartbeat(...args) },
   leaveGroup: { needs: read, run: ({ groups }, ...args) => groups.leave(...args) },
-  heartbeatModern: { needs: subscribe, run: ({ groups }, beat) => groups.heartbeatModern(beat) },
+  heartbeatModern: {
+    needs: subscribe,
+    run: ({ groups, caller }, beat) => groups.heartbeatModern({ ...beat, caller }),
+  },
   openMember: {
     needs: subscribe,
     async run(context, membership, sink) {
       // The watch begins first, as the right may end while the coordinator loads.
       watchRights(context, subscribe(membership), (error) => sink.failed(error));
-      return await context.groups.member(membership, sink);
+      return await context.groups.member({ ...membership, caller: context.caller }, sink);
     },
   },
   commitAsMember: {

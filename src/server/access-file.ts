@@ -19,7 +19,8 @@ export interface FirstAccess {
 }
 
 export interface CheckedAccess {
-  readonly revision: number;
+  /** With `next` the cluster takes them at each start. */
+  readonly revision: number | 'next';
   readonly users: readonly (readonly [name: string, password: string])[];
   readonly acls: readonly Acl[];
 }

@@ -76,9 +76,12 @@ export class NodeAccess {
   async applyFirst({ controller, replica, closing: signal }: MetadataNode): Promise<void> {
     const first = this.#first;
     this.#first = undefined;
-    if (first === undefined || first.revision <= replica.image.access.fileRevision) return;
+    if (first === undefined) return;
+    const { fileRevision } = replica.image.access;
+    const revision = first.revision === 'next' ? fileRevision + 1 : first.revision;
+    if (revision <= fileRevision) return;
     const { random, timers } = this.#parts.env;
-    const { revision, acls } = first;
+    const { acls } = first;
     const users: UserChange[] = [];
     for (const [name, password] of first.users) {
       users.push({

@@ -5,6 +5,7 @@ import { argumentError, VarveError } from '../client/errors.ts';
 import { milliseconds, onlyKnown, text, topicName } from '../client/options.ts';
 import { partitionName, type TopicPartition } from '../model/ids.ts';
 import { silentLogger } from '../telemetry/logger.ts';
+import type { AdminTarget } from './test-options.ts';
 import { waitUntil } from './wait-until.ts';
 
 export interface CaughtUpOptions {
@@ -24,7 +25,7 @@ interface End extends TopicPartition {
 
 /** Resolves when a group has committed all records that its topics have now. */
 export async function caughtUp(
-  brokers: readonly string[],
+  target: AdminTarget,
   group: string,
   options: CaughtUpOptions,
 ): Promise<void> {
@@ -36,7 +37,7 @@ export async function caughtUp(
   }
   const timeoutMs = milliseconds('timeoutMs', options.timeoutMs ?? 10_000, 1);
   const names = topics?.map(topicName);
-  const client = await connect({ brokers, logger: silentLogger, tracing: false });
+  const client = await connect({ ...target, logger: silentLogger, tracing: false });
   const progress = new GroupProgress(client.admin(), group, names);
   try {
     await waitUntil(`group ${group} has not caught up`, timeoutMs, async (leftMs) => {

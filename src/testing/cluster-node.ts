@@ -1,6 +1,7 @@
 import { memoryEnv } from '../env/memory-env.ts';
 import type { MetadataImage } from '../metadata/image.ts';
 import { GrpcTransport } from '../rpc/grpc/grpc-transport.ts';
+import type { CheckedAccess } from '../server/access-file.ts';
 import { Server } from '../server/server.ts';
 import { type LogFields, type Logger, silentLogger } from '../telemetry/logger.ts';
 import { noMetrics } from '../telemetry/no-metrics.ts';
@@ -13,6 +14,7 @@ export interface ClusterParts {
   readonly size: number;
   readonly network: PeerNetwork;
   readonly settings: Readonly<Record<string, string>>;
+  readonly firstAccess: CheckedAccess | undefined;
   readonly logger: Logger;
 }
 
@@ -116,7 +118,7 @@ export class ClusterNode {
       run.failure = error;
     };
     run.server = await Server.start(
-      { dataDir: '/varve', settings, killed },
+      { dataDir: '/varve', settings, killed, firstAccess: this.#cluster.firstAccess },
       { env, transport, logger, metrics: noMetrics, onFatal },
     );
     if (killed.aborted) return;
@@ -126,6 +128,7 @@ export class ClusterNode {
 
   #place(): Record<(typeof PLACE_SETTINGS)[number], string> {
     const ids = Array.from({ length: this.#cluster.size }, (_, at) => at + 1);
+    const protocol = this.#cluster.firstAccess === undefined ? 'PLAINTEXT' : 'SASL_PLAINTEXT';
     return {
       'node.id': `${this.id}`,
       'controller.quorum.voters': ids.map((id) => `${id}@${peerAddress(id)}`).join(','),
@@ -133,8 +136,8 @@ export class ClusterNode {
       'peer.advertised.listener': '',
       'grpc.listener': '127.0.0.1:0',
       'grpc.advertised.listener': this.grpc.address,
-      'kafka.listeners': 'PLAINTEXT://127.0.0.1:0',
-      'kafka.advertised.listeners': `PLAINTEXT://${this.kafka.address}`,
+      'kafka.listeners': `${protocol}://127.0.0.1:0`,
+      'kafka.advertised.listeners': `${protocol}://${this.kafka.address}`,
     };
   }
 }

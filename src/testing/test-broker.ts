@@ -10,9 +10,12 @@ import { Server } from '../server/server.ts';
 import { noMetrics } from '../telemetry/no-metrics.ts';
 import { unfailingLogger } from '../telemetry/unfailing-logger.ts';
 import { type CaughtUpOptions, caughtUp } from './caught-up.ts';
+import { adminAuthOf, testAccess } from './test-access.ts';
 import { TestClients } from './test-clients.ts';
 import { testLogger } from './test-logger.ts';
 import {
+  type AdminAuth,
+  adminTarget,
   createTopics,
   settingTexts,
   type TestOptions,
@@ -39,11 +42,18 @@ interface RunningServer {
 /** A broker inside this process: the same code as the daemon, on a real port. */
 export class TestBroker implements AsyncDisposable {
   readonly #server: RunningServer;
+  readonly #adminAuth: AdminAuth | undefined;
   readonly #clients = new TestClients();
 
   /** Use `startBroker`. */
-  constructor(server: RunningServer) {
+  constructor(server: RunningServer, adminAuth?: AdminAuth) {
     this.#server = server;
+    this.#adminAuth = adminAuth;
+  }
+
+  /** For `connect({ auth })`: a user that may do everything. Only with `users` or `grants`. */
+  get adminAuth(): AdminAuth {
+    return adminAuthOf(this.#adminAuth);
   }
 
   /** `HOST:PORT` for `connect({ brokers: [address] })`. */
@@ -63,7 +73,7 @@ export class TestBroker implements AsyncDisposable {
 
   /** Resolves when a group has committed all records that its topics have now. */
   caughtUp(group: string, options: CaughtUpOptions = {}): Promise<void> {
-    return caughtUp([this.address], group, options);
+    return caughtUp(adminTarget([this.address], this.#adminAuth), group, options);
   }
 
   /** Stops the broker; resolves when its port and its folder are free again. */
@@ -89,20 +99,28 @@ export class TestBroker implements AsyncDisposable {
 export async function startBroker(options: TestBrokerOptions = {}): Promise<TestBroker> {
   const logger = unfailingLogger(options.logger ?? testLogger());
   new UnknownOptions(logger).check('`startBroker`', options, {
-    ...{ topics: true, settings: true, logger: true },
+    ...{ topics: true, users: true, grants: true, settings: true, logger: true },
     ...{ dataDir: true, grpc: true, kafka: true },
   });
   const topics = topicSpecs(options.topics);
+  const access = testAccess(options);
+  const { kafka = '' } = options;
   const env: Env = options.dataDir === undefined ? memoryEnv() : nodeEnv();
   const onUnexpectedError = (err: unknown): void => logger.error({ err }, 'unexpected error');
   const settings = {
     ...testSettings,
     'grpc.listener': options.grpc ?? '127.0.0.1:0',
-    'kafka.listeners': options.kafka ?? '',
+    'kafka.listeners': access && /^[^/]+$/.test(kafka) ? `SASL_PLAINTEXT://${kafka}` : kafka,
     ...settingTexts(options),
+    ...access?.settings,
   };
   const server = await Server.start(
-    { dataDir: resolve(options.dataDir ?? '/varve'), settings: new Map(Object.entries(settings)) },
+    {
+      dataDir: resolve(options.dataDir ?? '/varve'),
+      settings: new Map(Object.entries(settings)),
+      // The folder may be that of an earlier start, with other passwords.
+      firstAccess: access && { ...access.firstAccess, revision: 'next' },
+    },
     {
       env,
       transport: new GrpcTransport({ onUnexpectedError }, env),
@@ -113,10 +131,10 @@ export async function startBroker(options: TestBrokerOptions = {}): Promise<Test
     },
   );
   try {
-    await createTopics([server.grpcAddress], topics);
+    await createTopics(adminTarget([server.grpcAddress], access?.adminAuth), topics);
   } catch (error) {
     await server.close();
     throw error;
   }
-  return new TestBroker(server);
+  return new TestBroker(server, access?.adminAuth);
 }

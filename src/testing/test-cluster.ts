@@ -9,9 +9,13 @@ import { unfailingLogger } from '../telemetry/unfailing-logger.ts';
 import { type CaughtUpOptions, caughtUp } from './caught-up.ts';
 import { ClusterNode, PLACE_SETTINGS } from './cluster-node.ts';
 import { PeerNetwork } from './peer-network.ts';
+import { adminAuthOf, testAccess } from './test-access.ts';
 import { TestClients } from './test-clients.ts';
 import { testLogger } from './test-logger.ts';
 import {
+  type AdminAuth,
+  type AdminTarget,
+  adminTarget,
   createTopics,
   settingTexts,
   type TestOptions,
@@ -34,6 +38,8 @@ export interface TestCluster extends AsyncDisposable {
   readonly addresses: string[];
   /** The same for Kafka clients. */
   readonly kafkaAddresses: string[];
+  /** For `connect({ auth })`: a user that may do everything. Only with `users` or `grants`. */
+  readonly adminAuth: AdminAuth;
   /** A client of this cluster, for the caller to close. It keeps the process alive only until the cluster is closed. */
   connect(options?: Omit<ConnectOptions, 'brokers'>): Promise<Client>;
   /** Ends a node as `kill -9` does. Resolves when other nodes lead in its place. */
@@ -82,7 +88,14 @@ export async function startCluster(options: TestClusterOptions = {}): Promise<Te
   if (typeof options !== 'object' || options === null) {
     throw argumentError('`startCluster` takes options, such as { nodes: 3 }');
   }
-  onlyKnown('`startCluster`', options, { nodes: true, topics: true, settings: true, logger: true });
+  onlyKnown('`startCluster`', options, {
+    nodes: true,
+    topics: true,
+    users: true,
+    grants: true,
+    settings: true,
+    logger: true,
+  });
   const size = wholeNumber('nodes', options.nodes ?? 3, { min: 1, max: MAX_NODES });
   const topics = topicSpecs(options.topics);
   const taken = PLACE_SETTINGS.find((key) => options.settings?.[key] !== undefined);
@@ -94,7 +107,7 @@ export async function startCluster(options: TestClusterOptions = {}): Promise<Te
   const cluster = new Cluster();
   try {
     await cluster.start(size, options);
-    await createTopics(cluster.addresses, topics);
+    await createTopics(cluster.asAdmin(cluster.addresses), topics);
     await cluster.settle();
   } catch (error) {
     await cluster.close();
@@ -107,13 +120,21 @@ class Cluster implements TestCluster {
   readonly #nodes: ClusterNode[] = [];
   readonly #network = new PeerNetwork();
   readonly #clients = new TestClients();
+  #adminAuth: AdminAuth | undefined;
   #hasFaults = false;
   #closing: Promise<void> | undefined;
 
   async start(size: number, options: TestOptions): Promise<void> {
+    const access = testAccess(options);
+    this.#adminAuth = access?.adminAuth;
     const parts = {
-      ...{ size, network: this.#network },
-      settings: { ...testSettings, ...quickSettings, ...settingTexts(options) },
+      ...{ size, network: this.#network, firstAccess: access?.firstAccess },
+      settings: {
+        ...testSettings,
+        ...quickSettings,
+        ...settingTexts(options),
+        ...access?.settings,
+      },
       logger: unfailingLogger(options.logger ?? testLogger(() => this.#hasFaults)),
     };
     for (let id = 1; id <= size; id++) this.#nodes.push(await ClusterNode.open(id, parts));
@@ -123,6 +144,14 @@ class Cluster implements TestCluster {
 
   get addresses(): string[] {
     return this.#nodes.map(({ grpc }) => grpc.address);
+  }
+
+  get adminAuth(): AdminAuth {
+    return adminAuthOf(this.#adminAuth);
+  }
+
+  asAdmin(brokers: string[]): AdminTarget {
+    return adminTarget(brokers, this.#adminAuth);
   }
 
   get kafkaAddresses(): string[] {
@@ -174,7 +203,7 @@ class Cluster implements TestCluster {
   async caughtUp(group: string, options: CaughtUpOptions = {}): Promise<void> {
     this.#checkOpen();
     const brokers = this.#majority().map(({ grpc }) => grpc.address);
-    await caughtUp(brokers.length > 0 ? brokers : this.addresses, group, options);
+    await caughtUp(this.asAdmin(brokers.length > 0 ? brokers : this.addresses), group, options);
   }
 
   close(): Promise<void> {

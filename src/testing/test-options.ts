@@ -1,7 +1,8 @@
 import type { TopicSpec } from '../client/admin/admin.ts';
-import { connect } from '../client/connect.ts';
+import { type ConnectOptions, connect } from '../client/connect.ts';
 import { argumentError } from '../client/errors.ts';
 import { onlyKnown, wholeNumber } from '../client/options.ts';
+import type { Grant } from '../model/grants.ts';
 import type { Logger } from '../telemetry/logger.ts';
 
 /** Topics by name, each with its number of partitions, its kind (an event store or a table), or all that `createTopic` takes. */
@@ -13,11 +14,27 @@ export type TestTopics = {
 export interface TestOptions {
   /** Topics that exist when the start resolves, such as `{ orders: 3 }`. */
   readonly topics?: TestTopics;
+  /** Passwords by user name. With it or with `grants`, rights are enforced, and Kafka's clients log in with SASL. */
+  readonly users?: { readonly [name: string]: string };
+  /** What `admin.grant` takes, such as `[{ user: 'shop', producer: 'orders' }]`. */
+  readonly grants?: readonly Grant[];
   /** Settings of a node by key, such as `{ 'log.segment.bytes': '1MiB' }`. */
   readonly settings?: { readonly [key: string]: string | number | boolean };
   /** Where the nodes log; a pino logger will do. Warnings of the process if left out. */
   readonly logger?: Logger;
 }
+
+/** The login of a super user with a random password, for the setup and the checks of a test. */
+export interface AdminAuth {
+  readonly username: string;
+  readonly password: string;
+}
+
+/** Where a test reaches its brokers with all rights. */
+export type AdminTarget = Pick<ConnectOptions, 'brokers' | 'auth'>;
+
+export const adminTarget = (brokers: string[], auth: AdminAuth | undefined): AdminTarget =>
+  auth === undefined ? { brokers } : { brokers, auth };
 
 /** Where a node in a test differs from the defaults. */
 export const testSettings: Readonly<Record<string, string>> = {
@@ -50,9 +67,9 @@ export function topicSpecs(topics: TestTopics = {}): TopicSpec[] {
 }
 
 /** Leaves a topic as it is if it exists: a broker may start on a folder that it has used before. */
-export async function createTopics(brokers: readonly string[], specs: TopicSpec[]): Promise<void> {
+export async function createTopics(target: AdminTarget, specs: TopicSpec[]): Promise<void> {
   if (specs.length === 0) return;
-  const client = await connect({ brokers, tracing: false });
+  const client = await connect({ ...target, tracing: false });
   const outcomes = await client
     .admin()
     .createTopics(specs)

@@ -240,4 +240,5 @@ test.concurrent('the examples of tests pass, and leave nothing that keeps the pr
   expect(await run(example('README.md', 'Event sourcing'))).toMatch(/pass 1\n/);
   expect(await run(example('src/testing/README.md', 'One broker'))).toMatch(/pass 1\n/);
   expect(await run(example('src/testing/README.md', 'A cluster'))).toMatch(/pass 1\n/);
+  expect(await run(example('src/testing/README.md', 'Users and rights'))).toMatch(/pass 1\n/);
 });

@@ -14,6 +14,11 @@ export const addConnection = (command: Command): Command =>
       `brokers to begin with (default: ${DEFAULT_BROKERS}, or ${BROKERS_VARIABLE})`,
       brokerList,
     )
+    .option(
+      '--credentials <FILE>',
+      'username and password, or a token (or VARVE_USERNAME, VARVE_PASSWORD, VARVE_TOKEN)',
+    )
+    .option('--tls', 'use TLS, and trust the authorities of the system')
     .option('--tls-ca <FILE>', 'authorities to trust, as PEM; switches TLS on')
     .option('--tls-cert <FILE>', 'certificate to present, as PEM')
     .option('--tls-key <FILE>', 'private key of the certificate, as PEM');

@@ -1,6 +1,7 @@
 import type { Client, ClientTls } from '../client/main.ts';
 import { LEADERLESS_WARNING, warningLogger } from '../client/warnings.ts';
 import type { CommandContext } from './command-context.ts';
+import { readCredentials } from './credentials.ts';
 import { CommandError, ExitCode } from './exit-code.ts';
 import { brokerList } from './option-values.ts';
 import { printable } from './printable.ts';
@@ -8,6 +9,8 @@ import { printable } from './printable.ts';
 /** The options of every command that talks to a broker. */
 export interface ConnectionOptions {
   readonly brokers?: readonly string[];
+  readonly credentials?: string;
+  readonly tls?: boolean;
   readonly tlsCa?: string;
   readonly tlsCert?: string;
   readonly tlsKey?: string;
@@ -25,6 +28,7 @@ export async function withClient(
 ): Promise<void> {
   const brokers = options.brokers ?? brokersOfVariable(context.variables[BROKERS_VARIABLE]);
   const tls = await readTlsFiles(options, context);
+  const auth = await readCredentials(options.credentials, context);
   const client = await context.connect({
     brokers,
     signal: context.signal,
@@ -34,6 +38,7 @@ export async function withClient(
         context.errors.tell(`warning: ${printable(line)}\n`);
     }),
     ...(tls === undefined ? {} : { tls }),
+    ...(auth === undefined ? {} : { auth }),
   });
   try {
     await work(client);
@@ -55,6 +60,7 @@ async function readTlsFiles(
   { variables, env: { files } }: CommandContext,
 ): Promise<ClientTls | undefined> {
   const {
+    tls = variables['VARVE_TLS'] === 'true',
     tlsCa = variables['VARVE_TLS_CA'] || undefined,
     tlsCert = variables['VARVE_TLS_CERT'] || undefined,
     tlsKey = variables['VARVE_TLS_KEY'] || undefined,
@@ -62,7 +68,7 @@ async function readTlsFiles(
   if ((tlsCert === undefined) !== (tlsKey === undefined)) {
     throw new CommandError(ExitCode.usage, '--tls-cert and --tls-key go together, give both');
   }
-  if (tlsCa === undefined && tlsCert === undefined) return undefined;
+  if (!tls && tlsCa === undefined && tlsCert === undefined) return undefined;
   const read = async (path: string | undefined): Promise<Uint8Array | undefined> =>
     path === undefined ? undefined : await files.readFile(path);
   const [ca, cert, key] = await Promise.all([read(tlsCa), read(tlsCert), read(tlsKey)]);

@@ -1,5 +1,6 @@
 import { Command, Option } from 'commander';
 import { SERVER_VERSION } from '../server/version.ts';
+import { addAcl, addQuota, addUser } from './access-commands.ts';
 import type { CommandContext } from './command-context.ts';
 import { addConnection, addGroup } from './command-groups.ts';
 import type { ClusterDescribeOptions } from './commands/cluster-describe.ts';
@@ -86,6 +87,9 @@ const commands: ReadonlyMap<string, (program: Command, context: CommandContext) 
   ['table', addTable],
   ['group', addConsumerGroup],
   ['queue', addQueue],
+  ['user', addUser],
+  ['acl', addAcl],
+  ['quota', addQuota],
   ['cluster', addCluster],
   ['broker', addBroker],
   ['partition', addPartition],

@@ -62,10 +62,15 @@ const PREFIX = 'VARVE_';
 const otherVariables: ReadonlySet<string> = new Set([
   'VARVE_BROKERS',
   'VARVE_CONFIG',
+  'VARVE_CREDENTIALS',
   'VARVE_DEBUG',
+  'VARVE_PASSWORD',
+  'VARVE_TLS',
   'VARVE_TLS_CA',
   'VARVE_TLS_CERT',
   'VARVE_TLS_KEY',
+  'VARVE_TOKEN',
+  'VARVE_USERNAME',
 ]);
 
 function addVariables(

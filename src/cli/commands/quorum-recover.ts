@@ -40,6 +40,7 @@ Its metadata end in epoch ${last.epoch}, at index ${last.index}. Recover the nod
 
 What may be missing:
 - Later changes of the metadata: topics, partitions, settings, moves. Deleted topics may return.
+- Later changes of access: revoked rights, deleted users and old passwords may return, and so may an earlier access.mode.
 - The newest records and group offsets, if the cluster worked on without this node.
   It was last known to be in sync for these partitions: ${list(partitions.inSync)}
 - Records of the partitions on which it had fallen behind: ${list(partitions.behind)}

@@ -1,0 +1,120 @@
+import type { AccessQuestion, Acl, Grant } from '../../client/main.ts';
+import { formatColumns } from '../columns.ts';
+import type { CommandContext } from '../command-context.ts';
+import { CommandError, ExitCode } from '../exit-code.ts';
+import { printable } from '../printable.ts';
+import { type AdminOptions, withAdmin } from '../with-admin.ts';
+
+type GrantOptions = AdminOptions & Omit<Grant, 'user'>;
+
+const RESOURCES = ['topic', 'group', 'transactionalId', 'cluster'] as const;
+const GRANT_FIELDS = [
+  'producer',
+  'consumer',
+  'admin',
+  'operation',
+  'host',
+  'deny',
+  ...RESOURCES,
+] as const;
+
+const pick = <T extends object, Key extends keyof T>(
+  options: T,
+  keys: readonly Key[],
+): Pick<T, Key> =>
+  Object.fromEntries(keys.flatMap((key) => (key in options ? [[key, options[key]]] : []))) as Pick<
+    T,
+    Key
+  >;
+
+const table = (acls: readonly Acl[]): string =>
+  formatColumns(
+    ['PRINCIPAL', 'PERMISSION', 'OPERATION', 'RESOURCE', 'NAME', 'HOST'],
+    acls.map(({ principal, permission, operation, resource, name, pattern, host }) => [
+      ...[
+        principal,
+        permission,
+        operation,
+        resource,
+        pattern === 'prefixed' ? `${name}*` : name,
+        host,
+      ],
+    ]),
+  );
+
+export const grant = (
+  context: CommandContext,
+  user: string,
+  options: GrantOptions,
+): Promise<void> =>
+  withAdmin(context, options, async (admin, limits) => {
+    const { mode } = await admin.describeCaller(limits);
+    const acls = await admin.grant({ user, ...pick(options, GRANT_FIELDS) }, limits);
+    if (mode !== 'enforce')
+      context.errors.tell(`access.mode is ${mode}, so no ACL is enforced yet\n`);
+    return { json: acls, text: table(acls) };
+  });
+
+export async function revoke(
+  context: CommandContext,
+  user: string,
+  options: GrantOptions & { readonly all?: boolean },
+): Promise<void> {
+  const fields = pick(options, GRANT_FIELDS);
+  if (options.all && Object.keys(fields).length > 0)
+    throw new CommandError(ExitCode.usage, '--all goes with no other option that names a right');
+  await withAdmin(context, options, async (admin, limits) => {
+    const acls = options.all
+      ? await admin.deleteAcls({ principal: user }, limits)
+      : await admin.revoke({ user, ...fields }, limits);
+    // The user may still have the right through a prefix or a wildcard, so silence would mislead.
+    if (acls.length === 0)
+      throw new CommandError(
+        ExitCode.notFound,
+        `${user} has no such ACL; "varve acl list" shows those that there are`,
+      );
+    return { json: acls, text: table(acls) };
+  });
+}
+
+export async function listAcls(
+  context: CommandContext,
+  principal: string | undefined,
+  options: AdminOptions & { readonly topic?: string; readonly group?: string },
+): Promise<void> {
+  const { topic, group } = options;
+  if (topic !== undefined && group !== undefined)
+    throw new CommandError(ExitCode.usage, 'give --topic or --group, not both');
+  const name = topic ?? group;
+  const on =
+    name === undefined
+      ? {}
+      : { resource: topic === undefined ? 'group' : 'topic', name, pattern: 'match' };
+  await withAdmin(context, options, async (admin, limits) => {
+    const acls = await admin.listAcls({ principal, ...on }, limits);
+    return { json: acls, text: table(acls) };
+  });
+}
+
+export async function explain(
+  context: CommandContext,
+  user: string | undefined,
+  options: AdminOptions & AccessQuestion,
+): Promise<void> {
+  let isAllowed = false;
+  await withAdmin(context, options, async (admin, limits) => {
+    const answer = await admin.explainAccess(
+      { user, ...pick(options, ['operation', 'host', ...RESOURCES]) },
+      limits,
+    );
+    const { allowed, reason, mode } = answer;
+    isAllowed = allowed;
+    const note =
+      allowed || mode === 'enforce' ? '' : `\naccess.mode is ${mode}, so it is not refused yet`;
+    return {
+      json: answer,
+      text: `${allowed ? 'allowed' : 'denied'}: ${printable(reason)}${note}\n`,
+    };
+  });
+  if (!isAllowed) throw new CommandError(ExitCode.refused, 'the right is missing');
+}

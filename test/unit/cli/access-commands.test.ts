@@ -1,0 +1,129 @@
+import { afterAll, expect, test } from 'vitest';
+import { connect } from '../../../src/client/main.ts';
+import { memoryEnv } from '../../../src/env/memory-env.ts';
+import { startBroker } from '../../../src/testing/main.ts';
+import { varve } from './run-varve.ts';
+
+const broker = await startBroker({ topics: { orders: 1 }, users: { ann: 'secret' } });
+afterAll(() => broker.close());
+
+const as =
+  (variables: object, options = {}) =>
+  (line: string, input = '') =>
+    varve(line.split(' '), {
+      variables: { VARVE_BROKERS: broker.address, ...variables },
+      connect,
+      input,
+      ...options,
+    });
+const asUser = (username: string, password: string) =>
+  as({ VARVE_USERNAME: username, VARVE_PASSWORD: password });
+const admin = asUser(broker.adminAuth.username, broker.adminAuth.password);
+
+test('a refusal names the command that mends it', async () => {
+  await admin('user create shop --password-stdin', 'pass word\r\n');
+  const shop = asUser('shop', 'pass word');
+  const refused = await shop('topic create mine');
+  expect(refused.code).toBe(4);
+  const command = /run: varve (.*)\n/.exec(refused.stderr)![1];
+  expect(command).toBe('acl grant shop --operation Create --topic mine');
+  await admin(command);
+  expect((await shop('topic create mine')).code).toBe(0);
+  expect((await admin('user delete shop')).stdout).toContain('its 1 ACLs stay');
+  expect(await shop('topic list')).toMatchObject({
+    code: 4,
+    stderr: expect.stringContaining('password is wrong'),
+  });
+});
+
+test('a role is granted, listed, explained and revoked', async () => {
+  const ann = asUser('ann', 'secret');
+  const role = 'ann --consumer ord* --group g';
+  const table = [
+    'PRINCIPAL  PERMISSION  OPERATION  RESOURCE  NAME  HOST',
+    'User:ann   allow       Describe   topic     ord*  *',
+    'User:ann   allow       Read       topic     ord*  *\n',
+  ];
+  await admin(`acl grant ${role}`);
+  expect((await admin('acl list ann --topic orders')).stdout).toBe(table.join('\n'));
+  expect((await ann('acl explain --operation read --topic orders')).stdout).toMatch(
+    /^allowed: this ACL allows Read/,
+  );
+  expect((await ann('acl explain bob --operation read --topic orders')).stderr).toContain(
+    'Describe on the cluster',
+  );
+  expect(JSON.parse((await admin(`acl revoke ${role} --json`)).stdout)).toHaveLength(3);
+  expect((await admin(`acl revoke ${role}`)).code).toBe(3);
+  expect(await admin('acl explain ann --operation Read --topic orders')).toMatchObject({
+    code: 4,
+    stdout: 'denied: no ACL allows User:ann Read on topic "orders"\n',
+  });
+});
+
+test('a generated password works from a file, until it is changed', async () => {
+  const password = (await admin('user create job --generate')).stdout.trim();
+  const env = memoryEnv();
+  await (await env.files.open('/job', 'create')).write(0, [
+    Buffer.from(`username: job\npassword: "${password}"`),
+  ]);
+  const job = as({ VARVE_USERNAME: 'ann', VARVE_PASSWORD: 'secret' }, { env });
+  expect((await job('user whoami --credentials /job')).stdout).toBe(
+    'User:job from 127.0.0.1; access.mode is enforce\n',
+  );
+  await admin('user password job --generate');
+  expect((await job('user whoami --credentials /job')).code).toBe(4);
+});
+
+test('quotas are set, listed and removed', async () => {
+  await admin('quota set --user * --produce 10MiB --mutations 500.5');
+  await admin('quota set --ip ::ffff:10.0.0.1 --connections 5');
+  expect((await admin('quota list')).stdout.split('\n').slice(1, 3)).toEqual([
+    '*     -          -         10 MiB   -            500.5            -',
+    '-     -          10.0.0.1  -        -                -            5',
+  ]);
+  await admin('quota set --user * --produce none --mutations none');
+  expect(JSON.parse((await admin('quota list --json')).stdout)).toEqual([
+    { ip: '10.0.0.1', connectionCreationRate: 5 },
+  ]);
+});
+
+test.each([
+  ['user create x', '', 2, 'either --password-stdin or --generate'],
+  ['user create x --password hunter2', '', 2, 'unknown option'],
+  ['user create x --password-stdin', '', 2, 'one line'],
+  ['user create x --password-stdin', 'hunter2\nmore\n', 2, 'one line'],
+  ['user create x --password-stdin', 'x'.repeat(100_000), 2, 'one line'],
+  ['user create ann --password-stdin', 'hunter2', 6, 'exists'],
+  ['user create a:b --password-stdin', 'hunter2', 4, 'no colon'],
+  ['user password nobody --password-stdin', 'hunter2', 3, 'there is no user'],
+  ['user delete nobody', '', 3, 'there is no user'],
+  ['acl grant ann', '', 2, 'names no right'],
+  ['acl grant ann --topic t', '', 2, 'needs an operation'],
+  ['acl grant ann --admin --host office', '', 4, 'IP address'],
+  ['acl revoke ann --all --producer t', '', 2, 'no other option'],
+  ['acl explain --operation Read', '', 2, 'exactly one'],
+  ['quota set --user a', '', 2, 'give --produce'],
+  ['quota set --user a --produce 10MB', '', 2, 'such as 10MiB'],
+  ['quota set --produce 10', '', 4, 'a quota is for'],
+])('%s exits with an error (%#)', async (line, input, code, part) => {
+  const { stderr, ...rest } = await admin(line, input);
+  expect(stderr).toContain(part);
+  expect(stderr).not.toContain('hunter2');
+  expect(rest).toEqual({ code, stdout: '' });
+});
+
+test.each([
+  [{}, 4, 'needs a login'],
+  [{ VARVE_USERNAME: 'ann' }, 2, 'VARVE_PASSWORD'],
+  [
+    { VARVE_USERNAME: 'ann', VARVE_PASSWORD: 'hunter2', VARVE_TOKEN: 'hunter2' },
+    2,
+    'or else VARVE_TOKEN',
+  ],
+  [{ VARVE_TOKEN: 'hunter2' }, 4, 'takes no tokens'],
+  [{ VARVE_CREDENTIALS: '/nowhere' }, 1, '/nowhere'],
+])('credentials %j fail', async (variables, code, part) => {
+  const finished = await as(variables)('topic list');
+  expect(finished).toMatchObject({ code, stderr: expect.stringContaining(part) });
+  expect(finished.stderr).not.toContain('hunter2');
+});

@@ -206,3 +206,16 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Queue {{ $labels.queue }} keeps {{ $value }} partitions beyond their retention."
+
+      - alert: VarveLoginsFailing
+        expr: sum by (varve_cluster) (rate(varve_audit_events_total{event="login", ok="false"}[5m])) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "Logins keep failing."
+
+      - alert: VarveAuditLogIncomplete
+        expr: increase(varve_audit_dropped_total[1h]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "The audit log of {{ $labels.instance }} has lost events."

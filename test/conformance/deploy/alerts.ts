@@ -1,5 +1,6 @@
 import { deepStrictEqual, rejects } from 'node:assert/strict';
 import {
+  mkdirSync,
   readdirSync,
   readFileSync,
   rmSync,
@@ -10,7 +11,7 @@ import {
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parse } from 'yaml';
-import type { Client } from '../../../src/client/main.ts';
+import { type Client, connect as connectClient } from '../../../src/client/main.ts';
 import { parseAddress } from '../../../src/rpc/address.ts';
 import { ClusterProcesses, LONG_SESSIONS, until } from '../../support/cluster-processes.ts';
 import { metricsOf } from '../../support/processes.ts';
@@ -51,9 +52,11 @@ async function prepare(folder: string): Promise<Scene> {
   await promtool('--version');
   await using stack = new AsyncDisposableStack();
   await makeCertificates(folder, ['localhost']);
+  mkdirSync(`${folder}/audit`);
   const settings = [
     ...['log.flush.stall.ms=3000', 'log.tail.cache.bytes=0', 'group.lag.interval.ms=100'],
     ...['offsets.topic.num.partitions=1', `peer.tls.ca.file=${folder}/peer/ca.crt`],
+    `access.audit.file=${folder}/audit/log`,
     ...[`peer.tls.cert.file=${folder}/peer/tls.crt`, `peer.tls.key.file=${folder}/peer/tls.key`],
   ].flatMap((setting) => ['--set', setting]);
   const cluster = stack.use(
@@ -184,6 +187,18 @@ export const alertSuite: Suite<Scene> = {
     'a client that speaks the wrong protocol': async (scene) => {
       const url = `http://${scene.cluster.node(1).address}`;
       await expectAlerts(scene, ['VarveClientsRefused'], () => rejects(get(url)));
+    },
+    'a wrong password, and an audit log whose folder is gone': async (scene) => {
+      await scene.client.admin().createUser('ann', 'right');
+      rmSync(`${scene.folder}/audit`, { recursive: true });
+      const brokers = [scene.cluster.node(1).address];
+      await expectAlerts(scene, ['VarveLoginsFailing', 'VarveAuditLogIncomplete'], (minute) =>
+        Promise.all([
+          rejects(connectClient({ brokers, auth: { username: 'ann', password: 'wrong' } })),
+          scene.client.admin().grant({ user: 'ann', group: `${minute}` }),
+        ]),
+      );
+      mkdirSync(`${scene.folder}/audit`);
     },
     'too many connections': async (scene) => {
       const { kafkaAddress, pid } = scene.cluster.node(1);

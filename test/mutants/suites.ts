@@ -120,6 +120,18 @@ const scheduleClusters: Suite = {
   }),
 };
 
+/** Clusters whose users get rights and lose them. */
+const accessClusters: Suite = {
+  ...keyClusters,
+  name: 'access-clusters',
+  command: (seed, seeds) => ({
+    args: [
+      ...['test/simulation/main.ts', '--suite', 'access', '--whole', '--workers', '1'],
+      ...['--from', `${seed}`, '--seeds', `${seeds}`],
+    ],
+  }),
+};
+
 /** Drawn programs that use the client. */
 const client: Suite = {
   name: 'client',
@@ -182,6 +194,8 @@ const all: readonly Suite[] = [
   vitest('share-groups', ['test/unit/broker/share']),
   scheduleClusters,
   vitest('schedules', ['test/unit/broker/schedules']),
+  accessClusters,
+  property('access', 1),
   vitest('raft-transcripts', ['test/transcript/raft']),
   property('log', 200, 15),
   property('quorum', 300),

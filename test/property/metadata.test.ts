@@ -1,6 +1,8 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { CorruptError } from '../../src/codec/reader.ts';
+import { SCRAM, SCRAM_MECHANISMS } from '../../src/codec/scram.ts';
+import { QUOTA_KEYS } from '../../src/metadata/access.ts';
 import { supportedFeatures } from '../../src/metadata/features.ts';
 import { emptyImage, imageRecords, type MetadataImage, replay } from '../../src/metadata/image.ts';
 import { changedTopics } from '../../src/metadata/image-delta.ts';
@@ -10,6 +12,7 @@ import {
   NewerFormatError,
 } from '../../src/metadata/metadata-record-codec.ts';
 import type { MetadataRecord, RegisterBrokerRecord } from '../../src/metadata/metadata-records.ts';
+import { OPERATIONS, RESOURCES } from '../../src/model/acl.ts';
 import {
   brokerEpoch,
   leaderEpoch,
@@ -202,7 +205,43 @@ const anyRecord: fc.Arbitrary<MetadataRecord> = fc.oneof(
     },
     ...{ firstBackoffMs: fc.maxSafeNat(), maxBackoffMs: fc.maxSafeNat(), lockMs: fc.maxSafeNat() },
   }),
-  fc.record({ type: fc.constant('remove-queue' as const), name: text }),
+  fc.record({ type: fc.constantFrom('remove-queue', 'remove-user'), name: text }),
+  fc.record({
+    ...{ type: fc.constantFrom('acl', 'remove-acl'), principal: text, host: text, name: text },
+    ...{ resource: fc.constantFrom(...RESOURCES), operation: fc.constantFrom(...OPERATIONS) },
+    ...{
+      pattern: fc.constantFrom('literal', 'prefixed'),
+      permission: fc.constantFrom('allow', 'deny'),
+    },
+  }),
+  fc.record({
+    ...{ type: fc.constant('user'), name: text, userId: fc.maxSafeNat() },
+    verifiers: fc.array(
+      fc.constantFrom(...SCRAM_MECHANISMS).chain((mechanism) => {
+        const key = fc.uint8Array({
+          minLength: SCRAM[mechanism].bytes,
+          maxLength: SCRAM[mechanism].bytes,
+        });
+        return fc.record({
+          mechanism: fc.constant(mechanism),
+          iterations: int32,
+          salt: fc.uint8Array(),
+          storedKey: key,
+          serverKey: key,
+        });
+      }),
+      { maxLength: 2 },
+    ),
+  }),
+  fc.record({
+    type: fc.constant('quota'),
+    entity: fc.dictionary(fc.constantFrom('user', 'clientId', 'ip'), text),
+    rates: fc.dictionary(
+      fc.constantFrom(...QUOTA_KEYS),
+      fc.double({ min: 1e-9, max: 1e30, noNaN: true }),
+    ),
+  }),
+  fc.record({ type: fc.constant('access-file'), revision: int32 }),
   fc.record({ type: fc.constant('topic-default' as const), key: text, value: text }),
   fc.record({
     type: fc.constant('topic-config' as const),

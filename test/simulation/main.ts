@@ -1,3 +1,4 @@
+import { accessSuite } from './access/access-suite.ts';
 import { parseArguments, type SimulationOptions, USAGE } from './arguments.ts';
 import { clientSuite } from './client/client-suite.ts';
 import { clusterSuite } from './cluster/cluster-suite.ts';
@@ -97,10 +98,11 @@ try {
   else if (suite === 'client') process.exitCode = await runSuite(clientSuite, args);
   else if (suite === 'keys') process.exitCode = await runSuite(keysSuite, args);
   else if (suite === 'queues') process.exitCode = await runSuite(queuesSuite, args);
+  else if (suite === 'access') process.exitCode = await runSuite(accessSuite, args);
   else if (suite === 'schedules') process.exitCode = await runSuite(schedulesSuite, args);
   else
     throw new Error(
-      `there is no suite ${suite}, but raft, cluster, client, keys, queues and schedules`,
+      `there is no suite ${suite}, but raft, cluster, client, keys, queues, schedules and access`,
     );
 } catch (error) {
   console.error(error instanceof Error ? error.message : error);

@@ -1,5 +1,6 @@
+import { CountedTotals } from '../counted-totals.ts';
 import { withoutNeedless } from '../minimise.ts';
-import type { SeedSuite, SuiteTotals } from '../seed-suite.ts';
+import type { SeedSuite } from '../seed-suite.ts';
 import { type ClientPlan, drawPlan, FAULT_KINDS } from './client-plan.ts';
 import { type ClientResult, runPlan, voidReason } from './run-client-seed.ts';
 
@@ -15,31 +16,12 @@ const NEEDED: readonly string[] = [
   'warning: close has stopped waiting for work on records',
 ];
 
-class ClientTotals implements SuiteTotals<ClientResult> {
-  seeds = 0;
-  readonly #counts = new Map<string, number>();
-
-  add({ counts }: ClientResult): void {
-    this.seeds++;
-    for (const [name, count] of counts)
-      this.#counts.set(name, (this.#counts.get(name) ?? 0) + count);
-  }
-
-  get missing(): string[] {
-    return NEEDED.filter((name) => !this.#counts.has(name));
-  }
-
-  describe(): string[] {
-    return [...this.#counts].sort().map(([name, count]) => `${name}: ${count}`);
-  }
-}
-
 /** Drawn programs that use the client against a cluster under faults. */
 export const clientSuite: SeedSuite<ClientPlan, ClientResult> = {
   name: 'client',
   worker: new URL('./seed-worker.ts', import.meta.url),
   seedsForTotals: 100,
-  makeTotals: () => new ClientTotals(),
+  makeTotals: () => new CountedTotals(NEEDED),
   ...{ drawPlan, runPlan, voidReason },
   minimise: async (plan, runs, fails) => ({
     ...plan,

@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import { runAccess } from './access.ts';
 import { failover } from './failover.ts';
 import { runKeyIndex } from './key-index.ts';
 import { runManyGroups } from './many-groups.ts';
@@ -15,7 +16,7 @@ import { rollingRestart } from './rolling.ts';
 import { runSchedules } from './schedules.ts';
 import { loopback, NamespaceWires } from './wires.ts';
 
-const USAGE = `npm run bench:cluster -- failover [--rounds 50] | records [--rounds 50] | rolling [--rounds 2] | topics [--topics 10000 --partitions 10] | refill [--gib 2] | groups [--groups 10000 --rounds 4] | keys [--keys 1000000 --rounds 9] | schedules [--records 1000000] | pauses [LOAD… --compare COMMIT]
+const USAGE = `npm run bench:cluster -- failover [--rounds 50] | records [--rounds 50] | rolling [--rounds 2] | topics [--topics 10000 --partitions 10] | refill [--gib 2] | groups [--groups 10000 --rounds 4] | keys [--keys 1000000 --rounds 9] | schedules [--records 1000000] | access [PART… --rounds 9] | pauses [LOAD… --compare COMMIT]
   three nodes in processes of their own, the built package with its defaults
   failover  kills, freezes and cuts off (as root) the active controller; how soon topics are made again, and are any lost
   records   kills, freezes, cuts off and restarts each node in turn, and kills all at once, each --rounds times; how long partitions take no record, and are any lost
@@ -24,6 +25,8 @@ const USAGE = `npm run bench:cluster -- failover [--rounds 50] | records [--roun
   groups    commits 100 offsets for each of many groups; the size of their topic, and the time and memory of a failover
   keys      writes 10 records for each key, without an index and with one; memory, pauses, failover and rebuild
   schedules lets 10,000 of many scheduled records be due each second, then kills a node; lateness, memory and pauses
+  access    with 100,000 ACLs: throughput, the time of a revocation, how exact quotas are, and floods of logins
+            parts: revocation, logins, quotas, throughput
   refill    gives a node an empty disk; how fast it is filled again, and what a steady producer notices
   pauses    how long large work stops the event loop of a node; --compare measures the nodes of that commit instead
             loads: ${Object.keys(pauseLoads).join(', ')}`;
@@ -37,6 +40,7 @@ const MEASURES = [
   'groups',
   'keys',
   'schedules',
+  'access',
   'pauses',
 ];
 
@@ -69,6 +73,7 @@ async function main(): Promise<number> {
   try {
     if (what === 'pauses') return await runPauses(folder, loads, values.compare);
     if (what === 'schedules') return await runSchedules(folder, Number(values.records));
+    if (what === 'access') return await runAccess(folder, loads, Number(values.rounds ?? 9));
     if (what === 'keys')
       return await runKeyIndex(folder, Number(values.keys), Number(values.rounds ?? 9));
     await Promise.all(ids.map((id) => nodes.start(id)));

@@ -10,7 +10,7 @@ export const ENTRY: string = fileURLToPath(new URL('../../dist/cli/main.js', imp
 const READY_MS = 60_000;
 
 export interface NodeOptions {
-  /** `KEY=VALUE` */
+  /** `KEY=VALUE`. `HOST` in a value stands for the address of the node. */
   readonly settings?: readonly string[];
   /** The arguments of Node that run the command; the built package if they are missing. */
   readonly program?: readonly string[];
@@ -59,8 +59,11 @@ export class ClusterNodes {
       ...[process.execPath, ...program, 'start', '--json', '--insecure'],
       ...['--data-dir', join(this.#folder, `node-${id}`), '--node-id', `${id}`],
       ...['--voters', voters, '--peer', `${host}:9093`, '--grpc', this.address(id)],
-      ...['--kafka', '', '--http', servesHttp ? this.httpAddress(id) : ''],
-      ...settings.flatMap((setting) => ['--set', setting]),
+      ...(settings.some((setting) => setting.startsWith('kafka.listeners='))
+        ? []
+        : ['--kafka', '']),
+      ...['--http', servesHttp ? this.httpAddress(id) : ''],
+      ...settings.flatMap((setting) => ['--set', setting.replace('HOST', host)]),
     ];
     const child = spawn(file!, args, { stdio: ['ignore', 'pipe', 'pipe'] });
     this.#processes.set(id, child);

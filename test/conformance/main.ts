@@ -9,6 +9,7 @@ import { containerSuite } from './deploy/containers.ts';
 import { kubernetesSuite, systemdSuite } from './deploy/manifests.ts';
 import { manualSuite } from './deploy/manual.ts';
 import { podUpdateSuite } from './deploy/pod-updates.ts';
+import { securitySuite } from './deploy/security.ts';
 import { exampleSuite } from './examples/commands.ts';
 import { pythonExampleSuite } from './examples/python.ts';
 import { accessSuite } from './kafka/access/suite.ts';
@@ -50,6 +51,7 @@ const suites: Readonly<Record<string, (folder: string) => Promise<Result[]>>> = 
   systemd: (folder) => runSuite(systemdSuite, folder),
   containers: (folder) => runSuite(containerSuite, folder),
   alerts: (folder) => runSuite(alertSuite, folder),
+  security: (folder) => runSuite(securitySuite, folder),
   manual: (folder) => runSuite(manualSuite, folder),
   'cut-networks': (folder) => runSuite(cutNetworkSuite, folder),
   'power-cuts': (folder) => runSuite(powerCutSuite, folder),

@@ -10,14 +10,14 @@ import { owning } from '../deploy/tools.ts';
 import { BASH, pathWith, Terminal } from './terminal.ts';
 
 /** A user's project that has the command `varve`. */
-interface Site extends AsyncDisposable {
+export interface Site extends AsyncDisposable {
   readonly folder: string;
   readonly env: Readonly<Record<string, string>>;
   /** The same text with a free port in place of each usual one. */
   moved(text: string): string;
 }
 
-const PORTS = [9092, 9093, 9095, 9644].flatMap((port) => [port, port + 10, port + 20]);
+const PORTS = [9092, 9093, 9094, 9095, 9644].flatMap((port) => [port, port + 10, port + 20]);
 
 /** By how much the ports of the manual must be raised to be free. */
 async function freeShift(): Promise<number> {
@@ -27,7 +27,7 @@ async function freeShift(): Promise<number> {
   }
 }
 
-async function prepare(folder: string): Promise<Site> {
+export async function prepare(folder: string): Promise<Site> {
   const varve = `${folder}/bin/varve`;
   mkdirSync(`${folder}/bin`);
   const shim = `#!/bin/sh\nexec "${process.execPath}" "${root}src/cli/main.ts" "$@"\n`;
@@ -42,7 +42,7 @@ async function prepare(folder: string): Promise<Site> {
   return owning(new AsyncDisposableStack(), { folder, env, moved });
 }
 
-const type = ({ folder, env, moved }: Site, script: string): Promise<string> =>
+export const type = ({ folder, env, moved }: Site, script: string): Promise<string> =>
   execute('bash', [...BASH, moved(script)], { cwd: folder, env });
 
 /** Starts each script in a terminal, and waits until all say that they are ready. */

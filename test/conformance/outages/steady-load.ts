@@ -10,10 +10,10 @@ export class SteadyLoad {
   readonly #client: Client;
   readonly #topic: string;
   /** By partition and offset, what was acknowledged there. */
-  readonly #acknowledged = new Map<string, number>();
+  #acknowledged = new Map<string, number>();
   #sending: Promise<void> = Promise.resolve();
   #isOver = false;
-  #sent = 0;
+  #numbers = { next: 0 };
 
   constructor(client: Client, topic: string) {
     this.#client = client;
@@ -30,6 +30,18 @@ export class SteadyLoad {
   ): Promise<void> {
     const topic = { name: this.#topic, partitionCount: PARTITIONS, replicationFactor, configs };
     await this.#client.admin().createTopic(topic);
+    this.#start();
+  }
+
+  /** Another client sends, too. Both loads count what either has had acknowledged. */
+  continuedBy(client: Client): SteadyLoad {
+    const next = new SteadyLoad(client, this.#topic);
+    [next.#acknowledged, next.#numbers] = [this.#acknowledged, this.#numbers];
+    next.#start();
+    return next;
+  }
+
+  #start(): void {
     this.#sending = this.#send();
     // Whoever ends the load is told.
     this.#sending.catch(() => {});
@@ -48,10 +60,12 @@ export class SteadyLoad {
   }
 
   /** What was acknowledged and is not there, or not where it was; and what is there twice. */
-  async differences(): Promise<{ readonly lost: number; readonly doubled: number }> {
+  async differences(
+    reader: Client = this.#client,
+  ): Promise<{ readonly lost: number; readonly doubled: number }> {
     const found = new Map<string, number>();
     const from = { from: 'earliest', until: 'end', value: 'string' } as const;
-    for await (const record of this.#client.consumer({ topics: [this.#topic], ...from })) {
+    for await (const record of reader.consumer({ topics: [this.#topic], ...from })) {
       found.set(`${record.partition} ${record.offset}`, Number(record.value));
     }
     const lost = [...this.#acknowledged].filter(([at, number]) => found.get(at) !== number).length;
@@ -62,7 +76,7 @@ export class SteadyLoad {
     await using producer = this.#client.producer({ value: 'string' });
     const send = async (): Promise<void> => {
       while (!this.#isOver) {
-        const number = this.#sent++;
+        const number = this.#numbers.next++;
         const partition = number % PARTITIONS;
         const record = { topic: this.#topic, partition, value: `${number}` };
         const { offset } = await producer.send(record);

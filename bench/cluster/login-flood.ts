@@ -1,0 +1,58 @@
+import { once } from 'node:events';
+import { connect } from 'node:net';
+import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
+
+export interface Flood {
+  readonly hosts: readonly string[];
+  readonly port: number;
+  readonly perSecond: number;
+  readonly seconds: number;
+  readonly user: string;
+  /** Without it each login has another wrong one, so that each needs a hash. */
+  readonly password?: string | undefined;
+}
+
+/** Logs in with PLAIN on new Kafka connections, from a thread of its own. Returns how many logins have passed. */
+export async function floodLogins(flood: Flood): Promise<number> {
+  const worker = new Worker(new URL(import.meta.url), { workerData: flood });
+  const [passed] = await once(worker, 'message');
+  await worker.terminate();
+  return passed;
+}
+
+const [SASL_HANDSHAKE, SASL_AUTHENTICATE] = [17, 36];
+
+function frame(apiKey: number, version: number, lengthBytes: number, text: string): Buffer {
+  const bytes = Buffer.alloc(14 + lengthBytes + text.length);
+  bytes.writeInt32BE(bytes.length - 4);
+  bytes.writeInt16BE(apiKey, 4);
+  bytes.writeInt16BE(version, 6);
+  bytes.writeIntBE(text.length, 14, lengthBytes);
+  bytes.write(text, 14 + lengthBytes);
+  return bytes;
+}
+
+if (!isMainThread) {
+  const { hosts, port, perSecond, seconds, user, password }: Flood = workerData;
+  let [begun, passed] = [0, 0];
+  const logIn = (): void => {
+    const secret = `\0${user}\0${password ?? `wrong ${begun}`}`;
+    const socket = connect(port, hosts[begun++ % hosts.length]).on('error', () => {});
+    socket.write(frame(SASL_HANDSHAKE, 1, 2, 'PLAIN'));
+    socket.once('data', () => {
+      socket.write(frame(SASL_AUTHENTICATE, 0, 4, secret));
+      socket.once('data', (answer: Buffer) => {
+        passed += Number(answer.readInt16BE(8) === 0);
+        socket.resetAndDestroy();
+      });
+    });
+  };
+  const beganMs = performance.now();
+  const timer = setInterval(() => {
+    const due = (Math.min(performance.now() - beganMs, seconds * 1000) * perSecond) / 1000;
+    while (begun < due) logIn();
+    if (due < seconds * perSecond) return;
+    clearInterval(timer);
+    setTimeout(() => parentPort!.postMessage(passed), 200);
+  }, 2);
+}

@@ -22,6 +22,17 @@ tls:
   peerSecret: varve-peer
   serverSecret: varve-server
 
+access:
+  # true enforces rights, and lets clients log in with passwords and tokens, too. Kafka's clients do that
+  # with SASL_SSL at port 9094. It needs tls.enabled. Commands in a pod may do everything, as they use the
+  # certificate of serverSecret: name its subject in superUsers.
+  enabled: false
+  superUsers: ["User:admin", "User:CN=varve-server"]
+  # A secret with access.yaml, and with the password files that it names. Empty: no first users.
+  secret: ""
+  # true serves the console, with its login. Port 9644 then has TLS, also for Prometheus.
+  console: false
+
 # Further settings of the nodes, such as `log.retention.ms: 3d`. A change counts when the pods are restarted.
 settings: {}
 

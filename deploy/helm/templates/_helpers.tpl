@@ -18,8 +18,8 @@ peer.listener: 0.0.0.0:9093
 peer.advertised.listener: $(POD_NAME).{{ $domain }}:9093
 grpc.listener: 0.0.0.0:9095
 grpc.advertised.listener: $(POD_NAME).{{ $domain }}:9095
-kafka.listeners: {{ $protocol }}://0.0.0.0:9092
-kafka.advertised.listeners: {{ $protocol }}://$(POD_NAME).{{ $domain }}:9092
+kafka.listeners: {{ $protocol }}://0.0.0.0:9092{{ if .Values.access.enabled }},SASL_SSL://0.0.0.0:9094{{ end }}
+kafka.advertised.listeners: {{ $protocol }}://$(POD_NAME).{{ $domain }}:9092{{ if .Values.access.enabled }},SASL_SSL://$(POD_NAME).{{ $domain }}:9094{{ end }}
 http.listener: 0.0.0.0:9644
 http.insecure: true
 {{- if .Values.tls.enabled }}
@@ -38,5 +38,18 @@ tls.key: /etc/varve/server/tls.key
 tls.ca: /etc/varve/server/ca.crt
 {{- else }}
 insecure: true
+{{- end }}
+{{- if .Values.access.enabled }}
+access.mode: enforce
+super.users: {{ join ";" .Values.access.superUsers | quote }}
+grpc.tls.client.auth: requested
+{{- end }}
+{{- if .Values.access.secret }}
+access.file: /etc/varve/access/access.yaml
+{{- end }}
+{{- if .Values.access.console }}
+console.enable: true
+http.tls.cert.file: /etc/varve/server/tls.crt
+http.tls.key.file: /etc/varve/server/tls.key
 {{- end }}
 {{- end }}

@@ -24,3 +24,6 @@ spec:
   ports:
     - {name: kafka, port: 9092}
     - {name: grpc, port: 9095}
+    {{- if .Values.access.enabled }}
+    - {name: kafka-sasl, port: 9094}
+    {{- end }}

@@ -1,6 +1,13 @@
 {{- if or (lt (int .Values.voters) 1) (gt (int .Values.voters) (int .Values.replicas)) }}
 {{- fail (printf "voters is %v; give from 1 to replicas, which is %v" .Values.voters .Values.replicas) }}
 {{- end }}
+{{- if and .Values.access.enabled (not .Values.tls.enabled) }}
+{{- fail "access.enabled needs tls.enabled" }}
+{{- end }}
+{{- if and (or .Values.access.secret .Values.access.console) (not .Values.access.enabled) }}
+{{- fail "access.secret and access.console need access.enabled" }}
+{{- end }}
+{{- $scheme := ternary ", scheme: HTTPS" "" .Values.access.console }}
 {{- $settings := include "varve.settings" . | fromYaml }}
 {{- range $key, $value := .Values.settings }}
 {{- if kindIs "map" $value }}
@@ -76,18 +83,21 @@ spec:
           {{- else }}
           # Updates and the disruption budget wait until the replicas of this node are in sync.
           readinessProbe:
-            httpGet: {path: /readyz/replicas, port: http}
+            httpGet: {path: /readyz/replicas, port: http{{ $scheme }}}
             periodSeconds: 5
             timeoutSeconds: 5
           # This also succeeds while the node recovers its logs or waits for other nodes.
           livenessProbe:
-            httpGet: {path: /healthz, port: http}
+            httpGet: {path: /healthz, port: http{{ $scheme }}}
             timeoutSeconds: 10
             failureThreshold: 6
           {{- end }}
           ports:
             - {name: kafka, containerPort: 9092}
             - {name: peer, containerPort: 9093}
+            {{- if .Values.access.enabled }}
+            - {name: kafka-sasl, containerPort: 9094}
+            {{- end }}
             - {name: grpc, containerPort: 9095}
             - {name: http, containerPort: 9644}
           env:
@@ -116,12 +126,19 @@ spec:
       {{- if .Values.tls.enabled }}
             - {name: peer, mountPath: /etc/varve/peer, readOnly: true}
             - {name: server, mountPath: /etc/varve/server, readOnly: true}
+            {{- if .Values.access.secret }}
+            - {name: access, mountPath: /etc/varve/access, readOnly: true}
+            {{- end }}
       # The mode is 0440.
       volumes:
         - name: peer
           secret: {secretName: {{ .Values.tls.peerSecret }}, defaultMode: 288}
         - name: server
           secret: {secretName: {{ .Values.tls.serverSecret }}, defaultMode: 288}
+        {{- with .Values.access.secret }}
+        - name: access
+          secret: {secretName: {{ . }}, defaultMode: 288}
+        {{- end }}
       {{- end }}
   volumeClaimTemplates:
     - metadata:

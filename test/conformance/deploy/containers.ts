@@ -1,7 +1,12 @@
 import { deepStrictEqual, doesNotMatch, ok, rejects, strictEqual } from 'node:assert/strict';
-import { cpSync, existsSync, mkdtempSync, writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { once } from 'node:events';
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
+import { get as httpsGet } from 'node:https';
 import { connect, createServer } from 'node:net';
+import { dirname } from 'node:path';
 import { pipeline } from 'node:stream';
+import { text } from 'node:stream/consumers';
 import { parseAllDocuments } from 'yaml';
 import { NamespaceWires } from '../../../bench/cluster/wires.ts';
 import { freePort } from '../../support/cluster-processes.ts';
@@ -22,7 +27,6 @@ import {
   makeCertificates,
   PROJECT,
   renderChart,
-  runTool,
   tool,
 } from './tools.ts';
 
@@ -39,6 +43,8 @@ interface Container extends ChrootOptions {
   readonly hostname: string;
   /** Missing for the command of the image. */
   readonly command?: readonly string[];
+  /** Missing for the health check of the image. */
+  readonly healthCheck?: readonly string[] | undefined;
 }
 
 /** Runs a command in the first container. */
@@ -79,10 +85,14 @@ async function withContainers(
     stack.use(new Daemon(line(at, command))),
   );
   for (const [at, node] of nodes.entries()) {
-    await node.ready(() => get(`http://${wires.host(at + 1)}:${probe}`));
+    const hasTls = 'VARVE_HTTP_TLS_CERT_FILE' in containers[at]!.env;
+    await node.ready(() =>
+      (hasTls ? getOverTls : get)(`http${hasTls ? 's' : ''}://${wires.host(at + 1)}:${probe}`),
+    );
     doesNotMatch(node.log, /a variable is ignored|do not go together/);
   }
-  await nodes[0]!.ready(() => executeLine(line(0, image.commands['HEALTHCHECK']!)));
+  const { healthCheck = image.commands['HEALTHCHECK']! } = containers[0]!;
+  if (healthCheck.length > 0) await nodes[0]!.ready(() => executeLine(line(0, healthCheck)));
   await work((command, input) => executeLine(line(0, command), input));
   deepStrictEqual(await Promise.all(nodes.map((node) => node.stop())), [0, 0, 0]);
 }
@@ -96,17 +106,49 @@ async function roundTrip(exec: Exec, ...flags: readonly string[]): Promise<void>
   strictEqual(await varve('consume t --from earliest --until-end'), 'hello\n');
 }
 
+/** As Kubernetes' probes do, it checks no certificate. */
+async function getOverTls(url: string): Promise<string> {
+  const [response] = await once(httpsGet(url, { rejectUnauthorized: false }), 'response');
+  strictEqual(response.statusCode, 200);
+  return await text(response);
+}
+
+/** The commands in the first comment of a file, but for those that start something. */
+const typedIn = (file: string): string =>
+  deployFile(file)
+    .match(/(?<=^# {3})(?!docker).*/gm)!
+    .join('\n');
+
+/** Only the user `admin` gets in, with the password of that file. */
+async function adminOnly(
+  exec: Exec,
+  folder: string,
+  passwordFile: string,
+  ...flags: readonly string[]
+): Promise<void> {
+  await rejects(exec(['varve', 'topic', 'list', ...flags]), /needs a login/);
+  const password = readFileSync(passwordFile, 'utf8').trim();
+  writeFileSync(`${dirname(passwordFile)}/login`, JSON.stringify({ username: 'admin', password }), {
+    mode: 0o644,
+  });
+  await roundTrip(exec, ...flags, `--credentials=${folder}/login`);
+}
+
 const newVolume = ({ folder }: Hosts): string => mkdtempSync(`${folder}/volume-`);
 
-async function runCompose(hosts: Hosts): Promise<void> {
+async function runCompose(hosts: Hosts, isSecure: boolean): Promise<void> {
   using stack = new DisposableStack();
-  const file = deployPath('compose.yaml');
-  const { services } = JSON.parse(
-    await runTool('docker-compose', '-f', file, 'config', '--format=json'),
-  );
+  const home = newVolume(hosts);
+  const secrets = `${home}/varve-secrets`;
+  const files = ['compose.yaml', ...(isSecure ? ['compose.secure.yaml'] : [])];
+  const config = `${await tool('docker-compose')} ${files.map((file) => `-f ${deployPath(file)}`).join(' ')} config --format=json`;
+  const script = isSecure
+    ? `${typedIn('compose.secure.yaml').replace('~', home)}\n${config}`
+    : config;
+  const { services } = JSON.parse(await execute('sh', ['-ec', script], { cwd: PROJECT }));
   const containers: Container[] = [];
   for (const [at, hostname] of Object.keys(services).entries()) {
-    const { environment, ports, volumes } = services[hostname];
+    const { environment, ports, volumes, healthcheck } = services[hostname];
     let env = JSON.stringify(environment);
     // Free ports stand in for the published ones.
     for (const { published, target, host_ip } of ports) {
@@ -122,24 +164,45 @@ async function runCompose(hosts: Hosts): Promise<void> {
     containers.push({
       hostname,
       env: JSON.parse(env),
-      mounts: { [volumes[0].target]: newVolume(hosts) },
+      healthCheck: healthcheck?.test.slice(1),
+      mounts: Object.fromEntries(
+        volumes.map(({ type, source, target }) => [
+          target,
+          type === 'bind' ? source : newVolume(hosts),
+        ]),
+      ),
     });
   }
   const outside: Exec = ([, ...args], input) =>
     executeLine([process.execPath, `${PROJECT}/src/cli/main.ts`, ...args], input);
   await withContainers(hosts, containers, '9644/readyz', async () => {
-    await roundTrip(outside, '--brokers', containers[0]!.env['VARVE_GRPC_ADVERTISED_LISTENER']!);
-    ok((await get(`http://${hosts.wires.host(1)}:9644/`)).includes('<html'), 'it has the console');
+    const brokers = `--brokers=${containers[0]!.env['VARVE_GRPC_ADVERTISED_LISTENER']}`;
+    const access = `${secrets}/access`;
+    if (isSecure)
+      await adminOnly(
+        outside,
+        access,
+        `${access}/admin.password`,
+        brokers,
+        `--tls-ca=${secrets}/client/ca.crt`,
+      );
+    else await roundTrip(outside, brokers);
+    const place = `${hosts.wires.host(1)}:9644/`;
+    const page = await (isSecure ? getOverTls(`https://${place}`) : get(`http://${place}`));
+    ok(page.includes('<html'), 'it has the console');
   });
 }
 
-async function runChart(hosts: Hosts): Promise<void> {
-  const objects = parseAllDocuments(await renderChart({}, 'logs')).map((each) => each.toJS());
+async function runChart(hosts: Hosts, isSecure: boolean): Promise<void> {
+  const values = isSecure ? { access: { enabled: true, secret: 'users', console: true } } : {};
+  const objects = parseAllDocuments(await renderChart(values, 'logs')).map((each) => each.toJS());
   const { metadata, spec } = objects.find(({ kind }) => kind === 'StatefulSet');
   const [{ env: variables, volumeMounts, readinessProbe, ports }] = spec.template.spec.containers;
   const domain = `${spec.serviceName}.shop.svc.cluster.local`;
   const secrets = newVolume(hosts);
   await makeCertificates(secrets, [`*.${domain}`]);
+  mkdirSync(`${secrets}/access`);
+  writeFileSync(`${secrets}/access/access.yaml`, 'users: { shop: secret }');
   const pods = IDS.map((_, index): Container => {
     const name = `${metadata.name}-${index}`;
     const fields = new Map([
@@ -156,14 +219,20 @@ async function runChart(hosts: Hosts): Promise<void> {
     for (const { name: volume, mountPath } of volumeMounts) {
       mounts[mountPath] = volume === 'data' ? newVolume(hosts) : `${secrets}/${volume}`;
     }
-    return { hostname: `${name}.${domain}`, env, mounts };
+    // Kubernetes does not run the health check of an image.
+    return { hostname: `${name}.${domain}`, env, mounts, healthCheck: [] };
   });
   const { port, path } = readinessProbe.httpGet;
   const { containerPort } = ports.find(({ name }: { name: string }) => name === port);
-  await withContainers(hosts, pods, containerPort + path, roundTrip);
+  await withContainers(hosts, pods, containerPort + path, async (exec) => {
+    await roundTrip(exec);
+    if (!isSecure) return;
+    const asShop = ['env', 'VARVE_USERNAME=shop', 'VARVE_PASSWORD=secret', 'varve'];
+    await rejects(exec([...asShop, 'topic', 'delete', 't']), /User:shop lacks the right Delete/);
+  });
 }
 
-async function runUnit(hosts: Hosts): Promise<void> {
+async function runUnit(hosts: Hosts, isSecure: boolean): Promise<void> {
   const command = /^ExecStart=(.*)/m.exec(deployFile('systemd/varve.service'))![1]!.split(' ');
   const names = IDS.map((id) => `varve-${id}.example.com`);
   const certificates = newVolume(hosts);
@@ -175,12 +244,22 @@ async function runUnit(hosts: Hosts): Promise<void> {
       own.replaceAll('1', `${at + 1}`),
     );
     writeFileSync(`${etc}/varve.yaml`, settings);
+    if (isSecure) {
+      writeFileSync(`${certificates}/admin.password`, 'of the test\n');
+      cpSync(deployPath('systemd/secure.yaml'), `${certificates}/secure.yaml`);
+      const script = typedIn('systemd/secure.yaml')
+        .replaceAll('/etc/varve', etc)
+        .replace('-o varve ', '');
+      execFileSync('sh', ['-ec', script], { cwd: certificates });
+    }
     const mounts = { '/etc/varve': etc, '/var/lib/varve': newVolume(hosts) };
     return { hostname, command, env: {}, mounts };
   });
   await withContainers(hosts, machines, '9644/readyz', async (exec) => {
     const client = '/etc/varve/client';
     const anonymous = [`--brokers=${names[0]}:9095`, `--tls-ca=${client}/ca.crt`];
+    const password = `${machines[0]!.mounts['/etc/varve']}/admin.password`;
+    if (isSecure) return await adminOnly(exec, '/etc/varve', password, ...anonymous);
     await roundTrip(
       exec,
       ...anonymous,
@@ -203,8 +282,13 @@ export const containerSuite: Suite<Hosts> = {
         '10001\n',
       );
     },
-    'the services of the compose file serve clients at their published ports': runCompose,
-    'the pods of the chart form a cluster with TLS': runChart,
-    'the command and settings of the systemd unit form a cluster with TLS': runUnit,
+    'the services of the compose file serve clients at their published ports': (hosts) =>
+      runCompose(hosts, false),
+    'the pods of the chart form a cluster with TLS': (hosts) => runChart(hosts, false),
+    'the command and settings of the systemd unit form a cluster with TLS': (hosts) =>
+      runUnit(hosts, false),
+    'the compose file starts a cluster with users and rights': (hosts) => runCompose(hosts, true),
+    'so does the chart': (hosts) => runChart(hosts, true),
+    'so does the systemd unit': (hosts) => runUnit(hosts, true),
   },
 };

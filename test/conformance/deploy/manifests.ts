@@ -123,7 +123,16 @@ export const kubernetesSuite: Suite<ApiServer> = {
       match(manifests, /VARVE_LOG_SEGMENT_BYTES\s+value: "1073741824"/);
       match(manifests, /VARVE_LOG_CLEANUP_POLICY\s+value: "compact,delete"/);
     },
+    'it accepts the chart with users and rights': async (api) => {
+      await api.validate(
+        await renderChart({ access: { enabled: true, secret: 'users', console: true } }),
+      );
+    },
     'the chart refuses values that cannot work': async () => {
+      await rejects(
+        renderChart({ access: { enabled: true }, tls: { enabled: false } }),
+        /needs tls.enabled/,
+      );
       await rejects(renderChart({ replicas: 2 }), /voters is 3/);
       await rejects(renderChart({ settings: { num: { partitions: 3 } } }), /is nested/);
     },

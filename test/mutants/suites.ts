@@ -196,6 +196,7 @@ const all: readonly Suite[] = [
   vitest('schedules', ['test/unit/broker/schedules']),
   accessClusters,
   property('access', 1),
+  vitest('logins', ['test/unit/login']),
   vitest('raft-transcripts', ['test/transcript/raft']),
   property('log', 200, 15),
   property('quorum', 300),

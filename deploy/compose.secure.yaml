@@ -10,15 +10,19 @@
 # Clients trust $SECRETS/client/ca.crt, and log in as admin or as a user that admin creates.
 # Kafka's clients use SASL_SSL. The console is at https://127.0.0.1:9644.
 
+# The nodes run as another user, and read the secrets through your group.
 x-secure: &secure
-  # The nodes run as another user, and read the secrets through your group.
   group_add: ["${SECRETS_GID:?set it to the group that may read the secrets}"]
   volumes:
     - ${SECRETS:?set it to the folder of the certificates}/peer:/etc/varve/peer:ro
     - ${SECRETS}/server:/etc/varve/server:ro
     - ${SECRETS}/access:/etc/varve/access:ro
   healthcheck:
-    test: [CMD, node, -e, "fetch('https://127.0.0.1:9644/readyz/replicas').then((r) => process.exit(r.ok ? 0 : 1))"]
+    test:
+      - CMD
+      - node
+      - -e
+      - fetch('https://127.0.0.1:9644/readyz/replicas').then((r) => process.exit(+!r.ok))
   environment:
     NODE_EXTRA_CA_CERTS: /etc/varve/server/ca.crt
     VARVE_INSECURE: "false"

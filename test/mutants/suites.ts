@@ -197,6 +197,12 @@ const all: readonly Suite[] = [
   accessClusters,
   property('access', 1),
   vitest('logins', ['test/unit/login']),
+  vitest('grpc-rights', [
+    'test/unit/grpc/every-method',
+    'test/unit/grpc/login-gate',
+    'test/unit/client/rights',
+  ]),
+  vitest('kafka-rights', ['test/unit/kafka/rights', 'test/unit/kafka/connection-login']),
   vitest('raft-transcripts', ['test/transcript/raft']),
   property('log', 200, 15),
   property('quorum', 300),

@@ -3,8 +3,11 @@ import { localController } from '../../src/controller/api/forwarding-controller.
 import type { Controller } from '../../src/controller/controller.ts';
 import type { QuorumAdmin } from '../../src/controller/quorum-admin.ts';
 
+/** For a controller alone, of which no member leaves. */
+const NO_QUORUM = { hasLeft: () => undefined } as unknown as QuorumAdmin;
+
 /** A controller with its operations as methods. */
 export type AskedController = Controller & ControllerApi;
 
 export const asked = (controller: Controller, quorum?: QuorumAdmin): AskedController =>
-  Object.assign(controller, localController({ controller, quorum: quorum! }));
+  Object.assign(controller, localController({ controller, quorum: quorum ?? NO_QUORUM }));

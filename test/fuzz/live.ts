@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { workMethod } from '../../src/rpc/api/queue-service.ts';
+import { scheduleMethod } from '../../src/rpc/api/schedule-service.ts';
 import { ADMIN, produce, Stranger } from '../integration/stranger.ts';
 import { SimulatedRandom } from '../simulation/env/simulated-random.ts';
 import { Bystander } from '../support/bystander.ts';
@@ -16,6 +17,7 @@ import { FUZZED_EVENTS, FUZZED_QUEUE, messageTargets } from './message-targets.t
 import { mutate } from './mutate.ts';
 import { FUZZED_TOPIC, recordSession } from './recording.ts';
 import type { FuzzPlan } from './run-targets.ts';
+import { scheduleTargets } from './schedule-targets.ts';
 
 const MIB = 1024 * 1024;
 /** Streams of one connection, which is fewer than a connection may have. */
@@ -129,6 +131,7 @@ const paths: ReadonlyMap<string, string> = new Map([
   ['AppendRequest', '/varve.v1.KeyService/Append'],
   ['ReadKeyRequest', '/varve.v1.KeyService/ReadKey'],
   ['WorkRequest', workMethod.path],
+  ['ScheduleRequest', scheduleMethod.path],
   ...['CreateTopics', 'DeleteTopics', 'CreatePartitions', 'DescribeTopics', 'DescribeConfigs']
     .concat(['AlterConfigs', 'ListOffsets', 'DeleteRecords'])
     .map((name) => [name, `/varve.v1.AdminService/${name}`] as const),
@@ -180,7 +183,9 @@ class LiveAttack {
 
   #method(): { path: string; corpus: readonly Uint8Array[] } {
     const [name, path] = this.#random.pick([...paths]);
-    const { corpus } = messageTargets.find((target) => target.name === name)!;
+    const { corpus } = [...messageTargets, ...scheduleTargets].find(
+      (target) => target.name === name,
+    )!;
     return { path, corpus: corpus.map(forFuzzedTopic) };
   }
 

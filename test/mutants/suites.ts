@@ -197,6 +197,7 @@ const all: readonly Suite[] = [
   accessClusters,
   property('access', 1),
   vitest('logins', ['test/unit/login']),
+  vitest('access-schedules', ['test/unit/broker/access']),
   vitest('grpc-rights', [
     'test/unit/grpc/every-method',
     'test/unit/grpc/login-gate',

@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { NO_LOGIN } from '../../../../src/login/logins.ts';
 import { accessWorld } from '../../../support/access-world.ts';
 import { makeBatch } from '../../log/log-world.ts';
@@ -157,4 +157,21 @@ test('the audit log has each change with its outcome, and no secret', async () =
     {"event":"change","principal":"User:root","host":"10.0.0.1","clientId":"c","action":"alterBrokerConfigs","subject":{"broker":"","settings":["ssl.key.password"]},"outcome":"INVALID_REQUEST"}
     {"event":"change","principal":"Node:self","host":"","clientId":"","action":"alterUsers","subject":{"user":"bob","set":["SCRAM-SHA-256","SCRAM-SHA-512"],"removed":[]},"outcome":"ok"}"
   `);
+});
+
+test('a broker that cannot confirm its metadata sends its clients away, until it can again', async () => {
+  const { world, logins, write, grant } = await open({ 'access.max.staleness.ms': '10s' });
+  await grant({ user: 'ann', producer: 't' });
+  const ends = [];
+  logins.watch(NO_LOGIN, ({ error }) => ends.push(error.name));
+  await world.pass(60_000);
+  const heard = Promise.withResolvers();
+  vi.spyOn(world.controller, 'currentPosition').mockReturnValueOnce(heard.promise);
+  await world.pass(7_000);
+  expect([await write('ann'), ...ends]).toEqual(['NONE']);
+  await world.pass(6_000);
+  expect([await write('ann'), ...ends]).toEqual(['STALE_METADATA', 'STALE_METADATA']);
+  heard.resolve(0);
+  await world.pass(1);
+  expect(await write('ann')).toBe('NONE');
 });

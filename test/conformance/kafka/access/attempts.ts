@@ -38,8 +38,8 @@ export interface Credentials {
 /** A client logs in, writes the name of the topic into it, and reads that in a group of the same name. */
 export interface Attempt extends Credentials {
   readonly topic: string;
-  /** Only for Java: it writes and reads for so long, and tells how often it has logged in again. */
-  readonly loadMs?: number;
+  /** Only for Java: it writes and reads many records, until it has logged in again so often. */
+  readonly renewals?: number;
 }
 
 const LOGIN_MODULES = {

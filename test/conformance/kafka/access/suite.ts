@@ -1,4 +1,4 @@
-import { deepStrictEqual, doesNotMatch, match, ok, rejects, strictEqual } from 'node:assert/strict';
+import { deepStrictEqual, doesNotMatch, match, rejects, strictEqual } from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -268,10 +268,8 @@ export const accessSuite: Suite<Prepared> = {
 
     'Java logs in again under load, and no send fails': async ({ varve, credentials }) => {
       await createTopic(varve.open, 'team-load');
-      const [outcome] = await outcomesOf('Java', [
-        { ...credentials('SCRAM-SHA-512'), topic: 'team-load', loadMs: 2.5 * REAUTH_MS },
-      ]);
-      ok(Number(/^renewed (\d+)$/.exec(outcome)?.[1]) >= 2, outcome);
+      const attempt = { ...credentials('SCRAM-SHA-512'), topic: 'team-load', renewals: 2 };
+      deepStrictEqual(await outcomesOf('Java', [attempt]), ['team-load']);
     },
 
     'kafka-configs and kafka-acls make a user who can work, and take that back': async (
@@ -297,10 +295,11 @@ export const accessSuite: Suite<Prepared> = {
         await admin('kafka-acls', '--list --topic bob-1 --resource-pattern-type match'),
         /principal=User:bob, host=\*, operation=WRITE, permissionType=ALLOW/,
       );
-      strictEqual(await bob('kafka-topics', '--list'), 'bob-1\n');
+      const topics = async () => (await bob('kafka-topics', '--list')).match(/^\w+-.*/gm);
+      deepStrictEqual(await topics(), ['bob-1']);
       await rejects(bob('kafka-acls', '--list'), /ClusterAuthorizationException/);
       await admin('kafka-acls', `--remove --force ${role}`);
-      strictEqual((await bob('kafka-topics', '--list')).trim(), '');
+      strictEqual(await topics(), null);
       await admin('kafka-configs', '--alter --user bob --delete-config SCRAM-SHA-512');
       await rejects(bob('kafka-topics', '--list'), /the user name or the password is wrong/);
     },

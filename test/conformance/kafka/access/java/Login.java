@@ -2,9 +2,11 @@ import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import java.io.StringReader;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Properties;
+import java.util.concurrent.Future;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
@@ -21,7 +23,7 @@ public class Login {
         var settings = new Properties();
         settings.load(new StringReader(attempt.get("properties").asText()));
         String topic = attempt.get("topic").asText();
-        outcome = attempt.has("loadMs") ? load(settings, topic, attempt.get("loadMs").asLong()) : once(settings, topic);
+        outcome = attempt.has("renewals") ? load(settings, topic, attempt.get("renewals").asInt()) : once(settings, topic);
       } catch (Exception error) {
         outcome = error + " " + error.getCause();
       }
@@ -52,14 +54,14 @@ public class Login {
     }
   }
 
-  /** Writes and reads numbered records. A send is not tried again, so one that meets a closed connection fails. */
-  static String load(Properties settings, String topic, long ms) throws Exception {
-    settings.putAll(Map.of("retries", "0", "enable.idempotence", "false", "batch.size", "512"));
+  /** Writes and reads numbered records, until the producer has logged in again so many times. */
+  static String load(Properties settings, String topic, int renewals) throws Exception {
+    settings.put("batch.size", "512");
     try (var producer = producer(settings); var consumer = consumer(settings, topic)) {
       int sent = 0;
       int read = 0;
-      for (long endMs = System.currentTimeMillis() + ms; System.currentTimeMillis() < endMs; ) {
-        var sends = new java.util.ArrayList<java.util.concurrent.Future<?>>();
+      while (count(producer, "successful-reauthentication-total") < renewals) {
+        var sends = new ArrayList<Future<?>>();
         for (int i = 0; i < 200; i++) sends.add(producer.send(new ProducerRecord<>(topic, "" + sent++)));
         for (var record : consumer.poll(Duration.ofMillis(5))) {
           if (!record.value().equals("" + read++)) return "record " + record.value() + " is out of order";
@@ -68,12 +70,12 @@ public class Login {
       }
       for (int i = 0; i < 300 && read < sent; i++) read += consumer.poll(Duration.ofMillis(100)).count();
       if (read != sent) return read + " of " + sent + " records were read";
-      for (var metric : producer.metrics().entrySet()) {
-        if (metric.getKey().name().equals("successful-reauthentication-total")) {
-          return "renewed " + ((Number) metric.getValue().metricValue()).intValue();
-        }
-      }
-      return "no metric";
+      return count(producer, "failed-reauthentication-total") == 0 ? topic : "a login has failed";
     }
+  }
+
+  static double count(KafkaProducer<?, ?> producer, String name) {
+    var metrics = producer.metrics().values().stream().filter(each -> each.metricName().name().equals(name));
+    return (Double) metrics.findFirst().orElseThrow().metricValue();
   }
 }

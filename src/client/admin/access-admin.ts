@@ -109,7 +109,7 @@ export class AccessAdmin {
     await this.#alterUser(name, { passwords: this.#salted(password), exists: false }, options);
   }
 
-  /** Gives a user another password. Its open connections stay open. */
+  /** Gives a user another password. Its open streams and Kafka connections go on, but each new gRPC call needs the new one. */
   async setPassword(name: string, password: string, options: CallOptions = {}): Promise<void> {
     await this.#alterUser(name, { passwords: this.#salted(password), exists: true }, options);
   }
@@ -158,7 +158,7 @@ export class AccessAdmin {
   async deleteAcls(filter: AclFilter, options: CallOptions = {}): Promise<Acl[]> {
     // A value that is undefined by mistake must not widen the filter.
     const values = Object.values(checked(filter));
-    if (values.length === 0 || values.includes(undefined))
+    if (values.length === 0 || values.some((value) => value === undefined))
       throw argumentError(
         'the filter of `deleteAcls` needs at least one field, and a value for each that it has',
       );

@@ -28,6 +28,7 @@ const ON_QUEUE: { readonly [operation in Operation]?: Operation } = {
   Read: 'Read',
   Describe: 'Describe',
   Write: 'AlterConfigs',
+  Create: 'AlterConfigs',
 };
 
 /** The right that ACLs must allow in place of this one. */
@@ -37,9 +38,11 @@ export function checkedRight(right: Right): Right {
   return operation === undefined ? right : { operation, resource: 'group', name: queue! };
 }
 
-/** The coordinators' topics hold the state of all teams, so no wildcard or prefix opens them. */
+/** The coordinators' topics hold the state of all teams, so no wildcard or prefix reads them, or creates them with other settings. */
 export const needsExactName = ({ operation, resource, name }: Right): boolean =>
-  operation === 'Read' && resource === 'topic' && COORDINATOR_TOPICS.has(name);
+  (operation === 'Read' || operation === 'Create') &&
+  resource === 'topic' &&
+  COORDINATOR_TOPICS.has(name);
 
 /**
  * The ACL that decides about a right: one that denies it if there is one, or else one that allows it. Without one
@@ -47,6 +50,11 @@ export const needsExactName = ({ operation, resource, name }: Right): boolean =>
  */
 export function decidingAcl(access: AccessImage, subject: Subject, asked: Right): Acl | undefined {
   const right = checkedRight(asked);
+  const own = aclOn(access, subject, asked);
+  return right === asked || own?.permission === 'deny' ? own : aclOn(access, subject, right);
+}
+
+function aclOn(access: AccessImage, subject: Subject, right: Right): Acl | undefined {
   const { operation, name } = right;
   let allowing: Acl | undefined;
   for (const principal of [subject.principal, EVERY_USER]) {

@@ -1,4 +1,5 @@
 import { type AccessImage, entityKey, type QuotaKey } from '../metadata/access.ts';
+import { MAX_CLIENT_ID } from '../model/caller.ts';
 import { canonicalAddress } from '../model/hosts.ts';
 import { RecentMap } from '../model/recent-map.ts';
 
@@ -13,7 +14,6 @@ export interface QuotaClient {
 const BURST_MS = 1_000;
 /** Clients choose their ids, so the buckets that were used longest ago make room. */
 const MAX_BUCKETS = 100_000;
-const MAX_CLIENT_ID = 256;
 const DEFAULT = '';
 
 interface Bucket {

@@ -26,7 +26,7 @@ const MAX_NAME = 300;
  * @param isDenied whether an ACL denies the right, so that no grant would help
  */
 export function denial(principal: string, asked: Right, isDenied: boolean): Refusal {
-  const right = checkedRight(asked);
+  const right = isDenied ? asked : checkedRight(asked);
   const shown = { ...right, name: right.name.slice(0, MAX_NAME) };
   const lack = `${principal} lacks the right ${right.operation} on ${resourceText(shown)}`;
   const advice = isDenied
@@ -53,7 +53,7 @@ const quoted = (text: string): string =>
 
 /** Why ACLs allow a right or not, in one sentence. */
 export function reasonOf(principal: string, asked: Right, acl: Acl | undefined): string {
-  const right = checkedRight(asked);
+  const right = acl?.resource === asked.resource ? asked : checkedRight(asked);
   const what = `${right.operation} on ${resourceText(right)}`;
   if (acl === undefined) {
     const exact = needsExactName(right) ? ', which needs an ACL with its exact name' : '';

@@ -58,8 +58,8 @@ export interface BrokerParts {
   readonly accessConfig: AccessConfig;
   readonly loginConfig: LoginConfig;
   readonly audit: Pick<AuditLog, 'record'>;
-  /** Set if this node's settings would let a client get past the checks. */
-  readonly whyNotEnforce: string | undefined;
+  /** Gives a reason if this node's settings would let a client get past the checks. */
+  readonly whyNotEnforce?: () => string | undefined;
   readonly groupConfig: GroupConfig;
   /** The controller fences a broker that has sent no heartbeat for this long. */
   readonly sessionTimeoutMs: number;

@@ -78,6 +78,9 @@ export class Oidc {
       });
       return tokens.claims()!;
     } catch (error) {
+      // That is how `fetch` and the library tell of a provider that does not answer.
+      if (error instanceof TypeError || (error as { code?: string }).code === 'OAUTH_TIMEOUT')
+        throw this.#away(error);
       throw new LoginError(`the answer of the provider does not count: ${reasonOf(error)}`);
     }
   }
@@ -87,16 +90,22 @@ export class Oidc {
   }
 
   #discovered(): Promise<Configuration> {
-    const { env, logger } = this.#parts;
+    const { env } = this.#parts;
     if (this.#provider !== undefined && env.clock.monotonicMs() < this.#providerUntilMs)
       return this.#provider;
     this.#providerUntilMs = env.clock.monotonicMs() + DISCOVERY_MS;
     this.#provider = this.#discover().catch((error: unknown) => {
       this.#providerUntilMs = env.clock.monotonicMs() + PAUSE_MS;
-      logger.warn({ reason: reasonOf(error) }, 'the console cannot use the OpenID provider');
-      throw new Refusal(503, 'the node cannot use the OpenID provider; its log says why');
+      throw this.#away(error);
     });
     return this.#provider;
+  }
+
+  /** The reason may name internal addresses, so only the log gets it. */
+  #away(error: unknown): Refusal {
+    const reason = reasonOf(error);
+    this.#parts.logger.warn({ reason }, 'the console cannot use the OpenID provider');
+    return new Refusal(503, 'the node cannot use the OpenID provider; its log says why');
   }
 
   async #discover(): Promise<Configuration> {

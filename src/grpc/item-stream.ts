@@ -222,11 +222,15 @@ export class ItemStream<Request, Item, Answer, Response> implements TypedStreamE
   /** Runs what may run, and pauses, resumes or ends the stream. */
   #proceed(): void {
     if (this.#isClosed) return;
-    if (this.#keepsUp) this.#runReady();
-    // The end of a login must not wait for a debt.
-    if (this.#end instanceof ApiError && this.#throttle.isWaiting)
+    // Nothing begins after the end of a login, and a broker that stops does not wait for a debt.
+    const end = this.#end;
+    if (
+      end instanceof ApiError &&
+      (end.error !== Errors.BROKER_STOPPING || this.#throttle.isWaiting)
+    )
       for (const item of this.#ready.splice(0))
-        this.#answer(item, this.#service.refused(item, this.#end));
+        this.#answer(item, this.#service.refused(item, end));
+    if (this.#keepsUp) this.#runReady();
     if (this.#end !== undefined && this.#unanswered === 0 && this.#answers.length === 0) {
       this.#isClosed = true;
       if (this.#end === 'client') this.#stream.end();

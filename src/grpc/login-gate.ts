@@ -5,7 +5,7 @@ import { RecentMap } from '../model/recent-map.ts';
 import { hostOf } from '../rpc/callers.ts';
 import type { Admission, Connection, Credentials, OnRefused } from '../rpc/transport.ts';
 import { readAuthorization } from './authorization.ts';
-import { Throttle, type ThrottleParts } from './throttle.ts';
+import { MAX_CALL_WAIT_MS, Throttle, type ThrottleParts } from './throttle.ts';
 
 export interface LoginGateParts extends ThrottleParts {
   readonly logins: Logins;
@@ -41,9 +41,11 @@ export class LoginGate {
   admit(call: Credentials): Admission | Promise<Admission> {
     const known = this.#connections.get(call.connection) ?? this.#connected(call);
     if (known.turn !== undefined) return known.turn.then(() => this.admit(call));
-    // An open cluster may stand behind a proxy that passes on its own header.
-    if (call.authorization !== undefined && (this.#demandsLogin || this.#parts.logins.isSetUp))
-      return this.#withHeader(call, known.origin);
+    // A cluster without users may stand behind a proxy that passes on its own header.
+    const isWanted =
+      this.#parts.logins.isSetUp ||
+      (this.#demandsLogin && call.connection.certificate === undefined);
+    if (call.authorization !== undefined && isWanted) return this.#withHeader(call, known.origin);
     try {
       return this.#admitted(call, known.origin, this.#ofConnection(call.connection, known));
     } catch (error) {
@@ -53,6 +55,13 @@ export class LoginGate {
 
   #connected({ connection, peer }: Credentials): KnownConnection {
     const host = hostOf(peer);
+    const client = { principal: NO_LOGIN.principal, clientId: '', host };
+    // A flood would otherwise leave a debt, and a timer for each connection, for as long as it likes.
+    if (this.#parts.quotas.charge(client, 'connection_creation_rate', 0) > MAX_CALL_WAIT_MS)
+      throw new ApiError(
+        Errors.THROTTLING_QUOTA_EXCEEDED,
+        `${host} is over its connection_creation_rate`,
+      );
     const known: KnownConnection = {
       origin: { host, listener: 'grpc', isEncrypted: connection.isEncrypted },
     };
@@ -62,7 +71,6 @@ export class LoginGate {
       known.turn = undefined;
       turn.resolve();
     };
-    const client = { principal: NO_LOGIN.principal, clientId: '', host };
     const throttle = new Throttle(client, 'connection_creation_rate', this.#parts, { onFree });
     throttle.charge(1);
     if (throttle.isWaiting) known.turn = turn.promise;

@@ -87,7 +87,7 @@ export class Throttle {
 }
 
 /** Less than a client waits for one attempt. */
-const MAX_CALL_WAIT_MS = 2_000;
+export const MAX_CALL_WAIT_MS = 2_000;
 
 /**
  * Charges a unary call, and lets it wait off the debt that it has found. It has a deadline, so with a large debt it

@@ -369,7 +369,11 @@ export class Connection {
       const slot = this.#slots[this.#begun]!;
       const isAlone = this.#begun === 0;
       if (!isAlone && !(slot.api.overlaps && this.#slots[0]!.api.overlaps)) return;
-      if (this.#mustWait(slot)) return;
+      if (this.#mustWait(slot)) {
+        // Requests that wait for a quota must leave memory to the other clients.
+        if (!this.#parts.broker.memory.hasRoom) this.#refuse('queued.max.request.bytes');
+        return;
+      }
       this.#begun++;
       void this.#run(slot, slot.run!);
     }

@@ -57,7 +57,9 @@ export class KafkaListener {
       });
     const options = { noDelay: true, keepAlive: true, allowHalfOpen: false, pauseOnConnect: true };
     this.#server = createServer(options, (socket) => {
-      const address = socket.remoteAddress ?? '';
+      const address = socket.remoteAddress;
+      // The client has reset the connection. Its bytes can still be read, but no ACL or limit of its host would meet them.
+      if (address === undefined) return void socket.destroy();
       const exceeded = limits.enter(address);
       if (exceeded !== null) {
         socket.destroy();
@@ -127,14 +129,12 @@ export class KafkaListener {
     facts: ListenerFacts,
     encryption: Encryption | undefined,
   ): void {
-    if (socket.destroyed) return;
+    // A TLS socket asks the kernel for the address again.
+    const host = socket.remoteAddress;
+    if (host === undefined) socket.destroy();
+    if (host === undefined || socket.destroyed) return;
     socket.on('error', () => {});
-    const connection = connections.connected(
-      new SocketWire(socket),
-      socket.remoteAddress ?? '',
-      facts,
-      encryption,
-    );
+    const connection = connections.connected(new SocketWire(socket), host, facts, encryption);
     socket.on('data', (bytes) => connection.data(bytes));
     socket.on('drain', () => connection.drained());
     socket.on('end', () => connection.closed());

@@ -32,7 +32,7 @@ export function subjectOf(certificate: Uint8Array): string {
   const { subject, subjectAltName = '' } = new X509Certificate(certificate);
   // Node has one part on each line, escaped as RFC 2253 wants it, but in the opposite order.
   if (subject) return subject.split('\n').reverse().join(',').replaceAll(' + ', '+');
-  return /^(?:URI|DNS|email):([^,"]+)/.exec(subjectAltName)?.[1] ?? '';
+  return /^(?:URI|DNS|email|IP Address):([^,"]+)/.exec(subjectAltName)?.[1] ?? '';
 }
 
 function parseRules(text: string): Rule[] {

@@ -18,6 +18,10 @@ const RECHECK_MS = 600_000;
 /** Keys that could not be fetched are not asked for again within this time, and a file is not read again. */
 const PAUSE_MS = 5_000;
 
+const MAX_KEYS = 100;
+
+type Key = Awaited<ReturnType<JWTVerifyGetKey>>;
+
 export interface TokenParts {
   readonly clock: Clock;
   readonly files: Pick<FileSystem, 'readFile'>;
@@ -52,6 +56,10 @@ export class Tokens {
   /** By the hash of the token. */
   readonly #passed = new RecentMap<string, { readonly login: Login; readonly untilMs: number }>(
     MAX_REMEMBERED,
+  );
+  /** The keys that tokens have named lately. */
+  readonly #found = new RecentMap<string, { readonly key: Key; readonly untilMs: number }>(
+    MAX_KEYS,
   );
   #keys: Promise<JWTVerifyGetKey> | undefined;
   #keysUntilMs = 0;
@@ -127,10 +135,7 @@ export class Tokens {
     }
   }
 
-  async #keyFor(
-    token: string,
-    jose: typeof import('jose'),
-  ): Promise<Awaited<ReturnType<JWTVerifyGetKey>>> {
+  async #keyFor(token: string, jose: typeof import('jose')): Promise<Key> {
     const { clock, logger } = this.#parts;
     const { algorithms, jwksUrl } = this.#config;
     const { alg = '', kid } = jose.decodeProtectedHeader(token);
@@ -140,14 +145,25 @@ export class Tokens {
       Errors.NETWORK_EXCEPTION,
       'the broker cannot get the keys of the OpenID provider; its log says why',
     );
-    if (clock.monotonicMs() < this.#pausedUntilMs) throw unavailable;
+    const header = typeof kid === 'string' ? { alg, kid } : { alg };
+    const name = JSON.stringify(header);
+    if (clock.monotonicMs() < this.#pausedUntilMs) {
+      // Any stranger can cause the pause, with a key that the broker has to ask for.
+      const known = this.#found.get(name);
+      if (known !== undefined && clock.monotonicMs() < known.untilMs) return known.key;
+      throw unavailable;
+    }
     try {
-      const header = typeof kid === 'string' ? { alg, kid } : { alg };
-      return await (await this.#keySet(jose))(header, { payload: '', signature: '' });
+      const key = await (await this.#keySet(jose))(header, { payload: '', signature: '' });
+      this.#found.set(name, { key, untilMs: clock.monotonicMs() + RECHECK_MS });
+      return key;
     } catch (err) {
       const { JWKSNoMatchingKey, JWKSMultipleMatchingKeys } = jose.errors;
-      if (err instanceof JWKSNoMatchingKey || err instanceof JWKSMultipleMatchingKeys)
+      if (err instanceof JWKSNoMatchingKey || err instanceof JWKSMultipleMatchingKeys) {
+        // The provider has withdrawn the key, or never had it.
+        if (this.#found.get(name)) this.#found.set(name, { ...this.#found.get(name)!, untilMs: 0 });
         throw new LoginError('the "kid" of the token names no key of the provider');
+      }
       if (clock.monotonicMs() >= this.#pausedUntilMs)
         logger.warn(
           { err, host: new URL(jwksUrl).host },

@@ -12,6 +12,9 @@ export interface Caller {
   readonly signal: AbortSignal;
 }
 
+/** Quotas and other nodes get this much of a client id. A Kafka client may give itself one of 32 KB. */
+export const MAX_CLIENT_ID = 256;
+
 /** Kafka's principal for a connection without a login. */
 export const ANONYMOUS = 'User:ANONYMOUS';
 

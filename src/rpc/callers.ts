@@ -1,9 +1,7 @@
-import { ANONYMOUS, type Caller } from '../model/caller.ts';
+import { ANONYMOUS, type Caller, MAX_CLIENT_ID } from '../model/caller.ts';
 import type { CallContext } from './transport.ts';
 
 /** A Kafka client may give itself a name of 32 KB, which would not fit into the headers of a call. */
-export const MAX_CLIENT_ID = 256;
-
 /** The caller of a call on the gRPC listener. A client's own `onBehalfOf` is ignored. */
 export const callerOf = ({ caller, admission, peer, signal }: CallContext): Caller =>
   caller ?? {

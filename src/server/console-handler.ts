@@ -10,6 +10,7 @@ import { parseAddress } from '../rpc/address.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import type { ServingNode } from './console-client.ts';
 import { json } from './http.ts';
+import { mustKnowCallers } from './listener-policy.ts';
 import type { ServerConfig } from './server-config.ts';
 import type { TrustedProxies } from './trusted-proxies.ts';
 import { SERVER_VERSION } from './version.ts';
@@ -17,7 +18,7 @@ import { SERVER_VERSION } from './version.ts';
 type Config = ConsoleConfig &
   Pick<
     ServerConfig,
-    'nodeId' | 'httpListener' | 'httpTlsCertFile' | 'insecure' | 'tlsClientCaFile'
+    'nodeId' | 'grpcListener' | 'httpListener' | 'httpTlsCertFile' | 'insecure' | 'tlsClientCaFile'
   >;
 
 export interface ConsoleHandlerParts {
@@ -141,9 +142,9 @@ export class ConsoleHandler {
 }
 
 /** Why a console without a login would let in more people than the gRPC listener; empty if it would not. */
-function exposureOf({ httpListener, tlsClientCaFile }: Config): string {
+function exposureOf({ httpListener, grpcListener, insecure, tlsClientCaFile }: Config): string {
   if (!isLoopback(parseAddress(httpListener).host)) return 'http.listener is not on loopback';
-  return tlsClientCaFile === ''
-    ? ''
-    : 'it would let every user of this machine in without a client certificate';
+  const open = 'it would let every user of this machine in without';
+  if (tlsClientCaFile !== '') return `${open} a client certificate`;
+  return mustKnowCallers(grpcListener, insecure) ? `${open} a login` : '';
 }

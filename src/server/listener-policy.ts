@@ -29,8 +29,7 @@ export function checkListener(
   insecure: boolean,
   { key, tlsPrefix, caKey = `${tlsPrefix}.client.ca.file` }: ListenerKeys = GRPC_KEYS,
 ): void {
-  const { host } = parseAddress(listener);
-  if (isLoopback(host) || insecure || tls?.ca !== undefined) return;
+  if (!mustKnowCallers(listener, insecure) || tls?.ca !== undefined) return;
   throw new SettingError(
     key,
     `${listener} can be reached from other machines, and ${
@@ -97,7 +96,7 @@ export function checkKafkaListener(
     );
   }
   if (!isSasl) checkListener(address, isTls ? tls : undefined, insecure, KAFKA_KEYS);
-  else if (!isTls && !insecure && !isLoopback(parseAddress(address).host)) {
+  else if (!isTls && mustKnowCallers(address, insecure)) {
     throw new SettingError(
       KAFKA_KEYS.key,
       `${address} can be reached from other machines, and SASL_PLAINTEXT lets anybody on the way read and take over a connection: use SASL_SSL, listen on 127.0.0.1, or set insecure=true`,

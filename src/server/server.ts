@@ -319,7 +319,7 @@ export class Server {
           loginConfig: access.loginConfig,
           audit: access.audit,
         },
-        whyNotEnforce: this.#peers?.gate.whyNotEnforce,
+        whyNotEnforce: () => this.#peers?.gate.whyNotEnforce,
         background: makeBackground(logger, metrics),
         sessionTimeoutMs: parseSettings(controllerSettings, options.settings).sessionTimeoutMs,
         groupConfig: parseSettings(groupSettings, options.settings),

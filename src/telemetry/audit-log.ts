@@ -19,6 +19,15 @@ export type AuditSink = (line: Readonly<Record<string, unknown>>) => boolean;
 const WINDOW_MS = 60_000;
 /** Different lines of one kind in a window. Each kind has its own, so that failed logins push out no denial. */
 const MAX_DIFFERENT = 10_000;
+/** Those of one principal, or of one address if there is none, so that one caller hides no other. */
+const MAX_DIFFERENT_OF_CALLER = 500;
+
+/** The events of one kind in this window. */
+interface Counted {
+  /** By the text of the event. */
+  readonly repeats: Map<string, number>;
+  readonly byCaller: Map<string, number>;
+}
 
 /** Records who logged in, who was denied what, and who changed what. */
 export class AuditLog {
@@ -26,8 +35,7 @@ export class AuditLog {
   readonly #env: { readonly clock: Clock; readonly timers: Timers };
   readonly #events: Family<Counter>;
   readonly #drops: Counter;
-  /** The repeats by kind, then by the text of the event. */
-  readonly #repeats = new Map<string, Map<string, number>>();
+  readonly #kinds = new Map<string, Counted>();
   #dropped = 0;
   #timer: Timer | undefined;
 
@@ -67,23 +75,36 @@ export class AuditLog {
   flush(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
-    for (const repeats of this.#repeats.values())
+    for (const { repeats } of this.#kinds.values())
       for (const [text, count] of repeats)
         if (count > 0) this.#write({ ...JSON.parse(text), repeats: count });
-    this.#repeats.clear();
+    this.#kinds.clear();
     if (this.#dropped === 0) return;
     if (this.#sink({ time: this.#time, event: 'dropped', count: this.#dropped })) this.#dropped = 0;
     else this.#flushLater();
   }
 
   #count(kind: string, event: AuditEvent): void {
-    const repeats = this.#repeats.get(kind) ?? new Map<string, number>();
-    this.#repeats.set(kind, repeats);
+    const counted = this.#kinds.get(kind) ?? { repeats: new Map(), byCaller: new Map() };
+    this.#kinds.set(kind, counted);
+    const { repeats, byCaller }: Counted = counted;
     const text = JSON.stringify(event);
     const count = repeats.get(text);
-    if (count === undefined && repeats.size >= MAX_DIFFERENT) this.drop(1);
-    else repeats.set(text, (count ?? -1) + 1);
-    if (repeats.get(text) === 0) this.#write(event);
+    // A failed login has not proved its principal.
+    const caller = (event.event === 'login' ? undefined : event.principal) ?? event.host;
+    const own = byCaller.get(caller) ?? 0;
+    if (count !== undefined) {
+      repeats.set(text, count + 1);
+    } else if (
+      repeats.size >= MAX_DIFFERENT ||
+      (own >= MAX_DIFFERENT_OF_CALLER && event.outcome !== 'ok')
+    ) {
+      this.drop(1);
+    } else {
+      repeats.set(text, 0);
+      byCaller.set(caller, own + 1);
+      this.#write(event);
+    }
     this.#flushLater();
   }
 

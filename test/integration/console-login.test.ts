@@ -230,4 +230,10 @@ describe('OpenID Connect', async () => {
     expect(node.audit('login').map((line) => line!['reason'])).toContain(answer.body.error);
     expect(JSON.stringify([answer, node.lines])).not.toMatch(/hush|eyJ/);
   });
+
+  test('a provider that goes away is no failed login, and the browser learns no address', async () => {
+    const { answer } = await logIn({ meanwhile: () => provider.close().closeAllConnections() });
+    expect(answer.status).toBe(503);
+    expect(answer.body.error).not.toContain('127.0.0.1');
+  });
 });

@@ -204,6 +204,7 @@ const all: readonly Suite[] = [
     'test/unit/client/rights',
   ]),
   vitest('kafka-rights', ['test/unit/kafka/rights', 'test/unit/kafka/connection-login']),
+  vitest('console-rights', ['test/integration/console-rights', 'test/integration/console-login']),
   vitest('raft-transcripts', ['test/transcript/raft']),
   property('log', 200, 15),
   property('quorum', 300),

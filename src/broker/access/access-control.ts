@@ -11,6 +11,7 @@ import { denial, namelessDenial, reasonOf } from '../../access/wording.ts';
 import type { MetadataReplica } from '../../controller/metadata-replica.ts';
 import type { QuotaKey } from '../../metadata/access.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
+import { queueOfRedriveTopic } from '../../metadata/queues.ts';
 import type { Acl, Right } from '../../model/acl.ts';
 import { type Caller, nodeCaller } from '../../model/caller.ts';
 import type { ApiError } from '../../model/errors.ts';
@@ -18,7 +19,7 @@ import type { Refusal } from '../../model/refusal.ts';
 import type { AuditLog } from '../../telemetry/audit-log.ts';
 import type { Counter, Family, Metrics } from '../../telemetry/metrics.ts';
 import { readGauges } from '../../telemetry/metrics.ts';
-import type { Need } from '../use-cases/rights.ts';
+import { type Need, onTopicsOfQueue } from '../use-cases/rights.ts';
 import { Staleness, type StalenessParts } from './staleness.ts';
 
 export interface AccessControlParts extends Omit<StalenessParts, 'onChange'> {
@@ -35,7 +36,9 @@ export const whoIs = ({
   host,
   clientId,
 }: Omit<Caller, 'signal'>): Omit<Caller, 'signal'> => ({
-  ...{ principal, host, clientId: clientId.slice(0, MAX_TEXT) },
+  principal,
+  host,
+  clientId: clientId.slice(0, MAX_TEXT),
 });
 
 /**
@@ -71,9 +74,7 @@ export class AccessControl {
       'varve_access_mode',
       '1 for the access.mode that holds on this broker.',
       'mode',
-      () => ({
-        ...{ off: 0, audit: 0, enforce: 0, [this.#mode]: 1 },
-      }),
+      () => ({ off: 0, audit: 0, enforce: 0, [this.#mode]: 1 }),
     );
     this.#throttled = metrics.counter(
       'varve_quota_throttles_total',
@@ -111,6 +112,8 @@ export class AccessControl {
     const stale = this.staleness;
     if (stale !== undefined) return { error: stale.error, detail: stale.message };
     if (this.has(caller, need)) return undefined;
+    const source = this.#sourceLacking(caller, need);
+    if (source !== undefined) return this.refusal(caller, source);
     const { operation, resource, name, shownAs } = need;
     const isAudit = this.#mode === 'audit';
     const acl = decidingAcl(this.#parts.metadata.image.access, caller, need);
@@ -120,13 +123,11 @@ export class AccessControl {
         : namelessDenial(caller.principal, need, shownAs);
     if (!caller.isPolling)
       this.#parts.audit.record({
-        ...{
-          event: 'denial',
-          ...whoIs(caller),
-          operation,
-          resource,
-          name: name.slice(0, MAX_TEXT),
-        },
+        event: 'denial',
+        ...whoIs(caller),
+        operation,
+        resource,
+        name: name.slice(0, MAX_TEXT),
         outcome: isAudit ? 'would be denied' : refusal.error.name,
       });
     return isAudit ? undefined : refusal;
@@ -147,7 +148,17 @@ export class AccessControl {
     const isOwn = need.isOnAny
       ? isAllowedOnAny(access, caller, need.operation, need.resource)
       : isAllowed(access, caller, need);
-    return isOwn || (need.or !== undefined && isAllowed(access, caller, need.or));
+    if (isOwn) return this.#sourceLacking(caller, need) === undefined;
+    return need.or !== undefined && isAllowed(access, caller, need.or);
+  }
+
+  /** The redriven jobs of a queue are copies from its topics, so their reader needs Read on those, too. */
+  #sourceLacking(caller: Subject, right: Right): Right | undefined {
+    const { image } = this.#parts.metadata;
+    const isRead = right.operation === 'Read' && right.resource === 'topic';
+    const queue = isRead ? queueOfRedriveTopic(right.name) : undefined;
+    if (queue === undefined || !isAllowed(image.access, caller, right)) return undefined;
+    return onTopicsOfQueue(queue)(image).find((source) => !isAllowed(image.access, caller, source));
   }
 
   explain(
@@ -156,6 +167,8 @@ export class AccessControl {
   ): { readonly allowed: boolean; readonly reason: string; readonly acl?: Acl | undefined } {
     if (this.#isSuper(subject))
       return { allowed: true, reason: `${subject.principal} is in super.users` };
+    const source = this.#sourceLacking(subject, right);
+    if (source !== undefined) return this.explain(subject, source);
     const acl = decidingAcl(this.#parts.metadata.image.access, subject, right);
     return {
       allowed: acl?.permission === 'allow',

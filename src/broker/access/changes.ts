@@ -6,7 +6,9 @@ import { whoIs } from './access-control.ts';
 /** What one item of a request is about to change. `settings` may hold a secret unless the change is accepted. */
 export type Change = Readonly<Record<string, unknown>> & { readonly settings?: object };
 
-const MAX_TEXT = 1_024;
+const MAX_SUBJECT = 16_384;
+/** A failure needs no right, and the audit log keeps it for a minute to count its repeats. */
+const MAX_FAILED_SUBJECT = 1_024;
 
 /**
  * Writes a line for each item of a change.
@@ -30,7 +32,10 @@ export function recordChanges(
     // No setting that can change is a secret, but a request may try any.
     const settings =
       change.settings && (outcome === 'ok' ? change.settings : Object.keys(change.settings));
-    const subject = JSON.parse(JSON.stringify({ ...change, settings }, shortened));
+    const subject = bounded(
+      { ...change, settings },
+      outcome === 'ok' && !isRoutine ? MAX_SUBJECT : MAX_FAILED_SUBJECT,
+    );
     audit.record(
       { event: 'change', ...whoIs(caller), action, subject, outcome },
       isRoutine || outcome !== 'ok',
@@ -38,8 +43,11 @@ export function recordChanges(
   });
 }
 
-const shortened = (_: string, value: unknown): unknown =>
-  typeof value === 'string' || Array.isArray(value) ? value.slice(0, MAX_TEXT) : value;
+/** A subject that is too large becomes the beginning of its JSON. */
+function bounded(subject: object, maxLength: number): unknown {
+  const text = JSON.stringify(subject);
+  return text.length <= maxLength ? JSON.parse(text) : `${Buffer.from(text.slice(0, maxLength))}…`;
+}
 
 const isFailed = (item: unknown): boolean => outcomeOf(item) !== 'ok';
 

@@ -6,9 +6,12 @@ import type { AccessControl } from './access-control.ts';
 export interface MutationQuota {
   /** Charges an item before it runs, so that requests at the same time see it. Refuses it while there is a debt. */
   take(partitions: number): Refusal | undefined;
-  /** Corrects the charge to what the request has really changed. */
-  settle(partitions: number): void;
+  /** Corrects the charge to the partitions that the request has really changed: none if it fails. */
+  settle<Result>(request: Promise<Result>, changed: (result: Result) => number): Promise<Result>;
 }
+
+/** A new queue brings a topic for dead letters, and one for their return. */
+export const TOPICS_OF_A_QUEUE = 2;
 
 const KEY = 'controller_mutation_rate';
 
@@ -30,8 +33,15 @@ export function mutationQuota(
       access.charge(caller, KEY, partitions);
       return undefined;
     },
-    settle(partitions) {
-      if (!validateOnly) access.charge(caller, KEY, partitions - taken);
+    async settle(request, changed) {
+      let partitions = 0;
+      try {
+        const result = await request;
+        partitions = changed(result);
+        return result;
+      } finally {
+        if (taken > 0) access.charge(caller, KEY, partitions - taken);
+      }
     },
   };
 }

@@ -49,6 +49,8 @@ export interface Asker {
   readonly caller: Caller;
   /** @throws ApiError if the caller lacks the right */
   demand(need: Need): void;
+  /** @throws ApiError if the caller is over its quota of changes */
+  chargeNewQueue(): void;
 }
 
 export interface ShareHeartbeatAnswer {
@@ -286,17 +288,25 @@ export class ShareGroups {
     await adding;
   }
 
-  async #add(name: string, topics: readonly string[], { caller, demand }: Asker): Promise<void> {
+  async #add(
+    name: string,
+    topics: readonly string[],
+    { caller, demand, chargeNewQueue }: Asker,
+  ): Promise<void> {
     const { clock, controller, queues } = this.#parts;
     const image = this.#parts.image();
     const isNew = !image.queues.has(name);
     // Whoever may work on the queue reads these topics through it.
     for (const topic of topics) demand(onTopic('Read', topic));
-    // Whoever has named another topic for the dead letters has shown these rights.
-    const usesDefault = isNew && shareSetting(image, name, 'deadLetters') === '';
-    if (usesDefault && topicByName(image, deadLettersOf(name)) !== undefined)
+    // Their records can end among the dead letters. As in Kafka, a plain consumer needs no right for the default.
+    const deadLetters =
+      image.queues.get(name)?.deadLetters ??
+      (shareSetting(image, name, 'deadLetters') || deadLettersOf(name));
+    if (deadLetters !== deadLettersOf(name)) demand(onTopic('Write', deadLetters));
+    else if (isNew && topicByName(image, deadLetters) !== undefined)
       for (const operation of ['Write', 'AlterConfigs'] as const)
-        demand(onTopic(operation, deadLettersOf(name)));
+        demand(onTopic(operation, deadLetters));
+    if (isNew) chargeNewQueue();
     const ageMs = startAgeMs(shareSetting(image, name, 'start'))!;
     const timestampMs = ageMs === 0 ? -1 : Math.max(0, Math.floor(clock.wallMs() - ageMs));
     const found = await Promise.all(

@@ -216,12 +216,13 @@ export class ShareSessions {
         session.cancelFetch();
       }
     });
-    const acquired = await session.acquire(
-      new Set(led.keys()),
-      { ...limits, maxWaitMs, maxBytes: Math.max(1, limits.maxBytes) },
-      caller.signal,
-    );
-    unlisten();
+    const acquired = await session
+      .acquire(
+        new Set(led.keys()),
+        { ...limits, maxWaitMs, maxBytes: Math.max(1, limits.maxBytes) },
+        caller.signal,
+      )
+      .finally(unlisten);
     for (const [partition, records] of acquired)
       answerIn(answers, led.get(partition)!).acquired = records;
   }

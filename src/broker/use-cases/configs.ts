@@ -1,12 +1,17 @@
 import { accessSettings, modeOf } from '../../access/access-config.ts';
 import { ChangePlan } from '../../controller/change-plan.ts';
 import { deadLettersOf } from '../../controller/queues/queues.ts';
-import { shareSettings } from '../../controller/queues/share-settings.ts';
+import { shareSetting, shareSettings } from '../../controller/queues/share-settings.ts';
 import { alterBrokerConfigs } from '../../controller/settings/alter-broker-configs.ts';
 import { alterGroupConfigs } from '../../controller/settings/alter-group-configs.ts';
 import type { ConfigChanges, ConfigText } from '../../controller/settings/config-changes.ts';
 import type { ChangedTopic } from '../../controller/topics/change-topics.ts';
-import { hasDynamicSettings, hasKafkaSettings, topicByName } from '../../metadata/image.ts';
+import {
+  hasDynamicSettings,
+  hasKafkaSettings,
+  type MetadataImage,
+  topicByName,
+} from '../../metadata/image.ts';
 import { ANONYMOUS } from '../../model/caller.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { Refusal } from '../../model/refusal.ts';
@@ -16,6 +21,7 @@ import type { ConfigEntry } from '../config-entry.ts';
 import { describeGroupConfigs, type GroupConfigSource } from '../groups/describe-group-configs.ts';
 import { describeConfigs, withEffectiveMinimum } from '../topic-configs.ts';
 import {
+  type Need,
   type Needs,
   onCluster,
   onDeadLetters,
@@ -53,9 +59,14 @@ export interface ConfigUseCases {
 function toAlterGroup(change: ConfigChanges): Needs {
   const { name } = change;
   const text = textsOf(change).find(({ key }) => key === shareSettings.deadLetters.key);
-  if (text === undefined) return [onGroup('AlterConfigs', name)];
-  const deadLetters = onDeadLetters(text.value || deadLettersOf(name));
-  return [onGroup('AlterConfigs', name), ...deadLetters, onTopicsOfQueue(name)];
+  const toName = (image: MetadataImage): Need[] => {
+    const now = image.queues.get(name)?.deadLetters ?? shareSetting(image, name, 'deadLetters');
+    // A replacement that leaves the setting out sets it back.
+    const isReset = 'replacement' in change && now !== '' && now !== deadLettersOf(name);
+    if (text === undefined && !isReset) return [];
+    return [...onDeadLetters(text?.value || deadLettersOf(name)), ...onTopicsOfQueue(name)(image)];
+  };
+  return [onGroup('AlterConfigs', name), toName];
 }
 
 /** Whoever sets the mode decides about all rights, and must be able to set it back. */
@@ -75,7 +86,7 @@ function checkModeChange(context: Context, changes: readonly ConfigChanges[]): v
   const lockOut = `${caller.principal} would be locked out: log in as a user with Alter and AlterConfigs on the cluster, which "varve acl grant NAME --admin" gives`;
   const isLockedOut =
     caller.principal === ANONYMOUS || !needed.every((right) => access.hasIfEnforced(caller, right));
-  const problem = isLockedOut ? lockOut : whyNotEnforce;
+  const problem = isLockedOut ? lockOut : whyNotEnforce?.();
   if (problem !== undefined)
     throw new ApiError(Errors.POLICY_VIOLATION, `${key} stays ${access.mode}, as ${problem}`);
 }

@@ -10,7 +10,7 @@ import type {
   ResetQueueRequest,
   ResetQueueResponse,
 } from '../../rpc/generated/varve/v1/admin.ts';
-import { mutationQuota } from '../access/mutation-quota.ts';
+import { mutationQuota, TOPICS_OF_A_QUEUE } from '../access/mutation-quota.ts';
 import type { OpenWorker, WorkerSink } from '../queues/worker-session.ts';
 import { type Needs, onDeadLetters, onGroup, onTopic, onTopicsOfQueue } from './rights.ts';
 import { errorOf, type UseCaseTable, watchRights } from './use-case.ts';
@@ -42,11 +42,11 @@ export const queueUseCases: UseCaseTable<QueueUseCases> = {
       validateOnly ? [] : [{ queue: name, topics, deadLetters }],
     async run(context, request) {
       const { controller, caller, metadata } = context;
-      // A new queue brings a topic for dead letters, and one for their return.
       const isKnown = metadata.image.queues.has(request.name);
-      const refusal = mutationQuota(context, request.validateOnly || isKnown).take(2);
+      const quota = mutationQuota(context, request.validateOnly || isKnown);
+      const refusal = quota.take(TOPICS_OF_A_QUEUE);
       if (refusal !== undefined) throw errorOf(refusal);
-      return await controller.createQueue(request, caller);
+      return await quota.settle(controller.createQueue(request, caller), () => TOPICS_OF_A_QUEUE);
     },
   },
   resetQueue: {

@@ -1,3 +1,4 @@
+import { checkedRight, needsExactName } from '../../access/decision.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
 import { CLUSTER_NAME, type Operation, type Right } from '../../model/acl.ts';
 import type { TopicId } from '../../model/ids.ts';
@@ -33,11 +34,13 @@ export const onCluster = (operation: Operation): Right => ({
   name: CLUSTER_NAME,
 });
 
-/** Create on the cluster counts for every topic, as in Kafka. */
-export const toCreate = (topic: string): Need => ({
-  ...onTopic('Create', topic),
-  or: onCluster('Create'),
-});
+/** Create on the cluster counts for every topic, as in Kafka, but for those that brokers create themselves. */
+export function toCreate(topic: string): Need {
+  const right = onTopic('Create', topic);
+  return needsExactName(right) || checkedRight(right) !== right
+    ? right
+    : { ...right, or: onCluster('Create') };
+}
 
 /** An unknown id needs no right: the use case answers that there is no such topic. */
 export const onTopicWithId =

@@ -1,10 +1,18 @@
 import type { ShareHeartbeat } from '../../group/share-members.ts';
 import type { Refusal } from '../../model/refusal.ts';
 import type { QueueStart } from '../../rpc/generated/varve/v1/admin.ts';
+import { mutationQuota, TOPICS_OF_A_QUEUE } from '../access/mutation-quota.ts';
 import type { Asker, ShareGroups, ShareHeartbeatAnswer } from '../share/share-groups.ts';
 import type { ShareAnswer, ShareRequest } from '../share/share-messages.ts';
 import { onCluster, onGroup, onTopic } from './rights.ts';
-import { allowedItems, type Context, demand, refusalOf, type UseCaseTable } from './use-case.ts';
+import {
+  allowedItems,
+  type Context,
+  demand,
+  errorOf,
+  refusalOf,
+  type UseCaseTable,
+} from './use-case.ts';
 
 /** `ShareGroups` and `ShareSessions` document these. */
 export interface ShareUseCases {
@@ -24,6 +32,10 @@ export interface ShareUseCases {
 const askerOf = (context: Context): Asker => ({
   caller: context.caller,
   demand: (need) => demand(context, [need]),
+  chargeNewQueue() {
+    const refusal = mutationQuota(context, false).take(TOPICS_OF_A_QUEUE);
+    if (refusal !== undefined) throw errorOf(refusal);
+  },
 });
 
 const toRead = (context: Context, topic: string): Refusal | undefined =>

@@ -86,9 +86,9 @@ export const topicUseCases: UseCaseTable<TopicUseCases> = {
     needs: EACH_ITEM,
     changes: (topics, validateOnly) =>
       validateOnly ? [] : topics.map(({ name }) => ({ topic: name })),
-    async run(context, topics, validateOnly) {
+    run(context, topics, validateOnly) {
       const quota = mutationQuota(context, validateOnly);
-      const created = await allowedItems(
+      const created = allowedItems(
         topics,
         ({ name, partitionCount }) =>
           refusalOf(context, [toCreate(name)]) ?? quota.take(Math.max(partitionCount, 1)),
@@ -100,10 +100,9 @@ export const topicUseCases: UseCaseTable<TopicUseCases> = {
         }),
         (allowed) => context.controller.createTopics(allowed, validateOnly, context.caller),
       );
-      quota.settle(
-        created.reduce((sum, { error, partitionCount }) => sum + (error ? 0 : partitionCount), 0),
+      return quota.settle(created, (results) =>
+        sumOfDone(results, (at) => results[at]!.partitionCount),
       );
-      return created;
     },
   },
   deleteTopics: {
@@ -112,11 +111,15 @@ export const topicUseCases: UseCaseTable<TopicUseCases> = {
       choices.map((choice) => ('name' in choice ? { topic: choice.name } : choice)),
     run(context, choices) {
       const quota = mutationQuota(context, false);
-      return allowedItems(
+      const { image } = context.metadata;
+      const deleted = allowedItems(
         choices,
         (choice) => checkDeletion(context, choice, quota),
         (error, choice): DeletedTopic => ({ name: '', ...choice, error }),
         (allowed) => context.controller.deleteTopics(allowed, context.caller),
+      );
+      return quota.settle(deleted, (results) =>
+        sumOfDone(results, (at) => topicByName(image, results[at]!.name)?.partitions.length ?? 0),
       );
     },
   },
@@ -126,24 +129,26 @@ export const topicUseCases: UseCaseTable<TopicUseCases> = {
       validateOnly
         ? []
         : topics.map(({ name, totalCount }) => ({ topic: name, partitions: totalCount })),
-    async run(context, topics, validateOnly) {
+    run(context, topics, validateOnly) {
       const quota = mutationQuota(context, validateOnly);
       const { image } = context.metadata;
       const added = ({ name, totalCount }: NewPartitions): number =>
         Math.max(totalCount - (topicByName(image, name)?.partitions.length ?? totalCount), 0);
-      const changed = await allowedItems(
+      const changed = allowedItems(
         topics,
         (topic) => refusalOf(context, [onTopic('Alter', topic.name)]) ?? quota.take(added(topic)),
         (error, { name }): ChangedTopic => ({ name, error }),
         (allowed) => context.controller.createPartitions(allowed, validateOnly, context.caller),
       );
-      quota.settle(
-        topics.reduce((sum, topic, at) => sum + (changed[at]!.error ? 0 : added(topic)), 0),
-      );
-      return changed;
+      return quota.settle(changed, (results) => sumOfDone(results, (at) => added(topics[at]!)));
     },
   },
 };
+
+const sumOfDone = (
+  results: readonly ChangedTopic[],
+  partitionsAt: (at: number) => number,
+): number => results.reduce((sum, { error }, at) => sum + (error ? 0 : partitionsAt(at)), 0);
 
 function checkDeletion(
   context: Context,

@@ -31,14 +31,9 @@ const table = (acls: readonly Acl[]): string =>
   formatColumns(
     ['PRINCIPAL', 'PERMISSION', 'OPERATION', 'RESOURCE', 'NAME', 'HOST'],
     acls.map(({ principal, permission, operation, resource, name, pattern, host }) => [
-      ...[
-        principal,
-        permission,
-        operation,
-        resource,
-        pattern === 'prefixed' ? `${name}*` : name,
-        host,
-      ],
+      ...[principal, permission, operation, resource],
+      pattern === 'prefixed' ? `${name}*` : name,
+      host,
     ]),
   );
 

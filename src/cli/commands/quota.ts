@@ -44,13 +44,8 @@ export const listQuotas = (context: CommandContext, options: AdminOptions): Prom
     const size = (bytes: number | undefined) => bytes && describeQuantity(bytes, byteUnits);
     const rows = quotas.map((each) =>
       [
-        ...[
-          each.user,
-          each.clientId,
-          each.ip,
-          size(each.producerByteRate),
-          size(each.consumerByteRate),
-        ],
+        ...[each.user, each.clientId, each.ip],
+        ...[each.producerByteRate, each.consumerByteRate].map(size),
         ...[each.controllerMutationRate, each.connectionCreationRate],
       ].map((cell) => cell ?? '-'),
     );

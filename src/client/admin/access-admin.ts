@@ -126,11 +126,7 @@ export class AccessAdmin {
   /** Creates the ACLs that the grants stand for, and returns them. To repeat it does no harm. */
   async grant(grants: Grant | readonly Grant[], options: CallOptions = {}): Promise<Acl[]> {
     const all = aclsIn(grants);
-    // If a later request fails, the earlier ones must not have allowed what it would have denied.
-    const ordered = all.toSorted(
-      (a, b) => Number(b.permission === 'deny') - Number(a.permission === 'deny'),
-    );
-    for (const acls of portionsOf(ordered))
+    for (const acls of portionsOf(beginningWith('deny', all)))
       orThrow(await this.#call(adminMethods.createAcls, { acls }, options));
     return all;
   }
@@ -138,7 +134,7 @@ export class AccessAdmin {
   /** Deletes exactly the ACLs that `grant` would create, and returns those that there were. */
   async revoke(grants: Grant | readonly Grant[], options: CallOptions = {}): Promise<Acl[]> {
     const deleted: Acl[][] = [];
-    for (const filters of portionsOf(aclsIn(grants)))
+    for (const filters of portionsOf(beginningWith('allow', aclsIn(grants))))
       deleted.push(await this.#delete(filters, options));
     return deleted.flat();
   }
@@ -322,4 +318,9 @@ function orThrow({ results }: { readonly results: readonly messages.ItemResult[]
   if (failed === undefined) return;
   const { error, message } = fromErrorMessage(failed);
   throw varveErrorOf(error, message);
+}
+
+/** If a later request fails, the earlier ones must not leave an ACL that allows without the one that denies. */
+function beginningWith(first: Acl['permission'], acls: readonly Acl[]): Acl[] {
+  return acls.toSorted((a, b) => Number(b.permission === first) - Number(a.permission === first));
 }

@@ -1,4 +1,4 @@
-import { MAX_CLIENT_ID } from '../../rpc/callers.ts';
+import { MAX_CLIENT_ID } from '../../model/caller.ts';
 import type { CallHeaders, Channel, ConnectOptions, Transport } from '../../rpc/transport.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { ClientEnv } from '../client-env.ts';

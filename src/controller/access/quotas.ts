@@ -1,4 +1,5 @@
 import { entityKey, QUOTA_KEYS, type QuotaEntity, type QuotaKey } from '../../metadata/access.ts';
+import { MAX_CLIENT_ID } from '../../model/caller.ts';
 import { canonicalAddress } from '../../model/hosts.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
 import type * as messages from '../../rpc/generated/varve/v1/access.ts';
@@ -6,8 +7,6 @@ import type { ChangePlan } from '../change-plan.ts';
 import { checkAccessLevel, checkText, resultOf } from './access-checks.ts';
 
 const MAX_QUOTAS = 50_000;
-/** Brokers tell clients apart by this much of their id. */
-const MAX_CLIENT_ID = 256;
 
 /** @throws ApiError if the cluster is not upgraded */
 export function alterQuotas(

@@ -226,7 +226,7 @@ function checkNamedTopics(
   );
   if (reader !== undefined)
     throw invalid(
-      `cannot put its dead letters into "${deadLetters}", which has the jobs of queue "${reader.name}"`,
+      `cannot put its dead letters into "${deadLetters}", which has the jobs of another queue`,
     );
 }
 
@@ -239,7 +239,7 @@ function checkTopics(image: MetadataImage, { name, topics, deadLetters }: QueueS
   if (topics.includes(deadLetters)) throw invalid('cannot read its own dead letters');
   for (const other of image.queues.values()) {
     if (other.name !== name && other.deadLetters === deadLetters)
-      throw invalid(`cannot share the dead letters "${deadLetters}" with queue "${other.name}"`);
+      throw invalid(`cannot share the dead letters "${deadLetters}" with another queue`);
   }
   const configs = topicByName(image, deadLetters)?.configs ?? new Map<string, string>();
   if (hasVersions(configs) || configs.get('cleanup.policy')?.includes('compact'))

@@ -1,7 +1,7 @@
 import type { Http2Session, Http2Stream, IncomingHttpHeaders } from 'node:http2';
 import type { TLSSocket } from 'node:tls';
 import type { Metadata } from '@grpc/grpc-js';
-import { MAX_CLIENT_ID } from '../callers.ts';
+import { MAX_CLIENT_ID } from '../../model/caller.ts';
 import type { CallHeaders, Connection, Credentials } from '../transport.ts';
 
 const ON_BEHALF_OF = 'varve-on-behalf-of';

@@ -68,6 +68,13 @@ test.each([
   ['a wildcard on the offsets of all groups', 'Read topic __consumer_offsets', [{ admin: true }]],
   ['a prefix on the scheduled records', 'Read topic __scheduled', [read('__scheduled*')]],
   ['a topic right on the redriven jobs of a queue', 'Read topic __redrive.q', [read('*')]],
+  [
+    'a denial of the redriven jobs',
+    'Read topic __redrive.q',
+    [{ group: 'q' }, read('__redrive.q', { deny: true })],
+  ],
+  ['a wildcard', 'Create topic __scheduled', [{ producer: '*' }]],
+  ['a wildcard', 'Create topic __redrive.q', [{ producer: '*' }]],
   ['a worker that would add jobs', 'Write topic __redrive.q', [{ group: 'q' }]],
 ])('%s does not allow %s', (_, right, grants) => {
   expect(isAllowed(imageOf(...grants), ann, rightOf(right))).toBe(false);

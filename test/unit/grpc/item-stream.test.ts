@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { ItemStream } from '../../../src/grpc/item-stream.ts';
+import { ApiError, Errors } from '../../../src/model/errors.ts';
 
 test('a large request begins 64 items in each turn, and answers each once', async () => {
   const [turns, begun, answered] = [[], [], []];
@@ -19,4 +20,26 @@ test('a large request begins 64 items in each turn, and answers each once', asyn
     for (const turn of turns.splice(0)) turn();
   }
   expect(answered).toEqual(items);
+});
+
+test('an item that has not begun when its login ends is refused', async () => {
+  const [turns, answered] = [[], []];
+  const service = {
+    ...{ concurrency: 1, bytesOf: () => 1, sizeOf: () => 1, itemsOf: (items) => items },
+    ...{ responseOf: (answers) => answers, run: async () => 'done', refused: () => 'refused' },
+  };
+  const stream = {
+    send: (answers) => answered.push(...answers) > 0,
+    end() {},
+    fail() {},
+    pause() {},
+  };
+  const broker = { quotas: { charge: () => 0 } };
+  const parts = { broker, timers: { nextTurn: (fn) => turns.push(fn) }, maxUnansweredBytes: 1_000 };
+  const items = new ItemStream(service, stream, parts);
+  items.onMessage([1, 2, 3]);
+  items.shutdown(new ApiError(Errors.SASL_AUTHENTICATION_FAILED));
+  await new Promise(setImmediate);
+  for (const turn of turns.splice(0)) turn();
+  expect(answered.sort()).toEqual(['done', 'refused', 'refused']);
 });

@@ -167,7 +167,7 @@ test('changes of topics wait for their quota', async () => {
   expect(elapsedMs() - beganMs).toBeGreaterThan(5_000);
 });
 
-test('new connections wait for their turn, and an old one does not', async () => {
+test('new connections wait for their turn or are refused, and an old one goes on', async () => {
   const grpc = await ApiWorld.open();
   const { world } = grpc;
   const ask = (channel = grpc.channel) =>
@@ -178,12 +178,17 @@ test('new connections wait for their turn, and an old one does not', async () =>
     world.useCases.alterQuotas({ changes: [{ entity: { ip: '' }, rates }], validateOnly: false }),
   );
   let served = 0;
+  const refused = new Set();
   for (let i = 0; i < 400; i++) {
     const credentials = { peer: `10.0.0.1:${1000 + i}`, connection: { isEncrypted: false } };
-    void Promise.resolve(grpc.api.handlers.admit!(credentials)).then(() => served++);
+    void (async () => await grpc.api.handlers.admit!(credentials))().then(
+      () => served++,
+      ({ error }) => refused.add(error.name),
+    );
   }
   await world.run(ask());
   expect(served).toBe(10);
   await world.run(new Promise<void>((resolve) => world.machine.env.timers.after(30_000, resolve)));
-  expect(served).toBeCloseTo(310, -1);
+  expect(served).toBeCloseTo(30, -1);
+  expect([...refused]).toEqual(['THROTTLING_QUOTA_EXCEEDED']);
 });

@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import { connect as connectTls } from 'node:tls';
@@ -117,6 +118,17 @@ test('a client that has gone is forgotten, and gives its memory back', async () 
   client.socket.resetAndDestroy();
   await expect.poll(() => connections.size).toBe(0);
   expect(self.world.broker.api.memory.usedBytes).toBe(0);
+});
+
+test('a client that resets its connection before its address is known is not served', async () => {
+  const self = await open();
+  const connected = vi.spyOn(self.connections, 'connected');
+  const { port } = self.listener.address;
+  // This process does not accept the connection while it waits for the other one.
+  const client = `const s = net.connect(${port}, '127.0.0.1', () => s.write('x', () => s.resetAndDestroy()))`;
+  execFileSync(process.execPath, ['-e', client]);
+  await isServed(self.plain(), port);
+  expect(connected.mock.calls.map(([, host]) => host)).toEqual(['127.0.0.1']);
 });
 
 test('connections that are too many are closed as they come, and others may follow', async () => {

@@ -94,6 +94,19 @@ test('the waiting request of a client that has gone does not hold memory for the
   expect([second.closed, second.memory.usedBytes]).toEqual([1, 0]);
 });
 
+test('requests that wait for a quota leave memory to the other clients', async () => {
+  const { kafka, connectAs, user } = await open('producer_byte_rate', 1, {
+    'queued.max.request.bytes': '1MiB',
+  });
+  await kafka.call('Produce', 9, produced(10_000));
+  for (let i = 0; i < 12; i++)
+    await (await connectAs('alice')).send(frameOf('Produce', 9, produced(100_000)));
+  expect(kafka.memory.usedBytes).toBeGreaterThan(300_000);
+  expect(kafka.memory.hasRoom).toBe(true);
+  const bob = await user('bob', { producer: 't' });
+  expect(codesIn(await bob.call('Produce', 9, produced(200_000)))).toEqual([]);
+});
+
 test('a consumer keeps to its rate, also over new connections', async () => {
   const { connectAs, world, nowMs } = await open('consumer_byte_rate', 1_000);
   await world.produce([item('t', 0, batch(2_000))]);

@@ -167,6 +167,14 @@ test('while the provider is down, clients are told to retry, and it is not flood
   expect(await check(token())).toMatchObject({ principal: 'User:oidc:ann' });
 });
 
+test('a stranger who makes the broker ask a provider that is down shuts nobody out', async () => {
+  const { state, check } = open();
+  await check(token());
+  [state.keys, state.passedMs] = [undefined, 5_000];
+  await expect(check(token({}, { kid: '9' }))).rejects.toThrow('cannot get the keys');
+  expect(await check(token({ sub: 'bob' }))).toMatchObject({ principal: 'User:oidc:bob' });
+});
+
 test.for<[Partial<LoginConfig>, string]>([
   [{ jwksUrl: 'http://issuer.test/keys' }, 'jwks.endpoint.url'],
   [{ jwksUrl: 'keys.json' }, 'jwks.endpoint.url'],

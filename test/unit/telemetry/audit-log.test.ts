@@ -42,6 +42,13 @@ test('a flood of failed logins pushes out no denial and no change, and the log s
   ]);
 });
 
+test('the denials of one caller hide none of another', () => {
+  const { audit, sink } = open();
+  for (let name = 0; name < 11_000; name++) audit.record({ ...denial, name });
+  audit.record({ ...denial, principal: 'User:bob' });
+  expect([sink.lines.length, sink.lines.at(-1).principal]).toEqual([501, 'User:bob']);
+});
+
 test('lines for which the sink has no room are told when it has', async () => {
   const { audit, sink, minute } = open();
   sink.hasRoom = false;

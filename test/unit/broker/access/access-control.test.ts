@@ -175,3 +175,80 @@ test('a broker that cannot confirm its metadata sends its clients away, until it
   await world.pass(1);
   expect(await write('ann')).toBe('NONE');
 });
+
+const DEAD_LETTERS = 'errors.deadletterqueue.topic.name';
+const queue = (more = {}) => ({
+  ...{ name: 'q', topics: ['t'], attempts: 3, lockMs: 30_000, deadLetters: '', starts: [] },
+  ...{ ordersKeys: false, validateOnly: false, ...more },
+});
+
+test('the redriven jobs of a queue need Read on its topics', async () => {
+  const { world, as, grant } = await open();
+  await world.run(world.useCases.createQueue(queue()));
+  await grant({ user: 'eve', group: '*' });
+  const terms = { minBytes: 0, maxBytes: 1e6, maxWaitMs: 0, isolation: 'read_uncommitted' };
+  const read = async () =>
+    (await world.run(as('eve').fetchOnce([{ ...claim, topic: '__redrive.q' }], terms).answered))[0];
+  expect((await read()).detail).toContain('Read on topic "t"');
+  await grant({ user: 'eve', consumer: 't' });
+  expect((await read()).error.name).toBe('NONE');
+});
+
+test('a share consumer does not send its topic into dead letters that it may not write', async () => {
+  const { world, as, grant } = await open({ 'offsets.topic.num.partitions': '1' });
+  await grant(
+    { user: 'eve', operation: 'All', group: 'q', topic: 'eve.*' },
+    { user: 'bob', consumer: 't', group: 'q' },
+  );
+  await world.run(
+    as('eve').alterGroupConfigs(
+      [{ name: 'q', set: { [DEAD_LETTERS]: 'eve.loot' }, unset: [] }],
+      false,
+    ),
+  );
+  await world.run(world.useCases.findCoordinator('q'));
+  const starts = [{ topic: 't', partition: 0, offset: 0 }];
+  await expect(world.run(as('bob').resetShareOffsets('q', starts))).rejects.toThrow(
+    'Write on topic "eve.loot"',
+  );
+});
+
+test('a replacement of all settings does not move the dead letters without their rights', async () => {
+  const { world, as, grant } = await open();
+  await world.run(world.useCases.createQueue(queue({ deadLetters: 'morgue' })));
+  await grant({ user: 'eve', operation: 'AlterConfigs', group: 'q' });
+  const [{ error }] = await world.run(
+    as('eve').alterGroupConfigs([{ name: 'q', replacement: [] }], false),
+  );
+  expect(error.detail).toContain('on topic "q.dead-letters"');
+});
+
+test('Create on the cluster makes none of the topics that brokers make', async () => {
+  const { world, as, grant } = await open();
+  await grant({ user: 'eve', operation: 'Create', cluster: true });
+  const created = await world.run(
+    as('eve').createTopics(
+      ['__scheduled', '__redrive.q', 'own'].map((name) => topic(name)),
+      false,
+    ),
+  );
+  expect(created.map(({ error }) => error === undefined)).toEqual([false, false, true]);
+});
+
+test('a huge request without a right leaves a small line', async () => {
+  const { world, as } = await open();
+  await world
+    .run(as('eve').createQueue(queue({ topics: Array(1000).fill('x'.repeat(1000)) })))
+    .catch(() => {});
+  expect(JSON.stringify(world.audited).length).toBeLessThan(2_000);
+});
+
+test('a change that fails as a whole costs no quota', async () => {
+  const { world, as, setQuota } = await open({ 'access.mode': 'off' });
+  await setQuota({ user: 'ann' }, 'controller_mutation_rate', 2);
+  vi.spyOn(world.controller, 'createTopics').mockRejectedValueOnce(new Error('lost'));
+  await expect(world.run(as('ann').createTopics([topic('a', 1000)], false))).rejects.toThrow(
+    'lost',
+  );
+  expect((await world.run(as('ann').createTopics([topic('a')], false)))[0].error).toBeUndefined();
+});

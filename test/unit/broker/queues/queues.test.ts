@@ -263,7 +263,7 @@ test('dead letters do not go among the jobs of another queue, but a queue may wa
   const { run, admin, cluster } = await queueWorld();
   await cluster.addTopic('u');
   await expect(run(admin.createQueue('r', { topics: ['u'], deadLetters: 't' }))).rejects.toThrow(
-    'which has the jobs of queue "q"',
+    'which has the jobs of another queue',
   );
   await run(admin.createQueue('alerter', { topics: ['q.dead-letters'] }));
   await run(admin.createQueue('q', { topics: ['t'], attempts: 2 }));

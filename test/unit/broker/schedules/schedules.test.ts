@@ -116,6 +116,20 @@ test('a partition that is down holds up no other, however much waits for it', as
   expect(await metric('overdue_seconds')).toBe(0);
 });
 
+test('a partition whose leader does not answer holds up no other', async () => {
+  const world = await scheduleWorld({ nodes: 2, partitions: 2, settings: SMALL_WINDOW });
+  const { schedule, cluster, pass, peers } = world;
+  await cluster.move('__scheduled', 0, 1);
+  await cluster.move('t', 0, 1);
+  await cluster.move('t', 1, 2);
+  peers.deliver = () => new Promise(() => {});
+  await schedule(named('mute', 500), { partition: 1, delayMs: 1_000 });
+  await schedule(named('up', 200), { partition: 0, delayMs: 2_000 });
+  await pass(15_000);
+  expect(await cluster.values('t', 1)).toEqual([]);
+  expect(await cluster.values('t', 0)).toEqual(named('up', 200));
+});
+
 test('a successor repeats the batch that its predecessor has delivered, and the topic recognises it', async () => {
   const { schedule, cluster, pass, peers } = await scheduleWorld({ nodes: 2 });
   await cluster.move('__scheduled', 0, 2);

@@ -170,7 +170,10 @@ test('the relay believes the console who is calling, and the gRPC listener belie
   );
   expect(callers.splice(0)).toMatchObject([{ principal: ANONYMOUS, clientId: '', host: '' }]);
   const node = { broker: world.broker, handlers: grpc.api.handlers, peers: undefined };
-  const client = await world.run(openConsoleClient(node, { env: world.machine.env, logger }));
+  const parts = { env: world.machine.env, logger };
+  const client = await world.run(
+    openConsoleClient(node, parts, { principal: ANONYMOUS, host: '' }),
+  );
   await world.run(client.admin().listTopics());
   expect(callers.at(-1)).toMatchObject({ principal: ANONYMOUS, clientId: 'varve-console' });
 });

@@ -49,7 +49,7 @@ test('a queue that could drop jobs is refused, and leaves nothing behind', async
     ['x', { attempts: 0 }, 'the attempts of queue "x" must be from 1'],
     ['x', { backoff: { firstMs: 9, maxMs: 8 } }, 'from 9 to'],
     ['x', { deadLetters: 't' }, 'its own dead letters'],
-    ['x', { deadLetters: 'q.dead-letters' }, 'with queue "q"'],
+    ['x', { deadLetters: 'q.dead-letters' }, 'with another queue'],
     ['x', { deadLetters: 'table' }, 'needs an ordinary topic'],
     ['x', { deadLetters: 'a b' }, 'has characters other than'],
     ['q', { topics: ['table'] }, 'reads topic "t", whose jobs would be dropped'],

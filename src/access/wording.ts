@@ -29,19 +29,28 @@ export function denial(principal: string, asked: Right, isDenied: boolean): Refu
   const right = isDenied ? asked : checkedRight(asked);
   const shown = { ...right, name: right.name.slice(0, MAX_NAME) };
   const lack = `${principal} lacks the right ${right.operation} on ${resourceText(shown)}`;
+  // Describe is the first right that a producer or a consumer meets, and not the last.
+  const isOfRoles = right.operation === 'Describe' && right.resource === 'topic';
+  const roles = isOfRoles && !isDenied ? ', which --producer and --consumer include' : '';
   const advice = isDenied
     ? command('an ACL denies it; to see which, run: varve acl explain', principal, right)
     : command('to grant it, run: varve acl grant', principal, right);
-  return refuse(ERRORS[asked.resource], lack + advice);
+  return refuse(ERRORS[asked.resource], lack + roles + advice);
 }
 
 /** The refusal for a resource whose name the caller has not given, and must not learn. */
 export const namelessDenial = (principal: string, right: Right, what: string): Refusal =>
   refuse(ERRORS[right.resource], `${principal} lacks the right ${right.operation} on ${what}`);
 
+/** For a caller that may write no topic at all. A shell refuses the command until the topic is filled in. */
+export const producerCommand = (principal: string): string =>
+  `varve acl grant ${quoted(userOf(principal))} --producer <topic>`;
+
+const userOf = (principal: string): string => principal.replace(/^User:(?!User:|-)/, '');
+
 /** Empty for a name that the command would read as a prefix, or that a terminal would not show. */
 function command(words: string, principal: string, { operation, resource, name }: Right): string {
-  const user = principal.replace(/^User:(?!User:|-)/, '');
+  const user = userOf(principal);
   if (name.endsWith(WILDCARD) || name.length > MAX_NAME || /\p{C}/u.test(name + user)) return '';
   const what = resource === 'cluster' ? '--cluster' : `--${resource} ${quoted(name)}`;
   return `; ${words} ${quoted(user)} --operation ${operation} ${what}`;

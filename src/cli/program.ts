@@ -66,7 +66,7 @@ export function buildProgram(context: CommandContext, name?: string): Command {
       getErrHelpWidth: () => context.errors.columns,
       getOutHasColors: () => false,
       getErrHasColors: () => false,
-      outputError: (text, write) => write(usageError(text)),
+      outputError: (text, write) => write(usageError(withoutSecrets(text))),
     })
     .addHelpText('after', `\nExit codes:\n${exitCodeLines()}`);
   const called = commands.get(name ?? '');
@@ -554,3 +554,7 @@ function usageError(text: string): string {
     .replace(/\n+/g, ' ');
   return `varve: ${line}\n`;
 }
+
+/** The parser repeats a wrong argument, and people try passwords in options and in addresses. */
+const withoutSecrets = (text: string): string =>
+  text.replace(/(--(?:password|token)=).*'/, "$1…'").replace(/'[^']*:[^']*@/, "'…@");

@@ -14,8 +14,9 @@ export function parseAddress(text: string): Address {
   const parts = shape.exec(text);
   const port = Number(parts?.[3]);
   if (parts === null || port > 65_535) {
+    // What stands before an @ is often a password.
     throw new Error(
-      `address ${JSON.stringify(text)} is not HOST:PORT with a port from 0 to 65535 (IPv6 as [::1]:9095)`,
+      `address ${JSON.stringify(text.replace(/^.*@/s, '…@'))} is not HOST:PORT with a port from 0 to 65535 (IPv6 as [::1]:9095)`,
     );
   }
   return { host: parts[1] ?? parts[2]!, port };

@@ -1,4 +1,10 @@
-import { type AccessConfig, accessSettings, principalsIn } from '../access/access-config.ts';
+import { fileURLToPath } from 'node:url';
+import {
+  type AccessConfig,
+  accessSettings,
+  modeOf,
+  principalsIn,
+} from '../access/access-config.ts';
 import { saltPassword } from '../codec/scram.ts';
 import { type GivenSettings, parseSettings } from '../config/parse-settings.ts';
 import { SettingError } from '../config/setting.ts';
@@ -7,6 +13,8 @@ import type { Env } from '../env/ports.ts';
 import { principalMapper } from '../login/certificates.ts';
 import { type LoginConfig, loginSettings } from '../login/login-config.ts';
 import { checkTokenSettings } from '../login/tokens.ts';
+import type { MetadataImage } from '../metadata/image.ts';
+import { type Acl, CLUSTER_NAME } from '../model/acl.ts';
 import { nodeCaller } from '../model/caller.ts';
 import { ApiError } from '../model/errors.ts';
 import type { UserChange } from '../rpc/generated/varve/v1/access.ts';
@@ -22,6 +30,9 @@ interface Parts {
   readonly logger: Logger;
   readonly metrics: Metrics;
 }
+
+const allowsAlter = ({ permission, operation }: Acl): boolean =>
+  permission === 'allow' && (operation === 'Alter' || operation === 'All');
 
 /** What a node needs for access control beside its broker: the settings, the audit log and the first users. */
 export class NodeAccess {
@@ -67,6 +78,11 @@ export class NodeAccess {
     const { file } = this.accessConfig;
     this.#first =
       first ?? (file === '' ? undefined : await readAccessFile(file, this.#parts.env.files));
+    const { jwksUrl } = this.loginConfig;
+    if (jwksUrl.startsWith('file:'))
+      await this.#parts.env.files.readFile(fileURLToPath(jwksUrl)).catch((error: Error) => {
+        throw new SettingError(loginSettings.jwksUrl.key, error.message);
+      });
     await this.#file?.check().catch((error: Error) => {
       throw new SettingError(accessSettings.auditFile.key, error.message);
     });
@@ -113,6 +129,19 @@ export class NodeAccess {
       if (!(error instanceof ApiError) || error.error.retriable) throw error;
       throw new SettingError(accessSettings.file.key, error.message);
     }
+  }
+
+  /** Warns of settings that leave the cluster open, or without anybody who can manage it. */
+  warnOfSlips(image: MetadataImage): void {
+    const { logger } = this.#parts;
+    const { mode: ownMode, file, superUsers } = this.accessConfig;
+    const mode = modeOf(image, ownMode);
+    if (mode === 'off' && file !== '')
+      logger.warn({ file }, 'access.mode is off, so everybody may do everything');
+    if (mode !== 'enforce' || superUsers !== '') return;
+    for (const { byPattern } of image.access.acls.values())
+      if (byPattern.get(CLUSTER_NAME)?.some(allowsAlter)) return;
+    logger.warn({}, 'nobody may manage users and ACLs at this node; name a user in super.users');
   }
 
   async close(): Promise<void> {

@@ -285,6 +285,7 @@ export class Server {
     registerQuorumMetrics(metrics, replica, this.#data.quorum.storage);
     await metadata.enter(() => this.#broker);
     await access.applyFirst(metadata);
+    access.warnOfSlips(replica.image);
     this.#throwIfEnding();
     const topicDefaults = parseSettings(topicLogDefaultSettings, options.settings);
     this.#notReady = ['recovering the logs'];

@@ -164,6 +164,8 @@ class KafkaAttack {
       // Soon there would be nothing to produce to.
       key === DELETE_TOPICS ? frames.filter((frame) => !namesFuzzed(frame)) : frames,
     );
+    // Only a Produce reaches the log, and few survive their checksum.
+    this.#corpus = [...this.#corpus, ...Array(8).fill(kafkaCorpus().get(0))];
   }
 
   /** Until the broker has looked at so many more frames. */

@@ -1,3 +1,4 @@
+import { producerCommand } from '../../access/wording.ts';
 import { GROUPS_TOPIC } from '../../metadata/image.ts';
 import { QUEUE_STATE_TOPIC } from '../../metadata/queues.ts';
 import { Errors } from '../../model/errors.ts';
@@ -196,8 +197,7 @@ export const recordUseCases: UseCaseTable<RecordUseCases> = {
         demand(context, [
           {
             ...onCluster('IdempotentWrite'),
-            shownAs:
-              'the cluster, or Write on any topic; to grant it, run: varve acl grant NAME --producer TOPIC',
+            shownAs: `the cluster, or Write on any topic; to grant it, run: ${producerCommand(caller.principal)}`,
           },
         ]);
       return await producerIds.next();

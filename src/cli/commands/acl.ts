@@ -1,4 +1,5 @@
 import type { AccessQuestion, Acl, Grant } from '../../client/main.ts';
+import { aclsOf } from '../../model/grants.ts';
 import { formatColumns } from '../columns.ts';
 import type { CommandContext } from '../command-context.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
@@ -67,6 +68,10 @@ export async function revoke(
       throw new CommandError(
         ExitCode.notFound,
         `${user} has no such ACL; "varve acl list" shows those that there are`,
+      );
+    if (!options.all && acls.length < aclsOf({ user, ...fields }).length)
+      context.errors.tell(
+        `warning: ${printable(user)} had only some of these ACLs; "varve acl list" shows what it still has\n`,
       );
     return { json: acls, text: table(acls) };
   });

@@ -9,6 +9,9 @@ import { errorText } from '../error-text.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { successes } from '../outcomes.ts';
 import { printable } from '../printable.ts';
+import { describesAll } from '../visible.ts';
+
+const HIDDEN = `you would see only some partitions, which says nothing about the cluster; to see all, run: varve acl grant NAME --operation Describe --topic '*' --group '*'`;
 
 export interface ClusterHealthOptions extends ConnectionOptions {
   readonly json?: boolean;
@@ -25,6 +28,10 @@ export async function checkHealth(
   const { output, errors, signal } = context;
   await withClient(context, options, async (client) => {
     const admin = client.admin();
+    // The partitions of a queue's redriven jobs are shown to those who may describe the queue.
+    for (const resource of ['topic', 'group'] as const)
+      if (!(await describesAll(admin, resource, signal)))
+        throw new CommandError(ExitCode.refused, HIDDEN);
     const { controllerId } = await admin.describeCluster({ signal });
     const topics = successes(await admin.describeTopics([], { signal }));
     const all = topics.flatMap(({ name, partitions }) =>

@@ -4,6 +4,7 @@ import type { CommandContext } from '../command-context.ts';
 import { type ConnectionOptions, withClient } from '../connection.ts';
 import { printable } from '../printable.ts';
 import { formatCount } from '../progress.ts';
+import { describesAll } from '../visible.ts';
 import { showOrWatch, type WatchOptions } from '../watch.ts';
 
 export interface GroupDescribeOptions extends ConnectionOptions, WatchOptions {}
@@ -15,13 +16,15 @@ export async function describeGroup(
   context: CommandContext,
 ): Promise<void> {
   const { output, signal } = context;
-  await withClient(context, options, (client) =>
-    showOrWatch(options, context, async () => {
+  await withClient(context, options, async (client) => {
+    if (!(await describesAll(client.admin(), 'topic', signal)))
+      context.errors.tell('note: the lag leaves out topics that you may not describe\n');
+    await showOrWatch(options, context, async () => {
       const group = await client.admin().describeGroup(groupId, { signal });
       if (options.json) await output.writeJson(groupJson(group));
       else await output.write(groupText(group));
-    }),
-  );
+    });
+  });
 }
 
 /** The sum over all partitions where it is known. */

@@ -66,7 +66,7 @@ export const deleteUser = (
     // First, as people may delete the user that they are logged in as.
     const { length } = await admin.listAcls({ principal: principalOf(name) }, limits);
     await admin.deleteUser(name, limits);
-    const left = `; its ${length} ACLs stay for a user of that name, and "varve acl revoke NAME --all" deletes them`;
+    const left = `; its ACLs stay for a user of that name, until "varve acl revoke --all" deletes them`;
     return { json: { name }, text: `deleted user ${printable(name)}${length > 0 ? left : ''}\n` };
   });
 

@@ -250,9 +250,13 @@ export class BrokerChannels {
 
 const unreachable = (addresses: readonly string[], errors: readonly unknown[]): VarveError => {
   const failures = addresses.map((address, at) => `${address} (${(errors[at] as Error).message})`);
+  const isUntrusted = failures.some((text) => /self-signed|unable to (get|verify)/.test(text));
+  const advice = isUntrusted
+    ? 'give the certificate of its authority in `tls.ca`, as PEM and not as a path'
+    : 'are the addresses those of the gRPC listener (port 9095 by default), and does TLS match?';
   return new VarveError(
     'NETWORK_EXCEPTION',
-    `no broker can be reached at ${failures.join(', ')}; are the addresses those of the gRPC listener (port 9095 by default), and does TLS match?`,
+    `no broker can be reached at ${failures.join(', ')}; ${advice}`,
     { retriable: true, cause: errors.length === 1 ? errors[0] : new AggregateError(errors) },
   );
 };

@@ -29,7 +29,7 @@ test('a refusal names the command that mends it', async () => {
   expect(command).toBe('acl grant shop --operation Create --topic mine');
   await admin(command);
   expect((await shop('topic create mine')).code).toBe(0);
-  expect((await admin('user delete shop')).stdout).toContain('its 1 ACLs stay');
+  expect((await admin('user delete shop')).stdout).toContain('its ACLs stay');
   expect(await shop('topic list')).toMatchObject({
     code: 4,
     stderr: expect.stringContaining('password is wrong'),
@@ -127,3 +127,31 @@ test.each([
   expect(finished).toMatchObject({ code, stderr: expect.stringContaining(part) });
   expect(finished.stderr).not.toContain('hunter2');
 });
+
+test('whoever sees only some topics gets no verdict on the cluster, and a note on the lag', async () => {
+  await admin('user create ops --password-stdin', 'secret');
+  const ops = asUser('ops', 'secret');
+  await admin('acl grant ops --operation Describe --cluster --group *');
+  expect(await ops('cluster health')).toMatchObject({ code: 4, stdout: '' });
+  expect((await ops('group describe g')).stderr).toContain('leaves out topics');
+  await admin('acl grant ops --operation Describe --topic *');
+  expect((await ops('cluster health')).stdout).toBe((await admin('cluster health')).stdout);
+  expect((await ops('group describe g')).stderr).not.toContain('leaves out topics');
+});
+
+test('to revoke the wrong role warns, and a reader who sends hears its own name', async () => {
+  await admin('user create mixed --password-stdin', 'secret');
+  await admin('acl grant mixed --consumer orders');
+  expect((await asUser('mixed', 'secret')('produce orders', 'x')).stderr).toContain(
+    'varve acl grant mixed --producer <topic>',
+  );
+  expect((await admin('acl revoke mixed --producer orders')).stderr).toContain('only some');
+});
+
+test.for(['--password=hush', '--token=hush', '--brokers ann:hush@localhost:1'])(
+  'the refusal of %s does not repeat the secret',
+  async (option) => {
+    const { code, stderr } = await admin(`topic list ${option}`);
+    expect([code, stderr]).toEqual([2, expect.not.stringContaining('hush')]);
+  },
+);

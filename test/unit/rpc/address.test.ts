@@ -26,10 +26,13 @@ test.each([
   '::1:9095',
   '[::1]',
   '[]:1',
-  'user@host:1',
   'localhost:0x10',
 ])('%j is refused with the value and the shape that would be right', (text) => {
   expect(() => parseAddress(text)).toThrow(
     `address ${JSON.stringify(text)} is not HOST:PORT with a port from 0 to 65535 (IPv6 as [::1]:9095)`,
   );
+});
+
+test('the refusal of an address with a login does not repeat it', () => {
+  expect(() => parseAddress('ann:hush@host:1')).toThrow('address "…@host:1" is not');
 });

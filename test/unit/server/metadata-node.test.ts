@@ -92,6 +92,7 @@ test('a broker that is down is told of as such', async () => {
     const answer = await cluster.call(1, adminMethods.describeCluster, {});
     return [answer.brokers, answer.fencedBrokers].map((some) => some.map(({ nodeId }) => nodeId));
   };
+  await cluster.pass(1_000);
   expect(await brokers()).toEqual([[1, 2, 3], []]);
   cluster.crash(3);
   await cluster.pass(15_000);

@@ -60,7 +60,10 @@ test('a group that is not there is not found', async () => {
 test('--watch shows it again and again until a signal', async () => {
   let looks = 0;
   const group = { groupId: 'g', type: 'classic', members: [], partitions: [] };
-  const admin = { describeGroup: async () => ({ ...group, state: `look ${++looks}` }) };
+  const admin = {
+    describeGroup: async () => ({ ...group, state: `look ${++looks}` }),
+    explainAccess: async () => ({ mode: 'off' }),
+  };
   const timers = new HeldTimers(2_000);
   const stdout = new Captured();
   const controller = new AbortController();

@@ -1,0 +1,18 @@
+import { type Admin, VarveError } from '../client/main.ts';
+
+/** Whether the caller has Describe on every topic, or on every group. A denial of single names escapes this. */
+export async function describesAll(
+  admin: Admin,
+  resource: 'topic' | 'group',
+  signal: AbortSignal,
+): Promise<boolean> {
+  try {
+    const question = { operation: 'Describe', [resource]: '*' } as const;
+    const { allowed, mode } = await admin.explainAccess(question, { signal });
+    return allowed || mode !== 'enforce';
+  } catch (error) {
+    // An older broker knows no rights.
+    if (VarveError.is(error) && error.code === 'UNSUPPORTED_VERSION') return true;
+    throw error;
+  }
+}

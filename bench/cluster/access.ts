@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Client, connect } from '../../src/client/main.ts';
 import { sleep, timedPart } from '../load/clock.ts';
-import { floodLogins } from './login-flood.ts';
+import { LoginFlooder } from './login-flood.ts';
 import { ProbedNodes } from './probed-nodes.ts';
 
 const ACLS = 100_000;
@@ -194,8 +194,9 @@ async function logins(site: Site): Promise<void> {
     return quantile(await Promise.all(times), 0.99);
   };
   const hosts = site.nodes.ids.map((id) => site.nodes.address(id).split(':')[0]!);
+  await using flooder = new LoginFlooder();
   const flood = async (given: string | undefined): Promise<void> => {
-    const passed = await floodLogins({ ...FLOOD, hosts, user: 'shop', password: given });
+    const passed = await flooder.run({ ...FLOOD, hosts, user: 'shop', password: given });
     const expected = given === undefined ? 0 : FLOOD.perSecond * FLOOD.seconds;
     if (passed !== expected) console.log(`${passed} logins have passed, not ${expected}`);
   };

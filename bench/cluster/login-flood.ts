@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
-import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
+import { isMainThread, parentPort, Worker } from 'node:worker_threads';
 
 export interface Flood {
   readonly hosts: readonly string[];
@@ -12,12 +12,20 @@ export interface Flood {
   readonly password?: string | undefined;
 }
 
-/** Logs in with PLAIN on new Kafka connections, from a thread of its own. Returns how many logins have passed. */
-export async function floodLogins(flood: Flood): Promise<number> {
-  const worker = new Worker(new URL(import.meta.url), { workerData: flood });
-  const [passed] = await once(worker, 'message');
-  await worker.terminate();
-  return passed;
+/** Logs in with PLAIN on new Kafka connections. Its thread starts once, as that would disturb a measurement. */
+export class LoginFlooder {
+  readonly #worker = new Worker(new URL(import.meta.url));
+
+  /** Returns how many logins have passed. */
+  async run(flood: Flood): Promise<number> {
+    this.#worker.postMessage(flood);
+    const [passed] = await once(this.#worker, 'message');
+    return passed;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#worker.terminate();
+  }
 }
 
 const [SASL_HANDSHAKE, SASL_AUTHENTICATE] = [17, 36];
@@ -32,8 +40,9 @@ function frame(apiKey: number, version: number, lengthBytes: number, text: strin
   return bytes;
 }
 
-if (!isMainThread) {
-  const { hosts, port, perSecond, seconds, user, password }: Flood = workerData;
+if (!isMainThread) parentPort!.on('message', logInAtRate);
+
+function logInAtRate({ hosts, port, perSecond, seconds, user, password }: Flood): void {
   let [begun, passed] = [0, 0];
   const logIn = (): void => {
     const secret = `\0${user}\0${password ?? `wrong ${begun}`}`;

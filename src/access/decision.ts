@@ -63,10 +63,8 @@ function aclOn(access: AccessImage, subject: Subject, right: Right): Acl | undef
     for (const key of keysThatMatch(own, right)) {
       for (const acl of own.byPattern.get(key) ?? NONE) {
         if (!isFrom(acl, subject.host)) continue;
-        const isNamed = acl.operation === operation || acl.operation === 'All';
-        if (acl.permission === 'deny') {
-          if (isNamed) return acl;
-        } else if (isNamed || IMPLIED_BY[operation]?.includes(acl.operation)) {
+        if (acl.permission === 'deny' && names(acl, operation)) return acl;
+        if (allows(acl, operation)) {
           const isExact = acl.pattern === 'literal' && acl.name === name;
           if (isExact || !needsExactName(right)) allowing ??= acl;
         }
@@ -75,6 +73,13 @@ function aclOn(access: AccessImage, subject: Subject, right: Right): Acl | undef
   }
   return allowing;
 }
+
+const names = (acl: Acl, operation: Operation): boolean =>
+  acl.operation === operation || acl.operation === 'All';
+
+const allows = (acl: Acl, operation: Operation): boolean =>
+  acl.permission === 'allow' &&
+  (names(acl, operation) || IMPLIED_BY[operation]?.includes(acl.operation) === true);
 
 const NONE: readonly Acl[] = [];
 
@@ -89,10 +94,11 @@ export function isAllowedOnAny(
   resource: Resource,
 ): boolean {
   for (const principal of [subject.principal, EVERY_USER])
-    for (const [acl] of access.acls.get(principal)?.byPattern.values() ?? []) {
-      if (acl!.resource !== resource) continue;
+    for (const acls of access.acls.get(principal)?.byPattern.values() ?? []) {
+      const acl = acls.find((each) => each.resource === resource && allows(each, operation));
+      if (acl === undefined) continue;
       // No literal ACL has a name with NUL, so this one stands for the other names of the prefix.
-      const name = acl!.pattern === 'prefixed' ? `${acl!.name}\0` : acl!.name;
+      const name = acl.pattern === 'prefixed' ? `${acl.name}\0` : acl.name;
       if (isAllowed(access, subject, { operation, resource, name })) return true;
     }
   return false;

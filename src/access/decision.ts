@@ -97,8 +97,9 @@ export function isAllowedOnAny(
     for (const acls of access.acls.get(principal)?.byPattern.values() ?? []) {
       const acl = acls.find((each) => each.resource === resource && allows(each, operation));
       if (acl === undefined) continue;
-      // No literal ACL has a name with NUL, so this one stands for the other names of the prefix.
-      const name = acl.pattern === 'prefixed' ? `${acl.name}\0` : acl.name;
+      // No literal ACL has a name with NUL, so this one stands for the other names of the prefix or the wildcard.
+      const literal = acl.name === WILDCARD ? '\0' : acl.name;
+      const name = acl.pattern === 'prefixed' ? `${acl.name}\0` : literal;
       if (isAllowed(access, subject, { operation, resource, name })) return true;
     }
   return false;

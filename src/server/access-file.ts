@@ -84,7 +84,7 @@ export function checkFirstAccess(
       );
     if (typeof password !== 'string' || password === '')
       throw invalid(
-        `user ${JSON.stringify(name)} needs its password right behind its name, in quotes if it looks like a number; access.file also takes { passwordFile: PATH }`,
+        `user ${JSON.stringify(name)} needs a password right behind its name, in quotes if it looks like a number; access.file also takes { passwordFile: PATH }`,
       );
   });
   if (!Array.isArray(grants)) throw invalid('grants must be a list');

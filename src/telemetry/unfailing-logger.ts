@@ -24,7 +24,8 @@ export function unfailingLogger(logger: Logger): Logger {
     info: line('info'),
     warn: line('warn'),
     error: line('error'),
-    child: (bindings) => unfailingLogger(logger.child(bindings)),
+    // JavaScript programs pass `console`, which has no `child`.
+    child: (bindings) => unfailingLogger(logger.child?.(bindings) ?? logger),
   };
 }
 

@@ -48,6 +48,10 @@ export const grant = (
     const acls = await admin.grant({ user, ...pick(options, GRANT_FIELDS) }, limits);
     if (mode !== 'enforce')
       context.errors.tell(`access.mode is ${mode}, so no ACL is enforced yet\n`);
+    // The names of certificates and tokens have = or :, and no list of them exists.
+    const isPlain = !/[=:*]|^ANONYMOUS$/.test(user);
+    if (isPlain && !(await admin.listUsers(limits)).some(({ name }) => name === user))
+      context.errors.tell(`note: no user with a password is named ${printable(user)}\n`);
     return { json: acls, text: table(acls) };
   });
 

@@ -155,3 +155,9 @@ test.for(['--password=hush', '--token=hush', '--brokers ann:hush@localhost:1'])(
     expect([code, stderr]).toEqual([2, expect.not.stringContaining('hush')]);
   },
 );
+
+test('a grant to a misspelt user gets a note', async () => {
+  const noteOf = async (user) => (await admin(`acl grant ${user} --group g`)).stderr;
+  expect(await noteOf('anne')).toBe('note: no user with a password is named anne\n');
+  expect([await noteOf('ann'), await noteOf('CN=app')]).toEqual(['', '']);
+});

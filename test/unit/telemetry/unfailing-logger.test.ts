@@ -33,3 +33,11 @@ test('a line that fails in every form is given up', () => {
   unfailingLogger(failing).error({ topic: 'a' }, 'lost');
   expect(new Set(messages)).toEqual(new Set(['lost']));
 });
+
+test('a logger without children logs their lines itself', () => {
+  const messages = [];
+  unfailingLogger({ warn: (_, message) => messages.push(message) })
+    .child({})
+    .warn({}, 'late');
+  expect(messages).toEqual(['late']);
+});

@@ -77,7 +77,8 @@ function aclOn(access: AccessImage, subject: Subject, right: Right): Acl | undef
 const names = (acl: Acl, operation: Operation): boolean =>
   acl.operation === operation || acl.operation === 'All';
 
-const allows = (acl: Acl, operation: Operation): boolean =>
+/** Whether this ACL by itself allows the operation. */
+export const allows = (acl: Acl, operation: Operation): boolean =>
   acl.permission === 'allow' &&
   (names(acl, operation) || IMPLIED_BY[operation]?.includes(acl.operation) === true);
 

@@ -1,5 +1,5 @@
 import { SettingError, type SettingGroup, setting } from '../config/setting.ts';
-import { isLoopback } from '../model/hosts.ts';
+import { isPrivateUrl } from '../model/hosts.ts';
 
 export interface ConsoleConfig {
   readonly enable: 'auto' | 'true' | 'false';
@@ -21,7 +21,7 @@ export const consoleSettings: SettingGroup<ConsoleConfig> = {
     key: 'console.enable',
     default: 'auto',
     values: ['auto', 'true', 'false'],
-    doc: 'Serves the web console on the HTTP listener. `auto`: if that has TLS or trusted proxies, or if it listens on loopback and the gRPC listener asks for no client certificates. Without TLS the console answers other machines only with `insecure`.',
+    doc: 'Serves the web console on the HTTP listener. `auto`: if that has TLS or trusted proxies, or if it listens on loopback and the gRPC listener asks for no logins or client certificates. Without TLS the console answers other machines only with `insecure`.',
   }),
   isReadOnly: setting.boolean({
     key: 'console.read.only',
@@ -105,8 +105,7 @@ export function checkOidc(config: ConsoleConfig, tokenIssuer: string): void {
 
 function checkUrl(key: string, text: string): void {
   const url = URL.parse(text);
-  const isLocal = url?.protocol === 'http:' && isLoopback(url.hostname.replace(/^\[|\]$/g, ''));
-  if ((url?.protocol === 'https:' || isLocal) && url.href === url.origin + url.pathname) return;
+  if (url !== null && isPrivateUrl(url) && url.href === url.origin + url.pathname) return;
   throw new SettingError(
     key,
     'must be an https: URL, or http: on this machine, without user, query or fragment',

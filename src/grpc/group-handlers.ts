@@ -1,11 +1,12 @@
 import type { UseCases } from '../broker/broker-api.ts';
+import { visibleTopics } from '../broker/visible-topics.ts';
 import { assignedPartitions, CONSUMER_PROTOCOL } from '../group/consumer-protocol.ts';
 import { ApiError, Errors, type ProtocolError } from '../model/errors.ts';
 import type { TopicId, TopicPartition } from '../model/ids.ts';
 import { groupMethods } from '../rpc/api/services.ts';
 import type { CommittedOffset, GroupMember } from '../rpc/generated/varve/v1/group.ts';
 import { offsetOf } from './group-stream.ts';
-import { denialText, offsetError, topicFilter } from './refusals.ts';
+import { denialText, offsetError } from './refusals.ts';
 import { type UnaryCall, unaryCalls } from './unary-calls.ts';
 
 const { join: _, ...unaryMethods } = groupMethods;
@@ -89,11 +90,13 @@ async function describe(
   if (classic.error !== Errors.NONE) throw new ApiError(classic.error);
   if (classic.state === 'Dead') throw notFound(groupId);
   const readsTopics = classic.protocolType === CONSUMER_PROTOCOL;
-  const isShown = topicFilter(broker);
+  const isVisible = visibleTopics(broker);
   const members = classic.members.map((member) => ({
     ...{ memberId: member.memberId, instanceId: member.instanceId ?? '' },
     ...{ clientId: member.clientId, host: member.clientHost },
-    partitions: ((readsTopics && assignedPartitions(member.assignment)) || []).filter(isShown),
+    partitions: ((readsTopics && assignedPartitions(member.assignment)) || []).filter(({ topic }) =>
+      isVisible(topic),
+    ),
   }));
   return { state: classic.state, type: 'classic', members };
 }

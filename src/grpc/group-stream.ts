@@ -1,6 +1,7 @@
 import type { BrokerApi, UseCases } from '../broker/broker-api.ts';
 import type { AssignedPartition, MemberNews } from '../broker/groups/group-member.ts';
 import type { OpenMember } from '../broker/use-cases/groups.ts';
+import { visibleTopics } from '../broker/visible-topics.ts';
 import type { TopicPartitions } from '../group/modern-assignment.ts';
 import type { OffsetToCommit } from '../group/offset-rules.ts';
 import type { Caller } from '../model/caller.ts';
@@ -14,7 +15,7 @@ import type {
   OwnedPartition,
 } from '../rpc/generated/varve/v1/group.ts';
 import type { TypedStream, TypedStreamEvents } from '../rpc/method.ts';
-import { offsetError, topicFilter } from './refusals.ts';
+import { offsetError } from './refusals.ts';
 
 /** A member that follows the protocol never has this many unanswered messages. */
 const MAX_UNANSWERED = 1_000;
@@ -137,7 +138,8 @@ export class GroupStream implements TypedStreamEvents<JoinRequest> {
   #shown(changed: MemberNews['assignment']): MemberNews['assignment'] {
     const all = changed ?? this.#partlyHidden?.all;
     if (all === undefined) return null;
-    const shown = all.filter(topicFilter(this.#useCases));
+    const isVisible = visibleTopics(this.#useCases);
+    const shown = all.filter(({ topic }) => isVisible(topic));
     if (changed === null && shown.length === this.#partlyHidden!.shownCount) return null;
     this.#partlyHidden = shown.length < all.length ? { all, shownCount: shown.length } : undefined;
     return shown;

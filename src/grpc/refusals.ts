@@ -34,14 +34,3 @@ export function offsetError(
     denialText(broker, { operation: 'Read', resource: 'topic', name: topic }),
   );
 }
-
-/** Returns the test of whether the caller may learn the name of a topic. It holds for one answer. */
-export function topicFilter(broker: UseCases): (item: { readonly topic: string }) => boolean {
-  if (broker.describeCaller().mode !== 'enforce') return () => true;
-  const known = new Map<string, boolean>();
-  return ({ topic }) => {
-    if (!known.has(topic))
-      known.set(topic, broker.allowedOperations('topic', topic).includes('Describe'));
-    return known.get(topic)!;
-  };
-}

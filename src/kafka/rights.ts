@@ -32,12 +32,3 @@ export const may = (
   resource: Resource,
   name: string,
 ): boolean => broker.allowedOperations(resource, name).includes(operation);
-
-/** Tells which topics the client may describe. Members name the same ones, so it asks once for each. */
-export function visibleTopics(broker: UseCases): (topic: string) => boolean {
-  const known = new Map<string, boolean>();
-  return (topic) => {
-    if (!known.has(topic)) known.set(topic, may(broker, 'Describe', 'topic', topic));
-    return known.get(topic)!;
-  };
-}

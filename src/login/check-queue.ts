@@ -1,3 +1,4 @@
+import { delay } from '../env/abortable.ts';
 import type { Clock, Timers } from '../env/ports.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 
@@ -64,7 +65,7 @@ export class CheckQueue {
       const beganMs = clock.monotonicMs();
       if (await check()) continue;
       const restMs = Math.min(REST_FACTOR * (clock.monotonicMs() - beganMs), MAX_REST_MS);
-      await new Promise<void>((resolve) => timers.after(restMs, resolve));
+      await delay(restMs, timers);
     }
     this.#isRunning = false;
   }

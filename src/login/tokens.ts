@@ -4,7 +4,7 @@ import type { JWTPayload, JWTVerifyGetKey } from 'jose';
 import { SettingError } from '../config/setting.ts';
 import type { Clock, FileSystem } from '../env/ports.ts';
 import { ApiError, Errors } from '../model/errors.ts';
-import { isLoopback } from '../model/hosts.ts';
+import { isPrivateUrl } from '../model/hosts.ts';
 import { RecentMap } from '../model/recent-map.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import type { CheckQueue } from './check-queue.ts';
@@ -22,6 +22,12 @@ const MAX_KEYS = 100;
 
 type Key = Awaited<ReturnType<JWTVerifyGetKey>>;
 
+const keysUnavailable = (): ApiError =>
+  new ApiError(
+    Errors.NETWORK_EXCEPTION,
+    'the broker cannot get the keys of the OpenID provider; its log says why',
+  );
+
 export interface TokenParts {
   readonly clock: Clock;
   readonly files: Pick<FileSystem, 'readFile'>;
@@ -33,8 +39,7 @@ export function checkTokenSettings({ jwksUrl, issuer, audiences }: LoginConfig):
   const keys = loginSettings;
   if (jwksUrl === '') return;
   const url = URL.parse(jwksUrl);
-  const isLocal = url?.protocol === 'http:' && isLoopback(url.hostname.replace(/^\[|\]$/g, ''));
-  if (url?.protocol !== 'https:' && url?.protocol !== 'file:' && !isLocal)
+  if (url === null || (url.protocol !== 'file:' && !isPrivateUrl(url)))
     throw new SettingError(
       keys.jwksUrl.key,
       'must be an https: or file: URL, or http: on this machine',
@@ -141,17 +146,13 @@ export class Tokens {
     const { alg = '', kid } = jose.decodeProtectedHeader(token);
     if (!algorithms.includes(alg))
       throw new LoginError(`a token must be signed with one of ${algorithms.join(', ')}`);
-    const unavailable = new ApiError(
-      Errors.NETWORK_EXCEPTION,
-      'the broker cannot get the keys of the OpenID provider; its log says why',
-    );
     const header = typeof kid === 'string' ? { alg, kid } : { alg };
     const name = JSON.stringify(header);
     if (clock.monotonicMs() < this.#pausedUntilMs) {
       // Any stranger can cause the pause, with a key that the broker has to ask for.
       const known = this.#found.get(name);
       if (known !== undefined && clock.monotonicMs() < known.untilMs) return known.key;
-      throw unavailable;
+      throw keysUnavailable();
     }
     try {
       const key = await (await this.#keySet(jose))(header, { payload: '', signature: '' });
@@ -170,7 +171,7 @@ export class Tokens {
           'the keys of the OpenID provider cannot be read',
         );
       this.#pausedUntilMs = clock.monotonicMs() + PAUSE_MS;
-      throw unavailable;
+      throw keysUnavailable();
     }
   }
 

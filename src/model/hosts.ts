@@ -19,3 +19,7 @@ export function canonicalAddress(text: string): string | undefined {
 /** Whether only this machine can reach that host, or come from it. */
 export const isLoopback = (host: string): boolean =>
   host === 'localhost' || /^(?:127\.|::1$)/.test(canonicalAddress(host) ?? '');
+
+/** Whether the network cannot read or change what is fetched from there: https, or http on this machine. */
+export const isPrivateUrl = ({ protocol, hostname }: URL): boolean =>
+  protocol === 'https:' || (protocol === 'http:' && isLoopback(hostname.replace(/^\[|\]$/g, '')));

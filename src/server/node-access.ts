@@ -5,6 +5,7 @@ import {
   modeOf,
   principalsIn,
 } from '../access/access-config.ts';
+import { allows } from '../access/decision.ts';
 import { saltPassword } from '../codec/scram.ts';
 import { type GivenSettings, parseSettings } from '../config/parse-settings.ts';
 import { SettingError } from '../config/setting.ts';
@@ -14,7 +15,7 @@ import { principalMapper } from '../login/certificates.ts';
 import { type LoginConfig, loginSettings } from '../login/login-config.ts';
 import { checkTokenSettings } from '../login/tokens.ts';
 import type { MetadataImage } from '../metadata/image.ts';
-import { type Acl, CLUSTER_NAME } from '../model/acl.ts';
+import { CLUSTER_NAME } from '../model/acl.ts';
 import { nodeCaller } from '../model/caller.ts';
 import { ApiError } from '../model/errors.ts';
 import type { UserChange } from '../rpc/generated/varve/v1/access.ts';
@@ -30,9 +31,6 @@ interface Parts {
   readonly logger: Logger;
   readonly metrics: Metrics;
 }
-
-const allowsAlter = ({ permission, operation }: Acl): boolean =>
-  permission === 'allow' && (operation === 'Alter' || operation === 'All');
 
 /** What a node needs for access control beside its broker: the settings, the audit log and the first users. */
 export class NodeAccess {
@@ -140,7 +138,7 @@ export class NodeAccess {
       logger.warn({ file }, 'access.mode is off, so everybody may do everything');
     if (mode !== 'enforce' || superUsers !== '') return;
     for (const { byPattern } of image.access.acls.values())
-      if (byPattern.get(CLUSTER_NAME)?.some(allowsAlter)) return;
+      if (byPattern.get(CLUSTER_NAME)?.some((acl) => allows(acl, 'Alter'))) return;
     logger.warn({}, 'nobody may manage users and ACLs at this node; name a user in super.users');
   }
 

@@ -1,11 +1,12 @@
 import type { UseCases } from '../../broker/broker-api.ts';
+import { visibleTopics } from '../../broker/visible-topics.ts';
 import type { Assignment } from '../../group/modern-assignment.ts';
 import { Errors } from '../../model/errors.ts';
 import { type Api, api } from '../api.ts';
 import { array, arrayOf, bool, int8, int16, int32, string, struct, uuid } from '../fields.ts';
 import { codeOf, outcomeOf, textOf } from '../kafka-errors.ts';
 import type { RequestContext } from '../request-context.ts';
-import { authorizedOperations, UNKNOWN_OPERATIONS, visibleTopics } from '../rights.ts';
+import { authorizedOperations, UNKNOWN_OPERATIONS } from '../rights.ts';
 import { INT32, STRING } from '../wire-types.ts';
 
 /** The protocols that a member may speak. */

@@ -1,3 +1,4 @@
+import { visibleTopics } from '../../broker/visible-topics.ts';
 import {
   assignedPartitions,
   CONSUMER_PROTOCOL,
@@ -7,7 +8,7 @@ import { Errors } from '../../model/errors.ts';
 import { type Api, api } from '../api.ts';
 import { array, arrayOf, bool, bytes, int16, int32, string } from '../fields.ts';
 import { codeOf, textOf } from '../kafka-errors.ts';
-import { authorizedOperations, UNKNOWN_OPERATIONS, visibleTopics } from '../rights.ts';
+import { authorizedOperations, UNKNOWN_OPERATIONS } from '../rights.ts';
 import { STRING } from '../wire-types.ts';
 
 const request = { groups: arrayOf('0+', STRING), includeAuthorizedOperations: bool('3+') };

@@ -14,7 +14,7 @@ import { type RecordUseCases, recordUseCases } from './use-cases/records.ts';
 import { type ScheduleUseCases, scheduleUseCases } from './use-cases/schedules.ts';
 import { type ShareUseCases, shareUseCases } from './use-cases/share-groups.ts';
 import { type TopicUseCases, topicUseCases } from './use-cases/topics.ts';
-import { authorized, type UseCaseTable } from './use-cases/use-case.ts';
+import { authorizing, type UseCaseTable } from './use-cases/use-case.ts';
 
 /** Everything that a client can ask of a broker. */
 export interface UseCases
@@ -61,8 +61,10 @@ export interface BrokerApi {
   reportUnexpected(what: string, err: unknown): void;
 }
 
+const useCasesIn = authorizing(useCaseTable);
+
 export const brokerApi = (services: BrokerServices): BrokerApi => ({
-  as: (caller) => authorized(useCaseTable, { ...services, caller }),
+  as: (caller) => useCasesIn({ ...services, caller }),
   logins: services.logins,
   quotas: services.access,
   memory: services.memory,

@@ -9,7 +9,7 @@ import { workMethod } from '../rpc/api/queue-service.ts';
 import { scheduleMethod } from '../rpc/api/schedule-service.ts';
 import { groupMethods } from '../rpc/api/services.ts';
 import { callerOf } from '../rpc/callers.ts';
-import { callerGone } from '../rpc/error-message.ts';
+import { CALLER_GONE } from '../rpc/error-message.ts';
 import {
   HandlerTable,
   type Method,
@@ -38,8 +38,6 @@ export interface GrpcFacts extends Pick<ServerFacts, 'serverVersion'> {
   /** Whether a call without a login is refused also while rights are not enforced. */
   readonly demandsLogin?: boolean;
 }
-
-const GONE = callerGone();
 
 /** The gRPC API: everything it serves, and the streams that are open. */
 export class GrpcApi {
@@ -160,7 +158,7 @@ export class GrpcApi {
           this.#open.delete(stream);
           unwatch?.();
           stream.onClose(status);
-          over.abort(GONE);
+          over.abort(CALLER_GONE);
         },
       };
     });

@@ -3,7 +3,7 @@ import { totalLength } from '../codec/pieces.ts';
 import { ByteReader, CorruptError } from '../codec/reader.ts';
 import type { Clock, Timer, Timers } from '../env/ports.ts';
 import { ANONYMOUS, type Caller } from '../model/caller.ts';
-import { callerGone } from '../rpc/error-message.ts';
+import { CALLER_GONE } from '../rpc/error-message.ts';
 import type { Api, OpenRequest, RunRequest } from './api.ts';
 import { rawSaslMessage } from './apis/sasl-authenticate.ts';
 import { ConnectionLogin, MAX_LOGIN_BYTES } from './connection-login.ts';
@@ -196,7 +196,7 @@ export class Connection {
     this.#isClientGone = true;
     this.#goneSinceMs = this.#parts.clock.monotonicMs();
     this.#isWireFull = false;
-    this.#gone.abort(callerGone());
+    this.#gone.abort(CALLER_GONE);
     for (const slot of this.#slots) callAll(slot.onClosed);
     this.#advance();
   }
@@ -565,7 +565,7 @@ export class Connection {
   #close(isGraceful: boolean): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    this.#gone.abort(callerGone());
+    this.#gone.abort(CALLER_GONE);
     const { memory } = this.#parts.broker;
     this.#timer?.cancel();
     this.#linger?.cancel();

@@ -7,7 +7,7 @@ import {
 import { type Address, formatAddress, parseAddress } from '../rpc/address.ts';
 import { ConnectionLimits } from '../rpc/grpc/connection-limits.ts';
 import { type TlsError, tlsRefusal } from '../rpc/grpc/tls-refusal.ts';
-import type { Encryption, Wire } from './connection.ts';
+import type { Connection, Encryption, Wire } from './connection.ts';
 import type { KafkaConnections } from './kafka-connections.ts';
 import type { ListenerFacts } from './request-context.ts';
 
@@ -134,11 +134,20 @@ export class KafkaListener {
     if (host === undefined) socket.destroy();
     if (host === undefined || socket.destroyed) return;
     socket.on('error', () => {});
-    const connection = connections.connected(new SocketWire(socket), host, facts, encryption);
-    socket.on('data', (bytes) => connection.data(bytes));
-    socket.on('drain', () => connection.drained());
-    socket.on('end', () => connection.closed());
-    socket.on('close', () => connection.closed());
+    let connection: Connection | undefined = connections.connected(
+      new SocketWire(socket),
+      host,
+      facts,
+      encryption,
+    );
+    socket.on('data', (bytes) => connection?.data(bytes));
+    socket.on('drain', () => connection?.drained());
+    socket.on('end', () => connection?.closed());
+    socket.on('close', () => {
+      connection?.closed();
+      // A closed socket lives until a full garbage collection, and the quick ones would copy all that it points to.
+      connection = undefined;
+    });
     socket.resume();
   }
 }

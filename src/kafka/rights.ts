@@ -31,4 +31,4 @@ export const may = (
   operation: Operation,
   resource: Resource,
   name: string,
-): boolean => broker.allowedOperations(resource, name).includes(operation);
+): boolean => broker.may(operation, resource, name);

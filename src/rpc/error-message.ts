@@ -56,9 +56,8 @@ export function errorOfRpcStatus(status: RpcStatus): ProtocolError {
   return errorByRpcCode.get(status.code) ?? Errors.UNKNOWN_SERVER_ERROR;
 }
 
-/** The abort reason of a call's signal. It is an `ApiError`, as nothing unexpected has happened. */
-export const callerGone = (): ApiError =>
-  new ApiError(Errors.NETWORK_EXCEPTION, 'the caller has gone');
+/** The abort reason of a call's signal. It is an `ApiError`, as nothing unexpected has happened. All calls share it, as a stack trace is costly. */
+export const CALLER_GONE: ApiError = new ApiError(Errors.NETWORK_EXCEPTION, 'the caller has gone');
 
 /**
  * True for an exception that is an answer: an outcome of the table, the handler's own or one that

@@ -1,6 +1,6 @@
 import type { Timer, Timers } from '../../src/env/ports.ts';
 import { Errors } from '../../src/model/errors.ts';
-import { callerGone, rpcStatusOfError } from '../../src/rpc/error-message.ts';
+import { CALLER_GONE, rpcStatusOfError } from '../../src/rpc/error-message.ts';
 import { InProcessTransport } from '../../src/rpc/in-process/in-process-transport.ts';
 import {
   type CallContext,
@@ -135,7 +135,7 @@ export class NetworkEnd implements Transport {
   ): Promise<Uint8Array> {
     return new Promise((resolve, reject) => {
       const gone = new AbortController();
-      const tell = (): void => gone.abort(callerGone());
+      const tell = (): void => gone.abort(CALLER_GONE);
       context.signal.addEventListener('abort', tell, { once: true });
       const cut = (): void => {
         reject(new RpcError(CONNECTION_LOST));

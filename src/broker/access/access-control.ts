@@ -6,6 +6,7 @@ import {
   principalsIn,
 } from '../../access/access-config.ts';
 import { decidingAcl, isAllowed, isAllowedOnAny, type Subject } from '../../access/decision.ts';
+import { DecisionCache } from '../../access/decision-cache.ts';
 import { Quotas, quotaOf } from '../../access/quotas.ts';
 import { denial, namelessDenial, reasonOf } from '../../access/wording.ts';
 import type { MetadataReplica } from '../../controller/metadata-replica.ts';
@@ -42,14 +43,15 @@ export const whoIs = ({
 });
 
 /**
- * Decides what callers may do at this broker, and how fast. It reads the committed metadata at each decision and
- * keeps none, so a revocation holds as soon as it is here.
+ * Decides what callers may do at this broker, and how fast. It reads the committed metadata at each decision,
+ * so a revocation holds as soon as it is here.
  */
 export class AccessControl {
   readonly #config: AccessConfig;
   readonly #parts: AccessControlParts;
   readonly #superUsers: ReadonlySet<string>;
   readonly #staleness: Staleness;
+  readonly #decisions = new DecisionCache();
   readonly #quotas = new Quotas();
   readonly #throttled: Family<Counter>;
   readonly #listeners = new Set<() => void>();
@@ -147,7 +149,7 @@ export class AccessControl {
     const { access } = this.#parts.metadata.image;
     const isOwn = need.isOnAny
       ? isAllowedOnAny(access, caller, need.operation, need.resource)
-      : isAllowed(access, caller, need);
+      : this.#decisions.isAllowed(access, caller, need);
     if (isOwn) return this.#sourceLacking(caller, need) === undefined;
     return need.or !== undefined && isAllowed(access, caller, need.or);
   }

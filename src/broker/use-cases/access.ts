@@ -19,6 +19,8 @@ export interface AccessUseCases {
   explainAccess(request: messages.ExplainAccessRequest): messages.ExplainAccessResponse;
   /** The operations that the caller may do on a resource, whether or not it exists. The cluster needs no name. */
   allowedOperations(resource: Resource, name?: string): Operation[];
+  /** For a part of an answer that is left out without the right. That is no denial, so the audit log does not get it. */
+  may(operation: Operation, resource: Resource, name: string): boolean;
   createAcls(request: messages.CreateAclsRequest): Promise<messages.CreateAclsResponse>;
   deleteAcls(request: messages.DeleteAclsRequest): Promise<messages.DeleteAclsResponse>;
   listAcls(request: messages.ListAclsRequest): messages.ListAclsResponse;
@@ -61,6 +63,12 @@ export const accessUseCases: UseCaseTable<AccessUseCases> = {
       OPERATIONS.filter(
         (operation) => operation !== 'All' && access.shows(caller, { operation, resource, name }),
       ),
+  },
+  may: {
+    isSync: true,
+    needs: () => [],
+    run: ({ access, caller }, operation, resource, name) =>
+      access.shows(caller, { operation, resource, name }),
   },
   createAcls: {
     needs: () => [onCluster('Alter')],

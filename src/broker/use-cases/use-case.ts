@@ -43,17 +43,26 @@ type AnyUseCase = Omit<UseCase<unknown[], unknown>, 'shows'> & {
   shows?(item: unknown): Need;
 };
 
-/** The use cases of a table as one caller may use them. Nothing else calls `run`. */
-export function authorized<Api>(table: UseCaseTable<Api>, context: Context): Api {
-  const api: { [name: string]: unknown } = {};
+const CONTEXT = Symbol('context');
+
+/**
+ * Gives the use cases of a table as one caller may use them. Nothing else calls `run`. Each connection and each
+ * call has its own caller, so a use case is bound to it only when it is used.
+ */
+export function authorizing<Api>(table: UseCaseTable<Api>): (context: Context) => Api {
+  const shared = {};
   for (const name in table) {
     const useCase = table[name] as AnyUseCase;
-    api[name] =
-      useCase.changes === undefined
-        ? (...args: unknown[]) => carryOut(useCase, context, args)
-        : (...args: unknown[]) => carryOutChange(name, useCase, context, args);
+    Object.defineProperty(shared, name, {
+      get(this: { readonly [CONTEXT]: Context }) {
+        const context = this[CONTEXT];
+        return useCase.changes === undefined
+          ? (...args: unknown[]) => carryOut(useCase, context, args)
+          : (...args: unknown[]) => carryOutChange(name, useCase, context, args);
+      },
+    });
   }
-  return api as Api;
+  return (context) => Object.assign(Object.create(shared), { [CONTEXT]: context });
 }
 
 function carryOut(

@@ -1,5 +1,5 @@
 import type { ServerUnaryCall, sendUnaryData } from '@grpc/grpc-js';
-import { callerGone, isOutcome, rpcStatusOf } from '../error-message.ts';
+import { CALLER_GONE, isOutcome, rpcStatusOf } from '../error-message.ts';
 import type { Admitted, CallContext, RpcStatus } from '../transport.ts';
 import { onBehalfOfIn } from './grpc-headers.ts';
 import { toGrpcStatus } from './grpc-status.ts';
@@ -31,7 +31,7 @@ export class GrpcServerCall {
     // The caller has gone, or its deadline has passed. This also comes after the answer has left,
     // when it no longer matters.
     call.on('cancelled', () => {
-      if (this.#close()) this.#gone.abort(callerGone());
+      if (this.#close()) this.#gone.abort(CALLER_GONE);
     });
   }
 
@@ -55,7 +55,7 @@ export class GrpcServerCall {
   fail(status: RpcStatus): void {
     if (!this.#close()) return;
     this.#respond(toGrpcStatus(status));
-    this.#gone.abort(callerGone());
+    this.#gone.abort(CALLER_GONE);
   }
 
   /** False if the call was closed before. */

@@ -1,7 +1,7 @@
 import type { Timers } from '../../env/ports.ts';
 import { admit } from '../admit.ts';
 import { IN_PROCESS as PEER } from '../callers.ts';
-import { callerGone, isOutcome, rpcStatusOf } from '../error-message.ts';
+import { CALLER_GONE, isOutcome, rpcStatusOf } from '../error-message.ts';
 import {
   type Admitted,
   type CallContext,
@@ -54,7 +54,7 @@ export class InProcessChannel implements Channel {
     const call: OpenCall = {
       fail: (status) => {
         answer.reject(new RpcError(isSent ? status : unsent(status)));
-        gone.abort(callerGone());
+        gone.abort(CALLER_GONE);
       },
     };
     const abort = (): void => call.fail(cancelled('the caller gave up'));
@@ -107,7 +107,7 @@ export class InProcessChannel implements Channel {
         reportUnexpected,
         onClosed: (status) => {
           isOver = true;
-          if (status.code === RpcCode.CANCELLED) gone.abort(callerGone());
+          if (status.code === RpcCode.CANCELLED) gone.abort(CALLER_GONE);
           listener.ended(opened);
         },
       },

@@ -128,6 +128,7 @@ test('few use cases begin without a right', () => {
     'describeCaller',
     'explainAccess',
     'allowedOperations',
+    'may',
     'describeCluster',
   ]);
 });

@@ -1,14 +1,17 @@
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type Client, connect } from '../../src/client/main.ts';
+import { type Client, connect, type Producer } from '../../src/client/main.ts';
 import { sleep, timedPart } from '../load/clock.ts';
-import { LoginFlooder } from './login-flood.ts';
+import { emptyListeners, LoginFlooder } from './login-flood.ts';
 import { ProbedNodes } from './probed-nodes.ts';
 
 const ACLS = 100_000;
 const PARTITIONS = 3;
 const QUOTA = { bytesPerSecond: 2_000_000, seconds: 30 };
 const FLOOD = { perSecond: 1_000, seconds: 3, port: 9092 };
+const EMPTY_PORT = 9091;
+/** Short turns, so that both modes meet the same state of the disk and of the machine. */
+const TURNS = { seconds: 0.2, pairsInRound: 10, settleMs: 30 };
 const password = 'of the bench';
 
 const quantile = (values: readonly number[], share: number): number =>
@@ -77,14 +80,13 @@ async function newTopic(
   return (await root.admin().createTopic({ name, partitionCount })).name;
 }
 
-/** Sends as fast as it can, with so many calls under way. Returns the records of a second. */
+/** Sends as fast as it can, with so many calls under way. */
 async function sendFor(
-  client: Client,
+  producer: Producer,
   topic: string,
   seconds: number,
   { bytes = 100, atOnce = 2_000, calls = 8 },
-): Promise<number> {
-  const producer = client.producer();
+): Promise<{ readonly sent: number; readonly perSecond: number }> {
   const records = Array(atOnce).fill({ topic, value: new Uint8Array(bytes) });
   const sending = timedPart();
   let sent = 0;
@@ -92,27 +94,52 @@ async function sendFor(
     for (; sending().seconds < seconds; sent += atOnce) await producer.sendBatch(records);
   };
   await Promise.all(Array.from({ length: calls }, loop));
-  const perSecond = sent / sending().seconds;
-  await producer.close();
-  return perSecond;
+  return { sent, perSecond: sent / sending().seconds };
+}
+
+/** The time for which the main threads of the nodes have run, in ns. Linux only. */
+const cpuOf = (nodes: ProbedNodes): number =>
+  nodes.ids.reduce(
+    (sum, id) =>
+      sum + Number.parseInt(readFileSync(`/proc/${nodes.pid(id)}/schedstat`, 'utf8'), 10),
+    0,
+  );
+
+/** The geometric mean, with its 95 % confidence interval. */
+function meanOf(ratios: readonly number[]): string {
+  const logs = ratios.map(Math.log);
+  const mean = logs.reduce((sum, log) => sum + log) / logs.length;
+  const variance = logs.reduce((sum, log) => sum + (log - mean) ** 2, 0) / (logs.length - 1);
+  const error = 1.96 * Math.sqrt(variance / logs.length);
+  const [middle, low, high] = [0, -error, error].map((by) => Math.exp(mean + by).toFixed(3));
+  return `${middle} (${low} to ${high})`;
 }
 
 async function throughput(site: Site): Promise<void> {
+  const { root, shop, nodes, rounds } = site;
   const topic = await newTopic(site, 'shop.orders.of-this-year.all-countries');
   const loads = { 'large batches': {}, 'single records': { atOnce: 1, calls: 3 } };
   for (const [name, load] of Object.entries(loads)) {
-    await sendFor(site.shop, topic, 2, load);
-    const ratios: number[] = [];
-    for (let round = 0; round < site.rounds; round++) {
-      const rates: Record<string, number> = {};
-      for (const mode of round % 2 === 0 ? ['off', 'enforce'] : ['enforce', 'off']) {
-        await site.root.admin().alterBrokerConfigs({ set: { 'access.mode': mode } });
-        rates[mode] = await sendFor(site.shop, topic, 1.5, load);
-      }
-      ratios.push(rates['enforce']! / rates['off']!);
+    await using producer = shop.producer();
+    const turn = async (mode: string, seconds = TURNS.seconds) => {
+      await root.admin().alterBrokerConfigs({ set: { 'access.mode': mode } });
+      await sleep(TURNS.settleMs);
+      const before = cpuOf(nodes);
+      const { sent, perSecond } = await sendFor(producer, topic, seconds, load);
+      return { perSecond, cpu: (cpuOf(nodes) - before) / sent };
+    };
+    for (const mode of ['off', 'enforce']) await turn(mode, 2);
+    const [rates, cpus]: [number[], number[]] = [[], []];
+    for (let pair = 0; pair < rounds * TURNS.pairsInRound; pair++) {
+      const offFirst = pair % 2 === 0 ? await turn('off') : undefined;
+      const enforce = await turn('enforce');
+      const off = offFirst ?? (await turn('off'));
+      rates.push(enforce.perSecond / off.perSecond);
+      cpus.push(enforce.cpu / off.cpu);
     }
-    const [least, median, most] = [0, 0.5, 1].map((share) => quantile(ratios, share).toFixed(3));
-    console.log(`${name}, enforce to off: median ${median} (aim: 0.97), from ${least} to ${most}`);
+    console.log(
+      `${name}, enforce to off: throughput ${meanOf(rates)} (aim: 0.97); the nodes' CPU for a record ${meanOf(cpus)}`,
+    );
   }
 }
 
@@ -169,8 +196,11 @@ async function quotas(site: Site): Promise<void> {
     }
     return count / reading().seconds;
   };
+  await using limited = shop.producer();
   const rates = await Promise.all([
-    sendFor(shop, topic, seconds, { bytes, atOnce: 10, calls: 4 }),
+    sendFor(limited, topic, seconds, { bytes, atOnce: 10, calls: 4 }).then(
+      ({ perSecond }) => perSecond,
+    ),
     read(),
   ]);
   await root.admin().setQuota({ user: 'shop' }, { producerByteRate: null, consumerByteRate: null });
@@ -195,25 +225,42 @@ async function logins(site: Site): Promise<void> {
   };
   const hosts = site.nodes.ids.map((id) => site.nodes.address(id).split(':')[0]!);
   await using flooder = new LoginFlooder();
-  const flood = async (given: string | undefined): Promise<void> => {
-    const passed = await flooder.run({ ...FLOOD, hosts, user: 'shop', password: given });
+  await using _ = await emptyListeners(hosts, EMPTY_PORT);
+  const flood = async (given: string | undefined, port = FLOOD.port): Promise<void> => {
+    const passed = await flooder.run({ ...FLOOD, port, hosts, user: 'shop', password: given });
     const expected = given === undefined ? 0 : FLOOD.perSecond * FLOOD.seconds;
     if (passed !== expected) console.log(`${passed} logins have passed, not ${expected}`);
   };
-  await p99During(flood(password));
-  const [calm, right, wrong]: number[][] = [[], [], []];
-  for (let round = 0; round < site.rounds; round++) {
-    calm!.push(await p99During(sleep(1000 * FLOOD.seconds)));
-    right!.push(await p99During(flood(password)));
-    wrong!.push(await p99During(flood(undefined)));
-    // The wrong passwords that still wait are hashed first.
-    await sleep(2_500);
+  const loads = {
+    calm: () => sleep(1000 * FLOOD.seconds),
+    empty: () => flood(password, EMPTY_PORT),
+    right: () => flood(password),
+    wrong: () => flood(undefined),
+  };
+  const p99s = new Map(Object.keys(loads).map((name) => [name, [] as number[]]));
+  // Round 0 warms the code up.
+  for (let round = 0; round <= site.rounds; round++) {
+    for (const [name, load] of Object.entries(loads)) {
+      const p99 = await p99During(load());
+      if (round > 0) p99s.get(name)!.push(p99);
+    }
+    // It waits behind the wrong passwords that are not hashed yet.
+    await Promise.all(site.nodes.ids.map((id) => failLogin(site.nodes.address(id))));
   }
-  const usual = quantile(calm!, 0.5);
-  const [ofRight, ofWrong] = [right!, wrong!].map((each) =>
-    (quantile(each, 0.5) / usual).toFixed(2),
-  );
+  const usual = quantile(p99s.get('calm')!, 0.5);
   console.log(
-    `a producer's p99 is ${usual.toFixed(1)} ms; ${FLOOD.perSecond} logins a second make it ${ofRight} times that if right, ${ofWrong} if wrong (aim: 2)`,
+    `a producer's p99 beside ${FLOOD.perSecond} logins a second (aim: twice the calm one)`,
   );
+  for (const [name, values] of p99s) {
+    const [least, median, most] = [0, 0.5, 1].map((share) => quantile(values, share));
+    console.log(
+      `  ${name}: ${(median! / usual).toFixed(2)} times; median ${median!.toFixed(1)} ms, from ${least!.toFixed(1)} to ${most!.toFixed(1)}`,
+    );
+  }
 }
+
+const failLogin = (broker: string): Promise<void> =>
+  connect({ brokers: [broker], auth: { username: 'shop', password: 'the last wrong one' } }).then(
+    (client) => client.close(),
+    () => {},
+  );

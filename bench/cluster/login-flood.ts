@@ -1,6 +1,6 @@
 import { once } from 'node:events';
-import { connect } from 'node:net';
-import { isMainThread, parentPort, Worker } from 'node:worker_threads';
+import { connect, createServer } from 'node:net';
+import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
 
 export interface Flood {
   readonly hosts: readonly string[];
@@ -28,6 +28,30 @@ export class LoginFlooder {
   }
 }
 
+/**
+ * Listeners that answer each message of a login with success, and do nothing else. A flood of them shows what the
+ * connections and the flood's own thread cost on this machine.
+ */
+export async function emptyListeners(
+  hosts: readonly string[],
+  port: number,
+): Promise<AsyncDisposable> {
+  const worker = new Worker(new URL(import.meta.url), { workerData: { hosts, port } });
+  await once(worker, 'message');
+  return { [Symbol.asyncDispose]: async () => void (await worker.terminate()) };
+}
+
+async function answerAll({ hosts, port }: Pick<Flood, 'hosts' | 'port'>): Promise<void> {
+  const success = Buffer.alloc(16);
+  for (const host of hosts) {
+    const server = createServer({ noDelay: true }, (socket) =>
+      socket.on('error', () => {}).on('data', () => socket.write(success)),
+    );
+    await once(server.listen(port, host), 'listening');
+  }
+  parentPort!.postMessage('ready');
+}
+
 const [SASL_HANDSHAKE, SASL_AUTHENTICATE] = [17, 36];
 
 function frame(apiKey: number, version: number, lengthBytes: number, text: string): Buffer {
@@ -40,7 +64,8 @@ function frame(apiKey: number, version: number, lengthBytes: number, text: strin
   return bytes;
 }
 
-if (!isMainThread) parentPort!.on('message', logInAtRate);
+if (workerData) void answerAll(workerData);
+else if (!isMainThread) parentPort!.on('message', logInAtRate);
 
 function logInAtRate({ hosts, port, perSecond, seconds, user, password }: Flood): void {
   let [begun, passed] = [0, 0];

@@ -10,7 +10,9 @@ inputs:
       - proto/varve/v1/group.proto
       - proto/varve/v1/key.proto
       - proto/varve/v1/schedule.proto
+      - proto/varve/v1/transaction.proto
       - proto/varve/internal/v1/scheduler.proto
+      - proto/varve/internal/v1/transaction_peer.proto
       - proto/varve/internal/v1/controller.proto
       - proto/varve/internal/v1/queue_state.proto
 plugins:

@@ -14,6 +14,7 @@ import { type RecordUseCases, recordUseCases } from './use-cases/records.ts';
 import { type ScheduleUseCases, scheduleUseCases } from './use-cases/schedules.ts';
 import { type ShareUseCases, shareUseCases } from './use-cases/share-groups.ts';
 import { type TopicUseCases, topicUseCases } from './use-cases/topics.ts';
+import { type TransactionUseCases, transactionUseCases } from './use-cases/transactions.ts';
 import { authorizing, type UseCaseTable } from './use-cases/use-case.ts';
 
 /** Everything that a client can ask of a broker. */
@@ -26,6 +27,7 @@ export interface UseCases
     QueueUseCases,
     ScheduleUseCases,
     ShareUseCases,
+    TransactionUseCases,
     AccessUseCases,
     ClusterUseCases {}
 
@@ -39,6 +41,7 @@ export const useCaseTable: UseCaseTable<UseCases> = {
   ...queueUseCases,
   ...scheduleUseCases,
   ...shareUseCases,
+  ...transactionUseCases,
   ...accessUseCases,
   ...clusterUseCases,
 };

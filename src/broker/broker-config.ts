@@ -12,6 +12,8 @@ export interface BrokerConfig {
   readonly replicaSelector: (typeof REPLICA_SELECTORS)[number];
   readonly scheduleMemoryBytes: number;
   readonly schedulePartitionBytes: number;
+  readonly transactionMaxTimeoutMs: number;
+  readonly transactionalIdExpirationMs: number;
 }
 
 /** Kafka's settings name the selector by its class, so the full class name is valid, too. */
@@ -53,6 +55,19 @@ export const brokerSettings: SettingGroup<BrokerConfig> = {
     default: 1_000,
     min: 0,
     doc: 'How many partitions, and how many topics, have metrics of their own on this broker. The rest are added up under the label `(other)`.',
+  }),
+  transactionMaxTimeoutMs: setting.ms({
+    key: 'transaction.max.timeout.ms',
+    default: 900_000,
+    min: 1,
+    max: 2 ** 31 - 1,
+    doc: 'The longest time-out that a producer may ask for its transactions. An open transaction holds back the readers of committed records.',
+  }),
+  transactionalIdExpirationMs: setting.ms({
+    key: 'transactional.id.expiration.ms',
+    default: 7 * 24 * 3_600_000,
+    min: 1_000,
+    doc: 'The coordinator forgets a transactional id that has had no transaction for this long.',
   }),
   replicaSelector: setting.oneOf({
     key: 'replica.selector.class',

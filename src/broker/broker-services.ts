@@ -37,6 +37,7 @@ import { RefusalLog } from './refusal-log.ts';
 import { Schedules } from './schedules/schedules.ts';
 import { ShareGroups } from './share/share-groups.ts';
 import { ShareSessions } from './share/share-sessions.ts';
+import { Transactions } from './transactions/transactions.ts';
 import { UncleanElections } from './unclean-elections.ts';
 
 /** What the server gives to its broker. */
@@ -101,6 +102,7 @@ export interface BrokerServices extends BrokerParts, BrokerSettings {
   readonly groups: GroupCoordinator;
   readonly queues: Queues;
   readonly schedules: Schedules;
+  readonly transactions: Transactions;
   readonly shareGroups: ShareGroups;
   readonly shareSessions: ShareSessions;
   readonly uncleanElections: UncleanElections;
@@ -140,7 +142,10 @@ export function makeServices(
       handOver: (handOvers) => controller.handOver(nodeId, handOvers),
       catchUp,
       controllerHeardMs: life.controllerHeardMs,
-      onLed: () => groups.follow(),
+      onLed: () => {
+        groups.follow();
+        transactions.follow();
+      },
       onLeaderEpoch: () => {
         queues.followSoon();
         schedules.followSoon();
@@ -168,8 +173,25 @@ export function makeServices(
     partition: (index) => replicas.partition(GROUPS_TOPIC, index),
   });
   const partitionCount = (topic: string): number => topicByName(image(), topic)!.partitions.length;
-  const produce = new Produce(clock, lookup, memory, byPartition, partitionCount);
   const producerIds = new ProducerIds((count) => controller.allocateProducerIds(count));
+  const transactions: Transactions = new Transactions({
+    ...parts,
+    ...settings,
+    replicas,
+    lookup,
+    groups,
+    producerIds,
+    catchUp,
+  });
+  const { gate } = transactions;
+  const produce = new Produce({
+    clock,
+    lookup,
+    budget: memory,
+    meters: byPartition,
+    partitionCount,
+    gate,
+  });
   const queues: Queues = new Queues({ ...parts, nodeId, replicas, produce });
   const schedules: Schedules = new Schedules({
     ...parts,
@@ -193,6 +215,7 @@ export function makeServices(
     produce,
     queues,
     schedules,
+    transactions,
     shareGroups: new ShareGroups({ ...parts, nodeId, groups, queues, image }),
     shareSessions: new ShareSessions({ ...parts, replicas, queues }),
     partitionMeters: byPartition,

@@ -79,12 +79,14 @@ export class Broker {
       this.services.groups.follow();
       this.services.queues.follow();
       this.services.schedules.follow();
+      this.services.transactions.follow();
     });
     this.services.replicas.start(brokerEpoch, metadata.image);
     this.services.uncleanElections.start();
     this.services.groups.follow();
     this.services.queues.follow();
     this.services.schedules.follow();
+    this.services.transactions.follow();
     if (registration.isFenced && !signal.aborted) await this.#live(brokerEpoch);
     logger.info({ brokerEpoch, leaders: this.leaderCount }, 'broker registered');
   }
@@ -96,13 +98,13 @@ export class Broker {
 
   /**
    * The offset below which retention may delete. Only the leader deletes; followers take over its
-   * log start. It stops at the oldest unfinished job of a queue.
+   * log start. It stops at the oldest open transaction, and at the oldest unfinished job of a queue.
    */
   deletableBelow(log: Log): Offset {
     const { topic, partition } = log.topicPartition;
     const replica = this.services.replicas.partition(topic, partition);
     if (replica?.log !== log || !replica.isLed) return log.logStartOffset;
-    const end = Math.min(replica.highWatermark, this.services.queues.retainedFrom(replica));
+    const end = Math.min(replica.lastStableOffset, this.services.queues.retainedFrom(replica));
     return Math.max(end, log.logStartOffset) as Offset;
   }
 
@@ -156,6 +158,7 @@ export class Broker {
     this.services.groups.stop();
     this.services.queues.stop();
     this.services.schedules.stop();
+    this.services.transactions.stop();
     this.services.replicas.stop(error);
     this.services.access.stop();
   }

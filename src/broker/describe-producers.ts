@@ -33,7 +33,8 @@ export function describeProducers(
     const { error, detail } = found.refusal;
     return { error: readerError(error), detail, producers: [] };
   }
-  const producers = Array.from(found.partition.log.producers, (state) => {
+  const { log } = found.partition;
+  const producers = Array.from(log.producers, (state) => {
     const last = state.batches.at(-1);
     return {
       producerId: state.id,
@@ -41,7 +42,7 @@ export function describeProducers(
       lastSequence: last?.lastSequence ?? -1,
       lastTimestampMs: last?.timestampMs ?? -1,
       coordinatorEpoch: state.coordinatorEpoch,
-      currentTxnStartOffset: state.currentTxnFirstOffset,
+      currentTxnStartOffset: log.openTransaction(state.id)?.firstOffset ?? -1,
     };
   });
   return { error: Errors.NONE, detail: '', producers };

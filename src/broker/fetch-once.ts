@@ -1,4 +1,5 @@
 import type { Clock, Timers } from '../env/ports.ts';
+import type { Abort } from '../log/derived/producers/abort-list.ts';
 import { Errors, type ProtocolError } from '../model/errors.ts';
 import {
   type LeaderEpoch,
@@ -47,6 +48,8 @@ export interface FetchAnswer {
   readonly batches: readonly Uint8Array[];
   /** The size of all batches together. */
   readonly bytes: number;
+  /** With `read_committed`, the transactions whose batches the reader must leave out. */
+  readonly aborts?: readonly Abort[] | undefined;
   /** The partition of the batches, which a question may name only by its topic id. */
   readonly source?: TopicPartition;
   /** As in `LogRead`. */
@@ -197,7 +200,8 @@ export class FetchOnce {
     const { isolation } = this.#terms;
     if (maxBytes === 0 && isInside && !mayExceed) return nothing(partition, from, isolation);
     const endOffset = partition.readableEnd(isolation);
-    const outcome = partition.read(from, { maxBytes, isolation });
+    const aborted = isolation === 'read_committed' ? partition.log.abortedBatches : undefined;
+    const outcome = partition.read(from, { maxBytes, isolation, keepsAborted: true });
     const take = (read: Awaited<typeof outcome>): Step => {
       if (!read.ok) return this.#refuse(question, read);
       const { batches, bytes, nextOffset, release: giveBack } = read;
@@ -213,7 +217,8 @@ export class FetchOnce {
         return nothing(partition, from, isolation);
       }
       const source = partition.topicPartition;
-      const answer = { ...success(partition), source, batches, bytes, release: giveBack };
+      const aborts = aborted?.listFor(read, from);
+      const answer = { ...success(partition), source, batches, bytes, aborts, release: giveBack };
       return { answer, end: { partition, nextOffset, isolation }, hasMore };
     };
     return outcome instanceof Promise ? outcome.then(take) : take(outcome);

@@ -91,7 +91,7 @@ interface Reader {
 
 /**
  * A streaming fetch. It reads partitions from their positions and sends the batches while it has
- * credit. A reader at the end of its partition is parked until the high watermark moves.
+ * credit. A reader at the end of its partition is parked until that end moves.
  *
  * The credit is overdrawn by at most one batch. It bounds the memory of the session, apart from one
  * refusal for each position that was requested while the sink was full.
@@ -389,7 +389,7 @@ export class FetchSession {
       },
     };
     reader.waiter = waiter;
-    reader.partition.whenReadable(waiter);
+    reader.partition.whenReadable(waiter, reader.start.isolation);
   }
 
   #drop(reader: Reader): void {

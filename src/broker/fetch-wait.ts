@@ -61,12 +61,16 @@ export class FetchWait {
       },
     };
     this.#parked.set(waiter, partition);
-    partition.whenReadable(waiter);
+    partition.whenReadable(waiter, end.isolation);
   }
 
   #count(end: PartitionEnd): void {
     const { partition, nextOffset, isolation } = end;
-    const outcome = partition.read(nextOffset, { maxBytes: this.#missingBytes, isolation });
+    const outcome = partition.read(nextOffset, {
+      maxBytes: this.#missingBytes,
+      isolation,
+      keepsAborted: true,
+    });
     if (!(outcome instanceof Promise)) {
       this.#counted(end, outcome);
       return;

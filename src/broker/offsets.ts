@@ -3,7 +3,7 @@ import { FileError } from '../env/ports.ts';
 import { LogCorruptError, StorageError } from '../log/disk/disk-health.ts';
 import { Errors, type ProtocolError } from '../model/errors.ts';
 import { type LeaderEpoch, NO_LEADER_EPOCH, offset, type TopicPartition } from '../model/ids.ts';
-import { type Partition, UNCONFIRMED } from '../replication/partition.ts';
+import { type Isolation, type Partition, UNCONFIRMED } from '../replication/partition.ts';
 import type { PartitionClaim, PartitionLookup } from '../replication/partition-lookup.ts';
 
 /**
@@ -51,6 +51,8 @@ export interface KnownPartition {
   readonly topicId?: Uint8Array;
   /** Missing or -1 for "whatever epoch it is". */
   readonly leaderEpoch?: number;
+  /** With `read_committed`, the partition ends at its last stable offset. */
+  readonly isolation?: Isolation;
 }
 
 const claim = (
@@ -75,7 +77,7 @@ export const isStorageFailure = (error: unknown): boolean =>
   error instanceof FileError;
 
 /**
- * Answers Kafka's ListOffsets on the leader, up to the high watermark. Rejects if the log cannot be
+ * Answers Kafka's ListOffsets on the leader, up to the end that the reader may see. Rejects if the log cannot be
  * read.
  */
 export async function listOffset(
@@ -98,6 +100,7 @@ export async function listOffset(
     return refusedOffset(Errors.OFFSET_NOT_AVAILABLE, detail);
   }
   const success = { error: Errors.NONE, detail: '', ...noOffset };
+  const end = found.partition.readableEnd(known.isolation ?? 'read_uncommitted');
   if (spec === 'earliest') {
     const { logStartOffset: start } = offsets;
     const { tombstonesFrom, compactedTo } = log;
@@ -107,11 +110,11 @@ export async function listOffset(
   if (spec === 'latest') {
     // Kafka, too, answers with the leader's current epoch, not with that of a record.
     const { leaderEpoch } = found.partition;
-    return { ...success, offset: offsets.highWatermark, leaderEpoch };
+    return { ...success, offset: end, leaderEpoch };
   }
   const time = spec === 'max-timestamp' ? 'largest' : spec.timestampMs;
   return await unlessOver(found.partition, async () => {
-    const record = await log.offsetForTime(time, offsets.highWatermark);
+    const record = await log.offsetForTime(time, end);
     return { ...success, ...record };
   });
 }
@@ -170,7 +173,7 @@ export function offsetForLeaderEpoch(
 }
 
 /**
- * Deletes the records below `beforeOffset`; -1 means the high watermark. The new log start survives
+ * Deletes the records below `beforeOffset`; -1 means the last stable offset. The new log start survives
  * a change of the leader. Rejects if the disk fails.
  *
  * @param deadlineMs the monotonic time until which the leader waits for its followers
@@ -199,12 +202,16 @@ export async function deleteRecords(
   }
   const isAtEnd = beforeOffset === -1 || beforeOffset > offsets.highWatermark;
   if (isAtEnd && !found.partition.knowsSafeRecords) return unknownEnd(topic, partition);
-  const before = beforeOffset === -1 ? offsets.highWatermark : beforeOffset;
+  const before = beforeOffset === -1 ? offsets.lastStableOffset : beforeOffset;
   if (before < 0 || before > offsets.highWatermark) {
     if (before >= 0 && !(await found.partition.isCurrent())) {
       return refusedOffset(UNCONFIRMED.error, UNCONFIRMED.detail);
     }
     const detail = `records of ${topic}-${partition} can be deleted before ${offsets.highWatermark} at most, not before ${beforeOffset}`;
+    return refusedOffset(Errors.OFFSET_OUT_OF_RANGE, detail);
+  }
+  if (before > offsets.lastStableOffset && !isRepair) {
+    const detail = `${topic}-${partition} has an open transaction from offset ${offsets.lastStableOffset} on; delete the records before that, or wait until it has ended`;
     return refusedOffset(Errors.OFFSET_OUT_OF_RANGE, detail);
   }
   return await unlessOver(found.partition, async () => {

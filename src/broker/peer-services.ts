@@ -3,6 +3,7 @@ import type { NodeId } from '../model/ids.ts';
 import { errorOfRpcStatus } from '../rpc/error-message.ts';
 import type { QueueStateService } from '../rpc/generated/varve/internal/v1/queue_state.ts';
 import type { SchedulerService } from '../rpc/generated/varve/internal/v1/scheduler.ts';
+import type { TransactionPeerService } from '../rpc/generated/varve/internal/v1/transaction_peer.ts';
 import { call, type HandlerTable, type Method } from '../rpc/method.ts';
 import {
   type MethodsOf,
@@ -30,6 +31,11 @@ export const queuePeerMethods: MethodsOf<QueueStateService> = reflectedMethods(
 export const schedulePeerMethods: MethodsOf<SchedulerService> = reflectedMethods(
   'varve/internal/v1/scheduler.proto',
   budgetOf(8, 1),
+);
+
+export const transactionPeerMethods: MethodsOf<TransactionPeerService> = reflectedMethods(
+  'varve/internal/v1/transaction_peer.proto',
+  budgetOf(8, 8),
 );
 
 type Calls = Record<string, (request: unknown) => Promise<unknown>>;

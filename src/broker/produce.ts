@@ -1,13 +1,22 @@
+import { CorruptError } from '../codec/reader.ts';
 import type { Clock } from '../env/ports.ts';
 import { hasVersions } from '../log/topic-config.ts';
 import { COORDINATOR_TOPICS } from '../metadata/image.ts';
 import { Errors, type ProtocolError } from '../model/errors.ts';
 import { type LeaderEpoch, NO_LEADER_EPOCH, offsetAfter, partitionName } from '../model/ids.ts';
-import type { RequiredAcks } from '../replication/partition.ts';
+import type { Refusal } from '../model/refusal.ts';
+import { BatchView } from '../records/batch-view.ts';
+import type { Partition, RequiredAcks } from '../replication/partition.ts';
 import type { PartitionLookup } from '../replication/partition-lookup.ts';
 import { findMisplacedKey } from './keys/misplaced-keys.ts';
 import type { MemoryBudget } from './memory-budget.ts';
 import type { PartitionMeters } from './partition-meters.ts';
+import type {
+  Proceed,
+  TransactionClaim,
+  TransactionGate,
+  TransactionTerms,
+} from './transactions/transaction-gate.ts';
 
 /**
  * The batches for one partition. The log takes `records` over, which is a view of the request, and
@@ -39,6 +48,25 @@ export interface ProduceOptions {
   readonly acks: RequiredAcks;
   /** How long the answer may wait for the batches to become safe. */
   readonly timeoutMs: number;
+  /** Without it transactional batches are refused. */
+  readonly transaction?: TransactionTerms | undefined;
+}
+
+export interface ProduceParts {
+  readonly clock: Clock;
+  readonly lookup: PartitionLookup;
+  readonly budget: MemoryBudget;
+  readonly meters: PartitionMeters;
+  readonly gate: Pick<TransactionGate, 'admit'>;
+  partitionCount(topic: string): number;
+}
+
+/** How the items of a request wait. */
+interface Waiting {
+  readonly acks: RequiredAcks;
+  readonly deadlineMs: number;
+  /** Called once for each item. */
+  settled(): void;
 }
 
 /**
@@ -46,31 +74,17 @@ export interface ProduceOptions {
  * failed.
  */
 export class Produce {
-  readonly #clock: Clock;
-  readonly #lookup: PartitionLookup;
-  readonly #budget: MemoryBudget;
-  readonly #meters: PartitionMeters;
-  readonly #partitionCount: (topic: string) => number;
+  readonly #parts: ProduceParts;
 
-  constructor(
-    clock: Clock,
-    lookup: PartitionLookup,
-    budget: MemoryBudget,
-    meters: PartitionMeters,
-    partitionCount: (topic: string) => number,
-  ) {
-    this.#partitionCount = partitionCount;
-    this.#clock = clock;
-    this.#lookup = lookup;
-    this.#budget = budget;
-    this.#meters = meters;
+  constructor(parts: ProduceParts) {
+    this.#parts = parts;
   }
 
   // Hot path: per item one lookup, one append and one waiter.
   run(items: readonly ProduceItem[], options: ProduceOptions): Promise<ProduceResult[]> {
     let bytes = 0;
     for (const item of items) bytes += item.records.length + ITEM_OVERHEAD_BYTES;
-    const budget = this.#budget;
+    const { budget } = this.#parts;
     if (!budget.tryTake(bytes)) {
       const detail = `requests of ${budget.usedBytes} bytes are being worked on, ${budget.limitBytes} are allowed`;
       return Promise.resolve(items.map(() => failedProduce(Errors.BROKER_OVERLOADED, detail)));
@@ -92,27 +106,26 @@ export class Produce {
       pending--;
       if (pending === 0) answer.resolve(results);
     };
-    const deadlineMs = this.#clock.monotonicMs() + options.timeoutMs;
-    for (const item of items) {
-      results.push(this.#append(item, options.acks, deadlineMs, settle));
-    }
+    const deadlineMs = this.#parts.clock.monotonicMs() + options.timeoutMs;
+    const waiting = { acks: options.acks, deadlineMs, settled: settle };
+    for (const item of items) results.push(this.#append(item, waiting, options.transaction));
     settle();
     return answer.promise;
   }
 
   #append(
     item: ProduceItem,
-    acks: RequiredAcks,
-    deadlineMs: number,
-    settled: () => void,
+    waiting: Waiting,
+    transaction: TransactionTerms | undefined,
   ): ProduceResult {
+    const { settled } = waiting;
     const kept = COORDINATOR_TOPICS.get(item.topic);
     if (kept !== undefined) {
       settled();
       const detail = `${item.topic} keeps ${kept}; only their coordinators write to it`;
       return failedProduce(Errors.INVALID_TOPIC_EXCEPTION, detail);
     }
-    const found = this.#lookup({
+    const found = this.#parts.lookup({
       topic: item.topic,
       partition: item.partition,
       topicId: item.topicId,
@@ -125,25 +138,62 @@ export class Produce {
     }
     const { partition } = found;
     const misplaced = hasVersions(partition.log.config)
-      ? findMisplacedKey(item.records, item.partition, this.#partitionCount(item.topic))
+      ? findMisplacedKey(item.records, item.partition, this.#parts.partitionCount(item.topic))
       : null;
     if (misplaced !== null) {
       settled();
       return failedProduce(misplaced.error, misplaced.detail);
     }
-    const outcome = partition.append(item.records, 'client', acks);
-    if (!outcome.ok) {
-      settled();
-      const result = failedProduce(outcome.error, outcome.detail);
-      result.logStartOffset = partition.log.logStartOffset;
+    const result = failedProduce(Errors.NONE, '');
+    const first = transaction && firstTransactional(item.records);
+    if (transaction === undefined || first === undefined) {
+      this.#store(partition, item.records, 'client', waiting, result);
       return result;
     }
-    if (!outcome.duplicate) {
-      const { producedRecords, producedBytes } = this.#meters.of(partition.topicPartition);
-      producedRecords.add(outcome.lastOffset - outcome.baseOffset + 1);
-      producedBytes.add(item.records.length);
+    const claim = {
+      ...transaction,
+      producerId: first.producerId,
+      producerEpoch: first.producerEpoch,
+    };
+    const proceed: Proceed = (refusal) => {
+      const why = refusal === null ? refusalOfFirst(partition, first, claim) : forProducer(refusal);
+      if (why === null)
+        return this.#store(
+          partition,
+          item.records,
+          'transaction',
+          { ...waiting, acks: 'all' },
+          result,
+        );
+      Object.assign(result, why);
+      settled();
+    };
+    if (hasVersions(partition.log.config)) proceed(noTransactions(item.topic));
+    else this.#parts.gate.admit(partition, claim, proceed);
+    return result;
+  }
+
+  /** Appends, and fills in the result when the batches are safe or have failed. */
+  #store(
+    partition: Partition,
+    records: Uint8Array,
+    origin: 'client' | 'transaction',
+    { acks, deadlineMs, settled }: Waiting,
+    result: ProduceResult,
+  ): void {
+    const outcome = partition.append(records, origin, acks);
+    if (!outcome.ok) {
+      result.error = outcome.error;
+      result.detail = outcome.detail;
+      result.logStartOffset = partition.log.logStartOffset;
+      settled();
+      return;
     }
-    const result = failedProduce(Errors.NONE, '');
+    if (!outcome.duplicate) {
+      const { producedRecords, producedBytes } = this.#parts.meters.of(partition.topicPartition);
+      producedRecords.add(outcome.lastOffset - outcome.baseOffset + 1);
+      producedBytes.add(records.length);
+    }
     partition.whenSafe(acks, {
       offset: offsetAfter(outcome.lastOffset, 1),
       deadlineMs,
@@ -159,9 +209,45 @@ export class Produce {
         settled();
       },
     });
-    return result;
   }
 }
+
+/** Undefined also for bytes that are no batch. The log says what is wrong with those. */
+function firstTransactional(records: Uint8Array): BatchView | undefined {
+  try {
+    const first = new BatchView(records, 0);
+    return first.isTransactional && first.hasProducer ? first : undefined;
+  } catch (error) {
+    if (!(error instanceof CorruptError)) throw error;
+    return undefined;
+  }
+}
+
+/** In the second protocol each transaction begins at sequence 0, so any other means that a batch was overtaken. */
+function refusalOfFirst(
+  { log }: Partition,
+  { baseSequence }: BatchView,
+  claim: TransactionClaim,
+): Refusal | null {
+  if (!claim.adds || baseSequence === 0 || log.producer(claim.producerId) !== undefined)
+    return null;
+  const detail = `producer ${claim.producerId} begins with sequence ${baseSequence}, it must begin with 0`;
+  return { error: Errors.OUT_OF_ORDER_SEQUENCE_NUMBER, detail };
+}
+
+/** Producers know no errors of coordinators. They all repeat a batch after this one, which Kafka gives, too. */
+const forProducer = (refusal: Refusal): Refusal =>
+  refusal.error.retriable
+    ? {
+        error: Errors.NOT_ENOUGH_REPLICAS,
+        detail: `the transaction coordinator has not agreed yet: ${refusal.detail}`,
+      }
+    : refusal;
+
+const noTransactions = (topic: string): Refusal => ({
+  error: Errors.INVALID_RECORD,
+  detail: `topic ${topic} has key.index, and takes no transactions; an append with expected versions changes several of its keys at once`,
+});
 
 /**
  * The error for batches that were appended, but may not be safe. It is never

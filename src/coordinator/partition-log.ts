@@ -1,10 +1,15 @@
 import { Compression } from '../codec/compression.ts';
 import type { Clock } from '../env/ports.ts';
 import { ApiError, type ProtocolError } from '../model/errors.ts';
-import type { Offset, TopicPartition } from '../model/ids.ts';
+import type { Offset, ProducerId, TopicPartition } from '../model/ids.ts';
 import type { Refused } from '../model/refusal.ts';
 import { BatchBuilder } from '../records/batch-builder.ts';
 import { BatchView } from '../records/batch-view.ts';
+import {
+  buildTransactionMarker,
+  readControlRecord,
+  type TransactionMarker,
+} from '../records/control-batch.ts';
 import { RecordCursor } from '../records/record-cursor.ts';
 import type { ShardLog } from './shard-log.ts';
 
@@ -12,7 +17,19 @@ import type { ShardLog } from './shard-log.ts';
 export interface KeyedBytes {
   readonly key: Uint8Array;
   readonly value: Uint8Array | null;
+  /** Set for a record that counts only if a transaction commits. It is the same for all records of an entry. */
+  readonly producer?:
+    | { readonly producerId: ProducerId; readonly producerEpoch: number }
+    | undefined;
+  /** Set for an entry that is the marker of a transaction. Key and value are then empty. */
+  readonly marker?: TransactionMarker;
 }
+
+export const markerEntry = (marker: TransactionMarker): KeyedBytes => ({
+  key: new Uint8Array(0),
+  value: null,
+  marker,
+});
 
 interface ReadBatches {
   readonly ok: true;
@@ -44,7 +61,7 @@ export interface LedPartition {
   };
   append(
     records: Uint8Array,
-    origin: 'client',
+    origin: 'coordinator',
   ): { readonly ok: true; readonly lastOffset: Offset } | Refused;
   read(
     from: Offset,
@@ -72,16 +89,27 @@ export class PartitionLog implements ShardLog<KeyedBytes> {
   }
 
   append(records: readonly KeyedBytes[]): number {
-    const builder = new BatchBuilder({ compression: Compression.none });
-    const timestampMs = this.#clock.wallMs();
-    for (const record of records) builder.append({ ...record, timestampMs, headers: [] });
-    const outcome = this.#partition.append(builder.build(), 'client');
+    const { marker } = records[0]!;
+    const batch = marker === undefined ? this.#batchOf(records) : buildTransactionMarker(marker);
+    const outcome = this.#partition.append(batch, 'coordinator');
     if (!outcome.ok) throw new ApiError(outcome.error, outcome.detail);
     return outcome.lastOffset + 1;
   }
+
+  #batchOf(records: readonly KeyedBytes[]): Uint8Array {
+    const { producer } = records[0]!;
+    const ofTransaction = producer && {
+      isTransactional: true,
+      producer: { id: producer.producerId, epoch: producer.producerEpoch, baseSequence: 0 },
+    };
+    const builder = new BatchBuilder({ compression: Compression.none, ...ofTransaction });
+    const timestampMs = this.#clock.wallMs();
+    for (const { key, value } of records) builder.append({ key, value, timestampMs, headers: [] });
+    return builder.build();
+  }
 }
 
-/** Calls `visit` for each record of whole batches. `visit` gets a view, which later reads may overwrite. */
+/** Calls `visit` for each record and marker of whole batches. `visit` gets a view, which later reads may overwrite. */
 export function visitRecords(
   batches: Uint8Array,
   visit: (record: KeyedBytes, offset: Offset) => void,
@@ -89,11 +117,20 @@ export function visitRecords(
   for (let at = 0; at < batches.length; ) {
     const batch = new BatchView(batches, at);
     at += batch.sizeInBytes;
-    if (batch.isControl || batch.recordCount === 0) continue;
+    if (batch.recordCount === 0) continue;
+    const { producerId, producerEpoch } = batch;
+    const producer = batch.isTransactional ? { producerId, producerEpoch } : undefined;
+    if (batch.isControl) {
+      const record = readControlRecord(batch);
+      if (record?.type !== 'commit' && record?.type !== 'abort') continue;
+      const marker = { ...record, producerId, producerEpoch, timestampMs: batch.maxTimestamp };
+      visit(markerEntry(marker), batch.baseOffset);
+      continue;
+    }
     const cursor = new RecordCursor(batch, { maxDecompressedBytes: MAX_BATCH_BYTES });
     while (cursor.advance()) {
       const { key, value, offset } = cursor;
-      if (key !== null) visit({ key, value }, offset);
+      if (key !== null) visit({ key, value, producer }, offset);
     }
   }
 }

@@ -82,6 +82,11 @@ export class ShardHost<State, Rec, Service extends ShardService> {
     return this.#topic.coordinatorOf(key);
   }
 
+  /** @throws ApiError NOT_COORDINATOR if the topic does not exist */
+  partitionOf(key: string): number {
+    return this.#topic.partitionOf(key);
+  }
+
   /** @throws ApiError here and below: NOT_COORDINATOR or COORDINATOR_LOAD_IN_PROGRESS */
   async shardOf(key: string): Promise<Service> {
     return await this.shardAt(this.#topic.partitionOf(key));

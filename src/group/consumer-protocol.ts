@@ -1,7 +1,7 @@
 import { ByteReader } from '../codec/reader.ts';
 import { ByteWriter } from '../codec/writer.ts';
+import { readNullableString, readString, writeString } from '../coordinator/record-strings.ts';
 import type { TopicPartition } from '../model/ids.ts';
-import { readNullableString, readString, writeString } from './record-strings.ts';
 
 /** The protocol type of consumer groups. Other types distribute other work by the same protocol. */
 export const CONSUMER_PROTOCOL = 'consumer';

@@ -1,9 +1,6 @@
 import { ByteReader, CorruptError, corruptIfBroken } from '../codec/reader.ts';
 import { ByteWriter } from '../codec/writer.ts';
-import type { KeyedBytes } from '../coordinator/partition-log.ts';
-import { type TopicId, topicId } from '../model/ids.ts';
-import type { CommittedOffset, GroupRecord, StoredGroup, StoredMember } from './group-records.ts';
-import { decodeModernRecord, encodeModernRecord } from './modern-record-codec.ts';
+import { type KeyedBytes, markerEntry } from '../coordinator/partition-log.ts';
 import {
   readCompactString,
   readNullableCompactString,
@@ -11,7 +8,10 @@ import {
   readString,
   writeCompactString,
   writeString,
-} from './record-strings.ts';
+} from '../coordinator/record-strings.ts';
+import { type TopicId, topicId } from '../model/ids.ts';
+import type { CommittedOffset, GroupRecord, StoredGroup, StoredMember } from './group-records.ts';
+import { decodeModernRecord, encodeModernRecord } from './modern-record-codec.ts';
 
 /** A key begins with its type. 0 is an old form of 1. */
 const OFFSET_KEY = 1;
@@ -30,6 +30,7 @@ const INT64_BYTES = 8;
 
 /** Writes records in the formats of Kafka's `__consumer_offsets`, so that its tools can read them. */
 export function encodeGroupRecord(record: GroupRecord): KeyedBytes {
+  if (record.type === 'marker') return markerEntry(record.marker);
   if (record.type !== 'offset' && record.type !== 'classic-group')
     return encodeModernRecord(record);
   const key = new ByteWriter(64);
@@ -40,7 +41,8 @@ export function encodeGroupRecord(record: GroupRecord): KeyedBytes {
   }
   writeString(key, record.partition.topic);
   key.int32(record.partition.partition);
-  return { key: key.toBytes(), value: record.committed && encodeOffset(record.committed) };
+  const { committed, producer } = record;
+  return { key: key.toBytes(), value: committed && encodeOffset(committed), producer };
 }
 
 /**
@@ -49,7 +51,8 @@ export function encodeGroupRecord(record: GroupRecord): KeyedBytes {
  * @throws CorruptError if it is malformed
  */
 export function decodeGroupRecord(bytes: KeyedBytes): GroupRecord | undefined {
-  const { key, value } = bytes;
+  const { key, value, producer, marker } = bytes;
+  if (marker !== undefined) return { type: 'marker', marker };
   return corruptIfBroken(() => {
     const reader = new ByteReader(key);
     const kind = reader.int16();
@@ -59,7 +62,13 @@ export function decodeGroupRecord(bytes: KeyedBytes): GroupRecord | undefined {
       return { type: 'classic-group', groupId, group: value && decodeGroup(value) };
     }
     const partition = { topic: readString(reader), partition: reader.int32() };
-    return { type: 'offset', groupId, partition, committed: value && decodeOffset(value) };
+    return {
+      type: 'offset',
+      groupId,
+      partition,
+      committed: value && decodeOffset(value),
+      producer,
+    };
   });
 }
 

@@ -1,4 +1,5 @@
-import type { TopicId, TopicPartition } from '../model/ids.ts';
+import type { ProducerId, TopicId, TopicPartition } from '../model/ids.ts';
+import type { TransactionMarker } from '../records/control-batch.ts';
 import type { ModernRecord } from './modern-records.ts';
 
 /** How far a group has read a partition. */
@@ -51,7 +52,12 @@ export type GroupRecord =
       readonly groupId: string;
       readonly partition: TopicPartition;
       readonly committed: CommittedOffset | null;
+      /** Set for an offset that is pending until the transaction of this producer ends. */
+      readonly producer?:
+        | { readonly producerId: ProducerId; readonly producerEpoch: number }
+        | undefined;
     }
+  | { readonly type: 'marker'; readonly marker: TransactionMarker }
   | {
       readonly type: 'classic-group';
       readonly groupId: string;

@@ -1,6 +1,13 @@
 import { ByteReader, CorruptError, corruptIfBroken } from '../codec/reader.ts';
 import { ByteWriter } from '../codec/writer.ts';
 import type { KeyedBytes } from '../coordinator/partition-log.ts';
+import {
+  readCompactString,
+  readNullableCompactString,
+  readString,
+  writeCompactString,
+  writeString,
+} from '../coordinator/record-strings.ts';
 import { unreachable } from '../model/assert.ts';
 import { type TopicId, topicId } from '../model/ids.ts';
 import {
@@ -17,13 +24,6 @@ import type {
   ModernRecord,
   ResolvedExpression,
 } from './modern-records.ts';
-import {
-  readCompactString,
-  readNullableCompactString,
-  readString,
-  writeCompactString,
-  writeString,
-} from './record-strings.ts';
 
 /** A key begins with one of these types (`ConsumerGroup*Key.json` in Kafka). */
 const keyKinds = {

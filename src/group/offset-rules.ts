@@ -83,7 +83,7 @@ export function withoutGroup(state: GroupState, groupId: string): GroupRecord[] 
 /**
  * Deletes the expired offsets of a group (KIP-211). Retention counts from when the group became
  * empty or stopped reading the topic; a retention time given with the commit counts from the
- * commit. A group without members and offsets is deleted.
+ * commit. A group without members and offsets is deleted. Nothing expires while an offset is pending.
  */
 export function expireGroup(
   state: GroupState,
@@ -92,6 +92,7 @@ export function expireGroup(
   retentionMs: number,
   nowMs: number,
 ): GroupRecord[] {
+  if (state.pending.has(groupId)) return [];
   const offsets = offsetsOf(state, groupId);
   const kept = keptOffsets(state, groupId, image, retentionMs, nowMs);
   if (kept.size === 0 && !hasMembers(state, groupId)) return withoutGroup(state, groupId);

@@ -126,10 +126,11 @@ export const adminCalls = (facts: ServerFacts): UnaryCall[] =>
       topics: outcomes(await broker.alterTopicConfigs(topics, validateOnly)),
     }),
 
-    listOffsets: async ({ partitions, confirmed }, broker) => ({
+    listOffsets: async ({ partitions, confirmed, readCommitted }, broker) => ({
       partitions: await mapLimited(partitions, PARTITIONS_AT_A_TIME, async (query) => {
         const { topic, partition, topicId } = query;
-        const known = { topicId: Buffer.from(topicId, 'base64url') };
+        const isolation = readCommitted ? 'read_committed' : 'read_uncommitted';
+        const known = { topicId: Buffer.from(topicId, 'base64url'), isolation } as const;
         const spec = query.latest && confirmed ? 'confirmed-latest' : offsetSpec(query);
         const result = await broker.listOffset(topic, partition, spec, known);
         return {

@@ -30,11 +30,13 @@ export const groupCalls: UnaryCall[] = unaryCalls(unaryMethods, {
     });
     // A group with members takes a commit from outside for that of an unknown member.
     if (errors.includes(Errors.UNKNOWN_MEMBER_ID)) throw nonEmpty(groupId);
-    return { offsets: outcomes(broker, offsets, errors) };
+    return { offsets: offsetOutcomes(broker, offsets, errors) };
   },
   async deleteOffsets({ groupId, partitions }, broker) {
     const asked = partitions.map(({ topic, partition }) => ({ topic, partition }));
-    return { partitions: outcomes(broker, asked, await broker.deleteOffsets(groupId, asked)) };
+    return {
+      partitions: offsetOutcomes(broker, asked, await broker.deleteOffsets(groupId, asked)),
+    };
   },
   async deleteGroup({ groupId }, broker) {
     const error = await broker.deleteGroup(groupId);
@@ -59,7 +61,7 @@ const nonEmpty = (groupId: string): ApiError =>
 const notFound = (groupId: string): ApiError =>
   new ApiError(Errors.GROUP_ID_NOT_FOUND, `there is no group ${JSON.stringify(groupId)}`);
 
-const outcomes = (
+export const offsetOutcomes = (
   broker: UseCases,
   partitions: readonly TopicPartition[],
   errors: readonly ProtocolError[],

@@ -27,6 +27,7 @@ import { appendService, readService } from './key-services.ts';
 import { LoginGate } from './login-gate.ts';
 import { ProduceStream } from './produce-stream.ts';
 import { payloadBytes, throttleCall } from './throttle.ts';
+import { transactionCalls } from './transaction-handlers.ts';
 import { WorkStream } from './work-stream.ts';
 
 interface OpenStream<In> extends TypedStreamEvents<In> {
@@ -62,7 +63,7 @@ export class GrpcApi {
     const gate = new LoginGate(demandsLogin, { ...env, logins, quotas, onRefused });
     this.handlers.admit = (call) => gate.admit(call);
     const admin = adminCalls({ serverVersion, maxMessageBytes: config.maxMessageBytes });
-    for (const [method, serve] of [...admin, ...groupCalls]) {
+    for (const [method, serve] of [...admin, ...groupCalls, ...transactionCalls]) {
       this.handlers.onCall(method, async (request, context) =>
         serve(request, broker.as(callerOf(context))),
       );

@@ -118,7 +118,9 @@ export class ProduceStream implements TypedStreamEvents<ProduceRequest> {
     this.#throttle.charge(unanswered.bytes - items.length * ITEM_OVERHEAD_BYTES);
     this.#regulate();
     const timeoutMs = request.timeoutMs === 0 ? DEFAULT_TIMEOUT_MS : request.timeoutMs;
-    this.#useCases.produce(items, { acks, timeoutMs }).then(
+    const { transactionalId } = request;
+    const transaction = transactionalId === undefined ? undefined : { transactionalId, adds: true };
+    this.#useCases.produce(items, { acks, timeoutMs, transaction }).then(
       (results) => this.#answer(unanswered, results),
       (error: unknown) => {
         this.#broker.reportUnexpected('produce', error);

@@ -1,12 +1,14 @@
 import { assert } from '../model/assert.ts';
-import { type Offset, offset } from '../model/ids.ts';
+import { type LeaderEpoch, type Offset, offset } from '../model/ids.ts';
 import { DerivedStates } from './derived/derived-states.ts';
 import { DerivedProducers } from './derived/producers/derived-producers.ts';
 import type { ProducerStates } from './derived/producers/producer-states.ts';
+import type { TransactionIndex } from './derived/producers/transaction-index.ts';
 import type { DurablePoint, LogCheckpoint } from './format/checkpoints.ts';
 import { LeaderEpochs } from './format/leader-epochs.ts';
 import type { LogIdentity } from './log-identity.ts';
 import type { LogShared } from './log-shared.ts';
+import { AbortedBatches } from './read/aborted-batches.ts';
 import { LogTail, type TailCache } from './read/tail-cache.ts';
 import type { RecoveredLog } from './recovery/log-recovery.ts';
 import type { Segment } from './segment/segment.ts';
@@ -54,6 +56,8 @@ export class LogState {
   /** See `LogCheckpoint`. */
   uncheckedBefore: Offset;
   highWatermark: Offset;
+  /** See `Log.transactionsFrom`. Until the metadata say otherwise, every transaction counts. */
+  transactionsFrom: LeaderEpoch | null = 0 as LeaderEpoch;
   /** Everything before this offset was compacted. */
   firstDirtyOffset: Offset;
   /** The log has every tombstone from this offset on. Earlier ones may be gone. */
@@ -97,6 +101,35 @@ export class LogState {
 
   get producers(): ProducerStates {
     return this.derived.get(DerivedProducers).states;
+  }
+
+  get transactions(): TransactionIndex {
+    return this.derived.get(DerivedProducers).transactions;
+  }
+
+  /** See `TransactionIndex`. */
+  get plainBefore(): number {
+    const first = this.transactionsFrom;
+    if (first === 0) return 0;
+    const begun =
+      first === null ? undefined : this.epochs.entries.find(({ epoch }) => epoch >= first);
+    return begun?.startOffset ?? Number.POSITIVE_INFINITY;
+  }
+
+  get lastStableOffset(): Offset {
+    const { transactions, highWatermark } = this;
+    if (transactions.isSettled) return highWatermark;
+    const stable = transactions.lastStableOffset(highWatermark, this.plainBefore);
+    return offset(Math.min(highWatermark, Math.max(stable, this.logStartOffset)));
+  }
+
+  get abortedBatches(): AbortedBatches {
+    return new AbortedBatches(this.transactions.aborts, this.plainBefore);
+  }
+
+  /** See `DerivedProducers.forgetAborts`. */
+  forgetAborts(end: Offset, kept?: ReadonlySet<number>): void {
+    this.derived.get(DerivedProducers).forgetAborts(end, kept);
   }
 
   /** The files must not be touched any more. */

@@ -20,6 +20,7 @@ import { type DirtyPart, findDirtyPart, isActiveSegmentDue } from './compaction/
 import { DerivedKeys } from './derived/keys/derived-keys.ts';
 import type { KeyIndex } from './derived/keys/key-index.ts';
 import type { ProducerState } from './derived/producers/producer-states.ts';
+import type { OpenTransaction } from './derived/producers/transaction-index.ts';
 import { LogCorruptError, StorageError } from './disk/disk-health.ts';
 import type { LogCheckpoint } from './format/checkpoints.ts';
 import type { LeaderEpochs } from './format/leader-epochs.ts';
@@ -27,6 +28,7 @@ import type { TimedOffset } from './format/time-lookup.ts';
 import type { LogIdentity } from './log-identity.ts';
 import type { LogShared } from './log-shared.ts';
 import { type LogContent, LogState } from './log-state.ts';
+import type { AbortedBatches } from './read/aborted-batches.ts';
 import { LogReader, type LogReadOutcome } from './read/log-reader.ts';
 import type { RecoveredLog } from './recovery/log-recovery.ts';
 import { type ScrubTarget, scrubTargets } from './recovery/scrub-target.ts';
@@ -156,6 +158,34 @@ export class Log {
 
   set highWatermark(highWatermark: Offset) {
     this.#state.highWatermark = highWatermark;
+    this.#state.transactions.passed(highWatermark);
+  }
+
+  /** Exclusive. All below is below the high watermark, and belongs to no transaction whose marker is not. */
+  get lastStableOffset(): Offset {
+    return this.#state.lastStableOffset;
+  }
+
+  /**
+   * The first leader epoch in which a coordinator knew every transactional batch; null if there is none yet. Earlier
+   * versions stored such batches from anybody. Nothing will ever end those, so they count as plain records.
+   */
+  set transactionsFrom(epoch: LeaderEpoch | null) {
+    this.#state.transactionsFrom = epoch;
+  }
+
+  /** The oldest first. */
+  get openTransactions(): Generator<OpenTransaction, undefined> {
+    return this.#state.transactions.open(this.#state.plainBefore);
+  }
+
+  openTransaction(id: ProducerId): OpenTransaction | undefined {
+    return this.#state.transactions.openOf(id, this.#state.plainBefore);
+  }
+
+  /** Undefined if the log has no aborted transaction. */
+  get abortedBatches(): AbortedBatches | undefined {
+    return this.#state.transactions.aborts.size === 0 ? undefined : this.#state.abortedBatches;
   }
 
   /**
@@ -328,7 +358,7 @@ export class Log {
   }
 
   /**
-   * What may be compacted, below the high watermark; `null` if there is nothing, or the topic is not
+   * What may be compacted, below the last stable offset; `null` if there is nothing, or the topic is not
    * compacted. Closes the active segment if its records must not wait any longer.
    */
   async dirtyPart(nowMs: number): Promise<DirtyPart | null> {

@@ -9,7 +9,7 @@ import type { FeatureRange } from './metadata-records.ts';
  * defaults for topics. A broker can be marked as having lost its data directory.
  * 4. Topics can be compacted, and brokers keep consumer groups in such a topic. Older brokers would
  * delete its old segments. Some settings of brokers can change while they run.
- * 5. Topics can have all of Kafka's settings and a key index. Groups have settings, and there are queues, scheduled records, users, ACLs and quotas.
+ * 5. Topics can have all of Kafka's settings and a key index. Groups have settings, and there are queues, scheduled records, users, ACLs, quotas and transactions.
  */
 export const METADATA_VERSION = 'metadata.version';
 
@@ -35,6 +35,9 @@ export const SCHEDULES_LEVEL = 5;
 
 /** From this level on, every broker checks logins, rights and quotas. */
 export const ACCESS_LEVEL = 5;
+
+/** From this level on, a leader stores a transactional batch only if a coordinator knows its transaction. */
+export const TRANSACTIONS_LEVEL = 5;
 
 /** Nodes that know this level compare logs after a truncation, whatever the cluster's level. */
 export const HAND_OVER_LEVEL = 5;

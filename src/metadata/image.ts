@@ -17,6 +17,7 @@ import {
   METADATA_VERSION,
   REPLICATION_LEVEL,
   SCHEDULES_LEVEL,
+  TRANSACTIONS_LEVEL,
 } from './features.ts';
 import { levelOf } from './metadata-record-codec.ts';
 import type {
@@ -64,6 +65,11 @@ export interface PartitionImage {
   readonly leaderEpoch: LeaderEpoch;
   /** Every change of the partition raises it. */
   readonly partitionEpoch: number;
+  /**
+   * The leader epoch that began with the upgrade to transactions; missing if the partition is younger. Before it,
+   * leaders stored transactional batches that no coordinator knew.
+   */
+  readonly transactionsFrom?: LeaderEpoch | undefined;
 }
 
 /**
@@ -136,6 +142,9 @@ export const hasKafkaSettings = ({ features }: MetadataImage): boolean =>
 export const canSchedule = ({ features }: MetadataImage): boolean =>
   (features.get(METADATA_VERSION) ?? 0) >= SCHEDULES_LEVEL;
 
+export const canTransact = ({ features }: MetadataImage): boolean =>
+  (features.get(METADATA_VERSION) ?? 0) >= TRANSACTIONS_LEVEL;
+
 export const canControlAccess = ({ features }: MetadataImage): boolean =>
   (features.get(METADATA_VERSION) ?? 0) >= ACCESS_LEVEL;
 
@@ -163,6 +172,7 @@ export const topicsByName = (image: MetadataImage): TopicImage[] =>
   [...image.topics.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
 
 export const GROUPS_TOPIC = '__consumer_offsets';
+export const TRANSACTIONS_TOPIC = '__transaction_state';
 export const SCHEDULED_TOPIC = '__scheduled';
 
 /**
@@ -173,6 +183,7 @@ export const COORDINATOR_TOPICS: ReadonlyMap<string, string> = new Map([
   [GROUPS_TOPIC, 'consumer groups'],
   [QUEUE_STATE_TOPIC, 'the states of queues'],
   [SCHEDULED_TOPIC, 'scheduled records'],
+  [TRANSACTIONS_TOPIC, 'transactions'],
 ]);
 
 /** Names of internal topics begin with two underscores, as in Kafka. */
@@ -382,7 +393,22 @@ function withFeatureLevel(
   { name, level }: FeatureLevelRecord,
 ): Partial<MetadataImage> {
   assert(level > (image.features.get(name) ?? 0), 'levels of features rise');
-  return { features: image.features.set(name, level) };
+  const features = image.features.set(name, level);
+  if (canTransact(image) || !canTransact({ ...image, features })) return { features };
+  let { topics } = image;
+  for (const topic of image.topics.values())
+    topics = topics.set(topic.topicId, {
+      ...topic,
+      partitions: topic.partitions.map(withTransactions),
+    });
+  return { features, topics };
+}
+
+/** A new leader epoch marks the place in the log, the same on all replicas, from which transactions count. */
+function withTransactions(partition: PartitionImage): PartitionImage {
+  const leaderEpoch = (partition.leaderEpoch + 1) as LeaderEpoch;
+  const partitionEpoch = partition.partitionEpoch + 1;
+  return { ...partition, leaderEpoch, partitionEpoch, transactionsFrom: leaderEpoch };
 }
 
 function knownBroker(image: MetadataImage, id: NodeId, epoch: BrokerEpoch): BrokerImage {
@@ -413,9 +439,8 @@ function withPartition(
   assert(record.replicas.length > 0, 'a partition has a replica');
   const { replicas, isr, eligible, adding, removing, leader, leaderEpoch, partitionEpoch } = record;
   const partitions = ownPartitions(topic, copies);
-  partitions.push(
-    checked({ replicas, isr, eligible, adding, removing, leader, leaderEpoch, partitionEpoch }),
-  );
+  const added = { replicas, isr, eligible, adding, removing, leader, leaderEpoch, partitionEpoch };
+  partitions.push(checked(withEpochOf(record, added)));
   return partitions === topic.partitions ? IN_PLACE : changedTopic(image, { ...topic, partitions });
 }
 
@@ -437,9 +462,15 @@ function withPartitionChange(
   const { replicas, adding, removing } = record.assignment ?? before;
   const partitions = ownPartitions(topic, copies);
   const after = { replicas, isr, eligible, adding, removing, leader, leaderEpoch, partitionEpoch };
-  partitions[record.index] = checked(after);
+  partitions[record.index] = checked(withEpochOf(before, after));
   return partitions === topic.partitions ? IN_PLACE : changedTopic(image, { ...topic, partitions });
 }
+
+const withEpochOf = (
+  { transactionsFrom }: Pick<PartitionImage, 'transactionsFrom'>,
+  partition: PartitionImage,
+): PartitionImage =>
+  transactionsFrom === undefined ? partition : { ...partition, transactionsFrom };
 
 function withTopicConfig(image: MetadataImage, record: TopicConfigRecord): Partial<MetadataImage> {
   const topic = knownTopic(image, record.topicId);

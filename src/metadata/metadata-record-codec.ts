@@ -27,6 +27,7 @@ import {
   REPLICATION_LEVEL,
   rangeOf,
   supportedFeatures,
+  TRANSACTIONS_LEVEL,
 } from './features.ts';
 import {
   type BrokerConfigRecord,
@@ -93,7 +94,7 @@ const typeNumbers: { readonly [T in MetadataRecord['type']]: number } = {
  */
 const releasedVersions: ReadonlyMap<number, readonly [oldest: number, newest: number]> = new Map([
   [typeNumbers['register-broker'], [2, 3]],
-  [typeNumbers.partition, [1, 2]],
+  [typeNumbers.partition, [1, 3]],
   [typeNumbers['partition-change'], [1, 2]],
 ]);
 
@@ -120,6 +121,7 @@ export const levelOf = (record: MetadataRecord): number => {
   if (type === 'broker-config') return DYNAMIC_SETTINGS_LEVEL;
   if (type === 'group-config' || type === 'queue' || type === 'remove-queue')
     return KAFKA_SETTINGS_LEVEL;
+  if (type === 'partition' && record.transactionsFrom !== undefined) return TRANSACTIONS_LEVEL;
   const isNew =
     type === 'topic-default' ||
     (type === 'partition' && record.replicas.length > 1) ||
@@ -151,7 +153,8 @@ let shared = new ByteWriter(SHARED_BYTES);
  *     3 topic             topic id | name text
  *     4 partition         topic id | index int32 | replicas nodes | isr nodes | leader int32 (-1: none) |
  *                         leader epoch int32 | partition epoch int32; in version 2 also
- *                         eligible nodes | adding nodes | removing nodes
+ *                         eligible nodes | adding nodes | removing nodes; in version 3 also
+ *                         first leader epoch with transactions int32
  *     5 partition-change  topic id | index int32 | isr nodes | leader int32 (-1: none) |
  *                         leader epoch int32 | partition epoch int32; in version 2 also
  *                         eligible nodes | 0 int8, or 1 int8 and replicas nodes | adding nodes | removing nodes

@@ -123,6 +123,8 @@ export interface PartitionRecord {
   readonly leaderEpoch: LeaderEpoch;
   /** Every change of the partition raises it. */
   readonly partitionEpoch: number;
+  /** See `PartitionImage`. */
+  readonly transactionsFrom?: LeaderEpoch | undefined;
 }
 
 /** The replicas of a partition, and its move if there is one. */

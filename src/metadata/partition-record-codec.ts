@@ -1,6 +1,6 @@
 import { type ByteReader, CorruptError } from '../codec/reader.ts';
 import type { ByteWriter } from '../codec/writer.ts';
-import { leaderEpoch, nodeId } from '../model/ids.ts';
+import { type LeaderEpoch, leaderEpoch, nodeId } from '../model/ids.ts';
 import type {
   PartitionChangeRecord,
   PartitionRecord,
@@ -11,10 +11,12 @@ import { NO_NODES, NONE, readCount, readNodes, readTopicId, writeNodes } from '.
 /**
  * The fields of `partition` and `partition-change` records; `metadata-record-codec.ts` lists them.
  * Version 2 adds eligible replicas and moves. Records without those are written in version 1, so
- * that nodes that know only metadata version 2 can read them.
+ * that nodes that know only metadata version 2 can read them. Version 3 of `partition` adds `transactionsFrom`.
  */
-export const partitionVersion = (record: PartitionRecord): number =>
-  record.eligible.length + record.adding.length + record.removing.length > 0 ? 2 : 1;
+export const partitionVersion = (record: PartitionRecord): number => {
+  if (record.transactionsFrom !== undefined) return 3;
+  return record.eligible.length + record.adding.length + record.removing.length > 0 ? 2 : 1;
+};
 
 export const partitionChangeVersion = (record: PartitionChangeRecord): number =>
   record.eligible.length > 0 || record.assignment !== undefined ? 2 : 1;
@@ -27,6 +29,7 @@ export function writePartition(out: ByteWriter, record: PartitionRecord): void {
   writeNodes(out, record.eligible);
   writeNodes(out, record.adding);
   writeNodes(out, record.removing);
+  if (record.transactionsFrom !== undefined) out.int32(record.transactionsFrom);
 }
 
 // Hot path: one entry may have 10,000 of these records, and spreads take several times as long.
@@ -46,6 +49,7 @@ export function readPartition(reader: ByteReader, version: number): PartitionRec
     eligible: version === 1 ? NO_NODES : readNodes(reader),
     adding: version === 1 ? NO_NODES : readNodes(reader),
     removing: version === 1 ? NO_NODES : readNodes(reader),
+    transactionsFrom: version < 3 ? undefined : (readCount(reader) as LeaderEpoch),
   };
   if (!isr.every((node) => replicas.includes(node))) {
     throw new CorruptError('a partition has in-sync replicas that are not its replicas');

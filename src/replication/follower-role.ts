@@ -2,7 +2,7 @@ import type { AppendOutcome, Log } from '../log/log.ts';
 import type { ProtocolError } from '../model/errors.ts';
 import { type LeaderEpoch, NO_LEADER_EPOCH, type Offset, offset } from '../model/ids.ts';
 import type { Refused } from '../model/refusal.ts';
-import type { OffsetWaiters } from './offset-waiters.ts';
+import { type PartitionWaiters, releaseReadable } from './offset-waiters.ts';
 
 /** What the follower role needs of its partition. */
 export interface FollowerHost {
@@ -26,7 +26,7 @@ export class FollowerRole {
   /** Settles when the newest truncation is done. Each truncation replaces it. */
   lastTruncation: Promise<void> = Promise.resolve();
   readonly #host: FollowerHost;
-  readonly #readers: OffsetWaiters;
+  readonly #readers: PartitionWaiters;
   readonly #onTruncated: () => void;
   /** The leader epoch in which this replica is in sync and may serve readers; null for none. */
   #servedEpoch: LeaderEpoch | null = null;
@@ -35,10 +35,9 @@ export class FollowerRole {
   #pendingTruncations = 0;
 
   /**
-   * @param readers wait for the high watermark
    * @param onTruncated called when no truncation is pending any more
    */
-  constructor(host: FollowerHost, readers: OffsetWaiters, onTruncated: () => void) {
+  constructor(host: FollowerHost, readers: PartitionWaiters, onTruncated: () => void) {
     this.#host = host;
     this.#readers = readers;
     this.#onTruncated = onTruncated;
@@ -73,7 +72,7 @@ export class FollowerRole {
     this.#isConnected = true;
     if (highWatermark <= log.highWatermark) return;
     this.#setHighWatermark(highWatermark);
-    this.#readers.release(log.highWatermark);
+    releaseReadable(this.#readers, log);
   }
 
   /** The session with the leader has ended. Readers must leave, or they would wait for records that the leader has. */
@@ -114,7 +113,9 @@ export class FollowerRole {
   #endReaders(): void {
     this.hasReaders = false;
     const { refusal } = this.#host;
-    if (refusal !== null) this.#readers.failAll(refusal);
+    if (refusal === null) return;
+    this.#readers.highWatermark.failAll(refusal);
+    this.#readers.lastStable.failAll(refusal);
   }
 
   /** Keeps the high watermark between the start and the end of the log. */

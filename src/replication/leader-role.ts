@@ -9,7 +9,7 @@ import {
 } from '../model/ids.ts';
 import type { LogEnd } from './divergence.ts';
 import { type FollowerReport, InSyncReplicas, type ReplicaSets } from './in-sync-replicas.ts';
-import type { PartitionWaiters } from './offset-waiters.ts';
+import { type PartitionWaiters, releaseReadable } from './offset-waiters.ts';
 
 /** The right to append to a partition, as the controller granted it to this broker's incarnation. */
 export interface Leadership extends ReplicaSets {
@@ -129,7 +129,7 @@ export class LeaderRole {
     const highWatermark = this.inSync.highWatermark(before, log.flushedOffset);
     if (highWatermark === before) return;
     log.highWatermark = highWatermark;
-    waiters.highWatermark.release(highWatermark);
+    releaseReadable(waiters, log);
     this.offsetsMoved();
   }
 

@@ -7,8 +7,19 @@ export interface PartitionWaiters {
   readonly flushed: OffsetWaiters;
   /** Produce requests with acks=all, and readers at the end. */
   readonly highWatermark: OffsetWaiters;
+  /** Readers of committed records at the end. */
+  readonly lastStable: OffsetWaiters;
   /** Deletions of records, which wait for the log start of all in-sync replicas. */
   readonly logStart: OffsetWaiters;
+}
+
+/** Settles the waiters for the high watermark and the last stable offset. The second rises only with the first. */
+export function releaseReadable(
+  { highWatermark, lastStable }: PartitionWaiters,
+  log: { readonly highWatermark: Offset; readonly lastStableOffset: Offset },
+): void {
+  highWatermark.release(log.highWatermark);
+  if (lastStable.size > 0) lastStable.release(log.lastStableOffset);
 }
 
 /** A request that waits until an offset of a partition, such as the high watermark, reaches `offset`. */

@@ -36,6 +36,8 @@ export interface ReadOptions {
   /** Most bytes of the read, unless its first batch is larger. */
   readonly maxBytes: number;
   readonly isolation: Isolation;
+  /** With `read_committed`, the reader leaves out aborted batches itself. Otherwise it gets empty ones in their place. */
+  readonly keepsAborted?: boolean;
 }
 
 /** The answer of a replica that may be out of date. Every client refreshes its metadata after it. */
@@ -66,6 +68,7 @@ export class Partition {
   readonly #waiters: PartitionWaiters = {
     flushed: new OffsetWaiters(),
     highWatermark: new OffsetWaiters(),
+    lastStable: new OffsetWaiters(),
     logStart: new OffsetWaiters(),
   };
   #leader: LeaderRole | null = null;
@@ -82,7 +85,7 @@ export class Partition {
     this.topicIdBytes = Buffer.from(log.topicId, 'base64url');
     this.log = log;
     this.#self = self;
-    this.follower = new FollowerRole(this, this.#waiters.highWatermark, () => {
+    this.follower = new FollowerRole(this, this.#waiters, () => {
       const granted = this.#granted;
       this.#granted = null;
       if (granted !== null) this.lead(granted);
@@ -137,9 +140,9 @@ export class Partition {
     return this.log.highWatermark;
   }
 
-  /** Exclusive: no record below it belongs to an open transaction. Varve has no transactions yet. */
+  /** Exclusive: no record below it belongs to an open transaction. */
   get lastStableOffset(): Offset {
-    return this.highWatermark;
+    return this.log.lastStableOffset;
   }
 
   get offsets(): PartitionOffsets {
@@ -186,6 +189,7 @@ export class Partition {
     this.#notLedError = error;
     this.#waiters.flushed.failAll(error);
     this.#waiters.highWatermark.failAll(error);
+    this.#waiters.lastStable.failAll(error);
     this.#waiters.logStart.failAll(error);
     leader?.end(error);
   }
@@ -203,17 +207,12 @@ export class Partition {
    * `from` even if no bytes came. A reader is at the end only if `nextOffset` has not moved.
    * A `from` outside the log is OFFSET_OUT_OF_RANGE. Rejects only for an unexpected error.
    */
-  read(
-    from: Offset,
-    { maxBytes, isolation }: ReadOptions,
-  ): LogReadOutcome | Promise<LogReadOutcome> {
+  read(from: Offset, options: ReadOptions): LogReadOutcome | Promise<LogReadOutcome> {
     this.follower.hasReaders = this.#leader === null;
     const isBeyond = from > this.log.logEndOffset && this.readableEpoch !== null;
     const isCurrent = !isBeyond || this.isCurrent();
-    if (isCurrent === true) return this.#read(from, maxBytes, this.readableEnd(isolation));
-    return isCurrent.then((is) =>
-      is ? this.#read(from, maxBytes, this.readableEnd(isolation)) : UNCONFIRMED,
-    );
+    if (isCurrent === true) return this.#readIsolated(from, options);
+    return isCurrent.then((is) => (is ? this.#readIsolated(from, options) : UNCONFIRMED));
   }
 
   /** Reads up to the end of the log: records become safe only after the followers have them. */
@@ -246,10 +245,11 @@ export class Partition {
     else this.#waiters.flushed.add(waiter);
   }
 
-  /** Settles `waiter` when the high watermark reaches its offset, or readers are no longer served. */
-  whenReadable(waiter: OffsetWaiter): void {
+  /** Settles `waiter` when `readableEnd` reaches its offset, or readers are no longer served. */
+  whenReadable(waiter: OffsetWaiter, isolation: Isolation): void {
     if (this.readableEpoch === null) waiter.settle(this.#notLedError);
-    else if (this.highWatermark >= waiter.offset) waiter.settle(null);
+    else if (this.readableEnd(isolation) >= waiter.offset) waiter.settle(null);
+    else if (isolation === 'read_committed') this.#waiters.lastStable.add(waiter);
     else this.#waiters.highWatermark.add(waiter);
   }
 
@@ -266,6 +266,7 @@ export class Partition {
   /** Forgets a reader that no longer waits. */
   stopWaiting(waiter: OffsetWaiter): void {
     this.#waiters.highWatermark.remove(waiter);
+    this.#waiters.lastStable.remove(waiter);
   }
 
   /** Fails the waiters whose deadline has passed. */
@@ -287,6 +288,18 @@ export class Partition {
   /** The answer to a request that the current role cannot serve. */
   refused(): Refused {
     return { ok: false, error: this.#notLedError, detail: this.#notLedError.message };
+  }
+
+  #readIsolated(
+    from: Offset,
+    { maxBytes, isolation, keepsAborted }: ReadOptions,
+  ): LogReadOutcome | Promise<LogReadOutcome> {
+    const filters = isolation === 'read_committed' && keepsAborted !== true;
+    const aborted = filters ? this.log.abortedBatches : undefined;
+    const outcome = this.#read(from, maxBytes, this.readableEnd(isolation));
+    if (aborted === undefined) return outcome;
+    const filter = (read: LogReadOutcome) => (read.ok ? aborted.leaveOut(read, from) : read);
+    return outcome instanceof Promise ? outcome.then(filter) : filter(outcome);
   }
 
   #read(

@@ -3,6 +3,7 @@ import type { Log } from '../log/log.ts';
 import type { LogDirectory } from '../log/log-directory.ts';
 import type { TopicLogConfig } from '../log/topic-config.ts';
 import {
+  canTransact,
   emptyImage,
   isActive,
   type MetadataImage,
@@ -15,6 +16,7 @@ import { Errors, type ProtocolError } from '../model/errors.ts';
 import {
   type BrokerEpoch,
   type DamagedReplica,
+  type LeaderEpoch,
   NO_LEADER_EPOCH,
   type NodeId,
   type Offset,
@@ -491,6 +493,9 @@ export class ReplicaManager implements LookupState {
 
   #takeRole(partition: Partition, state: PartitionImage, minInSync: number): void {
     const { leader, leaderEpoch, replicas, isr, partitionEpoch } = state;
+    partition.log.transactionsFrom = canTransact(this.#image)
+      ? (state.transactionsFrom ?? (0 as LeaderEpoch))
+      : null;
     const mustWait = this.#tailChecks.holdsBack(partition, state);
     if (leader === this.nodeId) {
       this.#network?.unfollow(partition);

@@ -1,7 +1,12 @@
 import type { Broker } from '../broker/broker.ts';
 import { serveEndOffsets } from '../broker/end-offsets.ts';
 import { MemoryBudget } from '../broker/memory-budget.ts';
-import { queuePeerMethods, schedulePeerMethods, servePeers } from '../broker/peer-services.ts';
+import {
+  queuePeerMethods,
+  schedulePeerMethods,
+  servePeers,
+  transactionPeerMethods,
+} from '../broker/peer-services.ts';
 import type { ControllerApi, ControllerNode } from '../controller/api/controller-api.ts';
 import { serveController } from '../controller/api/controller-service.ts';
 import { forwardingController } from '../controller/api/forwarding-controller.ts';
@@ -186,6 +191,7 @@ export class PeerServer {
     serveEndOffsets(table, () => broker()?.services.replicas);
     servePeers(table, queuePeerMethods, () => broker()?.services.queues.service);
     servePeers(table, schedulePeerMethods, () => broker()?.services.schedules.service);
+    servePeers(table, transactionPeerMethods, () => broker()?.services.transactions.service);
     serveRelay(table, this.#parts.grpcHandlers);
     this.#peers.addHandlers(table);
     this.#bootstrap.addHandlers(table);

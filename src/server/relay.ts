@@ -1,7 +1,7 @@
 import { ApiError, Errors } from '../model/errors.ts';
 import { keyMethods } from '../rpc/api/key-service.ts';
 import { fetchMethod, produceMethod } from '../rpc/api/log-service.ts';
-import { adminMethods, groupMethods } from '../rpc/api/services.ts';
+import { adminMethods, groupMethods, transactionMethods } from '../rpc/api/services.ts';
 import { forwardedCaller } from '../rpc/callers.ts';
 import type { HandlerTable } from '../rpc/method.ts';
 import type { CallContext, ServerHandlers } from '../rpc/transport.ts';
@@ -32,7 +32,7 @@ export function serveRelay(
     throw new ApiError(Errors.NETWORK_EXCEPTION, 'the node is starting');
   };
   const { join: _, ...groupCalls } = groupMethods;
-  for (const { path } of [...Object.values(adminMethods), ...Object.values(groupCalls)]) {
+  for (const { path } of [adminMethods, groupCalls, transactionMethods].flatMap(Object.values)) {
     table.unary.set(relayedPath(path), async (request, context) =>
       open().unary.get(path)!(request, believed(context)),
     );

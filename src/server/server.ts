@@ -97,6 +97,7 @@ const PROTOS: readonly string[] = [
   'varve/v1/key.proto',
   'varve/v1/queue.proto',
   'varve/v1/schedule.proto',
+  'varve/v1/transaction.proto',
 ];
 const DEFAULT_IO_THREADS = 4;
 /** `/readyz` names at most this many partitions. */

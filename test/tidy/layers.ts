@@ -34,6 +34,7 @@ export const layers: ReadonlyMap<string, Module> = new Map([
   ['group', pureModuleIn(5)],
   ['queue', pureModuleIn(5)],
   ['schedule', pureModuleIn(5)],
+  ['transaction', pureModuleIn(5)],
   ['broker', moduleIn(6)],
   ['grpc', moduleIn(7)],
   ['kafka', moduleIn(7)],

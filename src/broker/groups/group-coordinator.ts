@@ -20,7 +20,13 @@ import { JOIN_EPOCH } from '../../group/modern-group.ts';
 import type { HeartbeatResponse } from '../../group/modern-heartbeat.ts';
 import type { DescribedModernGroup } from '../../group/modern-queries.ts';
 import type { HeartbeatRequest } from '../../group/modern-request.ts';
-import { canCompact, GROUPS_TOPIC, type MetadataImage, topicByName } from '../../metadata/image.ts';
+import {
+  canCompact,
+  GROUPS_TOPIC,
+  type MetadataImage,
+  TRANSACTIONS_TOPIC,
+  topicByName,
+} from '../../metadata/image.ts';
 import { nodeCaller } from '../../model/caller.ts';
 import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
 import type { NodeId, TopicPartition } from '../../model/ids.ts';
@@ -31,7 +37,7 @@ import type { GroupConfig } from './group-config.ts';
 import { type GroupLagParts, largestLags } from './group-lag.ts';
 import { GroupMember, type MemberSink, type Membership } from './group-member.ts';
 import type { GroupMeters } from './group-meters.ts';
-import type { CommitRequest, OffsetsAsker } from './group-offsets.ts';
+import type { CommitRequest, OffsetsAsker, StableOffset } from './group-offsets.ts';
 import { type GroupShardParts, groupShard } from './group-runtime.ts';
 import { GroupShard, type ListedGroup } from './group-shard.ts';
 
@@ -186,8 +192,23 @@ export class GroupCoordinator {
 
   /** One outcome for each offset. */
   async commit(groupId: string, request: CommitRequest): Promise<readonly ProtocolError[]> {
-    const shard = await this.#shardToBegin(groupId, Errors.GROUP_ID_NOT_FOUND);
-    return await shard.offsets.commit(groupId, request);
+    return await (await this.shardToCommit(groupId)).offsets.commit(groupId, request);
+  }
+
+  shardToCommit(groupId: string): Promise<GroupShard> {
+    return this.#shardToBegin(groupId, Errors.GROUP_ID_NOT_FOUND);
+  }
+
+  /** See `GroupOffsets.listStable`. A deposed coordinator would miss what transactions have committed at the new one. */
+  async stableOffsets(groupId: string, asker?: OffsetsAsker): Promise<readonly StableOffset[]> {
+    const shard = await this.shardOf(groupId);
+    if (topicByName(this.#parts.image(), TRANSACTIONS_TOPIC) !== undefined) {
+      const isCurrent = await this.#parts.partition(this.partitionOf(groupId))?.isCurrent();
+      // The shard may have ended during the wait.
+      if (isCurrent !== true || shard !== (await this.shardOf(groupId)))
+        throw new ApiError(Errors.NOT_COORDINATOR);
+    }
+    return shard.offsets.listStable(groupId, asker);
   }
 
   async offsets(groupId: string, asker?: OffsetsAsker): Promise<readonly PartitionOffset[]> {
@@ -223,6 +244,15 @@ export class GroupCoordinator {
   async shardOf(groupId: string): Promise<GroupShard> {
     checkGroupId(groupId);
     return await this.#host.shardOf(groupId);
+  }
+
+  /** The shard of a partition of `__consumer_offsets`. */
+  shardAt(index: number): Promise<GroupShard> {
+    return this.#host.shardAt(index);
+  }
+
+  partitionOf(groupId: string): number {
+    return this.#host.partitionOf(groupId);
   }
 
   /** All groups that this broker coordinates. */

@@ -59,6 +59,13 @@ export class GroupMember {
   /** Settles when the last heartbeat is answered. */
   #lastHeartbeat: Promise<unknown> = Promise.resolve();
   #unwatch: () => void = () => {};
+  /** The partitions that the group has given to the member. */
+  #assignment: Assignment = new Map();
+  /** Those that the member knows of, as topic id and index. */
+  #told: ReadonlySet<string>;
+  /** The others. A transaction of their last owner is about to commit their offsets, so the member gets them later. */
+  #heldBack: readonly TopicPartition[] = [];
+  #unwatchOffsets: () => void = () => {};
   #isLookDue = false;
   #isClosed = false;
 
@@ -74,6 +81,11 @@ export class GroupMember {
     this.#membership = membership;
     this.#sink = sink;
     this.#memberEpoch = membership.memberEpoch;
+    this.#told = new Set(
+      membership.ownedPartitions.flatMap(({ topicId, partitions }) =>
+        partitions.map((partition) => keyOf({ topicId, partition })),
+      ),
+    );
   }
 
   get groupId(): string {
@@ -133,6 +145,7 @@ export class GroupMember {
   close(): void {
     this.#isClosed = true;
     this.#unwatch();
+    this.#unwatchOffsets();
   }
 
   /** Runs one heartbeat at a time, so that a newer assignment never overtakes an older one. */
@@ -167,14 +180,37 @@ export class GroupMember {
   }
 
   #newsOf({ memberId, memberEpoch, assignment }: HeartbeatResponse): MemberNews {
-    if (assignment !== null) this.#assignmentNumber++;
+    const isChanged = assignment !== null || this.#hasReleased();
+    if (isChanged) this.#assignmentNumber++;
+    this.#assignment = assignment ?? this.#assignment;
     const assignmentNumber = this.#assignmentNumber;
     return {
       memberId,
       memberEpoch,
       assignmentNumber,
-      assignment: assignment && this.#partitionsOf(assignment),
+      assignment: isChanged ? this.#toTell() : null,
     };
+  }
+
+  #toTell(): AssignedPartition[] {
+    const { offsets } = this.#shard;
+    const { told = [], heldBack = [] } = Object.groupBy(
+      this.#partitionsOf(this.#assignment),
+      (each) =>
+        !this.#told.has(keyOf(each)) && offsets.isPending(this.groupId, each) ? 'heldBack' : 'told',
+    );
+    [this.#told, this.#heldBack] = [new Set(told.map(keyOf)), heldBack];
+    this.#unwatchOffsets();
+    if (heldBack.length > 0 && !this.#isClosed) {
+      this.#unwatchOffsets = offsets.onCommitted(() => {
+        if (this.#hasReleased()) this.#lookSoon();
+      });
+    }
+    return told;
+  }
+
+  #hasReleased(): boolean {
+    return this.#heldBack.some((each) => !this.#shard.offsets.isPending(this.groupId, each));
   }
 
   #partitionsOf(assignment: Assignment): AssignedPartition[] {
@@ -229,3 +265,11 @@ export class GroupMember {
     if (isNews && !this.#isClosed) this.#sink.changed(news);
   }
 }
+
+const keyOf = ({
+  topicId,
+  partition,
+}: {
+  readonly topicId: TopicId;
+  readonly partition: number;
+}): string => `${topicId} ${partition}`;

@@ -20,9 +20,12 @@ import {
   withoutGroup,
   withoutOffset,
 } from '../../group/offset-rules.ts';
+import { pendingOf } from '../../group/pending-offsets.ts';
 import { topicByName } from '../../metadata/image.ts';
 import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
+import type { TransactionMarker } from '../../records/control-batch.ts';
+import type { ProducerEpoch } from '../../transaction/transaction-state.ts';
 import type { ClassicMembers } from './classic-members.ts';
 import type { GroupConfig } from './group-config.ts';
 import type { GroupRuntime, GroupShardParts } from './group-runtime.ts';
@@ -38,6 +41,11 @@ export interface OffsetsAsker {
   readonly memberId: string | null;
   readonly memberEpoch: number;
 }
+
+/** The offset of a group for a partition, or the word that a transaction is about to change it. */
+export type StableOffset =
+  | PartitionOffset
+  | { readonly partition: TopicPartition; readonly isPending: true };
 
 /** One entry of the log takes this many deletions. They fit even with the longest names. */
 const DELETIONS_AT_A_TIME = 100;
@@ -66,13 +74,27 @@ export class GroupOffsets {
     this.#isEnded = true;
   }
 
-  /** One outcome for each offset. */
-  async commit(groupId: string, request: CommitRequest): Promise<readonly ProtocolError[]> {
+  /**
+   * One outcome for each offset. It appends before it awaits anything.
+   *
+   * @param producer makes the offsets part of its transaction, which must be allowed to write to this partition
+   */
+  async commit(
+    groupId: string,
+    request: CommitRequest,
+    producer?: ProducerEpoch,
+  ): Promise<readonly ProtocolError[]> {
     const { offsets } = request;
-    const error = this.#checkCommit(groupId, request);
+    const error =
+      producer === undefined
+        ? this.#checkCommit(groupId, request)
+        : this.#checkInTransaction(groupId, request);
     if (error !== Errors.NONE) return offsets.map(() => error);
     const beganMs = this.#nowMs;
     try {
+      // The group must stay if the transaction is aborted.
+      if (producer !== undefined && !isKnownGroup(this.#runtime.latest, groupId))
+        this.#runtime.append([simpleGroup(groupId, this.#parts.clock.wallMs())]);
       return await this.#runtime.write((state) => {
         const nowMs = this.#parts.clock.wallMs();
         const { records, errors } = commitOffsets(
@@ -82,6 +104,8 @@ export class GroupOffsets {
           this.#config.maxMetadataBytes,
           nowMs,
         );
+        if (producer !== undefined)
+          return { records: records.map((each) => ({ ...each, producer })), response: errors };
         const isNew = records.length > 0 && !isKnownGroup(state, groupId);
         return {
           records: isNew ? [simpleGroup(groupId, nowMs), ...records] : records,
@@ -95,6 +119,43 @@ export class GroupOffsets {
       this.#parts.meters.committed(this.#nowMs - beganMs);
       this.#classic.settle(groupId);
     }
+  }
+
+  /** Ends the pending offsets of a producer. Throws `ApiError` if the log refuses the marker. */
+  appendMarker(marker: TransactionMarker): void {
+    this.#runtime.append([{ type: 'marker', marker }]);
+  }
+
+  /** Whether a transaction may still change the offset of a partition. */
+  isPending(groupId: string, partition: TopicPartition): boolean {
+    const { latest, committed } = this.#runtime;
+    return [latest, committed].some(
+      ({ pending }) => pendingOf(pending, groupId, partition).length > 0,
+    );
+  }
+
+  /** Calls `listener` after each commit of the shard. The returned function removes it. */
+  onCommitted(listener: () => void): () => void {
+    return this.#runtime.onCommitted(listener);
+  }
+
+  /** As `list`, but it gives no offset that is pending: its reader would repeat what the transaction has done. */
+  listStable(groupId: string, asker?: OffsetsAsker): StableOffset[] {
+    const found = new Map<string, StableOffset>();
+    for (const each of this.list(groupId, asker)) found.set(partitionName(each.partition), each);
+    for (const { pending } of [this.#runtime.latest, this.#runtime.committed])
+      for (const [name, [first]] of pending.get(groupId) ?? [])
+        found.set(name, { partition: first!.partition, isPending: true });
+    return [...found.values()];
+  }
+
+  /** A producer that names no member is not checked, as its consumer may be in the group all the same (KIP-447). */
+  #checkInTransaction(groupId: string, request: CommitRequest): ProtocolError {
+    const { memberId, instanceId, generation } = request;
+    if (memberId === '' && instanceId === null && generation < 0) return Errors.NONE;
+    const error = this.#checkCommit(groupId, request);
+    // The member of this generation may commit. Who gets the partition waits for the outcome.
+    return error === Errors.REBALANCE_IN_PROGRESS ? Errors.NONE : error;
   }
 
   #checkCommit(groupId: string, request: CommitRequest): ProtocolError {
@@ -159,6 +220,7 @@ export class GroupOffsets {
         // A member may also join between two entries of the deletion.
         const isJoined = this.#classic.active(groupId)?.isAbandoned === false;
         if (isJoined || hasMembers(state, groupId)) throw new ApiError(Errors.NON_EMPTY_GROUP);
+        if (state.pending.has(groupId)) throw new ApiError(Errors.NON_EMPTY_GROUP);
         return withoutGroup(state, groupId);
       });
       return Errors.NONE;

@@ -40,6 +40,7 @@ export interface GroupUseCases {
   ): Promise<readonly ProtocolError[]>;
   readonly commitOffsets: GroupCoordinator['commit'];
   readonly fetchOffsets: GroupCoordinator['offsets'];
+  readonly fetchStableOffsets: GroupCoordinator['stableOffsets'];
   readonly deleteOffsets: GroupCoordinator['deleteOffsets'];
 }
 
@@ -52,7 +53,7 @@ const subscribe = (member: Pick<HeartbeatRequest, 'groupId' | 'subscribedTopicNa
 ];
 
 /** Runs those of the items whose topic the caller may read. */
-const onReadable = <Item extends TopicPartition | OffsetToCommit>(
+export const onReadable = <Item extends TopicPartition | OffsetToCommit>(
   context: Context,
   items: readonly Item[],
   run: (allowed: readonly Item[]) => Promise<readonly ProtocolError[]>,
@@ -126,6 +127,11 @@ export const groupUseCases: UseCaseTable<GroupUseCases> = {
     needs: describe,
     shows: ({ partition }) => onTopic('Describe', partition.topic),
     run: ({ groups }, ...args) => groups.offsets(...args),
+  },
+  fetchStableOffsets: {
+    needs: describe,
+    shows: ({ partition }) => onTopic('Describe', partition.topic),
+    run: ({ groups }, ...args) => groups.stableOffsets(...args),
   },
   deleteOffsets: {
     needs: (groupId) => [onGroup('Delete', groupId)],

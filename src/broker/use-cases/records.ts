@@ -1,5 +1,5 @@
 import { producerCommand } from '../../access/wording.ts';
-import { GROUPS_TOPIC } from '../../metadata/image.ts';
+import { GROUPS_TOPIC, TRANSACTIONS_TOPIC } from '../../metadata/image.ts';
 import { QUEUE_STATE_TOPIC } from '../../metadata/queues.ts';
 import { Errors } from '../../model/errors.ts';
 import { NO_LEADER_EPOCH, type ProducerId, type TopicId } from '../../model/ids.ts';
@@ -31,7 +31,7 @@ import {
   type ProduceOptions,
   type ProduceResult,
 } from '../produce.ts';
-import { onCluster, onGroup, onTopic, onTopicWithId } from './rights.ts';
+import { onCluster, onGroup, onTopic, onTopicWithId, onTransactionalId } from './rights.ts';
 import {
   allowedItems,
   type Context,
@@ -80,9 +80,12 @@ export const recordUseCases: UseCaseTable<RecordUseCases> = {
     run(context, items, options) {
       const { produce, meters, refusals } = context;
       const beganMs = meters.produceBegun(items);
+      const id = options.transaction?.transactionalId;
+      const ofId =
+        id === undefined ? undefined : refusalOf(context, [onTransactionalId('Write', id)]);
       return allowedItems(
         items,
-        byTopic(({ topic }) => refusalOf(context, [onTopic('Write', topic)])),
+        byTopic(({ topic }) => ofId ?? refusalOf(context, [onTopic('Write', topic)])),
         ({ error, detail }) => failedProduce(error, detail),
         (allowed) => produce.run(allowed, options),
       ).then((results) => {
@@ -169,10 +172,11 @@ export const recordUseCases: UseCaseTable<RecordUseCases> = {
     needs: (topic) => [onTopic('Delete', topic)],
     refused: ({ error, detail }) => refusedOffset(error, detail),
     changes: (topic, partition, before) => [{ topic, partition, before }],
-    run({ clock, groups, queues, lookup, logger }, topic, partition, before) {
+    run({ clock, groups, queues, transactions, lookup, logger }, topic, partition, before) {
       const deadlineMs = clock.monotonicMs() + DELETE_TIMEOUT_MS;
       const isRepair =
         (topic === GROUPS_TOPIC && groups.hasFailed(partition)) ||
+        (topic === TRANSACTIONS_TOPIC && transactions.hasFailed(partition)) ||
         (topic === QUEUE_STATE_TOPIC && queues.coordinator.hasFailed(partition));
       const deleted = deleteRecords(lookup, topic, partition, before, deadlineMs, isRepair);
       return orRefused(logger, 'delete records', deleted);

@@ -28,6 +28,12 @@ export const onGroup = (operation: Operation, name: string): Right => ({
   name,
 });
 
+export const onTransactionalId = (operation: Operation, name: string): Right => ({
+  operation,
+  resource: 'transactional-id',
+  name,
+});
+
 export const onCluster = (operation: Operation): Right => ({
   operation,
   resource: 'cluster',

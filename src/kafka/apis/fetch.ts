@@ -198,7 +198,7 @@ function questionsOf(
 
 function answerOf(
   partitionIndex: number,
-  { error, offsets, batches, leaderId, leaderEpoch, nearbyId }: FetchAnswer,
+  { error, offsets, batches, aborts = [], leaderId, leaderEpoch, nearbyId }: FetchAnswer,
   version: number,
   isCommitted: boolean,
 ): PartitionAnswer {
@@ -212,8 +212,7 @@ function answerOf(
     divergingEpoch: null,
     currentLeader: leaderId === -1 ? null : { leaderId, leaderEpoch },
     snapshotId: null,
-    // There are no transactions, so none was aborted.
-    abortedTransactions: isCommitted ? [] : null,
+    abortedTransactions: isCommitted ? aborts : null,
     preferredReadReplica: nearbyId ?? -1,
     records: withoutEmptyBatches(batches),
   };

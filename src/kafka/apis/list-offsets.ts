@@ -59,9 +59,11 @@ const OFFSET_NOT_AVAILABLE_SINCE = 5;
 /** Finds the start or the end of partitions, or the first record at or after a time. */
 export const listOffsets: Api = api(
   { key: 2, name: 'ListOffsets', versions: '1-10', flexible: '6+', request, response },
-  async ({ topics }, context) => ({
+  async ({ topics, isolationLevel }, context) => ({
     throttleTimeMs: 0,
-    topics: await mapPartitions(topics, (topic, question) => answer(topic, question, context)),
+    topics: await mapPartitions(topics, (topic, question) =>
+      answer(topic, question, isolationLevel, context),
+    ),
   }),
 );
 
@@ -76,6 +78,7 @@ const unanswered = (partitionIndex: number): PartitionAnswer => ({
 async function answer(
   topic: string,
   { partitionIndex, currentLeaderEpoch, timestamp }: Question,
+  isolationLevel: number,
   { broker, version }: RequestContext,
 ): Promise<PartitionAnswer> {
   const none = unanswered(partitionIndex);
@@ -84,6 +87,7 @@ async function answer(
   }
   const result = await broker.listOffset(topic, partitionIndex, specOf(timestamp), {
     leaderEpoch: currentLeaderEpoch,
+    isolation: isolationLevel === 1 ? 'read_committed' : 'read_uncommitted',
   });
   const { offset, timestampMs, leaderEpoch } = result;
   if (timestamp === LATEST_TIERED) return { ...none, errorCode: codeOf(errorOf(result, version)) };

@@ -1,9 +1,8 @@
-import type { Offset } from '../../model/ids.ts';
+import type { Offset, ProducerId } from '../../model/ids.ts';
 import type { BatchView } from '../../records/batch-view.ts';
 import { emptiedBatch, rebuildBatch } from '../../records/rebuild-batch.ts';
 import { RecordCursor, recordsOf } from '../../records/record-cursor.ts';
 import { MAX_DECOMPRESSED_BYTES } from '../../records/record-times.ts';
-import { latestTimestampOf } from '../format/latest-timestamp.ts';
 import type { OffsetMap } from './offset-map.ts';
 
 /** What one pass of compaction knows. */
@@ -25,6 +24,7 @@ export interface CleaningRules {
   readonly lastOffset: number;
   /** The last offsets of the batches whose headers must stay; see `DerivedState.pinnedBatches`. */
   readonly pinnedBatches: ReadonlySet<number>;
+  isAborted(batch: BatchView): boolean;
 }
 
 /** What takes the place of a batch. */
@@ -40,20 +40,40 @@ export interface CleanedBatch {
  *
  * A tombstone stays until the delete horizon of its batch. A horizon in the dirty part was set by
  * another replica and says nothing about this log, so the cleaner sets it again.
+ *
+ * Aborted records go. A transaction's marker stays while any of its batches does, be it an empty one: a replica that
+ * copies such a batch opens the transaction. After that the marker is a tombstone.
  */
 export class BatchCleaner {
   /** Every tombstone from this offset on is still there. */
   tombstonesFrom = 0;
+  /** The offsets of the markers that stay. */
+  readonly keptMarkers: Set<number> = new Set();
   readonly #rules: CleaningRules;
+  /** The producers of which a transactional batch has stayed since their last marker. */
+  readonly #unmarked = new Set<ProducerId>();
 
   constructor(rules: CleaningRules) {
     this.#rules = rules;
   }
 
-  /** Returns what stays of a batch; `null` if nothing does. Throws `CorruptError`. */
+  /** Returns what stays of a batch; `null` if nothing does. Batches come in order. Throws `CorruptError`. */
   clean(batch: BatchView): CleanedBatch | null {
+    if (batch.isControl) {
+      const isNeeded = this.#unmarked.delete(batch.producerId) || !batch.isTransactional;
+      const marker = this.#keepRecords(batch, isNeeded ? 'kept' : 'tombstones');
+      if (marker !== null) this.keptMarkers.add(batch.baseOffset);
+      return marker;
+    }
+    const kept = this.#rules.isAborted(batch) ? null : this.#keepRecords(batch, 'keyed');
+    const cleaned = kept ?? this.#emptied(batch);
+    if (cleaned !== null && batch.isTransactional) this.#unmarked.add(batch.producerId);
+    return cleaned;
+  }
+
+  /** @param kind whether newer records supersede those of the batch, they all stay, or they are all tombstones */
+  #keepRecords(batch: BatchView, kind: 'keyed' | 'kept' | 'tombstones'): CleanedBatch | null {
     const { firstDirtyOffset, endOffset, nowMs, deleteHorizonMs } = this.#rules;
-    if (batch.isControl) return { bytes: batch.bytes, latestMs: latestTimestampOf(batch) };
     const records = recordsOf(batch, MAX_DECOMPRESSED_BYTES);
     const isDirty = batch.lastOffset >= firstDirtyOffset;
     const ownHorizonMs = isDirty ? -1 : batch.deleteHorizonMs;
@@ -63,13 +83,16 @@ export class BatchCleaner {
     let latestMs = -1;
     let hasTombstone = false;
     while (cursor.advance()) {
-      const stays = this.#stays(cursor, isOverdue);
+      const stays =
+        kind === 'keyed'
+          ? this.#stays(cursor, isOverdue)
+          : kind === 'kept' || this.#tombstoneStays(cursor.offset, isOverdue);
       isKept.push(stays);
       if (!stays) continue;
       latestMs = Math.max(latestMs, cursor.timestamp);
-      hasTombstone ||= !cursor.hasValue;
+      hasTombstone ||= kind === 'tombstones' || !cursor.hasValue;
     }
-    if (!isKept.includes(true)) return this.#emptied(batch);
+    if (!isKept.includes(true)) return null;
     const isClean = batch.lastOffset < endOffset;
     const horizonMs = hasTombstone && ownHorizonMs < 0 && isClean ? deleteHorizonMs : ownHorizonMs;
     const isSame = !isKept.includes(false) && horizonMs === batch.deleteHorizonMs;
@@ -87,11 +110,15 @@ export class BatchCleaner {
   }
 
   #stays(cursor: RecordCursor, isOverdue: boolean): boolean {
-    const { newestOffsets, endOffset, lastOffset } = this.#rules;
+    const { newestOffsets, endOffset } = this.#rules;
     const { offset, key } = cursor;
     if (offset >= endOffset || key === null) return true;
     if (newestOffsets.newest(key) > offset) return false;
-    if (cursor.hasValue || !isOverdue || offset === lastOffset) return true;
+    return cursor.hasValue || this.#tombstoneStays(offset, isOverdue);
+  }
+
+  #tombstoneStays(offset: number, isOverdue: boolean): boolean {
+    if (!isOverdue || offset === this.#rules.lastOffset) return true;
     this.tombstonesFrom = Math.max(this.tombstonesFrom, offset + 1);
     return false;
   }

@@ -9,6 +9,7 @@ import type { HashSeed } from '../format/key-hash.ts';
 import { DamagedError, SegmentSurvey } from '../format/segment-survey.ts';
 import type { LogShared } from '../log-shared.ts';
 import type { LogState } from '../log-state.ts';
+import type { AbortedBatches } from '../read/aborted-batches.ts';
 import { Segment } from '../segment/segment.ts';
 import { commitSwap, finishSwap, temporaryName } from '../segment/segment-swap.ts';
 import type { TopicLogConfig } from '../topic-config.ts';
@@ -87,6 +88,7 @@ export class CompactionPass {
   readonly #config: TopicLogConfig;
   readonly #context: CleaningContext;
   readonly #generation: number;
+  readonly #aborted: AbortedBatches;
   #turnBeganMs = 0;
   #readBytes = 0;
   #writtenBytes = 0;
@@ -108,6 +110,7 @@ export class CompactionPass {
     this.#config = config;
     this.#context = context;
     this.#generation = log.state.generation;
+    this.#aborted = log.state.abortedBatches;
   }
 
   /**
@@ -134,11 +137,13 @@ export class CompactionPass {
         : Math.min(this.#shared.clock.wallMs() + deleteRetentionMs, MAX_HORIZON_MS),
       lastOffset: state.active!.baseOffset - 1,
       pinnedBatches: state.derived.pinnedBatches(),
+      isAborted: (batch) => this.#aborted.has(batch),
     });
     const isIdle = this.#isErasing && newestOffsets.size === 0;
     const isDone = isIdle ? !this.#isOver : await this.#rewrite(cleaner, endOffset);
     if (isDone) {
       state.firstDirtyOffset = endOffset;
+      if (!this.#isErasing) state.forgetAborts(endOffset, cleaner.keptMarkers);
       this.#lane.checkpointed();
     }
     return { isDone, readBytes: this.#readBytes, writtenBytes: this.#writtenBytes };
@@ -177,8 +182,7 @@ export class CompactionPass {
    * no room; `null` if there is for all. Throws `CorruptError`.
    */
   async #addKeys(map: OffsetMap, batch: BatchView, from: Offset): Promise<Offset | null> {
-    // A transaction may be aborted, and then its records supersede nothing.
-    if (batch.isControl || batch.isTransactional) return null;
+    if (batch.isControl || this.#aborted.has(batch)) return null;
     const cursor = new RecordCursor(batch, { maxDecompressedBytes: MAX_DECOMPRESSED_BYTES });
     for (let count = 1; cursor.advance(); count++) {
       const { offset: at, key } = cursor;

@@ -41,8 +41,8 @@ const bytesOf = (segments: readonly Segment[]): number =>
   segments.reduce((sum, { sizeInBytes }) => sum + sizeInBytes, 0);
 
 /**
- * Finds what may be compacted of a log: closed segments whose records are all below the high
- * watermark and old enough. `null` if there is nothing.
+ * Finds what may be compacted of a log: closed segments whose records are all below the last
+ * stable offset and old enough. `null` if there is nothing.
  */
 export async function findDirtyPart(
   state: LogState,
@@ -50,7 +50,7 @@ export async function findDirtyPart(
   nowMs: number,
   readers: SegmentReaders,
 ): Promise<DirtyPart | null> {
-  const { firstDirtyOffset, durable, highWatermark } = state;
+  const { firstDirtyOffset, durable, lastStableOffset } = state;
   const { minCompactionLagMs, maxCompactionLagMs, indexIntervalBytes } = config;
   let firstDirty: Segment | undefined;
   let endOffset = firstDirtyOffset;
@@ -59,7 +59,7 @@ export async function findDirtyPart(
   for (const segment of [...state.segments]) {
     // A segment may be replaced only after the checkpoint has moved past it.
     const isClosed = segment.isFinished && segment.endOffset <= (durable?.segmentBase ?? 0);
-    if (!isClosed || segment.endOffset > highWatermark) break;
+    if (!isClosed || segment.endOffset > lastStableOffset) break;
     if (segment.endOffset <= firstDirtyOffset) {
       cleanBytes += segment.sizeInBytes;
       continue;

@@ -18,6 +18,8 @@ export interface DerivedState {
   apply(batch: BatchView, nowMs: number): void;
   /** Encodes the state after the last batch that was applied. */
   snapshot(): Snapshot;
+  /** The last snapshot stands at the base offset of a new segment, and stays as long as that segment. */
+  rolled?(): void;
   /** Restores the newest readable snapshot in the range. Recovery then applies the later batches. */
   load(range: SnapshotRange): Promise<Loaded>;
   /** Forgets the batches that a truncation has removed. The state may be read meanwhile. */

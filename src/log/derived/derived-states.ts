@@ -72,6 +72,10 @@ export class DerivedStates {
     return this.#states.flatMap((state) => state.snapshot());
   }
 
+  rolled(): void {
+    for (const state of this.#states) state.rolled?.();
+  }
+
   async load(range: SnapshotRange): Promise<Replay> {
     const loaded: (Loaded & { readonly state: DerivedState })[] = [];
     for (const state of this.#states) loaded.push({ ...(await state.load(range)), state });

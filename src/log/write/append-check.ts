@@ -9,6 +9,9 @@ import { MAX_DECOMPRESSED_BYTES } from '../../records/record-times.ts';
 import { checkClientBatch } from '../../records/validate-batch.ts';
 import { hasVersions, isCompacted, type TopicLogConfig } from '../topic-config.ts';
 
+/** See `AppendOrigin`. */
+export type LedOrigin = 'client' | 'transaction' | 'coordinator';
+
 /**
  * Returns why this broker, as the leader, may not append the batches; `null` if it may.
  * `admitBatches` checks their producers.
@@ -16,7 +19,7 @@ import { hasVersions, isCompacted, type TopicLogConfig } from '../topic-config.t
 export function checkLedBatches(
   batches: readonly BatchView[],
   config: TopicLogConfig,
-  origin: 'client' | 'coordinator',
+  origin: LedOrigin,
   nowMs: number,
 ): Refusal | null {
   const isAppendTime = config.messageTimestampType === 'LogAppendTime';
@@ -35,6 +38,8 @@ export function checkLedBatches(
     if (refusal !== null) return refusal;
     if (needsKeys && !isMarker && !hasAllKeys(batch)) return isKeyed ? NO_INDEXED_KEY : NO_KEY;
     if (isKeyed && batch.isTransactional) return NO_TRANSACTIONS;
+    if (origin === 'client' && batch.isTransactional) return NO_COORDINATOR;
+    if (origin === 'transaction' && !isSameTransaction(batch, batches[0]!)) return MIXED;
   }
   if (bytes > config.segmentBytes) {
     const detail = `the append has ${bytes} bytes, a segment takes ${config.segmentBytes}`;
@@ -84,6 +89,21 @@ const NO_TRANSACTIONS: Refusal = {
   error: Errors.INVALID_RECORD,
   detail: 'a topic with key.index takes no transactional batches',
 };
+
+const NO_COORDINATOR: Refusal = {
+  error: Errors.INVALID_TXN_STATE,
+  detail: 'the batch is transactional, and its request names no transactional id',
+};
+
+const MIXED: Refusal = {
+  error: Errors.INVALID_RECORD,
+  detail: 'the batches for one partition must all belong to the same transaction',
+};
+
+const isSameTransaction = (batch: BatchView, first: BatchView): boolean =>
+  batch.isTransactional &&
+  batch.producerId === first.producerId &&
+  batch.producerEpoch === first.producerEpoch;
 
 /** The records were read before, so none is malformed. */
 function hasAllKeys(batch: BatchView): boolean {

@@ -4,24 +4,29 @@ import { type LeaderEpoch, type Offset, offset } from '../../model/ids.ts';
 import type { Refused } from '../../model/refusal.ts';
 import type { BatchView } from '../../records/batch-view.ts';
 import { refusalOfCorrupt, splitBatches } from '../../records/validate-batch.ts';
-import { admitBatches, type Repetition } from '../derived/producers/producer-admission.ts';
+import {
+  admitBatches,
+  admitCoordinated,
+  type Repetition,
+} from '../derived/producers/producer-admission.ts';
 import { latestTimestampOf } from '../format/latest-timestamp.ts';
 import type { LogShared } from '../log-shared.ts';
 import type { LogState } from '../log-state.ts';
 import { Segment } from '../segment/segment.ts';
 import type { TopicLogConfig } from '../topic-config.ts';
-import { checkFollowedBatches, checkLedBatches } from './append-check.ts';
+import { checkFollowedBatches, checkLedBatches, type LedOrigin } from './append-check.ts';
 
 /**
  * Where appended batches come from.
  *
- * - `client`, `coordinator`: this broker is the leader and assigns the offsets. Only a coordinator
- * may write control batches.
+ * - `client`, `transaction`, `coordinator`: this broker is the leader and assigns the offsets. With
+ * `transaction` the caller vouches that a coordinator knows the transaction of the first batch. Only a
+ * coordinator may write control batches.
  * - `leader`: this broker is a follower and keeps the offsets and epochs of the batches.
  * - `leader-of-old`: the same, for batches that were stored before leaders checked headers. The
  * times in those headers are only claims of clients.
  */
-export type AppendOrigin = 'client' | 'coordinator' | 'leader' | 'leader-of-old';
+export type AppendOrigin = LedOrigin | 'leader' | 'leader-of-old';
 
 export interface Appended {
   readonly ok: true;
@@ -77,11 +82,12 @@ export class LogAppender {
   closeActive(): void {
     const state = this.#state;
     state.active!.snapshotAtEnd = state.derived.snapshot();
+    state.derived.rolled();
     state.segments.push(new Segment(this.#folder, state.logEndOffset));
     state.bytesSinceSnapshot = 0;
   }
 
-  #lead(appending: Appending, epoch: LeaderEpoch, origin: 'client' | 'coordinator'): AppendOutcome {
+  #lead(appending: Appending, epoch: LeaderEpoch, origin: LedOrigin): AppendOutcome {
     const { batches, config } = appending;
     const state = this.#state;
     const nowMs = this.#shared.clock.wallMs();
@@ -93,7 +99,10 @@ export class LogAppender {
     }
     const isAppendTime = config.messageTimestampType === 'LogAppendTime';
     if (isAppendTime) for (const batch of batches) batch.setLogAppendTime(nowMs);
-    const verdict = admitBatches(state.producers, batches, state.logEndOffset, nowMs);
+    const verdict =
+      origin === 'coordinator'
+        ? admitCoordinated(state.producers, batches)
+        : admitBatches(state.producers, batches, state.logEndOffset, nowMs);
     if (verdict !== null) {
       return 'error' in verdict ? { ok: false, ...verdict } : repeated(verdict, isAppendTime);
     }

@@ -215,6 +215,7 @@ export class LogTrimmer {
     const removed = this.#takeBeforeStart();
     if (removed.length === 0) return;
     const first = state.segments[0]!.baseOffset;
+    state.forgetAborts(first);
     if (state.durable !== null && state.durable.segmentBase < first) {
       state.durable = { endOffset: first, segmentBase: first, position: 0 };
     }

@@ -72,6 +72,7 @@ export const produceRequestCodec: MessageCodec<ProduceRequest> = {
     let correlationId = 0;
     let acks = 0;
     let timeoutMs = 0;
+    let transactionalId = '';
     const partitions: ProducePartition[] = [];
     while (reader.hasMore) {
       const tag = reader.tag();
@@ -79,9 +80,16 @@ export const produceRequestCodec: MessageCodec<ProduceRequest> = {
       else if (tag === integerTag(2)) acks = reader.int32();
       else if (tag === integerTag(3)) timeoutMs = reader.int32();
       else if (tag === bytesTag(4)) add(partitions, readProducePartition(reader));
+      else if (tag === bytesTag(5)) transactionalId = reader.text();
       else reader.skip(tag);
     }
-    return { correlationId, acks: acks as Acks, timeoutMs, partitions };
+    return {
+      correlationId,
+      acks: acks as Acks,
+      timeoutMs,
+      partitions,
+      transactionalId: transactionalId || undefined,
+    };
   },
 };
 
@@ -90,7 +98,8 @@ function writeProduceRequest(message: ProduceRequest, sharedFromBytes: number): 
   let size =
     integerFieldSize(message.correlationId) +
     integerFieldSize(message.acks) +
-    integerFieldSize(message.timeoutMs);
+    integerFieldSize(message.timeoutMs) +
+    textFieldSize(message.transactionalId ?? '');
   for (const partition of message.partitions) {
     size += entrySize(sizes, producePartitionSize(partition));
     if (partition.records.length >= sharedFromBytes) size -= partition.records.length;
@@ -113,6 +122,7 @@ function writeProduceRequest(message: ProduceRequest, sharedFromBytes: number): 
     }
     writePlainRecords(writer, 5, partition.plainRecords);
   }
+  writer.textField(5, message.transactionalId ?? '');
   return writer;
 }
 

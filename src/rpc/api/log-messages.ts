@@ -35,6 +35,8 @@ export interface ProduceRequest {
   readonly acks: Acks;
   readonly timeoutMs: number;
   readonly partitions: readonly ProducePartition[];
+  /** Missing for a request outside transactions. */
+  readonly transactionalId?: string | undefined;
 }
 
 export interface ProducePartition {

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { ByteWriter } from '../../../src/codec/writer.ts';
+import { writeString } from '../../../src/coordinator/record-strings.ts';
 import { assignedPartitions, subscribedTopics } from '../../../src/group/consumer-protocol.ts';
-import { writeString } from '../../../src/group/record-strings.ts';
 
 const bytesOf = (write) => {
   const out = new ByteWriter();

@@ -1,5 +1,5 @@
 import { ByteWriter } from '../../../src/codec/writer.ts';
-import { writeString } from '../../../src/group/record-strings.ts';
+import { writeString } from '../../../src/coordinator/record-strings.ts';
 
 /** Version 3 of a consumer's subscription to topic `t`. */
 export function subscription(owned = [], rack = null) {

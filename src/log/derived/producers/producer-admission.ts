@@ -29,7 +29,7 @@ export function admitBatches(
   let admitted = 0;
   let at = baseOffset;
   for (const batch of batches) {
-    const verdict = checkBatch(states, batch, nowMs);
+    const verdict = batch.hasProducer ? states.check(batch, nowMs) : null;
     if (verdict === null) {
       admitted++;
       if (copies !== null) states.apply(batch, nowMs, at);
@@ -49,16 +49,15 @@ export function admitBatches(
   return { error: Errors.OUT_OF_ORDER_SEQUENCE_NUMBER, detail };
 }
 
-function checkBatch(
+/** A coordinator never repeats a batch, so its batches have no sequences to check. */
+export function admitCoordinated(
   states: ProducerStates,
-  batch: BatchView,
-  nowMs: number,
-): RememberedBatch | Refusal | null {
-  if (!batch.hasProducer) return null;
-  if (!batch.isControl) return states.check(batch, nowMs);
-  const epoch = states.get(batch.producerId)?.epoch ?? -1;
-  if (batch.producerEpoch < epoch) {
-    const detail = `producer ${batch.producerId} has epoch ${epoch} here, the marker has ${batch.producerEpoch}`;
+  batches: readonly BatchView[],
+): Refusal | null {
+  for (const batch of batches) {
+    const epoch = states.get(batch.producerId)?.epoch ?? -1;
+    if (!batch.hasProducer || batch.producerEpoch >= epoch) continue;
+    const detail = `producer ${batch.producerId} has epoch ${epoch} here, the batch has ${batch.producerEpoch}`;
     return { error: Errors.INVALID_PRODUCER_EPOCH, detail };
   }
   return null;

@@ -3,6 +3,7 @@ import { ByteReader, CorruptError, corruptIfBroken } from '../../../codec/reader
 import { ByteWriter } from '../../../codec/writer.ts';
 import { offset, producerId } from '../../../model/ids.ts';
 import { decodeChecked, encodeChecked } from '../../format/checked-file.ts';
+import type { Abort } from './abort-list.ts';
 import {
   firstOffsetOf,
   type ProducerState,
@@ -24,13 +25,19 @@ import {
  *     count i32 | per producer: producer id i64 | epoch i16 | coordinator epoch i32 |
  *     first offset of the open transaction i64 | last append i64 | batches i8 | per batch:
  *     last sequence i32 | last offset i64 | offset delta i32 | timestamp i64
+ *
+ * Version 2, which only a log with aborted transactions writes, goes on with
+ *
+ *     offset of the snapshot with the earlier aborts i64 (-1: none) | count i32 | per abort:
+ *     producer id i64 | first offset i64 | marker offset i64
  */
 const KAFKA_VERSION = 1;
 const KAFKA_ENTRY_BYTES = 46;
 const KAFKA_CRC_END = 6;
 
 const OWN_MAGIC = 0x56_52_56_50; // "VRVP"
-const OWN_VERSION = 1;
+const OWN_VERSION = 2;
+const ABORT_BYTES = 24;
 const OWN_ENTRY_BYTES = 31;
 const BATCH_BYTES = 24;
 
@@ -40,9 +47,25 @@ export interface ProducerSnapshot {
   readonly own: Uint8Array;
 }
 
-export function encodeProducers(states: Iterable<ProducerState>): ProducerSnapshot {
+/** The aborts in one `.producers` file. */
+export interface SavedAborts {
+  /** The snapshot at this offset has the aborts before it; -1 if this one has all. */
+  readonly earlierAt: number;
+  readonly aborts: readonly Abort[];
+}
+
+export interface SavedProducers extends SavedAborts {
+  readonly states: ProducerState[];
+}
+
+export const NO_ABORTS: SavedAborts = { earlierAt: -1, aborts: [] };
+
+export function encodeProducers(
+  states: Iterable<ProducerState>,
+  aborts: SavedAborts = NO_ABORTS,
+): ProducerSnapshot {
   const all = [...states];
-  return { kafka: encodeKafka(all), own: encodeOwn(all) };
+  return { kafka: encodeKafka(all), own: encodeOwn(all, aborts) };
 }
 
 function encodeKafka(states: readonly ProducerState[]): Uint8Array {
@@ -67,7 +90,10 @@ function encodeKafka(states: readonly ProducerState[]): Uint8Array {
   return bytes;
 }
 
-function encodeOwn(states: readonly ProducerState[]): Uint8Array {
+function encodeOwn(
+  states: readonly ProducerState[],
+  { earlierAt, aborts }: SavedAborts,
+): Uint8Array {
   const out = new ByteWriter(4 + states.length * (OWN_ENTRY_BYTES + 5 * BATCH_BYTES));
   out.int32(states.length);
   for (const state of states) {
@@ -84,16 +110,37 @@ function encodeOwn(states: readonly ProducerState[]): Uint8Array {
       out.int64(batch.timestampMs);
     }
   }
+  if (earlierAt < 0 && aborts.length === 0) return encodeChecked(OWN_MAGIC, 1, out.toBytes());
+  out.int64(earlierAt);
+  out.int32(aborts.length);
+  for (const abort of aborts) {
+    out.int64(abort.producerId);
+    out.int64(abort.firstOffset);
+    out.int64(abort.markerOffset);
+  }
   return encodeChecked(OWN_MAGIC, OWN_VERSION, out.toBytes());
 }
 
 /** Decodes a `.producers` file. Throws `CorruptError`. */
-export function decodeOwnProducers(bytes: Uint8Array): ProducerState[] {
+export function decodeOwnProducers(bytes: Uint8Array): SavedProducers {
   const reader = decodeChecked(OWN_MAGIC, OWN_VERSION, bytes);
   const count = reader.count(reader.int32(), OWN_ENTRY_BYTES);
   const states: ProducerState[] = [];
   for (let i = 0; i < count; i++) states.push(corruptIfBroken(() => decodeOwnProducer(reader)));
-  return states;
+  return {
+    states,
+    ...(reader.remaining === 0 ? NO_ABORTS : corruptIfBroken(() => decodeAborts(reader))),
+  };
+}
+
+function decodeAborts(reader: ByteReader): SavedAborts {
+  const earlierAt = reader.int64();
+  const aborts = Array.from({ length: reader.count(reader.int32(), ABORT_BYTES) }, () => ({
+    producerId: producerId(reader.int64()),
+    firstOffset: offset(reader.int64()),
+    markerOffset: offset(reader.int64()),
+  }));
+  return { earlierAt, aborts };
 }
 
 function decodeOwnProducer(reader: ByteReader): ProducerState {

@@ -45,6 +45,14 @@ export interface ProducerState {
    * timestamps of records, a producer that copies old data would expire at once.
    */
   lastAppendMs: number;
+  /** Its last marker, if this process wrote it as the leader. It is in no snapshot. */
+  ledMarker?: LedMarker | undefined;
+}
+
+export interface LedMarker {
+  readonly offset: Offset;
+  /** Where the decision that the marker carries out stands in the log of its coordinator. */
+  readonly decisionOffset: number;
 }
 
 /** The header fields of a batch that the checks need. */
@@ -99,6 +107,11 @@ export class ProducerStates {
       const detail = `producer ${state.id} has epoch ${state.epoch} here, the batch has ${batch.producerEpoch}`;
       return { error: Errors.INVALID_PRODUCER_EPOCH, detail };
     }
+    // A plain batch of a newer epoch would also fence the marker that ends the transaction.
+    if (state.currentTxnFirstOffset >= 0 && !batch.isTransactional) {
+      const detail = `producer ${state.id} has an open transaction, the batch is not part of one`;
+      return { error: Errors.INVALID_TXN_STATE, detail };
+    }
     if (batch.producerEpoch > state.epoch) {
       if (batch.baseSequence === 0) return null;
       const detail = `producer ${state.id} begins epoch ${batch.producerEpoch} with sequence ${batch.baseSequence}, it must begin with 0`;
@@ -114,10 +127,6 @@ export class ProducerStates {
     if (batch.baseSequence !== expected) {
       const detail = `producer ${state.id} sent sequence ${batch.baseSequence}, the next is ${expected}`;
       return { error: Errors.OUT_OF_ORDER_SEQUENCE_NUMBER, detail };
-    }
-    if (state.currentTxnFirstOffset >= 0 && !batch.isTransactional) {
-      const detail = `producer ${state.id} has an open transaction, the batch is not part of one`;
-      return { error: Errors.INVALID_TXN_STATE, detail };
     }
     return null;
   }
@@ -165,6 +174,7 @@ export class ProducerStates {
     const state = this.#open(batch.producerId, batch.producerEpoch, nowMs);
     state.currentTxnFirstOffset = -1;
     state.coordinatorEpoch = coordinatorEpoch;
+    state.ledMarker = undefined;
   }
 
   /** Restores a saved state. States must be restored in the order of their last appends. */

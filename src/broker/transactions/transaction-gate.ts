@@ -1,0 +1,144 @@
+import { ApiError, Errors } from '../../model/errors.ts';
+import { type ProducerId, partitionName } from '../../model/ids.ts';
+import type { Refusal } from '../../model/refusal.ts';
+import type { Partition } from '../../replication/partition.ts';
+import type {
+  EnlistedPartition,
+  EnlistRequest,
+  EnlistResponse,
+} from '../../rpc/generated/varve/internal/v1/transaction_peer.ts';
+import type { Background } from '../../telemetry/background.ts';
+import type { ProducerEpoch } from '../../transaction/transaction-state.ts';
+import { compareLastMarker } from './marker-writer.ts';
+
+/** How a request takes part in a transaction. */
+export interface TransactionTerms {
+  readonly transactionalId: string;
+  /** In the second protocol a write adds its partition to the transaction. In the first the client has done that. */
+  readonly adds: boolean;
+}
+
+export type TransactionClaim = TransactionTerms & ProducerEpoch;
+
+/** Must append in the same turn if there is no refusal. A retriable refusal means that nothing is known yet. */
+export type Proceed = (refusal: Refusal | null) => void;
+
+interface Write {
+  readonly claim: TransactionClaim;
+  readonly proceed: Proceed;
+}
+
+/** More void answers than this come from a coordinator that has been deposed. The client then tries again. */
+const MAX_QUESTIONS = 3;
+
+/**
+ * Lets a transactional write into a partition only if a marker will follow it. Otherwise it would hold the readers
+ * of committed records back for ever. So the first write of a transaction waits for the word of the coordinator, and
+ * the producer's later writes wait behind it, in order.
+ */
+export class TransactionGate {
+  readonly #enlist: (request: EnlistRequest) => Promise<EnlistResponse>;
+  readonly #background: Background;
+  readonly #waiting = new WeakMap<Partition, Map<ProducerId, Write[]>>();
+  /** The questions that have not left yet. The partitions of one request share one. */
+  readonly #gathered = new Map<
+    string,
+    { readonly partitions: EnlistedPartition[]; readonly answer: Promise<EnlistResponse> }
+  >();
+
+  constructor(enlist: (request: EnlistRequest) => Promise<EnlistResponse>, background: Background) {
+    this.#enlist = enlist;
+    this.#background = background;
+  }
+
+  /** Calls `proceed` once; at once if the transaction is open in the partition. */
+  admit(partition: Partition, claim: TransactionClaim, proceed: Proceed): void {
+    const { producerId } = claim;
+    const byProducer = this.#waiting.get(partition) ?? new Map<ProducerId, Write[]>();
+    const line = byProducer.get(producerId);
+    if (line !== undefined) line.push({ claim, proceed });
+    else if (isOpen(partition, claim)) proceed(null);
+    else {
+      const writes = [{ claim, proceed }];
+      this.#waiting.set(partition, byProducer.set(producerId, writes));
+      this.#background(
+        'admit a transaction',
+        this.#serve(partition, writes, () => byProducer.delete(producerId)),
+      );
+    }
+  }
+
+  async #serve(partition: Partition, line: Write[], onEmpty: () => void): Promise<void> {
+    try {
+      for (let questions = 1; line.length > 0; ) {
+        const { claim } = line[0]!;
+        let refusal: Refusal | null = null;
+        if (!isOpen(partition, claim)) {
+          const { leader } = partition;
+          const answer = await this.#ask(partition, claim);
+          // Meanwhile the transaction may have ended here, or under another leader.
+          const isVoid =
+            !('error' in answer) &&
+            (partition.leader !== leader ||
+              compareLastMarker(partition.log.producer(claim.producerId), answer) >= 0);
+          if (isVoid && questions++ < MAX_QUESTIONS) continue;
+          refusal = 'error' in answer ? answer : isVoid ? VOID : refusalOfOlder(partition, claim);
+        }
+        questions = 1;
+        // The writes behind a refused one must not overtake its repetition.
+        do line.shift()!.proceed(refusal);
+        while (refusal !== null && line[0]?.claim.producerEpoch === claim.producerEpoch);
+      }
+    } finally {
+      onEmpty();
+      // Only an unexpected error leaves some.
+      for (const { proceed } of line) proceed(UNEXPECTED);
+    }
+  }
+
+  async #ask(partition: Partition, claim: TransactionClaim): Promise<EnlistResponse | Refusal> {
+    const { transactionalId, producerId, producerEpoch, adds } = claim;
+    const key = `${producerId} ${producerEpoch} ${adds} ${transactionalId}`;
+    let question = this.#gathered.get(key);
+    if (question === undefined) {
+      const partitions: EnlistedPartition[] = [];
+      const answer = Promise.resolve().then(() => {
+        this.#gathered.delete(key);
+        return this.#enlist({ transactionalId, producerId, producerEpoch, adds, partitions });
+      });
+      question = { partitions, answer };
+      this.#gathered.set(key, question);
+    }
+    question.partitions.push({ ...partition.topicPartition, topicId: partition.topicId });
+    try {
+      return await question.answer;
+    } catch (error) {
+      if (!(error instanceof ApiError)) throw error;
+      return { error: error.error, detail: error.message };
+    }
+  }
+}
+
+const isOpen = ({ log }: Partition, { producerId, producerEpoch }: ProducerEpoch): boolean =>
+  log.openTransaction(producerId)?.producerEpoch === producerEpoch;
+
+/** One marker would end both transactions with the same outcome. It happens after the loss of a marker or a decision. */
+function refusalOfOlder(
+  { log, topicPartition }: Partition,
+  { producerId }: ProducerEpoch,
+): Refusal | null {
+  const open = log.openTransaction(producerId);
+  if (open === undefined) return null;
+  const detail = `producer ${producerId} still has a transaction of epoch ${open.producerEpoch} open in ${partitionName(topicPartition)}`;
+  return { error: Errors.TRANSACTION_ABORTABLE, detail };
+}
+
+const VOID: Refusal = {
+  error: Errors.COORDINATOR_NOT_AVAILABLE,
+  detail: 'the answers of the transaction coordinator are out of date',
+};
+
+const UNEXPECTED: Refusal = {
+  error: Errors.UNKNOWN_SERVER_ERROR,
+  detail: Errors.UNKNOWN_SERVER_ERROR.message,
+};

@@ -1,0 +1,303 @@
+import type { CoordinatorRuntime } from '../../coordinator/coordinator-runtime.ts';
+import type { KeyedBytes } from '../../coordinator/partition-log.ts';
+import type { PartitionedShard } from '../../coordinator/partition-shard.ts';
+import { rethrow } from '../../coordinator/shard-errors.ts';
+import { delay } from '../../env/abortable.ts';
+import type { Clock, Timer, Timers } from '../../env/ports.ts';
+import { ApiError, Errors } from '../../model/errors.ts';
+import type { ProducerId } from '../../model/ids.ts';
+import type { EnlistResponse } from '../../rpc/generated/varve/internal/v1/transaction_peer.ts';
+import type { Background } from '../../telemetry/background.ts';
+import type { Logger } from '../../telemetry/logger.ts';
+import {
+  decodeTransactionRecord,
+  encodeTransactionRecord,
+} from '../../transaction/transaction-record-codec.ts';
+import {
+  abortTransaction,
+  completeTransaction,
+  type EndRequest,
+  type EnlistedPartition,
+  endTransaction,
+  enlist,
+  initTransactions,
+  isExhausted,
+  isExpired,
+  type Moment,
+  ownerOf,
+  timeLeftMs,
+} from '../../transaction/transaction-rules.ts';
+import {
+  isEnding,
+  noTransactions,
+  type ProducerEpoch,
+  replayTransaction,
+  type StoredTransaction,
+  type Transaction,
+  type TransactionRecord,
+  type Transactions,
+} from '../../transaction/transaction-state.ts';
+import type { MarkerSender } from './marker-sender.ts';
+
+export const transactionShard: PartitionedShard<Transactions, TransactionRecord> = {
+  initial: noTransactions,
+  replay: replayTransaction,
+  encode: encodeTransactionRecord,
+  decode: decodeTransactionRecord,
+};
+
+/** How long a request waits for the markers of the previous transaction. Clients back off for longer than that takes. */
+const ENDING_PATIENCE_MS = 1_000;
+const RETRY_MS = 100;
+/** Most transactional ids of one shard. Each takes about 500 bytes of memory. */
+export const MAX_IDS = 200_000;
+const SWEEP_MS = 60_000;
+const EXPIRED_AT_A_TIME = 500;
+const SWEPT_PER_TURN = 10_000;
+
+export interface TransactionShardParts {
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly logger: Logger;
+  readonly background: Background;
+  readonly markers: Pick<MarkerSender, 'send'>;
+  /** The leader epoch of the shard's partition. */
+  readonly coordinatorEpoch: number;
+  readonly idExpirationMs: number;
+  nextProducerId(): Promise<ProducerId>;
+}
+
+type Decide = (known: Transaction | undefined, moment: Moment) => Transaction;
+
+/**
+ * The transactional ids of one partition of `__transaction_state`, for as long as this broker coordinates them.
+ * Markers and time-outs follow from the committed state alone, so a new coordinator goes on where the last one was.
+ * Its methods throw `ApiError`.
+ */
+export class TransactionShard {
+  readonly #runtime: CoordinatorRuntime<Transactions, TransactionRecord, KeyedBytes>;
+  readonly #parts: TransactionShardParts;
+  readonly #ended = new AbortController();
+  readonly #timeouts = new Map<string, Timer>();
+  /** The requests that wait until the transaction of an id is complete. */
+  readonly #waiting = new Map<string, Set<() => void>>();
+
+  constructor(
+    runtime: CoordinatorRuntime<Transactions, TransactionRecord, KeyedBytes>,
+    parts: TransactionShardParts,
+  ) {
+    this.#runtime = runtime;
+    this.#parts = parts;
+    for (const [id, transaction] of runtime.committed) this.#follow(id, undefined, transaction);
+    runtime.onCommitted((before, after) =>
+      after.forEachChange(before, (id, old, now) => this.#follow(id, old, now)),
+    );
+    this.#run('expire transactional ids', () => this.#sweep());
+  }
+
+  get committed(): Transactions {
+    return this.#runtime.committed;
+  }
+
+  end(): void {
+    this.#ended.abort(new ApiError(Errors.NOT_COORDINATOR));
+    for (const timer of this.#timeouts.values()) timer.cancel();
+    for (const id of this.#waiting.keys()) this.#wake(id);
+  }
+
+  async init(id: string, claim: ProducerEpoch | null, timeoutMs: number): Promise<ProducerEpoch> {
+    const init: Decide = (known, moment) => {
+      if (known === undefined && this.#runtime.latest.size >= MAX_IDS) throw tooManyIds();
+      return initTransactions(known, claim, timeoutMs, moment);
+    };
+    for (;;) {
+      await this.#whenComplete(id);
+      const { next } = await this.#write(id, init, { creates: true });
+      if (next.status === 'Empty') return ownerOf(next);
+    }
+  }
+
+  async enlist(
+    id: string,
+    claim: ProducerEpoch,
+    asked: { readonly partitions: readonly EnlistedPartition[]; readonly adds: boolean },
+  ): Promise<EnlistResponse> {
+    await this.#whenComplete(id);
+    const { offset } = await this.#write(id, (known, { nowMs }) =>
+      enlist(known, claim, asked, nowMs),
+    );
+    return { coordinatorEpoch: this.#parts.coordinatorEpoch, offset };
+  }
+
+  /** Answers when the decision is committed, with the epoch of the next transaction. */
+  async endTransaction(id: string, request: EndRequest): Promise<ProducerEpoch> {
+    await this.#whenComplete(id);
+    const { next } = await this.#write(id, (known, moment) =>
+      endTransaction(known, request, moment),
+    );
+    return ownerOf(next);
+  }
+
+  /**
+   * Returns false if the id has no ongoing transaction.
+   *
+   * @param only tells the transaction that is meant from a later one
+   */
+  async abort(id: string, only: (ongoing: Transaction) => boolean = () => true): Promise<boolean> {
+    let isAborted = false;
+    await this.#write(id, (known, moment) => {
+      if (known === undefined) throw unknownId(id);
+      isAborted = known.status === 'Ongoing' && only(known);
+      return isAborted ? abortTransaction(known, moment) : known;
+    });
+    return isAborted;
+  }
+
+  async #write(
+    transactionalId: string,
+    decide: Decide,
+    { creates = false } = {},
+  ): Promise<{ readonly next: Transaction; readonly offset: number }> {
+    const latest = this.#runtime.latest.get(transactionalId);
+    const needsId = latest === undefined ? creates : isExhausted(latest);
+    // Without this wait the state stays as it was seen. With it, any state has the id that it may need.
+    const spareId = needsId ? await this.#parts.nextProducerId() : undefined;
+    return await this.#runtime
+      .write((state, offset) => {
+        const known = state.get(transactionalId);
+        const next = decide(known, { nowMs: this.#parts.clock.wallMs(), spareId });
+        const records = next === known ? [] : [{ transactionalId, transaction: next }];
+        return { records, response: { next, offset } };
+      })
+      .catch(rethrow);
+  }
+
+  #follow(id: string, before: Transaction | undefined, now: StoredTransaction | undefined): void {
+    if (now?.status === 'Ongoing' && before?.status === 'Ongoing' && isSameTransaction(before, now))
+      return;
+    this.#timeouts.get(id)?.cancel();
+    this.#timeouts.delete(id);
+    if (now === undefined) return;
+    if (isEnding(now)) this.#run('end a transaction', () => this.#complete(id, now));
+    if (now.status !== 'Ongoing') return;
+    const { clock, timers } = this.#parts;
+    const timeOut = () => this.#run('abort a transaction', () => this.#timeOut(id, now));
+    this.#timeouts.set(id, timers.after(timeLeftMs(now, clock.wallMs()), timeOut));
+  }
+
+  async #complete(transactionalId: string, ending: StoredTransaction): Promise<void> {
+    const { markers, coordinatorEpoch, clock } = this.#parts;
+    await markers.send(ending, coordinatorEpoch, this.#ended.signal);
+    // Nothing else changes an id while it is ending. The requests that wait need no commit of this: theirs covers it.
+    await this.#persevere(async () => {
+      const transaction = completeTransaction(ending, clock.wallMs());
+      this.#runtime.append([{ transactionalId, transaction }]);
+    });
+    this.#wake(transactionalId);
+  }
+
+  async #timeOut(transactionalId: string, late: Transaction): Promise<void> {
+    const isAborted = await this.#persevere(() =>
+      this.abort(transactionalId, (ongoing) => isSameTransaction(ongoing, late)),
+    );
+    const { timeoutMs } = late;
+    if (isAborted)
+      this.#parts.logger.warn(
+        { transactionalId, timeoutMs },
+        'a transaction has timed out, and is aborted',
+      );
+  }
+
+  async #sweep(): Promise<never> {
+    const { timers, idExpirationMs } = this.#parts;
+    for (;;) {
+      await delay(Math.min(SWEEP_MS, idExpirationMs), timers, this.#ended.signal);
+      let expired: string[] = [];
+      let seen = 0;
+      for (const id of this.#runtime.committed.keys()) {
+        if (this.#isExpired(id)) expired.push(id);
+        if (++seen % SWEPT_PER_TURN !== 0 && expired.length < EXPIRED_AT_A_TIME) continue;
+        await this.#remove(expired);
+        expired = [];
+        await delay(0, timers, this.#ended.signal);
+      }
+      await this.#remove(expired);
+    }
+  }
+
+  #isExpired(id: string): boolean {
+    const known = this.#runtime.latest.get(id);
+    return (
+      known !== undefined &&
+      isExpired(known, this.#parts.idExpirationMs, this.#parts.clock.wallMs())
+    );
+  }
+
+  #remove(ids: readonly string[]): Promise<void> {
+    return this.#persevere(async () => {
+      const expired = ids.filter((id) => this.#isExpired(id));
+      this.#runtime.append(
+        expired.map((transactionalId) => ({ transactionalId, transaction: null })),
+      );
+    });
+  }
+
+  /** Repeats a write that the log refuses for now, until the shard ends. */
+  async #persevere<Result>(write: () => Promise<Result>): Promise<Result> {
+    for (;;) {
+      try {
+        return await write();
+      } catch (error) {
+        if (!(error instanceof ApiError) || error.error === Errors.TRANSACTIONAL_ID_NOT_FOUND)
+          throw error;
+      }
+      await delay(RETRY_MS, this.#parts.timers, this.#ended.signal);
+    }
+  }
+
+  /** The next coordinator takes up work that the end of this shard interrupts. */
+  #run(what: string, work: () => Promise<unknown>): void {
+    const done = work().catch((error: unknown) => {
+      if (!(error instanceof ApiError)) throw error;
+    });
+    this.#parts.background(what, done);
+  }
+
+  /** Resolves when the transaction of an id is no longer ending, or the patience is over. */
+  #whenComplete(id: string): Promise<void> | undefined {
+    if (!isEnding(this.#runtime.latest.get(id)) || this.#ended.signal.aborted) return undefined;
+    return new Promise((resolve) => {
+      const waiting = this.#waiting.get(id) ?? new Set();
+      const wake = (): void => {
+        timer.cancel();
+        waiting.delete(wake);
+        if (waiting.size === 0) this.#waiting.delete(id);
+        resolve();
+      };
+      const timer = this.#parts.timers.after(ENDING_PATIENCE_MS, wake);
+      this.#waiting.set(id, waiting.add(wake));
+    });
+  }
+
+  #wake(id: string): void {
+    for (const wake of this.#waiting.get(id) ?? []) wake();
+  }
+}
+
+/** In the first protocol, transactions share an epoch. */
+const isSameTransaction = (a: Transaction, b: Transaction): boolean =>
+  a.producerId === b.producerId &&
+  a.producerEpoch === b.producerEpoch &&
+  a.startedMs === b.startedMs;
+
+export const unknownId = (id: string): ApiError =>
+  new ApiError(
+    Errors.TRANSACTIONAL_ID_NOT_FOUND,
+    `there is no transactional id ${JSON.stringify(id)}`,
+  );
+
+const tooManyIds = (): ApiError =>
+  new ApiError(
+    Errors.POLICY_VIOLATION,
+    `the coordinator of this transactional id keeps ${MAX_IDS} others; use ids again, or lower transactional.id.expiration.ms`,
+  );

@@ -1,0 +1,301 @@
+import type { ControllerApi } from '../../controller/api/controller-api.ts';
+import { ShardHost } from '../../coordinator/shard-host.ts';
+import type { Clock, Timers } from '../../env/ports.ts';
+import {
+  canTransact,
+  GROUPS_TOPIC,
+  TRANSACTIONS_TOPIC,
+  topicByName,
+} from '../../metadata/image.ts';
+import { nodeCaller } from '../../model/caller.ts';
+import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
+import type { NodeId, ProducerId, TopicPartition } from '../../model/ids.ts';
+import type { PartitionLookup } from '../../replication/partition-lookup.ts';
+import type { ReplicaManager } from '../../replication/replica-manager.ts';
+import { toErrorMessage } from '../../rpc/error-message.ts';
+import type {
+  EnlistRequest,
+  TransactionPeerService,
+} from '../../rpc/generated/varve/internal/v1/transaction_peer.ts';
+import type {
+  OpenTransaction,
+  TransactionDescription,
+} from '../../rpc/generated/varve/v1/transaction.ts';
+import type { Background } from '../../telemetry/background.ts';
+import type { Logger } from '../../telemetry/logger.ts';
+import type { EndRequest, EnlistedPartition } from '../../transaction/transaction-rules.ts';
+import {
+  isOpen,
+  type ProducerEpoch,
+  type Transaction,
+  type TransactionRecord,
+  type Transactions as TransactionStates,
+} from '../../transaction/transaction-state.ts';
+import type { BrokerConfig } from '../broker-config.ts';
+import type { GroupConfig } from '../groups/group-config.ts';
+import type { GroupCoordinator } from '../groups/group-coordinator.ts';
+import type { CommitRequest } from '../groups/group-offsets.ts';
+import { type PeerParts, Peers, transactionPeerMethods } from '../peer-services.ts';
+import type { ProducerIds } from '../producer-ids.ts';
+import { MarkerSender } from './marker-sender.ts';
+import { MarkerWriter } from './marker-writer.ts';
+import { type TransactionClaim, TransactionGate } from './transaction-gate.ts';
+import { TransactionShard, transactionShard, unknownId } from './transaction-shard.ts';
+
+/** Fewer shards let more transactions share a commit. */
+const MAX_SHARDS = 12;
+/** Longest transactional id, in UTF-16 units. */
+const MAX_ID_LENGTH = 1_024;
+const LISTED_PER_TURN = 10_000;
+
+export interface TransactionParts extends PeerParts {
+  readonly config: BrokerConfig;
+  readonly groupConfig: GroupConfig;
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly logger: Logger;
+  readonly background: Background;
+  readonly controller: Pick<ControllerApi, 'createTopics'>;
+  readonly replicas: ReplicaManager;
+  readonly lookup: PartitionLookup;
+  readonly groups: GroupCoordinator;
+  readonly producerIds: ProducerIds;
+  catchUp(signal: AbortSignal): Promise<void>;
+}
+
+/**
+ * A broker's part in transactions. It coordinates the ids of the partitions of `__transaction_state` that it leads,
+ * and guards and ends transactions in all partitions that it leads. Its methods throw `ApiError`.
+ */
+export class Transactions {
+  readonly gate: TransactionGate;
+  /** For other brokers, and for this one. */
+  readonly service: TransactionPeerService;
+  readonly #parts: TransactionParts;
+  readonly #host: ShardHost<TransactionStates, TransactionRecord, TransactionShard>;
+  readonly #peers: Peers<TransactionPeerService>;
+  readonly #sender: MarkerSender;
+  readonly #writer: MarkerWriter;
+
+  constructor(parts: TransactionParts) {
+    const { replicas, background } = parts;
+    const image = () => replicas.image;
+    this.#parts = parts;
+    this.#writer = new MarkerWriter({ ...parts, image });
+    this.service = {
+      enlist: (request) => this.#enlistHere(request),
+      writeMarkers: async ({ markers }) => ({
+        markers: await Promise.all(
+          markers.map((each) => this.#writer.write(each).then(() => ({}), failedMarker)),
+        ),
+      }),
+    };
+    this.#peers = new Peers(transactionPeerMethods, this.service, parts);
+    this.#sender = new MarkerSender({ ...parts, image, at: (nodeId) => this.#peers.at(nodeId) });
+    this.#host = makeHost(parts, this.#sender);
+    this.gate = new TransactionGate(
+      async (request) =>
+        await this.#peers.at(await this.find(request.transactionalId)).enlist(request),
+      background,
+    );
+  }
+
+  follow(): void {
+    this.#host.follow();
+    this.#sender.follow();
+  }
+
+  stop(): void {
+    this.#host.stop();
+    this.#sender.stop();
+    this.#peers.close();
+  }
+
+  hasFailed(index: number): boolean {
+    return this.#host.hasFailed(index);
+  }
+
+  /** The broker that coordinates an id. The first call creates the topic. */
+  async find(transactionalId: string): Promise<NodeId> {
+    return await this.#host.find(this.#checked(transactionalId));
+  }
+
+  /**
+   * Gives the id to a producer, and fences those before it. Only its coordinator serves this and the next four.
+   *
+   * @param claim what a producer that recovers has had; null for a new one
+   */
+  async init(
+    transactionalId: string,
+    claim: ProducerEpoch | null,
+    timeoutMs: number,
+  ): Promise<ProducerEpoch> {
+    const maxMs = this.#parts.config.transactionMaxTimeoutMs;
+    if (!(timeoutMs >= 1 && timeoutMs <= maxMs)) {
+      const detail = `a transaction time-out of ${timeoutMs} ms was asked for; it has to be from 1 to ${maxMs} (transaction.max.timeout.ms)`;
+      throw new ApiError(Errors.INVALID_TRANSACTION_TIMEOUT, detail);
+    }
+    return await (await this.#shardOf(transactionalId)).init(transactionalId, claim, timeoutMs);
+  }
+
+  /** Adds partitions to the transaction, as clients of the first protocol ask. */
+  async add(
+    transactionalId: string,
+    claim: ProducerEpoch,
+    partitions: readonly EnlistedPartition[],
+  ): Promise<void> {
+    await (await this.#shardOf(transactionalId)).enlist(transactionalId, claim, {
+      partitions,
+      adds: true,
+    });
+  }
+
+  /** Resolves when the outcome is final, with the epoch of the next transaction. */
+  async end(transactionalId: string, request: EndRequest): Promise<ProducerEpoch> {
+    return await (await this.#shardOf(transactionalId)).endTransaction(transactionalId, request);
+  }
+
+  /** Aborts as a time-out does. Returns false if the id has no ongoing transaction. */
+  async abort(transactionalId: string): Promise<boolean> {
+    return await (await this.#shardOf(transactionalId)).abort(transactionalId);
+  }
+
+  async describe(transactionalId: string): Promise<TransactionDescription> {
+    const known = (await this.#shardOf(transactionalId)).committed.get(transactionalId);
+    if (known === undefined) throw unknownId(transactionalId);
+    const partitions = known.topics.flatMap(({ topic, partitions }) =>
+      partitions.map((partition) => ({ topic, partition })),
+    );
+    return { ...listed(transactionalId, known), partitions };
+  }
+
+  /** The ids that this broker coordinates, without their partitions. */
+  async list(onlyOpen: boolean): Promise<TransactionDescription[]> {
+    const found: TransactionDescription[] = [];
+    let seen = 0;
+    for (const { committed } of await this.#host.all()) {
+      for (const [id, transaction] of committed) {
+        if (!onlyOpen || isOpen(transaction)) found.push(listed(id, transaction));
+        if (++seen % LISTED_PER_TURN === 0) await this.#host.nextTurn();
+      }
+    }
+    return found;
+  }
+
+  /** The transactions that have no marker in the partitions that this broker leads, the oldest first. */
+  listOpen(): OpenTransaction[] {
+    const nowMs = this.#parts.clock.wallMs();
+    const found: OpenTransaction[] = [];
+    for (const { isLed, log, topicPartition } of this.#parts.replicas.partitions()) {
+      if (!isLed) continue;
+      for (const { producerId, producerEpoch, firstOffset, openedMs } of log.openTransactions) {
+        const ageMs = Math.max(0, nowMs - openedMs);
+        found.push({ ...topicPartition, producerId, producerEpoch, firstOffset, ageMs });
+      }
+    }
+    return found.sort((a, b) => b.ageMs - a.ageMs);
+  }
+
+  /** See `MarkerWriter.abortHanging`. */
+  abortHanging(partition: TopicPartition, producer: ProducerEpoch): Promise<void> {
+    return this.#writer.abortHanging(partition, producer);
+  }
+
+  /** Commits offsets as part of a transaction, at the coordinator of the group. One outcome for each offset. */
+  async commitOffsets(
+    groupId: string,
+    request: CommitRequest,
+    claim: TransactionClaim,
+  ): Promise<readonly ProtocolError[]> {
+    const { groups, replicas } = this.#parts;
+    const { offsets } = await groups.shardToCommit(groupId);
+    const partition = replicas.partition(GROUPS_TOPIC, groups.partitionOf(groupId));
+    if (partition === undefined) throw new ApiError(Errors.NOT_COORDINATOR);
+    return await new Promise((resolve, reject) => {
+      this.gate.admit(partition, claim, (refusal) => {
+        if (refusal === null) return resolve(offsets.commit(groupId, request, claim));
+        // NOT_COORDINATOR would be about the wrong coordinator.
+        const error = refusal.error.retriable ? Errors.COORDINATOR_LOAD_IN_PROGRESS : refusal.error;
+        reject(new ApiError(error, refusal.detail));
+      });
+    });
+  }
+
+  async #enlistHere({
+    transactionalId,
+    producerId,
+    producerEpoch,
+    partitions,
+    adds,
+  }: EnlistRequest) {
+    const claim = { producerId: producerId as ProducerId, producerEpoch };
+    const asked = { partitions: partitions as readonly EnlistedPartition[], adds };
+    return await (await this.#shardOf(transactionalId)).enlist(transactionalId, claim, asked);
+  }
+
+  #shardOf(transactionalId: string): Promise<TransactionShard> {
+    return this.#host.shardOf(this.#checked(transactionalId));
+  }
+
+  #checked(transactionalId: string): string {
+    const { length } = transactionalId;
+    if (length < 1 || length > MAX_ID_LENGTH) {
+      const detail = `a transactional id has from 1 to ${MAX_ID_LENGTH} characters, not ${length}`;
+      throw new ApiError(Errors.INVALID_REQUEST, detail);
+    }
+    if (canTransact(this.#parts.replicas.image)) return transactionalId;
+    const { outOfService } = this.#parts.replicas;
+    if (outOfService !== null)
+      throw new ApiError(Errors.COORDINATOR_NOT_AVAILABLE, outOfService.message);
+    const detail =
+      'transactions need metadata.version 5; run `varve cluster upgrade` when all nodes are updated';
+    throw new ApiError(Errors.UNSUPPORTED_VERSION, detail);
+  }
+}
+
+function makeHost(
+  parts: TransactionParts,
+  markers: MarkerSender,
+): ShardHost<TransactionStates, TransactionRecord, TransactionShard> {
+  const { config, groupConfig, replicas, controller, producerIds } = parts;
+  const partition = (index: number) => replicas.partition(TRANSACTIONS_TOPIC, index);
+  return new ShardHost(
+    {
+      topic: {
+        name: TRANSACTIONS_TOPIC,
+        keeps: 'transactions',
+        partitionCount: Math.min(groupConfig.offsetsPartitions, MAX_SHARDS),
+        replicationFactor: groupConfig.offsetsReplicationFactor,
+        segmentBytes: groupConfig.offsetsSegmentBytes,
+      },
+      shard: transactionShard,
+      commitTimeoutMs: groupConfig.commitTimeoutMs,
+      open: (runtime, timers, index) =>
+        new TransactionShard(runtime, {
+          ...{ ...parts, timers, markers },
+          coordinatorEpoch: partition(index)!.leaderEpoch,
+          idExpirationMs: config.transactionalIdExpirationMs,
+          nextProducerId: () => producerIds.next(),
+        }),
+    },
+    {
+      ...{ ...parts, partition },
+      topic: () => topicByName(replicas.image, TRANSACTIONS_TOPIC),
+      createTopic: async (topic) =>
+        (await controller.createTopics([topic], false, nodeCaller))[0]?.error,
+    },
+  );
+}
+
+const listed = (
+  transactionalId: string,
+  { status: state, producerId, producerEpoch, timeoutMs, startedMs }: Transaction,
+): TransactionDescription => ({
+  ...{ transactionalId, state, producerId, producerEpoch, timeoutMs, startedMs },
+  partitions: [],
+});
+
+function failedMarker(error: unknown) {
+  if (!(error instanceof ApiError)) throw error;
+  return { error: toErrorMessage(error.error, error.message) };
+}

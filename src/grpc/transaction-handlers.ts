@@ -1,0 +1,60 @@
+import { ApiError, Errors } from '../model/errors.ts';
+import type { ProducerId } from '../model/ids.ts';
+import { transactionMethods } from '../rpc/api/services.ts';
+import type { ProducerEpoch as ProducerMessage } from '../rpc/generated/varve/v1/transaction.ts';
+import type { ProducerEpoch } from '../transaction/transaction-state.ts';
+import { offsetOutcomes } from './group-handlers.ts';
+import { offsetOf } from './group-stream.ts';
+import { type UnaryCall, unaryCalls } from './unary-calls.ts';
+
+/** The calls of `varve.v1.TransactionService`. */
+export const transactionCalls: UnaryCall[] = unaryCalls(transactionMethods, {
+  findTransactionCoordinator: async ({ transactionalId }, broker) => ({
+    nodeId: await broker.findTransactionCoordinator(transactionalId),
+  }),
+  initTransactions: async ({ transactionalId, previous, timeoutMs }, broker) => ({
+    producer: await broker.initTransactions(
+      transactionalId,
+      previous ? producerOf(previous) : null,
+      timeoutMs,
+    ),
+  }),
+  async commitTransactionOffsets(request, broker) {
+    const { transactionalId, producer, groupId, memberId, memberEpoch, offsets } = request;
+    const member = { memberId, instanceId: null, generation: memberId === '' ? -1 : memberEpoch };
+    const errors = await broker.commitTransactionOffsets(
+      groupId,
+      { ...member, offsets: offsets.map(offsetOf) },
+      { transactionalId, adds: true, ...producerOf(producer) },
+    );
+    return { offsets: offsetOutcomes(broker, offsets, errors) };
+  },
+  async endTransaction({ transactionalId, producer, commit }, broker) {
+    const request = { ...producerOf(producer), commits: commit, raisesEpoch: true };
+    return { producer: await broker.endTransaction(transactionalId, request) };
+  },
+  listTransactions: async ({ onlyOpen }, broker) => ({
+    transactions: await broker.listTransactions(onlyOpen),
+  }),
+  describeTransaction: async ({ transactionalId }, broker) => ({
+    transaction: await broker.describeTransaction(transactionalId),
+  }),
+  abortTransaction: async ({ transactionalId }, broker) => ({
+    aborted: await broker.abortTransaction(transactionalId),
+  }),
+  listOpenTransactions: (_, broker) => ({ transactions: broker.listOpenTransactions() }),
+  async abortHangingTransaction({ topic, partition, producer }, broker) {
+    await broker.abortHangingTransaction({ topic, partition }, producerOf(producer));
+    return {};
+  },
+});
+
+function producerOf(message: ProducerMessage | undefined): ProducerEpoch {
+  const { producerId = -1, producerEpoch = -1 } = message ?? {};
+  if (producerId >= 0 && producerEpoch >= 0 && producerEpoch < 2 ** 15)
+    return { producerId: producerId as ProducerId, producerEpoch };
+  throw new ApiError(
+    Errors.INVALID_REQUEST,
+    'the request needs a producer with the id and epoch that the coordinator gave',
+  );
+}

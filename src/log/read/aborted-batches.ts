@@ -3,7 +3,13 @@ import type { BatchView } from '../../records/batch-view.ts';
 import { emptyBatch } from '../../records/rebuild-batch.ts';
 import { splitBatches } from '../../records/validate-batch.ts';
 import type { Abort, AbortList } from '../derived/producers/abort-list.ts';
-import type { LogRead } from './log-reader.ts';
+
+/** Whole batches, as a read returns them. */
+interface Read {
+  readonly batches: readonly Uint8Array[];
+  readonly bytes: number;
+  readonly nextOffset: Offset;
+}
 
 /**
  * Tells which batches of a log are aborted. Take it before the read: compaction forgets an abort once its batches
@@ -25,7 +31,7 @@ export class AbortedBatches {
   }
 
   /** Puts an empty batch in the place of each aborted one, so that a reader still gets past its offsets. */
-  leaveOut(read: LogRead, from: Offset): LogRead {
+  leaveOut<Whole extends Read>(read: Whole, from: Offset): Whole {
     if (!this.#mayBeIn(read, from)) return read;
     let bytes = 0;
     const batches = read.batches.flatMap(splitBatches).map((batch) => {
@@ -40,7 +46,7 @@ export class AbortedBatches {
    * The aborts that have a batch or their marker in a read, by first offset, as Kafka's clients need them. It lists
    * no others: a client that never meets the marker of a listed abort drops all later records of that producer.
    */
-  listFor(read: LogRead, from: Offset): Abort[] {
+  listFor(read: Read, from: Offset): Abort[] {
     if (!this.#mayBeIn(read, from)) return [];
     const found = new Map<Offset, Abort>();
     for (const batch of read.batches.flatMap(splitBatches)) {
@@ -52,7 +58,7 @@ export class AbortedBatches {
     return [...found.values()].sort((a, b) => a.firstOffset - b.firstOffset);
   }
 
-  #mayBeIn({ nextOffset }: LogRead, from: Offset): boolean {
+  #mayBeIn({ nextOffset }: Read, from: Offset): boolean {
     return this.#aborts.between(from, nextOffset).next().done !== true;
   }
 

@@ -3,7 +3,7 @@ import { keyMethods } from '../../../src/rpc/api/key-service.ts';
 import { fetchMethod, produceMethod } from '../../../src/rpc/api/log-service.ts';
 import { workMethod } from '../../../src/rpc/api/queue-service.ts';
 import { scheduleMethod } from '../../../src/rpc/api/schedule-service.ts';
-import { adminMethods, groupMethods } from '../../../src/rpc/api/services.ts';
+import { adminMethods, groupMethods, transactionMethods } from '../../../src/rpc/api/services.ts';
 import { errorOfRpcStatus } from '../../../src/rpc/error-message.ts';
 import type { Method } from '../../../src/rpc/method.ts';
 import {
@@ -19,12 +19,12 @@ import { ApiWorld } from './api-world.ts';
 
 const namesWith = (word: string) => ({
   ...{ topic: `${word}-topic`, table: `${word}-table`, group: `${word}-group` },
-  ...{ queue: `${word}-queue`, user: `${word}-user` },
+  ...{ queue: `${word}-queue`, user: `${word}-user`, id: `${word}-id` },
 });
 type Names = ReturnType<typeof namesWith>;
 
 /** `open` is answered without an error. Otherwise the resource whose right is missing. */
-type Outcome = 'open' | 'TOPIC' | 'GROUP' | 'CLUSTER';
+type Outcome = 'open' | 'TOPIC' | 'GROUP' | 'CLUSTER' | 'TRANSACTIONAL_ID';
 type Row = readonly [Method<never, unknown>, Outcome, ((names: Names) => object)?];
 
 const NONE = new Uint8Array(0);
@@ -40,6 +40,9 @@ const keyRead = { key, backwards: false, limit: 0, stale: false, appendId: '' };
 const commit = (topic: string) => ({ ...at(topic), offset: 0, metadata: '' });
 const node = () => ({ nodeId: 1 });
 const a = adminMethods;
+const t = transactionMethods;
+const producer = { producerId: 0, producerEpoch: 0 };
+const ofId = (n: Names) => ({ transactionalId: n.id, producer });
 
 const rows: readonly Row[] = [
   [a.getCapabilities, 'open'],
@@ -153,6 +156,27 @@ const rows: readonly Row[] = [
     keyMethods.readKey,
     'TOPIC',
     (n) => ({ reads: [0, 100].map((maxWaitMs) => ({ ...ofKey(n.table), ...keyRead, maxWaitMs })) }),
+  ],
+  [t.findTransactionCoordinator, 'TRANSACTIONAL_ID', ofId],
+  [t.initTransactions, 'TRANSACTIONAL_ID', (n) => ({ ...ofId(n), timeoutMs: 1000 })],
+  [
+    t.commitTransactionOffsets,
+    'TRANSACTIONAL_ID',
+    (n) => ({ ...ofId(n), groupId: n.group, offsets: [commit(n.topic)] }),
+  ],
+  [t.endTransaction, 'TRANSACTIONAL_ID', ofId],
+  [t.listTransactions, 'open'],
+  [t.describeTransaction, 'TRANSACTIONAL_ID', ofId],
+  [t.abortTransaction, 'TRANSACTIONAL_ID', ofId],
+  [t.listOpenTransactions, 'open'],
+  [t.abortHangingTransaction, 'CLUSTER', (n) => ({ ...at(n.topic), producer })],
+  [
+    produceMethod,
+    'TRANSACTIONAL_ID',
+    (n) => ({
+      ...{ correlationId: 1, transactionalId: n.id },
+      partitions: [{ ...at(n.topic), topicId: NONE, records: NONE, plainRecords: [record] }],
+    }),
   ],
   [workMethod, 'GROUP', (n) => ({ queue: n.queue, capacity: 10 })],
   [

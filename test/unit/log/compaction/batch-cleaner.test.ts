@@ -13,6 +13,7 @@ const cleaner = (newest: Record<string, number>, rules: object = {}) =>
     newestOffsets: { newest: (key) => newest[`${Buffer.from(key)}`] ?? -1 },
     ...{ firstDirtyOffset: offset(10), endOffset: offset(20), lastOffset: 29 },
     ...{ nowMs: NOW, deleteHorizonMs: NOW + DAY, pinnedBatches: new Set<number>() },
+    isAborted: () => false,
     ...rules,
   });
 

@@ -66,13 +66,13 @@ describe('producer snapshots', () => {
 
   it('are of no use if what follows them is not in the log any more', async () => {
     await damage(offsetFile(offset(30), '.producers'));
-    expect(await load(25, 99)).toEqual({ at: 30, isWhole: false, batches: 1 });
+    expect(await load(25, 99)).toEqual({ at: 25, isWhole: false, batches: 0 });
   });
 
-  it('of Kafka are used only if the log does not go back to its first record', async () => {
+  it('of Kafka are used only at the start of the log, as they have no aborts', async () => {
     for (const at of [10, 20, 30])
       await files.removeFile(`log/${offsetFile(offset(at), '.producers')}`);
-    expect(await load(10, 99)).toEqual({ at: 30, isWhole: false, batches: 1 });
+    expect(await load(10, 99)).toEqual({ at: 10, isWhole: false, batches: 1 });
     expect(await load(0, 99)).toEqual({ at: 0, isWhole: false, batches: 0 });
   });
 });

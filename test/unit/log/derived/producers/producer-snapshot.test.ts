@@ -37,8 +37,8 @@ const states: ProducerState[] = [
 
 describe('a snapshot of producers', () => {
   it('of ours keeps all that is known', () => {
-    expect(decodeOwnProducers(encodeProducers(states).own)).toEqual(states);
-    expect(decodeOwnProducers(encodeProducers([]).own)).toEqual([]);
+    expect(decodeOwnProducers(encodeProducers(states).own).states).toEqual(states);
+    expect(decodeOwnProducers(encodeProducers([]).own).states).toEqual([]);
   });
 
   it('of Kafka’s keeps the newest batch of each', () => {

@@ -1,5 +1,13 @@
 import { type AccessImage, allAcls, patternKey } from '../metadata/access.ts';
-import { type Acl, type AclFilter, OPERATIONS, RESOURCES, WILDCARD } from '../model/acl.ts';
+import {
+  type Acl,
+  type AclFilter,
+  OPERATIONS,
+  RESOURCES,
+  type Resource,
+  WILDCARD,
+} from '../model/acl.ts';
+import type { PersistentMap } from '../model/persistent-map.ts';
 import { type Refusal, refuse } from '../model/refusal.ts';
 
 const CHOICES = {
@@ -20,15 +28,66 @@ export function checkFilter(filter: AclFilter): Refusal | null {
   return null;
 }
 
+/** The ACLs that one page looks at. To find and encode them takes about 5 ms. */
+const PAGE_ACLS = 1_000;
+
+/** A principal and a pattern's key, with a line break between them. Neither has a control character. */
+type Place = string;
+
+export const isPageToken = (text: string): boolean => /^.{1,2000}\n.{1,2000}$/s.test(text);
+
+/** The ACLs that a filter has to look at, from a place on. Those of one place stay together. */
+function* placesFor(
+  { acls }: AccessImage,
+  { principal, resource, pattern, name }: AclFilter,
+  from?: Place,
+): Generator<readonly [Place, readonly Acl[]]> {
+  const [firstPrincipal, firstKey] = from?.split('\n') ?? [];
+  const isExact = resource !== undefined && name !== undefined && (pattern ?? 'match') !== 'match';
+  const only = isExact
+    ? patternKey(resource as Resource, pattern as Acl['pattern'], name)
+    : undefined;
+  for (const [owner, { byPattern }] of entriesOf(acls, principal, firstPrincipal)) {
+    // Without a principal all patterns count, so that a page ends also where few have this one.
+    const key = principal === undefined ? undefined : only;
+    for (const [each, siblings] of entriesOf(
+      byPattern,
+      key,
+      owner === firstPrincipal ? firstKey : undefined,
+    ))
+      yield [`${owner}\n${each}`, siblings];
+  }
+}
+
+function entriesOf<V>(
+  map: PersistentMap<string, V>,
+  only: string | undefined,
+  first: string | undefined,
+): Iterable<readonly [string, V]> {
+  if (only === undefined) return map.entriesFrom(first);
+  return map.has(only) ? [[only, map.get(only)!]] : [];
+}
+
 /** The ACLs that a filter has to look at. */
-export function candidatesFor(access: AccessImage, filter: AclFilter): Iterable<Acl> {
-  const { principal, resource, pattern, name } = filter;
-  if (principal === undefined) return allAcls(access);
-  const byPattern = access.acls.get(principal)?.byPattern;
-  if (resource === undefined || name === undefined || pattern === undefined || pattern === 'match')
-    return [...(byPattern?.values() ?? [])].flat();
-  const key = patternKey(resource as Acl['resource'], pattern as Acl['pattern'], name);
-  return byPattern?.get(key) ?? [];
+export const candidatesFor = (access: AccessImage, filter: AclFilter): Iterable<Acl> =>
+  filter.principal === undefined
+    ? allAcls(access)
+    : [...placesFor(access, filter)].flatMap(([, siblings]) => siblings);
+
+/** One page of the ACLs that a filter selects. Any later state of the ACLs can give the next one. */
+export function pageOf(
+  access: AccessImage,
+  filter: AclFilter,
+  pageToken?: Place,
+): { readonly acls: Acl[]; readonly nextPageToken?: Place } {
+  const acls: Acl[] = [];
+  let seen = 0;
+  for (const [place, siblings] of placesFor(access, filter, pageToken)) {
+    if (seen >= PAGE_ACLS) return { acls, nextPageToken: place };
+    seen += siblings.length;
+    acls.push(...siblings.filter((acl) => matches(filter, acl)));
+  }
+  return { acls };
 }
 
 /** As Kafka's `AclBindingFilter.matches`. */

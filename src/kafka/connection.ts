@@ -1,6 +1,7 @@
 import type { UseCases } from '../broker/broker-api.ts';
 import { totalLength } from '../codec/pieces.ts';
 import { ByteReader, CorruptError } from '../codec/reader.ts';
+import { nextTurn } from '../env/abortable.ts';
 import type { Clock, Timer, Timers } from '../env/ports.ts';
 import { ANONYMOUS, type Caller } from '../model/caller.ts';
 import { CALLER_GONE } from '../rpc/error-message.ts';
@@ -431,6 +432,7 @@ export class Connection {
       login: this.#login,
       charge,
       throttleEnded: this.#awaitThrottle,
+      nextTurn: () => nextTurn(this.#parts.timers),
       refusals: broker.refusals,
       config,
       endpoints,

@@ -41,6 +41,8 @@ export interface RequestContext extends Pick<ListenerFacts, 'config' | 'endpoint
   charge(key: QuotaKey, amount: number): number;
   /** Resolves when the throttle time is over; with false if the client has gone. */
   throttleEnded(): Promise<boolean>;
+  /** Resolves in a later turn of the event loop, so that long work leaves time to the other clients. */
+  nextTurn(): Promise<void>;
   /** Ends the connection instead of answering, for errors that no answer can tell. */
   close(): void;
   /** Calls back if the connection closes before the request is answered. */

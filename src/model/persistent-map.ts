@@ -69,6 +69,11 @@ export class PersistentMap<K extends string | number, V> implements Iterable<Ent
     for (const [, value] of this) yield value;
   }
 
+  /** The entries from `first` on, in an order that depends only on the keys. So another version can go on where this one stopped. */
+  entriesFrom(first?: K): Iterable<Entry<K, V>> {
+    return entriesFrom(this.#root, 0, first);
+  }
+
   /**
    * Calls `visit` for every key whose value differs (`Object.is`) from that in `before`. Parts that
    * both maps share are skipped.
@@ -146,6 +151,35 @@ function* entriesOf<K, V>(node: Node<K, V> | undefined): Iterable<Entry<K, V>> {
   if (node === undefined) return;
   if (node.children === null) yield* node.entries;
   else for (const child of node.children) yield* entriesOf(child);
+}
+
+function* entriesFrom<K extends string | number, V>(
+  node: Node<K, V> | undefined,
+  shift: number,
+  first: K | undefined,
+): Iterable<Entry<K, V>> {
+  if (node === undefined) return;
+  if (node.children === null) {
+    const entries = node.entries.filter(([key]) => first === undefined || compare(key, first) >= 0);
+    yield* entries.sort(([a], [b]) => compare(a, b));
+    return;
+  }
+  const start = first === undefined ? 0 : (hashOf(first) >>> shift) & MASK;
+  for (let at = start; at < WIDTH; at++) {
+    const child = node.children[at];
+    if (child !== undefined)
+      yield* entriesFrom(child, shift + BITS, at === start ? first : undefined);
+  }
+}
+
+/** The order in which branches hold keys, however deep they are. */
+function compare<K extends string | number>(a: K, b: K): number {
+  const [ofA, ofB] = [hashOf(a), hashOf(b)];
+  for (let shift = 0; shift < 32; shift += BITS) {
+    const difference = ((ofA >>> shift) & MASK) - ((ofB >>> shift) & MASK);
+    if (difference !== 0) return difference;
+  }
+  return a < b ? -1 : Number(a > b);
 }
 
 function visitChanges<K, V>(

@@ -1,7 +1,6 @@
-import { candidatesFor, checkFilter, matches } from '../../access/acl-filter.ts';
+import { checkFilter, isPageToken, pageOf } from '../../access/acl-filter.ts';
 import { checkAccessLevel } from '../../controller/access/access-checks.ts';
 import {
-  type Acl,
   CLUSTER_NAME,
   OPERATIONS,
   type Operation,
@@ -83,14 +82,12 @@ export const accessUseCases: UseCaseTable<AccessUseCases> = {
   listAcls: {
     isSync: true,
     needs: () => [onCluster('Describe')],
-    run({ metadata }, { filter = {}, limit = Number.POSITIVE_INFINITY }) {
+    run({ metadata }, { filter = {}, pageToken }) {
       const wrong = checkFilter(filter);
       if (wrong !== null) throw errorOf(wrong);
-      if (limit < 1) throw errorOf(refuse('INVALID_REQUEST', 'the limit must be at least 1'));
-      const acls: Acl[] = [];
-      for (const acl of candidatesFor(metadata.image.access, filter))
-        if (matches(filter, acl) && acls.push(acl) === limit) break;
-      return { acls };
+      if (pageToken && !isPageToken(pageToken))
+        throw errorOf(refuse('INVALID_REQUEST', 'the page token must be one from an answer'));
+      return pageOf(metadata.image.access, filter, pageToken || undefined);
     },
   },
   alterUsers: {

@@ -139,15 +139,25 @@ export class AccessAdmin {
     return deleted.flat();
   }
 
-  /** Sorted by principal, then by resource. With `limit` the broker chooses which of them it returns. */
+  /** Sorted by principal, then by resource. With `limit` the broker chooses which of them it returns. `timeoutMs` holds for each 1,000. */
   async listAcls(
     filter: AclFilter = {},
     { limit, ...options }: CallOptions & { readonly limit?: number } = {},
   ): Promise<Acl[]> {
     if (limit !== undefined) wholeNumber('limit', limit, { min: 1, max: 2 ** 31 - 1 });
-    const request = { filter: checked(filter), limit };
-    const { acls } = await this.#call(adminMethods.listAcls, request, options);
-    return sorted(acls as Acl[]);
+    const found: Acl[] = [];
+    let pageToken: string | undefined;
+    do {
+      const request = { filter: checked(filter), pageToken };
+      const page: messages.ListAclsResponse = await this.#call(
+        adminMethods.listAcls,
+        request,
+        options,
+      );
+      found.push(...(page.acls as Acl[]));
+      pageToken = page.nextPageToken;
+    } while (pageToken !== undefined && found.length < (limit ?? Number.POSITIVE_INFINITY));
+    return sorted(found.slice(0, limit));
   }
 
   /** Deletes the ACLs that the filter selects, and returns them. */

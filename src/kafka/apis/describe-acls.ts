@@ -1,4 +1,4 @@
-import { aclFilterFields, fromKafkaFilter, toKafkaAcl } from '../acls.ts';
+import { aclFilterFields, fromKafkaFilter, type KafkaAcl, toKafkaAcl } from '../acls.ts';
 import { type Api, api } from '../api.ts';
 import { array, int8, int16, int32, string } from '../fields.ts';
 import { errorFields, orRefusal } from '../kafka-errors.ts';
@@ -25,14 +25,22 @@ const response = {
 /** Lists the ACLs that a filter selects, by resource. */
 export const describeAcls: Api = api(
   { key: 29, name: 'DescribeAcls', versions: '1-3', flexible: '2+', request, response },
-  async (filter, { broker }) => {
-    const found = orRefusal(() => broker.listAcls({ filter: fromKafkaFilter(filter) }));
-    if ('error' in found) return { throttleTimeMs: 0, ...errorFields(found), resources: [] };
-    const byResource = Map.groupBy(
-      found.acls.map(toKafkaAcl),
-      (acl) => `${acl.resourceType} ${acl.patternType} ${acl.resourceName}`,
-    );
-    const resources = Array.from(byResource.values(), (acls) => ({ ...acls[0]!, acls }));
-    return { throttleTimeMs: 0, ...errorFields(undefined), resources };
+  async (fields, { broker, nextTurn }) => {
+    const filter = fromKafkaFilter(fields);
+    const byResource = new Map<string, KafkaAcl & { readonly acls: KafkaAcl[] }>();
+    let pageToken: string | undefined;
+    do {
+      if (pageToken !== undefined) await nextTurn();
+      const page = orRefusal(() => broker.listAcls({ filter, pageToken }));
+      if ('error' in page) return { throttleTimeMs: 0, ...errorFields(page), resources: [] };
+      for (const acl of page.acls.map(toKafkaAcl)) {
+        const key = `${acl.resourceType} ${acl.patternType} ${acl.resourceName}`;
+        const resource = byResource.get(key);
+        if (resource === undefined) byResource.set(key, { ...acl, acls: [acl] });
+        else resource.acls.push(acl);
+      }
+      pageToken = page.nextPageToken;
+    } while (pageToken !== undefined);
+    return { throttleTimeMs: 0, ...errorFields(undefined), resources: [...byResource.values()] };
   },
 );

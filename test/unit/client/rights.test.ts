@@ -228,3 +228,12 @@ test('a broker that may have missed a revocation holds sends and reads up, and f
   await pass(2000);
   expect(offsets).toEqual([0, 1]);
 });
+
+test('listAcls gets all pages, or as many as its limit needs', async () => {
+  const { run, admin } = await securedWorld();
+  const topic = Array.from({ length: 2_500 }, (_, n) => `t${n}`);
+  await run(admin.grant({ user: 'ann', operation: 'Read', topic }));
+  const names = (await run(admin.listAcls({ principal: 'ann' }))).map(({ name }) => name);
+  expect(names).toEqual(topic.toSorted());
+  expect(await run(admin.listAcls({}, { limit: 1_500 }))).toHaveLength(1_500);
+});

@@ -39,6 +39,19 @@ test('keys with the same hash are kept apart', () => {
   expect([...map]).toEqual([[keys[0], keys[0]]]);
 });
 
+test('maps with another history go on in the same order from any key', () => {
+  const keys = ['costarring', 'liquor', ...Array.from({ length: 400 }, (_, n) => `k${n}`)];
+  const mapOf = (some) => some.reduce((map, key) => map.set(key, 0), new PersistentMap());
+  const keysFrom = (map, first?) => Array.from(map.entriesFrom(first), ([key]) => key);
+  const order = keysFrom(mapOf(keys));
+  expect(order.toSorted()).toEqual(keys.toSorted());
+  for (const size of [5, 60, keys.length]) {
+    const other = mapOf(keys.slice(0, size).reverse());
+    for (const [at, first] of order.entries())
+      expect(keysFrom(other, first)).toEqual(order.slice(at).filter((key) => other.has(key)));
+  }
+});
+
 test('an emptied map is like a new one', () => {
   let map = filled(1000);
   for (let key = 0; key < 1000; key++) map = map.delete(key);

@@ -160,3 +160,11 @@ test.each([
   ).toEqual([code]);
   expect(world.useCases.listUsers().users).toEqual([]);
 });
+
+test('DescribeAcls answers with the ACLs of all pages', async () => {
+  const { call } = await open();
+  const creations = Array.from({ length: 1_200 }, (_, n) => ({ ...ACL, principal: `User:${n}` }));
+  await call('CreateAcls', 3, { creations });
+  const { resources } = await call('DescribeAcls', 3, ANY);
+  expect(resources.map(({ acls }) => acls.length)).toEqual([1_200]);
+});

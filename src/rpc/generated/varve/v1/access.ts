@@ -75,11 +75,12 @@ export interface DeletedAcls {
 
 export interface ListAclsRequest {
   readonly filter?: AclFilter | undefined;
-  readonly limit?: number | undefined;
+  readonly pageToken?: string | undefined;
 }
 
 export interface ListAclsResponse {
   readonly acls: readonly Acl[];
+  readonly nextPageToken?: string | undefined;
 }
 
 export interface SaltedPassword {

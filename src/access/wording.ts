@@ -1,6 +1,7 @@
 import {
   type Acl,
   aclText,
+  type Operation,
   type Resource,
   type Right,
   resourceText,
@@ -29,13 +30,34 @@ export function denial(principal: string, asked: Right, isDenied: boolean): Refu
   const right = isDenied ? asked : checkedRight(asked);
   const shown = { ...right, name: right.name.slice(0, MAX_NAME) };
   const lack = `${principal} lacks the right ${right.operation} on ${resourceText(shown)}`;
-  // Describe is the first right that a producer or a consumer meets, and not the last.
-  const isOfRoles = right.operation === 'Describe' && right.resource === 'topic';
-  const roles = isOfRoles && !isDenied ? ', which --producer and --consumer include' : '';
-  const advice = isDenied
-    ? command('an ACL denies it; to see which, run: varve acl explain', principal, right)
-    : command('to grant it, run: varve acl grant', principal, right);
-  return refuse(ERRORS[asked.resource], lack + roles + advice);
+  return refuse(ERRORS[asked.resource], lack + adviceFor(principal, right, isDenied));
+}
+
+/** The option of the role that has a right. The role also has the others that its caller is about to miss. */
+const ROLES: { readonly [resource in Resource]?: { readonly [operation in Operation]?: string } } =
+  {
+    topic: { Write: '--producer', Read: '--consumer' },
+    group: { Read: '--group' },
+    'transactional-id': { Write: '--transactional-id' },
+  };
+
+/** Empty for a name that the command would read as a prefix, or that a terminal would not show. */
+function adviceFor(
+  principal: string,
+  { operation, resource, name }: Right,
+  isDenied: boolean,
+): string {
+  const user = userOf(principal);
+  if (name.endsWith(WILDCARD) || name.length > MAX_NAME || /\p{C}/u.test(name + user)) return '';
+  const on = resource === 'cluster' ? '--cluster' : `--${resource} ${quoted(name)}`;
+  const exact = `${quoted(user)} --operation ${operation} ${on}`;
+  if (isDenied) return `; an ACL denies it; to see which, run: varve acl explain ${exact}`;
+  const grant = (role: string): string => `varve acl grant ${quoted(user)} ${role} ${quoted(name)}`;
+  // Describe is the first right that both roles meet.
+  if (operation === 'Describe' && resource === 'topic')
+    return `; to let it write, run: ${grant('--producer')}; to let it read, run: ${grant('--consumer')}`;
+  const role = ROLES[resource]?.[operation];
+  return `; to grant it, run: ${role === undefined ? `varve acl grant ${exact}` : grant(role)}`;
 }
 
 /** The refusal for a resource whose name the caller has not given, and must not learn. */
@@ -47,14 +69,6 @@ export const producerCommand = (principal: string): string =>
   `varve acl grant ${quoted(userOf(principal))} --producer <topic>`;
 
 const userOf = (principal: string): string => principal.replace(/^User:(?!User:|-)/, '');
-
-/** Empty for a name that the command would read as a prefix, or that a terminal would not show. */
-function command(words: string, principal: string, { operation, resource, name }: Right): string {
-  const user = userOf(principal);
-  if (name.endsWith(WILDCARD) || name.length > MAX_NAME || /\p{C}/u.test(name + user)) return '';
-  const what = resource === 'cluster' ? '--cluster' : `--${resource} ${quoted(name)}`;
-  return `; ${words} ${quoted(user)} --operation ${operation} ${what}`;
-}
 
 /** Callers choose these names, and an operator pastes the command into a shell. */
 const quoted = (text: string): string =>

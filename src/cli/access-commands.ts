@@ -69,7 +69,8 @@ export function addUser(program: Command, context: CommandContext): void {
   const remove = user
     .command('delete')
     .description('delete a user, and close its connections')
-    .argument('<NAME>');
+    .argument('<NAME>')
+    .option('--yes', 'also if you are logged in as this user');
   finish(remove, context, load, (module) => module.deleteUser);
   const whoami = user
     .command('whoami')

@@ -55,8 +55,12 @@ export const accessChanges: Readonly<Record<AccessChange, Change>> = {
 
   deleteUser: change({ user }, async ({ user }, { admin }) => {
     await checkExists(admin, user);
+    const isOwn = (await admin.describeCaller()).principal === principalOf(user);
+    const warning = isOwn
+      ? ' You are this user, and may be the last one who can manage users.'
+      : '';
     return {
-      summary: `Deletes the user ${user}, and ends its connections and logins. Its ACLs stay.`,
+      summary: `Deletes the user ${user}, and ends its connections and logins. Its ACLs stay.${warning}`,
       typed: user,
       apply: () => admin.deleteUser(user).then(() => `Deleted ${user}.`),
     };

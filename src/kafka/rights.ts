@@ -1,5 +1,5 @@
 import type { UseCases } from '../broker/broker-api.ts';
-import { OPERATIONS, type Operation, type Resource } from '../model/acl.ts';
+import { OPERATIONS, OPERATIONS_ON, type Operation, type Resource } from '../model/acl.ts';
 
 /** In a field of authorized operations: the client has not asked for them. */
 export const UNKNOWN_OPERATIONS: number = -2_147_483_648;
@@ -7,20 +7,11 @@ export const UNKNOWN_OPERATIONS: number = -2_147_483_648;
 /** Kafka's number of an operation (`AclOperation`). */
 export const operationCode = (operation: Operation): number => OPERATIONS.indexOf(operation) + 2;
 
-const CONFIGS = ['DescribeConfigs', 'AlterConfigs'] as const;
-/** The operations that mean something on each kind of resource. */
-const MEANINGFUL: { readonly [resource in Resource]: readonly Operation[] } = {
-  topic: ['Read', 'Write', 'Create', 'Delete', 'Alter', 'Describe', ...CONFIGS],
-  group: ['Read', 'Delete', 'Describe', ...CONFIGS],
-  cluster: ['Create', 'Alter', 'Describe', 'ClusterAction', 'IdempotentWrite', ...CONFIGS],
-  'transactional-id': ['Write', 'Describe'],
-};
-
 /** What the client may do on a resource, as a bit for each operation (KIP-430). */
 export function authorizedOperations(broker: UseCases, resource: Resource, name?: string): number {
   const allowed = broker.allowedOperations(resource, name);
   if (resource === 'cluster' && !allowed.includes('Describe')) return 0;
-  return MEANINGFUL[resource]
+  return OPERATIONS_ON[resource]
     .filter((operation) => allowed.includes(operation))
     .reduce((bits, operation) => bits | (1 << operationCode(operation)), 0);
 }

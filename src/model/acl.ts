@@ -18,6 +18,15 @@ export type Operation = (typeof OPERATIONS)[number];
 export const RESOURCES = ['topic', 'group', 'cluster', 'transactional-id'] as const;
 export type Resource = (typeof RESOURCES)[number];
 
+const CONFIGS = ['DescribeConfigs', 'AlterConfigs'] as const;
+/** The operations that mean something on each kind of resource. */
+export const OPERATIONS_ON: { readonly [resource in Resource]: readonly Operation[] } = {
+  topic: ['Read', 'Write', 'Create', 'Delete', 'Alter', 'Describe', ...CONFIGS],
+  group: ['Read', 'Delete', 'Describe', ...CONFIGS],
+  cluster: ['Create', 'Alter', 'Describe', 'ClusterAction', 'IdempotentWrite', ...CONFIGS],
+  'transactional-id': ['Write', 'Describe'],
+};
+
 /** The name of the cluster in an ACL, as in Kafka. */
 export const CLUSTER_NAME = 'kafka-cluster';
 /** As a literal name it matches all names, and as a host all hosts. */

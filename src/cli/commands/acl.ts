@@ -1,4 +1,6 @@
 import type { AccessQuestion, Acl, Grant } from '../../client/main.ts';
+import { checkTopicName } from '../../controller/topics/topic-name.ts';
+import { OPERATIONS_ON, WILDCARD } from '../../model/acl.ts';
 import { aclsOf } from '../../model/grants.ts';
 import { formatColumns } from '../columns.ts';
 import type { CommandContext } from '../command-context.ts';
@@ -38,6 +40,21 @@ const table = (acls: readonly Acl[]): string =>
     ]),
   );
 
+/** Why an ACL will match nothing, or not what was meant. Kafka takes such ACLs, so the broker does, too. */
+function doubtAbout({ operation, resource, name, pattern }: Acl): string | undefined {
+  const known = OPERATIONS_ON[resource];
+  if (operation !== 'All' && !known.includes(operation))
+    return `no call needs ${operation} on a ${resource}; its operations are ${known.join(', ')}`;
+  if (name === WILDCARD && pattern === 'literal') return undefined;
+  const shown = JSON.stringify(pattern === 'prefixed' ? name + WILDCARD : name);
+  if (name.includes(WILDCARD))
+    return `in ${shown}, * stands for itself; only one at the end of a name makes a prefix`;
+  if (resource !== 'topic') return undefined;
+  const wrong = checkTopicName(pattern === 'prefixed' && /^\.\.?$/.test(name) ? `${name}x` : name);
+  const advice = name.includes(',') ? '; repeat the option for each topic' : '';
+  return wrong === null ? undefined : `${shown} matches no topic: ${wrong.detail}${advice}`;
+}
+
 export const grant = (
   context: CommandContext,
   user: string,
@@ -46,6 +63,8 @@ export const grant = (
   withAdmin(context, options, async (admin, limits) => {
     const { mode } = await admin.describeCaller(limits);
     const acls = await admin.grant({ user, ...pick(options, GRANT_FIELDS) }, limits);
+    for (const doubt of new Set(acls.map(doubtAbout)))
+      if (doubt !== undefined) context.errors.tell(`warning: ${printable(doubt)}\n`);
     if (mode !== 'enforce')
       context.errors.tell(`access.mode is ${mode}, so no ACL is enforced yet\n`);
     // The names of certificates and tokens have = or :, and no list of them exists.

@@ -1,4 +1,5 @@
 import { join, resolve } from 'node:path';
+import { VarveError } from '../../client/errors.ts';
 import { IDENTITY_FILE } from '../../log/format/file-names.ts';
 import type { CommandContext, NodeProcess } from '../command-context.ts';
 import { DEFAULT_BROKERS, withClient } from '../connection.ts';
@@ -68,8 +69,9 @@ export async function local(options: LocalCommandOptions, context: CommandContex
       }),
     );
     if (signal.aborted) return;
-    await upgrade(nodes, context);
-    await output.write(summary(nodes, resolve(options.dataDir), processes[0]!.consoleUrl));
+    const { needsLogin } = await upgrade(nodes, context);
+    const { consoleUrl } = processes[0]!;
+    await output.write(summary(nodes, resolve(options.dataDir), needsLogin, consoleUrl));
     await Promise.all(processes.map(({ ended }) => ended));
   } finally {
     stop();
@@ -85,22 +87,29 @@ async function reasonOf({ ended, lastLine }: NodeProcess): Promise<string> {
     : (await lastLine()).replace(/^varve: /, '');
 }
 
-/** Upgrades a cluster of an older version automatically. Topics keep their replicas. */
-async function upgrade(nodes: readonly LocalNode[], context: CommandContext): Promise<void> {
+/** Upgrades a cluster of an older version automatically. Topics keep their replicas. The call also shows whether clients need a login. */
+async function upgrade(
+  nodes: readonly LocalNode[],
+  context: CommandContext,
+): Promise<{ readonly needsLogin: boolean }> {
   const { errors, signal } = context;
+  let needsLogin = false;
   const brokers = nodes.map(({ addresses }) => addresses.grpc);
   try {
     await withClient(context, { brokers }, async (client) => {
+      needsLogin = (await client.admin().describeCaller({ signal })).mode === 'enforce';
       const upgraded = await client.admin().upgradeCluster({ signal });
       const { previousVersion: from, metadataVersion: to } = upgraded;
       if (from < to)
         errors.tell(`the cluster is upgraded from metadata version ${from} to ${to}\n`);
     });
   } catch (error) {
-    if (signal.aborted) return;
+    needsLogin ||= VarveError.is(error) && error.code === 'SASL_AUTHENTICATION_FAILED';
     const reason = error instanceof Error ? error.message : String(error);
-    errors.tell(`it is not known whether the cluster needs "varve cluster upgrade": ${reason}\n`);
+    if (!signal.aborted)
+      errors.tell(`it is not known whether the cluster needs "varve cluster upgrade": ${reason}\n`);
   }
+  return { needsLogin };
 }
 
 async function planNodes(
@@ -163,11 +172,17 @@ function startArguments(
   ];
 }
 
-function summary(nodes: readonly LocalNode[], dataDir: string, consoleUrl?: string): string {
+function summary(
+  nodes: readonly LocalNode[],
+  dataDir: string,
+  needsLogin: boolean,
+  consoleUrl?: string,
+): string {
   const list = (kind: keyof typeof LISTENERS): string =>
     nodes.map(({ addresses }) => addresses[kind]).join(', ');
   const { grpc, kafka } = nodes[0]!.addresses;
   const client = grpc === DEFAULT_BROKERS ? '' : ` --brokers ${grpc}`;
+  const auth = needsLogin ? ', auth: { username, password }' : '';
   return [
     nodes.length === 1 ? 'varve is ready: one node' : `varve is ready: ${nodes.length} nodes`,
     `  gRPC   ${list('grpc')}`,
@@ -178,11 +193,12 @@ function summary(nodes: readonly LocalNode[], dataDir: string, consoleUrl?: stri
     '',
     ...(consoleUrl === undefined ? [] : [`Open the console in a browser: ${consoleUrl}`, '']),
     'Try it in another terminal:',
+    ...(needsLogin ? ['  export VARVE_USERNAME=<user> VARVE_PASSWORD=<password>'] : []),
     `  npx varve topic create greetings${client}`,
     `  echo hello | npx varve produce greetings${client}`,
     `  npx varve consume greetings --from earliest${client}`,
     '',
-    `TypeScript:     connect({ brokers: ['${grpc}'] }), from 'varve/client'`,
+    `TypeScript:     connect({ brokers: ['${grpc}']${auth} }), from 'varve/client'`,
     ...(kafka === '' ? [] : [`Kafka clients:  bootstrap.servers=${kafka}`]),
     'Ctrl-C stops it; the data stay.',
     '',

@@ -1,4 +1,4 @@
-import type { ConfigEntry, TopicDescription } from '../../client/main.ts';
+import type { Admin, ConfigEntry, TopicDescription } from '../../client/main.ts';
 import { hasNoEffect } from '../../log/inert-settings.ts';
 import { formatColumns } from '../columns.ts';
 import type { CommandContext } from '../command-context.ts';
@@ -20,14 +20,18 @@ export async function describeTopics(
     const admin = client.admin();
     const topics = await admin.describeTopics(names, { signal });
     const found = successes(topics);
+    const readable = await withReadableSettings(
+      admin,
+      found.map(({ name }) => name),
+      signal,
+    );
+    if (readable.length < found.length)
+      errors.tell(
+        'note: this leaves out the settings of topics on which you lack the right DescribeConfigs\n',
+      );
     // Settings of topics that went away in between are left out; the topics are still shown.
     const configs = successes(
-      found.length === 0
-        ? []
-        : await admin.describeConfigs(
-            found.map(({ name }) => name),
-            { signal },
-          ),
+      readable.length === 0 ? [] : await admin.describeConfigs(readable, { signal }),
     );
     const entriesOf = new Map(configs.map(({ name, entries }) => [name, entries]));
     const described = found.map((topic) => ({ topic, entries: entriesOf.get(topic.name) ?? [] }));
@@ -35,6 +39,23 @@ export async function describeTopics(
     else await output.write(described.map(topicText).join('\n'));
     throwIfAnyFailed(topics, errors);
   });
+}
+
+/** To ask for the settings of the others would put a denial into the audit log. */
+async function withReadableSettings(
+  admin: Admin,
+  topics: readonly string[],
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  // An older broker knows neither this call nor rights.
+  const caller = await admin.describeCaller({ signal }).catch(() => undefined);
+  if (caller?.mode !== 'enforce') return topics;
+  const readable: string[] = [];
+  for (const topic of topics) {
+    const question = { operation: 'DescribeConfigs', topic } as const;
+    if ((await admin.explainAccess(question, { signal })).allowed) readable.push(topic);
+  }
+  return readable;
 }
 
 interface Described {

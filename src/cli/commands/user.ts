@@ -60,9 +60,14 @@ export const listUsers = (context: CommandContext, options: AdminOptions): Promi
 export const deleteUser = (
   context: CommandContext,
   name: string,
-  options: AdminOptions,
+  options: AdminOptions & { readonly yes?: boolean },
 ): Promise<void> =>
   withAdmin(context, options, async (admin, limits) => {
+    // Whoever deletes another user can still manage users, so only this can lock everybody out.
+    if (!options.yes && (await admin.describeCaller(limits)).principal === principalOf(name))
+      throw usage(
+        `you are logged in as ${name}, and may be the last one who can manage users; delete it as another user, or give --yes`,
+      );
     // First, as people may delete the user that they are logged in as.
     const { length } = await admin.listAcls({ principal: principalOf(name) }, limits);
     await admin.deleteUser(name, limits);

@@ -204,6 +204,11 @@ export class ProduceConnection implements TypedStreamEvents<ProduceResponse> {
     });
   }
 
+  /** Whether the broker holds requests back for a quota. It says so about once a second. */
+  get isThrottled(): boolean {
+    return this.#clock.monotonicMs() - this.#throttledMs < 2_000;
+  }
+
   /** Since when the broker owes its greeting or an answer; undefined if it owes nothing. */
   get waitingSinceMs(): number | undefined {
     if (!this.#isWelcomed) return this.#openedMs;

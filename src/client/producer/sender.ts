@@ -11,7 +11,7 @@ import type { ClusterMetadata } from '../cluster/cluster-metadata.ts';
 import { FenceWatch } from '../cluster/fence-watch.ts';
 import { LeaderFinder } from '../cluster/leader-finder.ts';
 import { Reconnects } from '../cluster/reconnects.ts';
-import { errorOfMessage, errorOfStatus, type VarveError } from '../errors.ts';
+import { errorOfMessage, errorOfStatus, VarveError } from '../errors.ts';
 import type { PartitionQueue } from './partition-queue.ts';
 import {
   ProduceConnection,
@@ -36,6 +36,13 @@ const QUEUES_PER_REST_MS = 100;
 /** A leader that is silent for this long may hang. Also the interval of the fencing checks. */
 const SILENT_MS = 1000;
 const WATCH_MS = 100;
+
+const overQuota = (): VarveError =>
+  new VarveError(
+    'THROTTLING_QUOTA_EXCEEDED',
+    'this client is over its quota producer_byte_rate, which "varve quota list" shows',
+    { retriable: true },
+  );
 
 export interface SenderParts {
   readonly channels: BrokerChannels;
@@ -135,6 +142,8 @@ export class Sender {
     let wakeMs = Number.POSITIVE_INFINITY;
     // Iterating a Set also visits queues that are added meanwhile, each once.
     for (const queue of active) {
+      if (queue.expiresAtMs <= nowMs && this.#connections.get(this.#leaderOf(queue))?.isThrottled)
+        queue.blame(overQuota());
       wakeMs = Math.min(wakeMs, queue.expire(nowMs));
       if (queue.isEmpty) {
         active.delete(queue);

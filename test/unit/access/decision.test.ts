@@ -109,12 +109,25 @@ test('a refusal has a command that is safe to paste, or none', () => {
   const detail = (name: string) =>
     denial('User:CN=a b', { operation: 'Read', resource: 'group', name }, false).detail;
   expect(detail('g')).toBe(
-    `User:CN=a b lacks the right Read on group "g"; to grant it, run: varve acl grant 'CN=a b' --operation Read --group g`,
+    `User:CN=a b lacks the right Read on group "g"; to grant it, run: varve acl grant 'CN=a b' --group g`,
   );
   expect(detail("'; rm x")).toContain(`--group ''\\''; rm x'`);
   for (const name of ['*', 'a*', 'a\nb', 'x'.repeat(30_000)])
     expect(detail(name)).not.toContain('varve');
   expect(detail('x'.repeat(30_000)).length).toBeLessThan(500);
+});
+
+test.each([
+  ['Write topic a', ['--producer a']],
+  ['Read topic a', ['--consumer a']],
+  ['Describe topic a', ['--producer a', '--consumer a']],
+  ['Write transactional-id a', ['--transactional-id a']],
+  ['Read topic __redrive.q', ['--group q']],
+  ['Delete topic a', ['--operation Delete --topic a']],
+  ['Alter cluster', ['--operation Alter --cluster']],
+])('the refusal of %s advises %j', (right, options) => {
+  const { detail } = denial('User:ann', rightOf(right), false);
+  expect(detail.match(/(?<=varve acl grant ann )[^;]*/g)).toEqual(options);
 });
 
 test('the reason names the ACL that decides', () => {

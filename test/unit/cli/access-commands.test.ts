@@ -161,3 +161,43 @@ test('a grant to a misspelt user gets a note', async () => {
   expect(await noteOf('anne')).toBe('note: no user with a password is named anne\n');
   expect([await noteOf('ann'), await noteOf('CN=app')]).toEqual(['', '']);
 });
+
+test.each([
+  ['--producer a,b', 'matches no topic'],
+  ['--consumer a/*', 'matches no topic'],
+  ['--consumer *.events --deny', '* stands for itself'],
+  ['--group a*b', '* stands for itself'],
+  ['--operation Write --group g', 'no call needs Write on a group'],
+  ['--operation Read --cluster', 'no call needs Read on a cluster'],
+])('a grant of %s gets one warning', async (options, part) => {
+  const { code, stderr } = await admin(`acl grant CN=odd ${options}`);
+  expect([code, ...stderr.trim().split('\n')]).toEqual([0, expect.stringContaining(part)]);
+});
+
+test('grants that can match get no warning', async () => {
+  const options = '--admin --producer .* --consumer * --group a/b --transactional-id t*';
+  expect((await admin(`acl grant CN=fine ${options}`)).stderr).toBe('');
+});
+
+test('a user deletes itself only with --yes', async () => {
+  await admin('user create boss --password-stdin', 'secret');
+  await admin('acl grant boss --admin');
+  const boss = asUser('boss', 'secret');
+  expect(await boss('user delete User:boss')).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining('--yes'),
+  });
+  expect((await admin('user list')).stdout).toContain('boss');
+  await boss('user delete boss --yes');
+  expect((await admin('user list')).stdout).not.toContain('boss');
+});
+
+test('topic describe asks only for the settings that the user may see', async () => {
+  await admin('user create viewer --password-stdin', 'secret');
+  await admin('acl grant viewer --consumer orders');
+  const describe = () => asUser('viewer', 'secret')('topic describe orders --json');
+  expect(await describe()).toMatchObject({ code: 0, stderr: expect.stringMatching(/^note: /) });
+  await admin('acl grant viewer --operation DescribeConfigs --topic orders');
+  const { stdout, stderr } = await describe();
+  expect([stdout, stderr]).toEqual([expect.stringContaining('retention.ms'), '']);
+});

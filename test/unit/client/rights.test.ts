@@ -81,7 +81,7 @@ const features: readonly (readonly [string, Rights, (client: Client) => Promise<
 
 /** These use more rights if they have them. */
 const ASK_FOR_MORE = ['createEventStore again', 'describeQueue'];
-const DENIAL = /User:\w+ lacks the right .*; to grant it, run: varve acl grant /;
+const DENIAL = /User:\w+ lacks the right .*; to (grant it|let it write), run: varve acl grant /;
 
 test.for(features)(
   '%s works with its roles, and fails at once without any of them',
@@ -164,7 +164,7 @@ test('a refused commit names the right', async () => {
   const [reset] = await world.run(
     client.admin().resetGroupOffsets('g', [{ topic: 't', to: 'latest' }]),
   );
-  expect(reset!.error!.message).toMatch(/varve acl grant ann --operation Read --topic t$/);
+  expect(reset!.error!.message).toMatch(/varve acl grant ann --consumer t$/);
 });
 
 test('a member with a pattern, and who describes its group, see only their topics', async () => {

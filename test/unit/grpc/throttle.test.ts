@@ -192,3 +192,11 @@ test('new connections wait for their turn or are refused, and an old one goes on
   expect(served).toBeCloseTo(30, -1);
   expect([...refused]).toEqual(['THROTTLING_QUOTA_EXCEEDED']);
 });
+
+test('a delivery time-out names the quota that has held the record back', async () => {
+  const { slow, run, failure } = await open();
+  const producer = (await slow()).producer({ deliveryTimeoutMs: 3_000 });
+  await run(producer.send({ topic: 't', partition: 0, value: new Uint8Array(10 * RATE) }));
+  const { message } = await failure(producer.send({ topic: 't', partition: 0, value }));
+  expect(message).toMatch(/deliveryTimeoutMs.*quota producer_byte_rate/);
+});

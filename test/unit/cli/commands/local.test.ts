@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import type { CommandContext } from '../../../../src/cli/command-context.ts';
 import { Interrupted } from '../../../../src/cli/exit-code.ts';
+import { VarveError } from '../../../../src/client/errors.ts';
 import { memoryEnv } from '../../../../src/env/memory-env.ts';
 import { varve } from '../run-varve.ts';
 
@@ -41,10 +42,13 @@ function processes() {
 const optionOf = (args: readonly string[], name: string) => args[args.indexOf(name) + 1];
 
 /** A cluster whose metadata are as old as `version`. */
-const clusterOf = (version: number) => {
+const clusterOf = (version: number, mode = 'off') => {
   const asked: unknown[] = [];
   const upgradeCluster = async () => ({ previousVersion: version, metadataVersion: 3 });
-  const client = { admin: () => ({ upgradeCluster }), close: async () => {} };
+  const client = {
+    admin: () => ({ upgradeCluster, describeCaller: async () => ({ mode }) }),
+    close: async () => {},
+  };
   const connect = async (options: { readonly brokers: unknown }) => {
     asked.push(options.brokers);
     return client as never;
@@ -207,4 +211,23 @@ test('the folder of a single node is not taken for one of a cluster', async () =
   const { code, stderr } = await varve(['local', '--data-dir', '/d'], { env, spawnNode });
   expect([code, started]).toEqual([78, []]);
   expect(stderr).toContain('/d holds the data of a single node: go on with it by --nodes 1');
+});
+
+test.for([
+  ['is open', clusterOf(3).connect, false],
+  ['enforces rights', clusterOf(3, 'enforce').connect, true],
+  [
+    'asks for a login',
+    () => Promise.reject(new VarveError('SASL_AUTHENTICATION_FAILED', 'no')),
+    true,
+  ],
+])('the examples fit a cluster that %s', async ([, connect, hasLogin]) => {
+  const { started, readies, ends, spawnNode } = processes();
+  const finished = varve(['local', '--data-dir', '/d'], { spawnNode, connect });
+  await expect.poll(() => started.length).toBe(3);
+  for (const ready of readies) ready(true);
+  for (const end of ends) end(0);
+  const { stdout } = await finished;
+  expect(stdout).toContain('Try it');
+  expect([/VARVE_USERNAME/.test(stdout), /auth: /.test(stdout)]).toEqual([hasLogin, hasLogin]);
 });

@@ -52,6 +52,14 @@ export type {
   RedriveOptions,
 } from './admin/queue-admin.ts';
 export type { JobFilter, QueueSettings, QueueSpec } from './admin/queue-spec.ts';
+export type {
+  OpenTransaction,
+  OpenTransactionList,
+  PartitionTransaction,
+  TransactionDescription,
+  TransactionList,
+  TransactionListing,
+} from './admin/transaction-admin.ts';
 export type { Client, ClientOptions, CloseOptions } from './client.ts';
 export type { ClientAuth } from './cluster/client-login.ts';
 export { type ClientTls, type ConnectOptions, connect } from './connect.ts';

@@ -41,6 +41,12 @@ export function topicName(value: unknown): string {
   throw argumentError(`a topic is named by a text, not ${JSON.stringify(value)}`);
 }
 
+export function transactionalIdOf(value: unknown): string {
+  if (typeof value === 'string' && value !== '' && value.length <= 1024) return value;
+  const given = typeof value === 'string' ? `${value.length}` : shown(value);
+  throw argumentError(`a transactional id is a text of 1 to 1024 characters, not ${given}`);
+}
+
 export const partitionIndex = (value: number, topic: string): number =>
   wholeNumber(`the partition of ${topic}`, value, { min: 0 });
 

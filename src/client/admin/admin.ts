@@ -15,6 +15,7 @@ import type { Method } from '../../rpc/method.ts';
 import { retryMs } from '../backoff.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';
+import { CoordinatorCalls } from '../cluster/coordinator-calls.ts';
 import type { LeaderCalls, Waited } from '../cluster/leader-calls.ts';
 import { chosenOf, type TopicChoice } from '../consumer/consumer-options.ts';
 import { argumentError, errorOfMessage, VarveError, varveErrorOf } from '../errors.ts';
@@ -38,6 +39,13 @@ import {
 } from './group-admin.ts';
 import type { QueueAdmin, QueueDescription, QueueReset, RedriveOptions } from './queue-admin.ts';
 import type { QueueSettings, QueueSpec } from './queue-spec.ts';
+import {
+  type OpenTransactionList,
+  type PartitionTransaction,
+  TransactionAdmin,
+  type TransactionDescription,
+  type TransactionList,
+} from './transaction-admin.ts';
 
 /** A topic to create. Omitted fields take the broker's defaults. */
 export interface TopicSpec {
@@ -175,6 +183,7 @@ export class Admin extends AccessAdmin {
   readonly #channels: BrokerChannels;
   readonly #leaders: LeaderCalls;
   readonly #groups: GroupAdmin;
+  readonly #transactions: TransactionAdmin;
   readonly #queues: QueueAdmin;
   readonly #unknown: UnknownOptions | undefined;
 
@@ -194,7 +203,9 @@ export class Admin extends AccessAdmin {
     this.#channels = channels;
     this.#leaders = leaders;
     this.#queues = queues;
-    this.#groups = new GroupAdmin(timeoutMs, env, channels, this);
+    const coordinators = new CoordinatorCalls(timeoutMs, env, channels);
+    this.#groups = new GroupAdmin(timeoutMs, coordinators, this);
+    this.#transactions = new TransactionAdmin(coordinators, this);
   }
 
   async createTopics(
@@ -655,6 +666,51 @@ export class Admin extends AccessAdmin {
   deleteGroup(groupId: string, options: CallOptions = {}): Promise<void> {
     this.#check('deleteGroup', options);
     return this.#groups.delete(groupId, options);
+  }
+
+  /**
+   * The transactional ids of all brokers that answer. Fails if none does.
+   *
+   * @param options `onlyOpen` lists only those whose transaction is open or ending
+   */
+  listTransactions(
+    options: CallOptions & { readonly onlyOpen?: boolean } = {},
+  ): Promise<TransactionList> {
+    this.#check('listTransactions', options, 'onlyOpen');
+    return this.#transactions.list(options.onlyOpen ?? false, options);
+  }
+
+  /** A transactional id, with the partitions of its open transaction. */
+  describeTransaction(
+    transactionalId: string,
+    options: CallOptions = {},
+  ): Promise<TransactionDescription> {
+    this.#check('describeTransaction', options);
+    return this.#transactions.describe(transactionalId, options);
+  }
+
+  /** Aborts the open transaction of an id, as its time-out would. False if it has none. Its producer may begin another. */
+  abortTransaction(transactionalId: string, options: CallOptions = {}): Promise<boolean> {
+    this.#check('abortTransaction', options);
+    return this.#transactions.abort(transactionalId, options);
+  }
+
+  /** The transactions that hold readers back, from all leaders that answer. Fails if none does. */
+  listOpenTransactions(options: CallOptions = {}): Promise<OpenTransactionList> {
+    this.#check('listOpenTransactions', options);
+    return this.#transactions.listOpen(options);
+  }
+
+  /**
+   * Aborts a transaction in one partition, past its coordinator. Use it only for one that no coordinator knows any more:
+   * if a coordinator commits it elsewhere, it is torn.
+   */
+  abortHangingTransaction(
+    transaction: PartitionTransaction,
+    options: CallOptions = {},
+  ): Promise<void> {
+    this.#check('abortHangingTransaction', options);
+    return this.#transactions.abortHanging(transaction, options);
   }
 
   /** Creates a queue, or gives an existing one these settings. Those that are left out get their defaults, except `deadLetters`. */

@@ -1,13 +1,14 @@
-import { delay } from '../../env/abortable.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
-import { adminMethods, groupMethods } from '../../rpc/api/services.ts';
-import type { Broker } from '../../rpc/generated/varve/v1/admin.ts';
+import { groupMethods } from '../../rpc/api/services.ts';
 import type { Error as ErrorMessage } from '../../rpc/generated/varve/v1/error.ts';
 import type { DescribeGroupResponse } from '../../rpc/generated/varve/v1/group.ts';
 import type { Method } from '../../rpc/method.ts';
-import { retryMs } from '../backoff.ts';
-import type { ClientEnv } from '../client-env.ts';
-import type { BrokerCallOptions, BrokerChannels } from '../cluster/broker-channels.ts';
+import {
+  ATTEMPT_TIMEOUT_MS,
+  type CoordinatorCalls,
+  groupCoordinator,
+  moving,
+} from '../cluster/coordinator-calls.ts';
 import { partsOf } from '../cluster/leader-calls.ts';
 import { chosenOf, startPosition, type TopicChoice } from '../consumer/consumer-options.ts';
 import { errorOfMessage, VarveError } from '../errors.ts';
@@ -80,54 +81,26 @@ export interface ResetOffset extends TopicPartition {
   readonly previousOffset: number;
 }
 
-/** A coordinator that takes longer may have been replaced. */
-const ATTEMPT_TIMEOUT_MS = 5_000;
-
-/** Errors that mean that the group's coordinator has moved or is not ready yet. */
-const moving: ReadonlySet<string> = new Set([
-  'NOT_COORDINATOR',
-  'COORDINATOR_LOAD_IN_PROGRESS',
-  'COORDINATOR_NOT_AVAILABLE',
-]);
-
-type Limits = Pick<BrokerCallOptions, 'timeoutMs' | 'signal'>;
-
 /** The group calls of `Admin`. Each goes to the group's current coordinator. */
 export class GroupAdmin {
   readonly #timeoutMs: number;
-  readonly #env: ClientEnv;
-  readonly #channels: BrokerChannels;
+  readonly #calls: CoordinatorCalls;
   readonly #topics: TopicQueries;
 
   /** @param timeoutMs for calls that give none */
-  constructor(timeoutMs: number, env: ClientEnv, channels: BrokerChannels, topics: TopicQueries) {
+  constructor(timeoutMs: number, calls: CoordinatorCalls, topics: TopicQueries) {
     this.#timeoutMs = timeoutMs;
-    this.#env = env;
-    this.#channels = channels;
+    this.#calls = calls;
     this.#topics = topics;
   }
 
   async list(options: CallOptions): Promise<GroupList> {
-    const { timeoutMs = this.#timeoutMs, signal } = options;
-    const brokers = await this.#learnBrokers({ timeoutMs, signal });
-    const errors: VarveError[] = [];
-    const listed = brokers.map(async ({ nodeId }) => {
-      try {
-        const { groups } = await this.#persist(
-          (limits) => this.#callNode(nodeId, groupMethods.listGroups, {}, limits),
-          ({ code }) => moving.has(code),
-          options,
-        );
-        return groups.map((group): GroupListing => ({ ...group, coordinatorId: nodeId }));
-      } catch (error) {
-        if (!VarveError.is(error)) throw error;
-        errors.push(error);
-        return [];
-      }
-    });
+    const { answers, errors } = await this.#calls.askAll(groupMethods.listGroups, {}, options);
+    const listed = answers.flatMap(({ groups, nodeId }) =>
+      groups.map((group): GroupListing => ({ ...group, coordinatorId: nodeId })),
+    );
     // A group that moves meanwhile may be listed twice.
-    const byId = new Map((await Promise.all(listed)).flat().map((each) => [each.groupId, each]));
-    if (errors.length > 0 && errors.length === brokers.length) throw errors[0]!;
+    const byId = new Map(listed.map((each) => [each.groupId, each]));
     const groups = [...byId.values()].sort((a, b) => (a.groupId < b.groupId ? -1 : 1));
     return { groups, errors };
   }
@@ -267,71 +240,11 @@ export class GroupAdmin {
     itemsOf: (response: Response) => readonly Item[] = () => [],
   ): Promise<Response> {
     const groupId = text('the id of a group', request.groupId);
-    return this.#persist(
-      async (limits, attempt) => {
-        const { nodeId } = await this.#channels.callAny(
-          groupMethods.findCoordinator,
-          { groupId },
-          // The broker that named the wrong coordinator may be cut off from the other nodes.
-          { ...limits, attemptTimeoutMs: ATTEMPT_TIMEOUT_MS, skipped: attempt },
-        );
-        const response = await this.#callNode(nodeId, method, request, limits);
-        const moved = itemsOf(response).find(({ error }) => moving.has(error?.name ?? ''));
-        if (moved !== undefined) throw errorOf(moved);
-        return response;
-      },
-      ({ retriable }) => retriable,
-      options,
-    );
-  }
-
-  async #callNode<Request, Response>(
-    nodeId: number,
-    method: Method<Request, Response>,
-    request: Request,
-    { timeoutMs, signal }: Limits,
-  ): Promise<Response> {
-    if (this.#channels.channelOf(nodeId) === undefined) {
-      await this.#learnBrokers({ timeoutMs, signal });
-      if (this.#channels.channelOf(nodeId) === undefined) {
-        const detail = `broker ${nodeId}, which coordinates the group, is not in service`;
-        throw new VarveError('COORDINATOR_NOT_AVAILABLE', detail, { retriable: true });
-      }
-    }
-    const limits = { timeoutMs: Math.min(timeoutMs, ATTEMPT_TIMEOUT_MS), signal };
-    return await this.#channels.callNode(nodeId, method, request, limits);
-  }
-
-  /** Fetches the brokers in service and stores their addresses. */
-  async #learnBrokers(limits: Limits): Promise<readonly Broker[]> {
-    const { brokers } = await this.#channels.callAny(
-      adminMethods.describeCluster,
-      {},
-      { ...limits, attemptTimeoutMs: ATTEMPT_TIMEOUT_MS },
-    );
-    this.#channels.learn(brokers);
-    return brokers;
-  }
-
-  /** Retries until an attempt succeeds, the time is up, or an error is not retriable. */
-  async #persist<T>(
-    make: (limits: Limits, attempt: number) => Promise<T>,
-    passes: (error: VarveError) => boolean,
-    { timeoutMs = this.#timeoutMs, signal }: CallOptions,
-  ): Promise<T> {
-    const { clock, timers, random } = this.#env;
-    const deadlineMs = clock.monotonicMs() + timeoutMs;
-    for (let attempt = 0; ; attempt++) {
-      try {
-        const leftMs = Math.max(1, deadlineMs - clock.monotonicMs());
-        return await make({ timeoutMs: leftMs, signal }, attempt);
-      } catch (error) {
-        const waitMs = retryMs(attempt, random);
-        const isLate = clock.monotonicMs() + waitMs >= deadlineMs;
-        if (!VarveError.is(error) || !passes(error) || isLate) throw error;
-        await delay(waitMs, timers, signal);
-      }
-    }
+    const check = (response: Response): void => {
+      const moved = itemsOf(response).find(({ error }) => moving.has(error?.name ?? ''));
+      if (moved !== undefined) throw errorOf(moved);
+    };
+    return this.#calls.ask(groupCoordinator(groupId), method, request, { ...options, check });
   }
 }
 

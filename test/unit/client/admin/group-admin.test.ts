@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { GroupAdmin } from '../../../../src/client/admin/group-admin.ts';
 import { openClient } from '../../../../src/client/client.ts';
+import { CoordinatorCalls } from '../../../../src/client/cluster/coordinator-calls.ts';
 import { Errors } from '../../../../src/model/errors.ts';
 import { toErrorMessage } from '../../../../src/rpc/error-message.ts';
 import { startBroker } from '../../../../src/testing/main.ts';
@@ -182,7 +183,7 @@ test.each(['NOT_COORDINATOR', 'COORDINATOR_LOAD_IN_PROGRESS', 'COORDINATOR_NOT_A
           ? { members: [], offsets: [{ ...place, offset: 1 }] }
           : { partitions: [{ ...place, error: toErrorMessage(rows.next().value) }] },
     };
-    const groups = new GroupAdmin(30_000, env, channels, {});
+    const groups = new GroupAdmin(30_000, new CoordinatorCalls(30_000, env, channels), {});
     const [refused] = await scheduler.complete(groups.deleteOffsets('g', ['t'], {}));
     expect(refused.error.code).toBe('GROUP_SUBSCRIBED_TO_TOPIC');
     expect(skipped).toEqual([0, 0, 1, 2]);

@@ -1,0 +1,176 @@
+import type { TopicPartition } from '../../model/ids.ts';
+import { transactionMethods } from '../../rpc/api/services.ts';
+import type { Method } from '../../rpc/method.ts';
+import {
+  type Coordinator,
+  type CoordinatorCalls,
+  transactionCoordinator,
+  withoutTransactions,
+} from '../cluster/coordinator-calls.ts';
+import { argumentError, VarveError } from '../errors.ts';
+import {
+  onlyKnown,
+  partitionIndex,
+  topicName,
+  transactionalIdOf,
+  wholeNumber,
+} from '../options.ts';
+import type { CallOptions, TopicQueries } from './admin-calls.ts';
+
+/** A transactional id in a list. */
+export interface TransactionListing {
+  readonly transactionalId: string;
+  /** Kafka's names: `Empty`, `Ongoing`, `PrepareCommit`, `PrepareAbort`, `CompleteCommit` or `CompleteAbort`. */
+  readonly state: string;
+  readonly producerId: number;
+  readonly producerEpoch: number;
+  /** The coordinator aborts a transaction that is open for longer. */
+  readonly timeoutMs: number;
+  /** When its last transaction began, in ms since 1970; -1 if it has had none. */
+  readonly startedMs: number;
+  /** Node id of the broker that coordinates it. */
+  readonly coordinatorId: number;
+}
+
+export interface TransactionDescription extends TransactionListing {
+  /** The partitions of the transaction, until it is complete. */
+  readonly partitions: readonly TopicPartition[];
+}
+
+export interface TransactionList {
+  /** Sorted by id. */
+  readonly transactions: readonly TransactionListing[];
+  /** One for each broker that did not answer: the ids that it coordinates are missing. */
+  readonly errors: readonly VarveError[];
+}
+
+/** The transaction of a producer in one partition. */
+export interface PartitionTransaction extends TopicPartition {
+  readonly producerId: number;
+  readonly producerEpoch: number;
+}
+
+/** A transaction that has records in a partition, and no marker. */
+export interface OpenTransaction extends PartitionTransaction {
+  /** Readers of committed records wait here. */
+  readonly firstOffset: number;
+  /** It has been open for at least this long. */
+  readonly ageMs: number;
+  /** Node id of the partition's leader. */
+  readonly leaderId: number;
+}
+
+export interface OpenTransactionList {
+  /** The oldest first. */
+  readonly transactions: readonly OpenTransaction[];
+  /** One for each broker that did not answer: the partitions that it leads are missing. */
+  readonly errors: readonly VarveError[];
+}
+
+/** The transaction calls of `Admin`. */
+export class TransactionAdmin {
+  readonly #calls: CoordinatorCalls;
+  readonly #topics: TopicQueries;
+
+  constructor(calls: CoordinatorCalls, topics: TopicQueries) {
+    this.#calls = calls;
+    this.#topics = topics;
+  }
+
+  async list(onlyOpen: boolean, options: CallOptions): Promise<TransactionList> {
+    const method = transactionMethods.listTransactions;
+    const { answers, errors } = await this.#askAll(method, { onlyOpen }, options);
+    const all = answers.flatMap(({ transactions, nodeId: coordinatorId }) =>
+      transactions.map(({ partitions: _, ...each }) => ({ ...each, coordinatorId })),
+    );
+    // An id that moves meanwhile may be listed twice.
+    const once = [...new Map(all.map((each) => [each.transactionalId, each])).values()];
+    const transactions = once.sort((a, b) => (a.transactionalId < b.transactionalId ? -1 : 1));
+    return { transactions, errors };
+  }
+
+  async describe(id: string, options: CallOptions): Promise<TransactionDescription> {
+    const coordinator = transactionCoordinator(transactionalIdOf(id));
+    const method = transactionMethods.describeTransaction;
+    const answer = await this.#calls.ask(coordinator, method, { transactionalId: id }, options);
+    return { ...answer.transaction!, coordinatorId: coordinator.nodeId! };
+  }
+
+  async abort(id: string, options: CallOptions): Promise<boolean> {
+    const coordinator = transactionCoordinator(transactionalIdOf(id));
+    const method = transactionMethods.abortTransaction;
+    return (await this.#calls.ask(coordinator, method, { transactionalId: id }, options)).aborted;
+  }
+
+  async listOpen(options: CallOptions): Promise<OpenTransactionList> {
+    const method = transactionMethods.listOpenTransactions;
+    const { answers, errors } = await this.#askAll(method, {}, options);
+    const all = answers.flatMap(({ transactions, nodeId: leaderId }) =>
+      transactions.map((each) => ({ ...each, leaderId })),
+    );
+    // A partition that moves meanwhile may be listed twice.
+    const once = new Map(
+      all.map((one) => [`${one.topic} ${one.partition} ${one.producerId}`, one]),
+    );
+    return { transactions: [...once.values()].sort((a, b) => b.ageMs - a.ageMs), errors };
+  }
+
+  async abortHanging(given: PartitionTransaction, options: CallOptions): Promise<void> {
+    // An item of `listOpen` may be passed as it is.
+    onlyKnown<Partial<OpenTransaction>>('a hanging transaction', given, {
+      ...{ topic: true, partition: true, producerId: true, producerEpoch: true },
+      ...{ firstOffset: true, ageMs: true, leaderId: true },
+    });
+    const topic = topicName(given.topic);
+    const place = { topic, partition: partitionIndex(given.partition, topic) };
+    const producer = {
+      producerId: wholeNumber('`producerId`', given.producerId, { min: 0 }),
+      producerEpoch: wholeNumber('`producerEpoch`', given.producerEpoch, { min: 0, max: 0x7fff }),
+    };
+    let mayBeDone = false;
+    const onUnsure = (): void => {
+      mayBeDone = true;
+    };
+    const method = transactionMethods.abortHangingTransaction;
+    await this.#calls
+      .ask(this.#leaderOf(place), method, { ...place, producer }, { ...options, onUnsure })
+      .catch((error: unknown) => {
+        // An attempt whose answer was lost has written the marker.
+        if (mayBeDone && VarveError.is(error) && error.code === 'INVALID_TXN_STATE') return;
+        throw withoutTransactions(error);
+      });
+  }
+
+  #leaderOf({ topic, partition }: TopicPartition): Coordinator {
+    const find: Coordinator['find'] = async (_, { timeoutMs, signal }) => {
+      const [found] = await this.#topics.describeTopics([topic], {
+        ...{ timeoutMs, ...(signal && { signal }) },
+      });
+      const { error, partitions } = found!;
+      // Waiting would not make the topic appear.
+      if (error !== undefined) throw new VarveError(error.code, error.message);
+      const nodeId = partitions[partition]?.leaderId;
+      if (nodeId === undefined) {
+        const last = partitions.length - 1;
+        throw argumentError(`topic ${topic} has partitions 0 to ${last}, not ${partition}`);
+      }
+      if (nodeId >= 0) return { nodeId };
+      const text = `${topic}-${partition} has no leader`;
+      throw new VarveError('LEADER_NOT_AVAILABLE', text, { retriable: true });
+    };
+    return { role: 'leads the partition', find };
+  }
+
+  async #askAll<Request, Response>(
+    method: Method<Request, Response>,
+    request: Request,
+    options: CallOptions,
+  ): Promise<{ answers: (Response & { readonly nodeId: number })[]; errors: VarveError[] }> {
+    try {
+      const { answers, errors } = await this.#calls.askAll(method, request, options);
+      return { answers, errors: errors.map(withoutTransactions) };
+    } catch (error) {
+      throw withoutTransactions(error);
+    }
+  }
+}

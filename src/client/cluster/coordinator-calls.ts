@@ -1,0 +1,191 @@
+import { delay } from '../../env/abortable.ts';
+import { adminMethods, groupMethods, transactionMethods } from '../../rpc/api/services.ts';
+import type { Broker } from '../../rpc/generated/varve/v1/admin.ts';
+import type { Method } from '../../rpc/method.ts';
+import { RpcCode, RpcError } from '../../rpc/transport.ts';
+import { retryMs } from '../backoff.ts';
+import type { ClientEnv } from '../client-env.ts';
+import { VarveError } from '../errors.ts';
+import type { BrokerCallOptions, BrokerChannels } from './broker-channels.ts';
+
+/** The broker that is in charge of something, such as a group. */
+export interface Coordinator {
+  /** Completes "broker 1, which …". */
+  readonly role: string;
+  find(channels: BrokerChannels, options: BrokerCallOptions): Promise<{ readonly nodeId: number }>;
+  /** The broker that has answered the last call. The next call needs no look-up. */
+  nodeId?: number | undefined;
+}
+
+export const groupCoordinator = (groupId: string): Coordinator => ({
+  role: 'coordinates the group',
+  find: (channels, options) => channels.callAny(groupMethods.findCoordinator, { groupId }, options),
+});
+
+export const transactionCoordinator = (transactionalId: string): Coordinator => ({
+  role: 'coordinates the transactional id',
+  find: (channels, options) =>
+    channels
+      .callAny(transactionMethods.findTransactionCoordinator, { transactionalId }, options)
+      .catch((error: unknown) => Promise.reject(withoutTransactions(error))),
+});
+
+/** Says plainly why a released broker does not know a call of `TransactionService`. Other errors stay as they are. */
+export function withoutTransactions<E>(error: E): E | VarveError {
+  if (!VarveError.is(error) || !(error.cause instanceof RpcError)) return error;
+  const { code, errorCode } = error.cause.status;
+  if (code !== RpcCode.UNIMPLEMENTED || errorCode !== undefined) return error;
+  const text = `the broker is too old for transactions; update all nodes, and run \`varve cluster upgrade\` (${error.message})`;
+  return new VarveError('UNSUPPORTED_VERSION', text, { cause: error });
+}
+
+interface Patience {
+  /** Of the call with all its retries. */
+  readonly timeoutMs?: number | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface CoordinatorCallOptions<Response> extends Patience {
+  /** Throws the error of an item that shows that the coordinator has moved. */
+  readonly check?: (response: Response) => void;
+  /** Called after an attempt that the coordinator may have carried out, although it has not said so. */
+  readonly onUnsure?: () => void;
+}
+
+/** A coordinator that takes longer may have been replaced. */
+export const ATTEMPT_TIMEOUT_MS = 5_000;
+
+/** Errors that mean that the coordinator has moved or is not ready yet. */
+export const moving: ReadonlySet<string> = new Set([
+  'NOT_COORDINATOR',
+  'COORDINATOR_LOAD_IN_PROGRESS',
+  'COORDINATOR_NOT_AVAILABLE',
+]);
+
+type Limits = Pick<BrokerCallOptions, 'timeoutMs' | 'signal'>;
+
+/** Calls that only a coordinator can answer. They follow it from broker to broker. */
+export class CoordinatorCalls {
+  readonly #timeoutMs: number;
+  readonly #env: ClientEnv;
+  readonly #channels: BrokerChannels;
+
+  /** @param timeoutMs for calls that give none */
+  constructor(timeoutMs: number, env: ClientEnv, channels: BrokerChannels) {
+    this.#timeoutMs = timeoutMs;
+    this.#env = env;
+    this.#channels = channels;
+  }
+
+  /** Repeats the call until it succeeds, the time is up, or an error is not retriable. */
+  ask<Request, Response>(
+    coordinator: Coordinator,
+    method: Method<Request, Response>,
+    request: Request,
+    options: CoordinatorCallOptions<Response>,
+  ): Promise<Response> {
+    const attempt = async (limits: Limits, skipped: number): Promise<Response> => {
+      // The broker that named the wrong coordinator may be cut off from the other nodes.
+      const search = { ...limits, attemptTimeoutMs: ATTEMPT_TIMEOUT_MS, skipped };
+      const nodeId = coordinator.nodeId ?? (await coordinator.find(this.#channels, search)).nodeId;
+      coordinator.nodeId = undefined;
+      await this.#reach(nodeId, coordinator.role, limits);
+      const response = await this.#callNode(nodeId, method, request, limits).catch(
+        (error: unknown) => {
+          if (mayHaveActed(error)) options.onUnsure?.();
+          throw error;
+        },
+      );
+      options.check?.(response);
+      coordinator.nodeId = nodeId;
+      return response;
+    };
+    return this.#persist(attempt, ({ retriable }) => retriable, options);
+  }
+
+  /** Asks every broker in service. One that does not answer gives an error in its place. Fails if none does. */
+  async askAll<Request, Response>(
+    method: Method<Request, Response>,
+    request: Request,
+    options: Patience,
+  ): Promise<{ answers: (Response & { readonly nodeId: number })[]; errors: VarveError[] }> {
+    const { timeoutMs = this.#timeoutMs, signal } = options;
+    const brokers = await this.#learnBrokers({ timeoutMs, signal });
+    const errors: VarveError[] = [];
+    const asked = brokers.map(async ({ nodeId }) => {
+      const attempt = async (limits: Limits): Promise<Response> => {
+        await this.#reach(nodeId, 'has a part of the list', limits);
+        return await this.#callNode(nodeId, method, request, limits);
+      };
+      try {
+        const answer = await this.#persist(attempt, ({ code }) => moving.has(code), options);
+        return [{ ...answer, nodeId }];
+      } catch (error) {
+        if (!VarveError.is(error)) throw error;
+        errors.push(error);
+        return [];
+      }
+    });
+    const answers = (await Promise.all(asked)).flat();
+    if (errors.length > 0 && answers.length === 0) throw errors[0]!;
+    return { answers, errors };
+  }
+
+  /** Makes sure that the address of a node is known. */
+  async #reach(nodeId: number, role: string, limits: Limits): Promise<void> {
+    if (this.#channels.channelOf(nodeId) !== undefined) return;
+    await this.#learnBrokers(limits);
+    if (this.#channels.channelOf(nodeId) !== undefined) return;
+    const detail = `broker ${nodeId}, which ${role}, is not in service`;
+    throw new VarveError('COORDINATOR_NOT_AVAILABLE', detail, { retriable: true });
+  }
+
+  #callNode<Request, Response>(
+    nodeId: number,
+    method: Method<Request, Response>,
+    request: Request,
+    { timeoutMs, signal }: Limits,
+  ): Promise<Response> {
+    const limits = { timeoutMs: Math.min(timeoutMs, ATTEMPT_TIMEOUT_MS), signal };
+    return this.#channels.callNode(nodeId, method, request, limits);
+  }
+
+  /** Fetches the brokers in service and stores their addresses. */
+  async #learnBrokers(limits: Limits): Promise<readonly Broker[]> {
+    const { brokers } = await this.#channels.callAny(
+      adminMethods.describeCluster,
+      {},
+      { ...limits, attemptTimeoutMs: ATTEMPT_TIMEOUT_MS },
+    );
+    this.#channels.learn(brokers);
+    return brokers;
+  }
+
+  async #persist<T>(
+    make: (limits: Limits, attempt: number) => Promise<T>,
+    passes: (error: VarveError) => boolean,
+    { timeoutMs = this.#timeoutMs, signal }: Patience,
+  ): Promise<T> {
+    const { clock, timers, random } = this.#env;
+    const deadlineMs = clock.monotonicMs() + timeoutMs;
+    for (let attempt = 0; ; attempt++) {
+      try {
+        const leftMs = Math.max(1, deadlineMs - clock.monotonicMs());
+        return await make({ timeoutMs: leftMs, signal }, attempt);
+      } catch (error) {
+        const waitMs = retryMs(attempt, random);
+        const isLate = clock.monotonicMs() + waitMs >= deadlineMs;
+        if (!VarveError.is(error) || !passes(error) || isLate) throw error;
+        await delay(waitMs, timers, signal);
+      }
+    }
+  }
+}
+
+/** Even NOT_COORDINATOR may come after a write, which the next coordinator then finds. */
+function mayHaveActed(error: unknown): boolean {
+  if (!VarveError.is(error) || !(error.cause instanceof RpcError)) return true;
+  const { neverSent, errorCode } = error.cause.status;
+  if (neverSent || error.code === 'CONCURRENT_TRANSACTIONS') return false;
+  return errorCode === undefined || error.retriable || error.code === 'UNKNOWN_SERVER_ERROR';
+}

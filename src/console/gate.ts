@@ -73,14 +73,14 @@ export class Gate {
   }
 
   /** @throws Refusal with 401 if a login is missing. A cookie that no longer holds never counts as none. */
-  admit(visit: Visit): Visitor {
+  visitorOf(visit: Visit): Visitor {
     const { host } = visit;
     const cookie = this.cookie(visit, 'login');
     if (cookie === undefined) {
       if (this.needsLogin(visit)) throw new Refusal(401, 'the console needs a login');
       return { id: '', login: NO_LOGIN, host };
     }
-    checkPrivate(visit);
+    checkRoute(visit);
     const id = hashOf(cookie);
     const ticket = this.#tickets.get(id);
     const ended = ticket && this.#parts.access().logins.whyEnded(ticket.login);
@@ -146,7 +146,7 @@ export class Gate {
   }
 }
 
-export function checkPrivate({ isPrivate }: Route): void {
+export function checkRoute({ isPrivate }: Route): void {
   if (isPrivate) return;
   throw new Refusal(
     403,

@@ -1,7 +1,7 @@
 import type { LoginApi, NodeView, Output } from './api.ts';
 import { type Call, call } from './call.ts';
 import type { ConsoleConfig } from './console-config.ts';
-import { type AccessView, checkPrivate, type Gate, originOf, type Visit } from './gate.ts';
+import { type AccessView, checkRoute, type Gate, originOf, type Visit } from './gate.ts';
 import { text } from './inputs.ts';
 import type { Oidc } from './oidc.ts';
 import { Refusal } from './refusal.ts';
@@ -31,7 +31,7 @@ export const loginCalls: {
       byOidc: oidc !== undefined,
     };
     try {
-      const { id, login } = gate.admit(visit);
+      const { id, login } = gate.visitorOf(visit);
       const rights = access.versionOfRights(login.principal);
       const principal = id === '' ? null : login.principal;
       return { ways, hasEnded: false, inside: { ...node, principal, mode: access.mode, rights } };
@@ -85,7 +85,7 @@ function leave({ gate, sessions, visit }: LoginContext): void {
 
 function providerOf({ config, oidc, visit }: LoginContext): { oidc: Oidc; redirectUrl: string } {
   if (oidc === undefined) throw new Refusal(404, 'console.oidc.issuer is not set');
-  checkPrivate(visit);
+  checkRoute(visit);
   const own = URL.parse(`${visit.isEncrypted ? 'https' : 'http'}://${visit.headers.host}/`);
   if (own === null) throw new Refusal(400, 'the Host header must be HOST or HOST:PORT');
   const redirectUrl = new URL(config.oidcRedirectUrl || own);

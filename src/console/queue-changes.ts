@@ -6,8 +6,10 @@ import { Refusal } from './refusal.ts';
 
 export const queueChanges: Readonly<Record<QueueChange, Change>> = {
   redrive: change({ queue, limit: v.optional(whole(1)) }, async ({ queue, limit }, { admin }) => {
-    const { dead, deadLetters, obstacles } = await admin.describeQueue(queue);
+    const { dead, deadLetters, obstacles, deniedTopics } = await admin.describeQueue(queue);
     if (dead === 0) {
+      const denial = deniedTopics.find(({ topic }) => topic === deadLetters);
+      if (denial !== undefined) throw new Refusal(403, denial.message);
       const reason = [`queue ${queue} has no dead letters to redrive`, ...obstacles.slice(-1)];
       throw new Refusal(409, reason.join('; '));
     }

@@ -81,7 +81,8 @@ export class WebConsole {
 
   async #file(path: string, visit: Visit): Promise<Pick<HttpAnswer, 'type' | 'body'>> {
     // The first sample is taken while the browser loads the page. A call reports a failure.
-    if (path === '/') (async () => this.#sessions.of(this.#gate.admit(visit)))().catch(() => {});
+    if (path === '/')
+      (async () => this.#sessions.of(this.#gate.visitorOf(visit)))().catch(() => {});
     this.#files ??= pageFiles();
     const file = (await this.#files)[path];
     if (file === undefined) throw new Refusal(404, 'the console has no such file; open /');
@@ -114,7 +115,7 @@ export class WebConsole {
     visit: Visit,
     gone: AbortSignal,
   ): Promise<unknown> {
-    const { id, login } = this.#gate.admit(visit);
+    const { id, login } = this.#gate.visitorOf(visit);
     if (!Object.hasOwn(calls, name)) throw new Refusal(404, 'the console has no such call');
     const slots = name === 'messages' || name === 'message' ? this.#reads : this.#calls;
     const free = slots.take(id === '' ? undefined : login.principal);
@@ -140,7 +141,7 @@ export class WebConsole {
   ): Promise<unknown> {
     const input = await readJson(request, BODY_BYTES_MAX);
     // The login may have ended while the body arrived.
-    const visitor = this.#gate.admit(visit);
+    const visitor = this.#gate.visitorOf(visit);
     const { node, env, logger, connect } = this.#parts;
     const who = { principal: visitor.login.principal, host: visitor.host };
     try {
@@ -151,7 +152,7 @@ export class WebConsole {
       });
     } catch (error) {
       // The end of a login closes its clients, and explains their errors best.
-      if (VarveError.is(error)) this.#gate.admit(visit);
+      if (VarveError.is(error)) this.#gate.visitorOf(visit);
       throw error;
     }
   }

@@ -1,6 +1,7 @@
 import type { BrokerApi } from '../broker/broker-api.ts';
+import { LOOK_MS, QuotaWait } from '../broker/quota-wait.ts';
 import { delay } from '../env/abortable.ts';
-import type { Clock, Timer, Timers } from '../env/ports.ts';
+import type { Clock, Timers } from '../env/ports.ts';
 import type { Caller } from '../model/caller.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 
@@ -18,7 +19,6 @@ export interface ThrottleEvents {
   onWaiting?(): void;
 }
 
-const LOOK_MS = 1_000;
 const SLICES_PER_SECOND = 10;
 
 /**
@@ -30,9 +30,8 @@ export class Throttle {
   readonly #key: Parameters<Charge>[1];
   readonly #parts: ThrottleParts;
   readonly #events: ThrottleEvents;
-  #untilMs = 0;
+  readonly #wait: QuotaWait;
   #toldMs = Number.NEGATIVE_INFINITY;
-  #timer: Timer | undefined;
   #isClosed = false;
 
   constructor(
@@ -45,10 +44,13 @@ export class Throttle {
     this.#key = key;
     this.#parts = parts;
     this.#events = events;
+    const { clock, timers, quotas } = parts;
+    const debtMs = (): number => quotas.charge(client, key, 0);
+    this.#wait = new QuotaWait({ clock, timers, debtMs, onLook: () => this.#looked() });
   }
 
   get isWaiting(): boolean {
-    return this.#timer !== undefined;
+    return this.#wait.isOn;
   }
 
   /** The most that should be sent at once, so that the rate is even; infinite without a quota. */
@@ -59,30 +61,21 @@ export class Throttle {
   /** A new stream charges 0, and so takes over the debt of those before it. */
   charge(amount: number): void {
     const waitMs = this.#parts.quotas.charge(this.#client, this.#key, amount);
-    if (waitMs === 0 || this.#isClosed) return;
-    this.#untilMs = this.#parts.clock.monotonicMs() + waitMs;
-    this.#timer ??= this.#lookAfter(waitMs);
+    if (waitMs > 0 && !this.#isClosed) this.#wait.waitFor(waitMs);
   }
 
   close(): void {
     this.#isClosed = true;
-    this.#timer?.cancel();
-    this.#timer = undefined;
+    this.#wait.cancel();
   }
 
-  #lookAfter(waitMs: number): Timer {
-    const { clock, timers, quotas } = this.#parts;
-    return timers.after(Math.min(waitMs, LOOK_MS), () => {
-      // The quota may have been raised.
-      const debtMs = quotas.charge(this.#client, this.#key, 0);
-      const restMs = Math.min(debtMs, this.#untilMs - clock.monotonicMs());
-      this.#timer = restMs >= 1 ? this.#lookAfter(restMs) : undefined;
-      if (clock.monotonicMs() - this.#toldMs >= LOOK_MS / 2) {
-        this.#toldMs = clock.monotonicMs();
-        this.#events.onWaiting?.();
-      }
-      if (!this.isWaiting) this.#events.onFree();
-    });
+  #looked(): void {
+    const nowMs = this.#parts.clock.monotonicMs();
+    if (nowMs - this.#toldMs >= LOOK_MS / 2) {
+      this.#toldMs = nowMs;
+      this.#events.onWaiting?.();
+    }
+    if (!this.isWaiting) this.#events.onFree();
   }
 }
 

@@ -74,7 +74,7 @@ export class ConnectionLogin {
   }
 
   /** Begins any other connection. @param certificate in DER, if the TLS handshake has verified one */
-  admit(certificate: Uint8Array | undefined): void {
+  beginWithoutSasl(certificate: Uint8Array | undefined): void {
     const { logins, origin, end } = this.#parts;
     try {
       this.#hold(certificate ? logins.withCertificate(origin, certificate) : NO_LOGIN);

@@ -17,7 +17,7 @@ import {
   readRequestHeader,
   writeResponseHeader,
 } from './request-header.ts';
-import { Throttle } from './throttle.ts';
+import { ConnectionThrottle } from './throttle.ts';
 import { includes } from './versions.ts';
 
 /** The socket below a connection. */
@@ -107,7 +107,7 @@ export class Connection {
   readonly #parts: ConnectionParts;
   readonly #intake: FrameIntake;
   readonly #login: ConnectionLogin;
-  readonly #throttle: Throttle;
+  readonly #throttle: ConnectionThrottle;
   /** In the order of arrival. The first `#begun` have started. */
   readonly #slots: Slot[] = [];
   #begun = 0;
@@ -149,7 +149,9 @@ export class Connection {
     this.#unsentSinceMs = nowMs;
     this.#watch();
     const { clock, timers, config, broker, peer: host, encryption } = parts;
-    this.#throttle = new Throttle(broker.quotas, timers, () => this.#throttleEnded());
+    this.#throttle = new ConnectionThrottle(broker.quotas, { clock, timers }, () =>
+      this.#throttleEnded(),
+    );
     this.#login = new ConnectionLogin({
       ...{ clock, timers, config, logins: broker.logins },
       origin: { host, listener: 'kafka', isEncrypted: encryption !== undefined },
@@ -161,7 +163,7 @@ export class Connection {
   /** Call it once, before any bytes come. It closes a connection whose certificate names no user. */
   start(): void {
     if (this.#parts.needsSasl) this.#login.awaitSasl();
-    else this.#login.admit(this.#parts.encryption?.certificate);
+    else this.#login.beginWithoutSasl(this.#parts.encryption?.certificate);
   }
 
   data(bytes: Uint8Array): void {
@@ -308,7 +310,7 @@ export class Connection {
     this.#frameSinceMs = nowMs;
     try {
       if (this.#login.expectsRawMessage) {
-        this.#admit(rawSaslMessage, NO_HEADER, '', 0, bytes, heldBytes);
+        this.#enqueue(rawSaslMessage, NO_HEADER, '', 0, bytes, heldBytes);
         return;
       }
       const reader = new ByteReader(bytes);
@@ -333,14 +335,14 @@ export class Connection {
       const version = isServed ? header.apiVersion : 0;
       const clientId = isServed ? readClientId(reader, includes(api.flexible, version)) : '';
       const body = isServed ? bytes.subarray(reader.position) : new Uint8Array(0);
-      this.#admit(api, header, clientId, version, body, heldBytes);
+      this.#enqueue(api, header, clientId, version, body, heldBytes);
     } catch (error) {
       this.#parts.broker.memory.give(heldBytes);
       throw error;
     }
   }
 
-  #admit(
+  #enqueue(
     api: Api,
     header: RequestHeader,
     clientId: string,

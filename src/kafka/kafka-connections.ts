@@ -34,7 +34,11 @@ export class KafkaConnections {
   }
 
   /** Decides whether an address may open another connection. If it is over its quota, the decision waits (KIP-612). */
-  admit(host: string, { broker }: ListenerFacts, decided: (isAdmitted: boolean) => void): void {
+  awaitQuota(
+    host: string,
+    { broker }: ListenerFacts,
+    decided: (isAdmitted: boolean) => void,
+  ): void {
     const client = { principal: ANONYMOUS, clientId: '', host };
     const charge = (count: number): number =>
       broker.quotas.charge(client, 'connection_creation_rate', count);

@@ -50,8 +50,8 @@ export class KafkaListener {
       this.#serve(socket, connections, facts, encryption);
     const open = tls === undefined ? serve : handshaking(tls, facts, serve, onRefused);
     // The quota comes before the TLS handshake, which is what makes a connection costly.
-    const admit = (socket: Socket, address: string): void =>
-      connections.admit(address, facts, (isAdmitted) => {
+    const openInTurn = (socket: Socket, address: string): void =>
+      connections.awaitQuota(address, facts, (isAdmitted) => {
         if (isAdmitted && !socket.destroyed) open(socket);
         else socket.destroy();
       });
@@ -73,8 +73,8 @@ export class KafkaListener {
         limits.left(address);
         this.#sockets.delete(socket);
       });
-      if (begun === undefined) admit(socket, address);
-      else void begun.then(() => admit(socket, address));
+      if (begun === undefined) openInTurn(socket, address);
+      else void begun.then(() => openInTurn(socket, address));
     });
   }
 

@@ -1,24 +1,26 @@
 import type { BrokerApi } from '../broker/broker-api.ts';
-import type { Timer, Timers } from '../env/ports.ts';
+import { QuotaWait } from '../broker/quota-wait.ts';
+import type { Clock, Timers } from '../env/ports.ts';
 import type { QuotaKey } from '../metadata/access.ts';
 import type { Caller } from '../model/caller.ts';
 
-/** A quota may change while a client waits for it. */
-const ASK_AGAIN_MS = 1_000;
-
 /** Knows whether the client of a connection is over a quota. The debt itself is the broker's, so it outlasts a connection. */
-export class Throttle {
+export class ConnectionThrottle {
   readonly #quotas: BrokerApi['quotas'];
-  readonly #timers: Timers;
+  readonly #env: { readonly clock: Clock; readonly timers: Timers };
   readonly #onEnd: () => void;
-  #wait: (PromiseWithResolvers<void> & { timer?: Timer }) | undefined;
+  #wait: (PromiseWithResolvers<void> & { readonly timer: QuotaWait }) | undefined;
   /** The quota whose wait the connection has just served. */
   #served: QuotaKey | undefined;
   #isStopped = false;
 
-  constructor(quotas: BrokerApi['quotas'], timers: Timers, onEnd: () => void) {
+  constructor(
+    quotas: BrokerApi['quotas'],
+    env: { readonly clock: Clock; readonly timers: Timers },
+    onEnd: () => void,
+  ) {
     this.#quotas = quotas;
-    this.#timers = timers;
+    this.#env = env;
     this.#onEnd = onEnd;
   }
 
@@ -35,8 +37,18 @@ export class Throttle {
   charge(caller: Caller, key: QuotaKey, amount: number): number {
     const waitMs = this.#quotas.charge(caller, key, amount);
     if (waitMs === 0 || this.isOn || this.#isStopped) return waitMs;
-    this.#wait = Promise.withResolvers<void>();
-    this.#askAfter(waitMs, caller, key);
+    const timer: QuotaWait = new QuotaWait({
+      ...this.#env,
+      debtMs: () => this.#quotas.charge(caller, key, 0),
+      onLook: () => {
+        if (timer.isOn) return;
+        this.#served = key;
+        this.#release();
+        this.#onEnd();
+      },
+    });
+    this.#wait = { ...Promise.withResolvers<void>(), timer };
+    timer.waitFor(waitMs);
     return waitMs;
   }
 
@@ -56,21 +68,8 @@ export class Throttle {
     this.#release();
   }
 
-  #askAfter(waitMs: number, caller: Caller, key: QuotaKey): void {
-    this.#wait!.timer = this.#timers.after(Math.min(waitMs, ASK_AGAIN_MS), () => {
-      const restMs = Math.min(waitMs - ASK_AGAIN_MS, this.#quotas.charge(caller, key, 0));
-      if (restMs > 0) {
-        this.#askAfter(restMs, caller, key);
-        return;
-      }
-      this.#served = key;
-      this.#release();
-      this.#onEnd();
-    });
-  }
-
   #release(): void {
-    this.#wait?.timer?.cancel();
+    this.#wait?.timer.cancel();
     this.#wait?.resolve();
     this.#wait = undefined;
   }

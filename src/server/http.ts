@@ -10,6 +10,7 @@ import type { HttpAnswer as Answer, AnswersHttp } from '../console/http-answer.t
 import type { RecoveryState } from '../log/recovery/recovery-progress.ts';
 import { isLoopback } from '../model/hosts.ts';
 import { formatAddress, parseAddress } from '../rpc/address.ts';
+import { ConnectionLimits } from '../rpc/grpc/connection-limits.ts';
 import type { TlsOptions } from '../rpc/transport.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import type { Metrics } from '../telemetry/metrics.ts';
@@ -69,14 +70,20 @@ export async function serveHttp(address: string, sources: HttpSources): Promise<
   const serve: RequestListener = (request, response) => void handle(request, response, sources);
   const { tls, isShared } = sources;
   const server = tls === undefined ? createServer(limits, serve) : createSecureServer(tls, serve);
-  server.maxConnections = isShared ? MAX_SHARED_CONNECTIONS : MAX_CONNECTIONS;
+  const counts = new ConnectionLimits({
+    maxConnections: isShared ? MAX_SHARED_CONNECTIONS : MAX_CONNECTIONS,
+    maxConnectionsPerAddress: MAX_CONNECTIONS_OF_ADDRESS,
+  });
   // `closeAllConnections` does not know those that are still in their TLS handshake.
   const sockets = new Set<Socket>();
   server.on('connection', (socket) => {
-    const own = [...sockets].filter((each) => each.remoteAddress === socket.remoteAddress);
-    if (own.length >= MAX_CONNECTIONS_OF_ADDRESS) socket.destroy();
+    const from = socket.remoteAddress;
+    if (from === undefined || counts.enter(from) !== null) return void socket.destroy();
     sockets.add(socket);
-    socket.once('close', () => sockets.delete(socket));
+    socket.once('close', () => {
+      counts.left(from);
+      sockets.delete(socket);
+    });
   });
   server.setTimeout(IDLE_MS);
   await new Promise<void>((resolve, reject) => {

@@ -54,6 +54,7 @@ function queueText(queue: QueueDescription): string {
     queue.blocked === 0 ? '' : `waiting for their keys: ${formatCount(queue.blocked)}\n`,
     queue.heldTopics.length === 0 ? '' : `holds back the retention of: ${queue.heldTopics}\n`,
     formatColumns(HEAD, rows),
+    ...queue.deniedTopics.map(({ message }) => `not counted: ${printable(message)}\n`),
     ...queue.obstacles.map((obstacle) => `obstacle: ${printable(obstacle)}\n`),
   ].join('');
 }

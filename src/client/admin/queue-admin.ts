@@ -37,6 +37,8 @@ export interface QueueDescription extends QueueSettings {
   readonly heldTopics: readonly string[];
   /** Why partitions make no progress. The counts may lack the jobs of such a partition. */
   readonly obstacles: readonly string[];
+  /** Its topics that the caller may not describe. The counts lack their jobs or dead letters, but no job waits for that. */
+  readonly deniedTopics: readonly { readonly topic: string; readonly message: string }[];
   /** With the partition through which dead letters are redriven. */
   readonly partitions: readonly QueuePartition[];
 }
@@ -178,9 +180,10 @@ export class QueueAdmin {
     const byName = new Map(told.map((each) => [partitionName(each), each]));
     const names = ofJobs.flat().map(partitionName);
     const partitions = names.flatMap((each) => byName.get(each) ?? []);
+    const denied = topics.filter(({ error }) => error?.code.endsWith('_AUTHORIZATION_FAILED'));
     const obstacles = [
       ...topics
-        .filter(({ error }) => error !== undefined)
+        .filter((topic) => topic.error !== undefined && !denied.includes(topic))
         .map(({ error }) =>
           error!.code === 'UNKNOWN_TOPIC_OR_PARTITION'
             ? `${error!.message}; create the queue again with the topics that it is to read`
@@ -218,6 +221,7 @@ export class QueueAdmin {
         oldestMs,
         heldTopics,
         obstacles,
+        deniedTopics: denied.map(({ name: topic, error }) => ({ topic, message: error!.message })),
         partitions,
       },
       isWhole,

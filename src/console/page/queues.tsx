@@ -125,9 +125,10 @@ function Queue(queue: QueueDescription): VNode {
   );
 }
 
-function warningsOf({ obstacles, heldTopics }: QueueDescription): string[] {
+function warningsOf({ obstacles, deniedTopics, heldTopics }: QueueDescription): string[] {
   const more = obstacles.length - OBSTACLES_MAX;
   return [
+    ...deniedTopics.slice(0, OBSTACLES_MAX).map(({ message }) => message),
     ...obstacles.slice(0, OBSTACLES_MAX),
     ...(more > 0 ? [`There are ${count(more)} more obstacles.`] : []),
     ...(heldTopics.length > 0

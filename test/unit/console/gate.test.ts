@@ -29,30 +29,30 @@ function started() {
 test('a login ends when it is idle, and at the end of its life however much it is used', () => {
   const { gate, state, logIn } = started();
   const [busy, idle] = [logIn('User:a'), logIn('User:a')];
-  for (state.nowMs of [9, 18]) gate.admit(busy);
-  expect(() => gate.admit(idle)).toThrow('has ended');
+  for (state.nowMs of [9, 18]) gate.visitorOf(busy);
+  expect(() => gate.visitorOf(idle)).toThrow('has ended');
   state.nowMs = 25;
-  expect(() => gate.admit(busy)).toThrow('has ended');
+  expect(() => gate.visitorOf(busy)).toThrow('has ended');
 });
 
 test('a cookie does not count from another machine without TLS', () => {
   const { gate, logIn } = started();
-  expect(() => gate.admit({ ...logIn('User:a'), isPrivate: false })).toThrow('needs TLS');
+  expect(() => gate.visitorOf({ ...logIn('User:a'), isPrivate: false })).toThrow('needs TLS');
 });
 
 test('a node with stale metadata admits nobody, and keeps the logins', () => {
   const { gate, state, logIn } = started();
   const visit = logIn('User:a');
   state.stale = new ApiError(Errors.STALE_METADATA);
-  expect(() => gate.admit(visit)).toThrow(expect.objectContaining({ status: 503 }));
+  expect(() => gate.visitorOf(visit)).toThrow(expect.objectContaining({ status: 503 }));
   state.stale = undefined;
-  expect(gate.admit(visit).login.principal).toBe('User:a');
+  expect(gate.visitorOf(visit).login.principal).toBe('User:a');
 });
 
 test('a user who logs in a thousand times pushes out only their own logins', () => {
   const { gate, logIn } = started();
   const [other, first] = [logIn('User:a'), logIn('User:b')];
   for (let count = 0; count < 1_000; count++) logIn('User:b');
-  expect(gate.admit(other).login.principal).toBe('User:a');
-  expect(() => gate.admit(first)).toThrow('has ended');
+  expect(gate.visitorOf(other).login.principal).toBe('User:a');
+  expect(() => gate.visitorOf(first)).toThrow('has ended');
 });

@@ -177,7 +177,7 @@ test('an address over its rate of connections waits, and is refused if that does
   });
   const admitted = [];
   const come = (host: string) =>
-    connections.admit(
+    connections.awaitQuota(
       host,
       { broker: world.broker.api },
       (isAdmitted) => isAdmitted && admitted.push(host),

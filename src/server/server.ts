@@ -224,6 +224,11 @@ export class Server {
     return this.#broker?.image ?? emptyImage;
   }
 
+  /** For simulations, which have no sockets for a Kafka listener. */
+  get broker(): Broker | undefined {
+    return this.#broker;
+  }
+
   /** Whether the node should get traffic, as `/readyz` tells it. */
   get readiness(): Readiness {
     const isStarted = this.#notReady.length === 0;

@@ -120,6 +120,18 @@ const scheduleClusters: Suite = {
   }),
 };
 
+/** The same clusters, used by transactions. */
+const transactionClusters: Suite = {
+  ...keyClusters,
+  name: 'transaction-clusters',
+  command: (seed, seeds) => ({
+    args: [
+      ...['test/simulation/main.ts', '--suite', 'transactions', '--whole', '--workers', '1'],
+      ...['--from', `${seed}`, '--seeds', `${seeds}`],
+    ],
+  }),
+};
+
 /** Clusters whose users get rights and lose them. */
 const accessClusters: Suite = {
   ...keyClusters,
@@ -195,6 +207,8 @@ const all: readonly Suite[] = [
   scheduleClusters,
   vitest('schedules', ['test/unit/broker/schedules']),
   accessClusters,
+  transactionClusters,
+  vitest('transaction-log', ['test/property/transaction-log.test.ts']),
   property('access', 1),
   vitest('logins', ['test/unit/login']),
   vitest('access-schedules', ['test/unit/broker/access']),

@@ -11,6 +11,7 @@ import { runSeed, type SeedResult } from './run-seed.ts';
 import { schedulesSuite } from './schedules/schedules-suite.ts';
 import { runSuite, SUITE_USAGE } from './seed-suite.ts';
 import { addTo, describeTotals, noTotals, voidReason } from './totals.ts';
+import { transactionsSuite } from './transactions/transactions-suite.ts';
 
 /** Seeds for one site, if not said otherwise. */
 const SEEDS_PER_SITE = 120;
@@ -97,12 +98,13 @@ try {
   else if (suite === 'cluster') process.exitCode = await runSuite(clusterSuite, args);
   else if (suite === 'client') process.exitCode = await runSuite(clientSuite, args);
   else if (suite === 'keys') process.exitCode = await runSuite(keysSuite, args);
+  else if (suite === 'transactions') process.exitCode = await runSuite(transactionsSuite, args);
   else if (suite === 'queues') process.exitCode = await runSuite(queuesSuite, args);
   else if (suite === 'access') process.exitCode = await runSuite(accessSuite, args);
   else if (suite === 'schedules') process.exitCode = await runSuite(schedulesSuite, args);
   else
     throw new Error(
-      `there is no suite ${suite}, but raft, cluster, client, keys, queues, schedules and access`,
+      `there is no suite ${suite}, but raft, cluster, client, keys, queues, schedules, transactions and access`,
     );
 } catch (error) {
   console.error(error instanceof Error ? error.message : error);

@@ -79,6 +79,16 @@ export function drawPlan(seed: number): ClusterPlan {
   return { seed, shape, faults: faults.sort((a, b) => a.atMs - b.atMs) };
 }
 
+/** The same faults, further apart. A broker whose clock has jumped back still takes the records of the others. */
+export function stretched({ seed, shape, faults }: ClusterPlan, factor: number): ClusterPlan {
+  const settings = { ...shape.settings, 'log.message.timestamp.after.max.ms': '10d' };
+  return {
+    seed,
+    faults: faults.map((fault) => ({ ...fault, atMs: factor * fault.atMs })),
+    shape: { ...shape, settings, stormMs: factor * shape.stormMs },
+  };
+}
+
 function drawShape(random: SimulatedRandom): ClusterShape {
   const rot = random.fork('rot');
   const rottingId = rot.chance(0.35) ? rot.between(1, 3) : null;

@@ -1,4 +1,4 @@
-import { type ClusterPlan, drawPlan } from '../cluster/cluster-plan.ts';
+import { type ClusterPlan, drawPlan, stretched } from '../cluster/cluster-plan.ts';
 import { clusterSuite } from '../cluster/cluster-suite.ts';
 import { ALL_FAULTS, ClusterTotals } from '../cluster/cluster-totals.ts';
 import { type ClusterResult, runPlan } from '../cluster/run-cluster-seed.ts';
@@ -24,24 +24,12 @@ const NEEDED = [
 /** A job needs its leader, a coordinator and a worker at once. Faults lie further apart, so that they meet running jobs. */
 const STRETCH = 3;
 
-function drawQueuesPlan(seed: number): ClusterPlan {
-  const plan = drawPlan(seed);
-  // A broker whose clock has jumped back would refuse jobs and dead letters.
-  const settings = { ...plan.shape.settings, 'log.message.timestamp.after.max.ms': '10d' };
-  const faults = plan.faults.map((fault) => ({ ...fault, atMs: STRETCH * fault.atMs }));
-  return {
-    seed,
-    faults,
-    shape: { ...plan.shape, settings, stormMs: STRETCH * plan.shape.stormMs },
-  };
-}
-
 /** The clusters and faults of the cluster suite, used by the producers and workers of a queue. */
 export const queuesSuite: SeedSuite<ClusterPlan, ClusterResult> = {
   ...clusterSuite,
   name: 'queues',
   worker: new URL('./seed-worker.ts', import.meta.url),
   makeTotals: () => new ClusterTotals(NEEDED),
-  drawPlan: drawQueuesPlan,
+  drawPlan: (seed) => stretched(drawPlan(seed), STRETCH),
   runPlan: (plan, print) => runPlan(plan, print, (world) => new QueueLoad(world)),
 };

@@ -16,7 +16,7 @@ import { type FoundJournal, readJournal } from '../log/recovery/journal-replay.t
 import { readIfThere } from '../log/segment/index-files.ts';
 import { topicLogDefaultSettings, topicLogSettings } from '../log/topic-config.ts';
 import { readCheckpoints } from '../log/write/checkpoint-file.ts';
-import { type MetadataImage, topicByName } from '../metadata/image.ts';
+import { canTransact, type MetadataImage, topicByName } from '../metadata/image.ts';
 import {
   NO_PRODUCER_ID,
   type NodeId,
@@ -137,7 +137,9 @@ async function foreignFolders(
         `${path}/${name} takes the place of a log that has had records here; move the folder away, delete topic ${topic} and make it anew, and copy the folder in again`,
       );
     }
-    await checkCopiedFolder(`${path}/${name}`, files);
+    const takesAborts =
+      canTransact(image) && known.partitions[partition].transactionsFrom === undefined;
+    await checkCopiedFolder(`${path}/${name}`, files, takesAborts);
     found.push({ name, topicId });
   }
   return found;

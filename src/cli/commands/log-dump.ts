@@ -2,6 +2,7 @@ import { compressionName, isCompression } from '../../codec/compression.ts';
 import { CorruptError } from '../../codec/reader.ts';
 import { type InspectedBatch, readBatches } from '../../log/recovery/inspect.ts';
 import type { BatchView } from '../../records/batch-view.ts';
+import { readControlRecord } from '../../records/control-batch.ts';
 import { RecordCursor } from '../../records/record-cursor.ts';
 import { ChunkedOutput } from '../chunked-output.ts';
 import type { CommandContext } from '../command-context.ts';
@@ -99,6 +100,13 @@ function batchFields(batch: BatchView): Record<string, string | number | boolean
     baseSequence: batch.baseSequence,
     isTransactional: batch.isTransactional,
     isControl: batch.isControl,
+    ...markerFields(batch),
     ...(batch.deleteHorizonMs < 0 ? {} : { deleteHorizonMs: batch.deleteHorizonMs }),
   };
+}
+
+function markerFields(batch: BatchView): Record<string, string | number> {
+  const record = batch.isControl ? readControlRecord(batch) : undefined;
+  if (record?.type !== 'commit' && record?.type !== 'abort') return {};
+  return { marker: record.type, coordinatorEpoch: record.coordinatorEpoch };
 }

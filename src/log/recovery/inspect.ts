@@ -9,6 +9,7 @@ import { latestTimestampOf } from '../format/latest-timestamp.ts';
 import { OffsetIndex } from '../format/offset-index.ts';
 import { TimeIndex } from '../format/time-index.ts';
 import { readIfThere } from '../segment/index-files.ts';
+import { AbortCheck } from './abort-check.ts';
 
 /** A batch in a segment file. The view is valid until the next one is read. */
 export interface InspectedBatch {
@@ -66,11 +67,12 @@ function segmentFiles(names: readonly string[]): SegmentFile[] {
 
 /**
  * Finds problems in a partition folder. For tools that run without a broker. It checks every batch,
- * every index entry against its batch, and the checksums of snapshots. Gaps between offsets are
+ * every index entry against its batch, the checksums of snapshots, and their aborted transactions. Gaps between offsets are
  * fine, because Kafka's compaction leaves them.
  */
 export async function* verifyFolder(files: FileSystem, folder: string): AsyncGenerator<Finding> {
   const names = await files.list(folder);
+  const aborts = new AbortCheck();
   let nextOffset = 0;
   for (const { base, file: segment, isIndexed } of segmentFiles(names)) {
     if (base < nextOffset) {
@@ -90,11 +92,14 @@ export async function* verifyFolder(files: FileSystem, folder: string): AsyncGen
         yield { file, position, problem };
       }
       nextOffset = batch.nextOffset;
+      const badMarker = aborts.take(batch);
+      if (badMarker !== undefined) yield { file, position, problem: badMarker };
       if (check !== undefined) yield* check.take(found);
     }
     if (check !== undefined) yield* check.finish();
   }
   yield* verifySnapshots(files, folder, names);
+  for await (const found of aborts.finish(files, folder, names)) yield { ...found, position: -1 };
 }
 
 async function* readSegmentBatches(

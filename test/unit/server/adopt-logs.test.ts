@@ -6,6 +6,7 @@ import { nodeId, producerId } from '../../../src/model/ids.ts';
 import { BatchBuilder } from '../../../src/records/batch-builder.ts';
 import { buildTransactionMarker } from '../../../src/records/control-batch.ts';
 import { adoptLogs } from '../../../src/server/adopt-logs.ts';
+import { checkCopiedFolder } from '../../../src/server/copied-folder.ts';
 import { silentLogger } from '../../../src/telemetry/logger.ts';
 import { startBroker, type TestBroker } from '../../../src/testing/main.ts';
 import { TemporaryFolder } from '../../support/processes.ts';
@@ -24,7 +25,13 @@ async function send(broker: TestBroker, value: string): Promise<number> {
 
 async function read(broker: TestBroker): Promise<string[]> {
   await using client = await broker.connect();
-  const from = { topics: ['t'], from: 'earliest', until: 'end', value: 'string' } as const;
+  const from = {
+    topics: ['t'],
+    from: 'earliest',
+    until: 'end',
+    value: 'string',
+    isolation: 'read_committed',
+  } as const;
   const values: string[] = [];
   for await (const { value } of client.consumer(from)) values.push(value!);
   return values;
@@ -169,7 +176,7 @@ test.each([
 });
 
 test.each([
-  ['aborted', 'abort', /a transaction of producer 5 is aborted; this version has no transactions/],
+  ['aborted', 'abort', null],
   ['not finished', null, /a transaction of producer 5 is not finished/],
   ['committed', 'commit', null],
 ] as const)('records of a transaction that is %s', async (_, type, refusal) => {
@@ -193,6 +200,12 @@ test.each([
     return batch;
   });
   await writeFile(`${own}/t-0/${SEGMENT}`, Buffer.concat(batches));
-  if (refusal !== null) await expect(adopt(own)).rejects.toThrow(refusal);
-  else expect(await adopt(own)).toMatchObject([{ logEndOffset: 2 }]);
+  if (refusal !== null) return await expect(adopt(own)).rejects.toThrow(refusal);
+  expect(await adopt(own)).toMatchObject([{ logEndOffset: 2 }]);
+  await expect(
+    checkCopiedFolder(`${own}/t-0`, nodeEnv().files, false).then(() => 'commit', String),
+  ).resolves.toContain(type);
+  await using broker = await startBroker({ dataDir: own });
+  await send(broker, 'own');
+  expect(await read(broker)).toEqual(type === 'commit' ? [null, 'own'] : ['own']);
 });

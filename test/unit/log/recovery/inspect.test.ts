@@ -1,10 +1,13 @@
 import { beforeEach, describe, expect, it } from 'vitest';
+import { replaceFile } from '../../../../src/env/replace-file.ts';
+import { encodeProducers } from '../../../../src/log/derived/producers/producer-snapshot.ts';
 import { swapName } from '../../../../src/log/format/file-names.ts';
 import { type Finding, readBatches, verifyFolder } from '../../../../src/log/recovery/inspect.ts';
-import { offset } from '../../../../src/model/ids.ts';
+import { offset, producerId } from '../../../../src/model/ids.ts';
 import { BatchView } from '../../../../src/records/batch-view.ts';
+import { buildTransactionMarker } from '../../../../src/records/control-batch.ts';
 import { emptyBatch } from '../../../../src/records/rebuild-batch.ts';
-import { FOLDER, LogWorld, makeBatch } from '../log-world.ts';
+import { epoch0, FOLDER, LogWorld, makeBatch } from '../log-world.ts';
 
 let world: LogWorld;
 
@@ -35,6 +38,28 @@ describe('the inspection of a folder', () => {
     }
     await world.run(world.directory.close());
     expect(await world.names()).toContain(file(6, '.log'));
+  });
+
+  it('finds a snapshot that lacks an abort', async () => {
+    await world.crashAndOpen('process');
+    const producer = { id: producerId(1), epoch: 0, baseSequence: 0 };
+    const marker = {
+      producerId: producer.id,
+      producerEpoch: 0,
+      coordinatorEpoch: 0,
+      timestampMs: 1,
+    };
+    for (const batch of [
+      makeBatch({ producer, isTransactional: true }),
+      buildTransactionMarker({ ...marker, type: 'abort' }),
+    ])
+      world.log.append(batch, epoch0, 'coordinator');
+    await world.run(world.directory.close());
+    expect(await verify()).toEqual([]);
+    await world.run(
+      replaceFile(world.env.files, FOLDER, file(14, '.producers'), encodeProducers([]).own),
+    );
+    expect(await verify()).toEqual([[file(14, '.producers'), -1]]);
   });
 
   it('lists all batches with file and position', async () => {

@@ -17,9 +17,7 @@ type Entry = { readonly producer: number } & (
 );
 
 /** Producer 0 has no transactions. */
-function outcomes(
-  entries: readonly Entry[],
-): {
+function outcomes(entries: readonly Entry[]): {
   readonly at: number;
   readonly end: number;
   readonly record: string;

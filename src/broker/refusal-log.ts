@@ -22,6 +22,8 @@ const ROUTINE: ReadonlySet<ProtocolError> = new Set([
   Errors.COORDINATOR_LOAD_IN_PROGRESS,
   Errors.REBALANCE_IN_PROGRESS,
   Errors.MEMBER_ID_REQUIRED,
+  Errors.CONCURRENT_TRANSACTIONS,
+  Errors.UNSTABLE_OFFSET_COMMIT,
 ]);
 
 /** A request, or one item of it, that was answered with an error. */
@@ -80,13 +82,15 @@ interface Part {
   readonly topic?: string;
   readonly resourceName?: string;
   readonly groupId?: string;
+  readonly transactionalId?: string | null;
   readonly errorCode?: number;
   readonly errorMessage?: string | null;
   readonly error?: { readonly code: number; readonly message: string };
 }
 
 function firstRefusal(part: Part, outer: string | undefined): Refused | undefined {
-  const subject = part.name ?? part.topic ?? part.resourceName ?? part.groupId ?? outer;
+  const subject =
+    part.name ?? part.topic ?? part.resourceName ?? part.groupId ?? part.transactionalId ?? outer;
   const error = errorByCode(part.errorCode ?? part.error?.code ?? 0);
   if (!ROUTINE.has(error))
     return { error, subject, detail: part.errorMessage ?? part.error?.message };

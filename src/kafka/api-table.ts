@@ -1,4 +1,6 @@
 import type { Api } from './api.ts';
+import { addOffsetsToTxn } from './apis/add-offsets-to-txn.ts';
+import { addPartitionsToTxn } from './apis/add-partitions-to-txn.ts';
 import { alterClientQuotas } from './apis/alter-client-quotas.ts';
 import { alterConfigs } from './apis/alter-configs.ts';
 import { alterPartitionReassignments } from './apis/alter-partition-reassignments.ts';
@@ -25,8 +27,10 @@ import { describeProducers } from './apis/describe-producers.ts';
 import { describeQuorum } from './apis/describe-quorum.ts';
 import { describeShareGroupOffsets } from './apis/describe-share-group-offsets.ts';
 import { describeTopicPartitions } from './apis/describe-topic-partitions.ts';
+import { describeTransactions } from './apis/describe-transactions.ts';
 import { describeUserScramCredentials } from './apis/describe-user-scram-credentials.ts';
 import { electLeaders } from './apis/elect-leaders.ts';
+import { endTxn } from './apis/end-txn.ts';
 import { fetch } from './apis/fetch.ts';
 import { findCoordinator } from './apis/find-coordinator.ts';
 import { heartbeat } from './apis/heartbeat.ts';
@@ -38,6 +42,7 @@ import { listConfigResources } from './apis/list-config-resources.ts';
 import { listGroups } from './apis/list-groups.ts';
 import { listOffsets } from './apis/list-offsets.ts';
 import { listPartitionReassignments } from './apis/list-partition-reassignments.ts';
+import { listTransactions } from './apis/list-transactions.ts';
 import { metadata } from './apis/metadata.ts';
 import { offsetCommit } from './apis/offset-commit.ts';
 import { offsetDelete } from './apis/offset-delete.ts';
@@ -51,8 +56,10 @@ import { shareFetch } from './apis/share-fetch.ts';
 import { shareGroupDescribe } from './apis/share-group-describe.ts';
 import { shareGroupHeartbeat } from './apis/share-group-heartbeat.ts';
 import { syncGroup } from './apis/sync-group.ts';
+import { txnOffsetCommit } from './apis/txn-offset-commit.ts';
 import { unregisterBroker } from './apis/unregister-broker.ts';
 import { updateFeatures } from './apis/update-features.ts';
+import { writeTxnMarkers } from './apis/write-txn-markers.ts';
 
 /** Every served API but ApiVersions, which lists them. */
 const others: readonly Api[] = [
@@ -109,6 +116,13 @@ const others: readonly Api[] = [
   alterClientQuotas,
   describeUserScramCredentials,
   alterUserScramCredentials,
+  addPartitionsToTxn,
+  addOffsetsToTxn,
+  endTxn,
+  writeTxnMarkers,
+  txnOffsetCommit,
+  describeTransactions,
+  listTransactions,
 ];
 
 export const servedApis: readonly Api[] = [

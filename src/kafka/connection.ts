@@ -17,6 +17,7 @@ import {
   readRequestHeader,
   writeResponseHeader,
 } from './request-header.ts';
+import type { Speaker } from './speakers.ts';
 import { ConnectionThrottle } from './throttle.ts';
 import { includes } from './versions.ts';
 
@@ -47,6 +48,7 @@ export interface ConnectionParts extends ListenerFacts {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly apis: ApiTable;
+  readonly speaker: Speaker;
   /** The address of the client. */
   readonly peer: string;
   readonly encryption?: Encryption | undefined;
@@ -73,8 +75,8 @@ interface Slot {
   heldBytes: number;
   /** Undefined until there is an answer; null if the request gets none. */
   answer: readonly Uint8Array[] | null | undefined;
-  /** The connection ends instead of answering. */
-  isRefused: boolean;
+  /** Why the connection ends instead of answering; null if it does not. */
+  refusal: string | null;
   onSent: (() => void)[];
   onClosed: (() => void)[];
 }
@@ -359,7 +361,7 @@ export class Connection {
       run: null,
       heldBytes,
       answer: undefined,
-      isRefused: false,
+      refusal: null,
       onSent: [],
       onClosed: [],
     };
@@ -427,11 +429,12 @@ export class Connection {
   };
 
   #contextOf(slot: Slot): RequestContext {
-    const { broker, config, endpoints, peer } = this.#parts;
+    const { broker, config, endpoints, peer, speaker } = this.#parts;
     const { useCases, charge } = this.#clientOf(slot.clientId);
     return {
       broker: useCases,
       login: this.#login,
+      speaker,
       charge,
       throttleEnded: this.#awaitThrottle,
       nextTurn: () => nextTurn(this.#parts.timers),
@@ -441,8 +444,8 @@ export class Connection {
       version: slot.header.apiVersion,
       clientId: slot.clientId,
       clientHost: peer,
-      close: () => {
-        slot.isRefused = true;
+      close: (reason) => {
+        slot.refusal = reason;
       },
       whenSent: (fn) => {
         if (this.#isClosed) fn();
@@ -471,7 +474,7 @@ export class Connection {
       this.#activeMs = this.#parts.clock.monotonicMs();
       if (slot.answer === null || this.#isClientGone) this.#finish(slot);
       else this.#write(slot, slot.answer!);
-      if (slot.isRefused) this.#refuse('acks=0 and not stored');
+      if (slot.refusal !== null) this.#refuse(slot.refusal);
     }
     if (this.#isClosed) return;
     this.#restartFrameClock();

@@ -20,8 +20,13 @@ export const featureOf = (shown: string): string | undefined =>
 /** The names of all features that clients can see. */
 export const shownFeatures: readonly string[] = [...OWN_NAMES.values()];
 
-/** Kafka's feature for share groups. Here it follows from the metadata version. */
-export const SHARE_VERSION = 'share.version';
+/** Kafka's features that follow from the metadata version here, each with the level that it gets with version 5. */
+export const FOLLOWING_FEATURES: ReadonlyMap<string, number> = new Map([
+  ['share.version', 1],
+  ['transaction.version', 2],
+]);
 
-export const shareVersionOf = (features: Iterable<readonly [string, number]>): number =>
-  (new Map(features).get(METADATA_VERSION) ?? 0) >= 5 ? 1 : 0;
+export const followingLevelsOf = (
+  features: Iterable<readonly [string, number]>,
+): ReadonlyMap<string, number> =>
+  (new Map(features).get(METADATA_VERSION) ?? 0) >= 5 ? FOLLOWING_FEATURES : new Map();

@@ -3,6 +3,7 @@ import { ANONYMOUS } from '../model/caller.ts';
 import { servedApis } from './api-table.ts';
 import { type ApiTable, Connection, type Encryption, type Wire } from './connection.ts';
 import type { ListenerFacts } from './request-context.ts';
+import { Speakers } from './speakers.ts';
 
 const apis: ApiTable = new Map(servedApis.map((api) => [api.key, api]));
 
@@ -23,6 +24,7 @@ export interface KafkaConnectionsParts {
 export class KafkaConnections {
   readonly #parts: KafkaConnectionsParts;
   readonly #open = new Set<Connection>();
+  readonly #speakers = new Speakers();
   #isStopping = false;
 
   constructor(parts: KafkaConnectionsParts) {
@@ -62,6 +64,7 @@ export class KafkaConnections {
       clock,
       timers,
       apis,
+      speaker: this.#speakers.next(),
       peer,
       encryption,
       onRefused: (reason, detail) => onRefused(reason, peer, detail),

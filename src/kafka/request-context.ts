@@ -2,6 +2,7 @@ import type { BrokerApi, UseCases } from '../broker/broker-api.ts';
 import type { QuotaKey } from '../metadata/access.ts';
 import type { ConnectionLogin } from './connection-login.ts';
 import type { KafkaConfig } from './kafka-config.ts';
+import type { Speaker } from './speakers.ts';
 
 /** The address at which clients of one listener reach a broker. */
 export interface KafkaEndpoint {
@@ -28,6 +29,7 @@ export interface RequestContext extends Pick<ListenerFacts, 'config' | 'endpoint
   readonly broker: UseCases;
   readonly refusals: BrokerApi['refusals'];
   readonly login: Pick<ConnectionLogin, 'handshake' | 'authenticate'>;
+  readonly speaker: Speaker;
   readonly version: number;
   readonly clientId: string;
   /** The address from which the client has connected. */
@@ -43,8 +45,8 @@ export interface RequestContext extends Pick<ListenerFacts, 'config' | 'endpoint
   throttleEnded(): Promise<boolean>;
   /** Resolves in a later turn of the event loop, so that long work leaves time to the other clients. */
   nextTurn(): Promise<void>;
-  /** Ends the connection instead of answering, for errors that no answer can tell. */
-  close(): void;
+  /** Ends the connection instead of answering, for errors that no answer can tell. `reason` is a fixed text. */
+  close(reason: string): void;
   /** Calls back if the connection closes before the request is answered. */
   whenClosed(fn: () => void): void;
 }

@@ -5,6 +5,8 @@ import { writeAssignment } from '../../src/group/consumer-protocol.ts';
 import { toKafkaAcl } from '../../src/kafka/acls.ts';
 import type { Fields } from '../../src/kafka/fields.ts';
 import { aclsOf, type Grant } from '../../src/model/grants.ts';
+import { producerId } from '../../src/model/ids.ts';
+import { BatchBuilder } from '../../src/records/batch-builder.ts';
 import { batchOf } from './kafka-caller.ts';
 import type { Message } from './kafka-messages.ts';
 import { apiNamed } from './kafka-requests.ts';
@@ -23,11 +25,13 @@ export interface Names {
   readonly modern: string;
   readonly share: string;
   readonly user: string;
+  /** It has an open transaction that names the topic. */
+  readonly transactionalId: string;
 }
 
 /** `absent` is as long as `secret`, so that the answers for both can be compared. */
 export const namesOf = (word: 'secret' | 'absent', topicId: Uint8Array): Names => ({
-  ...{ topic: `${word}-topic`, topicId, user: `${word}-user` },
+  ...{ topic: `${word}-topic`, topicId, user: `${word}-user`, transactionalId: `${word}-id` },
   ...{ group: `${word}-group`, modern: `${word}-modern`, share: `${word}-share` },
 });
 
@@ -38,9 +42,12 @@ const MEMBER_ID = 'bWVtYmVyLW9mLXRoZS13YQ';
 export const WALKERS = {
   nobody: [],
   /** May look at everything, and change or read nothing. */
-  viewer: [{ operation: ['Describe', 'DescribeConfigs'], topic: '*', group: '*', cluster: true }],
-  /** May do everything with groups, and nothing with topics. */
-  member: [{ operation: 'All', group: '*' }],
+  viewer: [
+    { operation: ['Describe', 'DescribeConfigs'], topic: '*', group: '*', cluster: true },
+    { operation: 'Describe', transactionalId: '*' },
+  ],
+  /** May do everything with groups and transactional ids, and nothing with topics. */
+  member: [{ operation: 'All', group: '*', transactionalId: '*' }],
 } satisfies Record<string, Omit<Grant, 'user'>[]>;
 export type Walker = keyof typeof WALKERS;
 
@@ -94,6 +101,10 @@ const seen = (nobody: number) => ({ nobody, viewer: 0 });
 const ofTopic = ({ topic }: Names) => ({ name: topic, topic, topicName: topic, timeoutMs: 5_000 });
 const ofGroup = (names: Names) => ({ ...ofTopic(names), groupId: names.group, memberId: '' });
 const ofShare = (names: Names) => ({ ...ofTopic(names), groupId: names.share });
+const ofTransaction = (names: Names) => ({
+  ...{ ...ofGroup(names), transactionalId: names.transactionalId },
+  v3AndBelowTransactionalId: names.transactionalId,
+});
 const beat = (groupId: string, topic: string) => ({
   ...{ groupId, memberId: MEMBER_ID, subscribedTopicNames: [topic] },
   ...{ rebalanceTimeoutMs: 300_000, topicPartitions: [] },
@@ -132,6 +143,12 @@ export const ROWS: readonly Row[] = [
   row('Produce', { nobody: TOPIC, member: TOPIC }, (names) => ({
     ...{ ...ofTopic(names), acks: -1, records: [batchOf('forged', 1)] },
   })),
+  row(
+    'Produce',
+    { nobody: TRANSACTIONAL_ID, member: TOPIC },
+    (names) => ({ ...ofTransaction(names), acks: -1, records: [transactionalBatch()] }),
+    { about: 'transaction' },
+  ),
   row('Fetch', { nobody: TOPIC, member: TOPIC }, ({ topic, topicId }) => ({
     ...{ topic, topicId, partitionMaxBytes: 1_000, forgottenTopicsData: [] },
   })),
@@ -160,8 +177,8 @@ export const ROWS: readonly Row[] = [
   row('FindCoordinator', seen(GROUP), ({ group }) => ({ key: group, coordinatorKeys: [group] })),
   row(
     'FindCoordinator',
-    { nobody: TRANSACTIONAL_ID },
-    () => ({ keyType: 1, key: 'id', coordinatorKeys: ['id'] }),
+    seen(TRANSACTIONAL_ID),
+    ({ transactionalId: key }) => ({ keyType: 1, key, coordinatorKeys: [key] }),
     { about: 'transaction', since: 1 },
   ),
   row('JoinGroup', { nobody: GROUP }, (names) => ({
@@ -194,10 +211,19 @@ export const ROWS: readonly Row[] = [
   }),
   row('DeleteRecords', { nobody: TOPIC }, (names) => ({ ...ofTopic(names), offset: -1 })),
   row('InitProducerId', { nobody: CLUSTER }, () => ({ transactionalId: null })),
-  row('InitProducerId', { nobody: TRANSACTIONAL_ID }, () => ({ transactionalId: 'id' }), {
+  row('InitProducerId', { nobody: TRANSACTIONAL_ID }, ofTransaction, {
     about: 'transaction',
   }),
   row('OffsetForLeaderEpoch', seen(TOPIC), ofTopic),
+  row('AddPartitionsToTxn', { nobody: TRANSACTIONAL_ID, member: TOPIC }, (names) => ({
+    ...{ ...ofTransaction(names), partitions: [0] },
+  })),
+  row('AddOffsetsToTxn', { nobody: TRANSACTIONAL_ID }, ofTransaction),
+  row('EndTxn', { nobody: TRANSACTIONAL_ID }, ofTransaction),
+  row('WriteTxnMarkers', { nobody: CLUSTER, member: CLUSTER }, (names) => ({
+    ...{ ...ofTopic(names), partitionIndexes: [0] },
+  })),
+  row('TxnOffsetCommit', { nobody: TRANSACTIONAL_ID, member: TOPIC }, ofTransaction),
   row('DescribeAcls', seen(CLUSTER), () => anyAcl),
   row('CreateAcls', { nobody: CLUSTER, member: CLUSTER }, ({ topic }) => ({
     ...toKafkaAcl(aclsOf({ user: 'nobody', consumer: topic })[0]!),
@@ -246,6 +272,10 @@ export const ROWS: readonly Row[] = [
     partitionIndexes: [0],
   })),
   row('UnregisterBroker', { nobody: CLUSTER }, () => ({ brokerId: 1 })),
+  row('DescribeTransactions', { ...seen(TRANSACTIONAL_ID), member: 0 }, (names) => ({
+    transactionalIds: [names.transactionalId],
+  })),
+  row('ListTransactions', { nobody: 0 }, () => ({})),
   row('ConsumerGroupHeartbeat', { nobody: GROUP, member: TOPIC }, ({ modern, topic }) =>
     beat(modern, topic),
   ),
@@ -321,7 +351,10 @@ export async function furnish(admin: Ask, pause: () => Promise<unknown>): Promis
       await pause();
     }
   };
-  const { topic, group, modern, share, user } = namesOf('secret', new Uint8Array(16));
+  const { topic, group, modern, share, user, transactionalId } = namesOf(
+    'secret',
+    new Uint8Array(16),
+  );
   const one = { name: topic, timeoutMs: 30_000 };
   const shape = { numPartitions: 1, replicationFactor: 1, assignments: [] };
   const { topicId } = (
@@ -365,7 +398,26 @@ export async function furnish(admin: Ask, pause: () => Promise<unknown>): Promis
   const isAssigned = (answer) => answer.assignment?.topicPartitions.length > 0;
   await does('ConsumerGroupHeartbeat', 1, beat(modern, topic), isAssigned);
   await does('ShareGroupHeartbeat', 1, beat(share, topic), isAssigned);
+  await does('FindCoordinator', 3, { keyType: 1, key: transactionalId });
+  const producer = await does('InitProducerId', 4, {
+    transactionalId,
+    transactionTimeoutMs: 900_000,
+  });
+  await does('AddPartitionsToTxn', 3, {
+    ...{ v3AndBelowTransactionalId: transactionalId, name: topic, partitions: [0] },
+    ...{
+      v3AndBelowProducerId: producer.producerId,
+      v3AndBelowProducerEpoch: producer.producerEpoch,
+    },
+  });
   return namesOf('secret', new Uint8Array(topicId));
+}
+
+function transactionalBatch(): Uint8Array {
+  const producer = { id: producerId(0), epoch: 0, baseSequence: 0 };
+  const builder = new BatchBuilder({ compression: 0, isTransactional: true, producer });
+  builder.append({ key: null, value: Buffer.from('forged'), timestampMs: 1 });
+  return builder.build().slice();
 }
 
 function subscriptionTo(topic: string): Uint8Array {

@@ -1,3 +1,4 @@
+import { ExpressionError, linearExpression } from '../../codec/linear-expression.ts';
 import type { ControllerApi } from '../../controller/api/controller-api.ts';
 import { ShardHost } from '../../coordinator/shard-host.ts';
 import type { Clock, Timers } from '../../env/ports.ts';
@@ -47,6 +48,15 @@ const MAX_SHARDS = 12;
 /** Longest transactional id, in UTF-16 units. */
 const MAX_ID_LENGTH = 1_024;
 const LISTED_PER_TURN = 10_000;
+/** The worst expression takes as long for one character as listing this many ids. */
+const COST_OF_A_CHARACTER = 10;
+
+export interface TransactionFilter {
+  /** A regular expression that matches the whole id. */
+  readonly pattern?: string | undefined;
+  /** Only ids whose current or last transaction began longer ago. */
+  readonly olderThanMs?: number | undefined;
+}
 
 export interface TransactionParts extends PeerParts {
   readonly config: BrokerConfig;
@@ -170,13 +180,22 @@ export class Transactions {
   }
 
   /** The ids that this broker coordinates, without their partitions. */
-  async list(onlyOpen: boolean): Promise<TransactionDescription[]> {
+  async list(
+    onlyOpen: boolean,
+    { pattern, olderThanMs = -Infinity }: TransactionFilter = {},
+  ): Promise<TransactionDescription[]> {
+    const matches = pattern === undefined ? undefined : matcherOf(pattern);
+    const beforeMs = this.#parts.clock.wallMs() - olderThanMs;
     const found: TransactionDescription[] = [];
-    let seen = 0;
+    let cost = 0;
     for (const { committed } of await this.#host.all()) {
       for (const [id, transaction] of committed) {
-        if (!onlyOpen || isOpen(transaction)) found.push(listed(id, transaction));
-        if (++seen % LISTED_PER_TURN === 0) await this.#host.nextTurn();
+        const isWanted = (!onlyOpen || isOpen(transaction)) && transaction.startedMs < beforeMs;
+        if (isWanted && matches?.(id) !== false) found.push(listed(id, transaction));
+        cost += matches === undefined ? 1 : id.length * COST_OF_A_CHARACTER;
+        if (cost < LISTED_PER_TURN) continue;
+        cost = 0;
+        await this.#host.nextTurn();
       }
     }
     return found;
@@ -294,6 +313,16 @@ const listed = (
   ...{ transactionalId, state, producerId, producerEpoch, timeoutMs, startedMs },
   partitions: [],
 });
+
+function matcherOf(pattern: string): (id: string) => boolean {
+  try {
+    return linearExpression(pattern);
+  } catch (cause) {
+    if (!(cause instanceof ExpressionError)) throw cause;
+    const detail = `the regular expression ${JSON.stringify(pattern.slice(0, 100))} is not valid: ${cause.message}`;
+    throw new ApiError(Errors.INVALID_REGULAR_EXPRESSION, detail, { cause });
+  }
+}
 
 function failedMarker(error: unknown) {
   if (!(error instanceof ApiError)) throw error;

@@ -81,7 +81,7 @@ export const transactionUseCases: UseCaseTable<TransactionUseCases> = {
   listTransactions: {
     needs: () => [],
     shows: ({ transactionalId }) => onTransactionalId('Describe', transactionalId),
-    run: ({ transactions }, onlyOpen) => transactions.list(onlyOpen),
+    run: ({ transactions }, ...args) => transactions.list(...args),
   },
   describeTransaction: {
     needs: describe,

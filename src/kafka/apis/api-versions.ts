@@ -2,7 +2,7 @@ import type { ClusterView } from '../../broker/use-cases/cluster.ts';
 import { supportedFeatures } from '../../metadata/features.ts';
 import { Errors } from '../../model/errors.ts';
 import { type Api, api } from '../api.ts';
-import { SHARE_VERSION, shareVersionOf, shownFeature } from '../features.ts';
+import { FOLLOWING_FEATURES, followingLevelsOf, shownFeature } from '../features.ts';
 import { array, bool, int16, int32, int64, string } from '../fields.ts';
 import { includes, type VersionRange, versions } from '../versions.ts';
 
@@ -44,13 +44,13 @@ const featuresOf = ({ features, position }: ClusterView, version: number) => ({
   // Clients before version 4 fail on a lowest level of 0.
   supportedFeatures: [
     ...supportedFeatures,
-    { name: SHARE_VERSION, min: version < 4 ? 1 : 0, max: 1 },
+    ...[...FOLLOWING_FEATURES].map(([name, max]) => ({ name, min: version < 4 ? 1 : 0, max })),
   ].map(({ name, min, max }) => ({
     ...{ name: shownFeature(name), minVersion: min, maxVersion: max },
   })),
   // The position rises with every change of the metadata, and so with every change of a feature.
   finalizedFeaturesEpoch: position - 1,
-  finalizedFeatures: [...features, [SHARE_VERSION, shareVersionOf(features)] as const]
+  finalizedFeatures: [...features, ...followingLevelsOf(features)]
     .filter(([, level]) => level > 0)
     .map(([name, level]) => ({
       ...{ name: shownFeature(name), maxVersionLevel: level, minVersionLevel: level },

@@ -1,9 +1,8 @@
-import { ApiError, Errors } from '../../model/errors.ts';
+import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
 import { type Api, api } from '../api.ts';
 import { array, arrayOf, int8, int16, int32, string } from '../fields.ts';
 import { codeOf, outcomeOf, textOf } from '../kafka-errors.ts';
 import type { RequestContext } from '../request-context.ts';
-import { may } from '../rights.ts';
 import { STRING } from '../wire-types.ts';
 
 const GROUP = 0;
@@ -34,34 +33,43 @@ const response = {
 
 const nobody = { key: '', nodeId: -1, host: '', port: -1, errorCode: 0, errorMessage: null };
 
-async function coordinatorOf(key: string, keyType: number, { broker, endpoints }: RequestContext) {
+async function coordinatorOf(key: string, keyType: number, context: RequestContext) {
+  const { broker, endpoints, version } = context;
   try {
-    if (keyType === TRANSACTION) {
-      if (!may(broker, 'Describe', 'transactional-id', key))
-        throw new ApiError(Errors.TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
-      const detail = 'transactions are not supported yet; there are only coordinators of groups';
-      throw new ApiError(Errors.UNSUPPORTED_VERSION, detail);
-    }
-    if (keyType !== GROUP) {
-      const detail = `there are no coordinators of key type ${keyType}; that of groups is ${GROUP}`;
+    if (keyType !== GROUP && keyType !== TRANSACTION) {
+      const detail = `there are no coordinators of key type ${keyType}; that of groups is ${GROUP}, and that of transactions ${TRANSACTION}`;
       throw new ApiError(Errors.INVALID_REQUEST, detail);
     }
-    const leader = await broker.findCoordinator(key);
+    const leader = await (keyType === GROUP
+      ? broker.findCoordinator(key)
+      : broker.findTransactionCoordinator(key));
     const endpoint = endpoints().find(({ nodeId }) => nodeId === leader);
     if (endpoint === undefined) {
-      const detail = `node ${leader} coordinates the group, but has no listener of this name`;
+      const detail = `node ${leader} coordinates the ${keyType === GROUP ? 'group' : 'transactional id'}, but has no listener of this name`;
       throw new ApiError(Errors.COORDINATOR_NOT_AVAILABLE, detail);
     }
     const { nodeId, host, port } = endpoint;
     return { key, nodeId, host, port, errorCode: Errors.NONE.code, errorMessage: null };
   } catch (thrown) {
     const { error, detail } = outcomeOf(thrown);
-    const failure = { errorCode: codeOf(error), errorMessage: textOf(error, detail) };
+    const failure = {
+      errorCode: codeOf(toldAs(error, version)),
+      errorMessage: textOf(error, detail),
+    };
     return { key, nodeId: -1, host: '', port: -1, ...failure };
   }
 }
 
-/** Says which brokers coordinate groups. */
+/**
+ * For a cluster that is not upgraded yet. librdkafka, which uses versions up to 2, goes on asking until its time is
+ * over, unless the error is about rights. Then it stops at once, and shows the text.
+ */
+const toldAs = (error: ProtocolError, version: number): ProtocolError =>
+  error === Errors.UNSUPPORTED_VERSION && version <= 2
+    ? Errors.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
+    : error;
+
+/** Says which brokers coordinate groups and transactional ids. */
 export const findCoordinator: Api = api(
   { key: 10, name: 'FindCoordinator', versions: '0-5', flexible: '3+', request, response },
   async ({ key, keyType, coordinatorKeys }, context) => {

@@ -1,8 +1,9 @@
-import { Errors } from '../../model/errors.ts';
+import { ApiError, Errors } from '../../model/errors.ts';
 import { type Api, api } from '../api.ts';
 import { int16, int32, int64, string } from '../fields.ts';
-import { codeOf, outcomeOf } from '../kafka-errors.ts';
-import { may } from '../rights.ts';
+import { errorFields, outcomeOf } from '../kafka-errors.ts';
+import { claimOf } from '../speakers.ts';
+import { coordinatorFields } from '../transaction-errors.ts';
 
 const request = {
   transactionalId: string('0+', { nullable: '0+' }),
@@ -18,26 +19,38 @@ const response = {
   producerEpoch: int16('0+'),
 };
 
-const refused = (errorCode: number) => ({
-  throttleTimeMs: 0,
-  errorCode,
-  producerId: -1,
-  producerEpoch: -1,
-});
-
-/** Gives an idempotent producer a new id. It ignores any id that the producer had before. */
+/**
+ * Gives a transactional id to a producer, which may name the epoch that it had (KIP-360). A producer that is only
+ * idempotent always gets a new id.
+ */
 export const initProducerId: Api = api(
   { key: 22, name: 'InitProducerId', versions: '0-5', flexible: '2+', request, response },
-  async ({ transactionalId }, { broker }) => {
-    if (transactionalId !== null && !may(broker, 'Write', 'transactional-id', transactionalId))
-      return refused(Errors.TRANSACTIONAL_ID_AUTHORIZATION_FAILED.code);
-    // There are no transactions. Clients can tell, as ApiVersions lists none of their APIs.
-    if (transactionalId !== null) return refused(Errors.INVALID_REQUEST.code);
+  async ({ transactionalId: id, transactionTimeoutMs, ...had }, { broker, version }) => {
     try {
-      const producerId = await broker.allocateProducerId();
-      return { throttleTimeMs: 0, errorCode: Errors.NONE.code, producerId, producerEpoch: 0 };
-    } catch (error) {
-      return refused(codeOf(outcomeOf(error).error));
+      const producer =
+        id === null
+          ? { producerId: await broker.allocateProducerId(), producerEpoch: 0 }
+          : await broker.initTransactions(id, claimIn(had), transactionTimeoutMs);
+      return { throttleTimeMs: 0, errorCode: Errors.NONE.code, ...producer };
+    } catch (thrown) {
+      const refusal = outcomeOf(thrown);
+      const fields =
+        id === null ? errorFields(refusal) : coordinatorFields(refusal, version, { fenced: 4 });
+      return {
+        throttleTimeMs: 0,
+        transactionalId: id,
+        ...fields,
+        producerId: -1,
+        producerEpoch: -1,
+      };
     }
   },
 );
+
+function claimIn({ producerId, producerEpoch }: { producerId: number; producerEpoch: number }) {
+  if ((producerId === -1) !== (producerEpoch === -1)) {
+    const detail = 'a producer names both its id and its epoch, or neither';
+    throw new ApiError(Errors.INVALID_REQUEST, detail);
+  }
+  return producerId === -1 ? null : claimOf(producerId, producerEpoch);
+}

@@ -1,3 +1,4 @@
+import type { OffsetToCommit } from '../../group/offset-rules.ts';
 import { type Api, api } from '../api.ts';
 import { array, int16, int32, int64, string } from '../fields.ts';
 import { codeOf, outcomeOf } from '../kafka-errors.ts';
@@ -27,19 +28,36 @@ const response = {
   }),
 };
 
+interface CommittedTopic {
+  readonly name: string;
+  readonly partitions: readonly {
+    readonly partitionIndex: number;
+    readonly committedOffset: number;
+    readonly committedLeaderEpoch: number;
+    readonly committedMetadata: string | null;
+  }[];
+}
+
+export const offsetsIn = (
+  topics: readonly CommittedTopic[],
+  retentionMs?: number,
+): OffsetToCommit[] =>
+  topics.flatMap(({ name: topic, partitions }) =>
+    partitions.map((each) => ({
+      partition: { topic, partition: each.partitionIndex },
+      offset: each.committedOffset,
+      leaderEpoch: each.committedLeaderEpoch,
+      metadata: each.committedMetadata ?? '',
+      retentionMs,
+    })),
+  );
+
 /** Stores how far a group has read partitions. */
 export const offsetCommit: Api = api(
   { key: 8, name: 'OffsetCommit', versions: '2-9', flexible: '8+', request, response },
   async (asked, { broker }) => {
-    const offsets = asked.topics.flatMap(({ name: topic, partitions }) =>
-      partitions.map((each) => ({
-        partition: { topic, partition: each.partitionIndex },
-        offset: each.committedOffset,
-        leaderEpoch: each.committedLeaderEpoch,
-        metadata: each.committedMetadata ?? '',
-        retentionMs: asked.retentionTimeMs === -1 ? undefined : asked.retentionTimeMs,
-      })),
-    );
+    const retentionMs = asked.retentionTimeMs === -1 ? undefined : asked.retentionTimeMs;
+    const offsets = offsetsIn(asked.topics, retentionMs);
     const { memberId, groupInstanceId: instanceId, generationIdOrMemberEpoch: generation } = asked;
     const errors = await broker
       .commitOffsets(asked.groupId, { memberId, instanceId, generation, offsets })

@@ -1,4 +1,4 @@
-import type { OffsetsAsker } from '../../broker/groups/group-offsets.ts';
+import type { OffsetsAsker, StableOffset } from '../../broker/groups/group-offsets.ts';
 import type { PartitionOffset } from '../../group/group-state.ts';
 import { Errors, type ProtocolError } from '../../model/errors.ts';
 import { partitionName } from '../../model/ids.ts';
@@ -76,11 +76,13 @@ const answerOf = (
 async function offsetsOf(
   groupId: string,
   topics: readonly AskedTopic[] | null,
+  requireStable: boolean,
   { broker, version }: RequestContext,
   asker?: OffsetsAsker,
 ) {
   let error = Errors.NONE;
-  const committed = await broker.fetchOffsets(groupId, asker).catch((thrown: unknown) => {
+  const read = requireStable ? broker.fetchStableOffsets : broker.fetchOffsets;
+  const committed: readonly StableOffset[] = await read(groupId, asker).catch((thrown: unknown) => {
     ({ error } = outcomeOf(thrown));
     return [];
   });
@@ -97,6 +99,8 @@ async function offsetsOf(
       const denial = error === Errors.NONE ? refusalIn(topicNamed(broker, name)) : undefined;
       const partitions = partitionIndexes.map((partition) => {
         const offset = byName.get(partitionName({ topic: name, partition }));
+        if (offset !== undefined && 'isPending' in offset)
+          return answerOf(partition, undefined, Errors.UNSTABLE_OFFSET_COMMIT);
         return answerOf(partition, offset, denial?.error ?? error);
       });
       return { name, partitions };
@@ -108,12 +112,14 @@ async function offsetsOf(
 /** Tells how far groups have read partitions. -1 is the offset of a partition without a commit. */
 export const offsetFetch: Api = api(
   { key: 9, name: 'OffsetFetch', versions: '1-9', flexible: '6+', request, response },
-  async ({ groupId, topics, groups }, context) => {
+  async ({ groupId, topics, groups, requireStable }, context) => {
     if (context.version < 8) {
-      const answer = await offsetsOf(groupId, topics, context);
+      const answer = await offsetsOf(groupId, topics, requireStable, context);
       return { throttleTimeMs: 0, ...answer, groups: [] };
     }
-    const answers = groups.map((each) => offsetsOf(each.groupId, each.topics, context, each));
+    const answers = groups.map((each) =>
+      offsetsOf(each.groupId, each.topics, requireStable, context, each),
+    );
     const errorCode = Errors.NONE.code;
     return { throttleTimeMs: 0, topics: [], errorCode, groups: await Promise.all(answers) };
   },

@@ -15,6 +15,7 @@ import { codeOf, textOf } from '../kafka-errors.ts';
 import { leaderEndpoints, nodeEndpoints } from '../node-endpoints.ts';
 import { onlyBatch } from '../only-batch.ts';
 import type { RequestContext } from '../request-context.ts';
+import { inVersion } from '../transaction-errors.ts';
 
 const request = {
   transactionalId: string('3+', { nullable: '3+', default: null }),
@@ -60,6 +61,8 @@ type PartitionAnswer = Topic['partitionResponses'][number];
 
 const NO_ID = new Uint8Array(0);
 const QUOTA = 'producer_byte_rate';
+const SECOND_PROTOCOL = 12;
+const KNOWN_SINCE = { abortable: 11 };
 
 /**
  * Appends batches exactly as the client sent them. Versions below 3 carry older record formats and
@@ -71,8 +74,8 @@ export const produce: Api = api(
     key: 0,
     name: 'Produce',
     carriesRecords: true,
-    versions: '3-11',
-    advertised: '0-11',
+    versions: '3-12',
+    advertised: '0-12',
     flexible: '9+',
     overlaps: true,
     quota: QUOTA,
@@ -82,7 +85,7 @@ export const produce: Api = api(
   async (given, context) => {
     // Before the commit, so that the requests behind this one meet the debt.
     const throttleTimeMs = context.charge(QUOTA, bytesIn(given));
-    const refusal = refusalOf(given);
+    const refusal = given.acks < -1 || given.acks > 1 ? Errors.INVALID_REQUIRED_ACKS : null;
     const results = refusal === null ? await append(given, context) : null;
     let next = 0;
     const errors: ProtocolError[] = [];
@@ -92,13 +95,13 @@ export const produce: Api = api(
         const result =
           results === null ? failedProduce(refusal!, refusal!.message) : results[next++]!;
         errors.push(result.error);
-        return answerOf(index, result);
+        return answerOf(index, result, context.version);
       }),
     }));
     if (given.acks === 0) {
       // With acks=0 there is no answer. Only a closed connection tells the client that a batch was
       // not stored.
-      if (errors.some((error) => error !== Errors.NONE)) context.close();
+      if (errors.some((error) => error !== Errors.NONE)) context.close('acks=0 and not stored');
       return null;
     }
     return { responses, throttleTimeMs, nodeEndpoints: leaderEndpoints(responses, context) };
@@ -110,13 +113,6 @@ function bytesIn({ topicData }: Request): number {
   for (const { partitionData } of topicData)
     for (const { records: pieces } of partitionData) bytes += pieces?.[0]?.length ?? 0;
   return bytes;
-}
-
-/** The error if the whole request is refused. */
-function refusalOf({ acks, transactionalId }: Request): ProtocolError | null {
-  if (acks < -1 || acks > 1) return Errors.INVALID_REQUIRED_ACKS;
-  // There are no transactions.
-  return transactionalId === null ? null : Errors.INVALID_REQUEST;
 }
 
 async function append(given: Request, context: RequestContext): Promise<ProduceResult[]> {
@@ -134,9 +130,12 @@ async function append(given: Request, context: RequestContext): Promise<ProduceR
       items.push({ topic: name, partition: index, topicId: NO_ID, records: batch });
     }
   }
+  const { transactionalId } = given;
+  const adds = context.version >= SECOND_PROTOCOL;
   const done = await context.broker.produce(items, {
     acks: given.acks === -1 ? 'all' : 'leader',
     timeoutMs: given.timeoutMs,
+    transaction: transactionalId === null ? undefined : { transactionalId, adds },
   });
   let next = 0;
   return places.map((refusal) =>
@@ -144,11 +143,11 @@ async function append(given: Request, context: RequestContext): Promise<ProduceR
   );
 }
 
-function answerOf(index: number, result: ProduceResult): PartitionAnswer {
+function answerOf(index: number, result: ProduceResult, version: number): PartitionAnswer {
   const { error, leaderId, leaderEpoch } = result;
   return {
     index,
-    errorCode: codeOf(error),
+    errorCode: codeOf(inVersion(error, version, KNOWN_SINCE)),
     baseOffset: result.baseOffset,
     logAppendTimeMs: result.logAppendTimeMs,
     logStartOffset: result.logStartOffset,

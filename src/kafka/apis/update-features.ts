@@ -1,7 +1,7 @@
 import { Errors } from '../../model/errors.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
 import { type Api, api } from '../api.ts';
-import { featureOf, SHARE_VERSION, shareVersionOf, shownFeatures } from '../features.ts';
+import { FOLLOWING_FEATURES, featureOf, followingLevelsOf, shownFeatures } from '../features.ts';
 import { array, bool, int8, int16, int32, type MessageOf, string } from '../fields.ts';
 import { errorFields, outcomeOf } from '../kafka-errors.ts';
 
@@ -36,14 +36,16 @@ const RESULTS_UNTIL = 1;
 export const updateFeatures: Api = api(
   { key: 57, name: 'UpdateFeatures', versions: '0-2', flexible: '0+', request, response },
   async ({ featureUpdates, validateOnly }, { broker, version }) => {
-    const shareVersion = shareVersionOf(broker.describeCluster().features);
+    const levels = followingLevelsOf(broker.describeCluster().features);
     const refusals = featureUpdates.map((update) =>
-      update.feature === SHARE_VERSION ? shareRefusalOf(update, shareVersion) : refusalOf(update),
+      FOLLOWING_FEATURES.has(update.feature)
+        ? followingRefusalOf(update, levels.get(update.feature) ?? 0)
+        : refusalOf(update),
     );
     const invalid = refusals.find((each) => each !== undefined);
     // An invalid request changes nothing, but a missing right is told first.
     const updates = (invalid ? [] : featureUpdates)
-      .filter(({ feature }) => feature !== SHARE_VERSION)
+      .filter(({ feature }) => !FOLLOWING_FEATURES.has(feature))
       .map(({ feature, maxVersionLevel: level }) => ({ name: featureOf(feature)!, level }));
     const failure = await broker
       .updateFeatures(updates, validateOnly || invalid !== undefined)
@@ -61,9 +63,12 @@ export const updateFeatures: Api = api(
   },
 );
 
-function shareRefusalOf({ maxVersionLevel }: FeatureUpdate, level: number): Refusal | undefined {
+function followingRefusalOf(
+  { feature, maxVersionLevel }: FeatureUpdate,
+  level: number,
+): Refusal | undefined {
   if (maxVersionLevel === level) return undefined;
-  const detail = `${SHARE_VERSION} is ${level}. It becomes 1 with varve.metadata.version 5, which "varve cluster upgrade" sets`;
+  const detail = `${feature} is ${level}. It becomes ${FOLLOWING_FEATURES.get(feature)} with varve.metadata.version 5, which "varve cluster upgrade" sets`;
   return refuse('INVALID_UPDATE_VERSION', detail);
 }
 

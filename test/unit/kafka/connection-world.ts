@@ -5,6 +5,7 @@ import { type ApiTable, Connection, type ConnectionParts } from '../../../src/ka
 import { int32, type MessageOf, string } from '../../../src/kafka/fields.ts';
 import { kafkaSettings } from '../../../src/kafka/kafka-config.ts';
 import type { RequestContext } from '../../../src/kafka/request-context.ts';
+import { Speakers } from '../../../src/kafka/speakers.ts';
 import type { Message } from '../../support/kafka-messages.ts';
 import { answerOf, apiNamed, requestFrame } from '../../support/kafka-requests.ts';
 import { BrokerWorld } from '../broker/broker-world.ts';
@@ -65,6 +66,7 @@ export class ConnectionWorld {
       clock,
       timers,
       apis,
+      speaker: new Speakers().next(),
       peer: '127.0.0.1',
       onRefused: (reason, detail) => {
         this.refused.push(detail === undefined ? reason : `${reason}: ${detail}`);
@@ -97,7 +99,7 @@ export class ConnectionWorld {
         context,
         end: (how = 'answer') => {
           if (how instanceof Error) reject(how);
-          else if (how === 'close') context.close();
+          else if (how === 'close') context.close('acks=0 and not stored');
           // What an int16 cannot say is the length of no string.
           const text = this.#areAnswersBroken ? 'x'.repeat(40_000) : message.text;
           resolve(how === 'answer' ? { ...message, text } : null);

@@ -33,6 +33,7 @@ async function furnished() {
       await world.run(world.useCases.describeModernGroup(names.modern)),
       await world.run(world.useCases.describeShareGroup(names.share)),
     ],
+    transaction: await world.run(world.useCases.describeTransaction(names.transactionalId)),
     unexpected: admin.unexpected,
   });
   return { ...secured, names, state };
@@ -43,7 +44,9 @@ const bytesOf = (row: Row, version: number, names: Names): Buffer =>
 
 /** The secrets that an answer has, and its request had not. */
 function leaks(request: Buffer, answer: Buffer, { topicId }: Names): string[] {
-  const words = answer.toString('latin1').match(/secret-(topic|group|modern|share|user)|secret/g);
+  const words = answer
+    .toString('latin1')
+    .match(/secret-(topic|group|modern|share|user|id)|secret/g);
   const told = (words ?? []).filter((word) => word === 'secret' || !request.includes(word));
   return answer.includes(topicId) && !request.includes(topicId) ? [...told, 'the id'] : told;
 }
@@ -114,6 +117,6 @@ test('the search for secrets finds them in the answers to a user who may see the
     for (const leak of leaks(bytesOf(row, version, names), kafka.wire.frames.at(-1)!, names))
       found.add(leak);
   }
-  const { topic, group, modern, share, user } = names;
-  expect(found).toEqual(new Set([topic, group, modern, share, user, 'the id']));
+  const { topic, group, modern, share, user, transactionalId } = names;
+  expect(found).toEqual(new Set([topic, group, modern, share, user, transactionalId, 'the id']));
 });

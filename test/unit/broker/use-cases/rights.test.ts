@@ -46,7 +46,7 @@ test('each Kafka API asks for the rights that Kafka asks for', async () => {
     const { rights } = watch(kafka.world);
     const given = {
       topicId,
-      transactionalId: null,
+      transactionalId: ['Produce', 'InitProducerId'].includes(name) ? null : 't',
       cursor: null,
       resourceType: 2,
       resourceTypes: [],
@@ -81,6 +81,11 @@ test('each Kafka API asks for the rights that Kafka asks for', async () => {
     DeleteRecords: Delete topic t
     InitProducerId: Write topic
     OffsetForLeaderEpoch: Describe topic t
+    AddPartitionsToTxn: Write transactional-id t, Write topic t
+    AddOffsetsToTxn: Write transactional-id t, Read group t
+    EndTxn: Write transactional-id t
+    WriteTxnMarkers: Alter cluster
+    TxnOffsetCommit: Write transactional-id t, Read group t, Read topic t
     DescribeAcls: Describe cluster
     CreateAcls: Alter cluster
     DeleteAcls: Alter cluster
@@ -104,6 +109,8 @@ test('each Kafka API asks for the rights that Kafka asks for', async () => {
     DescribeCluster: -
     DescribeProducers: Read topic t
     UnregisterBroker: Alter cluster
+    DescribeTransactions: Describe transactional-id t
+    ListTransactions: -
     ConsumerGroupHeartbeat: Read group t, Describe topic t
     ConsumerGroupDescribe: Describe group t
     ListConfigResources: DescribeConfigs cluster, Describe topic t

@@ -29,10 +29,12 @@ test('from version 3 on it tells the levels of the metadata, by a name that no K
       supportedFeatures: [
         { name, minVersion: 2, maxVersion: 5 },
         { name: 'share.version', minVersion: version === 3 ? 1 : 0, maxVersion: 1 },
+        { name: 'transaction.version', minVersion: version === 3 ? 1 : 0, maxVersion: 2 },
       ],
       finalizedFeatures: [
         { name, minVersionLevel: 5, maxVersionLevel: 5 },
         { name: 'share.version', maxVersionLevel: 1 },
+        { name: 'transaction.version', maxVersionLevel: 2 },
       ],
     });
     expect(answer['finalizedFeaturesEpoch']).toBe(world.world.broker.image.position - 1);

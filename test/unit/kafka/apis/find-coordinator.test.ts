@@ -22,13 +22,10 @@ test.each([4, 5])(
   },
 );
 
-test.each([
-  [1, 35, /transactions are not supported/],
-  [2, 42, /no coordinators of key type 2/],
-])('there are no coordinators of key type %i', async (keyType, errorCode, message) => {
-  const told = await find(await ConnectionWorld.open(), 1, { keyType });
-  expect(told).toMatchObject({ errorCode, nodeId: -1 });
-  expect(told.errorMessage).toMatch(message);
+test('there are no coordinators of other key types', async () => {
+  const told = await find(await ConnectionWorld.open(), 1, { keyType: 2 });
+  expect(told).toMatchObject({ errorCode: 42, nodeId: -1 });
+  expect(told.errorMessage).toMatch(/no coordinators of key type 2/);
 });
 
 test('a coordinator that clients of the listener cannot reach is not available', async () => {

@@ -18,12 +18,3 @@ test('every version gives an id that nobody had before', async () => {
   }
   expect(ids.size).toBe(6);
 });
-
-test('there are no transactions', async () => {
-  const world = await ConnectionWorld.open();
-  const transactional = { ...question, transactionalId: 'x' };
-  expect(await world.ask('InitProducerId', 4, transactional)).toMatchObject({
-    errorCode: 42,
-    producerId: -1,
-  });
-});

@@ -77,7 +77,6 @@ test.each<[string, Records, number, object, number]>([
   ['zstd before its version', zstd, 6, {}, 76],
   ['plain records that are said to be zstd', zstd, 9, {}, 87],
   ['other acks', makeBatch(), 9, { acks: 2 }, 21],
-  ['a transaction', makeBatch(), 9, { transactionalId: 'x' }, 42],
 ])('%s is refused, and nothing of it stored', async (_, records, version, more, errorCode) => {
   const world = await open();
   expect(await produce(world, version, records, more)).toMatchObject({ errorCode, baseOffset: -1 });

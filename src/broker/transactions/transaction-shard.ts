@@ -65,6 +65,8 @@ export interface TransactionShardParts {
   readonly coordinatorEpoch: number;
   readonly idExpirationMs: number;
   nextProducerId(): Promise<ProducerId>;
+  /** Confirms that no other broker leads the shard's partition by now. */
+  isCurrent(): boolean | Promise<boolean>;
 }
 
 type Decide = (known: Transaction | undefined, moment: Moment) => Transaction;
@@ -169,7 +171,16 @@ export class TransactionShard {
         const records = next === known ? [] : [{ transactionalId, transaction: next }];
         return { records, response: { next, offset } };
       })
-      .catch(rethrow);
+      .catch(rethrow)
+      .catch((error: unknown) => this.#refuse(error));
+  }
+
+  /** A deposed coordinator does not know the epochs that its successor has given. It would fence their rightful owner. */
+  async #refuse(error: unknown): Promise<never> {
+    if (!(error instanceof ApiError) || error.error.retriable) throw error;
+    const isCurrent = await this.#parts.isCurrent();
+    // The shard may have ended during the wait.
+    throw isCurrent && !this.#ended.signal.aborted ? error : new ApiError(Errors.NOT_COORDINATOR);
   }
 
   #follow(id: string, before: Transaction | undefined, now: StoredTransaction | undefined): void {

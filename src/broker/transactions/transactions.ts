@@ -295,6 +295,7 @@ function makeHost(
           coordinatorEpoch: partition(index)!.leaderEpoch,
           idExpirationMs: config.transactionalIdExpirationMs,
           nextProducerId: () => producerIds.next(),
+          isCurrent: () => partition(index)?.isCurrent() ?? false,
         }),
     },
     {

@@ -33,6 +33,8 @@ export interface OffsetResult {
   /** Only with `earliest`. `Log` explains both fields. */
   readonly tombstonesFrom?: number;
   readonly compactedTo?: number;
+  /** Set if the end lies before it, at a transaction that has no marker yet. */
+  readonly highWatermark?: number;
 }
 
 /** Where a leader epoch ends in a log. */
@@ -110,7 +112,8 @@ export async function listOffset(
   if (spec === 'latest') {
     // Kafka, too, answers with the leader's current epoch, not with that of a record.
     const { leaderEpoch } = found.partition;
-    return { ...success, offset: end, leaderEpoch };
+    const { highWatermark } = offsets;
+    return { ...success, offset: end, leaderEpoch, ...(end < highWatermark && { highWatermark }) };
   }
   const time = spec === 'max-timestamp' ? 'largest' : spec.timestampMs;
   return await unlessOver(found.partition, async () => {

@@ -3,7 +3,7 @@ import type { TlsOptions, Transport } from '../rpc/transport.ts';
 import { type Logger, silentLogger } from '../telemetry/logger.ts';
 import { Admin } from './admin/admin.ts';
 import { QueueAdmin } from './admin/queue-admin.ts';
-import type { ClientEnv } from './client-env.ts';
+import type { AnyRecord, ClientEnv } from './client-env.ts';
 import { BrokerChannels } from './cluster/broker-channels.ts';
 import { type ClientAuth, withLogin } from './cluster/client-login.ts';
 import { ClusterMetadata } from './cluster/cluster-metadata.ts';
@@ -23,6 +23,7 @@ import type { KeyedOptions } from './keys/key-codec.ts';
 import { KeyedTopic, type KeyIndex } from './keys/keyed-topic.ts';
 import { Table } from './keys/table.ts';
 import { milliseconds, onlyKnown, UnknownOptions } from './options.ts';
+import type { ProducerParts } from './producer/outbox.ts';
 import { Producer } from './producer/producer.ts';
 import type { ProducerLimits, ProducerOptions } from './producer/producer-options.ts';
 import { Queue, type QueueOptions } from './queue/queue.ts';
@@ -33,6 +34,10 @@ import {
 import { Projection, type ProjectionOptions, type ProjectionParts } from './replay/projection.ts';
 import { Replay, type ReplayOptions, type ReplayParts } from './replay/replay.ts';
 import type { InputOf, OutputOf, Serialization } from './serializer.ts';
+import { type Pipeline, type PipelineHandler, RunningPipeline } from './transaction/pipeline.ts';
+import type { AnyPipelineOptions, PipelineOptions } from './transaction/pipeline-options.ts';
+import { isInTransactionOf, TransactionalProducer } from './transaction/transactional-producer.ts';
+import type { TransactionalProducerOptions } from './transaction/transactor.ts';
 
 export interface ClientOptions {
   /** `HOST:PORT` of the gRPC listener of some brokers; the others are found through them. */
@@ -111,21 +116,49 @@ export class Client {
     );
   }
 
+  /** Makes a producer that writes in transactions, one at a time. */
+  producer<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>(
+    options: TransactionalProducerOptions<K, V>,
+  ): TransactionalProducer<K, V>;
   /** Makes a producer; one for a whole program is best, since batches are shared. */
   producer<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>(
-    options: ProducerOptions<K, V> = {},
-  ): Producer<K, V> {
-    return this.#track(
-      (onClosed) =>
-        new Producer(options, this.#env, {
-          channels: this.#channels,
-          metadata: this.#metadata,
-          logger: this.#logger.child({ component: 'producer' }),
-          limits: this.#limits,
-          unknown: this.#unknown,
-          onClosed,
-        }),
+    options?: ProducerOptions<K, V>,
+  ): Producer<K, V>;
+  producer<K extends Serialization, V extends Serialization>(
+    options: ProducerOptions<K, V> | TransactionalProducerOptions<K, V> = {},
+  ): Producer<K, V> | TransactionalProducer<K, V> {
+    return this.#track<Producer<K, V> | TransactionalProducer<K, V>>((onClosed) =>
+      isTransactional(options)
+        ? new TransactionalProducer(options, this.#env, this.#producerParts(onClosed))
+        : new Producer(options, this.#env, this.#producerParts(onClosed)),
     );
+  }
+
+  /**
+   * Reads topics as a member of a group, and writes what the handler sends, exactly once. The result is a promise that
+   * resolves after `stop` or `close`, and rejects with the first error that the handler throws.
+   */
+  pipeline<
+    K extends Serialization = 'bytes',
+    V extends Serialization = 'bytes',
+    OutK extends Serialization = K,
+    OutV extends Serialization = V,
+  >(
+    options: PipelineOptions<K, V, OutK, OutV>,
+    handler: PipelineHandler<
+      ConsumerRecord<OutputOf<K>, OutputOf<V>>,
+      InputOf<OutK>,
+      InputOf<OutV>
+    >,
+  ): Pipeline {
+    return this.#track((onClosed) => {
+      const parts = {
+        ...{ ...this.#consumerParts(onClosed), admin: this.#admin, limits: this.#limits },
+        logger: this.#logger.child({ component: 'pipeline' }),
+      };
+      const any = handler as PipelineHandler<AnyRecord, unknown, unknown>;
+      return new RunningPipeline(options as AnyPipelineOptions, any, this.#env, parts);
+    }).handle;
   }
 
   /** Makes a consumer that shares the partitions of its topics with the other members of its group. */
@@ -288,6 +321,17 @@ export class Client {
     });
   }
 
+  #producerParts(onClosed: () => void): ProducerParts {
+    return {
+      channels: this.#channels,
+      metadata: this.#metadata,
+      logger: this.#logger.child({ component: 'producer' }),
+      limits: this.#limits,
+      unknown: this.#unknown,
+      onClosed,
+    };
+  }
+
   #consumerParts(onClosed: () => void): ConsumerParts {
     return {
       channels: this.#channels,
@@ -307,7 +351,7 @@ export class Client {
   }
 
   /**
-   * Closes members of groups, queues and projections first, because their handlers may still send records. Then it closes the
+   * Closes members of groups, pipelines, queues and projections first, because their handlers may still send records. Then it closes the
    * other readers, and the producers, which may need their delivery timeout to send what they hold.
    */
   close(options?: CloseOptions): Promise<void> {
@@ -315,6 +359,9 @@ export class Client {
     // Runs on every call, so that a member knows not to wait for the handler that calls `close`.
     const workers = [...this.#open].filter(isWorker).map((one) => one.close(options));
     const outcomes = workers.length === 0 ? undefined : Promise.allSettled(workers);
+    // Likewise for the function of a transaction.
+    for (const one of this.#open)
+      if (one instanceof TransactionalProducer && isInTransactionOf(one)) void one.close(options);
     this.#closing ??= this.#close(outcomes, options);
     return this.#closing;
   }
@@ -345,8 +392,13 @@ export class Client {
   }
 }
 
+const isTransactional = (options: object): options is { readonly transactionalId: string } =>
+  (Object(options).transactionalId ?? Object(options).transactionTimeoutMs) !== undefined;
+
 const isWorker = (one: Closable): boolean =>
-  [GroupConsumer, Queue, Projection, DatabaseProjection].some((kind) => one instanceof kind);
+  [GroupConsumer, RunningPipeline, Queue, Projection, DatabaseProjection].some(
+    (kind) => one instanceof kind,
+  );
 
 /** Asks each of the brokers once; fails with NETWORK_EXCEPTION if none answers. */
 export async function openClient(options: ClientOptions, ports: ClientPorts): Promise<Client> {

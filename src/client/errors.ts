@@ -13,8 +13,10 @@ const clientCodes = {
   BUFFER_FULL: 'BUFFER_FULL',
   /** The record could not be delivered in time. It is certain that it is not stored. */
   DELIVERY_TIMEOUT: 'DELIVERY_TIMEOUT',
-  /** It is unknown whether the record is stored: sending it again may store it twice. */
+  /** It is unknown whether the record is stored, or the transaction committed: doing it again may do it twice. */
   OUTCOME_UNKNOWN: 'OUTCOME_UNKNOWN',
+  /** The cluster has aborted the transaction, for example at its time-out. The producer may try it again. */
+  TRANSACTION_ABORTED: 'TRANSACTION_ABORTED',
   /** The outcome of a queue's job is not known to be stored, so the job may be delivered again. */
   JOB_LOST: 'JOB_LOST',
   /** Records or tombstones are gone that a replay or projection never saw. */

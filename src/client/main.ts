@@ -123,3 +123,11 @@ export {
   type Serializer,
 } from './serializer.ts';
 export type { StandardSchemaV1 } from './standard-schema.ts';
+export type { Pipeline, PipelineHandler, PipelineOutput } from './transaction/pipeline.ts';
+export type { PipelineOptions } from './transaction/pipeline-options.ts';
+export type {
+  NextOffset,
+  Transaction,
+  TransactionalProducer,
+} from './transaction/transactional-producer.ts';
+export type { TransactionalProducerOptions } from './transaction/transactor.ts';

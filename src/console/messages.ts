@@ -158,7 +158,8 @@ async function findRanges(
     const ask = (at: OffsetSpec) =>
       admin.listOffsets(
         led.map(({ partition }) => ({ topic, partition, at })),
-        BRIEFLY,
+        // As far as the consumers read.
+        { ...BRIEFLY, isolation: 'read_committed' },
       );
     const [starts, ends] = await Promise.all([
       ask('offset' in from ? 'earliest' : from),

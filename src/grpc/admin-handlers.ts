@@ -142,6 +142,7 @@ export const adminCalls = (facts: ServerFacts): UnaryCall[] =>
           leaderEpoch: result.leaderEpoch,
           tombstonesFrom: result.tombstonesFrom ?? 0,
           compactedTo: result.compactedTo ?? 0,
+          highWatermark: result.highWatermark,
         };
       }),
     }),

@@ -93,7 +93,8 @@ class GroupProgress {
     const { partitions } = await this.#admin.describeTopic(topic, options);
     const ends = await this.#admin.listOffsets(
       partitions.map(({ partition }) => ({ topic, partition, at: 'latest' })),
-      options,
+      // A member cannot pass an open transaction.
+      { ...options, isolation: 'read_committed' },
     );
     for (const { error } of ends) if (error !== undefined) throw error;
     return ends;

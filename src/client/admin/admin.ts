@@ -18,6 +18,7 @@ import type { BrokerChannels } from '../cluster/broker-channels.ts';
 import { CoordinatorCalls } from '../cluster/coordinator-calls.ts';
 import type { LeaderCalls, Waited } from '../cluster/leader-calls.ts';
 import { chosenOf, type TopicChoice } from '../consumer/consumer-options.ts';
+import { MarkerWait } from '../consumer/marker-wait.ts';
 import { argumentError, errorOfMessage, VarveError, varveErrorOf } from '../errors.ts';
 import { snapshotTableOf } from '../keys/snapshots.ts';
 import { onlyKnown, topicName, type UnknownOptions, wholeNumber } from '../options.ts';
@@ -397,6 +398,7 @@ export class Admin extends AccessAdmin {
   /**
    * Looks up offsets. A partition whose leader does not answer in time gets an error of its own.
    * With `confirmed`, `latest` comes only from a leader that has confirmed that it still leads.
+   * With `read_committed` it lies before the first transaction that stays open for half a second more.
    */
   async listOffsets(
     partitions: readonly (TopicPartition & { readonly at: OffsetSpec })[],
@@ -414,18 +416,26 @@ export class Admin extends AccessAdmin {
     }));
     const readCommitted = options.isolation === 'read_committed';
     const { timeoutMs = this.#timeoutMs, signal, confirmed } = options;
+    const markers = new MarkerWait();
     const answers = await this.#leaders.callSome(
       adminMethods.listOffsets,
       asked,
       (some) => ({ partitions: some, readCommitted, confirmed }),
-      ({ error }: OffsetAnswer) => error === undefined || !moving.has(error.name),
+      (answer: OffsetAnswer, waited) =>
+        answer.error === undefined
+          ? markers.isOver(answer, waited)
+          : !moving.has(answer.error.name),
       { timeoutMs, signal, asksAround: confirmed === true },
     );
     const [first] = answers;
     if (VarveError.is(first) && answers.every((answer) => VarveError.is(answer))) throw first;
     return answers.map((answer, at) => {
       const { topic, partition } = asked[at]!;
-      if (!VarveError.is(answer)) return outcome(answer, `${topic}-${partition}`);
+      if (!VarveError.is(answer)) {
+        const { highWatermark: _, ...found } = answer;
+        const offset = 'latest' in asked[at]! ? markers.offsetOf(answer) : answer.offset;
+        return outcome({ ...found, offset }, `${topic}-${partition}`);
+      }
       const error = new VarveError(answer.code, `${topic}-${partition}: ${answer.message}`, {
         ...{ cause: answer, retriable: true },
       });

@@ -48,7 +48,10 @@ export interface ConsumerOptions<
   readonly value?: V;
   /** Bytes that may be fetched ahead of the reader, together; 8 MiB by default. */
   readonly prefetchBytes?: number;
-  /** `read_uncommitted` by default, as in Kafka. */
+  /**
+   * `read_committed` (the default) leaves out the records of aborted transactions, and waits before those of an open one.
+   * `read_uncommitted` gives all records at once.
+   */
   readonly isolation?: 'read_uncommitted' | 'read_committed';
   /**
    * Rack or zone that the consumer is in: replicas there serve it in place of the leaders, if the brokers have
@@ -106,7 +109,7 @@ export function consumerSettings(
   const { from = 'latest', until, checkCrcs = true, onOutOfRange = 'error' } = options;
   const { prefetchBytes = 8 * MIB, maxDecompressedBytes = 64 * MIB } = options;
   const { rack = '' } = options;
-  const { isolation = 'read_uncommitted', requestTimeoutMs = defaults.requestTimeoutMs } = options;
+  const { isolation = 'read_committed', requestTimeoutMs = defaults.requestTimeoutMs } = options;
   if (until !== undefined) oneOf('until', until, ['end']);
   oneOf('isolation', isolation, ['read_uncommitted', 'read_committed']);
   return {

@@ -144,6 +144,9 @@ export class FetchBuffer {
     if (batch.nextOffset <= reader.position) return undefined;
     const isBeyondEnd = batch.baseOffset >= reader.endOffset;
     if (!batch.isControl && batch.recordCount > 0 && !isBeyondEnd) return batch;
+    // A marker is no gap in which a tombstone may have been.
+    if (batch.recordCount > 0 && batch.baseOffset === reader.unbrokenTo && !isBeyondEnd)
+      reader.unbrokenTo = batch.nextOffset;
     // Control batches are for brokers, and compaction can leave nothing of a batch.
     this.advance(reader, batch.nextOffset);
     return undefined;

@@ -5,6 +5,7 @@ import { type ClusterMetadata, isHopeless } from '../cluster/cluster-metadata.ts
 import type { LeaderCalls, Waited } from '../cluster/leader-calls.ts';
 import { errorOfMessage, VarveError } from '../errors.ts';
 import type { StartPosition } from './consumer-options.ts';
+import { MarkerWait } from './marker-wait.ts';
 
 export interface OffsetLookupOptions {
   readonly readCommitted: boolean;
@@ -84,8 +85,10 @@ export class OffsetLookup {
     const missing = partitions.filter((_, at) => isMissing(offsets[at]));
     if (missing.length === 0) return offsets;
     const latest = await this.#ask(missing, { latest: true }, options, someAreEnough);
-    let next = 0;
-    return offsets.map((offset) => (isMissing(offset) ? latest[next++] : offset));
+    // Such a record may have come meanwhile, or a transaction with one may have ended.
+    const again = await this.#ask(missing, spec, options, someAreEnough);
+    const found = again.map((offset, at) => (isMissing(offset) ? latest[at] : offset)).values();
+    return offsets.map((offset) => (isMissing(offset) ? found.next().value : offset));
   }
 
   async #ask(
@@ -94,6 +97,7 @@ export class OffsetLookup {
     { timeoutMs, signal, readCommitted }: OffsetLookupOptions,
     someAreEnough: boolean,
   ): Promise<(number | undefined)[]> {
+    const markers = new MarkerWait();
     const answers = await this.#leaders[someAreEnough ? 'callSome' : 'call'](
       adminMethods.listOffsets,
       partitions,
@@ -105,11 +109,12 @@ export class OffsetLookup {
         })),
         readCommitted,
       }),
-      (answer: OffsetAnswer, waited: Waited) => this.#isAnswered(answer, waited),
+      (answer: OffsetAnswer, waited: Waited) =>
+        this.#isAnswered(answer, waited) && markers.isOver(answer, waited),
       { timeoutMs, signal },
     );
     return answers.map((answer) =>
-      VarveError.is(answer) || answer.error !== undefined ? undefined : answer.offset,
+      VarveError.is(answer) || answer.error !== undefined ? undefined : markers.offsetOf(answer),
     );
   }
 

@@ -1,14 +1,27 @@
-import type { OffsetCommit } from '../../rpc/generated/varve/v1/group.ts';
+import type { AssignedPartition, OffsetCommit } from '../../rpc/generated/varve/v1/group.ts';
 import { VarveError } from '../errors.ts';
 import { MAX_METADATA_BYTES, type StoredOffset, toStored } from './group-offset.ts';
 import type { HeldPartition } from './held-partition.ts';
 
 type Send = (commits: readonly OffsetCommit[]) => Promise<void>;
 
+/** Stores the offsets of a member in transactions, instead of on its stream. */
+export interface Committer {
+  /** Comes before each join. */
+  prepare(): Promise<void>;
+  /** The partition with the offset at which the member is to begin. */
+  placed(partition: AssignedPartition): AssignedPartition;
+  /** Never rejects. */
+  store(partitions: readonly HeldPartition[]): Promise<void>;
+  /** `close` waits no longer. */
+  abort(): void;
+}
+
 /** Stores the offsets of a member, one commit at a time. */
 export class GroupCommits {
   readonly #held: () => readonly HeldPartition[];
   readonly #send: Send;
+  readonly #committer: Committer | undefined;
   #maxMetadataBytes = MAX_METADATA_BYTES;
   /** Settles when the commits that were asked for are over. */
   #last: Promise<unknown> = Promise.resolve();
@@ -16,7 +29,8 @@ export class GroupCommits {
   #next: Promise<void> | undefined;
 
   /** @param held the partitions whose offsets `store` looks at */
-  constructor(held: () => readonly HeldPartition[], send: Send) {
+  constructor(held: () => readonly HeldPartition[], send: Send, committer?: Committer) {
+    this.#committer = committer;
     this.#held = held;
     this.#send = send;
   }
@@ -53,6 +67,7 @@ export class GroupCommits {
   }
 
   async #store(partitions: readonly HeldPartition[], send: Send): Promise<void> {
+    if (this.#committer !== undefined) return await this.#committer.store(partitions);
     const due = partitions.flatMap((held) => {
       if (held.isLost || !held.isStarted) return [];
       const now = toStored(held.progress(), this.#maxMetadataBytes);

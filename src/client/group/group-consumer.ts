@@ -124,9 +124,9 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
     const offset = target.offset ?? (await start.find([held], position))[0]!;
     // Beyond the end the member would be out of range, and go back to the first record.
     if (target.offset !== undefined && !held.hasMet(offset - 1)) {
-      const [end] = await start.find([held], 'latest');
+      const end = await start.endOfLog(held);
       const text = `${nameOf(target)} ends at offset ${end}; seek to that or an earlier one, not to ${offset}`;
-      if (offset > end!) throw new VarveError('OFFSET_OUT_OF_RANGE', text);
+      if (offset > end) throw new VarveError('OFFSET_OUT_OF_RANGE', text);
     }
     if (held.isLost) throw lostError(held);
     held.seek(offset);

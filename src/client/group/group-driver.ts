@@ -7,9 +7,9 @@ import type { BatchSource } from '../consumer/consumer-pullers.ts';
 import { Fetcher } from '../consumer/fetcher.ts';
 import { argumentError, closedError, VarveError } from '../errors.ts';
 import type { Serialization } from '../serializer.ts';
-import { GroupCommits } from './group-commits.ts';
+import { type Committer, GroupCommits } from './group-commits.ts';
 import type { GroupConsumerOptions, GroupSettings } from './group-options.ts';
-import { GroupSession } from './group-session.ts';
+import { GroupSession, type MemberClaim } from './group-session.ts';
 import { type GroupParts, GroupStart } from './group-start.ts';
 import type { HeldPartition } from './held-partition.ts';
 import { LateCommits } from './late-commit.ts';
@@ -43,6 +43,7 @@ export class GroupDriver {
   readonly #env: ClientEnv;
   readonly #parts: GroupParts;
   readonly #fetcher: Fetcher;
+  readonly #committer: Committer | undefined;
   readonly #closed = Promise.withResolvers<void>();
   /** Run when the member is closed. */
   readonly #cleanups: (() => void)[];
@@ -58,7 +59,14 @@ export class GroupDriver {
   #isOutOfTime = false;
   #isEnded = false;
 
-  constructor(settings: GroupSettings, options: Options, env: ClientEnv, parts: GroupParts) {
+  constructor(
+    settings: GroupSettings,
+    options: Options,
+    env: ClientEnv,
+    parts: GroupParts,
+    committer?: Committer,
+  ) {
+    this.#committer = committer;
     this.#settings = settings;
     this.#options = options;
     this.#env = env;
@@ -71,6 +79,7 @@ export class GroupDriver {
     this.commits = new GroupCommits(
       () => held.all,
       (commits) => this.#session!.commit(commits),
+      committer,
     );
     this.lateCommits = new LateCommits(settings.session.group, this.commits, parts);
     this.#cleanups = [
@@ -134,6 +143,16 @@ export class GroupDriver {
     this.#session?.expireIfSilent();
   }
 
+  /** Under this name the member has all its partitions that are not lost. */
+  get claim(): MemberClaim | undefined {
+    return this.#session?.claim;
+  }
+
+  /** Gives up all partitions without a commit, and joins again. */
+  rejoin(reason: string): void {
+    this.#session?.expel(reason);
+  }
+
   /** Must be called after every change of the state. */
   update(): void {
     if (this.#isEnded) return;
@@ -185,6 +204,7 @@ export class GroupDriver {
 
   async #join(): Promise<void> {
     await this.start.prepare();
+    if (this.#committer !== undefined && !this.state.isClosing) await this.#committer.prepare();
     if (this.state.isClosing) return;
     this.state.joined();
     this.#session = new GroupSession(this.#settings.session, this.#env, this.#parts, {
@@ -213,7 +233,8 @@ export class GroupDriver {
     this.update();
   }
 
-  async #acquire(partitions: readonly AssignedPartition[]): Promise<void> {
+  async #acquire(assigned: readonly AssignedPartition[]): Promise<void> {
+    const partitions = assigned.map((each) => this.#committer?.placed(each) ?? each);
     const starts = await this.start.startsOf(partitions);
     // The state leaves out what the member has lost meanwhile.
     const held = this.state.hold(partitions, starts);
@@ -284,6 +305,7 @@ export class GroupDriver {
     this.#isOutOfTime = true;
     this.#hook?.abandon();
     (this.#session ?? this.#leaving)?.abort();
+    this.#committer?.abort();
     this.lateCommits.abort(closedError('consumer'));
     this.#parts.logger.warn(
       { group: this.#settings.session.group },

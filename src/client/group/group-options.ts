@@ -75,18 +75,20 @@ const shared = {
   },
 } as const;
 
-const names = {
+export const groupOptionNames: {
+  readonly [name in keyof Required<GroupConsumerOptions>]: boolean;
+} = {
   ...{ ...shared, group: true, topics: true, from: true, commit: true, commitIntervalMs: true },
   ...{ sessionTimeoutMs: true, rebalanceTimeoutMs: true, instanceId: true, clientId: true },
   ...{ onAssigned: true, onRevoked: true, onUnreadable: true, closeTimeoutMs: true },
-} as const;
+};
 
 /** Checks the options and fills in what is not given. */
 export function groupSettings(
   options: GroupConsumerOptions<Serialization, Serialization>,
   defaults: { readonly requestTimeoutMs: number },
 ): GroupSettings {
-  onlyKnown('a member of a group', options, names);
+  onlyKnown('a member of a group', options, groupOptionNames);
   const { group, from = 'earliest', commit = 'auto', commitIntervalMs = 500 } = options;
   const { sessionTimeoutMs = 10_000, rebalanceTimeoutMs = MAX_TIMEOUT_MS } = options;
   const { instanceId = '', clientId = 'varve', closeTimeoutMs = 10_000 } = options;

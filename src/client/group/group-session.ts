@@ -46,6 +46,12 @@ export interface GroupSessionEvents {
   onFailed(error: unknown): void;
 }
 
+/** How a member names itself outside its stream. */
+export interface MemberClaim {
+  readonly memberId: string;
+  readonly memberEpoch: number;
+}
+
 /** A message that is not answered yet. It is sent again if the stream is lost. */
 interface Unanswered {
   readonly commits: readonly OffsetCommit[];
@@ -113,6 +119,10 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
     this.#beatLater();
   }
 
+  get claim(): MemberClaim {
+    return { memberId: this.#memberId, memberEpoch: this.#memberEpoch };
+  }
+
   /** The member has carried out the newest assignment, and reads these partitions. The rest goes to others. */
   owns(partitions: readonly OwnedPartition[]): void {
     this.#owned = partitions;
@@ -153,7 +163,7 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
     const silentMs = Math.round(this.#env.clock.monotonicMs() - this.#heardMs);
     if (this.#memberId === '' || silentMs <= sessionTimeoutMs || this.#over.signal.aborted)
       return false;
-    this.#expelled(`group ${group} has not been heard of for ${silentMs} ms`);
+    this.expel(`group ${group} has not been heard of for ${silentMs} ms`);
     return true;
   }
 
@@ -193,7 +203,7 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
     // A consumer that was not a member yet need not join again only to leave.
     if (this.#memberId === '') this.#rejectAll(closedError('consumer'));
     if (error === Errors.UNRELEASED_INSTANCE_ID) this.#warnOfTwin();
-    if (expelling.includes(error)) this.#expelled(status.message);
+    if (expelling.includes(error)) this.expel(status.message);
     else if (error.retriable || passing.includes(error)) void this.#connect();
     else this.#failed(errorOfStatus(status, `group ${group}`));
   }
@@ -264,9 +274,8 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
 
   #join(): void {
     const { requestTimeoutMs: _, group: groupId, ...settings } = this.#settings;
-    const { memberId, memberEpoch } = { memberId: this.#memberId, memberEpoch: this.#memberEpoch };
     this.#send({
-      membership: { ...settings, groupId, memberId, memberEpoch },
+      membership: { ...settings, groupId, ...this.claim },
       owned: { partitions: this.#owned, assignmentNumber: 0 },
     });
     // These may have arrived already, but storing an offset twice does no harm.
@@ -293,7 +302,8 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
     this.#stream?.fail({ code: RpcCode.UNAVAILABLE, message: 'the coordinator does not answer' });
   }
 
-  #expelled(reason: string): void {
+  /** Ends the membership here. The coordinator ends it by itself, if it has not done so. */
+  expel(reason: string): void {
     const { group } = this.#settings;
     const error = new VarveError(
       'UNKNOWN_MEMBER_ID',

@@ -79,6 +79,12 @@ export class GroupStart {
     return await this.#parts.offsets.find(partitions, at, { readCommitted, timeoutMs, signal });
   }
 
+  /** The end of a partition, also beyond an open transaction. */
+  async endOfLog(partition: TopicPartition): Promise<number> {
+    const options = { readCommitted: false, timeoutMs: this.#settings.fetching.requestTimeoutMs };
+    return (await this.#parts.offsets.find([partition], 'latest', options))[0]!;
+  }
+
   /** Ends the look-ups that are under way. */
   close(): void {
     this.#closed.abort();

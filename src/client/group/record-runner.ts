@@ -23,6 +23,15 @@ export interface HandlerContext {
 
 export type Handler<R> = (record: R, context: HandlerContext) => unknown;
 
+/** Checks the options and fills in what is not given. */
+export const runSettings = ({
+  concurrency = 16,
+  order = 'key',
+}: RunOptions): Required<RunOptions> => ({
+  concurrency: wholeNumber('concurrency', concurrency, { min: 1 }),
+  order: oneOf('order', order, ['key', 'partition', 'none']),
+});
+
 /** Queued records per running handler. */
 const QUEUE_FACTOR = 8;
 
@@ -98,9 +107,9 @@ export class RecordRunner<R extends AnyRecord> implements View {
   #failure: { readonly error: unknown } | undefined;
 
   constructor(options: RunOptions, handler: Handler<R>, driver: GroupDriver, pacer: Pacer) {
-    const { concurrency = 16, order = 'key' } = options;
-    this.#concurrency = wholeNumber('concurrency', concurrency, { min: 1 });
-    this.#order = oneOf('order', order, ['key', 'partition', 'none']);
+    const { concurrency, order } = runSettings(options);
+    this.#concurrency = concurrency;
+    this.#order = order;
     this.#handler = handler;
     this.#driver = driver;
     this.#pacer = pacer;

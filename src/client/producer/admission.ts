@@ -133,8 +133,10 @@ export class Admission {
   }
 
   /** Fails all waiting records. */
-  close(error: VarveError): void {
+  failAll(error: VarveError): void {
     this.#timer?.cancel();
+    this.#timer = undefined;
+    this.#waitingCount = 0;
     for (const waiting of [
       ...[...this.#waitingForMetadata.values()].flat(),
       ...this.#blocked.toArray(),

@@ -63,6 +63,9 @@ const FIRST_CAPACITY_BYTES = 4096;
  *    that may be stored is never renumbered: it fails with OUTCOME_UNKNOWN.
  * 4. From the oldest unanswered batch on, at most as many are sent as a broker remembers.
  * 5. Until an epoch has its first acknowledgement, only one batch is in flight.
+ *
+ * In a transaction a batch that fails for good takes all others with it, as the transaction is
+ * aborted then. So no outcome is unknown. Rule 5 is not needed: the broker insists on sequence 0.
  */
 export class PartitionQueue {
   readonly topic: string;
@@ -137,6 +140,13 @@ export class PartitionQueue {
     if (identity.id === this.#retiredId) return false;
     this.#begin(identity);
     return true;
+  }
+
+  /** The batches belong to the transaction of this epoch. Its sequences begin at 0. */
+  enter(transaction: ProducerIdentity): void {
+    if (this.#identity === transaction) return;
+    assert(this.#sent.length === 0, 'a transaction ends when its batches are settled');
+    this.#begin(transaction);
   }
 
   /** Records why nothing can be sent. Batches that time out report this error. */
@@ -263,10 +273,15 @@ export class PartitionQueue {
     const hadSent = given.some((batch) => batch.baseSequence >= 0);
     this.#inFlightCount = 0;
     for (const batch of given) {
-      batch.fail(batch.isInFlight || batch.mayBeStored ? outcomeUnknown(batch, error) : error);
+      const isUnknown = (batch.isInFlight || batch.mayBeStored) && !this.#isInTransaction;
+      batch.fail(isUnknown ? outcomeUnknown(batch, error) : error);
     }
-    if (hadSent) this.#renumber();
+    if (hadSent && !this.#isInTransaction) this.#renumber();
     this.#pending = 'nothing';
+  }
+
+  get #isInTransaction(): boolean {
+    return this.#identity?.isTransactional === true;
   }
 
   #mayPipeline(nowMs: number): boolean {
@@ -279,6 +294,7 @@ export class PartitionQueue {
 
   /** Whether the broker still knows this producer, and so refuses a batch after a gap. */
   #isRemembered(nowMs: number): boolean {
+    if (this.#isInTransaction) return true;
     return !this.#settings.isIdempotent || nowMs - this.#storedMs < BROKER_REMEMBERS_MS;
   }
 
@@ -294,7 +310,7 @@ export class PartitionQueue {
     // The broker refuses a batch when the one before it is missing. The queue sends it again after that one.
     if (batch !== this.#sent[0]) return;
     // If it were stored now, it would follow batches that were sent after it.
-    if (batch.wasOvertaken) this.#giveUp(batch, error);
+    if (batch.wasOvertaken || this.#isInTransaction) this.#giveUp(batch, error);
     else this.#await('renumber');
   }
 
@@ -307,6 +323,10 @@ export class PartitionQueue {
   }
 
   #giveUp(batch: ProducerBatch, error: VarveError): void {
+    if (this.#isInTransaction) {
+      this.failAll(error);
+      return;
+    }
     this.#sent.splice(this.#sent.indexOf(batch), 1);
     if (this.#settings.isIdempotent) this.#await('renumber');
     batch.fail(batch.mayBeStored ? outcomeUnknown(batch, error) : error);

@@ -16,6 +16,7 @@ export interface ProduceConnectionSettings {
   readonly acks: Acks;
   readonly maxInFlight: number;
   readonly requestTimeoutMs: number;
+  readonly transactionalId?: string | undefined;
 }
 
 /** A batch on its way, and where it came from. */
@@ -117,8 +118,9 @@ export class ProduceConnection implements TypedStreamEvents<ProduceResponse> {
     }));
     for (const { records } of partitions) this.#credit.spend(records.length);
     this.#inFlight.set(correlationId, { entries, sentMs: this.#clock.monotonicMs() });
-    const { acks, requestTimeoutMs: timeoutMs } = this.#settings;
-    this.#mayWrite = this.#stream.sendShared({ correlationId, acks, timeoutMs, partitions }, () => {
+    const { acks, requestTimeoutMs: timeoutMs, transactionalId } = this.#settings;
+    const request = { correlationId, acks, timeoutMs, partitions, transactionalId };
+    this.#mayWrite = this.#stream.sendShared(request, () => {
       for (const { batch } of entries) batch.returnBytes();
     });
     this.#keepWatch();

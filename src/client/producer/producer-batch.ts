@@ -52,6 +52,8 @@ export interface ProducerBatchPlace {
 export interface ProducerIdentity {
   readonly id: ProducerId;
   readonly epoch: number;
+  /** The epoch is that of a transaction. Only the coordinator gives another. */
+  readonly isTransactional?: true;
 }
 
 /**
@@ -195,7 +197,7 @@ export class ProducerBatch {
     sealBatch(bytes, {
       baseOffset: 0,
       compression: this.#context.compression,
-      isTransactional: false,
+      isTransactional: identity?.isTransactional === true,
       isControl: false,
       recordCount: this.recordCount,
       baseTimestamp: this.#timestamps[0]!,

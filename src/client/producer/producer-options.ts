@@ -66,18 +66,18 @@ export interface ProducerLimits {
   readonly maxBatchBytes: number;
 }
 
-const names = {
+export const producerOptionNames: { readonly [name in keyof Required<ProducerOptions>]: true } = {
   ...{ key: true, value: true, lingerMs: true, batchBytes: true, compression: true, acks: true },
   ...{ idempotent: true, deliveryTimeoutMs: true, requestTimeoutMs: true, bufferBytes: true },
   ...{ maxInFlight: true, partitioner: true },
-} as const;
+};
 
 /** Checks the options and fills in what is not given. */
 export function producerSettings(
   options: ProducerOptions<Serialization, Serialization>,
   limits: ProducerLimits,
 ): ProducerSettings {
-  onlyKnown('a producer', options, names);
+  onlyKnown('a producer', options, producerOptionNames);
   const { maxBatchBytes } = limits;
   const { lingerMs = 5, deliveryTimeoutMs = 120_000, acks = 'all', idempotent = true } = options;
   const { requestTimeoutMs = limits.requestTimeoutMs, compression = 'none' } = options;

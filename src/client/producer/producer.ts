@@ -1,33 +1,13 @@
-import { types } from 'node:util';
 import { orAbort } from '../../env/abortable.ts';
-import type { NewRecord, RecordHeader } from '../../records/record.ts';
 import type { ScheduleEntry } from '../../rpc/generated/varve/v1/schedule.ts';
-import type { Logger } from '../../telemetry/logger.ts';
 import type { ClientEnv, Tracing } from '../client-env.ts';
-import type { BrokerChannels } from '../cluster/broker-channels.ts';
-import type { ClusterMetadata } from '../cluster/cluster-metadata.ts';
-import { argumentError, closedError, VarveError } from '../errors.ts';
-import {
-  onlyKnown,
-  partitionIndex,
-  topicName,
-  type UnknownOptions,
-  wholeNumber,
-} from '../options.ts';
-import {
-  type Encoder,
-  encoderOf,
-  type InputOf,
-  type Serialization,
-  serializationError,
-} from '../serializer.ts';
-import { TurnClock } from '../turn-clock.ts';
-import { Admission, type Admitted } from './admission.ts';
-import { ProducerBatch, type RecordMetadata } from './producer-batch.ts';
-import { type ProducerLimits, type ProducerOptions, producerSettings } from './producer-options.ts';
+import { argumentError, closedError } from '../errors.ts';
+import { onlyKnown, topicName, type UnknownOptions } from '../options.ts';
+import type { InputOf, Serialization } from '../serializer.ts';
+import { Outbox, type ProducerParts } from './outbox.ts';
+import type { RecordMetadata } from './producer-batch.ts';
+import { type ProducerOptions, producerSettings } from './producer-options.ts';
 import type { OutgoingHeader, ProducerRecord } from './producer-record.ts';
-import { Receipts } from './receipts.ts';
-import { RecordAccumulator } from './record-accumulator.ts';
 import { ScheduleSender } from './schedule-sender.ts';
 import {
   cancellationOf,
@@ -35,7 +15,6 @@ import {
   type Scheduled,
   type ScheduledRecord,
 } from './scheduled-record.ts';
-import { Sender } from './sender.ts';
 
 export type { OutgoingHeader, ProducerRecord };
 
@@ -47,31 +26,13 @@ export interface SendOptions {
   readonly signal?: AbortSignal;
 }
 
-/** The parts that a producer shares with its client. */
-export interface ProducerParts {
-  readonly channels: BrokerChannels;
-  readonly metadata: ClusterMetadata;
-  readonly logger: Logger;
-  readonly limits: ProducerLimits;
-  readonly unknown: UnknownOptions;
-  readonly onClosed: () => void;
-}
-
-const NO_HEADERS: readonly RecordHeader[] = [];
-
 /**
  * Sends records, in batches. Calls to one partition are stored in the order in which they were made.
  */
 export class Producer<K extends Serialization = 'bytes', V extends Serialization = 'bytes'> {
-  readonly #clock: TurnClock;
   readonly #tracing: Tracing | undefined;
   readonly #unknown: UnknownOptions;
-  readonly #encodeKey: Encoder;
-  readonly #encodeValue: Encoder;
-  readonly #maxRecordBytes: number;
-  readonly #accumulator: RecordAccumulator;
-  readonly #admission: Admission;
-  readonly #sender: Sender;
+  readonly #outbox: Outbox;
   readonly #schedules: ScheduleSender;
   readonly #stops: readonly (() => void)[];
   #closing: Promise<void> | undefined;
@@ -79,28 +40,11 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
   constructor(options: ProducerOptions<K, V>, env: ClientEnv, parts: ProducerParts) {
     const settings = producerSettings(options, parts.limits);
     const { partitioner } = options;
-    const { channels, metadata, logger } = parts;
-    this.#clock = new TurnClock(env);
     this.#tracing = env.tracing;
     this.#unknown = parts.unknown;
-    this.#encodeKey = encoderOf(options.key ?? 'bytes', 'key');
-    this.#encodeValue = encoderOf(options.value ?? 'bytes', 'value');
-    this.#maxRecordBytes = Math.min(parts.limits.maxBatchBytes, settings.bufferBytes);
-    const accumulator = new RecordAccumulator(settings, env);
-    const sender = new Sender(settings, env, { channels, metadata, accumulator, logger });
-    this.#accumulator = accumulator;
-    this.#sender = sender;
-    this.#admission = new Admission({ ...settings, partitioner }, env, {
-      metadata,
-      accumulator,
-      sender,
-    });
+    this.#outbox = new Outbox(options, settings, env, parts);
     this.#schedules = new ScheduleSender({ ...settings, partitioner }, env, parts);
-    this.#stops = [
-      metadata.onChange(() => this.#admission.refresh()),
-      metadata.keepFresh(() => [...this.#admission.topics(), ...this.#schedules.topics()]),
-      parts.onClosed,
-    ];
+    this.#stops = [parts.metadata.keepFresh(() => this.#schedules.topics()), parts.onClosed];
   }
 
   /**
@@ -112,10 +56,7 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
     record: ProducerRecord<InputOf<K>, InputOf<V>>,
     options?: SendOptions,
   ): Promise<RecordMetadata> {
-    const signal = this.#signalOf('`send`', options);
-    if (this.#tracing === undefined) return this.#send(record, signal);
-    // With `bind`, since a closure would make every call allocate its variables.
-    return this.#tracing.send([record], this.#send.bind(this, record, signal));
+    return this.#outbox.send(record, this.#signalOf('`send`', options));
   }
 
   /**
@@ -126,13 +67,7 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
     records: readonly ProducerRecord<InputOf<K>, InputOf<V>>[],
     options?: SendOptions,
   ): Promise<RecordMetadata[]> {
-    const signal = this.#signalOf('`sendBatch`', options);
-    const send = (): Promise<RecordMetadata[]> => {
-      const receipts = new Receipts();
-      for (const record of records) receipts.add(this.#admit(record, signal));
-      return orAbort(receipts.all(), signal);
-    };
-    return this.#tracing?.send(records, send) ?? send();
+    return this.#outbox.sendBatch(records, this.#signalOf('`sendBatch`', options));
   }
 
   /**
@@ -148,7 +83,7 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
         entryOf(
           record,
           () => this.#schedules.newId(),
-          (plain) => this.#recordOf(topic, plain),
+          (plain) => this.#outbox.recordOf(topic, plain),
         ),
       );
     return this.#tracing?.send([record], schedule) ?? schedule();
@@ -157,6 +92,15 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
   /** Removes the scheduled record with this id, if it still waits. Resolves when that is durable. */
   async cancel(scheduled: Scheduled, options?: SendOptions): Promise<void> {
     await this.#change('`cancel`', scheduled, options, () => cancellationOf(scheduled));
+  }
+
+  /** @deprecated Only a producer with a `transactionalId` has transactions. This one rejects. */
+  transaction(_work: never): Promise<never> {
+    return Promise.reject(
+      argumentError(
+        'this producer has no transactions; make one with `client.producer({ transactionalId })`',
+      ),
+    );
   }
 
   /** Resolves when every record sent before is stored or has failed; nothing lingers meanwhile. */
@@ -184,15 +128,6 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
     return options?.signal;
   }
 
-  #send(
-    record: ProducerRecord<InputOf<K>, InputOf<V>>,
-    signal: AbortSignal | undefined,
-  ): Promise<RecordMetadata> {
-    const admitted = this.#admit(record, signal);
-    const sent = admitted instanceof ProducerBatch ? admitted.promiseOfLast() : admitted;
-    return signal === undefined ? sent : orAbort(sent, signal);
-  }
-
   #change(
     call: string,
     given: { readonly topic: string },
@@ -211,119 +146,16 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
     }
   }
 
-  #admit(given: ProducerRecord<InputOf<K>, InputOf<V>>, signal: AbortSignal | undefined): Admitted {
-    try {
-      if (this.#closing !== undefined) throw closedError('producer');
-      signal?.throwIfAborted();
-      const topic = topicName(given.topic);
-      const record = this.#recordOf(topic, given);
-      const wanted = given.partition === undefined ? -1 : partitionIndex(given.partition, topic);
-      return this.#admission.send(topic, record, wanted, signal);
-    } catch (error) {
-      return Promise.reject(error);
-    }
-  }
-
-  // Hot path: it allocates only the record as it will be written.
-  #recordOf(topic: string, given: ProducerRecord<InputOf<K>, InputOf<V>>): NewRecord {
-    const { key, value, headers, timestampMs } = given;
-    if ('timestamp' in given) {
-      throw argumentError('a record has no `timestamp`; give its time as `timestampMs`');
-    }
-    for (const name in given) {
-      if (!isRecordField(name)) this.#unknown.check('a record', given, recordFields);
-    }
-    // A record that was read has -1 for no time.
-    const hasTime = timestampMs !== undefined && !(timestampMs === -1 && 'offset' in given);
-    const record = {
-      key: key === undefined || key === null ? null : this.#encode('key', topic, key),
-      value: value === null ? null : this.#encode('value', topic, value),
-      headers: headers === undefined ? NO_HEADERS : headersOf(headers),
-      timestampMs: hasTime ? timeOf(timestampMs) : this.#clock.wallMs(),
-    };
-    if (this.#tracing !== undefined) record.headers = this.#tracing.withContext(record.headers);
-    const bytes = ProducerBatch.boundOf(record);
-    if (bytes > this.#maxRecordBytes) {
-      throw new VarveError(
-        'MESSAGE_TOO_LARGE',
-        `a record for ${topic} takes ${bytes} bytes; at most ${this.#maxRecordBytes} can be sent (bufferBytes, and grpc.message.max.bytes of the broker)`,
-      );
-    }
-    return record;
-  }
-
-  #encode(what: 'key' | 'value', topic: string, value: unknown): Uint8Array {
-    let bytes: unknown;
-    try {
-      bytes = what === 'key' ? this.#encodeKey(value) : this.#encodeValue(value);
-    } catch (error) {
-      throw serializationError(error, `cannot write the ${what} of a record for ${topic}`);
-    }
-    if (bytes instanceof Uint8Array) return bytes;
-    throw new VarveError(
-      'SERIALIZATION_FAILED',
-      `the serializer of the ${what} gave ${typeof bytes} for ${topic}; it must give a Uint8Array`,
-    );
-  }
-
   async #flush(): Promise<void> {
-    const waiting = this.#admission.waiting();
-    this.#sender.wake();
-    await Promise.all([
-      this.#accumulator.flush(),
-      Promise.allSettled(waiting),
-      this.#schedules.flush(),
-    ]);
+    await Promise.all([this.#outbox.flush(), this.#schedules.flush()]);
   }
 
   async #close(signal: AbortSignal | undefined): Promise<void> {
+    this.#outbox.isClosing = true;
     // Only an abort rejects this. Records that are still pending then fail below.
     await orAbort(this.#flush(), signal).catch(() => {});
     for (const stop of this.#stops) stop();
-    const error = closedError('producer');
-    this.#admission.close(error);
     this.#schedules.close();
-    await this.#sender.close(error);
+    await this.#outbox.close();
   }
 }
-
-/** `offset` and `attempt` are there so that a record or job that was read may be sent as it is. */
-const recordFields = {
-  ...{ topic: true, key: true, value: true, headers: true },
-  ...{ partition: true, timestampMs: true, offset: true, attempt: true },
-} as const;
-
-// Hot path: the same as `recordFields`, and faster than a look-up there.
-const isRecordField = (name: string): boolean =>
-  name === 'topic' ||
-  name === 'value' ||
-  name === 'key' ||
-  name === 'partition' ||
-  name === 'headers' ||
-  name === 'timestampMs' ||
-  name === 'offset' ||
-  name === 'attempt';
-
-const timeOf = (timestampMs: number): number =>
-  wholeNumber('the timestampMs of a record', timestampMs, { min: 0 });
-
-export function headersOf(
-  given: NonNullable<ProducerRecord<never, never>['headers']>,
-): RecordHeader[] {
-  const pairs = isList(given)
-    ? given
-    : (types.isMap(given) ? [...given] : Object.entries(given)).map(([key, value]) => ({
-        ...{ key, value },
-      }));
-  return pairs.map(({ key, value }) => {
-    const bytes = typeof value === 'string' ? Buffer.from(value, 'utf8') : value;
-    const isRight = typeof key === 'string' && (bytes === null || bytes instanceof Uint8Array);
-    if (isRight) return { key, value: bytes };
-    throw argumentError(
-      `header ${JSON.stringify(key)} must have a text as its name and a Uint8Array, a string or null as its value`,
-    );
-  });
-}
-
-/** `Array.isArray` does not narrow readonly arrays. */
-const isList = (value: object): value is readonly OutgoingHeader[] => Array.isArray(value);

@@ -19,7 +19,7 @@ import {
   type ProduceEntry,
 } from './produce-connection.ts';
 import { mayHaveStored, reactionTo } from './produce-reactions.ts';
-import type { ProducerBatch, ProducerBatchPlace } from './producer-batch.ts';
+import type { ProducerBatch, ProducerBatchPlace, ProducerIdentity } from './producer-batch.ts';
 import { ProducerIds } from './producer-ids.ts';
 import type { RecordAccumulator } from './record-accumulator.ts';
 
@@ -60,12 +60,14 @@ export class Sender {
   readonly #env: ClientEnv;
   readonly #parts: SenderParts;
   readonly #leaders: LeaderFinder;
-  /** `undefined` for a producer that is not idempotent. */
+  /** `undefined` for a producer that is not idempotent, and for a transactional one. */
   readonly #ids: ProducerIds | undefined;
   readonly #connections = new Map<number, ProduceConnection>();
   readonly #reconnects: Reconnects;
   readonly #watch: FenceWatch;
   readonly #unlisten: () => void;
+  /** The epoch of the newest transaction. */
+  #transaction: ProducerIdentity | undefined;
   #turnIsDue = false;
   #timer: Timer | undefined;
   /** When `#timer` fires. */
@@ -79,9 +81,10 @@ export class Sender {
     this.#env = env;
     this.#parts = parts;
     this.#leaders = new LeaderFinder(env, parts.metadata);
-    this.#ids = settings.isIdempotent
-      ? new ProducerIds(settings.requestTimeoutMs, env, parts.channels, () => this.wake())
-      : undefined;
+    this.#ids =
+      settings.isIdempotent && settings.transactionalId === undefined
+        ? new ProducerIds(settings.requestTimeoutMs, env, parts.channels, () => this.wake())
+        : undefined;
     this.#reconnects = new Reconnects(env.random);
     this.#watch = new FenceWatch(WATCH_MS, env, parts.channels, {
       silent: () => this.#silentLeaders(),
@@ -104,6 +107,11 @@ export class Sender {
   appended(batch: ProducerBatch): void {
     if (this.#parts.accumulator.hasNewFullBatch) this.wake();
     else if (batch.recordCount === 1) this.#begun(batch.place);
+  }
+
+  /** The batches from now on belong to the transaction of this epoch. */
+  beginTransaction(identity: ProducerIdentity): void {
+    this.#transaction = identity;
   }
 
   /** Fails what is not settled, and ends the streams. */
@@ -203,6 +211,7 @@ export class Sender {
 
   /** False while there is no id to send under. */
   #hasProducerId(queue: PartitionQueue): boolean {
+    if (this.#transaction !== undefined) queue.enter(this.#transaction);
     const ids = this.#ids;
     if (ids === undefined || !queue.needsProducerId) return true;
     const { current } = ids;

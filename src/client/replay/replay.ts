@@ -113,6 +113,7 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
   readonly #mustBeWhole: boolean;
   readonly #parts: ReplayParts<K, V>;
   readonly #callOptions: CallOptions;
+  readonly #isolation: 'read_uncommitted' | 'read_committed';
   readonly #consumer: Reading<K, V>;
   readonly #readers = new ReaderTable();
   #caughtUp = quietResolvers<Checkpoint>();
@@ -147,6 +148,7 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
     }
     this.#parts = parts;
     this.#callOptions = options.signal === undefined ? {} : { signal: options.signal };
+    this.#isolation = options.isolation ?? 'read_committed';
     const signal = AbortSignal.any([this.#interruption.signal, options.signal ?? []].flat());
     this.#consumer = parts.consume(
       { ...others, signal, topics: this.#topics, from: isCheckpoint(from) ? 'earliest' : from },
@@ -338,7 +340,12 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
       partition,
       at: 'latest' as const,
     }));
-    const options = { ...this.#callOptions, confirmed: true, timeoutMs: CONFIRMATION_MS };
+    const options = {
+      ...this.#callOptions,
+      isolation: this.#isolation,
+      confirmed: true,
+      timeoutMs: CONFIRMATION_MS,
+    };
     const confirmed = await admin.listOffsets(asked, options).catch((error: unknown) => {
       if (VarveError.is(error) && error.retriable) return [];
       throw error;
@@ -361,7 +368,10 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
     indexes: readonly number[],
   ): Promise<PartitionOffset[]> {
     const asked = indexes.map((partition) => ({ topic, partition, at }));
-    const answers = await this.#parts.admin.listOffsets(asked, this.#callOptions);
+    const answers = await this.#parts.admin.listOffsets(asked, {
+      ...this.#callOptions,
+      isolation: this.#isolation,
+    });
     const failed = answers.find(({ error }) => error !== undefined);
     if (failed !== undefined) throw failed.error;
     return answers;

@@ -9,6 +9,7 @@ async function open(): Promise<SecuredWorld> {
   const world = await securedWorld();
   const { run, admin, root } = world;
   await run(admin.createTopic({ name: 't' }));
+  await run(admin.createTopic({ name: 'o' }));
   await run(admin.createEventStore('e', { snapshots: true }));
   await run(admin.createTable('k'));
   await run(admin.createQueue('q', { topics: ['t'], attempts: 1 }));
@@ -34,6 +35,14 @@ async function member(client: Client, options: object): Promise<void> {
   await consumer.lag();
 }
 
+function pipe(client: Client): Promise<void> {
+  const pipeline = client.pipeline({ group: 'g', topics: ['t'] }, ({ value }, out) => {
+    out.send({ topic: 'o', value });
+    pipeline.stop();
+  });
+  return pipeline;
+}
+
 const WRITER = { producer: 't' };
 const READER = { consumer: 't' };
 
@@ -50,6 +59,13 @@ const features: readonly (readonly [string, Rights, (client: Client) => Promise<
     (c) => c.projection('t', { initial: 0, apply: (sum) => sum + 1 }).caughtUp,
   ],
   ['group', [READER, { group: 'g' }], (c) => member(c, {})],
+  [
+    'transaction',
+    [WRITER, { transactionalId: 'x' }],
+    (c) =>
+      c.producer({ transactionalId: 'x' }).transaction((tx) => tx.send({ topic: 't', value: 'y' })),
+  ],
+  ['pipeline', [READER, { group: 'g' }, { producer: 'o' }, { transactionalId: 'g-*' }], pipe],
   ['worker', [READER, { group: 'q' }], (c) => work(c)],
   [
     'append',

@@ -46,6 +46,24 @@ test('one trace leads from the caller of send into the handler of a worker', asy
   expect(chain[2].attributes).toMatchObject({ 'error.type': 'RangeError' });
 });
 
+test('one trace leads through a transaction and a pipeline', async () => {
+  const { client, spans } = await setUp();
+  await client.admin().createTopic({ name: 'u' });
+  await client
+    .producer({ transactionalId: 'a' })
+    .transaction((tx) => tx.send({ topic: 't', value: 'x' }));
+  const pipeline = client.pipeline({ group: 'g', topics: ['t'] }, ({ value }, out) => {
+    expect(() => out.send({ topic: 'v', value: 1 })).toThrow('of type number');
+    out.send({ topic: 'u', value });
+    pipeline.stop();
+  });
+  await pipeline;
+  await Array.fromAsync(client.consumer({ ...all, topics: ['u'] }));
+  const chain = ['send t', 'process t', 'send u', 'process u'].flatMap(spans);
+  expect(chain.slice(1).map(parentOf)).toEqual(chain.slice(0, 3).map(idOf));
+  expect(spans('send v')[0].status.code).toBe(SpanStatusCode.ERROR);
+});
+
 test('loops have a span for each record, or one for each batch with links', async () => {
   const { client, producer, spans } = await setUp();
   await producer.sendBatch(['a', 'b'].map((value) => ({ topic: 't', value })));

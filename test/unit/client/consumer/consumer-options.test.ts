@@ -13,7 +13,7 @@ test('what is not given has the documented default', () => {
     from: 'latest',
     untilEnd: false,
     prefetchBytes: 8 * 1024 * 1024,
-    readCommitted: false,
+    readCommitted: true,
     rack: '',
     onOutOfRange: 'error',
     checkCrcs: true,

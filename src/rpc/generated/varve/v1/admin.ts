@@ -274,6 +274,7 @@ export interface OffsetAnswer {
   readonly leaderEpoch: number;
   readonly tombstonesFrom: number;
   readonly compactedTo: number;
+  readonly highWatermark?: number | undefined;
 }
 
 export interface DeleteRecordsRequest {

@@ -1,0 +1,30 @@
+import { partitionName } from '../../model/ids.ts';
+import type { OffsetAnswer } from '../../rpc/generated/varve/v1/admin.ts';
+import type { Waited } from '../cluster/leader-calls.ts';
+
+/** Markers take milliseconds. A transaction that takes longer than this counts as open. */
+const PATIENCE_MS = 500;
+
+/**
+ * A commit is answered before its markers are written. So one look-up of the committed ends waits a moment for the
+ * transactions that are open at its first answers, and a program reads what it has just committed. Pure.
+ */
+export class MarkerWait {
+  readonly #first = new Map<string, { readonly highWatermark: number; readonly atMs: number }>();
+
+  /** False to ask again. */
+  isOver(answer: OffsetAnswer, { waitedMs, isLate }: Waited): boolean {
+    const { offset, highWatermark } = answer;
+    if (highWatermark === undefined || isLate) return true;
+    const name = partitionName(answer);
+    const first = this.#first.get(name) ?? { highWatermark, atMs: waitedMs };
+    this.#first.set(name, first);
+    return offset >= first.highWatermark || waitedMs - first.atMs >= PATIENCE_MS;
+  }
+
+  /** Records that came during the wait lie beyond the end. */
+  offsetOf(answer: OffsetAnswer): number {
+    const first = this.#first.get(partitionName(answer));
+    return Math.min(answer.offset, first?.highWatermark ?? answer.offset);
+  }
+}

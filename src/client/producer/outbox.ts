@@ -1,0 +1,249 @@
+import { types } from 'node:util';
+import { orAbort } from '../../env/abortable.ts';
+import type { NewRecord, RecordHeader } from '../../records/record.ts';
+import type { Logger } from '../../telemetry/logger.ts';
+import type { ClientEnv, Tracing } from '../client-env.ts';
+import type { BrokerChannels } from '../cluster/broker-channels.ts';
+import type { ClusterMetadata } from '../cluster/cluster-metadata.ts';
+import { argumentError, closedError, VarveError } from '../errors.ts';
+import { partitionIndex, topicName, type UnknownOptions, wholeNumber } from '../options.ts';
+import { type Encoder, encoderOf, type Serialization, serializationError } from '../serializer.ts';
+import { TurnClock } from '../turn-clock.ts';
+import { Admission, type Admitted } from './admission.ts';
+import { ProducerBatch, type ProducerIdentity, type RecordMetadata } from './producer-batch.ts';
+import type { ProducerLimits, ProducerOptions, ProducerSettings } from './producer-options.ts';
+import type { OutgoingHeader, ProducerRecord } from './producer-record.ts';
+import { Receipts } from './receipts.ts';
+import { RecordAccumulator } from './record-accumulator.ts';
+import { Sender } from './sender.ts';
+
+/** The parts that a producer shares with its client. */
+export interface ProducerParts {
+  readonly channels: BrokerChannels;
+  readonly metadata: ClusterMetadata;
+  readonly logger: Logger;
+  readonly limits: ProducerLimits;
+  readonly unknown: UnknownOptions;
+  readonly onClosed: () => void;
+}
+
+export type AnyOutgoing = ProducerRecord<unknown, unknown>;
+
+/** A record that is checked and encoded, to be sent later. */
+export interface EncodedRecord {
+  readonly topic: string;
+  readonly record: NewRecord;
+  /** -1 to have one picked. */
+  readonly partition: number;
+}
+
+const NO_HEADERS: readonly RecordHeader[] = [];
+
+/** Encodes records and delivers them to their partitions, for a plain producer or a transactional one. */
+export class Outbox {
+  /** While it is set, new records are refused. */
+  isClosing = false;
+  readonly #clock: TurnClock;
+  readonly #tracing: Tracing | undefined;
+  readonly #unknown: UnknownOptions;
+  readonly #encodeKey: Encoder;
+  readonly #encodeValue: Encoder;
+  readonly #maxRecordBytes: number;
+  readonly #accumulator: RecordAccumulator;
+  readonly #admission: Admission;
+  readonly #sender: Sender;
+  readonly #stops: readonly (() => void)[];
+
+  constructor(
+    options: Pick<ProducerOptions<Serialization, Serialization>, 'key' | 'value' | 'partitioner'>,
+    settings: ProducerSettings,
+    env: ClientEnv,
+    parts: Omit<ProducerParts, 'onClosed'>,
+  ) {
+    const { partitioner } = options;
+    const { channels, metadata, logger } = parts;
+    this.#clock = new TurnClock(env);
+    this.#tracing = env.tracing;
+    this.#unknown = parts.unknown;
+    this.#encodeKey = encoderOf(options.key ?? 'bytes', 'key');
+    this.#encodeValue = encoderOf(options.value ?? 'bytes', 'value');
+    this.#maxRecordBytes = Math.min(parts.limits.maxBatchBytes, settings.bufferBytes);
+    const accumulator = new RecordAccumulator(settings, env);
+    const sender = new Sender(settings, env, { channels, metadata, accumulator, logger });
+    this.#accumulator = accumulator;
+    this.#sender = sender;
+    this.#admission = new Admission({ ...settings, partitioner }, env, {
+      metadata,
+      accumulator,
+      sender,
+    });
+    this.#stops = [
+      metadata.onChange(() => this.#admission.refresh()),
+      metadata.keepFresh(() => this.#admission.topics()),
+    ];
+  }
+
+  send(record: AnyOutgoing, signal: AbortSignal | undefined): Promise<RecordMetadata> {
+    if (this.#tracing === undefined) return this.#send(record, signal);
+    // With `bind`, since a closure would make every call allocate its variables.
+    return this.#tracing.send([record], this.#send.bind(this, record, signal));
+  }
+
+  sendBatch(
+    records: readonly AnyOutgoing[],
+    signal: AbortSignal | undefined,
+  ): Promise<RecordMetadata[]> {
+    const send = (): Promise<RecordMetadata[]> => {
+      const receipts = new Receipts();
+      for (const record of records) receipts.add(this.#admit(record, signal));
+      return orAbort(receipts.all(), signal);
+    };
+    return this.#tracing?.send(records, send) ?? send();
+  }
+
+  /** The result shares no bytes with the program, which may use its own again. */
+  encode(given: AnyOutgoing): EncodedRecord {
+    const topic = topicName(given?.topic);
+    const { key, value, headers = NO_HEADERS, timestampMs } = this.recordOf(topic, given);
+    const record = {
+      ...{ key: key && Buffer.from(key), value: value && Buffer.from(value), timestampMs },
+      headers: headers.map(({ key, value }) => ({ key, value: value && Buffer.from(value) })),
+    };
+    const partition = given.partition === undefined ? -1 : partitionIndex(given.partition, topic);
+    return { topic, record, partition };
+  }
+
+  /** Throws the errors that are known at once. */
+  sendEncoded({ topic, record, partition }: EncodedRecord): Promise<RecordMetadata> {
+    const admitted = this.#admission.send(topic, record, partition, undefined);
+    return admitted instanceof ProducerBatch ? admitted.promiseOfLast() : admitted;
+  }
+
+  /** Resolves when every record sent before is stored or has failed; nothing lingers meanwhile. */
+  async flush(): Promise<void> {
+    const waiting = this.#admission.waiting();
+    this.#sender.wake();
+    await Promise.all([this.#accumulator.flush(), Promise.allSettled(waiting)]);
+  }
+
+  /** The records from now on belong to the transaction of this epoch. The outbox must be empty. */
+  beginTransaction(identity: ProducerIdentity): void {
+    this.#sender.beginTransaction(identity);
+  }
+
+  /** Fails all records that are not settled. Answers that still come are ignored. */
+  discard(error: VarveError): void {
+    this.#admission.failAll(error);
+    for (const queue of this.#accumulator.active) queue.failAll(error);
+  }
+
+  /** Fails what is not settled, and ends the streams. */
+  async close(): Promise<void> {
+    for (const stop of this.#stops) stop();
+    const error = closedError('producer');
+    this.#admission.failAll(error);
+    await this.#sender.close(error);
+  }
+
+  #send(record: AnyOutgoing, signal: AbortSignal | undefined): Promise<RecordMetadata> {
+    const admitted = this.#admit(record, signal);
+    const sent = admitted instanceof ProducerBatch ? admitted.promiseOfLast() : admitted;
+    return signal === undefined ? sent : orAbort(sent, signal);
+  }
+
+  #admit(given: AnyOutgoing, signal: AbortSignal | undefined): Admitted {
+    try {
+      if (this.isClosing) throw closedError('producer');
+      signal?.throwIfAborted();
+      const topic = topicName(given.topic);
+      const record = this.recordOf(topic, given);
+      const wanted = given.partition === undefined ? -1 : partitionIndex(given.partition, topic);
+      return this.#admission.send(topic, record, wanted, signal);
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  }
+
+  // Hot path: it allocates only the record as it will be written.
+  recordOf(topic: string, given: AnyOutgoing): NewRecord {
+    const { key, value, headers, timestampMs } = given;
+    if ('timestamp' in given) {
+      throw argumentError('a record has no `timestamp`; give its time as `timestampMs`');
+    }
+    for (const name in given) {
+      if (!isRecordField(name)) this.#unknown.check('a record', given, recordFields);
+    }
+    // A record that was read has -1 for no time.
+    const hasTime = timestampMs !== undefined && !(timestampMs === -1 && 'offset' in given);
+    const record = {
+      key: key === undefined || key === null ? null : this.#encode('key', topic, key),
+      value: value === null ? null : this.#encode('value', topic, value),
+      headers: headers === undefined ? NO_HEADERS : headersOf(headers),
+      timestampMs: hasTime ? timeOf(timestampMs) : this.#clock.wallMs(),
+    };
+    if (this.#tracing !== undefined) record.headers = this.#tracing.withContext(record.headers);
+    const bytes = ProducerBatch.boundOf(record);
+    if (bytes > this.#maxRecordBytes) {
+      throw new VarveError(
+        'MESSAGE_TOO_LARGE',
+        `a record for ${topic} takes ${bytes} bytes; at most ${this.#maxRecordBytes} can be sent (bufferBytes, and grpc.message.max.bytes of the broker)`,
+      );
+    }
+    return record;
+  }
+
+  #encode(what: 'key' | 'value', topic: string, value: unknown): Uint8Array {
+    let bytes: unknown;
+    try {
+      bytes = what === 'key' ? this.#encodeKey(value) : this.#encodeValue(value);
+    } catch (error) {
+      throw serializationError(error, `cannot write the ${what} of a record for ${topic}`);
+    }
+    if (bytes instanceof Uint8Array) return bytes;
+    throw new VarveError(
+      'SERIALIZATION_FAILED',
+      `the serializer of the ${what} gave ${typeof bytes} for ${topic}; it must give a Uint8Array`,
+    );
+  }
+}
+
+/** `offset` and `attempt` are there so that a record or job that was read may be sent as it is. */
+const recordFields = {
+  ...{ topic: true, key: true, value: true, headers: true },
+  ...{ partition: true, timestampMs: true, offset: true, attempt: true },
+} as const;
+
+// Hot path: the same as `recordFields`, and faster than a look-up there.
+const isRecordField = (name: string): boolean =>
+  name === 'topic' ||
+  name === 'value' ||
+  name === 'key' ||
+  name === 'partition' ||
+  name === 'headers' ||
+  name === 'timestampMs' ||
+  name === 'offset' ||
+  name === 'attempt';
+
+const timeOf = (timestampMs: number): number =>
+  wholeNumber('the timestampMs of a record', timestampMs, { min: 0 });
+
+export function headersOf(
+  given: NonNullable<ProducerRecord<never, never>['headers']>,
+): RecordHeader[] {
+  const pairs = isList(given)
+    ? given
+    : (types.isMap(given) ? [...given] : Object.entries(given)).map(([key, value]) => ({
+        ...{ key, value },
+      }));
+  return pairs.map(({ key, value }) => {
+    const bytes = typeof value === 'string' ? Buffer.from(value, 'utf8') : value;
+    const isRight = typeof key === 'string' && (bytes === null || bytes instanceof Uint8Array);
+    if (isRight) return { key, value: bytes };
+    throw argumentError(
+      `header ${JSON.stringify(key)} must have a text as its name and a Uint8Array, a string or null as its value`,
+    );
+  });
+}
+
+/** `Array.isArray` does not narrow readonly arrays. */
+const isList = (value: object): value is readonly OutgoingHeader[] => Array.isArray(value);

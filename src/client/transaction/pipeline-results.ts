@@ -1,0 +1,65 @@
+import type { HeldPartition } from '../group/held-partition.ts';
+import type { EncodedRecord } from '../producer/outbox.ts';
+import { ProducerBatch } from '../producer/producer-batch.ts';
+
+/** What the handler has sent for the record at an offset. */
+export interface Result {
+  readonly offset: number;
+  readonly records: readonly EncodedRecord[];
+  readonly bytes: number;
+}
+
+/** What the objects around the bytes of a record take. */
+const OVERHEAD_BYTES = 200;
+
+/** The offset of the first record that is not finished. A pipeline commits nothing beyond it. */
+export function finishedTo(held: HeldPartition): number {
+  const { end, pending } = held.progress();
+  return pending[0] ?? end;
+}
+
+/** The results that wait for their commit. Pure. */
+export class PipelineResults {
+  /** A partition that comes back is another object, so it has none of its old results. */
+  readonly #byPartition = new Map<HeldPartition, Map<number, Result>>();
+  #bytes = 0;
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** Replaces the result of an earlier attempt. */
+  set(held: HeldPartition, offset: number, records: readonly EncodedRecord[]): void {
+    const results = this.#byPartition.get(held) ?? new Map<number, Result>();
+    this.#byPartition.set(held, results);
+    let bytes = 0;
+    for (const { record } of records) bytes += ProducerBatch.boundOf(record) + OVERHEAD_BYTES;
+    this.#bytes += bytes - (results.get(offset)?.bytes ?? 0);
+    if (records.length === 0) results.delete(offset);
+    else results.set(offset, { offset, records, bytes });
+  }
+
+  /** The results of the records before an offset, in the order of those records. */
+  before(held: HeldPartition, end: number): Result[] {
+    const all = [...(this.#byPartition.get(held)?.values() ?? [])];
+    return all.filter(({ offset }) => offset < end).sort((a, b) => a.offset - b.offset);
+  }
+
+  remove(held: HeldPartition, committed: readonly Result[]): void {
+    const results = this.#byPartition.get(held);
+    for (const result of committed) {
+      if (results?.get(result.offset) !== result) continue;
+      results.delete(result.offset);
+      this.#bytes -= result.bytes;
+    }
+  }
+
+  /** The next owners of lost partitions make those results again. */
+  removeLost(): void {
+    for (const [held, results] of this.#byPartition) {
+      if (!held.isLost) continue;
+      for (const { bytes } of results.values()) this.#bytes -= bytes;
+      this.#byPartition.delete(held);
+    }
+  }
+}

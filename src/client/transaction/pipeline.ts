@@ -1,0 +1,213 @@
+import type { AnyRecord, ClientEnv } from '../client-env.ts';
+import { RecordPuller } from '../consumer/consumer-pullers.ts';
+import type { Puller } from '../consumer/pull-iterator.ts';
+import { RecordDecoder } from '../consumer/record-decoder.ts';
+import { argumentError, VarveError } from '../errors.ts';
+import { GroupDriver } from '../group/group-driver.ts';
+import { groupSettings } from '../group/group-options.ts';
+import type { GroupParts } from '../group/group-start.ts';
+import { type HandlerContext, RecordRunner, runSettings } from '../group/record-runner.ts';
+import type { AnyOutgoing, EncodedRecord, Outbox } from '../producer/outbox.ts';
+import type { ProducerLimits } from '../producer/producer-options.ts';
+import type { ProducerRecord } from '../producer/producer-record.ts';
+import { isDue, PipelineCommitter } from './pipeline-committer.ts';
+import { type AnyPipelineOptions, splitOptions } from './pipeline-options.ts';
+import { PipelineResults } from './pipeline-results.ts';
+import { undelayed } from './transactional-producer.ts';
+import { Transactor } from './transactor.ts';
+
+/** Takes the results of one record. */
+export interface PipelineOutput<K = Uint8Array | string, V = Uint8Array | string>
+  extends HandlerContext {
+  /** The record is written once the handler has returned, and not if it throws. Throws if the record is not valid. */
+  send(record: ProducerRecord<K, V>): void;
+}
+
+export type PipelineHandler<R, K, V> = (record: R, out: PipelineOutput<K, V>) => unknown;
+
+/** Settles when the pipeline has ended and left its group. */
+export interface Pipeline extends Promise<void>, AsyncDisposable {
+  /** Begins no more records. The pipeline waits for the running handlers, commits, and ends. */
+  stop(): void;
+  /** The same, but it waits for that, as `close` of a member does. */
+  close(options?: { readonly signal?: AbortSignal }): Promise<void>;
+}
+
+type AnyHandler = PipelineHandler<AnyRecord, unknown, unknown>;
+
+/** A member of a group whose handlers only collect results. So no handler, however slow, keeps a transaction open. */
+export class RunningPipeline {
+  /** What the program gets. */
+  readonly handle: Pipeline;
+  readonly #handler: AnyHandler;
+  readonly #env: ClientEnv;
+  readonly #parts: GroupParts;
+  readonly #transactor: Transactor;
+  readonly #results = new PipelineResults();
+  readonly #driver: GroupDriver;
+  #running = 0;
+  /** Ends the wait for room. */
+  #wake: (() => void) | undefined;
+  #failure: { readonly error: unknown } | undefined;
+
+  constructor(
+    options: AnyPipelineOptions,
+    handler: AnyHandler,
+    env: ClientEnv,
+    parts: GroupParts & { readonly limits: ProducerLimits },
+  ) {
+    const { member, run, producer } = splitOptions(options, parts, env.random);
+    if (typeof handler !== 'function')
+      throw argumentError(
+        'call `pipeline(options, (record, out) => …)`, with a function as the handler',
+      );
+    // All options are checked before anything begins.
+    const [settings, order] = [groupSettings(member, parts), runSettings(run)];
+    const decoder = new RecordDecoder<unknown, unknown>(
+      member,
+      settings.fetching.maxDecompressedBytes,
+    );
+    this.#handler = handler;
+    this.#env = env;
+    this.#parts = parts;
+    this.#transactor = new Transactor(producer, env, parts);
+    const committer = new PipelineCommitter({
+      ...{ group: member.group, transactor: this.#transactor, results: this.#results },
+      ...{ pacer: parts.pacer, logger: parts.logger },
+      member: () => this.#driver,
+      onDone: () => this.#wake?.(),
+      onFailed: (error) => {
+        this.#failure = { error };
+        this.#stop();
+      },
+    });
+    this.#driver = new GroupDriver(
+      settings,
+      member,
+      env,
+      { ...parts, onClosed: () => {} },
+      committer,
+    );
+    const handle = (record: AnyRecord, context: HandlerContext) => this.#handle(record, context);
+    const runner = new RecordRunner(
+      order,
+      env.tracing?.handler(handle) ?? handle,
+      this.#driver,
+      parts.pacer,
+    );
+    const running = runner.run((source) => this.#limited(new RecordPuller(source, decoder)));
+    this.handle = Object.assign(this.#end(running), {
+      stop: () => this.#stop(),
+      close: (closing?: { readonly signal?: AbortSignal }) => this.close(closing),
+      [Symbol.asyncDispose]: () => this.close(),
+    });
+  }
+
+  async close(options?: { readonly signal?: AbortSignal }): Promise<void> {
+    this.#parts.unknown.check('`close`', options, { signal: true });
+    try {
+      await this.#driver.close(options?.signal);
+    } finally {
+      await this.#transactor.close();
+      this.#parts.onClosed();
+    }
+  }
+
+  #stop(): void {
+    this.#driver.state.stop();
+    this.#driver.update();
+  }
+
+  /** The records before a failed one are committed, too. */
+  async #end(running: Promise<void>): Promise<void> {
+    const outcomes = [
+      ...(await Promise.allSettled([running])),
+      ...(await Promise.allSettled([this.close()])),
+    ];
+    for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason;
+    if (this.#failure !== undefined) throw this.#failure.error;
+  }
+
+  async #handle(record: AnyRecord, context: HandlerContext): Promise<void> {
+    const held = this.#driver.state.held.get(record.topic, record.partition)!;
+    const out = new Output(context, this.#transactor.outbox, this.#env);
+    this.#running++;
+    try {
+      await this.#handler(record, out);
+      this.#results.set(held, record.offset, out.records);
+    } finally {
+      out.isOver = true;
+      this.#running--;
+      this.#wake?.();
+    }
+    // One half is committed while the other one fills.
+    if (this.#results.bytes >= this.#transactor.settings.bufferBytes / 2)
+      void this.#driver.commits.store();
+  }
+
+  /** If neither a handler nor a commit can make room, the results wait for a record that is still to be read. */
+  get #isFull(): boolean {
+    if (this.#results.bytes < this.#transactor.settings.bufferBytes) return false;
+    return this.#running > 0 || this.#driver.state.held.all.some(isDue);
+  }
+
+  #limited(records: Puller<AnyRecord>): Puller<AnyRecord> {
+    return {
+      pull: () => (this.#isFull ? undefined : records.pull()),
+      wait: () =>
+        this.#isFull
+          ? new Promise((resolve) => {
+              this.#wake = () => resolve(true);
+            })
+          : records.wait(),
+      end: (failure) => records.end(failure),
+    };
+  }
+}
+
+class Output implements PipelineOutput<unknown, unknown> {
+  readonly records: EncodedRecord[] = [];
+  isOver = false;
+  readonly #context: HandlerContext;
+  readonly #outbox: Outbox;
+  readonly #env: ClientEnv;
+
+  constructor(context: HandlerContext, outbox: Outbox, env: ClientEnv) {
+    this.#context = context;
+    this.#outbox = outbox;
+    this.#env = env;
+  }
+
+  get signal(): AbortSignal {
+    return this.#context.signal;
+  }
+
+  /** Bound, so that a handler may take `{ send }`. */
+  readonly send = (record: AnyOutgoing): void => {
+    if (this.isOver) {
+      const text = 'the handler of this record has ended; it must await all work that uses `out`';
+      throw new VarveError('INVALID_TXN_STATE', text);
+    }
+    const { tracing } = this.#env;
+    if (tracing === undefined) {
+      this.#add(record);
+      return;
+    }
+    let failure: { readonly error: unknown } | undefined;
+    const add = async (): Promise<void> => {
+      try {
+        this.#add(record);
+      } catch (error) {
+        failure = { error };
+        throw error;
+      }
+    };
+    // The span reports the error, and the handler gets it at once.
+    tracing.send([record], add).catch(() => {});
+    if (failure !== undefined) throw failure.error;
+  };
+
+  #add(record: AnyOutgoing): void {
+    this.records.push(this.#outbox.encode(undelayed(record)));
+  }
+}

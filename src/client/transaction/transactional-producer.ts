@@ -1,0 +1,251 @@
+import { orAbort } from '../../env/abortable.ts';
+import { type Caller, currentCallers, runAs } from '../../env/callers.ts';
+import type { TopicPartition } from '../../model/ids.ts';
+import type { OffsetCommit } from '../../rpc/generated/varve/v1/group.ts';
+import type { ClientEnv } from '../client-env.ts';
+import { Deadline } from '../deadline.ts';
+import { argumentError, closedError, VarveError } from '../errors.ts';
+import { partitionIndex, text, topicName, wholeNumber } from '../options.ts';
+import type { ProducerParts } from '../producer/outbox.ts';
+import type { ProducerRecord, SendOptions } from '../producer/producer.ts';
+import type { RecordMetadata } from '../producer/producer-batch.ts';
+import type { InputOf, Serialization } from '../serializer.ts';
+import { type TransactionalProducerOptions, Transactor } from './transactor.ts';
+import type { Writes } from './writes.ts';
+
+/** How far a partition is processed. A batch of `consumer.batches()` may be passed as it is. */
+export interface NextOffset extends TopicPartition {
+  /** The offset of the first record that is not processed yet. */
+  readonly nextOffset: number;
+}
+
+/** An open transaction. Nobody has to await its writes. If one fails, the transaction is aborted. */
+export interface Transaction<K = Uint8Array | string, V = Uint8Array | string> {
+  /** Resolves when the record is stored. It counts only once the transaction is committed. */
+  send(record: ProducerRecord<K, V>, options?: SendOptions): Promise<RecordMetadata>;
+  /** Faster than `send` for each record. */
+  sendBatch(
+    records: readonly ProducerRecord<K, V>[],
+    options?: SendOptions,
+  ): Promise<RecordMetadata[]>;
+  /**
+   * Moves offsets of a group when the transaction commits. It is for a reader that chooses its own partitions: the group
+   * does not check who has them. `client.pipeline` does this for members.
+   */
+  commitOffsets(group: string, offsets: readonly NextOffset[]): Promise<void>;
+}
+
+/** The function of a transaction, while it runs. */
+class Work implements Caller {
+  readonly producer: object;
+  isOver = false;
+
+  constructor(producer: object) {
+    this.producer = producer;
+  }
+}
+
+/** Whether the current code runs within the function of a transaction of this producer. */
+export const isInTransactionOf = (producer: object): boolean =>
+  currentCallers().some(
+    (each) => each instanceof Work && each.producer === producer && !each.isOver,
+  );
+
+const NO_MEMBER = { memberId: '', memberEpoch: -1 };
+
+/** Writes records to any topics so that readers get all of them or none. */
+export class TransactionalProducer<
+  K extends Serialization = 'bytes',
+  V extends Serialization = 'bytes',
+> {
+  readonly #env: ClientEnv;
+  readonly #parts: ProducerParts;
+  readonly #transactor: Transactor;
+  /** Aborts when `close` no longer waits for the program. */
+  readonly #abandoned = new AbortController();
+  /** Resolves when the transactions that were asked for are over. */
+  #last: Promise<unknown> = Promise.resolve();
+  #closing: Promise<void> | undefined;
+
+  constructor(options: TransactionalProducerOptions<K, V>, env: ClientEnv, parts: ProducerParts) {
+    this.#env = env;
+    this.#parts = parts;
+    this.#transactor = new Transactor(options, env, parts);
+  }
+
+  /**
+   * Calls `work` once, in a transaction. Commits when it has returned and all its writes are stored, and returns its
+   * result. Aborts when it throws or a write fails, and rejects with that error. Only OUTCOME_UNKNOWN leaves open whether
+   * the transaction is committed. Calls that overlap take turns.
+   */
+  async transaction<T>(work: (tx: Transaction<InputOf<K>, InputOf<V>>) => T): Promise<Awaited<T>> {
+    if (typeof work !== 'function')
+      throw argumentError('call `transaction(async (tx) => { … })`, with a function');
+    if (this.#closing !== undefined) throw closedError('producer');
+    if (isInTransactionOf(this))
+      throw argumentError(
+        'transactions of one producer cannot be nested; pass on `tx`, or use a second producer',
+      );
+    const before = this.#last;
+    const over = Promise.withResolvers<void>();
+    this.#last = before.then(() => over.promise);
+    try {
+      await this.#awaitTurn(before);
+      return await this.#run(work);
+    } finally {
+      over.resolve();
+    }
+  }
+
+  /** @deprecated It rejects: use `tx.send` within `transaction`. */
+  send(_record: never): Promise<never> {
+    return Promise.reject(outside('send'));
+  }
+
+  /** @deprecated It rejects: use `tx.sendBatch` within `transaction`. */
+  sendBatch(_records: never): Promise<never> {
+    return Promise.reject(outside('sendBatch'));
+  }
+
+  /** @deprecated It rejects: only a producer without a `transactionalId` schedules records. */
+  schedule(_record: never): Promise<never> {
+    return Promise.reject(noSchedules());
+  }
+
+  /**
+   * Begins no more transactions, and waits for those that were asked for, or the signal. It does not wait for a
+   * transaction whose function calls it: that one is aborted, and those behind it fail.
+   */
+  close(options?: SendOptions): Promise<void> {
+    this.#parts.unknown.check('`close`', options, { signal: true });
+    if (isInTransactionOf(this)) this.#abandoned.abort(closedError('producer'));
+    this.#closing ??= this.#close(options?.signal);
+    return this.#closing;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close();
+  }
+
+  /** The limit also ends the wait of a transaction that the running one awaits. */
+  async #awaitTurn(before: Promise<unknown>): Promise<void> {
+    const subject = 'the wait for the earlier transactions of this producer (deliveryTimeoutMs)';
+    const { deliveryTimeoutMs } = this.#transactor.settings;
+    const deadline = new Deadline(
+      subject,
+      deliveryTimeoutMs,
+      this.#env.timers,
+      this.#abandoned.signal,
+    );
+    await deadline.race(before).finally(() => deadline.dispose());
+  }
+
+  async #run<T>(work: (tx: Transaction<InputOf<K>, InputOf<V>>) => T): Promise<Awaited<T>> {
+    const writes = await this.#transactor.begin();
+    const caller = new Work(this);
+    const tx = this.#transactionOf(writes);
+    let result: Awaited<T>;
+    try {
+      const working = Promise.resolve(runAs(caller, () => work(tx)));
+      result = await orAbort(working, this.#abandoned.signal);
+    } catch (error) {
+      caller.isOver = true;
+      throw await this.#transactor.abort(writes, error);
+    }
+    caller.isOver = true;
+    await this.#transactor.commit(writes);
+    return result;
+  }
+
+  #transactionOf(writes: Writes): Transaction<InputOf<K>, InputOf<V>> {
+    const transactor = this.#transactor;
+    const { outbox } = transactor;
+    const add = <T>(write: () => Promise<T>): Promise<T> =>
+      writes.isOver ? this.#refuseLate(writes) : writes.add(write);
+    const signalOf = (call: string, options: SendOptions | undefined): AbortSignal | undefined => {
+      if (typeof options === 'object') this.#parts.unknown.check(call, options, { signal: true });
+      return options?.signal;
+    };
+    let lastOffsets = Promise.resolve();
+    const tx: Transaction<InputOf<K>, InputOf<V>> = {
+      send: (record, options) =>
+        add(() => outbox.send(undelayed(record), signalOf('`send`', options))),
+      sendBatch: (records, options) =>
+        isNone(records)
+          ? Promise.resolve([])
+          : add(() =>
+              outbox.sendBatch(listOf(records).map(undelayed), signalOf('`sendBatch`', options)),
+            ),
+      commitOffsets: (group, offsets) =>
+        isNone(offsets)
+          ? Promise.resolve()
+          : add(() => {
+              const commits = listOf(offsets).map(commitOf);
+              const { signal } = writes;
+              text('the id of a group', group);
+              // In turn, so that the later of two offsets of a partition wins.
+              lastOffsets = lastOffsets.then(() =>
+                transactor.storeOffsets(group, commits, NO_MEMBER, signal),
+              );
+              return lastOffsets;
+            }),
+    };
+    return Object.assign(tx, { schedule: () => add(() => Promise.reject(noSchedules())) });
+  }
+
+  /** The program may not await this write, and the transaction can no longer report it. So it is a warning, too. */
+  #refuseLate({ failure }: Writes): Promise<never> {
+    const err = new VarveError(
+      'INVALID_TXN_STATE',
+      'the transaction is over; its function must await all work that uses `tx`',
+    );
+    if (failure === undefined)
+      this.#parts.logger.warn({ err }, 'a write came too late for its transaction');
+    const refusal = Promise.reject(failure === undefined ? err : failure.error);
+    refusal.catch(() => {});
+    return refusal;
+  }
+
+  async #close(signal: AbortSignal | undefined): Promise<void> {
+    // Only an abort rejects this.
+    await orAbort(this.#last, signal).catch(() => {});
+    this.#abandoned.abort(closedError('producer'));
+    this.#parts.onClosed();
+    await this.#transactor.close();
+  }
+}
+
+const isNone = (list: readonly unknown[]): boolean => Array.isArray(list) && list.length === 0;
+
+function listOf<T>(list: readonly T[]): readonly T[] {
+  if (Array.isArray(list)) return list;
+  throw argumentError('`sendBatch` and `commitOffsets` take an array');
+}
+
+function commitOf({ topic, partition, nextOffset }: NextOffset): OffsetCommit {
+  return {
+    topic: topicName(topic),
+    partition: partitionIndex(partition, topic),
+    offset: wholeNumber('`nextOffset`, the offset after the last processed record,', nextOffset, {
+      min: 0,
+    }),
+    metadata: '',
+  };
+}
+
+/** Sending such a record at once, with a warning, would commit what the program has not meant. */
+export function undelayed<R extends object>(record: R): R {
+  const { delayMs, at } = Object(record);
+  if (delayMs === undefined && at === undefined) return record;
+  throw noSchedules();
+}
+
+const outside = (call: string): VarveError =>
+  argumentError(
+    `a producer with a \`transactionalId\` writes only in transactions; call \`producer.transaction((tx) => tx.${call}(…))\``,
+  );
+
+const noSchedules = (): VarveError =>
+  argumentError(
+    'a scheduled record cannot be part of a transaction; use `schedule` of a producer without a `transactionalId`',
+  );

@@ -1,0 +1,303 @@
+import { expect, test } from 'vitest';
+import type { ClusterOptions } from '../../../support/client-world.ts';
+import { numbers } from '../group/group-world.ts';
+import { failedCall, transactionWorld } from './transaction-world.ts';
+
+const copy = ({ value }, out) => out.send({ topic: 'out', value, partition: 0 });
+const sorted = (values) => values.toSorted((a, b) => a - b);
+
+async function pipelineWorld(partitionCount = 1, options: ClusterOptions = {}) {
+  const world = await transactionWorld(partitionCount, options);
+  const start = (more: object = {}, handler = copy, client = world.client) =>
+    client.pipeline({ group: 'g', topics: ['in'], value: 'json', ...more }, handler);
+  return { ...world, start };
+}
+
+test('results keep the order of their records, and offsets pass markers and aborted records', async () => {
+  const { start, send, pass, run, values, offsets, sleep, leaveOpen, warnings } =
+    await pipelineWorld();
+  await send(numbers(0, 50));
+  await (await leaveOpen(50, 'in'))(true);
+  await (await leaveOpen(-1, 'in'))(false);
+  const pipeline = start({}, (record, out) =>
+    sleep((record.value * 37) % 300).then(() => copy(record, out)),
+  );
+  await pass(5_000);
+  expect([await values(), await offsets()]).toEqual([numbers(0, 51), [54]]);
+  pipeline.stop();
+  await run(pipeline);
+  expect(warnings()).toEqual([]);
+});
+
+test('an idle pipeline begins no transaction', async () => {
+  const { start, pass, count } = await pipelineWorld();
+  void start();
+  await pass(2_000);
+  const before = count('EndTransaction');
+  await pass(5_000);
+  expect(count('EndTransaction')).toBe(before);
+});
+
+test('a handler that throws ends the pipeline; only the results before its record are committed', async () => {
+  const { start, send, pass, failure, values, offsets, sleep } = await pipelineWorld();
+  await send(numbers(0, 10));
+  const error = new RangeError('no');
+  const failing = start({}, async (record, out) => {
+    copy(record, out);
+    if (record.value === 4) await sleep(1_000).then(() => Promise.reject(error));
+  });
+  expect(await failure(failing)).toBe(error);
+  expect([error.record.offset, await values(), await offsets()]).toEqual([4, numbers(0, 4), [4]]);
+  void start();
+  await pass(2_000);
+  expect(await values('out', { isolation: 'read_uncommitted' })).toEqual(numbers(0, 10));
+});
+
+test.each([
+  ['SERIALIZATION_FAILED', { value: 1n }],
+  ['INVALID_ARGUMENT', { delayMs: 5 }],
+  ['UNKNOWN_TOPIC_OR_PARTITION', { topic: 'none' }],
+  ['MESSAGE_TOO_LARGE', { value: 'x'.repeat(2_000_000) }],
+])('a result that fails with %s ends the pipeline, and loses nothing', async (code, wrong) => {
+  const { start, send, pass, failure, values } = await pipelineWorld();
+  await send(numbers(0, 6));
+  const failing = start({}, ({ value }, out) =>
+    out.send({ topic: 'out', value, ...(value === 3 && wrong) }),
+  );
+  expect(await failure(failing)).toMatchObject({ code });
+  void start();
+  await pass(2_000);
+  expect(await values()).toEqual(numbers(0, 6));
+});
+
+test('a pipeline goes on when one of its inputs is deleted', async () => {
+  const { start, send, pass, values, cluster } = await pipelineWorld();
+  await cluster.addTopic('other');
+  void start({ topics: ['in', 'other'], commitEveryMs: 3_000 });
+  await send([0], 'other');
+  await pass(1_000);
+  await cluster.removeTopic('other');
+  await send([1]);
+  await pass(20_000);
+  expect(await values()).toEqual([1]);
+});
+
+test('a handler may take longer than the time-out of transactions', async () => {
+  const { start, send, pass, values, sleep, warnings } = await pipelineWorld();
+  await send([0, 1]);
+  void start({ transactionTimeoutMs: 1_000 }, async (record, out) => {
+    copy(record, out);
+    await sleep(5_000 * record.value);
+  });
+  await pass(2_000);
+  expect(await values()).toEqual([0]);
+  await pass(5_000);
+  expect([await values(), warnings()]).toEqual([[0, 1], []]);
+});
+
+test('behind a record that hangs, results pile up only to the limit', async () => {
+  const { start, send, pass, values } = await pipelineWorld();
+  await send(numbers(0, 3_000));
+  const first = Promise.withResolvers<void>();
+  let handled = 0;
+  void start({ output: { bufferBytes: 50_000 } }, async (record, out) => {
+    handled++;
+    if (record.value === 0) await first.promise;
+    copy(record, out);
+  });
+  await pass(5_000);
+  expect(handled).toBeLessThan(500);
+  first.resolve();
+  await pass(10_000);
+  expect(await values()).toEqual(numbers(0, 3_000));
+});
+
+test('the output has its own serializers, copies bytes, and refuses a late send', async () => {
+  const { start, send, pass, values } = await pipelineWorld();
+  await send([1, 2]);
+  const bytes = Buffer.alloc(1);
+  let late;
+  void start({ output: { value: 'bytes' } }, ({ value }, { send }) => {
+    send({ topic: 'out', value: bytes.fill(`${value}`) });
+    late = send;
+  });
+  await pass(2_000);
+  expect(await values()).toEqual([1, 2]);
+  expect(() => late({ topic: 'out', value: bytes })).toThrow('has ended');
+});
+
+test('wrong options are refused before anything begins', async () => {
+  const { start, pass, wire } = await pipelineWorld();
+  wire.calls.length = 0;
+  for (const wrong of [
+    ...[
+      { commit: 'manual' },
+      { isolation: 'read_uncommitted' },
+      { commitEveryMs: 0 },
+      { concurrency: 0 },
+    ],
+    ...[
+      { output: { acks: 'leader' } },
+      { transactionalId: '' },
+      { group: '' },
+      { output: { value: 'xml' } },
+    ],
+  ])
+    expect(() => start(wrong)).toThrow(expect.objectContaining({ code: 'INVALID_ARGUMENT' }));
+  expect(() => start({}, null)).toThrow('with a function');
+  await pass(1_000);
+  expect(wire.calls).toEqual([]);
+});
+
+test.each(['earliest', 'latest'])(
+  'the start at %s and the results outlast aborts',
+  async (from) => {
+    const { start, send, pass, values, wire, warnings, admin } = await pipelineWorld();
+    await send([0]);
+    wire.aroundCall = async (method, call) => {
+      if (method === 'EndTransaction') await admin.abortTransaction('p');
+      return await call();
+    };
+    void start({ from, transactionalId: 'p' });
+    await pass(1_000);
+    await send([1, 2]);
+    await pass(1_000);
+    expect(await values()).toEqual([]);
+    wire.aroundCall = (_, call) => call();
+    await pass(1_000);
+    expect(await values()).toEqual(from === 'latest' ? [1, 2] : [0, 1, 2]);
+    expect(warnings()[0]).toContain('is aborted');
+  },
+);
+
+test.each(['request', 'answer'] as const)(
+  'after a commit that has lost each %s, the group says where to go on',
+  async (what) => {
+    const { start, send, pass, values, lose, warnings } = await pipelineWorld();
+    void start({ output: { deliveryTimeoutMs: 2_000 } });
+    await pass(1_000);
+    lose('EndTransaction', what, Number.POSITIVE_INFINITY);
+    await send([0, 1]);
+    await pass(3_000);
+    lose('', what);
+    await send([2]);
+    await pass(30_000);
+    expect(await values()).toEqual([0, 1, 2]);
+    expect(warnings()[0]).toContain('may or may not be committed');
+  },
+);
+
+test('a stable id takes over at once from a pipeline that hangs in its commit, and fences it', async () => {
+  const { start, send, pass, values, wire, failure, sleep } = await pipelineWorld();
+  const options = { transactionalId: 'p', transactionTimeoutMs: 600_000 };
+  const old = start(options);
+  old.catch(() => {});
+  await pass(1_000);
+  wire.aroundCall = (method, call) => {
+    if (method !== 'EndTransaction') return call();
+    wire.aroundCall = (_, next) => next();
+    return sleep(3_000).then(call);
+  };
+  await send([0, 1]);
+  await pass(1_000);
+  void start(options);
+  expect((await failure(old)).code).toBe('PRODUCER_FENCED');
+  await pass(2_000);
+  expect(await values()).toEqual([0, 1]);
+});
+
+test.each(['CommitTransactionOffsets', 'EndTransaction'])(
+  'a member that is expelled before its %s arrives doubles nothing',
+  async (held) => {
+    const { start, send, pass, values, wire, sleep } = await pipelineWorld(2);
+    // It cannot give up a partition while its transaction hangs, so the group removes it.
+    void start({ rebalanceTimeoutMs: 1_000, transactionTimeoutMs: 60_000 });
+    await pass(1_000);
+    wire.aroundCall = (method, call) => {
+      if (method !== held) return call();
+      wire.aroundCall = (_, next) => next();
+      return sleep(8_000).then(call);
+    };
+    await send(numbers(0, 10));
+    await pass(500);
+    void start();
+    await pass(20_000);
+    expect(sorted(await values())).toEqual(numbers(0, 10));
+  },
+);
+
+test('close commits what has finished, waits no longer than its limit, and a handler may call it', async () => {
+  const { start, send, pass, run, values, sleep, offsets, connect } = await pipelineWorld();
+  await send(numbers(0, 6));
+  const slow = { commitEveryMs: 600_000, order: 'partition' };
+  const hanging = start({ ...slow, closeTimeoutMs: 1_000 }, async (record, out) => {
+    copy(record, out);
+    if (record.value === 2) await sleep(600_000, out.signal);
+  });
+  await pass(1_000);
+  await run(Promise.all([hanging.close(), hanging]));
+  expect(await values()).toEqual([0, 1]);
+  const other = await connect();
+  const closer = async (record, out) => {
+    copy(record, out);
+    if (record.value === 4) await other.close();
+  };
+  await run(start(slow, closer, other));
+  expect([await values(), await offsets()]).toEqual([numbers(0, 4), [4]]);
+});
+
+test('the signal of close ends a commit that gets no answer', async () => {
+  const { start, send, pass, lose } = await pipelineWorld();
+  const pipeline = start({ output: { deliveryTimeoutMs: 3_600_000 } });
+  lose('EndTransaction', 'request', Number.POSITIVE_INFINITY);
+  await send([0]);
+  await pass(1_000);
+  let isOver = false;
+  void Promise.all([pipeline.close({ signal: AbortSignal.abort() }), pipeline]).then(
+    () => (isOver = true),
+  );
+  await pass(5_000);
+  expect(isOver).toBe(true);
+});
+
+test.each([1, 2, 3, 4])(
+  'each record comes out once while members come and go, calls fail and brokers die (%i)',
+  async (seed) => {
+    const world = await pipelineWorld(4, { nodes: 3 });
+    const { start, send, pass, values, wire, sleep, cluster, env } = world;
+    for (const topic of ['in', 'out'])
+      for (const partition of numbers(0, 4))
+        await cluster.move(topic, partition, ...[2, 3, 1].map((id) => ((id + partition) % 3) + 1));
+    const chance = (percent) => (env.random.uint32() + seed) % 100 < percent;
+    wire.onProduce = () => (chance(3) ? 'drop after' : 'answer');
+    wire.aroundCall = async (method, call) => {
+      if (!method.includes('Transaction')) return await call();
+      if (chance(5)) await sleep(700 * seed);
+      const answer = await call();
+      if (chance(10)) throw failedCall();
+      return answer;
+    };
+    const join = () =>
+      start({ transactionTimeoutMs: 1_500, rebalanceTimeoutMs: 2_000 }, (record, out) =>
+        sleep(env.random.uint32() % 200).then(() => copy(record, out)),
+      );
+    const members = [join()];
+    for (const round of numbers(0, 24)) {
+      await send(numbers(50 * round, 50 * round + 50));
+      await pass(130 * seed);
+      if (members.length < 2 || chance(50)) members.push(join());
+      else members.shift().stop();
+      if (round % 8 === 3) await cluster.killNode(2 + (seed % 2));
+      if (round % 8 === 6) await cluster.startNode(2 + (seed % 2));
+      if (round % 5 === 0) wire.dropStreams(1 + (round % 3));
+    }
+    await pass(60_000);
+    const all = await values();
+    expect(sorted(all)).toEqual(numbers(0, 1_200));
+    for (const partition of numbers(0, 4)) {
+      const own = all.filter((value) => value % 4 === partition);
+      expect(own).toEqual(sorted(own));
+    }
+    expect(cluster.errors).toEqual([]);
+  },
+);

@@ -22,7 +22,7 @@ import { AccessControl } from './access/access-control.ts';
 import type { BrokerConfig } from './broker-config.ts';
 import { BrokerMeters } from './broker-meters.ts';
 import { Departures } from './departures.ts';
-import { askLogEnds, clusterEndOffsets, offsetRangeOf } from './end-offsets.ts';
+import { askLogEnds, clusterEndOffsets, offsetRangesOf } from './end-offsets.ts';
 import type { GroupConfig } from './groups/group-config.ts';
 import { GroupCoordinator } from './groups/group-coordinator.ts';
 import { GroupMeters } from './groups/group-meters.ts';
@@ -166,7 +166,7 @@ export function makeServices(
     image,
     endOffsets: (partitions) =>
       clusterEndOffsets(
-        { nodeId, image: image(), offsetRange: (each) => offsetRangeOf(replicas, each) },
+        { nodeId, image: image(), offsetRanges: (led) => offsetRangesOf(replicas, led) },
         connect,
         partitions,
       ),

@@ -1,18 +1,29 @@
+import { mapLimited } from '../env/serial-lane.ts';
 import { type MetadataImage, topicByName } from '../metadata/image.ts';
-import { type NodeId, partitionName, type TopicPartition } from '../model/ids.ts';
+import type { NodeId, TopicPartition } from '../model/ids.ts';
 import type { ReplicaManager } from '../replication/replica-manager.ts';
 import type { LogEndQuestion, ReplicaEnd } from '../replication/tail-checks.ts';
 import { call, type HandlerTable, type Method } from '../rpc/method.ts';
 import { protoTypes, reflectedCodec, reflectedRequestCodec } from '../rpc/protobuf/proto-codec.ts';
 import { type Channel, RpcError } from '../rpc/transport.ts';
+import { countRecords } from './count-records.ts';
+import { PARTITIONS_AT_A_TIME } from './offsets.ts';
 
 const messageType = protoTypes('varve/internal/v1/offsets.proto', 'varve.internal.v1');
 
+export interface EndQuestion extends TopicPartition {
+  /** Asks for the `countRecords` from this offset on. */
+  readonly countFrom?: number | undefined;
+}
+
+interface EndAnswer {
+  readonly offsets: readonly number[];
+  readonly startOffsets: readonly number[];
+  readonly recordCounts: readonly number[];
+}
+
 /** The call by which a broker asks a leader where its partitions end. */
-export const listEndOffsets: Method<
-  { readonly partitions: readonly TopicPartition[] },
-  { readonly offsets: readonly number[]; readonly startOffsets: readonly number[] }
-> = {
+export const listEndOffsets: Method<{ readonly partitions: readonly EndQuestion[] }, EndAnswer> = {
   path: '/varve.internal.v1.OffsetService/ListEndOffsets',
   request: reflectedRequestCodec(() => messageType('ListEndOffsetsRequest')),
   response: reflectedCodec(() => messageType('ListEndOffsetsResponse')),
@@ -35,16 +46,28 @@ const PARTITIONS_A_CALL = 1_000;
 export interface OffsetRange {
   readonly start: number;
   readonly end: number;
+  /** Missing without `countFrom`, and from an older leader. */
+  readonly recordCount?: number;
 }
 
 /** Undefined for a partition that this broker does not lead. */
-export function offsetRangeOf(
+export async function offsetRangesOf(
   replicas: ReplicaManager,
-  { topic, partition }: TopicPartition,
-): OffsetRange | undefined {
-  const replica = replicas.partition(topic, partition);
-  if (!replica?.isLed || !replica.knowsSafeRecords) return undefined;
-  return { start: replica.log.logStartOffset, end: replica.highWatermark };
+  questions: readonly EndQuestion[],
+): Promise<(OffsetRange | undefined)[]> {
+  const counts: (() => Promise<void>)[] = [];
+  const ranges = questions.map(({ topic, partition, countFrom }, at): OffsetRange | undefined => {
+    const replica = replicas.partition(topic, partition);
+    if (!replica?.isLed || !replica.knowsSafeRecords) return undefined;
+    const range = { start: replica.log.logStartOffset, end: replica.highWatermark };
+    if (countFrom !== undefined)
+      counts.push(async () => {
+        ranges[at] = { ...range, recordCount: await countRecords(replica, countFrom) };
+      });
+    return range;
+  });
+  await mapLimited(counts, PARTITIONS_AT_A_TIME, (count) => count());
+  return ranges;
 }
 
 /** Answers both calls for other brokers. `replicas` gives undefined until the node has made its broker. */
@@ -54,10 +77,12 @@ export function serveEndOffsets(
 ): void {
   table.onCall(listEndOffsets, async ({ partitions }) => {
     const own = replicas();
-    const ranges = partitions.map((each) => own && offsetRangeOf(own, each));
+    const ranges =
+      own === undefined ? partitions.map(() => undefined) : await offsetRangesOf(own, partitions);
     return {
       offsets: ranges.map((range) => range?.end ?? -1),
       startOffsets: ranges.map((range) => range?.start ?? -1),
+      recordCounts: ranges.map((range) => range?.recordCount ?? -1),
     };
   });
   table.onCall(listLogEnds, async ({ partitions }) => ({
@@ -70,38 +95,42 @@ export interface EndOffsetAsker {
   readonly nodeId: NodeId;
   readonly image: MetadataImage;
   /** Undefined for a partition that this broker does not lead. */
-  offsetRange(partition: TopicPartition): OffsetRange | undefined;
+  offsetRanges(questions: readonly EndQuestion[]): Promise<(OffsetRange | undefined)[]>;
 }
 
-/** The offsets of partitions anywhere in the cluster, by partition name. Leaves out those that no leader tells. */
+/** The offsets of partitions anywhere in the cluster, by question. Leaves out those that no leader tells. */
 export async function clusterEndOffsets(
   broker: EndOffsetAsker,
   connect: (nodeId: NodeId) => Channel | undefined,
-  partitions: Iterable<TopicPartition>,
-): Promise<ReadonlyMap<string, OffsetRange>> {
+  questions: Iterable<EndQuestion>,
+): Promise<ReadonlyMap<EndQuestion, OffsetRange>> {
   const byLeader = Map.groupBy(
-    partitions,
+    questions,
     ({ topic, partition }) =>
       topicByName(broker.image, topic)?.partitions[partition]?.leader ?? null,
   );
-  const ends = new Map<string, OffsetRange>();
+  const ends = new Map<EndQuestion, OffsetRange>();
   await Promise.all(
     [...byLeader].map(async ([leader, led]) => {
       if (leader === null) return;
       const ranges =
         leader === broker.nodeId
-          ? led.map((each) => broker.offsetRange(each))
-          : await ask(connect(leader), listEndOffsets, led, ({ offsets, startOffsets }) =>
-              offsets.map((end, at) => ({ start: startOffsets[at] ?? 0, end })),
-            );
-      for (const [at, partition] of led.entries()) {
+          ? await broker.offsetRanges(led)
+          : await ask(connect(leader), listEndOffsets, led, rangesOf);
+      for (const [at, question] of led.entries()) {
         const range = ranges[at];
-        if (range !== undefined && range.end >= 0) ends.set(partitionName(partition), range);
+        if (range !== undefined && range.end >= 0) ends.set(question, range);
       }
     }),
   );
   return ends;
 }
+
+const rangesOf = ({ offsets, startOffsets, recordCounts }: EndAnswer): OffsetRange[] =>
+  offsets.map((end, at) => {
+    const recordCount = recordCounts[at] ?? -1;
+    return { start: startOffsets[at] ?? 0, end, ...(recordCount >= 0 && { recordCount }) };
+  });
 
 /** Where the logs of another broker end; fewer after a failure. Closes the channel. */
 export const askLogEnds = (

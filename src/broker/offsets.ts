@@ -5,6 +5,7 @@ import { Errors, type ProtocolError } from '../model/errors.ts';
 import { type LeaderEpoch, NO_LEADER_EPOCH, offset, type TopicPartition } from '../model/ids.ts';
 import { type Isolation, type Partition, UNCONFIRMED } from '../replication/partition.ts';
 import type { PartitionClaim, PartitionLookup } from '../replication/partition-lookup.ts';
+import { countRecords } from './count-records.ts';
 
 /**
  * One request works on this many partitions at a time, as each one reads from the disk or syncs it.
@@ -35,6 +36,8 @@ export interface OffsetResult {
   readonly compactedTo?: number;
   /** Set if the end lies before it, at a transaction that has no marker yet. */
   readonly highWatermark?: number;
+  /** Only with `latest` and `countFrom`. */
+  readonly recordCount?: number;
 }
 
 /** Where a leader epoch ends in a log. */
@@ -55,6 +58,8 @@ export interface KnownPartition {
   readonly leaderEpoch?: number;
   /** With `read_committed`, the partition ends at its last stable offset. */
   readonly isolation?: Isolation;
+  /** With `latest`, asks for the `countRecords` from this offset on. */
+  readonly countFrom?: number | undefined;
 }
 
 const claim = (
@@ -113,7 +118,18 @@ export async function listOffset(
     // Kafka, too, answers with the leader's current epoch, not with that of a record.
     const { leaderEpoch } = found.partition;
     const { highWatermark } = offsets;
-    return { ...success, offset: end, leaderEpoch, ...(end < highWatermark && { highWatermark }) };
+    const latest = {
+      ...success,
+      offset: end,
+      leaderEpoch,
+      ...(end < highWatermark && { highWatermark }),
+    };
+    const { countFrom } = known;
+    if (countFrom === undefined) return latest;
+    return await unlessOver(found.partition, async () => ({
+      ...latest,
+      recordCount: await countRecords(found.partition, countFrom),
+    }));
   }
   const time = spec === 'max-timestamp' ? 'largest' : spec.timestampMs;
   return await unlessOver(found.partition, async () => {

@@ -31,6 +31,7 @@ export type {
 } from './admin/admin.ts';
 export type {
   CallOptions,
+  OffsetQuery,
   OffsetSpec,
   Outcome,
   PartitionOffset,

@@ -128,9 +128,9 @@ export const adminCalls = (facts: ServerFacts): UnaryCall[] =>
 
     listOffsets: async ({ partitions, confirmed, readCommitted }, broker) => ({
       partitions: await mapLimited(partitions, PARTITIONS_AT_A_TIME, async (query) => {
-        const { topic, partition, topicId } = query;
+        const { topic, partition, topicId, countFrom } = query;
         const isolation = readCommitted ? 'read_committed' : 'read_uncommitted';
-        const known = { topicId: Buffer.from(topicId, 'base64url'), isolation } as const;
+        const known = { topicId: Buffer.from(topicId, 'base64url'), isolation, countFrom } as const;
         const spec = query.latest && confirmed ? 'confirmed-latest' : offsetSpec(query);
         const result = await broker.listOffset(topic, partition, spec, known);
         return {
@@ -143,6 +143,7 @@ export const adminCalls = (facts: ServerFacts): UnaryCall[] =>
           tombstonesFrom: result.tombstonesFrom ?? 0,
           compactedTo: result.compactedTo ?? 0,
           highWatermark: result.highWatermark,
+          recordCount: result.recordCount,
         };
       }),
     }),

@@ -174,6 +174,12 @@ export class Log {
     this.#state.transactionsFrom = epoch;
   }
 
+  /** False if no transactional producer is known. One that had expired before the log was opened is not. */
+  get hasTransactions(): boolean {
+    const { isUsed, aborts } = this.#state.transactions;
+    return isUsed || aborts.size > 0;
+  }
+
   /** The oldest first. */
   get openTransactions(): Generator<OpenTransaction, undefined> {
     return this.#state.transactions.open(this.#state.plainBefore);

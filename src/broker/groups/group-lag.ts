@@ -2,9 +2,9 @@ import type { GroupState, PartitionOffset } from '../../group/group-state.ts';
 import { isCurrent } from '../../group/offset-rules.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
 import type { TopicPartition } from '../../model/ids.ts';
-import type { OffsetRange } from '../end-offsets.ts';
+import type { EndQuestion, OffsetRange } from '../end-offsets.ts';
 
-/** How many records of a partition follow the offset that a group has committed. */
+/** How many committed records of a partition follow the offset that a group has committed. */
 export interface GroupLag extends TopicPartition {
   readonly groupId: string;
   readonly lag: number;
@@ -12,8 +12,8 @@ export interface GroupLag extends TopicPartition {
 
 export interface GroupLagParts {
   image(): MetadataImage;
-  /** By partition name. One is missing if its leader does not answer. */
-  endOffsets(partitions: Iterable<TopicPartition>): Promise<ReadonlyMap<string, OffsetRange>>;
+  /** One is missing if its leader does not answer. */
+  endOffsets(questions: Iterable<EndQuestion>): Promise<ReadonlyMap<EndQuestion, OffsetRange>>;
   /** Lets other work run. */
   nextTurn(): Promise<void>;
 }
@@ -21,7 +21,7 @@ export interface GroupLagParts {
 /** This many offsets take a few milliseconds. */
 const OFFSETS_PER_TURN = 5_000;
 
-/** The `limit` largest lags of all groups in these shards, the largest first. */
+/** The `limit` largest lags of all groups in these shards, the largest first. They are chosen by offsets, and only they are counted. */
 export async function largestLags(
   shards: readonly GroupState[],
   limit: number,
@@ -30,22 +30,33 @@ export async function largestLags(
   const read = new Map<string, TopicPartition>();
   await visitOffsets(shards, parts, (_, name, { partition }) => read.set(name, partition));
   const ends = await parts.endOffsets(read.values());
-  let largest: GroupLag[] = [];
+  let largest: (GroupLag & EndQuestion)[] = [];
   let threshold = -1;
   const keepLargest = (): void => {
     largest = largest.sort((a, b) => b.lag - a.lag).slice(0, limit);
     threshold = largest[limit - 1]?.lag ?? -1;
   };
   await visitOffsets(shards, parts, (groupId, name, committed) => {
-    const range = ends.get(name);
+    const range = ends.get(read.get(name)!);
     if (range === undefined) return;
     const lag = Math.max(0, range.end - Math.max(range.start, committed.offset));
     if (lag <= threshold || !isCurrent(parts.image(), committed)) return;
-    largest.push({ groupId, ...committed.partition, lag });
+    largest.push({ groupId, ...committed.partition, lag, countFrom: committed.offset });
     if (largest.length >= 2 * limit) keepLargest();
   });
   keepLargest();
-  return largest;
+  const questions = largest.map(({ topic, partition, countFrom }) => ({
+    topic,
+    partition,
+    countFrom,
+  }));
+  const counts = await parts.endOffsets(questions.filter((_, at) => largest[at]!.lag > 0));
+  return largest
+    .map(({ countFrom: _, ...each }, at) => ({
+      ...each,
+      lag: counts.get(questions[at]!)?.recordCount ?? each.lag,
+    }))
+    .sort((a, b) => b.lag - a.lag);
 }
 
 async function visitOffsets(

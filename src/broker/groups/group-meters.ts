@@ -11,7 +11,7 @@ export class GroupMeters {
   constructor(metrics: Metrics) {
     this.#lag = metrics.gauge(
       'varve_group_lag',
-      'Records after the committed offset, for the groups that this broker coordinates. Only the largest `group.lag.max.series` are shown.',
+      'Records after the committed offset, without markers and records of aborted or open transactions, for the groups that this broker coordinates. Only the largest `group.lag.max.series` are shown.',
       ['group', 'topic', 'partition'],
     );
     this.#commitSeconds = metrics

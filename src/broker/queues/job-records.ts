@@ -15,6 +15,7 @@ const READ_BYTES = 64 * 1024;
 /** A read of scattered jobs ends after this much of their records, or of the log. */
 const MAX_FOUND_BYTES = 1024 * 1024;
 const MAX_SCANNED_BYTES = 4 * 1024 * 1024;
+const MAX_TIMESTAMP_READS = 16;
 
 /** A job with its record. */
 export interface Offer extends SentRecord {
@@ -103,9 +104,15 @@ export class JobRecords {
     throw new ApiError(Errors.OFFSET_NOT_AVAILABLE, `offset ${from} is not committed`);
   }
 
-  /** That of the first record from an offset on, if one batch has it. */
+  /** That of the first record from an offset on, unless very many markers and aborted batches come before it. */
   async timestampAt(from: number): Promise<number | undefined> {
-    return (await this.walk(from, 1)).seek(from)?.timestamp;
+    for (let at = from, reads = 0; reads < MAX_TIMESTAMP_READS; reads++) {
+      const walk = await this.walk(at, reads === 0 ? 1 : READ_BYTES);
+      const cursor = walk.seek(at);
+      if (cursor !== undefined || walk.nextOffset <= at) return cursor?.timestamp;
+      at = walk.nextOffset;
+    }
+    return undefined;
   }
 
   /** The record at which the cursor stands, as views of its batch unless `take` copies them. */

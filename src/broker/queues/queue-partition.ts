@@ -9,6 +9,7 @@ import type { Partition } from '../../replication/partition.ts';
 import { MAX_HEADERS } from '../../rpc/api/plain-record-codec.ts';
 import { type Acknowledgement, AcknowledgeType } from '../../rpc/api/queue-service.ts';
 import type { QueuePartition as Description } from '../../rpc/generated/varve/v1/admin.ts';
+import { countRecords } from '../count-records.ts';
 import { JobReader } from './job-reader.ts';
 import { JobRecords, type Offer } from './job-records.ts';
 import type { PartitionOwner, QueueParts } from './queue-parts.ts';
@@ -79,13 +80,11 @@ export class QueuePartition {
   async describe(): Promise<Description> {
     const oldestMs = await this.#oldestMs();
     const { size, dyingCount, failedCount, blockedCount, nextOffset } = this.#jobs;
-    const end = this.#partition.readableEnd('read_committed');
-    const unread = Math.max(0, end - Math.max(nextOffset, this.#partition.log.logStartOffset));
     const retrying = failedCount - this.#runningAgain;
     const { save, copy } = this.#retriers;
-    return {
+    const described = {
       ...this.#partition.topicPartition,
-      waiting: unread + blockedCount + size - dyingCount - retrying - this.#running,
+      waiting: blockedCount + size - dyingCount - retrying - this.#running,
       blocked: blockedCount,
       running: this.#running,
       retrying,
@@ -95,6 +94,9 @@ export class QueuePartition {
       holdsRetention: oldestMs !== undefined && this.#exceedsRetention(oldestMs),
       obstacle: save.obstacle || copy.obstacle || this.#reader.obstacle,
     };
+    // Last, so that all numbers are of one moment.
+    const unread = await countRecords(this.#partition, nextOffset);
+    return { ...described, waiting: described.waiting + unread };
   }
 
   /** The next job that is at hand. Give it back with `acknowledge`, `release` or `lose`. */

@@ -28,6 +28,12 @@ export interface TopicDescription {
 /** The offset to look up, given like a consumer's start position. */
 export type OffsetSpec = 'earliest' | 'latest' | { readonly timestampMs: number };
 
+export interface OffsetQuery extends TopicPartition {
+  readonly at: OffsetSpec;
+  /** With `latest`: also count the committed records from this offset on. */
+  readonly countFrom?: number | undefined;
+}
+
 export interface PartitionOffset extends TopicPartition {
   /** -1 if no record has the time asked for, or a later one. */
   readonly offset: number;
@@ -41,6 +47,11 @@ export interface PartitionOffset extends TopicPartition {
   readonly tombstonesFrom: number;
   /** With `earliest`: compaction has left one record for each key before this offset. 0 likewise. */
   readonly compactedTo: number;
+  /**
+   * With `countFrom`: the records up to the last stable offset, without markers and aborted records. In a partition
+   * with transactions it is an estimate beyond the first 128 KiB. Missing if the broker is too old.
+   */
+  readonly recordCount?: number | undefined;
 }
 
 /** The topic queries of `Admin` that `GroupAdmin` uses. */
@@ -50,7 +61,7 @@ export interface TopicQueries {
     options: CallOptions,
   ): Promise<Outcome<TopicDescription>[]>;
   listOffsets(
-    partitions: readonly (TopicPartition & { readonly at: OffsetSpec })[],
+    partitions: readonly OffsetQuery[],
     options: CallOptions,
   ): Promise<Outcome<PartitionOffset>[]>;
 }

@@ -25,6 +25,7 @@ import { onlyKnown, topicName, type UnknownOptions, wholeNumber } from '../optio
 import { AccessAdmin } from './access-admin.ts';
 import type {
   CallOptions,
+  OffsetQuery,
   OffsetSpec,
   Outcome,
   PartitionOffset,
@@ -401,18 +402,21 @@ export class Admin extends AccessAdmin {
    * With `read_committed` it lies before the first transaction that stays open for half a second more.
    */
   async listOffsets(
-    partitions: readonly (TopicPartition & { readonly at: OffsetSpec })[],
+    partitions: readonly OffsetQuery[],
     options: CallOptions & {
       readonly isolation?: 'read_uncommitted' | 'read_committed';
       readonly confirmed?: boolean;
     } = {},
   ): Promise<Outcome<PartitionOffset>[]> {
     this.#check('listOffsets', options, 'isolation', 'confirmed');
-    const asked = partitions.map(({ topic, partition, at }) => ({
+    const asked = partitions.map(({ topic, partition, at, countFrom }) => ({
       topic: topicName(topic),
       partition,
       topicId: '',
       ...offsetSpec(at),
+      ...(countFrom !== undefined && {
+        countFrom: wholeNumber('`countFrom`', countFrom, { min: 0 }),
+      }),
     }));
     const readCommitted = options.isolation === 'read_committed';
     const { timeoutMs = this.#timeoutMs, signal, confirmed } = options;

@@ -13,7 +13,14 @@ import { partsOf } from '../cluster/leader-calls.ts';
 import { chosenOf, startPosition, type TopicChoice } from '../consumer/consumer-options.ts';
 import { errorOfMessage, VarveError } from '../errors.ts';
 import { text } from '../options.ts';
-import type { CallOptions, Outcome, TopicQueries, ValidateOption } from './admin-calls.ts';
+import type {
+  CallOptions,
+  OffsetQuery,
+  Outcome,
+  PartitionOffset,
+  TopicQueries,
+  ValidateOption,
+} from './admin-calls.ts';
 import { offsetsOf, type Position, placesOf } from './positions.ts';
 
 /** A consumer group in a list. */
@@ -52,7 +59,7 @@ export interface GroupPartition extends TopicPartition {
   readonly offset: number;
   /** The end offset of the partition; -1 if its leader does not answer. */
   readonly endOffset: number;
-  /** Records that the log still has from `offset` to `endOffset`; -1 if unknown. */
+  /** Committed records that the log still has from `offset` on; -1 if unknown. */
   readonly lag: number;
   /** Text that was stored with the offset. */
   readonly metadata: string;
@@ -117,18 +124,25 @@ export class GroupAdmin {
     const places = [...new Map(all.map((each) => [partitionName(each), each])).values()].sort(
       (a, b) => (a.topic === b.topic ? a.partition - b.partition : a.topic < b.topic ? -1 : 1),
     );
+    const earliest = places.map(
+      ({ topic, partition }): OffsetQuery => ({ topic, partition, at: 'earliest' }),
+    );
+    const latest = earliest.map((each): OffsetQuery => {
+      const { offset = -1 } = committed.get(partitionName(each)) ?? {};
+      return { ...each, at: 'latest', ...(offset >= 0 && { countFrom: offset }) };
+    });
     const [starts, ends] = await Promise.all([
-      this.#offsetsAt('earliest', places, options),
-      this.#offsetsAt('latest', places, options),
+      this.#offsetsAt(earliest, options),
+      this.#offsetsAt(latest, options),
     ]);
     const partitions = places.map(({ topic, partition }, at): GroupPartition => {
       const name = partitionName({ topic, partition });
       const { offset = -1, metadata = '', committedMs = -1 } = committed.get(name) ?? {};
-      const endOffset = ends[at]!;
+      const endOffset = ends[at]?.offset ?? -1;
       const memberId = readers.get(name) ?? '';
       return {
         ...{ topic, partition, offset, endOffset, metadata, committedMs, memberId },
-        lag: lagOf(offset, starts[at]!, endOffset),
+        lag: ends[at]?.recordCount ?? lagOf(offset, starts[at]?.offset ?? -1, endOffset),
       };
     });
     return { groupId, state, type, members, partitions };
@@ -209,22 +223,21 @@ export class GroupAdmin {
     }
   }
 
-  /** -1 for partitions whose leaders do not answer soon, so that they do not delay the rest. */
+  /** Nothing for partitions whose leaders do not answer soon, so that they do not delay the rest. */
   async #offsetsAt(
-    at: 'earliest' | 'latest',
-    places: readonly TopicPartition[],
+    queries: readonly OffsetQuery[],
     options: CallOptions,
-  ): Promise<number[]> {
+  ): Promise<(PartitionOffset | undefined)[]> {
     const { timeoutMs = this.#timeoutMs } = options;
     try {
-      const ends = await this.#topics.listOffsets(
-        places.map(({ topic, partition }) => ({ topic, partition, at })),
-        { ...options, timeoutMs: Math.min(timeoutMs, ATTEMPT_TIMEOUT_MS) },
-      );
-      return ends.map(({ offset, error }) => (error === undefined ? offset : -1));
+      const ends = await this.#topics.listOffsets(queries, {
+        ...options,
+        timeoutMs: Math.min(timeoutMs, ATTEMPT_TIMEOUT_MS),
+      });
+      return ends.map((each) => (each.error === undefined ? each : undefined));
     } catch (error) {
       if (!VarveError.is(error)) throw error;
-      return places.map(() => -1);
+      return [];
     }
   }
 
@@ -248,6 +261,7 @@ export class GroupAdmin {
   }
 }
 
+/** For a partition whose leader has not counted. */
 function lagOf(offset: number, startOffset: number, endOffset: number): number {
   // An empty partition has no lag.
   if (endOffset >= 0 && endOffset === startOffset) return 0;

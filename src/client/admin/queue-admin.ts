@@ -15,7 +15,7 @@ import { argumentError, VarveError } from '../errors.ts';
 import { onlyKnown, text, wholeNumber } from '../options.ts';
 import { unknownQueue } from '../queue/leader-streams.ts';
 import { type RedriveClient, redrive } from '../queue/redrive.ts';
-import type { CallOptions, TopicQueries, ValidateOption } from './admin-calls.ts';
+import type { CallOptions, OffsetQuery, TopicQueries, ValidateOption } from './admin-calls.ts';
 import { offsetsOf, type Position, placesOf } from './positions.ts';
 import { type QueueSettings, type QueueSpec, requestOf, settingsOf } from './queue-spec.ts';
 
@@ -232,16 +232,20 @@ export class QueueAdmin {
     partitions: readonly TopicPartition[],
     options: CallOptions,
   ): Promise<number> {
-    const sumAt = async (at: 'earliest' | 'latest'): Promise<number> => {
-      const asked = partitions.map((each) => ({ ...each, at }));
+    const ask = async (query: Omit<OffsetQuery, keyof TopicPartition>) => {
+      const asked = partitions.map((each) => ({ ...each, ...query }));
       const limits = { ...options, timeoutMs: DESCRIBE_PATIENCE_MS };
       const ends = await this.#client.admin().listOffsets(asked, limits);
       const failed = ends.find(({ error }) => error !== undefined);
       if (failed !== undefined) throw failed.error;
-      return ends.reduce((sum, { offset }) => sum + offset, 0);
+      return ends;
     };
-    const start = await sumAt('earliest');
-    return (await sumAt('latest')) - start;
+    const starts = await ask({ at: 'earliest' });
+    const ends = await ask({ at: 'latest', countFrom: 0 });
+    return ends.reduce(
+      (sum, { offset, recordCount }, at) => sum + (recordCount ?? offset - starts[at]!.offset),
+      0,
+    );
   }
 
   /** None if the broker does not answer. */

@@ -65,8 +65,8 @@ export const shareSettings: {
   }),
   isolation: setting.oneOf({
     key: 'share.isolation.level',
-    ...{ default: 'read_uncommitted', values: ['read_committed', 'read_uncommitted'] },
-    doc: 'No effect: there are no transactions.',
+    ...{ default: 'read_committed', values: ['read_committed', 'read_uncommitted'] },
+    doc: 'No effect: members get only committed records, also with `read_uncommitted`.',
   }),
   maxLocks: setting.int({
     key: 'share.partition.max.record.locks',

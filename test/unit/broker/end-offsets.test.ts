@@ -23,6 +23,7 @@ test('more partitions than fit into a request are asked for in parts', async () 
     return listEndOffsets.response.encode({
       offsets: partitions.map((each) => each.partition),
       startOffsets: [],
+      recordCounts: [],
     });
   });
   expect([...ends.values()]).toEqual(

@@ -22,6 +22,8 @@ export interface OpenTransaction {
  */
 export class TransactionIndex {
   aborts: AbortList = new AbortList();
+  /** Whether a transactional batch was applied, or a restored producer had written one. */
+  isUsed = false;
   /** In the order of their first offsets. */
   readonly #open = new Map<ProducerId, OpenTransaction>();
   /** Transactions whose marker may not be below the high watermark yet, in the order of their markers. */
@@ -29,6 +31,7 @@ export class TransactionIndex {
 
   /** Takes in a transactional batch. Throws `CorruptError` for a bad marker. */
   apply(batch: BatchView, nowMs: number): void {
+    this.isUsed = true;
     const { producerId, producerEpoch, baseOffset, lastOffset } = batch;
     const open = this.#open.get(producerId);
     if (!batch.isControl) {
@@ -47,6 +50,7 @@ export class TransactionIndex {
   /** Takes the open transactions from the producers of a snapshot. */
   restore(states: readonly ProducerState[]): void {
     const open = states.filter((state) => state.currentTxnFirstOffset >= 0);
+    this.isUsed ||= open.length > 0 || states.some((state) => state.coordinatorEpoch >= 0);
     for (const state of open.sort((a, b) => a.currentTxnFirstOffset - b.currentTxnFirstOffset)) {
       const firstOffset = state.currentTxnFirstOffset as Offset;
       this.#open.set(state.id, {

@@ -29,7 +29,7 @@ async function measuredCluster(settings = {}) {
     const series = /^varve_group_lag{group="(.+)",topic="t",partition="(\d)"} (\d+)$/gm;
     return [...text.matchAll(series)].map(([, group, at, lag]) => `${group}${at}=${lag}`).sort();
   };
-  return { cluster, admin, commit, lags };
+  return { cluster, client, admin, commit, lags };
 }
 
 test('the coordinator reports the lag in partitions of all brokers, until the group is gone', async () => {
@@ -65,4 +65,17 @@ test('records that are deleted do not count', async () => {
   }));
   await cluster.run(admin.deleteRecords(cuts));
   expect(await lags()).toEqual(['g0=6', 'g1=5', 'g2=4']);
+});
+
+test('markers do not count, in the metric or for the admin', async () => {
+  const { cluster, client, admin, commit, lags } = await measuredCluster();
+  const producer = client.producer({ transactionalId: 'billing' });
+  const records = [0, 1, 2].map((partition) => ({ topic: 't', partition, value: 'v' }));
+  for (let n = 0; n < 3; n++)
+    await cluster.run(producer.transaction((tx) => tx.sendBatch(records)));
+  await cluster.pass(100);
+  await commit('g', 15, 10, 9);
+  expect(await lags()).toEqual(['g0=0', 'g1=3', 'g2=4']);
+  const { partitions } = await cluster.run(admin.describeGroup('g'));
+  expect(partitions.map(({ lag }) => lag)).toEqual([0, 3, 4]);
 });

@@ -3,6 +3,7 @@ import { idText } from '../../../../src/kafka/topics.ts';
 import { RecordCursor } from '../../../../src/records/record-cursor.ts';
 import { splitBatches } from '../../../../src/records/validate-batch.ts';
 import { answerOf, apiNamed, requestFrame } from '../../../support/kafka-requests.ts';
+import { TransactionWorld } from '../transactions/transaction-world.ts';
 import {
   ACCEPT,
   acquiredIn,
@@ -311,3 +312,18 @@ test('redriven jobs reach the members that subscribe to their topic, and the que
   expect(await m.fetch()).toEqual(['0:again#1']);
   expect(await m.acknowledge([range(0, 0, ACCEPT)])).toBe('NONE');
 });
+
+test.each(['read_committed', 'read_uncommitted'])(
+  'members get only committed records with %s',
+  async (level) => {
+    const { member, world } = await shareWorld({ ...EARLIEST, 'share.isolation.level': level });
+    const producer = await new TransactionWorld(world).producer();
+    const first = await member('first');
+    await world.run(producer.send('aborted', 0, 't'));
+    await producer.finish(false);
+    await world.run(producer.send('kept', 0, 't'));
+    expect(await first.fetch()).toEqual([]);
+    await producer.finish(true);
+    expect(await first.fetch()).toEqual(['2:kept#1']);
+  },
+);

@@ -24,7 +24,7 @@ export function transactionalBatch(
 export class TransactionWorld {
   readonly world: BrokerWorld;
 
-  private constructor(world: BrokerWorld) {
+  constructor(world: BrokerWorld) {
     this.world = world;
   }
 

@@ -259,6 +259,7 @@ export interface OffsetQuery {
   readonly latest?: boolean | undefined;
   readonly timestampMs?: number | undefined;
   readonly topicId: string;
+  readonly countFrom?: number | undefined;
 }
 
 export interface ListOffsetsResponse {
@@ -275,6 +276,7 @@ export interface OffsetAnswer {
   readonly tombstonesFrom: number;
   readonly compactedTo: number;
   readonly highWatermark?: number | undefined;
+  readonly recordCount?: number | undefined;
 }
 
 export interface DeleteRecordsRequest {

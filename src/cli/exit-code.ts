@@ -18,7 +18,7 @@ export const exitCodeHelp: readonly (readonly [code: string, meaning: string])[]
   ['0', 'done; for start: stopped by a signal'],
   ['1', 'failed'],
   ['2', 'wrong usage'],
-  ['3', 'no such topic, key, group, queue, user or node'],
+  ['3', 'no such topic, key, group, queue, transactional id, user or node'],
   ['4', 'the broker refuses it; also a version conflict'],
   ['5', 'not done in time'],
   ['6', 'exists already'],

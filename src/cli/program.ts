@@ -45,6 +45,7 @@ import {
 import { addBroker, addPartition } from './placement-commands.ts';
 import { addQueue } from './queue-commands.ts';
 import { START_POSITION_FORMS } from './start-position.ts';
+import { addTransaction } from './transaction-commands.ts';
 
 /**
  * Defines the commands, arguments and options, for the help and the completion too. Each command's
@@ -87,6 +88,7 @@ const commands: ReadonlyMap<string, (program: Command, context: CommandContext) 
   ['table', addTable],
   ['group', addConsumerGroup],
   ['queue', addQueue],
+  ['transaction', addTransaction],
   ['user', addUser],
   ['acl', addAcl],
   ['quota', addQuota],

@@ -79,3 +79,15 @@ export function formatBar(done: number, total: number): string {
 }
 
 const BAR_WIDTH = 30;
+
+/** A rough duration in one word: `45s`, `12m`, `3h`. */
+export function formatAge(ms: number): string {
+  const [unit, factor] = AGE_UNITS.find(([, each]) => ms >= 2 * each) ?? ['s', 1000];
+  return `${Math.floor(ms / factor)}${unit}`;
+}
+
+const AGE_UNITS = [
+  ['d', 86_400_000],
+  ['h', 3_600_000],
+  ['m', 60_000],
+] as const;

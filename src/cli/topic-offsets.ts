@@ -1,5 +1,5 @@
-import type { Admin, CallOptions, VarveError } from '../client/main.ts';
-import type { TopicPartition } from '../model/ids.ts';
+import { type Admin, type CallOptions, VarveError } from '../client/main.ts';
+import { partitionName, type TopicPartition } from '../model/ids.ts';
 
 /** Long enough for an election. */
 export const LEADERS_TIMEOUT_MS = 5_000;
@@ -37,4 +37,25 @@ export async function offsetsOf(
     const next = first.error === undefined ? latest.next().value! : first;
     return { topic, partition, earliest: first.offset, latest: next.offset, error: next.error };
   });
+}
+
+/**
+ * The last stable offsets that open transactions hold back, by partition name. Leaves out those of leaders that do not
+ * answer soon, or know no transactions.
+ */
+export async function heldStableOffsets(
+  admin: Admin,
+  signal: AbortSignal,
+): Promise<ReadonlyMap<string, number>> {
+  const held = new Map<string, number>();
+  try {
+    const open = await admin.listOpenTransactions({ signal, timeoutMs: 1_000 });
+    for (const each of open.transactions) {
+      const name = partitionName(each);
+      held.set(name, Math.min(each.firstOffset, held.get(name) ?? each.firstOffset));
+    }
+  } catch (error) {
+    if (signal.aborted || !VarveError.is(error)) throw error;
+  }
+  return held;
 }

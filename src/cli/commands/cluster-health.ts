@@ -1,3 +1,8 @@
+import {
+  type OldestTransaction,
+  oldestOf,
+  surveyTransactions,
+} from '../../client/admin/transaction-survey.ts';
 import { type Admin, type QueueDescription, VarveError } from '../../client/main.ts';
 import { type Ailment, ailments, problemsOf } from '../../metadata/partition-health.ts';
 import { QUEUE_STATE_TOPIC, redriveTopicOf } from '../../metadata/queues.ts';
@@ -9,6 +14,7 @@ import { errorText } from '../error-text.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { successes } from '../outcomes.ts';
 import { printable } from '../printable.ts';
+import { formatAge } from '../progress.ts';
 import { describesAll } from '../visible.ts';
 
 const HIDDEN = `you would see only some partitions, which says nothing about the cluster; to see all, run: varve acl grant NAME --operation Describe --topic '*' --group '*'`;
@@ -19,7 +25,7 @@ export interface ClusterHealthOptions extends ConnectionOptions {
 
 /**
  * `varve cluster health`: lists unhealthy partitions. Fails if there are any, or no controller.
- * A queue with an obstacle is only a warning: rolling updates wait for this command, and a full queue must not stop them.
+ * A queue with an obstacle or an overdue transaction is only a warning: rolling updates wait for this command, and neither must stop them.
  */
 export async function checkHealth(
   options: ClusterHealthOptions,
@@ -50,6 +56,7 @@ export async function checkHealth(
           `warning: queue ${name} holds back the retention of ${heldTopics.join(', ')}; start workers, or reset or delete the queue\n`,
         );
     }
+    const oldestTransaction = isHealthy ? await checkTransactions(admin, context) : null;
     const count = (ailment: Ailment): number =>
       ailing.filter(({ problems }) => problems.includes(ailment)).length;
     if (options.json) {
@@ -60,9 +67,12 @@ export async function checkHealth(
         underReplicatedCount: count('under-replicated'),
         partitions: ailing,
         queues,
+        oldestTransaction,
       });
     } else if (isHealthy) {
       await output.write(`all is well with ${all.length} partitions\n`);
+      if (oldestTransaction?.isOverdue === false)
+        await output.write(`the oldest open transaction is ${nameOf(oldestTransaction)}\n`);
     } else if (ailing.length > 0) {
       await output.write(formatColumns(HEAD, ailing.map(row)));
     }
@@ -73,6 +83,35 @@ export async function checkHealth(
     throw new CommandError(ExitCode.failure, detail);
   });
 }
+
+/** Returns the oldest open transaction, and warns if it is overdue. */
+async function checkTransactions(
+  admin: Admin,
+  { env, errors, signal }: CommandContext,
+): Promise<OldestTransaction | null> {
+  const missed = (error: VarveError): void => {
+    // Older brokers know no transactions.
+    if (error.code !== 'UNSUPPORTED_VERSION')
+      errors.tell(`warning: not all transactions were checked: ${errorText(error)}\n`);
+  };
+  try {
+    const survey = await surveyTransactions(admin, env.clock.wallMs(), { signal });
+    survey.errors.forEach(missed);
+    const oldest = oldestOf(survey);
+    if (oldest?.isOverdue)
+      errors.tell(
+        `warning: an overdue transaction holds readers back: ${nameOf(oldest)}; see varve transaction list\n`,
+      );
+    return oldest;
+  } catch (error) {
+    if (signal.aborted || !VarveError.is(error)) throw error;
+    missed(error);
+    return null;
+  }
+}
+
+const nameOf = ({ transactionalId, partition, ageMs }: OldestTransaction): string =>
+  `${printable(transactionalId ?? 'one without a known id')}${partition === null ? '' : ` in ${partition}`}, open for ${formatAge(ageMs)}`;
 
 const isOfQueues = (topic: string): boolean =>
   topic === QUEUE_STATE_TOPIC || topic.startsWith(redriveTopicOf(''));

@@ -5,6 +5,7 @@ import { type ConnectionOptions, withClient } from '../connection.ts';
 import { type CopyingReplica, copyingReplicas, isMoving } from '../copying-replicas.ts';
 import { successes, throwIfAnyFailed } from '../outcomes.ts';
 import { formatCount } from '../progress.ts';
+import { heldStableOffsets } from '../topic-offsets.ts';
 
 export interface PartitionDescribeOptions extends ConnectionOptions {
   readonly moving?: boolean;
@@ -27,16 +28,22 @@ export async function describePartitions(
     const shown = partitions.filter((each) => !options.moving || isMoving(each));
     const copying = await copyingReplicas(admin, shown, context);
     const copyingOf = (each: TopicPartition) => copying.get(partitionName(each)) ?? [];
+    const held = await heldStableOffsets(admin, signal);
+    const stableOf = (each: TopicPartition) => held.get(partitionName(each));
     if (options.json) {
-      await output.writeJson(shown.map((each) => ({ ...each, copying: copyingOf(each) })));
+      await output.writeJson(
+        shown.map((each) => ({ ...each, copying: copyingOf(each), stable: stableOf(each) })),
+      );
     } else {
+      const isHeld = shown.some((each) => stableOf(each) !== undefined);
       const rows = shown.map((each) => [
         ...[each.topic, each.partition, each.leaderId < 0 ? 'none' : each.leaderId],
         ...[each.replicaIds.join(','), each.isrIds.join(','), moveOf(each)],
         copyingOf(each).map(formatCopying).join('; '),
+        ...(isHeld ? [stableOf(each) ?? '-'] : []),
       ]);
       const head = ['TOPIC', 'PARTITION', 'LEADER', 'REPLICAS', 'IN-SYNC', 'MOVE', 'COPIED'];
-      await output.write(formatColumns(head, rows));
+      await output.write(formatColumns(isHeld ? [...head, 'STABLE'] : head, rows));
     }
     throwIfAnyFailed(described, errors);
   });

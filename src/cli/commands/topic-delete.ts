@@ -1,4 +1,4 @@
-import { GROUPS_TOPIC, SCHEDULED_TOPIC } from '../../metadata/image.ts';
+import { GROUPS_TOPIC, SCHEDULED_TOPIC, TRANSACTIONS_TOPIC } from '../../metadata/image.ts';
 import { QUEUE_STATE_TOPIC, redriveTopicOf } from '../../metadata/queues.ts';
 import type { CommandContext } from '../command-context.ts';
 import { type ConnectionOptions, withClient } from '../connection.ts';
@@ -37,6 +37,8 @@ function contentOf(topic: string): string | undefined {
   if (topic === GROUPS_TOPIC) return 'the offsets of all consumer groups';
   if (topic === QUEUE_STATE_TOPIC) return 'the marks by which all queues know their finished jobs';
   if (topic === SCHEDULED_TOPIC) return 'all scheduled records that still wait';
+  if (topic === TRANSACTIONS_TOPIC)
+    return 'all transactional ids, whose open transactions would hang';
   const prefix = redriveTopicOf('');
   if (!topic.startsWith(prefix)) return undefined;
   return `the only copies of the redriven jobs of queue ${topic.slice(prefix.length)}`;

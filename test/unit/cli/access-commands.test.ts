@@ -201,3 +201,20 @@ test('topic describe asks only for the settings that the user may see', async ()
   const { stdout, stderr } = await describe();
   expect([stdout, stderr]).toEqual([expect.stringContaining('retention.ms'), '']);
 });
+
+test('a prefix of transactional ids is granted, and shows only its transactions', async () => {
+  await admin('user create till --password-stdin', 'secret');
+  const till = asUser('till', 'secret');
+  expect((await till('transaction abort till-1')).stderr).toMatch(
+    /varve acl grant till .*--transactional-id till-1\n/,
+  );
+  await admin('acl grant till --transactional-id till-*');
+  await using client = await connect({ brokers: [broker.address], auth: broker.adminAuth });
+  const record = { topic: 'orders', value: 'v' };
+  for (const transactionalId of ['till-1', 'other'])
+    await client.producer({ transactionalId }).transaction((tx) => tx.send(record));
+  const { code, stdout } = await till('transaction list --all');
+  expect([code, stdout.includes('till-1'), stdout.includes('other')]).toEqual([0, true, false]);
+  expect((await till('transaction abort till-1')).code).toBe(0);
+  expect((await till('transaction abort other')).code).toBe(4);
+});

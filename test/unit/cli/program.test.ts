@@ -58,6 +58,7 @@ test('the commands are those of the documentation', () => {
     'queue reset',
     'queue redrive',
     'queue delete',
+    ...['transaction', 'transaction list', 'transaction describe', 'transaction abort'],
     ...['user', 'user create', 'user password', 'user list', 'user delete', 'user whoami'],
     ...['acl', 'acl grant', 'acl revoke', 'acl list', 'acl explain'],
     ...['quota', 'quota set', 'quota list'],

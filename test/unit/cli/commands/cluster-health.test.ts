@@ -19,6 +19,7 @@ test('a cluster that lacks nothing is told so', async () => {
     underReplicatedCount: 0,
     partitions: [],
     queues: [],
+    oldestTransaction: null,
   });
 });
 

@@ -1,0 +1,143 @@
+import {
+  hangingIn,
+  type StrayTransaction,
+  surveyTransactions,
+} from '../../client/admin/transaction-survey.ts';
+import type { Admin, CallOptions, TransactionListing } from '../../client/main.ts';
+import { partitionName } from '../../model/ids.ts';
+import { formatColumns } from '../columns.ts';
+import type { CommandContext } from '../command-context.ts';
+import { withClient } from '../connection.ts';
+import { CommandError, ExitCode } from '../exit-code.ts';
+import { throwIfAnyFailed } from '../outcomes.ts';
+import { printable } from '../printable.ts';
+import { formatAge } from '../progress.ts';
+import { type AdminOptions, withAdmin } from '../with-admin.ts';
+
+export interface TransactionListOptions extends AdminOptions {
+  readonly all?: boolean;
+}
+
+export interface TransactionAbortOptions extends AdminOptions {
+  readonly topic?: string;
+  readonly partition?: number;
+  readonly producerId?: number;
+}
+
+const HEAD = ['ID', 'STATE', 'AGE', 'TIME-OUT', 'PARTITIONS', 'PRODUCER', 'COORDINATOR'];
+const STRAY_HEAD = ['TOPIC', 'PARTITION', 'STATE', 'AGE', 'FIRST-OFFSET', 'PRODUCER'];
+
+/** `varve transaction list`: what the coordinators have open, and then what only partitions have. */
+export async function listTransactions(
+  options: TransactionListOptions,
+  context: CommandContext,
+): Promise<void> {
+  const { output, errors: told, signal, env } = context;
+  await withClient(context, options, async (client) => {
+    const admin = client.admin();
+    const survey = await surveyTransactions(admin, env.clock.wallMs(), { signal });
+    const { coordinated, stray, doubt, errors } = survey;
+    const shown = new Set(coordinated.map(({ transactionalId }) => transactionalId));
+    const all = options.all ? (await admin.listTransactions({ signal })).transactions : [];
+    const idle = all
+      .filter(({ transactionalId }) => !shown.has(transactionalId))
+      .map((each) => ({ ...each, ageMs: null, partitions: [], isOverdue: false }));
+    const transactions = [...coordinated, ...idle];
+    if (options.json) await output.writeJson({ transactions, stray });
+    else {
+      const rows = transactions.map((each) => [
+        each.transactionalId,
+        each.isOverdue ? `${each.state},overdue` : each.state,
+        each.ageMs === null ? '-' : formatAge(each.ageMs),
+        ...[formatAge(each.timeoutMs), each.partitions.length, each.producerId, each.coordinatorId],
+      ]);
+      await output.write(formatColumns(HEAD, rows) + formatStray(stray));
+    }
+    if (doubt !== '')
+      told.tell(`warning: it is not known whether transactions hang: ${printable(doubt)}\n`);
+    throwIfAnyFailed(
+      errors.map((error) => ({ error })),
+      told,
+    );
+  });
+}
+
+function formatStray(stray: readonly StrayTransaction[]): string {
+  if (stray.length === 0) return '';
+  const rows = stray.map((each) => [
+    ...[each.topic, each.partition, each.isHanging ? 'hanging' : 'unknown'],
+    ...[formatAge(each.ageMs), each.firstOffset, each.producerId],
+  ]);
+  const commands = stray
+    .filter(({ isHanging }) => isHanging)
+    .map(
+      ({ topic, partition, producerId }) =>
+        `  varve transaction abort --topic ${topic} --partition ${partition} --producer-id ${producerId}\n`,
+    );
+  const advice =
+    commands.length === 0
+      ? ''
+      : `\nNo coordinator will end these, so readers of committed records wait. To abort them:\n${commands.join('')}`;
+  return `\n${formatColumns(STRAY_HEAD, rows)}${advice}`;
+}
+
+export const describeTransaction = (
+  id: string,
+  options: AdminOptions,
+  context: CommandContext,
+): Promise<void> =>
+  withAdmin(context, options, async (admin, call) => {
+    const described = await admin.describeTransaction(id, call);
+    const { state, producerId, producerEpoch, timeoutMs, startedMs, coordinatorId } = described;
+    const open = described.partitions.length === 0 ? [] : await openOf(admin, described, call);
+    const offsets = new Map(open.map((each) => [partitionName(each), each.firstOffset]));
+    const partitions = described.partitions.map((each) => ({
+      ...each,
+      firstOffset: offsets.get(partitionName(each)) ?? null,
+    }));
+    const rows = partitions.map((each) => [each.topic, each.partition, each.firstOffset ?? '-']);
+    const text = [
+      `${printable(id)}: ${state}, producer ${producerId} in epoch ${producerEpoch}, time-out ${formatAge(timeoutMs)}, coordinator ${coordinatorId}\n`,
+      startedMs < 0 ? '' : `its last transaction began at ${new Date(startedMs).toISOString()}\n`,
+      rows.length === 0 ? '' : `\n${formatColumns(['TOPIC', 'PARTITION', 'FIRST-OFFSET'], rows)}`,
+    ];
+    return { json: { ...described, partitions }, text: text.join('') };
+  });
+
+async function openOf(admin: Admin, { producerId }: TransactionListing, call: CallOptions) {
+  const { transactions } = await admin.listOpenTransactions(call);
+  return transactions.filter((each) => each.producerId === producerId);
+}
+
+export async function abortTransaction(
+  id: string | undefined,
+  options: TransactionAbortOptions,
+  context: CommandContext,
+): Promise<void> {
+  const { topic, partition, producerId } = options;
+  if (id !== undefined && (topic ?? partition ?? producerId) === undefined)
+    return await withAdmin(context, options, (admin, call) => abortById(admin, id, call));
+  const isWhole = topic !== undefined && partition !== undefined && producerId !== undefined;
+  if (id !== undefined || !isWhole) {
+    const detail = 'give either a transactional id, or --topic, --partition and --producer-id';
+    throw new CommandError(ExitCode.usage, detail);
+  }
+  await withAdmin(context, options, async (admin, call) => {
+    const survey = await surveyTransactions(admin, context.env.clock.wallMs(), call);
+    const hanging = hangingIn(survey, { topic, partition, producerId });
+    await admin.abortHangingTransaction(hanging, call);
+    return {
+      json: { ...hanging, aborted: true },
+      text: `aborted the records of producer ${producerId} in ${partitionName(hanging)} from offset ${hanging.firstOffset} on; other partitions are unchanged\n`,
+    };
+  });
+}
+
+async function abortById(admin: Admin, transactionalId: string, call: CallOptions) {
+  const aborted = await admin.abortTransaction(transactionalId, call);
+  const json = { transactionalId, aborted };
+  const name = printable(transactionalId);
+  if (aborted) return { json, text: `aborted the transaction of ${name}\n` };
+  const { state } = await admin.describeTransaction(transactionalId, call);
+  return { json, text: `${name} had no transaction to abort; its state is ${state}\n` };
+}

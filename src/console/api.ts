@@ -7,6 +7,7 @@ import type {
 import type { ConfigEntry, QuorumDescription } from '../client/admin/admin.ts';
 import type { GroupDescription, GroupListing } from '../client/admin/group-admin.ts';
 import type { QueueDescription } from '../client/admin/queue-admin.ts';
+import type { OldestTransaction, TransactionSurvey } from '../client/admin/transaction-survey.ts';
 import type { Ailment } from '../metadata/partition-health.ts';
 import type { Acl, Operation, Resource } from '../model/acl.ts';
 import type { PartitionDescription } from '../rpc/generated/varve/v1/admin.ts';
@@ -39,6 +40,7 @@ export interface UserApi {
   group(input: { group: string }): GroupView;
   queues(input: Nothing): readonly QueueRow[];
   queue(input: { queue: string }): QueueDescription;
+  transactions(input: Nothing): TransactionsView;
   users(input: { part?: string | undefined }): Some<UserDescription>;
   acls(input: AclQuery): Some<Acl>;
   quotas(input: { part?: string | undefined }): Some<Quota>;
@@ -181,6 +183,11 @@ export interface QueueRow {
   readonly isHeldUp: boolean;
 }
 
+export interface TransactionsView extends Pick<TransactionSurvey, 'coordinated' | 'stray'> {
+  readonly oldest: OldestTransaction | null;
+  readonly warnings: readonly string[];
+}
+
 /** An offset for each partition, by its index. */
 export type Offsets = Readonly<Record<string, number>>;
 
@@ -247,6 +254,7 @@ export type TopicChange =
   | 'produce';
 export type GroupChange = 'resetOffsets' | 'deleteOffsets' | 'deleteGroup';
 export type QueueChange = 'redrive';
+export type TransactionChange = 'abortTransaction' | 'abortHangingTransaction';
 export type ClusterChange =
   | 'reassign'
   | 'electPreferred'
@@ -267,7 +275,13 @@ export type AccessChange =
   | 'grant'
   | 'revoke'
   | 'setQuota';
-export type ChangeName = TopicChange | GroupChange | QueueChange | ClusterChange | AccessChange;
+export type ChangeName =
+  | TopicChange
+  | GroupChange
+  | QueueChange
+  | TransactionChange
+  | ClusterChange
+  | AccessChange;
 
 /** What a change would do. */
 export interface Preview {

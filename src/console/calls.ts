@@ -28,7 +28,16 @@ import { queueChanges } from './queue-changes.ts';
 import { Refusal } from './refusal.ts';
 import type { Session } from './session.ts';
 import { topicChanges } from './topic-changes.ts';
-import { clusterView, groupsView, groupView, queuesView, topicsView, topicView } from './views.ts';
+import { transactionChanges } from './transaction-changes.ts';
+import {
+  clusterView,
+  groupsView,
+  groupView,
+  queuesView,
+  topicsView,
+  topicView,
+  transactionsView,
+} from './views.ts';
 
 export interface CallContext {
   readonly node: NodeView;
@@ -54,7 +63,7 @@ const has = (name: string | undefined, part: string): boolean =>
   name?.toLowerCase().includes(part.toLowerCase()) ?? false;
 
 export const changes: Readonly<Record<ChangeName, Change>> = {
-  ...{ ...topicChanges, ...groupChanges, ...queueChanges },
+  ...{ ...topicChanges, ...groupChanges, ...queueChanges, ...transactionChanges },
   ...{ ...clusterChanges, ...accessChanges },
 };
 const changeNames = Object.keys(changes) as ChangeName[];
@@ -78,6 +87,7 @@ export const calls: { readonly [Name in keyof UserApi]: Call<Output<Name>, CallC
   queue: call({ queue }, ({ queue }, { session }) =>
     session.adminFor('queue', queue).describeQueue(queue),
   ),
+  transactions: call({}, (_, { session }) => transactionsView(session)),
 
   topicSettings: call({ topic }, async ({ topic }, { session }) => {
     const admin = session.adminFor('topicSettings', topic);

@@ -1,4 +1,6 @@
 import type { Admin } from '../client/admin/admin.ts';
+import type { CallOptions } from '../client/admin/admin-calls.ts';
+import { surveyTransactions, type TransactionSurvey } from '../client/admin/transaction-survey.ts';
 import type { Client } from '../client/client.ts';
 import type { ClientEnv } from '../client/client-env.ts';
 import { delay } from '../env/abortable.ts';
@@ -83,6 +85,10 @@ export class Session {
 
   adminFor(...question: readonly string[]): Admin {
     return this.isRepeat(...question) ? this.polling : this.admin;
+  }
+
+  surveyTransactions(admin: Admin, options: CallOptions = {}): Promise<TransactionSurvey> {
+    return surveyTransactions(admin, this.#env.clock.wallMs(), options);
   }
 
   async close(): Promise<void> {

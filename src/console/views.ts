@@ -1,4 +1,6 @@
 import type { TopicDescription } from '../client/admin/admin-calls.ts';
+import { oldestOf } from '../client/admin/transaction-survey.ts';
+import { VarveError } from '../client/errors.ts';
 import { ailments, problemsOf } from '../metadata/partition-health.ts';
 import { partitionName } from '../model/ids.ts';
 import { formatAddress } from '../rpc/address.ts';
@@ -12,6 +14,7 @@ import type {
   QueueRow,
   TopicRow,
   TopicView,
+  TransactionsView,
   Usage,
 } from './api.ts';
 import { ALL_TOPICS } from './monitor.ts';
@@ -20,6 +23,7 @@ import { topicPages } from './topic-pages.ts';
 import { BRIEFLY, lagOf, measureLogs, totalOf, usageOf } from './usage.ts';
 
 const TROUBLED_MAX = 200;
+const TRANSACTIONS_MAX = 500;
 
 export async function clusterView({
   polling: admin,
@@ -122,6 +126,26 @@ export async function queuesView({
     ...{ name, topics, waiting: null, running: null, retrying: null, dead: null, isHeldUp: false },
     ...monitor.queues.of(name),
   }));
+}
+
+export async function transactionsView(session: Session): Promise<TransactionsView> {
+  try {
+    const survey = await session.surveyTransactions(session.polling, BRIEFLY);
+    const { coordinated, stray, doubt, errors } = survey;
+    const warnings = errors.map(({ message }) => `Some transactions are missing: ${message}`);
+    if (doubt !== '') warnings.push(`It is not known whether transactions hang: ${doubt}`);
+    if (Math.max(coordinated.length, stray.length) > TRANSACTIONS_MAX)
+      warnings.push(`Only the oldest ${TRANSACTIONS_MAX} are shown.`);
+    return {
+      coordinated: coordinated.slice(0, TRANSACTIONS_MAX),
+      stray: stray.slice(0, TRANSACTIONS_MAX),
+      oldest: oldestOf(survey),
+      warnings,
+    };
+  } catch (error) {
+    if (!VarveError.is(error) || error.code !== 'UNSUPPORTED_VERSION') throw error;
+    return { coordinated: [], stray: [], oldest: null, warnings: [error.message] };
+  }
 }
 
 const statesOf = ({ name, partitions }: TopicDescription): PartitionState[] =>

@@ -5,9 +5,9 @@ import { ActionMenu, menuColumn } from './actions.tsx';
 import { Chart } from './chart.tsx';
 import { partitionColumns, partitionMenu } from './columns.tsx';
 import { Show, useCall } from './data.tsx';
-import { count, rate, size, UNKNOWN } from './format.ts';
+import { age, count, rate, size, UNKNOWN } from './format.ts';
 import { direct, editBrokerSetting } from './forms.tsx';
-import { Badge, Card, Health, Stats, Title, TopicLink } from './parts.tsx';
+import { Badge, Card, Health, Notice, Stats, Title, TopicLink } from './parts.tsx';
 import { href } from './route.ts';
 import { SettingList } from './settings.tsx';
 import { type Column, numbers, Table, wide } from './table.tsx';
@@ -21,15 +21,28 @@ export function ClusterPage(): VNode {
   const loaded = useCall('cluster', {});
   // A call of its own: without a majority it takes long.
   const quorum = useCall('quorum', {});
+  const oldest = useCall('transactions', {}).data?.oldest;
   return (
     <>
-      <Title text="Cluster" badge={loaded.data && !loaded.error && <Verdict {...loaded.data} />}>
+      <Title
+        text="Cluster"
+        badge={
+          loaded.data &&
+          !loaded.error && <Verdict {...loaded.data} isHeldBack={oldest?.isOverdue ?? false} />
+        }
+      >
         <code class="note wide">{loaded.data?.clusterId}</code>
         <ActionMenu of="the cluster" actions={clusterActions} />
       </Title>
       <Show loaded={loaded}>
         {(cluster) => (
           <>
+            {oldest?.isOverdue && (
+              <Notice tone="bad">
+                An overdue transaction has held back the readers of {oldest.partition} for{' '}
+                {age(oldest.ageMs)}. <a href={href('transactions')}>Show transactions</a>
+              </Notice>
+            )}
             <Stats
               of={{
                 Brokers: `${cluster.brokers.filter((each) => each.isInService).length} of ${cluster.brokers.length}`,
@@ -38,6 +51,7 @@ export function ClusterPage(): VNode {
                 Messages: count(cluster.records),
                 Size: size(cluster.bytes),
                 Rate: rate(cluster.rate),
+                ...(oldest && { 'Oldest transaction': age(oldest.ageMs) }),
               }}
             />
             <Chart title="Incoming messages" series={cluster.rates} format={rate} />
@@ -71,10 +85,17 @@ export function ClusterPage(): VNode {
   );
 }
 
-function Verdict({ controllerId, troubled, brokers }: ClusterView): VNode {
+function Verdict({
+  controllerId,
+  troubled,
+  brokers,
+  isHeldBack,
+}: ClusterView & { isHeldBack: boolean }): VNode {
   if (controllerId < 0) return <Badge tone="bad">No controller</Badge>;
   const problem = troubled[0]?.problem ?? null;
   const isShort = problem === null && brokers.some((each) => !each.isInService);
+  if (problem === null && !isShort && isHeldBack)
+    return <Badge tone="warn">Transaction overdue</Badge>;
   return isShort ? <Badge tone="warn">Broker down</Badge> : <Health problem={problem} />;
 }
 

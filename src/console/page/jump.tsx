@@ -4,7 +4,14 @@ import { useCall } from './data.tsx';
 import { Dialog } from './parts.tsx';
 import { href } from './route.ts';
 
-export const SECTIONS: readonly string[] = ['Cluster', 'Topics', 'Groups', 'Queues', 'Access'];
+export const SECTIONS: readonly string[] = [
+  'Cluster',
+  'Topics',
+  'Groups',
+  'Queues',
+  'Transactions',
+  'Access',
+];
 const SHOWN_MAX = 9;
 
 /** Goes to any page, topic, group or queue by a part of its name. */

@@ -14,6 +14,7 @@ import { Badge, Title } from './parts.tsx';
 import { QueuePage, QueuesPage } from './queues.tsx';
 import { href, type Params, useRoute } from './route.ts';
 import { TopicPage, TopicsPage } from './topics.tsx';
+import { TransactionsPage } from './transactions.tsx';
 
 const TOAST_MS = 6_000;
 const THEME_KEY = 'varve-theme';
@@ -29,6 +30,7 @@ const PAGES = new Map<string, readonly [section: string, page: Page]>([
   ['group', ['Groups', GroupPage]],
   ['queues', ['Queues', QueuesPage]],
   ['queue', ['Queues', QueuePage]],
+  ['transactions', ['Transactions', TransactionsPage]],
   ['access', ['Access', AccessPage]],
 ]);
 

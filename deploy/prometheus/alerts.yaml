@@ -207,6 +207,13 @@ groups:
         annotations:
           summary: "Queue {{ $labels.queue }} keeps {{ $value }} partitions beyond their retention."
 
+      - alert: VarveTransactionOverdue
+        expr: varve_transaction_oldest_open_seconds > varve_transaction_max_timeout_seconds
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "A transaction on {{ $labels.instance }} has held readers back for {{ $value | humanizeDuration }}."
+
       - alert: VarveLoginsFailing
         expr: sum by (varve_cluster) (rate(varve_audit_events_total{event="login", ok="false"}[5m])) > 0
         for: 15m

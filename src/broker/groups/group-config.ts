@@ -81,21 +81,21 @@ export const groupSettings: SettingGroup<GroupConfig> = {
     default: 50,
     min: 1,
     max: 10_000,
-    doc: 'Partitions of the topic `__consumer_offsets`, which keeps the groups. It is created when the first group comes. Its partitions must not change afterwards.',
+    doc: 'Partitions of the topic `__consumer_offsets`, which keeps the groups. It is created when the first group comes. Its partitions must not change afterwards. `__transaction_state` gets as many, but 12 at most.',
   }),
   offsetsReplicationFactor: setting.int({
     key: 'offsets.topic.replication.factor',
     default: -1,
     min: -1,
     max: 32_767,
-    doc: 'Replicas of the topic `__consumer_offsets`. -1: as other topics have.',
+    doc: 'Replicas of the topics `__consumer_offsets` and `__transaction_state`. -1: as other topics have.',
   }),
   offsetsSegmentBytes: setting.bytes({
     key: 'offsets.topic.segment.bytes',
     default: 16 * 1024 * 1024,
     min: 16 * 1024,
     max: 2 ** 31 - 1,
-    doc: 'Size of the segments of `__consumer_offsets`. Smaller ones are compacted earlier, which makes the start of a coordinator faster.',
+    doc: 'Size of the segments of `__consumer_offsets` and `__transaction_state`. Smaller ones are compacted earlier, which makes the start of a coordinator faster.',
   }),
   maxMetadataBytes: setting.bytes({
     key: 'offset.metadata.max.bytes',
@@ -107,7 +107,7 @@ export const groupSettings: SettingGroup<GroupConfig> = {
     default: 5_000,
     min: 1,
     max: MAX_TIMER_MS,
-    doc: 'How long a commit of offsets waits for the replicas of `__consumer_offsets`. It may take up to twice as long.',
+    doc: 'How long a commit of offsets waits for the replicas of `__consumer_offsets`, and a step of a transaction for those of `__transaction_state`. It may take up to twice as long.',
   }),
   retentionMinutes: setting.int({
     key: 'offsets.retention.minutes',

@@ -38,6 +38,7 @@ import {
   type Transactions,
 } from '../../transaction/transaction-state.ts';
 import type { MarkerSender } from './marker-sender.ts';
+import type { TransactionMeters } from './transaction-meters.ts';
 
 export const transactionShard: PartitionedShard<Transactions, TransactionRecord> = {
   initial: noTransactions,
@@ -60,6 +61,7 @@ export interface TransactionShardParts {
   readonly timers: Timers;
   readonly logger: Logger;
   readonly background: Background;
+  readonly meters: TransactionMeters;
   readonly markers: Pick<MarkerSender, 'send'>;
   /** The leader epoch of the shard's partition. */
   readonly coordinatorEpoch: number;
@@ -77,6 +79,8 @@ type Decide = (known: Transaction | undefined, moment: Moment) => Transaction;
  * Its methods throw `ApiError`.
  */
 export class TransactionShard {
+  /** The transactions whose markers are being written. */
+  endingCount = 0;
   readonly #runtime: CoordinatorRuntime<Transactions, TransactionRecord, KeyedBytes>;
   readonly #parts: TransactionShardParts;
   readonly #ended = new AbortController();
@@ -90,6 +94,7 @@ export class TransactionShard {
   ) {
     this.#runtime = runtime;
     this.#parts = parts;
+    parts.meters.shards.add(this);
     for (const [id, transaction] of runtime.committed) this.#follow(id, undefined, transaction);
     runtime.onCommitted((before, after) =>
       after.forEachChange(before, (id, old, now) => this.#follow(id, old, now)),
@@ -101,7 +106,12 @@ export class TransactionShard {
     return this.#runtime.committed;
   }
 
+  get ongoingCount(): number {
+    return this.#timeouts.size;
+  }
+
   end(): void {
+    this.#parts.meters.shards.delete(this);
     this.#ended.abort(new ApiError(Errors.NOT_COORDINATOR));
     for (const timer of this.#timeouts.values()) timer.cancel();
     for (const id of this.#waiting.keys()) this.#wake(id);
@@ -143,36 +153,43 @@ export class TransactionShard {
   /**
    * Returns false if the id has no ongoing transaction.
    *
-   * @param only tells the transaction that is meant from a later one
+   * @param late the transaction that has timed out; a later one is not meant
    */
-  async abort(id: string, only: (ongoing: Transaction) => boolean = () => true): Promise<boolean> {
+  async abort(id: string, late?: Transaction): Promise<boolean> {
     let isAborted = false;
-    await this.#write(id, (known, moment) => {
+    const abort: Decide = (known, moment) => {
       if (known === undefined) throw unknownId(id);
-      isAborted = known.status === 'Ongoing' && only(known);
+      isAborted =
+        known.status === 'Ongoing' && (late === undefined || isSameTransaction(known, late));
       return isAborted ? abortTransaction(known, moment) : known;
-    });
+    };
+    await this.#write(id, abort, { isLate: late !== undefined });
     return isAborted;
   }
 
   async #write(
     transactionalId: string,
     decide: Decide,
-    { creates = false } = {},
+    { creates = false, isLate = false } = {},
   ): Promise<{ readonly next: Transaction; readonly offset: number }> {
     const latest = this.#runtime.latest.get(transactionalId);
     const needsId = latest === undefined ? creates : isExhausted(latest);
     // Without this wait the state stays as it was seen. With it, any state has the id that it may need.
     const spareId = needsId ? await this.#parts.nextProducerId() : undefined;
-    return await this.#runtime
+    const written = await this.#runtime
       .write((state, offset) => {
         const known = state.get(transactionalId);
         const next = decide(known, { nowMs: this.#parts.clock.wallMs(), spareId });
         const records = next === known ? [] : [{ transactionalId, transaction: next }];
-        return { records, response: { next, offset } };
+        return { records, response: { next, offset, decides: isEnding(next) && !isEnding(known) } };
       })
       .catch(rethrow)
       .catch((error: unknown) => this.#refuse(error));
+    if (written.decides) {
+      const { committed, aborted, timedOut } = this.#parts.meters;
+      (written.next.status === 'PrepareCommit' ? committed : isLate ? timedOut : aborted).add(1);
+    }
+    return written;
   }
 
   /** A deposed coordinator does not know the epochs that its successor has given. It would fence their rightful owner. */
@@ -198,7 +215,9 @@ export class TransactionShard {
 
   async #complete(transactionalId: string, ending: StoredTransaction): Promise<void> {
     const { markers, coordinatorEpoch, clock } = this.#parts;
+    this.endingCount++;
     await markers.send(ending, coordinatorEpoch, this.#ended.signal);
+    this.endingCount--;
     // Nothing else changes an id while it is ending. The requests that wait need no commit of this: theirs covers it.
     await this.#persevere(async () => {
       const transaction = completeTransaction(ending, clock.wallMs());
@@ -208,9 +227,7 @@ export class TransactionShard {
   }
 
   async #timeOut(transactionalId: string, late: Transaction): Promise<void> {
-    const isAborted = await this.#persevere(() =>
-      this.abort(transactionalId, (ongoing) => isSameTransaction(ongoing, late)),
-    );
+    const isAborted = await this.#persevere(() => this.abort(transactionalId, late));
     const { timeoutMs } = late;
     if (isAborted)
       this.#parts.logger.warn(

@@ -24,6 +24,7 @@ import type {
 } from '../../rpc/generated/varve/v1/transaction.ts';
 import type { Background } from '../../telemetry/background.ts';
 import type { Logger } from '../../telemetry/logger.ts';
+import type { Metrics } from '../../telemetry/metrics.ts';
 import type { EndRequest, EnlistedPartition } from '../../transaction/transaction-rules.ts';
 import {
   isOpen,
@@ -41,6 +42,7 @@ import type { ProducerIds } from '../producer-ids.ts';
 import { MarkerSender } from './marker-sender.ts';
 import { MarkerWriter } from './marker-writer.ts';
 import { type TransactionClaim, TransactionGate } from './transaction-gate.ts';
+import { type TransactionMeters, transactionMeters } from './transaction-meters.ts';
 import { TransactionShard, transactionShard, unknownId } from './transaction-shard.ts';
 
 /** Fewer shards let more transactions share a commit. */
@@ -64,6 +66,7 @@ export interface TransactionParts extends PeerParts {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;
+  readonly metrics: Metrics;
   readonly background: Background;
   readonly controller: Pick<ControllerApi, 'createTopics'>;
   readonly replicas: ReplicaManager;
@@ -102,7 +105,12 @@ export class Transactions {
     };
     this.#peers = new Peers(transactionPeerMethods, this.service, parts);
     this.#sender = new MarkerSender({ ...parts, image, at: (nodeId) => this.#peers.at(nodeId) });
-    this.#host = makeHost(parts, this.#sender);
+    const meters = transactionMeters(
+      parts.metrics,
+      () => parts.config.transactionMaxTimeoutMs,
+      () => this.#oldestOpenMs(),
+    );
+    this.#host = makeHost(parts, this.#sender, meters);
     this.gate = new TransactionGate(
       async (request) =>
         await this.#peers.at(await this.find(request.transactionalId)).enlist(request),
@@ -206,7 +214,7 @@ export class Transactions {
     const nowMs = this.#parts.clock.wallMs();
     const found: OpenTransaction[] = [];
     for (const { isLed, log, topicPartition } of this.#parts.replicas.partitions()) {
-      if (!isLed) continue;
+      if (!isLed || !log.hasTransactions) continue;
       for (const { producerId, producerEpoch, firstOffset, openedMs } of log.openTransactions) {
         const ageMs = Math.max(0, nowMs - openedMs);
         found.push({ ...topicPartition, producerId, producerEpoch, firstOffset, ageMs });
@@ -238,6 +246,16 @@ export class Transactions {
         reject(new ApiError(error, refusal.detail));
       });
     });
+  }
+
+  #oldestOpenMs(): number {
+    const nowMs = this.#parts.clock.wallMs();
+    let oldestMs = nowMs;
+    for (const { isLed, log } of this.#parts.replicas.partitions()) {
+      if (!isLed || !log.hasTransactions) continue;
+      for (const { openedMs } of log.openTransactions) oldestMs = Math.min(oldestMs, openedMs);
+    }
+    return nowMs - oldestMs;
   }
 
   async #enlistHere({
@@ -275,6 +293,7 @@ export class Transactions {
 function makeHost(
   parts: TransactionParts,
   markers: MarkerSender,
+  meters: TransactionMeters,
 ): ShardHost<TransactionStates, TransactionRecord, TransactionShard> {
   const { config, groupConfig, replicas, controller, producerIds } = parts;
   const partition = (index: number) => replicas.partition(TRANSACTIONS_TOPIC, index);
@@ -291,7 +310,7 @@ function makeHost(
       commitTimeoutMs: groupConfig.commitTimeoutMs,
       open: (runtime, timers, index) =>
         new TransactionShard(runtime, {
-          ...{ ...parts, timers, markers },
+          ...{ ...parts, timers, markers, meters },
           coordinatorEpoch: partition(index)!.leaderEpoch,
           idExpirationMs: config.transactionalIdExpirationMs,
           nextProducerId: () => producerIds.next(),

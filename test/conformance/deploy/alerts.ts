@@ -11,7 +11,11 @@ import {
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parse } from 'yaml';
-import { type Client, connect as connectClient } from '../../../src/client/main.ts';
+import {
+  type Client,
+  connect as connectClient,
+  type Transaction,
+} from '../../../src/client/main.ts';
 import { parseAddress } from '../../../src/rpc/address.ts';
 import { ClusterProcesses, LONG_SESSIONS, until } from '../../support/cluster-processes.ts';
 import { metricsOf } from '../../support/processes.ts';
@@ -56,6 +60,7 @@ async function prepare(folder: string): Promise<Scene> {
   const settings = [
     ...['log.flush.stall.ms=3000', 'log.tail.cache.bytes=0', 'group.lag.interval.ms=100'],
     ...['offsets.topic.num.partitions=1', `peer.tls.ca.file=${folder}/peer/ca.crt`],
+    'transaction.max.timeout.ms=10000',
     `access.audit.file=${folder}/audit/log`,
     ...[`peer.tls.cert.file=${folder}/peer/tls.crt`, `peer.tls.key.file=${folder}/peer/tls.key`],
   ].flatMap((setting) => ['--set', setting]);
@@ -172,6 +177,26 @@ export const alertSuite: Suite<Scene> = {
       await admin.alterConfigs([{ name: 'later', set: { 'max.message.bytes': 1_000 } }]);
       await expectAlerts(scene, ['VarveSchedulesLate'], (minute) => minute === 1 && sleep(3_000));
       await admin.deleteTopic('later');
+    },
+    'a transaction whose coordinator has lost its state': async (scene) => {
+      const admin = scene.client.admin();
+      await admin.createTopic({ name: 'torn' });
+      const producer = scene.client.producer({
+        transactionalId: 'lost',
+        transactionTimeoutMs: 10_000,
+      });
+      const lose = async (tx: Transaction): Promise<never> => {
+        await tx.send({ topic: 'torn', value: 'x' });
+        await admin.deleteTopic('__transaction_state');
+        throw new Error('gone');
+      };
+      await rejects(producer.transaction(lose));
+      await expectAlerts(
+        scene,
+        ['VarveTransactionOverdue'],
+        (minute) => minute === 1 && sleep(10_000),
+      );
+      await admin.deleteTopic('torn');
     },
     'each panel of the dashboard has data': async ({ cluster, folder }) => {
       const recording = new Recording(cluster, folder);

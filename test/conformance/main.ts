@@ -27,6 +27,7 @@ import { shareClusterSuite, shareSuite } from './kafka/share/suite.ts';
 import { runKafkaClients } from './kafka/suite.ts';
 import { cutNetworkSuite } from './outages/cut-networks.ts';
 import { powerCutSuite } from './outages/power-cuts.ts';
+import { pipelineSuite } from './pipeline/suite.ts';
 import { pythonSuite } from './python.ts';
 import { queueSuite } from './queue/suite.ts';
 
@@ -66,6 +67,7 @@ const suites: Readonly<Record<string, (folder: string) => Promise<Result[]>>> = 
   share: (folder) => runSuite(shareSuite, folder),
   'share-cluster': (folder) => runSuite(shareClusterSuite, folder),
   queue: (folder) => runSuite(queueSuite, folder),
+  pipeline: (folder) => runSuite(pipelineSuite, folder),
 };
 
 async function main(): Promise<void> {

@@ -213,6 +213,26 @@ test.concurrent('the program of the page on delayed delivery runs', async () => 
   );
 });
 
+test.concurrent('the programs on transactions run, and their pipelines stop at Ctrl-C', async () => {
+  await using client = await connect({ brokers: [broker.address] });
+  const resultOf = async (code: string, topic: string): Promise<string | null> => {
+    const { child, errors, closed } = start(code);
+    await until(`${topic} exists`, async () =>
+      (await client.admin().listTopics()).some(({ name }) => name === topic),
+    );
+    await using consumer = client.consumer({ topics: [topic], from: 'earliest', value: 'string' });
+    const { value: first } = await consumer[Symbol.asyncIterator]().next();
+    child.kill('SIGINT');
+    expect([await closed, errors.text]).toEqual([[0, null], '']);
+    return first!.value;
+  };
+  await run(example('src/client/transactions.md', 'Write all or nothing'));
+  expect(
+    await resultOf(example('src/client/transactions.md', 'Read, transform, write'), 'billed'),
+  ).toBe('{"total":5}');
+  expect(await resultOf(example('README.md', 'Exactly once'), 'shouts')).toMatch(/.!$/);
+});
+
 test.concurrent("the programs of the client's page run in their order", async () => {
   await run(example('src/client/README.md', 'The TypeScript client'));
   expect(await run(example('src/client/README.md', 'Send records'))).toMatch(/at offset 0\n$/);

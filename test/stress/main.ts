@@ -7,6 +7,7 @@ import { type Load, type Subject, threeNodes } from './cluster-faults.ts';
 import { stressGroups } from './group-stress.ts';
 import { Ledger, Reading, type Verdict } from './ledger.ts';
 import { overload } from './overload.ts';
+import { createTransactionTopics, transactUntil } from './transaction-load.ts';
 
 const USAGE = `usage: npm run stress -- [--minutes M] [--partitions N] [--kill-every SECONDS]
        npm run stress -- --cluster [--faults N] [--partitions N]
@@ -127,6 +128,8 @@ async function stress(options: StressOptions): Promise<boolean> {
   await using client = await connect({ brokers: subject.brokers });
   const configs = { 'segment.bytes': 8 * 1024 * 1024 };
   await client.admin().createTopic({ name: TOPIC, partitionCount: partitions, configs });
+  const transacts = clusterFaults !== undefined;
+  if (transacts) await createTransactionTopics(client);
 
   const ledger = new Ledger(KEYS);
   const along = new Reading(KEYS);
@@ -136,8 +139,11 @@ async function stress(options: StressOptions): Promise<boolean> {
   const load = { restMs: 0 };
   const disturbing = subject.disturb(client, load);
   // A reader that fails ends the run.
-  await Promise.race([
-    produce(client, ledger, load, disturbing),
+  const [checkTransactions] = await Promise.race([
+    Promise.all([
+      transacts ? transactUntil(client, disturbing) : () => true,
+      produce(client, ledger, load, disturbing),
+    ]),
     following.then(() => {
       throw new Error('the reader ended before its time');
     }),
@@ -161,10 +167,11 @@ async function stress(options: StressOptions): Promise<boolean> {
   const isRight = [report('read along', along, ledger), report('read again', again, ledger)].every(
     (each) => each,
   );
+  const areTransactionsRight = await checkTransactions();
   // A start that takes long leaves time for fewer.
   const wanted = clusterFaults ?? Math.floor(seconds / killEverySeconds / 4);
   if (faults < wanted) console.log(`void: ${faults} faults, at least ${wanted} were to come`);
-  return isRight && faults >= wanted && ledger.total > 0;
+  return isRight && areTransactionsRight && faults >= wanted && ledger.total > 0;
 }
 
 function report(name: string, reading: Reading, ledger: Ledger): boolean {

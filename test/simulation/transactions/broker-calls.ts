@@ -1,6 +1,7 @@
 import { deserialize, serialize } from 'node:v8';
 import type { UseCases } from '../../../src/broker/broker-api.ts';
 import type { BrokerServices } from '../../../src/broker/broker-services.ts';
+import { transactionPeerMethods } from '../../../src/broker/peer-services.ts';
 import { delay } from '../../../src/env/abortable.ts';
 import { nodeCaller } from '../../../src/model/caller.ts';
 import { ApiError, Errors } from '../../../src/model/errors.ts';
@@ -31,6 +32,7 @@ export class BrokerCalls {
   readonly #channels = new Map<number, Channel>();
   /** The node that answered last, by what was asked. */
   readonly #routes = new Map<string, number>();
+  #lastEpochMs: number | undefined;
 
   constructor(world: ClusterWorld) {
     this.#world = world;
@@ -94,6 +96,16 @@ export class BrokerCalls {
     this.#world.scene.env.timers.after(this.#lateMs(), () => void this.at(id, call));
   }
 
+  /** The markers of the last epoch of a producer id fail for a while, so that its coordinator may end meanwhile. */
+  #holdsUp(path: string, request: Uint8Array): boolean {
+    const { writeMarkers } = transactionPeerMethods;
+    if (path !== writeMarkers.path) return false;
+    const { markers } = writeMarkers.request.decode(request);
+    if (!markers.every(({ producerEpoch }) => producerEpoch === 32_767)) return false;
+    this.#lastEpochMs ??= this.#world.nowMs;
+    return this.#world.nowMs < this.#lastEpochMs + 10_000;
+  }
+
   #lateMs(): number {
     return this.#random.between(0, this.#random.pick([20, 200, 2_000]));
   }
@@ -120,13 +132,14 @@ export class BrokerCalls {
       if (!PEER_CALLS.test(path)) continue;
       unary.set(path, async (request, context) => {
         const copy = request.slice();
+        if (this.#holdsUp(path, copy)) throw new ApiError(Errors.NOT_ENOUGH_REPLICAS);
         if (this.#random.chance(0.15)) {
           this.count('late copies of calls between brokers');
           timers.after(this.#lateMs(), () => void handle(copy, context).catch(() => {}));
         }
         if (this.#random.chance(0.03)) await delay(this.#lateMs(), timers);
         const answer = await handle(request, context);
-        if (this.#random.chance(0.05)) await delay(this.#lateMs(), timers);
+        if (this.#random.chance(0.08)) await delay(this.#lateMs(), timers);
         return answer;
       });
     }

@@ -56,6 +56,8 @@ export class TransactionHistory {
   readonly tables = new Map<string, ReadonlyMap<string, string>>();
   /** The last stable offset of each input, by transactional id. */
   readonly inputs = new Map<string, number>();
+  /** The same by the commits that producers have been told of. */
+  readonly toldInputs = new Map<string, number>();
   /** What was wrong at the moment at which it was seen. */
   readonly findings: { readonly checker: string; readonly problem: string }[] = [];
 

@@ -96,6 +96,9 @@ export class TransactionLoad implements ClusterLoad {
       ),
       this.#until('the consumer', this.#consume()),
       this.#until('the plain producer', this.#produce()),
+      ...this.#stage.world.ids.map((id) =>
+        this.#until(`watching node ${id}`, this.#watchOffsets(id)),
+      ),
       this.#until('watching retention', this.#watchRetention()),
     ]);
   }
@@ -236,6 +239,23 @@ export class TransactionLoad implements ClusterLoad {
       const { items, next } = await this.#sure(`${LEDGER}-${partition}`, fetchAsKafka(place));
       for (const { offset, value } of items) this.#history.read(reading, offset, value!);
       reading.end = next;
+    }
+  }
+
+  /** Asks one node, which may be a deposed coordinator. */
+  async #watchOffsets(nodeId: number): Promise<void> {
+    const { toldInputs, findings } = this.#history;
+    const random = this.#scene.random.fork(`offsets ${nodeId}`);
+    while (!this.#scene.isOver()) {
+      await sleep(this.#scene, 3);
+      const id = random.pick(Object.keys(IDS));
+      const least = toldInputs.get(id) ?? 0;
+      const answer = await this.#calls.at(nodeId, stableInput(id));
+      if ('result' in answer && answer.result < least)
+        findings.push({
+          checker: 'stable offsets are current',
+          problem: `node ${nodeId} gives ${answer.result} for ${id} after ${least}`,
+        });
     }
   }
 

@@ -145,12 +145,17 @@ export class Transactor {
       () =>
         `${tag} of input ${input} as ${JSON.stringify(this.#producer)}: ${sent.told} ${JSON.stringify(answer)}`,
     );
+    if (sent.told === 'commit')
+      history.toldInputs.set(this.#id, Math.max(history.toldInputs.get(this.#id) ?? 0, input + 1));
     if (sent.told !== undefined)
       calls.count(`${sent.told}s in the ${this.#isModern ? 'second' : 'first'} protocol`);
     // Half the time it asks again, right after the decision.
     this.#input = this.#random.chance(0.5) ? undefined : input + (sent.told === 'commit' ? 1 : 0);
-    if ('error' in answer || (!this.#isModern && (this.#isInDoubt || !isWritten)))
+    if ('error' in answer || (!this.#isModern && (this.#isInDoubt || !isWritten))) {
+      // Until then only the coordinator's word keeps a late batch out.
+      if (this.#random.chance(0.5)) await sleep(world.scene, this.#random.between(0, 6));
       return await this.#init();
+    }
     if (this.#isModern) this.#begin(answer.result);
     return true;
   }
@@ -190,6 +195,11 @@ export class Transactor {
         { echoes: this.#isModern },
       ),
     ]);
+    if (answers.some((answer) => 'error' in answer && answer.error === 'TRANSACTION_ABORTABLE'))
+      this.#stage.history.findings.push({
+        checker: 'no transaction hangs',
+        problem: `${this.#name} meets an older one`,
+      });
     return answers.every((answer) => 'result' in answer);
   }
 
@@ -224,7 +234,7 @@ export class Transactor {
       for (const [result] of await Promise.all(results)) check(result!.error);
     };
     const sent = this.#ask(route, call, { echoes: true, attempts: 25 });
-    if (!this.#random.chance(0.03)) return sent;
+    if (!this.#random.chance(this.#isModern ? 0.03 : 0.08)) return sent;
     this.#stage.calls.count('batches given up on their way');
     return delay(this.#random.between(0, 10), this.#stage.world.scene.env.timers).then(() => ({
       error: 'lost',

@@ -1,5 +1,5 @@
 import { ApiError, Errors } from '../../model/errors.ts';
-import { type ProducerId, partitionName } from '../../model/ids.ts';
+import type { ProducerId } from '../../model/ids.ts';
 import type { Refusal } from '../../model/refusal.ts';
 import type { Partition } from '../../replication/partition.ts';
 import type {
@@ -77,12 +77,10 @@ export class TransactionGate {
           const { leader } = partition;
           const answer = await this.#ask(partition, claim);
           // Meanwhile the transaction may have ended here, or under another leader.
-          const isVoid =
-            !('error' in answer) &&
-            (partition.leader !== leader ||
-              compareLastMarker(partition.log.producer(claim.producerId), answer) >= 0);
-          if (isVoid && questions++ < MAX_QUESTIONS) continue;
-          refusal = 'error' in answer ? answer : isVoid ? VOID : refusalOfOlder(partition, claim);
+          refusal = judge(partition, leader, claim, answer);
+          if (refusal === VOID && questions++ < MAX_QUESTIONS) continue;
+          // A deposed leader has missed markers, and must not end a good transaction for that.
+          if (refusal === OLDER && !(await partition.isCurrent())) refusal = VOID;
         }
         questions = 1;
         // The writes behind a refused one must not overtake its repetition.
@@ -122,20 +120,28 @@ export class TransactionGate {
 const isOpen = ({ log }: Partition, { producerId, producerEpoch }: ProducerEpoch): boolean =>
   log.openTransaction(producerId)?.producerEpoch === producerEpoch;
 
-/** One marker would end both transactions with the same outcome. It happens after the loss of a marker or a decision. */
-function refusalOfOlder(
-  { log, topicPartition }: Partition,
+function judge(
+  partition: Partition,
+  askedAs: Partition['leader'],
   { producerId }: ProducerEpoch,
+  answer: EnlistResponse | Refusal,
 ): Refusal | null {
-  const open = log.openTransaction(producerId);
-  if (open === undefined) return null;
-  const detail = `producer ${producerId} still has a transaction of epoch ${open.producerEpoch} open in ${partitionName(topicPartition)}`;
-  return { error: Errors.TRANSACTION_ABORTABLE, detail };
+  if ('error' in answer) return answer;
+  const { leader, log } = partition;
+  if (leader !== askedAs || compareLastMarker(log.producer(producerId), answer) >= 0) return VOID;
+  return log.openTransaction(producerId) === undefined ? null : OLDER;
 }
+
+/** One marker would end both transactions with the same outcome. It happens after the loss of a marker or a decision. */
+const OLDER: Refusal = {
+  error: Errors.TRANSACTION_ABORTABLE,
+  detail:
+    'an earlier transaction of this producer is still open in the partition; the abort ends it, too',
+};
 
 const VOID: Refusal = {
   error: Errors.COORDINATOR_NOT_AVAILABLE,
-  detail: 'the answers of the transaction coordinator are out of date',
+  detail: 'the leader or the transaction coordinator is out of date',
 };
 
 const UNEXPECTED: Refusal = {

@@ -1,7 +1,7 @@
 import type { CoordinatorRuntime } from '../../coordinator/coordinator-runtime.ts';
 import type { KeyedBytes } from '../../coordinator/partition-log.ts';
 import type { PartitionedShard } from '../../coordinator/partition-shard.ts';
-import { rethrow } from '../../coordinator/shard-errors.ts';
+import { coordinatorError, rethrow } from '../../coordinator/shard-errors.ts';
 import { delay } from '../../env/abortable.ts';
 import type { Clock, Timer, Timers } from '../../env/ports.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
@@ -110,6 +110,11 @@ export class TransactionShard {
     return this.#timeouts.size;
   }
 
+  async describe(id: string): Promise<Transaction | undefined> {
+    await this.#confirm();
+    return this.committed.get(id);
+  }
+
   end(): void {
     this.#parts.meters.shards.delete(this);
     this.#ended.abort(new ApiError(Errors.NOT_COORDINATOR));
@@ -135,9 +140,9 @@ export class TransactionShard {
     asked: { readonly partitions: readonly EnlistedPartition[]; readonly adds: boolean },
   ): Promise<EnlistResponse> {
     await this.#whenComplete(id);
-    const { offset } = await this.#write(id, (known, { nowMs }) =>
-      enlist(known, claim, asked, nowMs),
-    );
+    const add: Decide = (known, { nowMs }) => enlist(known, claim, asked, nowMs);
+    // The leader tells an old agreement by its position.
+    const { offset } = await this.#write(id, add, { mayBeStale: true });
     return { coordinatorEpoch: this.#parts.coordinatorEpoch, offset };
   }
 
@@ -170,34 +175,38 @@ export class TransactionShard {
   async #write(
     transactionalId: string,
     decide: Decide,
-    { creates = false, isLate = false } = {},
+    { creates = false, isLate = false, mayBeStale = false } = {},
   ): Promise<{ readonly next: Transaction; readonly offset: number }> {
     const latest = this.#runtime.latest.get(transactionalId);
     const needsId = latest === undefined ? creates : isExhausted(latest);
     // Without this wait the state stays as it was seen. With it, any state has the id that it may need.
     const spareId = needsId ? await this.#parts.nextProducerId() : undefined;
-    const written = await this.#runtime
-      .write((state, offset) => {
+    try {
+      const written = await this.#runtime.write((state, offset) => {
         const known = state.get(transactionalId);
         const next = decide(known, { nowMs: this.#parts.clock.wallMs(), spareId });
         const records = next === known ? [] : [{ transactionalId, transaction: next }];
-        return { records, response: { next, offset, decides: isEnding(next) && !isEnding(known) } };
-      })
-      .catch(rethrow)
-      .catch((error: unknown) => this.#refuse(error));
-    if (written.decides) {
-      const { committed, aborted, timedOut } = this.#parts.meters;
-      (written.next.status === 'PrepareCommit' ? committed : isLate ? timedOut : aborted).add(1);
+        return { records, response: { next, offset, isStored: next !== known } };
+      });
+      if (!written.isStored && !mayBeStale) await this.#confirm();
+      if (written.isStored && isEnding(written.next)) {
+        const { committed, aborted, timedOut } = this.#parts.meters;
+        (written.next.status === 'PrepareCommit' ? committed : isLate ? timedOut : aborted).add(1);
+      }
+      return written;
+    } catch (error) {
+      if (!coordinatorError(error).retriable) await this.#confirm();
+      return rethrow(error);
     }
-    return written;
   }
 
-  /** A deposed coordinator does not know the epochs that its successor has given. It would fence their rightful owner. */
-  async #refuse(error: unknown): Promise<never> {
-    if (!(error instanceof ApiError) || error.error.retriable) throw error;
-    const isCurrent = await this.#parts.isCurrent();
-    // The shard may have ended during the wait.
-    throw isCurrent && !this.#ended.signal.aborted ? error : new ApiError(Errors.NOT_COORDINATOR);
+  /** An answer that stores nothing may come from a deposed coordinator, which has missed later transactions. */
+  async #confirm(): Promise<void> {
+    if (!(await this.#parts.isCurrent()) || this.#ended.signal.aborted)
+      throw new ApiError(
+        Errors.NOT_COORDINATOR,
+        'the broker cannot confirm that it still coordinates the id',
+      );
   }
 
   #follow(id: string, before: Transaction | undefined, now: StoredTransaction | undefined): void {

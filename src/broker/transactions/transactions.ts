@@ -179,7 +179,7 @@ export class Transactions {
   }
 
   async describe(transactionalId: string): Promise<TransactionDescription> {
-    const known = (await this.#shardOf(transactionalId)).committed.get(transactionalId);
+    const known = await (await this.#shardOf(transactionalId)).describe(transactionalId);
     if (known === undefined) throw unknownId(transactionalId);
     const partitions = known.topics.flatMap(({ topic, partitions }) =>
       partitions.map((partition) => ({ topic, partition })),

@@ -63,7 +63,7 @@ export class BrokerCalls {
   }
 
   /**
-   * Asks the node that answered last, and then any, until an answer is final. So deposed leaders are asked, too.
+   * Mostly asks the node that answered last, and then any, until an answer is final. So deposed leaders are asked, too.
    *
    * @param onDoubt called after each attempt that may have taken effect unseen, or may still do so
    * @param attempts after these the answer is `lost`
@@ -75,7 +75,8 @@ export class BrokerCalls {
   ): Promise<Answer<Result>> {
     const { ids, scene } = this.#world;
     for (let attempt = 0; attempt < attempts; attempt++) {
-      const id = this.#routes.get(route) ?? this.#random.pick(ids);
+      const known = this.#random.chance(0.2) ? undefined : this.#routes.get(route);
+      const id = known ?? this.#random.pick(ids);
       const answer = await this.at(id, call);
       if (!('error' in answer) || !isPassing(answer.error)) {
         this.#routes.set(route, id);

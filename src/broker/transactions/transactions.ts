@@ -314,7 +314,6 @@ function makeHost(
           coordinatorEpoch: partition(index)!.leaderEpoch,
           idExpirationMs: config.transactionalIdExpirationMs,
           nextProducerId: () => producerIds.next(),
-          isCurrent: () => partition(index)?.isCurrent() ?? false,
         }),
     },
     {

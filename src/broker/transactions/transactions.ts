@@ -312,6 +312,7 @@ function makeHost(
         new TransactionShard(runtime, {
           ...{ ...parts, timers, markers, meters },
           coordinatorEpoch: partition(index)!.leaderEpoch,
+          isCurrent: () => partition(index)?.isCurrent() ?? false,
           idExpirationMs: config.transactionalIdExpirationMs,
           nextProducerId: () => producerIds.next(),
         }),

@@ -251,6 +251,21 @@ export class Transactor {
     });
   }
 
+  async #checkFenced(): Promise<void> {
+    const { calls, history } = this.#stage;
+    const own = this.#producer;
+    const known = await calls.ask(`id ${this.#id}`, (api) => api.describeTransaction(this.#id));
+    const isOwner =
+      'result' in known &&
+      known.result.producerId === own?.producerId &&
+      known.result.producerEpoch === own.producerEpoch;
+    if (isOwner)
+      history.findings.push({
+        checker: 'the owner is never fenced',
+        problem: `${this.#name} is told so`,
+      });
+  }
+
   async #ask<Result>(
     route: string,
     call: Call<Result>,
@@ -264,6 +279,7 @@ export class Transactor {
     if (echoes) calls.echo(route, call);
     if ('result' in answer) return answer;
     calls.count(`answers with ${answer.error}`);
+    if (answer.error === 'PRODUCER_FENCED') await this.#checkFenced();
     if (!EXPECTED.includes(answer.error) && !(mayBeEmpty && answer.error === 'INVALID_TXN_STATE'))
       history.findings.push({
         checker: 'errors are those of the protocol',

@@ -72,7 +72,7 @@ test('a transactional batch that a released node has stored stays visible on eve
   await plain.send({ topic: 't', value: 'after' });
   await until(
     'the markers are written',
-    async () => (await admin.listOpenTransactions()).length === 0,
+    async () => (await admin.listOpenTransactions()).transactions.length === 0,
   );
 
   await cluster.stop();

@@ -1,4 +1,4 @@
-import type { AssignedPartition, OffsetCommit } from '../../rpc/generated/varve/v1/group.ts';
+import type { OffsetCommit } from '../../rpc/generated/varve/v1/group.ts';
 import { VarveError } from '../errors.ts';
 import { MAX_METADATA_BYTES, type StoredOffset, toStored } from './group-offset.ts';
 import type { HeldPartition } from './held-partition.ts';
@@ -9,8 +9,6 @@ type Send = (commits: readonly OffsetCommit[]) => Promise<void>;
 export interface Committer {
   /** Comes before each join. */
   prepare(): Promise<void>;
-  /** The partition with the offset at which the member is to begin. */
-  placed(partition: AssignedPartition): AssignedPartition;
   /** Never rejects. */
   store(partitions: readonly HeldPartition[]): Promise<void>;
   /** `close` waits no longer. */

@@ -233,8 +233,7 @@ export class GroupDriver {
     this.update();
   }
 
-  async #acquire(assigned: readonly AssignedPartition[]): Promise<void> {
-    const partitions = assigned.map((each) => this.#committer?.placed(each) ?? each);
+  async #acquire(partitions: readonly AssignedPartition[]): Promise<void> {
     const starts = await this.start.startsOf(partitions);
     // The state leaves out what the member has lost meanwhile.
     const held = this.state.hold(partitions, starts);

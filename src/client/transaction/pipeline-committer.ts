@@ -1,11 +1,9 @@
-import type { AssignedPartition } from '../../rpc/generated/varve/v1/group.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { Pacer } from '../consumer/pacer.ts';
 import { VarveError } from '../errors.ts';
 import type { Committer } from '../group/group-commits.ts';
 import type { GroupDriver } from '../group/group-driver.ts';
 import type { HeldPartition } from '../group/held-partition.ts';
-import { partitionKey } from '../group/member-state.ts';
 import { finishedTo, type PipelineResults, type Result } from './pipeline-results.ts';
 import type { Transactor } from './transactor.ts';
 import type { Writes } from './writes.ts';
@@ -49,8 +47,6 @@ export const isDue = (held: HeldPartition): boolean =>
  */
 export class PipelineCommitter implements Committer {
   readonly #parts: PipelineCommitterParts;
-  /** What this session has committed, by `partitionKey`. */
-  readonly #committed = new Map<string, number>();
   #isPrepared = false;
   #isOver = false;
 
@@ -59,18 +55,9 @@ export class PipelineCommitter implements Committer {
   }
 
   async prepare(): Promise<void> {
-    // An operator may reset the group while it has no members.
-    this.#committed.clear();
     // The group holds partitions back until the transaction of a crashed predecessor is aborted.
     if (!this.#isPrepared) await this.#parts.transactor.prepare();
     this.#isPrepared = true;
-  }
-
-  /** Commits do not travel on the member's stream, so an assignment may be older than the last of them. */
-  placed(partition: AssignedPartition): AssignedPartition {
-    const committedOffset = this.#committed.get(partitionKey(partition)) ?? -1;
-    const isNewer = committedOffset > partition.committedOffset;
-    return isNewer ? { ...partition, committedOffset, committedMetadata: '' } : partition;
   }
 
   async store(partitions: readonly HeldPartition[]): Promise<void> {
@@ -111,7 +98,6 @@ export class PipelineCommitter implements Committer {
     await transactor.commit(writes);
     for (const { held, offset, results: committed } of shares) {
       held.stored = { offset, metadata: '' };
-      this.#committed.set(partitionKey(held), offset);
       results.remove(held, committed);
     }
   }

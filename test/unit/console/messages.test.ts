@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import type { MessagePage } from '../../../src/console/api.ts';
+import { hostOf } from '../../support/server-cluster.ts';
 import { consoleWorld } from './console-world.ts';
 
 const numbersOf = ({ messages }: MessagePage): number[] =>
@@ -16,6 +17,28 @@ test.each(['newest', 'oldest'] as const)(
     const all = [...Array(170).keys()];
     expect(pages.flatMap(numbersOf)).toEqual(order === 'oldest' ? all : all.reverse());
     expect(pages.map(({ covered }) => covered)).toEqual([50, 50, 50, 20]);
+  },
+);
+
+test.each(['newest', 'oldest'] as const)(
+  'pages of the %s show committed messages, and end before an open transaction',
+  async (order) => {
+    const { call, context, cluster, pass } = await consoleWorld();
+    const producer = (await cluster.run(context.connect(`${hostOf(1)}:9095`))).producer({
+      transactionalId: 'a',
+    });
+    const write = (n: number, end: () => unknown = () => {}) =>
+      producer.transaction((tx) =>
+        tx.send({ topic: 't', partition: 0, key: `k${n}`, value: '' }).then(end),
+      );
+    await cluster.run(Promise.allSettled([write(0), write(1, () => Promise.reject(new Error()))]));
+    const open = Promise.withResolvers<void>();
+    void write(2, () => open.promise);
+    await pass(500);
+    const page = await call('messages', { topic: 't', order });
+    expect([numbersOf(page), page.remaining]).toEqual([[0], 0]);
+    open.resolve();
+    expect(numbersOf(await call('messages', { topic: 't', order, since: page.ends }))).toEqual([2]);
   },
 );
 

@@ -251,9 +251,8 @@ export class Transactor {
     });
   }
 
-  async #checkFenced(): Promise<void> {
+  async #checkFenced(own: ProducerEpoch | null): Promise<void> {
     const { calls, history } = this.#stage;
-    const own = this.#producer;
     const known = await calls.ask(`id ${this.#id}`, (api) => api.describeTransaction(this.#id));
     const isOwner =
       'result' in known &&
@@ -272,6 +271,7 @@ export class Transactor {
     { echoes = false, attempts = Number.POSITIVE_INFINITY, mayBeEmpty = false } = {},
   ): Promise<Answer<Result>> {
     const { calls, history } = this.#stage;
+    const own = this.#producer;
     const onDoubt = (): void => {
       this.#isInDoubt = true;
     };
@@ -279,7 +279,7 @@ export class Transactor {
     if (echoes) calls.echo(route, call);
     if ('result' in answer) return answer;
     calls.count(`answers with ${answer.error}`);
-    if (answer.error === 'PRODUCER_FENCED') await this.#checkFenced();
+    if (answer.error === 'PRODUCER_FENCED') await this.#checkFenced(own);
     if (!EXPECTED.includes(answer.error) && !(mayBeEmpty && answer.error === 'INVALID_TXN_STATE'))
       history.findings.push({
         checker: 'errors are those of the protocol',

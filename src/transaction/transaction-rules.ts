@@ -65,7 +65,11 @@ export function initTransactions(
 ): Transaction {
   const empty = { status: 'Empty', timeoutMs, topics: [], startedMs: -1 } as const;
   const base = { ...empty, updatedMs: moment.nowMs, previous: claim, nextProducerId: null };
-  if (known === undefined) return { ...base, producerId: spareOf(moment), producerEpoch: 0 };
+  if (known === undefined) {
+    const first = { producerId: spareOf(moment), producerEpoch: 0 };
+    // A claim on an unknown id may be anything, even what the producer now gets. That epoch is not over.
+    return { ...base, ...first, previous: isSame(first, claim) ? null : claim };
+  }
   if (claim !== null && !isSame(claim, ownerOf(known)) && !isSame(claim, known.previous))
     throw fenced(known, claim);
   if (isEnding(known)) throw new ApiError(Errors.CONCURRENT_TRANSACTIONS);

@@ -25,11 +25,20 @@ import { groupRulesSuite } from './kafka/group-rules/suite.ts';
 import { schemaSuite } from './kafka/schemas.ts';
 import { shareClusterSuite, shareSuite } from './kafka/share/suite.ts';
 import { runKafkaClients } from './kafka/suite.ts';
+import { flinkSuite } from './kafka/transactions/flink/suite.ts';
+import { franzGoSuite } from './kafka/transactions/franz-go.ts';
+import {
+  frameworkSuite,
+  transactionClusterSuite,
+  transactionSuite,
+} from './kafka/transactions/suite.ts';
 import { cutNetworkSuite } from './outages/cut-networks.ts';
 import { powerCutSuite } from './outages/power-cuts.ts';
 import { pipelineSuite } from './pipeline/suite.ts';
 import { pythonSuite } from './python.ts';
 import { queueSuite } from './queue/suite.ts';
+
+type Suites = Readonly<Record<string, (folder: string) => Promise<Result[]>>>;
 
 /**
  * `npm run conformance [-- --suite ID … --client ID,… --server HOST:PORT|kafka --write-table --results FILE | --admin-methods]`:
@@ -40,7 +49,7 @@ import { queueSuite } from './queue/suite.ts';
  * server, which may be an Apache Kafka that is started for it (`kafka`). `--admin-methods` writes what becomes of every
  * method of two admin libraries.
  */
-const suites: Readonly<Record<string, (folder: string) => Promise<Result[]>>> = {
+const suites: Suites = {
   python: (folder) => runSuite(pythonSuite, folder),
   'python-examples': (folder) => runSuite(pythonExampleSuite, folder),
   examples: (folder) => runSuite(exampleSuite, folder),
@@ -66,8 +75,19 @@ const suites: Readonly<Record<string, (folder: string) => Promise<Result[]>>> = 
   'event-store': (folder) => runSuite(eventStoreSuite, folder),
   share: (folder) => runSuite(shareSuite, folder),
   'share-cluster': (folder) => runSuite(shareClusterSuite, folder),
+  transactions: (folder) => runSuite(transactionSuite, folder),
+  'transactions-cluster': (folder) => runSuite(transactionClusterSuite, folder),
   queue: (folder) => runSuite(queueSuite, folder),
   pipeline: (folder) => runSuite(pipelineSuite, folder),
+};
+
+/** These take long, and run only when `--suite` names them. */
+const namedSuites: Suites = {
+  'frameworks-alone': (folder) => runSuite(frameworkSuite, folder),
+  flink: (folder) => runSuite(flinkSuite([1]), folder),
+  'flink-cluster': (folder) => runSuite(flinkSuite([1, 2, 3]), folder),
+  'franz-go-etl': (folder) => runSuite(franzGoSuite([1]), folder),
+  'franz-go-etl-cluster': (folder) => runSuite(franzGoSuite([1, 2, 3]), folder),
 };
 
 async function main(): Promise<void> {
@@ -111,10 +131,11 @@ async function main(): Promise<void> {
 
 async function runSuites(ids: readonly string[]): Promise<Result[]> {
   const results: Result[] = [];
+  const all = { ...suites, ...namedSuites };
   for (const id of ids) {
-    const suite = suites[id];
+    const suite = all[id];
     if (suite === undefined) {
-      throw new Error(`no suite ${id}; there are ${Object.keys(suites).join(', ')}`);
+      throw new Error(`no suite ${id}; there are ${Object.keys(all).join(', ')}`);
     }
     const folder = mkdtempSync(join(tmpdir(), 'varve-conformance-'));
     try {

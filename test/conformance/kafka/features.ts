@@ -16,6 +16,12 @@ export const GROUP_FEATURES = {
   'static-members': ['a static member restarts'],
   cooperative: ['cooperative rebalance'],
   modern: ['a group by the newer protocol (KIP-848)'],
+  transactions: [
+    'commit a transaction',
+    'abort a transaction, unseen with read_committed',
+    'offsets in a transaction',
+    'a new producer fences the old one',
+  ],
 } as const;
 
 /** What every client is put through: the rows of the table, and the names that the programs use. */
@@ -59,6 +65,7 @@ export const FEATURES = [
   ...GROUP_FEATURES['static-members'],
   ...GROUP_FEATURES.cooperative,
   ...GROUP_FEATURES.modern,
+  ...GROUP_FEATURES.transactions,
   'three brokers',
   'named listeners',
   'TLS',

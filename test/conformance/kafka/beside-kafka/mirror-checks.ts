@@ -1,14 +1,13 @@
 import { deepStrictEqual, strictEqual } from 'node:assert/strict';
-import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import type { Client } from '../../../../src/client/main.ts';
 import { until } from '../../../support/cluster-processes.ts';
 import { example } from '../../../support/examples.ts';
-import { installOnce } from '../../cache.ts';
 import type { Suite } from '../../check.ts';
-import { execute } from '../../command.ts';
 import { KafkaTools } from '../cluster/kafka-tool.ts';
 import { JVM_FLAGS } from '../disk/java-programs.ts';
+import { mavenJars } from '../maven-jars.ts';
 import type { Prepared } from './suite.ts';
 
 const PATIENCE_MS = 240_000;
@@ -27,19 +26,10 @@ export async function startMirrorMaker(
   { workspace, classPath }: Pick<Prepared, 'workspace' | 'classPath'>,
   properties: readonly string[],
 ): Promise<Disposable & { log(): string }> {
-  const pom = new URL('pom.xml', import.meta.url);
-  const jars = await installOnce('mirror-maker', readFileSync(pom, 'utf8'), async (cwd) => {
-    copyFileSync(pom, join(cwd, 'pom.xml'));
-    const goal = [
-      'dependency:copy-dependencies',
-      '-DexcludeTransitive',
-      `-DoutputDirectory=${cwd}`,
-    ];
-    await execute('mvn', ['--batch-mode', '--quiet', ...goal], { cwd });
-  });
+  const jars = await mavenJars('mirror-maker', import.meta.dirname, '-DexcludeTransitive');
   const file = join(workspace.makeFolder('mirror-maker'), 'mm2.properties');
   writeFileSync(file, properties.join('\n'));
-  const all = [...classPath, join(jars, '*')].join(delimiter);
+  const all = [...classPath, jars].join(delimiter);
   const child = workspace.start({
     name: 'MirrorMaker',
     file: 'java',

@@ -4,26 +4,9 @@ import { readSetting } from '../../../../src/config/setting.ts';
 import { allSettings } from '../../../../src/server/all-settings.ts';
 import type { Suite } from '../../check.ts';
 import { execute } from '../../command.ts';
-import { TOOLS } from '../cluster/kafka-tool.ts';
-import { javaProgram } from '../java-clients.ts';
+import { type Finished, transcript } from '../cluster/kafka-tool.ts';
 import { kafkaPython } from '../python-clients.ts';
 import type { Prepared } from './suite.ts';
-
-interface Finished {
-  readonly code: number;
-  readonly output: string;
-  readonly complaints: string;
-}
-
-/** Runs command lines of Kafka's tools against a server, all in one JVM. */
-async function transcript(server: string, lines: readonly string[]): Promise<Finished[]> {
-  const commands = lines.map((line) => {
-    const [tool, ...args] = line.split(' ');
-    return [TOOLS[tool as keyof typeof TOOLS], '--bootstrap-server', server, ...args];
-  });
-  const { file, args } = await javaProgram('Transcript');
-  return JSON.parse(await execute(file, args, { input: JSON.stringify(commands) }));
-}
 
 const SETTINGS = [
   'min.insync.replicas=1',

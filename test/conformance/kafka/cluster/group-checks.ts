@@ -1,9 +1,9 @@
 import { deepStrictEqual, doesNotMatch, match, strictEqual } from 'node:assert/strict';
 import { until } from '../../../support/cluster-processes.ts';
-import { KafkaCaller } from '../../../support/kafka-caller.ts';
 import type { Suite } from '../../check.ts';
 import type { Client } from '../client.ts';
 import { CLIENTS } from '../clients.ts';
+import { coordinatorOf } from '../coordinators.ts';
 import type { GroupProgram } from '../groups/group-program.ts';
 import { GroupScene, type Membership, PARTITIONS } from '../groups/group-scene.ts';
 import { javaClients, javaTools } from '../java-clients.ts';
@@ -12,14 +12,14 @@ import { confluentKafka } from '../python-clients.ts';
 import type { Prepared } from './cluster-suite.ts';
 
 /** A group whose members are clients of a kind, at all nodes; its topic has the same name. */
-async function sceneOf(
-  { cluster, client }: Prepared,
+export async function sceneOf(
+  { cluster, client }: Pick<Prepared, 'cluster' | 'client'>,
   { prepare }: Client,
   groupId: string,
 ): Promise<GroupScene> {
   const program = await prepare();
   await client.admin().createTopic({
-    ...{ name: groupId, partitionCount: PARTITIONS.length, replicationFactor: 3 },
+    ...{ name: groupId, partitionCount: PARTITIONS.length, replicationFactor: cluster.nodes.size },
   });
   const server = [...cluster.nodes.values()].map(({ kafkaAddress }) => kafkaAddress).join(',');
   const job = { server, groupId, topic: groupId, sessionTimeoutMs: 10_000 };
@@ -33,17 +33,6 @@ async function sceneOf(
   });
   await scene.produce();
   return scene;
-}
-
-/** Undefined while there is none. */
-async function coordinatorOf(server: string, groupId: string): Promise<number | undefined> {
-  const caller = new KafkaCaller(server);
-  try {
-    const { errorCode, nodeId } = await caller.ask('FindCoordinator', 0, { key: groupId });
-    return errorCode === 0 ? (nodeId as number) : undefined;
-  } finally {
-    caller.close();
-  }
 }
 
 /** The offsets that the coordinator has for a group. Some clients cannot ask for them. */

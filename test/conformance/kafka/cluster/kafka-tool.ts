@@ -1,6 +1,7 @@
 import { delimiter } from 'node:path';
 import { execute } from '../../command.ts';
 import { JVM_FLAGS } from '../disk/java-programs.ts';
+import { javaProgram } from '../java-clients.ts';
 
 /** Main classes that the scripts of a Kafka start. */
 export const TOOLS = {
@@ -14,6 +15,7 @@ export const TOOLS = {
   'kafka-reassign-partitions': 'org.apache.kafka.tools.reassign.ReassignPartitionsCommand',
   'kafka-share-groups': 'org.apache.kafka.tools.consumer.group.ShareGroupCommand',
   'kafka-topics': 'org.apache.kafka.tools.TopicCommand',
+  'kafka-transactions': 'org.apache.kafka.tools.TransactionsCommand',
 } as const;
 
 /** Runs tools of Kafka against one server. */
@@ -40,4 +42,20 @@ export class KafkaTools {
       { input },
     );
   }
+}
+
+export interface Finished {
+  readonly code: number;
+  readonly output: string;
+  readonly complaints: string;
+}
+
+/** Runs command lines of Kafka's tools against a server, all in one JVM. */
+export async function transcript(server: string, lines: readonly string[]): Promise<Finished[]> {
+  const commands = lines.map((line) => {
+    const [tool, ...args] = line.split(' ');
+    return [TOOLS[tool as keyof typeof TOOLS], '--bootstrap-server', server, ...args];
+  });
+  const { file, args } = await javaProgram('Transcript');
+  return JSON.parse(await execute(file, args, { input: JSON.stringify(commands) }));
 }

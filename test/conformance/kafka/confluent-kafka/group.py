@@ -5,12 +5,13 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "harness"))
 
-from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, KafkaException, TopicPartition
+from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 from group import assigned, group_id, job, positions, read, serve, topic
 
 admin = AdminClient({"bootstrap.servers": job["server"]})
 consumer = None
+producer = None
 
 
 def wait(futures):
@@ -86,7 +87,33 @@ def delete():
     wait(admin.delete_consumer_groups([group_id]))
 
 
+def begin():
+    global producer
+    if producer is None:
+        producer = Producer({"bootstrap.servers": job["server"], "transactional.id": group_id})
+        producer.init_transactions(30)
+    producer.begin_transaction()
+
+
+def send(partition, value):
+    errors = []
+    producer.produce(topic, value, partition=partition, on_delivery=lambda error, _: errors.append(error))
+    producer.flush(30)
+    if errors != [None]:
+        raise RuntimeError(errors)
+
+
+def send_offsets():
+    offsets = [TopicPartition(topic, at, offset) for at, offset in positions.items()]
+    producer.send_offsets_to_transaction(offsets, consumer.consumer_group_metadata(), 30)
+
+
+def end(commits):
+    (producer.commit_transaction if commits else producer.abort_transaction)(30)
+
+
 serve({
     "join": join, "commit": commit, "leave": leave, "committed": committed, "list": list_groups,
     "describe": describe, "reset": reset, "delete": delete,
+    "begin": begin, "send": send, "sendOffsets": send_offsets, "end": end,
 }, poll)

@@ -8,6 +8,7 @@ import { type Feature, GROUP_FEATURES, type Outcome } from '../features.ts';
 import { makeTopics } from '../make-topics.ts';
 import { UnsupportedCommand } from './group-program.ts';
 import { GroupScene, PARTITIONS, type Produce } from './group-scene.ts';
+import { transactions } from './transaction-story.ts';
 
 /** As short as an Apache Kafka allows by default. */
 const SHORT_SESSION_MS = 6_000;
@@ -37,7 +38,14 @@ export async function runGroupFeatures(
       outcomes.set(feature, { ok: isUnsupported ? 'unsupported' : false, detail });
     }
   };
-  const stories = { membership, offsets, 'static-members': staticMembers, cooperative, modern };
+  const stories = {
+    membership,
+    offsets,
+    'static-members': staticMembers,
+    cooperative,
+    modern,
+    transactions,
+  };
   const run = async (name: string, story: Story): Promise<void> => {
     const topic = `${prefix}-${name}`;
     await makeTopics(server, new Map([[topic, PARTITIONS.length]]));

@@ -40,6 +40,15 @@ export class GroupScene implements Disposable {
     return this.#job.groupId;
   }
 
+  /** `host:port` of a broker. */
+  get server(): string {
+    return this.#job.server.split(',')[0]!;
+  }
+
+  get topic(): string {
+    return this.#job.topic;
+  }
+
   get end(): number {
     return this.#end;
   }

@@ -16,9 +16,12 @@ import org.apache.kafka.clients.consumer.CooperativeStickyAssignor;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.clients.consumer.RangeAssignor;
+import org.apache.kafka.clients.producer.KafkaProducer;
+import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 import org.apache.kafka.common.serialization.StringDeserializer;
+import org.apache.kafka.common.serialization.StringSerializer;
 
 /** The Java consumer as a member of a group, and the admin client: does what it is told, a line of JSON after another. */
 public final class Group {
@@ -31,6 +34,7 @@ public final class Group {
   private final Admin admin;
   private final Map<TopicPartition, Long> positions = new HashMap<>();
   private KafkaConsumer<byte[], String> consumer;
+  private KafkaProducer<String, String> producer;
   private TreeSet<Integer> partitions = new TreeSet<>();
 
   private Group(JsonNode job) {
@@ -73,10 +77,13 @@ public final class Group {
   private Object carryOut(JsonNode asked) throws Exception {
     switch (asked.get("command").asText()) {
       case "join" -> join(asked);
-      case "commit" -> {
-        Map<TopicPartition, OffsetAndMetadata> offsets = new HashMap<>();
-        positions.forEach((at, next) -> offsets.put(at, new OffsetAndMetadata(next, asked.path("metadata").asText(""))));
-        consumer.commitSync(offsets);
+      case "commit" -> consumer.commitSync(offsets(asked.path("metadata").asText("")));
+      case "begin" -> begin();
+      case "send" -> producer.send(new ProducerRecord<>(topic, asked.get("partition").asInt(), null, asked.get("value").asText())).get();
+      case "sendOffsets" -> producer.sendOffsetsToTransaction(offsets(""), consumer.groupMetadata());
+      case "end" -> {
+        if (asked.get("commits").asBoolean()) producer.commitTransaction();
+        else producer.abortTransaction();
       }
       case "leave" -> {
         consumer.close();
@@ -110,10 +117,25 @@ public final class Group {
     return null;
   }
 
+  private Map<TopicPartition, OffsetAndMetadata> offsets(String metadata) {
+    Map<TopicPartition, OffsetAndMetadata> offsets = new HashMap<>();
+    positions.forEach((at, next) -> offsets.put(at, new OffsetAndMetadata(next, metadata)));
+    return offsets;
+  }
+
+  private void begin() {
+    if (producer == null) {
+      Map<String, Object> settings = Map.of("bootstrap.servers", server, "transactional.id", groupId);
+      producer = new KafkaProducer<>(settings, new StringSerializer(), new StringSerializer());
+      producer.initTransactions();
+    }
+    producer.beginTransaction();
+  }
+
   private void join(JsonNode how) {
     Map<String, Object> settings = new HashMap<>(Map.of(
         "bootstrap.servers", server, "group.id", groupId, "enable.auto.commit", false, "auto.offset.reset", "earliest",
-        "fetch.max.wait.ms", 100));
+        "fetch.max.wait.ms", 100, "isolation.level", "read_committed"));
     if (how.has("instanceId")) settings.put("group.instance.id", how.get("instanceId").asText());
     if (how.path("isModern").asBoolean()) {
       settings.put("group.protocol", "consumer");

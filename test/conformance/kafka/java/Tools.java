@@ -225,6 +225,12 @@ public final class Tools {
         throw new Features.Unsupported("nothing of the tools' own: it is the consumer of the Java column");
       });
     }
+    for (String name : List.of("commit a transaction", "abort a transaction, unseen with read_committed", "offsets in a transaction",
+        "a new producer fences the old one")) {
+      features.feature(name, () -> {
+        throw new Features.Unsupported("nothing of the tools' own: it is the producer of the Java column");
+      });
+    }
     features.feature("a group reads a topic", () -> {
       String topic = create("group-reads");
       produce(topic, lines(0, 20));

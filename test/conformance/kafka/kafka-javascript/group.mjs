@@ -1,4 +1,5 @@
 // librdkafka through @confluentinc/kafka-javascript as a member of a group, and its admin client.
+import { once } from 'node:events';
 import { createRequire } from 'node:module';
 import { assigned, job, positions, read, serve, unsupported } from '../harness/group.mjs';
 
@@ -8,12 +9,14 @@ const {
   CODES,
   ConsumerGroupStates,
   KafkaConsumer,
+  Producer,
 } = require('@confluentinc/kafka-javascript');
 
 const { groupId, topic, sessionTimeoutMs } = job;
 const settings = { 'bootstrap.servers': job.server, 'reconnect.backoff.max.ms': 500 };
 const admin = AdminClient.create(settings);
 let consumer;
+let producer;
 
 const call = (target, method, ...args) =>
   new Promise((resolve, reject) => {
@@ -58,6 +61,27 @@ await serve({
       ...{ topic, partition, offset, metadata },
     }));
     consumer.commitSync(offsets);
+  },
+  async begin() {
+    if (producer === undefined) {
+      producer = new Producer({ ...settings, 'transactional.id': groupId, dr_cb: true });
+      await call(producer, 'connect', {});
+      producer.setPollInterval(10);
+      await call(producer, 'initTransactions', 30_000);
+    }
+    await call(producer, 'beginTransaction');
+  },
+  async send({ partition, value }) {
+    producer.produce(topic, partition, Buffer.from(value));
+    const [error] = await once(producer, 'delivery-report');
+    if (error) throw error;
+  },
+  async sendOffsets() {
+    const offsets = [...positions].map(([partition, offset]) => ({ topic, partition, offset }));
+    await call(producer, 'sendOffsetsToTransaction', offsets, consumer, 30_000);
+  },
+  async end({ commits }) {
+    await call(producer, commits ? 'commitTransaction' : 'abortTransaction', 30_000);
   },
   async leave() {
     const leaving = consumer;

@@ -5,7 +5,7 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "harness"))
 
-from kafka import KafkaConsumer, TopicPartition
+from kafka import KafkaConsumer, KafkaProducer, TopicPartition
 from kafka.admin import KafkaAdminClient
 from kafka.coordinator.assignors.cooperative_sticky import CooperativeStickyAssignor
 from kafka.coordinator.assignors.range import RangePartitionAssignor
@@ -17,6 +17,7 @@ RECONNECT = {"reconnect_backoff_max_ms": 500}
 servers = job["server"].split(",")
 admin = KafkaAdminClient(bootstrap_servers=servers, **RECONNECT)
 consumer = None
+producer = None
 
 
 def join(instanceId=None, isCooperative=False, isModern=False):
@@ -28,25 +29,27 @@ def join(instanceId=None, isCooperative=False, isModern=False):
         auto_offset_reset="earliest", fetch_max_wait_ms=100, group_instance_id=instanceId,
         session_timeout_ms=job["sessionTimeoutMs"], heartbeat_interval_ms=500,
         partition_assignment_strategy=[CooperativeStickyAssignor if isCooperative else RangePartitionAssignor],
-        **RECONNECT,
+        isolation_level="read_committed", **RECONNECT,
     )
 
 
 def poll():
     if consumer is None:
         return
-    # The client never learns its assignment if it comes between two polls.
-    found = consumer.poll(timeout_ms=1_500)
+    # The client never learns its assignment if it comes between two polls. Transactions begin after that.
+    found = consumer.poll(timeout_ms=1_500 if producer is None else 50)
     assigned([each.partition for each in consumer.assignment()])
     for records in found.values():
         for each in records:
             read(each.partition, each.offset, each.value)
 
 
+def offsets_with(metadata):
+    return {TopicPartition(topic, at): OffsetAndMetadata(offset, metadata, -1) for at, offset in positions.items()}
+
+
 def commit(metadata=""):
-    consumer.commit({
-        TopicPartition(topic, at): OffsetAndMetadata(offset, metadata, -1) for at, offset in positions.items()
-    })
+    consumer.commit(offsets_with(metadata))
 
 
 def leave():
@@ -86,7 +89,28 @@ def delete():
         raise RuntimeError(outcome)
 
 
+def begin():
+    global producer
+    if producer is None:
+        producer = KafkaProducer(bootstrap_servers=servers, transactional_id=group_id, **RECONNECT)
+        producer.init_transactions()
+    producer.begin_transaction()
+
+
+def send(partition, value):
+    producer.send(topic, value.encode(), partition=partition).get(30)
+
+
+def send_offsets():
+    producer.send_offsets_to_transaction(offsets_with(""), consumer.group_metadata())
+
+
+def end(commits):
+    (producer.commit_transaction if commits else producer.abort_transaction)()
+
+
 serve({
     "join": join, "commit": commit, "leave": leave, "committed": committed, "list": list_groups,
     "describe": describe, "reset": reset, "delete": delete,
+    "begin": begin, "send": send, "sendOffsets": send_offsets, "end": end,
 }, poll)

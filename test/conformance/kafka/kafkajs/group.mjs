@@ -13,6 +13,8 @@ const kafka = new Kafka({
 const admin = kafka.admin({ retry: { retries: 3, initialRetryTime: 100, maxRetryTime: 300 } });
 await admin.connect();
 let consumer;
+let producer;
+let transaction;
 
 await serve({
   async join({ instanceId, isCooperative, isModern }) {
@@ -39,6 +41,23 @@ await serve({
       ...{ topic, partition, offset: String(offset), metadata },
     }));
     await consumer.commitOffsets(offsets);
+  },
+  async begin() {
+    if (producer === undefined) {
+      producer = kafka.producer({ transactionalId: groupId, idempotent: true });
+      await producer.connect();
+    }
+    transaction = await producer.transaction();
+  },
+  async send(message) {
+    await transaction.send({ topic, messages: [message] });
+  },
+  async sendOffsets() {
+    const partitions = [...positions].map(([partition, at]) => ({ partition, offset: String(at) }));
+    await transaction.sendOffsets({ consumerGroupId: groupId, topics: [{ topic, partitions }] });
+  },
+  async end({ commits }) {
+    await (commits ? transaction.commit() : transaction.abort());
   },
   async leave() {
     await consumer.disconnect();

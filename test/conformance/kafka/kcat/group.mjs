@@ -9,6 +9,17 @@ const COMMIT_MS = 100;
 const nothing = () => unsupported('kcat administers nothing');
 let child;
 let partitions = [];
+/** A process is one transaction, in one partition. It commits at the end of its input, and aborts at a signal. */
+let producer;
+let said = '';
+
+async function says(pattern) {
+  while (!pattern.test(said)) {
+    if (producer.stderr.closed) throw new Error(said);
+    await sleep(10);
+  }
+  said = '';
+}
 
 await serve({
   join({ instanceId, isCooperative, isModern }) {
@@ -43,6 +54,26 @@ await serve({
     if (metadata) unsupported('kcat commits no metadata');
     // It commits by itself.
     await sleep(10 * COMMIT_MS);
+  },
+  begin() {
+    const what = ['-P', '-d', 'msg', '-b', job.server, '-t', job.topic, '-p', '0'];
+    said = '';
+    producer = spawn(process.env.KCAT, [...what, '-X', `transactional.id=${job.groupId}`]);
+    producer.stderr.on('data', (chunk) => {
+      said += chunk;
+    });
+  },
+  async send({ value }) {
+    producer.stdin.write(`${value}${'\n'.repeat(4096)}`);
+    // It reads its input in blocks, and skips empty lines. Only librdkafka's debug log tells of the answer.
+    await says(/MessageSet with .* delivered/);
+  },
+  sendOffsets: () => unsupported('kcat does not consume and produce at once'),
+  async end({ commits }) {
+    if (!commits) producer.kill('SIGTERM');
+    producer.stdin.end();
+    await says(commits ? /Transaction successfully committed/ : /Aborting transaction/);
+    if (producer.exitCode === null) await once(producer, 'exit');
   },
   async leave() {
     child.kill('SIGTERM');

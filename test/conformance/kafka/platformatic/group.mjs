@@ -3,9 +3,8 @@ import { createRequire } from 'node:module';
 import { assigned, job, positions, read, serve, unsupported } from '../harness/group.mjs';
 
 const require = createRequire(process.env.CLIENT_PACKAGES);
-const { Admin, Consumer, MessagesStreamFallbackModes, MessagesStreamModes } = await import(
-  require.resolve('@platformatic/kafka')
-);
+const { Admin, Consumer, MessagesStreamFallbackModes, MessagesStreamModes, Producer } =
+  await import(require.resolve('@platformatic/kafka'));
 
 const { groupId, topic, sessionTimeoutMs } = job;
 const options = {
@@ -14,6 +13,10 @@ const options = {
 };
 const admin = new Admin(options);
 let consumer;
+let producer;
+let transaction;
+/** The last message of each partition: a transaction takes its offsets from them. */
+const latest = new Map();
 let told = '';
 const owned = () => consumer.assignments?.find((each) => each.topic === topic)?.partitions ?? [];
 
@@ -32,10 +35,13 @@ await serve({
       ...{ topics: [topic], autocommit: false, mode: MessagesStreamModes.COMMITTED },
       fallbackMode: MessagesStreamFallbackModes.EARLIEST,
     });
-    stream.on('data', ({ partition, offset, value }) => {
+    stream.on('data', (message) => {
+      const { partition, offset, value } = message;
       // The client delivers a fetch from before a rebalance, and then goes back to the committed offsets.
       const isNew = offset >= (positions.get(partition) ?? 0);
-      if (isNew && owned().includes(partition)) read(partition, offset, value);
+      if (!isNew || !owned().includes(partition)) return;
+      latest.set(partition, message);
+      read(partition, offset, value);
     });
     stream.on('error', (error) => console.error(error));
     // Not all changes come with an event that tells them.
@@ -51,6 +57,22 @@ await serve({
       ...{ topic, partition, offset: BigInt(offset), leaderEpoch: -1 },
     }));
     await consumer.commit({ offsets });
+  },
+  async begin() {
+    // Unless it is told otherwise, a new producer says that it is producer 0, and a coordinator that knows the id refuses it.
+    const isNew = { producerId: -1n, producerEpoch: -1 };
+    producer ??= new Producer({ ...options, ...isNew, transactionalId: groupId, idempotent: true });
+    transaction = await producer.beginTransaction();
+  },
+  async send({ partition, value }) {
+    await transaction.send({ messages: [{ topic, partition, value: Buffer.from(value) }] });
+  },
+  async sendOffsets() {
+    await transaction.addConsumer(consumer);
+    for (const message of latest.values()) await transaction.addOffset(message);
+  },
+  async end({ commits }) {
+    await (commits ? transaction.commit() : transaction.abort());
   },
   async leave() {
     await consumer.close(true);

@@ -1,0 +1,60 @@
+import { strictEqual } from 'node:assert/strict';
+import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { createInterface } from 'node:readline';
+import { until, within } from '../support/cluster-processes.ts';
+
+/** A program that runs beside a check. A wait for it fails with what it has said. */
+export class RunningProgram implements AsyncDisposable {
+  readonly lines: string[] = [];
+  readonly #child: ChildProcessWithoutNullStreams;
+  readonly #closed: Promise<unknown[]>;
+  #complaints = '';
+
+  constructor([file, ...args]: readonly string[]) {
+    this.#child = spawn(file!, args);
+    this.#closed = once(this.#child, 'close');
+    createInterface(this.#child.stdout).on('line', (line) => this.lines.push(line));
+    this.#child.stderr.on('data', (chunk) => {
+      this.#complaints += chunk;
+    });
+  }
+
+  async until(what: string, check: () => boolean | Promise<boolean>): Promise<void> {
+    try {
+      await until(what, async () => this.#child.exitCode !== null || (await check()));
+      strictEqual(this.#child.exitCode, null, `the program has ended before: ${what}`);
+    } catch (cause) {
+      throw this.#failure(cause);
+    }
+  }
+
+  signal(signal: 'SIGSTOP' | 'SIGCONT'): void {
+    this.#child.kill(signal);
+  }
+
+  prints(line: string): Promise<void> {
+    return this.until(`the program prints "${line}"`, () => this.lines.includes(line));
+  }
+
+  /** Ends its input. It must then end with this code. */
+  async stop(expected = 0): Promise<void> {
+    this.#child.stdin.end();
+    try {
+      const [code] = await within(this.#closed, 'the end of a program');
+      strictEqual(code, expected);
+    } catch (cause) {
+      throw this.#failure(cause);
+    }
+  }
+
+  #failure(cause: unknown): Error {
+    const told = `${this.lines.slice(-30).join('\n')}\n${this.#complaints.slice(-3_000)}`;
+    return new Error(`${(cause as Error).message}\n${told}`, { cause });
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#child.kill('SIGKILL');
+    await this.#closed;
+  }
+}

@@ -154,6 +154,27 @@ const queues: readonly Aim[] = QUEUE_SCENARIOS.flatMap(({ name: scenario, client
   ];
 });
 
+const byJava = figure('varve-kafka', 'fsync');
+
+const transactions: readonly Aim[] = [
+  aheadOfKafka('transactions of one record', byJava('transactions-c1', 'throughput'), 2),
+  aheadOfKafka('the same, 16 producers', byJava('transactions-c16', 'throughput'), 2),
+  {
+    work: 'produce in transactions of 100 ms',
+    aim: '≥ 0.9× the rate without',
+    of: byJava('transactions-100ms', 'throughput'),
+    isAtLeast: true,
+    bounds: [{ factor: 0.9, of: byJava('transactions-100ms', 'plain_throughput') }],
+  },
+  {
+    work: 'commits go on after kill -9 of their coordinator',
+    aim: '≤ 1 s',
+    of: byJava('transactions-failover', 'pause'),
+    isAtLeast: false,
+    bounds: [{ factor: 1_000 }],
+  },
+];
+
 /** Every pair of a scenario that sets systems against each other. */
 const pairs: readonly Aim[] = scenarios.flatMap(({ name, against = {} }) =>
   Object.entries(against).map(([own, other]) => ({
@@ -234,6 +255,7 @@ export const aims: readonly Aim[] = [
   },
   ...eventStore,
   ...queues,
+  ...transactions,
 ];
 
 /** All figures that the aims need. */
@@ -271,7 +293,9 @@ export function judge({ work, aim, of, isAtLeast, bounds }: Aim, rows: readonly 
 function describe(own: Row, against: Row | undefined): string {
   const figureOf = ({ value, unit }: Row) => `${formatNumber(value)} ${unit}`;
   if (against === undefined) return figureOf(own);
-  const other = own.system === against.system ? against.scenario : against.system;
+  const other = (['system', 'scenario', 'metric'] as const)
+    .map((key) => against[key] !== own[key] && against[key])
+    .find(Boolean);
   return `${formatNumber(own.value / against.value, 2)}× ${other} (${figureOf(own)}, ${figureOf(against)})`;
 }
 

@@ -24,6 +24,7 @@ import type {
   RestartScenario,
   Scenario,
   StartupScenario,
+  TransactionScenario,
 } from './scenario.ts';
 import {
   type Measurement,
@@ -34,6 +35,7 @@ import {
   startup,
   throughput,
 } from './system.ts';
+import { type TransactionResult, transactionMeasurement } from './transaction-scenarios.ts';
 
 /** A way to start the server and the load of one system; the rest is the same for all. */
 export interface Driver {
@@ -85,6 +87,7 @@ export function brokerMeasures(workspace: Workspace, driver: () => Driver): Meas
     group: (scenario, run) => bench(scenario, run).group(scenario),
     events: (scenario, run) => bench(scenario, run).events(scenario),
     queue: (scenario, run) => bench(scenario, run).queue(),
+    transactions: (scenario, run) => bench(scenario, run).transactions(scenario),
     memory: (scenario, run) => bench(scenario, run).memory(scenario),
     connections: (scenario, run) => bench(scenario, run).connections(scenario),
   };
@@ -97,6 +100,7 @@ interface Running {
   readonly folder: string;
   /** Of all servers of the cluster. */
   readonly pids: readonly number[];
+  readonly children: readonly Child[];
 }
 
 interface Latencies {
@@ -159,6 +163,20 @@ class BrokerBench {
     return await this.#withServer(({ server, pids }) =>
       this.#withCores(this.#startLoad('queue', server), pids, queueMeasurement),
     );
+  }
+
+  async transactions(scenario: TransactionScenario): Promise<Measurement> {
+    const measurementOf = (run: TransactionResult) => transactionMeasurement(scenario, run);
+    return await this.#withServer(async ({ server, pids, children }) => {
+      const load = this.#startLoad(scenario.work, server);
+      if (scenario.work === 'single-transactions')
+        return await this.#withCores(load, pids, measurementOf);
+      if (scenario.work === 'transaction-failover') {
+        const { node } = await load.seek(announced<{ node: number }>('coordinator'));
+        children[node - 1]!.kill();
+      }
+      return measurementOf(await this.#workspace.resultOf(load));
+    });
   }
 
   async #throughput(work: 'produce' | 'fetch', { server, pids }: Running): Promise<Measurement> {
@@ -341,6 +359,7 @@ class BrokerBench {
         return await use({
           server,
           child,
+          children,
           folder: places[0]!.folder,
           pids: children.map(({ pid }) => pid),
         });

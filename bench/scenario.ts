@@ -155,6 +155,12 @@ export interface QueueScenario extends ScenarioBase, Records {
   readonly ratePerSecond: number;
 }
 
+/** Producers with transactions. `bench/load/job.ts` says what each work does. */
+export interface TransactionScenario extends ScenarioBase, Records {
+  readonly kind: 'transactions';
+  readonly work: 'single-transactions' | 'timed-transactions' | 'transaction-failover';
+}
+
 /** Brokers within a process, as tests use them. */
 export interface EmbeddedScenario extends ScenarioBase {
   readonly kind: 'embedded';
@@ -174,6 +180,7 @@ export type Scenario =
   | GroupScenario
   | EventScenario
   | QueueScenario
+  | TransactionScenario
   | EmbeddedScenario;
 
 export type ScenarioOf<Kind extends Scenario['kind']> = Extract<Scenario, { readonly kind: Kind }>;

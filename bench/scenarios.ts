@@ -11,6 +11,7 @@ import type {
   Scenario,
   SystemName,
 } from './scenario.ts';
+import { TRANSACTION_SCENARIOS } from './transaction-scenarios.ts';
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -272,6 +273,7 @@ export const scenarios: readonly Scenario[] = [
   ...GROUP_SCENARIOS,
   ...EVENT_SCENARIOS,
   ...QUEUE_SCENARIOS,
+  ...TRANSACTION_SCENARIOS,
   {
     name: 'startup',
     group: 'startup',

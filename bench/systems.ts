@@ -46,7 +46,11 @@ export function systemsFor(
     rabbitmq: [new RabbitMq(workspace)],
     bullmq: [new BullMq(workspace)],
   };
-  const chosen = peers.flatMap((peer) => systemsOf[peer]);
+  // Transactions have only Kafka's client as a load, so there is nothing else to set beside Kafka.
+  const needsDoor =
+    peers.includes('kafka') && scenarios.some(({ kind }) => kind === 'transactions');
+  const all = new Set<PeerName>(needsDoor ? ['varve-kafka', ...peers] : peers);
+  const chosen = [...all].flatMap((peer) => systemsOf[peer]);
   return [new MachineLimit(workspace), new Varve(workspace), ...chosen].filter(({ name }) =>
     scenarios.some(({ systems }) => systems.includes(name)),
   );

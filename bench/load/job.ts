@@ -1,4 +1,4 @@
-import type { EventScenario, GroupScenario, Mode } from '../scenario.ts';
+import type { EventScenario, GroupScenario, Mode, TransactionScenario } from '../scenario.ts';
 
 /** What a load process can do, in every language. */
 export type Work =
@@ -9,7 +9,8 @@ export type Work =
   | 'first'
   | 'queue'
   | GroupScenario['work']
-  | EventScenario['work'];
+  | EventScenario['work']
+  | TransactionScenario['work'];
 
 /**
  * What a load process is told, as JSON in its first argument; a work does not look at the fields it
@@ -29,6 +30,10 @@ export type Work =
  *   `load` reads the events of one of the topic's `keys`.
  * - `queue` starts `clients` workers. It sends batches of `batchRecords` jobs, `outstandingRecords` ahead of the workers,
  *   and then single ones at `ratePerSecond`. It answers a `QueueResult`.
+ * - In `single-transactions` each of the `clients` commits one record to each partition, again and again.
+ *   `transaction-failover` also names the
+ *   `coordinator` when the timed part begins. `timed-transactions` produces in transactions of 100 ms and without, in
+ *   turns. They answer a `TransactionResult`, and only the Java load has them.
  */
 export interface LoadJob {
   readonly work: Work;

@@ -41,7 +41,9 @@ export function installKafka(): KafkaPrograms {
   const jars = installKafkaJars();
   const load = installOnce(`kafka-load-${digestOf(SOURCES)}`, (folder) => {
     requireProgram('javac', '-version');
-    const sources = [...LOADS, 'Groups', 'Shares'].map((name) => join(SOURCES, `${name}.java`));
+    const sources = [...LOADS, 'Groups', 'Shares', 'Transactions'].map((name) =>
+      join(SOURCES, `${name}.java`),
+    );
     const args = ['-cp', join(jars, '*'), '-d', folder, ...sources];
     runInstaller({ file: 'javac', args, cwd: folder });
   });

@@ -67,6 +67,9 @@ public final class Load {
         case "assignment" -> new Groups(load, job).assignment();
         case "replay" -> new Groups(load, job).replay();
         case "queue" -> new Shares(load, job).queue();
+        case "single-transactions" -> new Transactions(load, job).single(false);
+        case "transaction-failover" -> new Transactions(load, job).single(true);
+        case "timed-transactions" -> new Transactions(load, job).timed();
         default -> throw new IllegalArgumentException("unknown work " + work);
       });
       System.exit(0);

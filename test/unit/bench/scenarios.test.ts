@@ -7,6 +7,7 @@ import { queueMeasurement } from '../../../bench/queue-scenarios.ts';
 import type { Scenario, SystemName } from '../../../bench/scenario.ts';
 import { groups, scenarios } from '../../../bench/scenarios.ts';
 import { restart, startup, throughput } from '../../../bench/system.ts';
+import { transactionMeasurement } from '../../../bench/transaction-scenarios.ts';
 
 const percentiles = ['p10', 'p25', 'p50', 'p75', 'p90', 'p95', 'p99', 'p999', 'p9999'];
 const summary = {
@@ -54,6 +55,15 @@ function metricsOf(scenario: Scenario): string[] {
         'client_cpu',
         'server_cpu',
       ];
+    case 'transactions':
+      return [
+        ...namesOf(
+          transactionMeasurement(scenario, { records: 1, seconds: 1, transaction: summary })
+            .metrics,
+        ),
+        'client_cpu',
+        'server_cpu',
+      ];
     case 'memory':
       return ['idle_rss', 'loaded_rss', 'packages_rss'];
     case 'connections':
@@ -83,7 +93,8 @@ describe('the table of scenarios', () => {
   test('whatever an fsync can slow down is measured with and without it', () => {
     for (const { kind, modes, against } of scenarios) {
       // Where systems are set against each other, each runs as it comes.
-      const isDurable = ['produce', 'latency', 'catch-up'].includes(kind) && against === undefined;
+      const isDurable =
+        ['produce', 'latency', 'catch-up', 'transactions'].includes(kind) && against === undefined;
       // Event stores and queues are always durable.
       const only = kind === 'events' || kind === 'queue' ? 'fsync' : 'default';
       expect(modes).toEqual(isDurable ? ['fsync', 'no-fsync'] : [only]);

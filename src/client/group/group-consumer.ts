@@ -97,13 +97,14 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
   async lag(): Promise<(TopicPartition & { readonly lag: number })[]> {
     const { state, start } = this.#driver;
     const held = [...state.held.all];
-    const [firsts, ends] = await Promise.all([
+    const [firsts, ends, counts] = await Promise.all([
       start.find(held, 'earliest'),
       start.find(held, 'latest'),
+      start.countRecords(held),
     ]);
     return held.map((each, at) => ({
       ...placeOf(each),
-      lag: Math.max(0, ends[at]! - Math.max(firsts[at]!, each.position)),
+      lag: counts[at] ?? Math.max(0, ends[at]! - Math.max(firsts[at]!, each.position)),
     }));
   }
 

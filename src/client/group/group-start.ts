@@ -79,6 +79,20 @@ export class GroupStart {
     return await this.#parts.offsets.find(partitions, at, { readCommitted, timeoutMs, signal });
   }
 
+  /** The committed records from each position on. Undefined where offsets tell that, or the leader does not count. */
+  async countRecords(
+    partitions: readonly (TopicPartition & { readonly position: number })[],
+  ): Promise<(number | undefined)[]> {
+    if (partitions.length === 0 || !this.#settings.fetching.readCommitted) return [];
+    const queries = partitions.map(({ topic, partition, position }) => ({
+      ...{ topic, partition, at: 'latest' as const, countFrom: Math.max(0, position) },
+    }));
+    const ends = await this.#parts.admin.listOffsets(queries, {
+      timeoutMs: this.#limits.timeoutMs,
+    });
+    return ends.map((end) => (end.error === undefined ? end.recordCount : undefined));
+  }
+
   /** The end of a partition, also beyond an open transaction. */
   async endOfLog(partition: TopicPartition): Promise<number> {
     const options = { readCommitted: false, timeoutMs: this.#settings.fetching.requestTimeoutMs };

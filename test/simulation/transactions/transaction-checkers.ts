@@ -22,6 +22,8 @@ interface Truth {
   readonly ledger: readonly (readonly StoredBatch[])[];
   readonly parts: readonly Part[];
   readonly byTag: ReadonlyMap<string, readonly Part[]>;
+  /** What readers of committed records must get, by partition. */
+  readonly visible: readonly (readonly OffsetValue[])[];
   /** In the order of their inputs. */
   readonly committed: readonly SentTransaction[];
 }
@@ -47,7 +49,17 @@ function truthOf(history: TransactionHistory, ledger: Truth['ledger']): Truth {
   const committed = [...history.transactions.values()]
     .filter(({ tag }) => byTag.get(tag)?.some(({ outcome }) => outcome === 'commit'))
     .sort((a, b) => a.input - b.input);
-  return { history, ledger, parts, byTag, committed };
+  const hidden = new Set(
+    parts.flatMap(({ outcome, records }) =>
+      outcome === 'commit' ? [] : records.map(([, value]) => value),
+    ),
+  );
+  const visible = ledger.map((batches) =>
+    batches.flatMap(({ offset, values }) =>
+      values.flatMap((value, at) => (hidden.has(value) ? [] : [[offset + at, value] as const])),
+    ),
+  );
+  return { history, ledger, parts, byTag, committed, visible };
 }
 
 const CHECKERS: Readonly<Record<string, (truth: Truth) => Iterable<string>>> = {
@@ -109,17 +121,7 @@ const CHECKERS: Readonly<Record<string, (truth: Truth) => Iterable<string>>> = {
     }
   },
 
-  *'readers get the committed records, and no others'({ history, ledger, parts }) {
-    const hidden = new Set(
-      parts.flatMap(({ outcome, records }) =>
-        outcome === 'commit' ? [] : records.map(([, value]) => value),
-      ),
-    );
-    const visible = ledger.map((batches) =>
-      batches.flatMap(({ offset, values }) =>
-        values.flatMap((value, at) => (hidden.has(value) ? [] : [[offset + at, value] as const])),
-      ),
-    );
+  *'readers get the committed records, and no others'({ history, visible }) {
     for (const { reader, partition, from, end, records } of history.readings) {
       const due = visible[partition]!.filter(([offset]) => offset >= from && offset < end);
       const at = [...Array(Math.max(due.length, records.length)).keys()].find(
@@ -127,6 +129,15 @@ const CHECKERS: Readonly<Record<string, (truth: Truth) => Iterable<string>>> = {
       );
       if (at !== undefined)
         yield `${reader} has read ${records[at]} in partition ${partition}, where ${due[at]} is next`;
+    }
+  },
+
+  *'pipelines copy each record once'({ history, visible }) {
+    for (const [partition, copies] of history.copies.entries()) {
+      const due = visible[partition]!.map(([, value]) => value);
+      const at = [...due, undefined].findIndex((value, index) => value !== copies[index]);
+      if (at >= 0)
+        yield `partition ${partition} of the copies has ${copies[at]} where ${due[at]} is next`;
     }
   },
 

@@ -1,5 +1,7 @@
 export const LEDGER = 'ledger';
 export const LEDGER_PARTITIONS = 3;
+/** Pipelines copy the ledger here. */
+export const COPIES = 'copies';
 /** Compacted, with tombstones and markers that go soon. */
 export const TABLE = 'balances';
 /** Retention would delete its records long before most transactions end. */
@@ -52,6 +54,8 @@ export class TransactionHistory {
   readonly readings: Reading[] = [];
   /** By partition. */
   ledger: (readonly StoredBatch[])[] | undefined;
+  /** The committed values of the copies, by partition. */
+  copies: (readonly string[])[] = [];
   /** The committed state of the table, by replica. */
   readonly tables = new Map<string, ReadonlyMap<string, string>>();
   /** The last stable offset of each input, by transactional id. */

@@ -14,8 +14,10 @@ import type { ClusterWorld } from '../cluster/cluster-world.ts';
 import type { ReplicaCheck } from '../cluster/compare-replicas.ts';
 import { BrokerCalls, type Call } from './broker-calls.ts';
 import { fetchAsKafka, fetchStored, readReplica } from './committed-reads.ts';
+import { copyLedger } from './copier.ts';
 import { transactionViolationsOf } from './transaction-checkers.ts';
 import {
+  COPIES,
   LEDGER,
   LEDGER_PARTITIONS,
   type Reading,
@@ -37,6 +39,7 @@ const CLEANING = {
 };
 const TOPICS = [
   { name: LEDGER, partitionCount: LEDGER_PARTITIONS, configs: { 'segment.ms': '8000' } },
+  { name: COPIES, partitionCount: LEDGER_PARTITIONS, configs: {} },
   { name: TABLE, partitionCount: 1, configs: { 'cleanup.policy': 'compact', ...CLEANING } },
   { name: ROLLING, partitionCount: 1, configs: { 'retention.ms': '100', 'segment.ms': '300' } },
 ];
@@ -58,6 +61,8 @@ export class TransactionLoad implements ClusterLoad {
   readonly #history = new TransactionHistory();
   readonly #busy = new Set<string>();
   #client!: Client;
+  #copying: Promise<unknown> | undefined;
+  #isCopied = false;
 
   constructor(world: ClusterWorld) {
     this.#scene = world.scene;
@@ -87,6 +92,10 @@ export class TransactionLoad implements ClusterLoad {
   async run(): Promise<void> {
     this.#client = await connected(this.#scene, { rack: '2' });
     await this.#until('making the topics', this.#makeTopics());
+    this.#copying = Promise.all(
+      ['copier-1', 'copier-2'].map((host) => copyLedger(this.#stage, host, () => this.#isCopied)),
+    );
+    this.#copying.catch(() => {});
     await Promise.all([
       ...Object.entries(IDS).map(([id, isModern]) =>
         this.#until(`producer ${id}`, this.#transact(id, isModern)),
@@ -106,6 +115,9 @@ export class TransactionLoad implements ClusterLoad {
   async readAll(): Promise<void> {
     const history = this.#history;
     await this.#until('the open transactions', this.#untilAllHaveEnded());
+    await this.#until('the pipelines', this.#finishCopies());
+    await this.#until('the open transactions', this.#untilAllHaveEnded());
+    history.copies = await Promise.all(PARTITIONS.map((each) => this.#readCopies(each)));
     for (const id of Object.keys(IDS))
       history.inputs.set(id, await this.#sure(`group ${id}`, stableInput(id)));
     history.ledger = await this.#until(
@@ -291,6 +303,34 @@ export class TransactionLoad implements ClusterLoad {
       }
     }
     await sleep(this.#scene, 20);
+  }
+
+  async #finishCopies(): Promise<void> {
+    const admin = this.#client.admin();
+    for (;;) {
+      const group = await answered(this.#scene, (options) =>
+        admin.describeGroup('copiers', options),
+      );
+      if (
+        group.partitions.length === LEDGER_PARTITIONS &&
+        group.partitions.every(({ lag }) => lag === 0)
+      )
+        break;
+      await Promise.race([this.#copying, sleep(this.#scene, 10)]);
+    }
+    this.#isCopied = true;
+    await this.#copying;
+  }
+
+  async #readCopies(partition: number): Promise<string[]> {
+    const topics = [{ topic: COPIES, partition }];
+    const consumer = this.#client.consumer({
+      topics,
+      from: 'earliest',
+      until: 'end',
+      value: 'string',
+    });
+    return (await Array.fromAsync(consumer)).map(({ value }) => value!);
   }
 
   async #readStored(partition: number): Promise<StoredBatch[]> {

@@ -14,6 +14,7 @@ const NEEDED = [
     'batches given up on their way',
     'answers with PRODUCER_FENCED',
   ],
+  ...['pipelines closed', 'pipelines killed', 'pipelines cut off'],
   'a replica cuts off records that were never safe',
   'a replica begins anew: its records do not go with those of its leader',
 ];

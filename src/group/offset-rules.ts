@@ -16,6 +16,8 @@ export interface OffsetToCommit {
   readonly metadata: string;
   /** How long it is kept after the commit; missing for `offsets.retention.minutes`. */
   readonly retentionMs?: number | undefined;
+  /** Missing for whatever topic has the name. */
+  readonly topicId?: string | undefined;
 }
 
 /** Decides which of the offsets are committed. Each has its own outcome. */
@@ -27,21 +29,26 @@ export function commitOffsets(
   committedMs: number,
 ): { readonly records: GroupRecord[]; readonly errors: ProtocolError[] } {
   const records: GroupRecord[] = [];
-  const errors = offsets.map(({ partition, offset, leaderEpoch, metadata, retentionMs }) => {
-    const topic = topicByName(image, partition.topic);
-    if (topic?.partitions[partition.partition] === undefined) {
-      return Errors.UNKNOWN_TOPIC_OR_PARTITION;
-    }
-    if (Buffer.byteLength(metadata) > maxMetadataBytes) return Errors.OFFSET_METADATA_TOO_LARGE;
-    const { topicId } = topic;
-    const expiresMs =
-      retentionMs === undefined
-        ? undefined
-        : Math.min(committedMs + Math.max(0, retentionMs), Number.MAX_SAFE_INTEGER);
-    const committed = { offset, leaderEpoch, metadata, committedMs, expiresMs, topicId };
-    records.push({ type: 'offset', groupId, partition, committed });
-    return Errors.NONE;
-  });
+  const errors = offsets.map(
+    ({ partition, offset, leaderEpoch, metadata, retentionMs, topicId: read }) => {
+      const topic = topicByName(image, partition.topic);
+      if (
+        topic?.partitions[partition.partition] === undefined ||
+        (read ?? topic.topicId) !== topic.topicId
+      ) {
+        return Errors.UNKNOWN_TOPIC_OR_PARTITION;
+      }
+      if (Buffer.byteLength(metadata) > maxMetadataBytes) return Errors.OFFSET_METADATA_TOO_LARGE;
+      const { topicId } = topic;
+      const expiresMs =
+        retentionMs === undefined
+          ? undefined
+          : Math.min(committedMs + Math.max(0, retentionMs), Number.MAX_SAFE_INTEGER);
+      const committed = { offset, leaderEpoch, metadata, committedMs, expiresMs, topicId };
+      records.push({ type: 'offset', groupId, partition, committed });
+      return Errors.NONE;
+    },
+  );
   return { records, errors };
 }
 

@@ -170,4 +170,5 @@ export const offsetOf = (commit: OffsetCommit): OffsetToCommit => ({
   offset: commit.offset,
   leaderEpoch: commit.leaderEpoch ?? -1,
   metadata: commit.metadata,
+  topicId: commit.topicId,
 });

@@ -85,7 +85,9 @@ export class TransactionGate {
         questions = 1;
         // The writes behind a refused one must not overtake its repetition.
         do line.shift()!.proceed(refusal);
-        while (refusal !== null && line[0]?.claim.producerEpoch === claim.producerEpoch);
+        while (refusal !== null && isSame(claim, line[0]?.claim));
+        const producer = refusal === null ? partition.log.producer(claim.producerId) : undefined;
+        if (producer !== undefined) producer.transactionalId = claim.transactionalId;
       }
     } finally {
       onEmpty();
@@ -117,19 +119,28 @@ export class TransactionGate {
   }
 }
 
-const isOpen = ({ log }: Partition, { producerId, producerEpoch }: ProducerEpoch): boolean =>
-  log.openTransaction(producerId)?.producerEpoch === producerEpoch;
+/** The caller's right is for the transactional id, so only that id may add to the open transaction. */
+const isOpen = (
+  { log }: Partition,
+  { producerId, producerEpoch, transactionalId }: TransactionClaim,
+): boolean =>
+  log.openTransaction(producerId)?.producerEpoch === producerEpoch &&
+  log.producer(producerId)?.transactionalId === transactionalId;
+
+const isSame = (a: TransactionClaim, b: TransactionClaim | undefined): boolean =>
+  a.producerEpoch === b?.producerEpoch && a.transactionalId === b.transactionalId;
 
 function judge(
   partition: Partition,
   askedAs: Partition['leader'],
-  { producerId }: ProducerEpoch,
+  { producerId, producerEpoch }: ProducerEpoch,
   answer: EnlistResponse | Refusal,
 ): Refusal | null {
   if ('error' in answer) return answer;
   const { leader, log } = partition;
   if (leader !== askedAs || compareLastMarker(log.producer(producerId), answer) >= 0) return VOID;
-  return log.openTransaction(producerId) === undefined ? null : OLDER;
+  const open = log.openTransaction(producerId);
+  return open === undefined || open.producerEpoch === producerEpoch ? null : OLDER;
 }
 
 /** One marker would end both transactions with the same outcome. It happens after the loss of a marker or a decision. */

@@ -50,8 +50,9 @@ export const transactionShard: PartitionedShard<Transactions, TransactionRecord>
 /** How long a request waits for the markers of the previous transaction. Clients back off for longer than that takes. */
 const ENDING_PATIENCE_MS = 1_000;
 const RETRY_MS = 100;
-/** Most transactional ids of one shard. Each takes about 500 bytes of memory. */
-export const MAX_IDS = 200_000;
+/** The memory for the transactional ids of one shard: about 120,000 of 40 characters. */
+const MAX_ID_BYTES = 64 * 1024 * 1024;
+const bytesOf = (id: string): number => 480 + 2 * id.length;
 const SWEEP_MS = 60_000;
 const EXPIRED_AT_A_TIME = 500;
 const SWEPT_PER_TURN = 10_000;
@@ -87,6 +88,7 @@ export class TransactionShard {
   readonly #timeouts = new Map<string, Timer>();
   /** The requests that wait until the transaction of an id is complete. */
   readonly #waiting = new Map<string, Set<() => void>>();
+  #idBytes = 0;
 
   constructor(
     runtime: CoordinatorRuntime<Transactions, TransactionRecord, KeyedBytes>,
@@ -124,7 +126,8 @@ export class TransactionShard {
 
   async init(id: string, claim: ProducerEpoch | null, timeoutMs: number): Promise<ProducerEpoch> {
     const init: Decide = (known, moment) => {
-      if (known === undefined && this.#runtime.latest.size >= MAX_IDS) throw tooManyIds();
+      if (known === undefined && this.#idBytes >= MAX_ID_BYTES)
+        throw tooManyIds(this.committed.size);
       return initTransactions(known, claim, timeoutMs, moment);
     };
     for (;;) {
@@ -210,6 +213,8 @@ export class TransactionShard {
   }
 
   #follow(id: string, before: Transaction | undefined, now: StoredTransaction | undefined): void {
+    if (before === undefined) this.#idBytes += bytesOf(id);
+    if (now === undefined) this.#idBytes -= bytesOf(id);
     if (now?.status === 'Ongoing' && before?.status === 'Ongoing' && isSameTransaction(before, now))
       return;
     this.#timeouts.get(id)?.cancel();
@@ -333,8 +338,8 @@ export const unknownId = (id: string): ApiError =>
     `there is no transactional id ${JSON.stringify(id)}`,
   );
 
-const tooManyIds = (): ApiError =>
+const tooManyIds = (count: number): ApiError =>
   new ApiError(
     Errors.POLICY_VIOLATION,
-    `the coordinator of this transactional id keeps ${MAX_IDS} others; use ids again, or lower transactional.id.expiration.ms`,
+    `the coordinator of this transactional id has no room beside its ${count} others; use ids again, or lower transactional.id.expiration.ms`,
   );

@@ -47,6 +47,8 @@ import { TransactionShard, transactionShard, unknownId } from './transaction-sha
 
 /** Fewer shards let more transactions share a commit. */
 const MAX_SHARDS = 12;
+/** It also bounds an entry, and the largest transaction must fit into one. */
+const SEGMENT_BYTES = 16 * 1024 * 1024;
 /** Longest transactional id, in UTF-16 units. */
 const MAX_ID_LENGTH = 1_024;
 const LISTED_PER_TURN = 10_000;
@@ -304,7 +306,7 @@ function makeHost(
         keeps: 'transactions',
         partitionCount: Math.min(groupConfig.offsetsPartitions, MAX_SHARDS),
         replicationFactor: groupConfig.offsetsReplicationFactor,
-        segmentBytes: groupConfig.offsetsSegmentBytes,
+        segmentBytes: SEGMENT_BYTES,
       },
       shard: transactionShard,
       commitTimeoutMs: groupConfig.commitTimeoutMs,

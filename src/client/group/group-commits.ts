@@ -74,7 +74,14 @@ export class GroupCommits {
     if (due.length === 0) return;
     // A commit that fails may have been stored all the same.
     for (const { held } of due) held.stored = undefined;
-    await send(due.map(({ held: { topic, partition }, now }) => ({ topic, partition, ...now })));
+    await send(
+      due.map(({ held: { topic, topicId, partition }, now }) => ({
+        topic,
+        topicId,
+        partition,
+        ...now,
+      })),
+    );
     for (const { held, now } of due) held.stored = now;
   }
 

@@ -42,8 +42,8 @@ export const isDue = (held: HeldPartition): boolean =>
   held.isStarted && !held.isLost && finishedTo(held) !== held.stored?.offset;
 
 /**
- * Writes the results of finished records in one transaction with the offsets after them. The group takes the offsets only
- * from the owner, and the next owner waits for the outcome. After an abort the results stay for the next transaction.
+ * Writes the results of finished records in one transaction with the offsets after them. The group takes no offsets
+ * from a former owner, and the next owner waits for the outcome. After an abort the results stay for the next transaction.
  */
 export class PipelineCommitter implements Committer {
   readonly #parts: PipelineCommitterParts;
@@ -85,8 +85,9 @@ export class PipelineCommitter implements Committer {
       return { held, offset, results: results.before(held, offset) };
     });
     if (claim === undefined || shares.length === 0) return;
-    const offsets = shares.map(({ held: { topic, partition }, offset }) => ({
+    const offsets = shares.map(({ held: { topic, topicId, partition }, offset }) => ({
       topic,
+      topicId,
       partition,
       offset,
       metadata: '',

@@ -8,7 +8,6 @@ import type { Abort, AbortList } from '../derived/producers/abort-list.ts';
 interface Read {
   readonly batches: readonly Uint8Array[];
   readonly bytes: number;
-  readonly nextOffset: Offset;
 }
 
 /**
@@ -32,9 +31,10 @@ export class AbortedBatches {
 
   /** Puts an empty batch in the place of each aborted one, so that a reader still gets past its offsets. */
   leaveOut<Whole extends Read>(read: Whole, from: Offset): Whole {
-    if (!this.#mayBeIn(read, from)) return read;
+    const all = this.#batchesOf(read, from);
+    if (!all.some((batch) => this.has(batch))) return read;
     let bytes = 0;
-    const batches = read.batches.flatMap(splitBatches).map((batch) => {
+    const batches = all.map((batch) => {
       const kept = this.has(batch) ? emptyBatch(batch) : batch.bytes;
       bytes += kept.length;
       return kept;
@@ -47,9 +47,8 @@ export class AbortedBatches {
    * no others: a client that never meets the marker of a listed abort drops all later records of that producer.
    */
   listFor(read: Read, from: Offset): Abort[] {
-    if (!this.#mayBeIn(read, from)) return [];
     const found = new Map<Offset, Abort>();
-    for (const batch of read.batches.flatMap(splitBatches)) {
+    for (const batch of this.#batchesOf(read, from)) {
       const abort = this.#abortOf(batch);
       if (abort === undefined) continue;
       const firstOffset = offset(Math.max(abort.firstOffset, this.#plainBefore));
@@ -58,8 +57,9 @@ export class AbortedBatches {
     return [...found.values()].sort((a, b) => a.firstOffset - b.firstOffset);
   }
 
-  #mayBeIn({ nextOffset }: Read, from: Offset): boolean {
-    return this.#aborts.between(from, nextOffset).next().done !== true;
+  /** None if no abort can be among them. */
+  #batchesOf({ batches }: Read, from: Offset): BatchView[] {
+    return this.#aborts.countFrom(from) === 0 ? [] : batches.flatMap(splitBatches);
   }
 
   #abortOf(batch: BatchView): Abort | undefined {

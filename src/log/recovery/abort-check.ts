@@ -38,7 +38,7 @@ export class AbortCheck {
       if (saved === undefined) continue;
       const listed = new Set(saved.aborts.map(({ markerOffset }) => markerOffset));
       for (const { markerOffset } of this.#index.aborts.between(saved.earlierAt, at)) {
-        if (markerOffset >= at || listed.has(markerOffset)) continue;
+        if (listed.has(markerOffset)) continue;
         yield {
           file,
           problem: `lacks the abort at offset ${markerOffset}; remove the file, and the node rebuilds it`,

@@ -12,69 +12,57 @@ export interface Abort {
  * so a reader can keep the list that fits the bytes that it is reading.
  */
 export class AbortList {
-  // Arrays of numbers take a third of the memory of objects.
-  readonly #producerIds: ProducerId[] = [];
-  readonly #firstOffsets: Offset[] = [];
-  readonly #markerOffsets: Offset[] = [];
-  /** The lowest first offset of this and all later aborts. A search ends by it. */
-  readonly #lowest: Offset[] = [];
+  readonly #all: Abort[] = [];
+  readonly #byProducer = new Map<ProducerId, Abort[]>();
 
   constructor(aborts: Iterable<Abort> = []) {
     for (const abort of aborts) this.add(abort);
   }
 
   get size(): number {
-    return this.#markerOffsets.length;
+    return this.#all.length;
   }
 
-  add({ producerId, firstOffset, markerOffset }: Abort): void {
-    const lowest = this.#lowest;
-    for (let at = lowest.length - 1; at >= 0 && lowest[at]! > firstOffset; at--)
-      lowest[at] = firstOffset;
-    this.#producerIds.push(producerId);
-    this.#firstOffsets.push(firstOffset);
-    this.#markerOffsets.push(markerOffset);
-    lowest.push(firstOffset);
+  add(abort: Abort): void {
+    this.#all.push(abort);
+    const own = this.#byProducer.get(abort.producerId);
+    if (own === undefined) this.#byProducer.set(abort.producerId, [abort]);
+    else own.push(abort);
   }
 
   /** How many aborts have their marker at `from` or later. */
   countFrom(from: number): number {
-    return this.size - this.#indexOf(from);
+    return this.size - indexOf(this.#all, from);
   }
 
-  /** The aborts that have offsets from `from` to `end`, which is exclusive. */
-  *between(from: number, end: number = Number.POSITIVE_INFINITY): Generator<Abort> {
-    for (let at = this.#indexOf(from); at < this.size && this.#lowest[at]! < end; at++) {
-      const firstOffset = this.#firstOffsets[at]!;
-      if (firstOffset >= end) continue;
-      const markerOffset = this.#markerOffsets[at]!;
-      yield { producerId: this.#producerIds[at]!, firstOffset, markerOffset };
-    }
+  /** The aborts whose markers are from `from` to `end`, which is exclusive. */
+  between(from: number, end: number = Number.POSITIVE_INFINITY): Abort[] {
+    return this.#all.slice(indexOf(this.#all, from), indexOf(this.#all, end));
   }
 
   /** The abort to which a transactional batch of this producer at this offset belongs, be it its marker. */
   find(producerId: ProducerId, offset: Offset): Abort | undefined {
-    for (const abort of this.between(offset, offset + 1))
-      if (abort.producerId === producerId) return abort;
-    return undefined;
+    const own = this.#byProducer.get(producerId);
+    const next = own?.[indexOf(own, offset)];
+    return next !== undefined && next.firstOffset <= offset ? next : undefined;
   }
 
   /** A list without the aborts whose markers are before `end`, except those in `kept`. */
   without(end: number, kept?: ReadonlySet<number>): AbortList {
-    if (this.#indexOf(end) === 0) return this;
-    const stays = ({ markerOffset }: Abort): boolean =>
-      markerOffset >= end || kept?.has(markerOffset) === true;
-    return new AbortList([...this.between(0)].filter(stays));
+    if (this.countFrom(end) === this.size) return this;
+    return new AbortList(
+      this.#all.filter(({ markerOffset }) => markerOffset >= end || kept?.has(markerOffset)),
+    );
   }
+}
 
-  /** The index of the first marker at `from` or later. */
-  #indexOf(from: number): number {
-    let [low, high] = [0, this.size];
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (this.#markerOffsets[middle]! < from) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+/** The index of the first marker at `from` or later. */
+function indexOf(aborts: readonly Abort[], from: number): number {
+  let [low, high] = [0, aborts.length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (aborts[middle]!.markerOffset < from) low = middle + 1;
+    else high = middle;
   }
+  return low;
 }

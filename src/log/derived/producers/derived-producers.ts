@@ -55,7 +55,7 @@ export class DerivedProducers implements DerivedState {
 
   snapshot(): Snapshot {
     const earlierAt = this.#earlierAt;
-    const aborts = [...this.transactions.aborts.between(earlierAt)];
+    const aborts = this.transactions.aborts.between(earlierAt);
     const { own, kafka } = encodeProducers(this.states.all(), { earlierAt, aborts });
     return [
       { suffix: '.producers', bytes: own },

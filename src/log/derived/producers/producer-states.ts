@@ -47,6 +47,8 @@ export interface ProducerState {
   lastAppendMs: number;
   /** Its last marker, if this process wrote it as the leader. It is in no snapshot. */
   ledMarker?: LedMarker | undefined;
+  /** The id under which a coordinator has vouched for it to this process. It is in no snapshot. */
+  transactionalId?: string;
 }
 
 export interface LedMarker {
@@ -107,9 +109,10 @@ export class ProducerStates {
       const detail = `producer ${state.id} has epoch ${state.epoch} here, the batch has ${batch.producerEpoch}`;
       return { error: Errors.INVALID_PRODUCER_EPOCH, detail };
     }
-    // A plain batch of a newer epoch would also fence the marker that ends the transaction.
-    if (state.currentTxnFirstOffset >= 0 && !batch.isTransactional) {
-      const detail = `producer ${state.id} has an open transaction, the batch is not part of one`;
+    // No coordinator checks a plain batch. With a newer epoch it would fence the producer and its markers.
+    const hasTransactions = state.currentTxnFirstOffset >= 0 || state.coordinatorEpoch >= 0;
+    if (hasTransactions && !batch.isTransactional) {
+      const detail = `producer ${state.id} writes in transactions, the batch is not part of one`;
       return { error: Errors.INVALID_TXN_STATE, detail };
     }
     if (batch.producerEpoch > state.epoch) {

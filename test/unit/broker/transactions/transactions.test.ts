@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { AssignedPartition } from '../../../../src/broker/groups/group-member.ts';
 import { failure } from '../../../support/api-failure.ts';
+import { makeBatch } from '../../log/log-world.ts';
 import { type BrokerWorld, item } from '../broker-world.ts';
 import { TransactionWorld, transactionalBatch } from './transaction-world.ts';
 
@@ -195,6 +196,29 @@ describe('a partition refuses', () => {
     await producer.finish(false);
     held.resolve();
     expect([await run(sent), t.api.listOpenTransactions()]).toEqual(['TRANSACTION_ABORTABLE', []]);
+  });
+
+  test('batches with the producer id of another, in a transaction or outside', async () => {
+    const victim = await t.producer();
+    const transaction = { transactionalId: 'other', adds: true };
+    const intrude = async (sequence: number): Promise<string> => {
+      const items = [item('orders', 0, transactionalBatch(victim.epoch, sequence, 'foreign'))];
+      return (await t.api.produce(items, { acks: 'all', timeoutMs: 5000, transaction }))[0]!.error
+        .name;
+    };
+    for (const sequence of [0, 1])
+      expect(await run(Promise.all([intrude(sequence), victim.send(`${sequence}`)]))).toEqual([
+        'INVALID_PRODUCER_ID_MAPPING',
+        'NONE',
+      ]);
+    await victim.finish(true);
+    const plain = makeBatch({
+      producer: { id: victim.epoch.producerId, epoch: 32_000, baseSequence: 0 },
+    });
+    expect((await world.produce([item('orders', 0, plain)]))[0]!.error.name).toBe(
+      'INVALID_TXN_STATE',
+    );
+    expect(await t.values()).toEqual(['0', '1']);
   });
 
   test('transactions if its topic has a key index', async () => {

@@ -144,3 +144,13 @@ test('`caughtUp` of tests and `varve consume` end before an open transaction', a
     expect(stdout).toBe('committed\n');
   }
 });
+
+test('the lag of a member counts neither markers nor aborted records', async () => {
+  const { client, run, pass, leaveOpen } = await transactionWorld();
+  for (const [value, commits] of [true, true, false, true].entries())
+    await (await leaveOpen(value, 'in'))(commits);
+  await pass(500);
+  const member = client.consumer({ group: 'g', topics: ['in'], value: 'json' });
+  await run(member[Symbol.asyncIterator]().next());
+  expect(await run(member.lag())).toMatchObject([{ lag: 2 }]);
+});

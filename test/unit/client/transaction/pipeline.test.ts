@@ -301,3 +301,15 @@ test.each([1, 2, 3, 4])(
     expect(cluster.errors).toEqual([]);
   },
 );
+
+test('the offset of a deleted input does not move the group in a new topic of its name', async () => {
+  const { start, send, pass, run, values, sleep, cluster, connect } = await pipelineWorld();
+  await send(numbers(0, 5));
+  start({}, (record, out) => sleep(record.value === 4 ? 3_000 : 0).then(() => copy(record, out)));
+  await pass(1_000);
+  await cluster.addTopic('in', 1);
+  const producer = (await connect()).producer({ value: 'json' });
+  await run(producer.sendBatch(numbers(100, 110).map((value) => ({ topic: 'in', value }))));
+  await pass(30_000);
+  expect((await values()).filter((value) => value >= 100)).toEqual(numbers(100, 110));
+});

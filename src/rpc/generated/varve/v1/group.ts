@@ -49,6 +49,7 @@ export interface OffsetCommit {
   readonly offset: number;
   readonly leaderEpoch?: number | undefined;
   readonly metadata: string;
+  readonly topicId?: string | undefined;
 }
 
 export interface JoinResponse {

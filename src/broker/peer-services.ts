@@ -11,6 +11,7 @@ import {
   reflectedMethods,
 } from '../rpc/protobuf/proto-codec.ts';
 import { type Channel, RpcError } from '../rpc/transport.ts';
+import { MAX_PARTITIONS } from '../transaction/transaction-rules.ts';
 
 const MIB = 1024 * 1024;
 const TIMEOUT_MS = 5_000;
@@ -33,9 +34,10 @@ export const schedulePeerMethods: MethodsOf<SchedulerService> = reflectedMethods
   budgetOf(8, 1),
 );
 
+/** Each partition and each marker is a field. The room beyond the limit lets the coordinator say what is wrong. */
 export const transactionPeerMethods: MethodsOf<TransactionPeerService> = reflectedMethods(
   'varve/internal/v1/transaction_peer.proto',
-  budgetOf(8, 8),
+  { ...budgetOf(16, 32), maxFields: 2 * MAX_PARTITIONS },
 );
 
 type Calls = Record<string, (request: unknown) => Promise<unknown>>;

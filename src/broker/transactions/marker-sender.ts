@@ -10,7 +10,7 @@ import type { Background } from '../../telemetry/background.ts';
 import type { StoredTransaction } from '../../transaction/transaction-state.ts';
 
 const RETRY_MS = 50;
-const MARKERS_A_CALL = 1_000;
+export const MARKERS_A_CALL = 1_000;
 
 export interface MarkerSenderParts {
   readonly timers: Timers;

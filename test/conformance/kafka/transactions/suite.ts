@@ -13,6 +13,7 @@ import {
   oldClusterRefuses,
   toolAbortsHanging,
   toolShowsAndEnds,
+  wideCommits,
 } from './tool-checks.ts';
 
 /** What the table of the clients shows on one broker. */
@@ -52,6 +53,7 @@ export const transactionClusterSuite: Suite<TransactionScene> = {
         story(client),
       ]),
     ),
+    'a transaction over 90 partitions commits': wideCommits,
     [TOOL]: toolShowsAndEnds,
     ...frameworkChecks,
   },

@@ -10,7 +10,7 @@ import { JVM_FLAGS } from '../disk/java-programs.ts';
 import { GroupProgram } from '../groups/group-program.ts';
 import { javaClients } from '../java-clients.ts';
 import { confluentKafka } from '../python-clients.ts';
-import { CommittedReader, kafkaClassPath, TransactionScene } from './scene.ts';
+import { CommittedReader, kafkaClassPath, numbers, TransactionScene } from './scene.ts';
 
 /** A producer whose topic and transactional id have one name. */
 async function producerAt(
@@ -90,6 +90,18 @@ const coordinatorFiles = ({ cluster }: TransactionScene): string[] =>
   readdirSync(cluster.dataDir(1), { recursive: true, withFileTypes: true })
     .filter((each) => each.isFile() && each.parentPath.includes('__transaction_state'))
     .map(({ parentPath, name }) => join(parentPath, name));
+
+/** Each broker gets many markers in one call. */
+export async function wideCommits(scene: TransactionScene): Promise<void> {
+  const [name, values] = ['wide', numbers(90)];
+  await scene.client.admin().createTopic({ name, partitionCount: values.length });
+  await using reader = new CommittedReader(scene.servers, name);
+  using producer = await producerAt(scene.servers, name, confluentKafka);
+  await producer.ask('begin');
+  for (const value of values) await producer.ask('send', { partition: Number(value), value });
+  await producer.ask('end', { commits: true });
+  await reader.hasReadOnce(values);
+}
 
 export async function decoderReads(scene: TransactionScene): Promise<void> {
   using producer = await openTransaction(scene, 'decoded');

@@ -38,7 +38,7 @@ const ROLES: { readonly [resource in Resource]?: { readonly [operation in Operat
   {
     topic: { Write: '--producer', Read: '--consumer' },
     group: { Read: '--group' },
-    'transactional-id': { Write: '--transactional-id' },
+    'transactional-id': { Write: '--transactional-id', Describe: '--transactional-id' },
   };
 
 /** Empty for a name that the command would read as a prefix, or that a terminal would not show. */

@@ -27,7 +27,8 @@ export async function countRecords(partition: Partition, offset: number): Promis
     const some = await countSome(partition, first, next, SAMPLE_BYTES);
     count += (next - first) * (some.end === first ? 1 : some.count / (some.end - first));
   }
-  return Math.round(count);
+  // The samples may miss all records, and a program takes 0 for done.
+  return Math.max(rest > 0 ? 1 : 0, Math.round(count));
 }
 
 /** Counts by the headers of batches, from `from` up to the end that it returns. */

@@ -393,7 +393,8 @@ export class Client {
 }
 
 const isTransactional = (options: object): options is { readonly transactionalId: string } =>
-  (Object(options).transactionalId ?? Object(options).transactionTimeoutMs) !== undefined;
+  Object(options).transactionalId !== undefined ||
+  Object(options).transactionTimeoutMs !== undefined;
 
 const isWorker = (one: Closable): boolean =>
   [GroupConsumer, RunningPipeline, Queue, Projection, DatabaseProjection].some(

@@ -42,6 +42,8 @@ export function topicName(value: unknown): string {
 }
 
 export function transactionalIdOf(value: unknown): string {
+  if (typeof value === 'string' && !value.isWellFormed())
+    throw argumentError('the transactional id has half a surrogate pair; give valid Unicode');
   if (typeof value === 'string' && value !== '' && value.length <= 1024) return value;
   const given = typeof value === 'string' ? `${value.length}` : shown(value);
   throw argumentError(`a transactional id is a text of 1 to 1024 characters, not ${given}`);

@@ -40,7 +40,8 @@ export const groupCalls: UnaryCall[] = unaryCalls(unaryMethods, {
   },
   async deleteGroup({ groupId }, broker) {
     const error = await broker.deleteGroup(groupId);
-    if (error === Errors.NON_EMPTY_GROUP) throw nonEmpty(groupId);
+    if (error === Errors.NON_EMPTY_GROUP)
+      throw nonEmpty(groupId, ', and let its open transactions end');
     if (error === Errors.GROUP_ID_NOT_FOUND) throw notFound(groupId);
     if (error === Errors.GROUP_AUTHORIZATION_FAILED)
       throw new ApiError(
@@ -52,10 +53,10 @@ export const groupCalls: UnaryCall[] = unaryCalls(unaryMethods, {
   },
 });
 
-const nonEmpty = (groupId: string): ApiError =>
+export const nonEmpty = (groupId: string, more = ''): ApiError =>
   new ApiError(
     Errors.NON_EMPTY_GROUP,
-    `group ${JSON.stringify(groupId)} has members; stop them first`,
+    `group ${JSON.stringify(groupId)} has members; stop them first${more}`,
   );
 
 const notFound = (groupId: string): ApiError =>

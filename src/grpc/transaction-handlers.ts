@@ -3,7 +3,7 @@ import type { ProducerId } from '../model/ids.ts';
 import { transactionMethods } from '../rpc/api/services.ts';
 import type { ProducerEpoch as ProducerMessage } from '../rpc/generated/varve/v1/transaction.ts';
 import type { ProducerEpoch } from '../transaction/transaction-state.ts';
-import { offsetOutcomes } from './group-handlers.ts';
+import { nonEmpty, offsetOutcomes } from './group-handlers.ts';
 import { offsetOf } from './group-stream.ts';
 import { type UnaryCall, unaryCalls } from './unary-calls.ts';
 
@@ -24,9 +24,10 @@ export const transactionCalls: UnaryCall[] = unaryCalls(transactionMethods, {
     const member = { memberId, instanceId: null, generation: memberId === '' ? -1 : memberEpoch };
     const errors = await broker.commitTransactionOffsets(
       groupId,
-      { ...member, offsets: offsets.map(offsetOf) },
+      { ...member, offsets: offsets.map(offsetOf), isStrict: true },
       { transactionalId, adds: true, ...producerOf(producer) },
     );
+    if (memberId === '' && errors.includes(Errors.UNKNOWN_MEMBER_ID)) throw nonEmpty(groupId);
     return { offsets: offsetOutcomes(broker, offsets, errors) };
   },
   async endTransaction({ transactionalId, producer, commit }, broker) {

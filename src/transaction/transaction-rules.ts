@@ -174,7 +174,7 @@ function owned(known: Transaction | undefined, claim: ProducerEpoch): Transactio
 
 const overText = (known: Transaction): string =>
   outcomeOf(known) === false
-    ? `the transaction has been aborted; the coordinator does that after its time-out of ${known.timeoutMs} ms`
+    ? `the transaction has been aborted, by an operator or by its time-out of ${known.timeoutMs} ms`
     : 'the transaction of this epoch is over';
 
 /** The text does not tell the current epoch: with it a fenced producer could go on. */

@@ -34,6 +34,8 @@ import type { GroupRuntime, GroupShardParts } from './group-runtime.ts';
 export interface CommitRequest extends MemberClaim {
   readonly generation: number;
   readonly offsets: readonly OffsetToCommit[];
+  /** In a transaction, refuses a commit that names no member while the group has some. Others are always refused. */
+  readonly isStrict?: boolean;
 }
 
 /** A member of a modern group that asks for offsets. A tool has no id and epoch -1. */
@@ -149,10 +151,10 @@ export class GroupOffsets {
     return [...found.values()];
   }
 
-  /** A producer that names no member is not checked, as its consumer may be in the group all the same (KIP-447). */
+  /** A Kafka producer that names no member is not checked, as its consumer may be in the group all the same (KIP-447). */
   #checkInTransaction(groupId: string, request: CommitRequest): ProtocolError {
-    const { memberId, instanceId, generation } = request;
-    if (memberId === '' && instanceId === null && generation < 0) return Errors.NONE;
+    const { memberId, instanceId, generation, isStrict } = request;
+    if (!isStrict && memberId === '' && instanceId === null && generation < 0) return Errors.NONE;
     const error = this.#checkCommit(groupId, request);
     // The member of this generation may commit. Who gets the partition waits for the outcome.
     return error === Errors.REBALANCE_IN_PROGRESS ? Errors.NONE : error;

@@ -1,10 +1,12 @@
+import type { Clock } from '../../env/ports.ts';
+import { partitionName } from '../../model/ids.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { Pacer } from '../consumer/pacer.ts';
-import { VarveError } from '../errors.ts';
+import { type FailedRecord, VarveError } from '../errors.ts';
 import type { Committer } from '../group/group-commits.ts';
 import type { GroupDriver } from '../group/group-driver.ts';
 import type { HeldPartition } from '../group/held-partition.ts';
-import { finishedTo, type PipelineResults, type Result } from './pipeline-results.ts';
+import { finishedTo, type PipelineResults, type Share } from './pipeline-results.ts';
 import type { Transactor } from './transactor.ts';
 import type { Writes } from './writes.ts';
 
@@ -13,19 +15,14 @@ export interface PipelineCommitterParts {
   readonly transactor: Transactor;
   readonly results: PipelineResults;
   readonly pacer: Pacer;
+  readonly clock: Pick<Clock, 'monotonicMs'>;
+  explainRefusal(error: unknown): never;
   readonly logger: Logger;
   member(): Pick<GroupDriver, 'claim' | 'rejoin'>;
   /** Called after each commit, whatever became of it. */
   onDone(): void;
   /** No later transaction could succeed. Called once. */
   onFailed(error: unknown): void;
-}
-
-/** The part of a transaction that comes from one partition. */
-interface Share {
-  readonly held: HeldPartition;
-  readonly offset: number;
-  readonly results: readonly Result[];
 }
 
 /** The group refuses the offsets, or an input is deleted. The session learns by itself what the member still has. */
@@ -49,20 +46,29 @@ export class PipelineCommitter implements Committer {
   readonly #parts: PipelineCommitterParts;
   #isPrepared = false;
   #isOver = false;
+  /** The most bytes of results in one transaction. */
+  #maxBytes = Number.POSITIVE_INFINITY;
+  #unstored: { readonly error: unknown } | undefined;
 
   constructor(parts: PipelineCommitterParts) {
     this.#parts = parts;
   }
 
+  /** Why the last commit has left finished records uncommitted that nobody else is about to take. */
+  get unstored(): { readonly error: unknown } | undefined {
+    return this.#unstored;
+  }
+
   async prepare(): Promise<void> {
     // The group holds partitions back until the transaction of a crashed predecessor is aborted.
-    if (!this.#isPrepared) await this.#parts.transactor.prepare();
+    if (!this.#isPrepared) await this.#parts.transactor.prepare().catch(this.#parts.explainRefusal);
     this.#isPrepared = true;
   }
 
   async store(partitions: readonly HeldPartition[]): Promise<void> {
     try {
-      if (!this.#isOver && partitions.some(isDue)) await this.#commit(partitions);
+      if (!this.#isOver) this.#unstored = undefined;
+      if (!this.#isOver && partitions.some(isDue)) await this.#commitAll(partitions);
     } catch (error) {
       if (!this.#isOver) this.#failed(error);
     }
@@ -75,16 +81,46 @@ export class PipelineCommitter implements Committer {
     void this.#parts.transactor.close();
   }
 
-  async #commit(partitions: readonly HeldPartition[]): Promise<void> {
+  /**
+   * Commits what is finished now. Under a quota or on a slow link that may not fit into one time-out, and the same
+   * transaction would be aborted for ever. So each time-out makes the next ones smaller.
+   */
+  async #commitAll(partitions: readonly HeldPartition[]): Promise<void> {
+    const { transactor, clock, logger, group } = this.#parts;
+    let ends: ReadonlyMap<HeldPartition, number> | undefined;
+    for (let isCut = true; isCut && !this.#isOver; ) {
+      const writes = await transactor.begin();
+      const beganMs = clock.monotonicMs();
+      // Offsets, results and member are taken in one turn. Handlers go on meanwhile, and the session may end.
+      ends ??= new Map(partitions.map((held) => [held, finishedTo(held)]));
+      const { shares, bytes, count } = this.#parts.results.take(
+        partitions.filter(isDue),
+        ends,
+        this.#maxBytes,
+      );
+      isCut = bytes >= this.#maxBytes;
+      try {
+        if (!(await this.#commit(shares, writes))) return;
+        if (clock.monotonicMs() - beganMs < transactor.timeoutMs / 4 && isCut) this.#maxBytes *= 2;
+      } catch (error) {
+        const isLate = clock.monotonicMs() - beganMs >= transactor.timeoutMs;
+        if (!isLate || count <= 1 || !VarveError.is(error) || error.code !== 'TRANSACTION_ABORTED')
+          throw error;
+        [this.#maxBytes, isCut] = [bytes / 4, true];
+        logger.warn(
+          { err: error, group },
+          'a transaction of the pipeline has timed out; the next ones are smaller',
+        );
+      }
+      this.#parts.onDone();
+    }
+  }
+
+  /** Returns false if there is nothing that this member could commit. */
+  async #commit(shares: readonly Share[], writes: Writes): Promise<boolean> {
     const { transactor, results, group } = this.#parts;
-    const writes = await transactor.begin();
-    // Offsets, results and member are taken in one turn. Handlers go on meanwhile, and the session may end.
-    const claim = this.#parts.member().claim;
-    const shares = partitions.filter(isDue).map((held): Share => {
-      const offset = finishedTo(held);
-      return { held, offset, results: results.before(held, offset) };
-    });
-    if (claim === undefined || shares.length === 0) return;
+    const { claim } = this.#parts.member();
+    if (claim === undefined || shares.length === 0) return false;
     const offsets = shares.map(({ held: { topic, topicId, partition }, offset }) => ({
       topic,
       topicId,
@@ -101,13 +137,19 @@ export class PipelineCommitter implements Committer {
       held.stored = { offset, metadata: '' };
       results.remove(held, committed);
     }
+    return true;
   }
 
   async #send(shares: readonly Share[], writes: Writes): Promise<void> {
     const { transactor, pacer } = this.#parts;
-    for (const { results } of shares) {
-      for (const { records } of results) {
-        for (const record of records) void writes.add(() => transactor.outbox.sendEncoded(record));
+    for (const { held, results } of shares) {
+      for (const { offset, records } of results) {
+        const input = { topic: held.topic, partition: held.partition, offset };
+        for (const record of records)
+          void writes.add(
+            () => transactor.outbox.sendEncoded(record),
+            (error) => ofRecord(error, input),
+          );
         const turn = pacer.pause();
         if (turn !== undefined) await turn;
         if (writes.failure !== undefined) return;
@@ -119,19 +161,31 @@ export class PipelineCommitter implements Committer {
     const { logger, group } = this.#parts;
     const known = VarveError.is(error) ? error : undefined;
     const isFenced = Object(known?.cause).code === 'PRODUCER_FENCED';
+    if (!rebalancing.has(Object(known?.cause).code)) this.#unstored = { error };
     if (known?.code === 'OUTCOME_UNKNOWN' && !isFenced) {
       // Only the group can tell where to go on. It does so when the transaction has ended.
       this.#parts.member().rejoin(known.message);
     } else if (known?.retriable && known.code !== 'UNKNOWN_TOPIC_OR_PARTITION') {
       logger.warn(
         { err: error, group },
-        'a transaction of the pipeline is aborted; its records are not lost',
+        'a transaction of the pipeline is aborted; the group has not passed its records',
       );
     } else {
       this.#isOver = true;
       this.#parts.onFailed(isFenced ? known!.cause : error);
     }
   }
+}
+
+/** Names the input whose result the cluster refuses. */
+function ofRecord(error: unknown, record: FailedRecord): unknown {
+  if (!VarveError.is(error)) return error;
+  const text = `a result of offset ${record.offset} of ${partitionName(record)}: ${error.message}`;
+  return new VarveError(error.code, text, {
+    cause: error.cause,
+    retriable: error.retriable,
+    record,
+  });
 }
 
 function unlessRebalancing(error: unknown): never {

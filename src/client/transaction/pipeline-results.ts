@@ -9,6 +9,14 @@ export interface Result {
   readonly bytes: number;
 }
 
+/** The part of a transaction that comes from one partition. */
+export interface Share {
+  readonly held: HeldPartition;
+  /** The group goes on here. */
+  readonly offset: number;
+  readonly results: readonly Result[];
+}
+
 /** What the objects around the bytes of a record take. */
 const OVERHEAD_BYTES = 200;
 
@@ -39,10 +47,28 @@ export class PipelineResults {
     else results.set(offset, { offset, records, bytes });
   }
 
-  /** The results of the records before an offset, in the order of those records. */
-  before(held: HeldPartition, end: number): Result[] {
-    const all = [...(this.#byPartition.get(held)?.values() ?? [])];
-    return all.filter(({ offset }) => offset < end).sort((a, b) => a.offset - b.offset);
+  /**
+   * What one transaction takes: the results before the end of each partition, in the order of their records. It stops
+   * after the result that reaches `maxBytes`.
+   */
+  take(
+    partitions: readonly HeldPartition[],
+    ends: ReadonlyMap<HeldPartition, number>,
+    maxBytes: number,
+  ): { readonly shares: Share[]; readonly bytes: number; readonly count: number } {
+    const shares: Share[] = [];
+    let [bytes, count] = [0, 0];
+    for (const held of partitions) {
+      const end = ends.get(held)!;
+      if (bytes >= maxBytes || end === held.stored?.offset) continue;
+      const all = [...(this.#byPartition.get(held)?.values() ?? [])];
+      const due = all.filter(({ offset }) => offset < end).sort((a, b) => a.offset - b.offset);
+      let taken = 0;
+      while (taken < due.length && bytes < maxBytes) bytes += due[taken++]!.bytes;
+      count += taken;
+      shares.push({ held, offset: due[taken]?.offset ?? end, results: due.slice(0, taken) });
+    }
+    return { shares, bytes, count };
   }
 
   remove(held: HeldPartition, committed: readonly Result[]): void {

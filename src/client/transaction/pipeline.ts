@@ -44,6 +44,7 @@ export class RunningPipeline {
   readonly #parts: GroupParts;
   readonly #transactor: Transactor;
   readonly #results = new PipelineResults();
+  readonly #committer: PipelineCommitter;
   readonly #driver: GroupDriver;
   #running = 0;
   /** Ends the wait for room. */
@@ -71,9 +72,15 @@ export class RunningPipeline {
     this.#env = env;
     this.#parts = parts;
     this.#transactor = new Transactor(producer, env, parts);
-    const committer = new PipelineCommitter({
+    this.#committer = new PipelineCommitter({
       ...{ group: member.group, transactor: this.#transactor, results: this.#results },
       ...{ pacer: parts.pacer, logger: parts.logger },
+      clock: env.clock,
+      explainRefusal: (error) => {
+        throw options.transactionalId === undefined
+          ? forEveryStart(error, producer.transactionalId)
+          : error;
+      },
       member: () => this.#driver,
       onDone: () => this.#wake?.(),
       onFailed: (error) => {
@@ -86,7 +93,7 @@ export class RunningPipeline {
       member,
       env,
       { ...parts, onClosed: () => {} },
-      committer,
+      this.#committer,
     );
     const handle = (record: AnyRecord, context: HandlerContext) => this.#handle(record, context);
     const runner = new RecordRunner(
@@ -125,7 +132,8 @@ export class RunningPipeline {
       ...(await Promise.allSettled([this.close()])),
     ];
     for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason;
-    if (this.#failure !== undefined) throw this.#failure.error;
+    const failure = this.#failure ?? this.#committer.unstored;
+    if (failure !== undefined) throw failure.error;
   }
 
   async #handle(record: AnyRecord, context: HandlerContext): Promise<void> {
@@ -163,6 +171,18 @@ export class RunningPipeline {
       end: (failure) => records.end(failure),
     };
   }
+}
+
+/** The broker advises a grant for this one id, but each start draws another. */
+function forEveryStart(error: unknown, id: string): unknown {
+  if (!VarveError.is(error) || error.code !== 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED') return error;
+  const prefix = `${id.slice(0, id.lastIndexOf('-'))}-*`;
+  const advice = `--transactional-id '${prefix.replaceAll("'", "'\\''")}'`;
+  return new VarveError(
+    error.code,
+    error.message.replace(/--transactional-id .*$/, () => advice),
+    { cause: error },
+  );
 }
 
 class Output implements PipelineOutput<unknown, unknown> {

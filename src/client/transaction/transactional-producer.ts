@@ -1,5 +1,6 @@
 import { orAbort } from '../../env/abortable.ts';
 import { type Caller, currentCallers, runAs } from '../../env/callers.ts';
+import type { Timer } from '../../env/ports.ts';
 import type { TopicPartition } from '../../model/ids.ts';
 import type { OffsetCommit } from '../../rpc/generated/varve/v1/group.ts';
 import type { ClientEnv } from '../client-env.ts';
@@ -29,8 +30,8 @@ export interface Transaction<K = Uint8Array | string, V = Uint8Array | string> {
     options?: SendOptions,
   ): Promise<RecordMetadata[]>;
   /**
-   * Moves offsets of a group when the transaction commits. It is for a reader that chooses its own partitions: the group
-   * does not check who has them. `client.pipeline` does this for members.
+   * Moves offsets of a group when the transaction commits. It is for a reader that chooses its own partitions: a group
+   * with members refuses it. `client.pipeline` does this for members.
    */
   commitOffsets(group: string, offsets: readonly NextOffset[]): Promise<void>;
 }
@@ -51,6 +52,9 @@ export const isInTransactionOf = (producer: object): boolean =>
     (each) => each instanceof Work && each.producer === producer && !each.isOver,
   );
 
+/** The coordinator's time-out comes first, so that its log and metrics tell of it. */
+const GRACE_MS = 1_000;
+
 const NO_MEMBER = { memberId: '', memberEpoch: -1 };
 
 /** Writes records to any topics so that readers get all of them or none. */
@@ -66,6 +70,8 @@ export class TransactionalProducer<
   /** Resolves when the transactions that were asked for are over. */
   #last: Promise<unknown> = Promise.resolve();
   #closing: Promise<void> | undefined;
+  /** Starts the time-out of the function that is running. */
+  #beginTimeout: () => void = () => {};
 
   constructor(options: TransactionalProducerOptions<K, V>, env: ClientEnv, parts: ProducerParts) {
     this.#env = env;
@@ -119,6 +125,7 @@ export class TransactionalProducer<
   close(options?: SendOptions): Promise<void> {
     this.#parts.unknown.check('`close`', options, { signal: true });
     if (isInTransactionOf(this)) this.#abandoned.abort(closedError('producer'));
+    this.#beginTimeout();
     this.#closing ??= this.#close(options?.signal);
     return this.#closing;
   }
@@ -146,8 +153,7 @@ export class TransactionalProducer<
     const tx = this.#transactionOf(writes);
     let result: Awaited<T>;
     try {
-      const working = Promise.resolve(runAs(caller, () => work(tx)));
-      result = await orAbort(working, this.#abandoned.signal);
+      result = await this.#inTime(() => runAs(caller, () => work(tx)));
     } catch (error) {
       caller.isOver = true;
       throw await this.#transactor.abort(writes, error);
@@ -157,11 +163,34 @@ export class TransactionalProducer<
     return result;
   }
 
+  /** The cluster has aborted the transaction by its time-out. A function that never returns must not hold up the producer. */
+  async #inTime<T>(work: () => T): Promise<Awaited<T>> {
+    const { id, timeoutMs } = this.#transactor;
+    const late = Promise.withResolvers<never>();
+    let timer: Timer | undefined;
+    this.#beginTimeout = () => {
+      timer ??= this.#env.timers.after(timeoutMs + GRACE_MS, () => {
+        const text = `the transaction of ${JSON.stringify(id)} is aborted: its function has not returned within ${timeoutMs} ms (transactionTimeoutMs)`;
+        late.reject(new VarveError('TRANSACTION_ABORTED', text, { retriable: true }));
+      });
+    };
+    if (this.#closing !== undefined) this.#beginTimeout();
+    try {
+      return await orAbort(Promise.race([work(), late.promise]), this.#abandoned.signal);
+    } finally {
+      timer?.cancel();
+      this.#beginTimeout = () => {};
+    }
+  }
+
   #transactionOf(writes: Writes): Transaction<InputOf<K>, InputOf<V>> {
     const transactor = this.#transactor;
     const { outbox } = transactor;
-    const add = <T>(write: () => Promise<T>): Promise<T> =>
-      writes.isOver ? this.#refuseLate(writes) : writes.add(write);
+    const add = <T>(write: () => Promise<T>): Promise<T> => {
+      if (writes.isOver) return this.#refuseLate(writes);
+      this.#beginTimeout();
+      return writes.add(write);
+    };
     const signalOf = (call: string, options: SendOptions | undefined): AbortSignal | undefined => {
       if (typeof options === 'object') this.#parts.unknown.check(call, options, { signal: true });
       return options?.signal;

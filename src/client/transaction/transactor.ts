@@ -62,7 +62,7 @@ export class Transactor {
   readonly id: string;
   readonly settings: ProducerSettings;
   readonly outbox: Outbox;
-  readonly #timeoutMs: number;
+  readonly timeoutMs: number;
   readonly #env: ClientEnv;
   readonly #calls: CoordinatorCalls;
   readonly #coordinator: Coordinator;
@@ -84,7 +84,7 @@ export class Transactor {
     onlyKnown('a producer', options, names);
     const { transactionalId, transactionTimeoutMs = 60_000, ...plain } = options;
     this.id = transactionalIdOf(transactionalId);
-    this.#timeoutMs = wholeNumber('transactionTimeoutMs', transactionTimeoutMs, {
+    this.timeoutMs = wholeNumber('transactionTimeoutMs', transactionTimeoutMs, {
       min: 1,
       max: 2 ** 31 - 1,
     });
@@ -101,7 +101,7 @@ export class Transactor {
   async prepare(): Promise<void> {
     if (this.#fenced !== undefined) throw this.#fenced;
     if (this.#env.clock.monotonicMs() - this.#freshMs < IDLE_MS) return;
-    const request = { transactionalId: this.id, timeoutMs: this.#timeoutMs, previous: this.#epoch };
+    const request = { transactionalId: this.id, timeoutMs: this.timeoutMs, previous: this.#epoch };
     const { signal } = this.#closed;
     try {
       this.#took(
@@ -232,7 +232,7 @@ export class Transactor {
     if (!VarveError.is(error) || !overtaken.has(error.code)) return error;
     const why =
       error.code === 'INVALID_PRODUCER_EPOCH'
-        ? `it was open for longer than ${this.#timeoutMs} ms (transactionTimeoutMs), or an operator or a newer producer has ended it`
+        ? `it was open for longer than ${this.timeoutMs} ms (transactionTimeoutMs), or an operator or a newer producer has ended it`
         : error.message;
     const text = `the transaction of ${JSON.stringify(this.id)} is aborted: ${why}`;
     return new VarveError('TRANSACTION_ABORTED', text, { cause: error, retriable: true });

@@ -38,8 +38,12 @@ export class Writes {
     return this.#failed.signal;
   }
 
-  /** Begins a write, unless the transaction is doomed. Nobody has to await the result. */
-  add<T>(write: () => Promise<T>): Promise<T> {
+  /**
+   * Begins a write, unless the transaction is doomed. Nobody has to await the result.
+   *
+   * @param describe adds to the error of this write, if it is the first
+   */
+  add<T>(write: () => Promise<T>, describe?: (error: unknown) => unknown): Promise<T> {
     let written: Promise<T>;
     try {
       if (this.#failure !== undefined) throw this.#failure.error;
@@ -48,7 +52,7 @@ export class Writes {
     } catch (error) {
       written = Promise.reject(error);
     }
-    const result = written.catch(this.#refuse);
+    const result = written.catch((error: unknown) => this.#refuse(error, describe));
     this.#unsettled++;
     result.then(this.#settle, this.#settle);
     return result;
@@ -71,10 +75,10 @@ export class Writes {
     this.#isOver = true;
   }
 
-  readonly #refuse = (error: unknown): never => {
-    if (this.#failure === undefined) this.fail(this.#explain(error));
+  #refuse(error: unknown, describe = (same: unknown): unknown => same): never {
+    if (this.#failure === undefined) this.fail(describe(this.#explain(error)));
     throw this.#failure!.error;
-  };
+  }
 
   readonly #settle = (): void => {
     if (--this.#unsettled === 0) for (const resolve of this.#onSettled.splice(0)) resolve();

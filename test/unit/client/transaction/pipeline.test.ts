@@ -313,3 +313,49 @@ test('the offset of a deleted input does not move the group in a new topic of it
   await pass(30_000);
   expect((await values()).filter((value) => value >= 100)).toEqual(numbers(100, 110));
 });
+
+test('a backlog that does not fit into one time-out is committed in parts', async () => {
+  const { start, send, pass, values, run, admin, warnings } = await pipelineWorld(2);
+  await send(numbers(0, 200));
+  await run(admin.setQuota({ user: 'ANONYMOUS' }, { producerByteRate: 100_000 }));
+  const pad = 'x'.repeat(10_000);
+  const pipeline = start({ transactionTimeoutMs: 2_000 }, ({ value }, out) =>
+    out.send({ topic: 'out', value: [value, pad] }),
+  );
+  await pass(90_000);
+  await run(pipeline.close());
+  expect(sorted((await values()).map(([value]) => value))).toEqual(numbers(0, 200));
+  expect(warnings().join()).toContain('the next ones are smaller');
+});
+
+test('a refused result names its input', async () => {
+  const { start, send, failure } = await pipelineWorld();
+  await send(numbers(0, 5));
+  const pipeline = start({}, ({ value }, out) =>
+    out.send({ topic: value === 3 ? 'missing' : 'out', value }),
+  );
+  expect(await failure(pipeline)).toMatchObject({
+    record: { topic: 'in', partition: 0, offset: 3 },
+  });
+});
+
+test('a pipeline whose last commit fails rejects', async () => {
+  const { start, send, pass, failure, cluster } = await pipelineWorld(1, { nodes: 2 });
+  await cluster.move('out', 0, 2);
+  await cluster.killNode(2);
+  await send([1]);
+  const pipeline = start({ output: { deliveryTimeoutMs: 1_000 } });
+  await pass(3_000);
+  pipeline.stop();
+  expect(await failure(pipeline)).toMatchObject({ retriable: true });
+});
+
+test('a transaction cannot move the offsets of a group with members', async () => {
+  const { start, pass, failure, producer } = await pipelineWorld();
+  start();
+  await pass(1_000);
+  const moved = producer().transaction((tx) =>
+    tx.commitOffsets('g', [{ topic: 'in', partition: 0, nextOffset: 9 }]),
+  );
+  expect(await failure(moved)).toMatchObject({ code: 'NON_EMPTY_GROUP' });
+});

@@ -410,3 +410,15 @@ test('an older broker gives a clear error', async () => {
   ])
     expect((await failure(call())).message).toContain('too old for transactions');
 });
+
+test('a function that never returns holds up neither the next transaction nor `close`', async () => {
+  const { producer, failure, run, values } = await transactionWorld();
+  const own = producer({ transactionTimeoutMs: 1_000 });
+  const never = new Promise(() => {});
+  const stuck = own.transaction((tx) => tx.send({ topic: 'out', value: 1 }).then(() => never));
+  expect((await failure(stuck)).message).toContain('has not returned within 1000 ms');
+  await run(own.transaction((tx) => tx.send({ topic: 'out', value: 2 })));
+  const idle = own.transaction(() => never).catch((error) => error.code);
+  await run(own.close());
+  expect([await idle, await values()]).toEqual(['TRANSACTION_ABORTED', [2]]);
+});

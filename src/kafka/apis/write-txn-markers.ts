@@ -53,9 +53,11 @@ export const writeTxnMarkers: Api = api(
   },
 );
 
-/** The tool looks for the leader again only after this error, also where the partition has a coordinator. */
-function refusalOf(thrown: unknown): Refusal {
+function refusalOf(thrown: unknown): Refusal | undefined {
   const { error, detail } = outcomeOf(thrown);
+  // Nothing is open. That succeeds as in Kafka, because the request may be a repeat.
+  if (error === Errors.INVALID_TXN_STATE) return undefined;
+  // Only this error makes the tool look for the leader again, also where the partition has a coordinator.
   const isElsewhere = error.retriable && error !== Errors.UNKNOWN_TOPIC_OR_PARTITION;
   return { error: isElsewhere ? Errors.NOT_LEADER_OR_FOLLOWER : error, detail };
 }

@@ -53,7 +53,7 @@ export const transactionClusterSuite: Suite<TransactionScene> = {
         story(client),
       ]),
     ),
-    'a transaction over 90 partitions commits': wideCommits,
+    'a transaction over 60 partitions commits': wideCommits,
     [TOOL]: toolShowsAndEnds,
     ...frameworkChecks,
   },

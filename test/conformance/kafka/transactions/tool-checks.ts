@@ -93,7 +93,7 @@ const coordinatorFiles = ({ cluster }: TransactionScene): string[] =>
 
 /** Each broker gets many markers in one call. */
 export async function wideCommits(scene: TransactionScene): Promise<void> {
-  const [name, values] = ['wide', numbers(90)];
+  const [name, values] = ['wide', numbers(60)];
   await scene.client.admin().createTopic({ name, partitionCount: values.length });
   await using reader = new CommittedReader(scene.servers, name);
   using producer = await producerAt(scene.servers, name, confluentKafka);

@@ -195,7 +195,7 @@ test('an operator can abort an open transaction in a partition, and not commit i
   expect(await write({ producerEpoch: 1 })).toEqual([47]);
   expect(await write({ name: 'none' })).toEqual([3]);
   expect(scene.partition().readableEnd('read_committed')).toBe(0);
-  expect(await write({})).toEqual([]);
+  expect([await write({}), await write({})]).toEqual([[], []]);
   expect([scene.partition().readableEnd('read_committed'), await scene.values()]).toEqual([2, []]);
 });
 

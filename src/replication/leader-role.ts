@@ -85,7 +85,12 @@ export class LeaderRole {
    * whose tombstones are gone from this log. It must then empty its log, or deleted keys would come back.
    */
   mayContinue(node: NodeId, { nextOffset, lastEpoch }: LogEnd): boolean {
-    const { tombstonesFrom, tombstoneDrops } = this.#log;
+    const { tombstonesFrom, tombstoneDrops, logStartOffset, leaderEpochs } = this.#log;
+    // This log has forgotten the epochs before its start, so it cannot tell whether those records were the same. They are
+    // deleted anyway, but the follower has derived its producers and open transactions from them.
+    const isUnknown =
+      lastEpoch !== NO_LEADER_EPOCH && lastEpoch < leaderEpochs.epochAt(logStartOffset);
+    if (isUnknown && nextOffset === logStartOffset) return false;
     // An empty follower gets only records that are still here after the tombstones went.
     if (lastEpoch === NO_LEADER_EPOCH) this.#refills.set(node, tombstoneDrops);
     return nextOffset >= tombstonesFrom || this.#refills.get(node) === tombstoneDrops;

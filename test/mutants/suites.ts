@@ -208,6 +208,7 @@ const all: readonly Suite[] = [
   vitest('schedules', ['test/unit/broker/schedules']),
   accessClusters,
   transactionClusters,
+  vitest('transaction-rules', ['test/unit/transaction']),
   vitest('transaction-log', ['test/property/transaction-log.test.ts']),
   property('access', 1),
   vitest('logins', ['test/unit/login']),

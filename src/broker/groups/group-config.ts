@@ -95,7 +95,7 @@ export const groupSettings: SettingGroup<GroupConfig> = {
     default: 16 * 1024 * 1024,
     min: 16 * 1024,
     max: 2 ** 31 - 1,
-    doc: 'Size of the segments of `__consumer_offsets` and `__transaction_state`. Smaller ones are compacted earlier, which makes the start of a coordinator faster.',
+    doc: 'Size of the segments of `__consumer_offsets`. Smaller ones are compacted earlier, which makes the start of a coordinator faster.',
   }),
   maxMetadataBytes: setting.bytes({
     key: 'offset.metadata.max.bytes',

@@ -30,6 +30,15 @@ export interface SuiteOutput {
 /** In the top folder of the copy. */
 export const REPORT_FILE = 'suite-report.json';
 
+const simulation =
+  (suite: string): Suite['command'] =>
+  (seed, seeds) => ({
+    args: [
+      ...['test/simulation/main.ts', '--suite', suite, '--whole', '--workers', '1'],
+      ...['--from', `${seed}`, '--seeds', `${seeds}`],
+    ],
+  });
+
 const powerCuts: Suite = {
   name: 'power-cuts',
   replayedSeeds: 1,
@@ -59,12 +68,7 @@ const raftNodes: Suite = {
   replayedSeeds: 1,
   huntedSeeds: 400,
   mostHunts: 5,
-  command: (seed, seeds) => ({
-    args: [
-      ...['test/simulation/main.ts', '--suite', 'raft', '--whole', '--workers', '1'],
-      ...['--from', `${seed}`, '--seeds', `${seeds}`],
-    ],
-  }),
+  command: simulation('raft'),
   verdict: verdictOfSimulation,
 };
 
@@ -74,12 +78,7 @@ const cluster: Suite = {
   replayedSeeds: 1,
   huntedSeeds: 20,
   mostHunts: 3,
-  command: (seed, seeds) => ({
-    args: [
-      ...['test/simulation/main.ts', '--suite', 'cluster', '--whole', '--workers', '1'],
-      ...['--from', `${seed}`, '--seeds', `${seeds}`],
-    ],
-  }),
+  command: simulation('cluster'),
   verdict: verdictOfSimulation,
 };
 
@@ -88,60 +87,35 @@ const keyClusters: Suite = {
   ...cluster,
   name: 'key-clusters',
   huntedSeeds: 10,
-  command: (seed, seeds) => ({
-    args: [
-      ...['test/simulation/main.ts', '--suite', 'keys', '--whole', '--workers', '1'],
-      ...['--from', `${seed}`, '--seeds', `${seeds}`],
-    ],
-  }),
+  command: simulation('keys'),
 };
 
 /** The same clusters, used by the producers and workers of a queue. */
 const queueClusters: Suite = {
   ...keyClusters,
   name: 'queue-clusters',
-  command: (seed, seeds) => ({
-    args: [
-      ...['test/simulation/main.ts', '--suite', 'queues', '--whole', '--workers', '1'],
-      ...['--from', `${seed}`, '--seeds', `${seeds}`],
-    ],
-  }),
+  command: simulation('queues'),
 };
 
 /** The same clusters, used by producers that schedule records. */
 const scheduleClusters: Suite = {
   ...keyClusters,
   name: 'schedule-clusters',
-  command: (seed, seeds) => ({
-    args: [
-      ...['test/simulation/main.ts', '--suite', 'schedules', '--whole', '--workers', '1'],
-      ...['--from', `${seed}`, '--seeds', `${seeds}`],
-    ],
-  }),
+  command: simulation('schedules'),
 };
 
 /** The same clusters, used by transactions. */
 const transactionClusters: Suite = {
   ...keyClusters,
   name: 'transaction-clusters',
-  command: (seed, seeds) => ({
-    args: [
-      ...['test/simulation/main.ts', '--suite', 'transactions', '--whole', '--workers', '1'],
-      ...['--from', `${seed}`, '--seeds', `${seeds}`],
-    ],
-  }),
+  command: simulation('transactions'),
 };
 
 /** Clusters whose users get rights and lose them. */
 const accessClusters: Suite = {
   ...keyClusters,
   name: 'access-clusters',
-  command: (seed, seeds) => ({
-    args: [
-      ...['test/simulation/main.ts', '--suite', 'access', '--whole', '--workers', '1'],
-      ...['--from', `${seed}`, '--seeds', `${seeds}`],
-    ],
-  }),
+  command: simulation('access'),
 };
 
 /** Drawn programs that use the client. */
@@ -150,12 +124,7 @@ const client: Suite = {
   replayedSeeds: 1,
   huntedSeeds: 100,
   mostHunts: 3,
-  command: (seed, seeds) => ({
-    args: [
-      ...['test/simulation/main.ts', '--suite', 'client', '--whole', '--workers', '1'],
-      ...['--from', `${seed}`, '--seeds', `${seeds}`],
-    ],
-  }),
+  command: simulation('client'),
   verdict: verdictOfSimulation,
 };
 

@@ -110,7 +110,7 @@ export class Transactions {
     const meters = transactionMeters(
       parts.metrics,
       () => parts.config.transactionMaxTimeoutMs,
-      () => this.#oldestOpenMs(),
+      () => this.listOpen()[0]?.ageMs ?? 0,
     );
     this.#host = makeHost(parts, this.#sender, meters);
     this.gate = new TransactionGate(
@@ -248,16 +248,6 @@ export class Transactions {
         reject(new ApiError(error, refusal.detail));
       });
     });
-  }
-
-  #oldestOpenMs(): number {
-    const nowMs = this.#parts.clock.wallMs();
-    let oldestMs = nowMs;
-    for (const { isLed, log } of this.#parts.replicas.partitions()) {
-      if (!isLed || !log.hasTransactions) continue;
-      for (const { openedMs } of log.openTransactions) oldestMs = Math.min(oldestMs, openedMs);
-    }
-    return nowMs - oldestMs;
   }
 
   async #enlistHere({

@@ -8,7 +8,7 @@ import {
   within,
 } from '../../../support/cluster-processes.ts';
 import { metric } from '../../../support/processes.ts';
-import { releasedProgram } from '../../../support/released-program.ts';
+import { startOnReleasedData } from '../../../support/released-program.ts';
 import type { Suite } from '../../check.ts';
 import { execute } from '../../command.ts';
 import { pythonEnvironment } from '../../python-environment.ts';
@@ -134,11 +134,7 @@ export const clusterSuite: Suite<Prepared> = {
       await using lone = ClusterProcesses.alone();
       const node = lone.node(1);
       node.kafkaAddress = '127.0.0.1:0';
-      node.program = releasedProgram(lone.folder.path);
-      await node.start();
-      await node.stop();
-      node.program = undefined;
-      await node.start();
+      await startOnReleasedData(node, lone.folder.path);
       const tools = new KafkaTools(classPath, node.kafkaAddress);
       const level = async (): Promise<string | undefined> => {
         const told = await tools.run('kafka-features', 'describe');

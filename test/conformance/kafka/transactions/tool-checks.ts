@@ -2,7 +2,7 @@ import { deepStrictEqual, doesNotMatch, match, ok, rejects, strictEqual } from '
 import { readdirSync, rmSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { ClusterProcesses, until } from '../../../support/cluster-processes.ts';
-import { releasedProgram } from '../../../support/released-program.ts';
+import { startOnReleasedData } from '../../../support/released-program.ts';
 import { execute } from '../../command.ts';
 import type { Client } from '../client.ts';
 import { transcript } from '../cluster/kafka-tool.ts';
@@ -132,11 +132,7 @@ export async function oldClusterRefuses(): Promise<void> {
   await using lone = ClusterProcesses.alone();
   const node = lone.node(1);
   node.kafkaAddress = '127.0.0.1:0';
-  node.program = releasedProgram(lone.folder.path);
-  await node.start();
-  await node.stop();
-  node.program = undefined;
-  await node.start();
+  await startOnReleasedData(node, lone.folder.path);
   for (const client of [javaClients, confluentKafka]) {
     using producer = await producerAt(node.kafkaAddress, 'early', client);
     // After a time-out their errors have no such text.

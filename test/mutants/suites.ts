@@ -178,6 +178,8 @@ const all: readonly Suite[] = [
   accessClusters,
   transactionClusters,
   vitest('transaction-rules', ['test/unit/transaction']),
+  vitest('transaction-shards', ['test/unit/broker/transactions']),
+  vitest('pipelines', ['test/unit/client/transaction/pipeline']),
   vitest('transaction-log', ['test/property/transaction-log.test.ts']),
   property('access', 1),
   vitest('logins', ['test/unit/login']),

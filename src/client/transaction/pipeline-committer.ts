@@ -92,12 +92,9 @@ export class PipelineCommitter implements Committer {
       const writes = await transactor.begin();
       const beganMs = clock.monotonicMs();
       // Offsets, results and member are taken in one turn. Handlers go on meanwhile, and the session may end.
-      ends ??= new Map(partitions.map((held) => [held, finishedTo(held)]));
-      const { shares, bytes, count } = this.#parts.results.take(
-        partitions.filter(isDue),
-        ends,
-        this.#maxBytes,
-      );
+      // A partition that the member gets after that waits for the next commit.
+      ends ??= new Map(partitions.filter(isDue).map((held) => [held, finishedTo(held)]));
+      const { shares, bytes, count } = this.#parts.results.take(ends, this.#maxBytes);
       isCut = bytes >= this.#maxBytes;
       try {
         if (!(await this.#commit(shares, writes))) return;

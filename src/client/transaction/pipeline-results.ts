@@ -52,15 +52,13 @@ export class PipelineResults {
    * after the result that reaches `maxBytes`.
    */
   take(
-    partitions: readonly HeldPartition[],
     ends: ReadonlyMap<HeldPartition, number>,
     maxBytes: number,
   ): { readonly shares: Share[]; readonly bytes: number; readonly count: number } {
     const shares: Share[] = [];
     let [bytes, count] = [0, 0];
-    for (const held of partitions) {
-      const end = ends.get(held)!;
-      if (bytes >= maxBytes || end === held.stored?.offset) continue;
+    for (const [held, end] of ends) {
+      if (bytes >= maxBytes || held.isLost || end === held.stored?.offset) continue;
       const all = [...(this.#byPartition.get(held)?.values() ?? [])];
       const due = all.filter(({ offset }) => offset < end).sort((a, b) => a.offset - b.offset);
       let taken = 0;

@@ -328,6 +328,34 @@ test('a backlog that does not fit into one time-out is committed in parts', asyn
   expect(warnings().join()).toContain('the next ones are smaller');
 });
 
+test('a partition that comes while a backlog is committed in parts keeps its offset', async () => {
+  const { start, send, pass, values, run, admin, offsets } = await pipelineWorld(2);
+  const pad = 'x'.repeat(10_000);
+  let busy = -1;
+  const both = [true, false].map((stays) =>
+    start({ transactionTimeoutMs: 2_000 }, ({ value, partition }, out) => {
+      if (stays && busy < 0) busy = partition;
+      out.send({ topic: 'out', value: [value, pad] });
+    }),
+  );
+  await pass(3_000);
+  await send([0, 1]);
+  await pass(3_000);
+  await run(admin.setQuota({ user: 'ANONYMOUS' }, { producerByteRate: 100_000 }));
+  const backlog = numbers(1, 150).map((each) => 2 * each + busy);
+  await send(backlog);
+  await pass(1_000);
+  await run(both[1].close());
+  const late = 1_001 - busy;
+  await send([late]);
+  for (let seconds = 0; seconds < 90; seconds++) {
+    await pass(1_000);
+    expect((await offsets())[1 - busy]).toBeGreaterThan(0);
+  }
+  await run(both[0].close());
+  expect(sorted((await values()).map(([value]) => value))).toEqual([0, 1, ...backlog, late]);
+});
+
 test('a refused result names its input', async () => {
   const { start, send, failure } = await pipelineWorld();
   await send(numbers(0, 5));

@@ -83,6 +83,8 @@ export class TransactionShard {
   /** The transactions whose markers are being written. */
   endingCount = 0;
   readonly #runtime: CoordinatorRuntime<Transactions, TransactionRecord, KeyedBytes>;
+  /** By transactional id, while it is under way. */
+  readonly #newestInits = new Map<string, Decide>();
   readonly #parts: TransactionShardParts;
   readonly #ended = new AbortController();
   readonly #timeouts = new Map<string, Timer>();
@@ -130,10 +132,18 @@ export class TransactionShard {
         throw tooManyIds(this.committed.size);
       return initTransactions(known, claim, timeoutMs, moment);
     };
-    for (;;) {
-      await this.#whenComplete(id);
-      const { next } = await this.#write(id, init, { creates: true });
-      if (next.status === 'Empty') return ownerOf(next);
+    this.#newestInits.set(id, init);
+    try {
+      for (;;) {
+        await this.#whenComplete(id);
+        // The caller may have died or asked again meanwhile. This request would then fence the one that came after it.
+        if (this.#newestInits.get(id) !== init)
+          throw new ApiError(Errors.CONCURRENT_TRANSACTIONS, 'a newer request asks for this id');
+        const { next } = await this.#write(id, init, { creates: true });
+        if (next.status === 'Empty') return ownerOf(next);
+      }
+    } finally {
+      if (this.#newestInits.get(id) === init) this.#newestInits.delete(id);
     }
   }
 

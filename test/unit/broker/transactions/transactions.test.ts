@@ -324,3 +324,15 @@ test('an id expires, and its producer is told', async () => {
   expect(await run(t.api.listTransactions(false))).toEqual([]);
   expect(await run(producer.send('a'))).toBe('INVALID_PRODUCER_ID_MAPPING');
 });
+
+test('of two producers that wait for an abort, the later one gets the id', async () => {
+  const producer = await t.producer();
+  await run(producer.send('a'));
+  const init = () => t.api.initTransactions('billing', null, 60_000);
+  const [earlier, later] = await run(Promise.allSettled([init(), init()]));
+  expect(earlier.reason?.error.name).toBe('CONCURRENT_TRANSACTIONS');
+  producer.epoch = later.value;
+  await run(producer.send('b'));
+  await producer.finish(true);
+  expect(await t.values()).toEqual(['b']);
+});

@@ -187,6 +187,7 @@ export class ClusterFaults {
     const { cluster } = this.#world;
     for (let left = tries; left > 0 && !this.#isOver && !this.#world.isAlive(id); left--) {
       const other = this.#world.ids.find((each) => cluster.nodes.get(each)?.server !== undefined);
+      this.#world.copies.endOf(id);
       const isDone = other !== undefined && (await cluster.replaceBroker(other, id));
       if (this.#isOver || this.#world.isAlive(id)) return;
       if (isDone) {

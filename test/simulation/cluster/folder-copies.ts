@@ -82,6 +82,11 @@ export class FolderCopies {
     if (this.#needs.get(machine) === address) this.#end(machine);
   }
 
+  /** A copy that runs would bring back the disk that an operator is about to give up. */
+  endOf(id: number): void {
+    for (const machine of this.#running) if ((machine - id) % APART === 0) this.#end(machine);
+  }
+
   endAll(): void {
     for (const machine of this.#running) this.#end(machine);
   }

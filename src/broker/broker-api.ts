@@ -8,6 +8,7 @@ import { type AccessUseCases, accessUseCases } from './use-cases/access.ts';
 import { type ClusterUseCases, clusterUseCases } from './use-cases/cluster.ts';
 import { type ConfigUseCases, configUseCases } from './use-cases/configs.ts';
 import { type GroupUseCases, groupUseCases } from './use-cases/groups.ts';
+import { type IncidentUseCases, incidentUseCases } from './use-cases/incidents.ts';
 import { type KeyUseCases, keyUseCases } from './use-cases/keys.ts';
 import { type QueueUseCases, queueUseCases } from './use-cases/queues.ts';
 import { type RecordUseCases, recordUseCases } from './use-cases/records.ts';
@@ -29,6 +30,7 @@ export interface UseCases
     ShareUseCases,
     TransactionUseCases,
     AccessUseCases,
+    IncidentUseCases,
     ClusterUseCases {}
 
 /** The one table of all use cases, each with the rights that it needs. */
@@ -43,6 +45,7 @@ export const useCaseTable: UseCaseTable<UseCases> = {
   ...shareUseCases,
   ...transactionUseCases,
   ...accessUseCases,
+  ...incidentUseCases,
   ...clusterUseCases,
 };
 

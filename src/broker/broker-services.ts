@@ -2,6 +2,7 @@ import type { AccessConfig } from '../access/access-config.ts';
 import type { SettingValue } from '../config/setting-values.ts';
 import type { ControllerApi } from '../controller/api/controller-api.ts';
 import type { QuorumApi } from '../controller/api/quorum-api.ts';
+import type { EventLog } from '../controller/events/event-log.ts';
 import type { MetadataReplica } from '../controller/metadata-replica.ts';
 import type { Clock, FileSystem, PasswordHashing, Random, Timers } from '../env/ports.ts';
 import type { LogDirectory } from '../log/log-directory.ts';
@@ -52,6 +53,7 @@ export interface BrokerParts {
   readonly quorum: QuorumApi;
   /** This node's copy of the metadata. */
   readonly metadata: Pick<MetadataReplica, 'image' | 'onImage' | 'reached' | 'leaderId'>;
+  readonly events: EventLog;
   readonly logs: LogDirectory;
   readonly logger: Logger;
   readonly metrics: Metrics;

@@ -123,13 +123,14 @@ export class Broker {
 
   /** Resolves when the controller has brought the broker into service. */
   async #live(brokerEpoch: BrokerEpoch): Promise<void> {
-    const { timers, logger, controller, metadata } = this.services;
+    const { timers, logger, controller, metadata, events } = this.services;
     const identity = { nodeId: this.nodeId, brokerEpoch };
     this.#lifecycle = new BrokerLifecycle(identity, this.services.config.heartbeatIntervalMs, {
       timers,
       logger,
       heartbeat: async (beat) => {
-        const answer = await controller.heartbeat(beat);
+        const answer = await controller.heartbeat({ ...beat, lastEventId: events.lastId });
+        if (answer.news !== undefined) events.copy(answer.news.events);
         this.#controllerHeardMs = this.services.clock.monotonicMs();
         return answer;
       },

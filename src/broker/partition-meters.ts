@@ -28,6 +28,11 @@ export interface MeteredLog {
  * beyond the first `limit` share the topic `(other)`.
  */
 export class PartitionMeters {
+  /** The sums over all partitions since the broker started. */
+  readonly totals: Record<'producedBytes' | 'fetchedBytes', number> = {
+    producedBytes: 0,
+    fetchedBytes: 0,
+  };
   readonly #limit: number;
   readonly #families: readonly (readonly [name: string, family: Family<Counter>])[];
   readonly #topics = new Map<string, Map<number | typeof OTHER, Series>>();
@@ -74,7 +79,18 @@ export class PartitionMeters {
 
   #create(...labels: [topic: string, partition: string]): Series {
     const members = this.#families.map(([name, family]) => [name, family.labels(...labels)]);
-    return Object.fromEntries(members);
+    const series: Series = Object.fromEntries(members);
+    const summed = (name: keyof typeof this.totals): Counter => ({
+      add: (amount) => {
+        this.totals[name] += amount;
+        series[name].add(amount);
+      },
+    });
+    return {
+      ...series,
+      producedBytes: summed('producedBytes'),
+      fetchedBytes: summed('fetchedBytes'),
+    };
   }
 
   /** Sets the sizes, and ends the series of replicas that were deleted or moved away. */

@@ -9,17 +9,25 @@ import type { MetadataImage, TopicImage } from '../metadata/image.ts';
 import { MIN_IN_SYNC, minInSyncOf } from '../metadata/topic-safety.ts';
 import { type ConfigEntry, type ConfigSynonym, configTypeOf, shownValue } from './config-entry.ts';
 
-/** All settings of a topic, sorted by name. `own` has the defaults that this broker was started with. */
+/**
+ * The settings of a topic, sorted by name.
+ *
+ * @param own the defaults that this broker was started with
+ * @param keys empty for all settings
+ */
 export function describeConfigs(
   image: MetadataImage,
   topic: TopicImage,
   own: TopicDefaults,
+  keys: readonly string[] = [],
 ): ConfigEntry[] {
+  const isWanted = ({ key }: Setting<unknown>): boolean => keys.length === 0 || keys.includes(key);
   const names = Object.keys(topicLogDefaultSettings) as (keyof TopicDefaults)[];
-  const withoutDefault = [topicLogSettings.keyIndex, ...Object.values(inertTopicSettings)].map(
-    (setting) => describe(setting, topic, []),
-  );
+  const withoutDefault = [topicLogSettings.keyIndex, ...Object.values(inertTopicSettings)]
+    .filter(isWanted)
+    .map((setting) => describe(setting, topic, []));
   return names
+    .filter((name) => isWanted(topicLogSettings[name]))
     .map((name) => describe(topicLogSettings[name], topic, defaultsOf(name, image, own)))
     .concat(withoutDefault)
     .sort((a, b) => (a.name < b.name ? -1 : 1));

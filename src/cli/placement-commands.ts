@@ -12,8 +12,8 @@ import type { PartitionRecreateOptions } from './commands/partition-recreate.ts'
 import { nodeList, wholeNumber } from './option-values.ts';
 
 const BROKER_HELP = `
-To take a broker out for good: drain it, stop its node, remove it, and take the node out of the quorum if it is a
-voter (varve quorum remove-voter). A drained broker gets no new replicas until
+To take a broker out for good: drain it, stop its node, take the node out of the quorum (varve quorum
+remove-voter), and remove the broker. A drained broker gets no new replicas until
 "varve config unset cordoned.log.dirs --node NODE-ID".`;
 
 const REPLACE_HELP = `
@@ -37,6 +37,7 @@ export function addBroker(program: Command, context: CommandContext): void {
     .argument('<NODE-ID>', 'number of the node', wholeNumber(0))
     .option('--no-wait', 'end when the moves have begun')
     .option('--dry-run', 'only show what would move')
+    .option('--yes', 'do not wait after a warning')
     .option('--json', 'print JSON');
   addConnection(drain).action(async (nodeId: number, options: BrokerDrainOptions) => {
     const { drainBroker } = await import('./commands/broker-drain.ts');
@@ -84,6 +85,7 @@ export function addPartition(program: Command, context: CommandContext): void {
     .option('--cancel', 'take back a move that is not finished')
     .option('--wait', 'end when it has moved, and tell how far it is')
     .option('--dry-run', 'only check it')
+    .option('--yes', 'do not wait after a warning')
     .option('--json', 'print JSON')
     .addHelpText('after', '\nExample:\n  varve partition reassign orders 0 2,3,4');
   addConnection(reassign).action(

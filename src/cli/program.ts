@@ -188,6 +188,8 @@ function addTopicOfNames(topic: Command, context: CommandContext): void {
     .option('--replication-factor <N>', 'copies of each partition', wholeNumber(1, 32_767))
     .option('--config <KEY=VALUE>', 'a setting to set; may be repeated', addKeyValue)
     .option('--unset <KEY>', 'a setting to put back to its default; may be repeated', addItem)
+    .option('--dry-run', 'only check it, and say what it would delete or weaken')
+    .option('--yes', 'do not wait after a warning')
     .option('--json', 'print JSON');
   addConnection(alter).action(async (name: string, options: TopicAlterOptions) => {
     const { alterTopic } = await import('./commands/topic-alter.ts');
@@ -369,6 +371,14 @@ function addCluster(program: Command, context: CommandContext): void {
     const { checkHealth } = await import('./commands/cluster-health.ts');
     await checkHealth(options, context);
   });
+  const events = cluster
+    .command('events')
+    .description('show the latest fences, changes of leaders and changes of settings, with reasons')
+    .option('--json', 'print JSON');
+  addConnection(events).action(async (options: ClusterHealthOptions) => {
+    const { listClusterEvents } = await import('./commands/cluster-events.ts');
+    await listClusterEvents(options, context);
+  });
 }
 
 const QUORUM_HELP = `
@@ -517,6 +527,8 @@ function addConfig(program: Command, context: CommandContext): void {
   for (const command of [set, unset]) {
     command
       .option('--node <N>', 'only for this broker', wholeNumber(0, 2 ** 31 - 1))
+      .option('--dry-run', 'only check it, and say what it would delete or weaken')
+      .option('--yes', 'do not wait after a warning')
       .option('--json', 'print JSON');
     addConnection(command).action(async (given: unknown, options: ConfigAlterOptions) => {
       const { alterConfigs } = await import('./commands/config-alter.ts');

@@ -38,6 +38,7 @@ export type {
   TopicDescription,
   ValidateOption,
 } from './admin/admin-calls.ts';
+export type { ClusterSurvey, SurveyedBroker } from './admin/cluster-survey.ts';
 export type {
   GroupDescription,
   GroupList,

@@ -10,8 +10,9 @@ import {
 } from '../model/acl.ts';
 import { ApiError } from '../model/errors.ts';
 import { aclsOf, type Grant } from '../model/grants.ts';
+import { counted } from '../model/quantities.ts';
 import type { AccessChange, Preview } from './api.ts';
-import { type Change, change, counted } from './change.ts';
+import { type Change, change } from './change.ts';
 import { aclName, list, oneOf, text, user } from './inputs.ts';
 import { Refusal } from './refusal.ts';
 

@@ -27,9 +27,6 @@ export function succeeded<T>(outcomes: readonly Outcome<T>[]): readonly T[] {
   throw new Refusal(409, `${errors.length} of ${outcomes.length} failed. ${errors[0]!.message}`);
 }
 
-export const counted = (count: number, noun: string): string =>
-  `${count.toLocaleString('en')} ${noun}${count === 1 ? '' : 's'}`;
-
 /** A sentence for the preview of a setting that decides which messages are kept. */
 export const riskOf = (setting: string): string =>
   /^(log\.)?(retention|cleanup)\./.test(setting)

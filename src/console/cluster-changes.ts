@@ -1,8 +1,9 @@
 import * as v from 'valibot';
 import type { Admin, ReassignmentRequest } from '../client/admin/admin.ts';
 import { partitionName, type TopicPartition } from '../model/ids.ts';
+import { counted } from '../model/quantities.ts';
 import type { ClusterChange } from './api.ts';
-import { type Change, change, counted, DRY_RUN, riskOf, succeeded } from './change.ts';
+import { type Change, change, DRY_RUN, riskOf, succeeded } from './change.ts';
 import type { Plan } from './confirmations.ts';
 import { list, nodeId, partition, text, topic } from './inputs.ts';
 import { Refusal } from './refusal.ts';

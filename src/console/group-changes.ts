@@ -1,8 +1,9 @@
 import * as v from 'valibot';
 import type { Admin } from '../client/admin/admin.ts';
 import { partitionName } from '../model/ids.ts';
+import { counted } from '../model/quantities.ts';
 import type { GroupChange } from './api.ts';
-import { type Change, change, counted, DRY_RUN, succeeded } from './change.ts';
+import { type Change, change, DRY_RUN, succeeded } from './change.ts';
 import { group, offsetOrTime, partition, topic } from './inputs.ts';
 import { Refusal } from './refusal.ts';
 

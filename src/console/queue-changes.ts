@@ -1,6 +1,7 @@
 import * as v from 'valibot';
+import { counted } from '../model/quantities.ts';
 import type { QueueChange } from './api.ts';
-import { type Change, change, counted } from './change.ts';
+import { type Change, change } from './change.ts';
 import { queue, whole } from './inputs.ts';
 import { Refusal } from './refusal.ts';
 

@@ -1,6 +1,7 @@
 import * as v from 'valibot';
+import { counted } from '../model/quantities.ts';
 import type { TopicChange } from './api.ts';
-import { type Change, change, counted, DRY_RUN, riskOf, succeeded } from './change.ts';
+import { type Change, change, DRY_RUN, riskOf, succeeded } from './change.ts';
 import { planMoves } from './cluster-changes.ts';
 import { list, partition, partitionsOf, text, topic, whole } from './inputs.ts';
 import { Refusal } from './refusal.ts';

@@ -1,7 +1,8 @@
 import { hangingIn } from '../client/admin/transaction-survey.ts';
 import { partitionName } from '../model/ids.ts';
+import { counted } from '../model/quantities.ts';
 import type { TransactionChange } from './api.ts';
-import { type Change, change, counted } from './change.ts';
+import { type Change, change } from './change.ts';
 import { partition, text, topic, whole } from './inputs.ts';
 import { Refusal } from './refusal.ts';
 

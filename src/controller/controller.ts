@@ -12,6 +12,8 @@ import { FlapDamping } from './brokers/flap-damping.ts';
 import { SessionKeeper } from './brokers/session-keeper.ts';
 import { ChangePlan, type DecisionContext } from './change-plan.ts';
 import type { ControllerConfig } from './controller-config.ts';
+import type { EventLog } from './events/event-log.ts';
+import { eventsOf } from './events/events-of.ts';
 import { type ClusterIdentity, MetadataReplica } from './metadata-replica.ts';
 import { electPreferred } from './partitions/elect-leaders.ts';
 import { LeaderBalancer } from './partitions/leader-balancer.ts';
@@ -23,6 +25,9 @@ import { keepTopicDefaults } from './topics/topic-defaults.ts';
 const BALANCED_AT_A_TIME = 1_000;
 /** The most partitions that a silent broker leaves per step. Nodes apply a step in one turn. */
 const RESIGNED_AT_A_TIME = 2_000;
+
+/** Why a change is made, for the events of the cluster. A function tells it from the records. */
+export type Reason = string | ((records: readonly MetadataRecord[]) => string);
 
 export interface MetadataLog extends ShardLog {
   /**
@@ -49,6 +54,8 @@ export class Controller {
   readonly #leaving = new Set<NodeId>();
   /** This node's copy of the metadata. */
   readonly replica: MetadataReplica;
+  /** Missing if the controller works on a stopped node. */
+  readonly events: EventLog | undefined;
 
   /**
    * @param topicSettings the settings of topics that have an effect
@@ -61,11 +68,14 @@ export class Controller {
     identity: ClusterIdentity,
     topicSettings: AnySettingGroup,
     topicDefaults: ReadonlyMap<string, string> = new Map(),
+    events?: EventLog,
   ) {
+    this.events = events;
     this.#topicDefaults = topicDefaults;
     this.#log = log;
     const replica = new MetadataReplica(log, identity);
     this.replica = replica;
+    replica.whenActive(() => events?.release());
     this.#context = {
       ...{
         config,
@@ -94,10 +104,15 @@ export class Controller {
    */
   keepSessions(parts: { readonly clock: Clock; readonly timers: Timers }): void {
     const { replica } = this;
-    const sessions = new SessionKeeper(this.#context.config.sessionTimeoutMs, {
+    const { sessionTimeoutMs } = this.#context.config;
+    const why = {
+      silent: `no heartbeat for ${sessionTimeoutMs} ms (broker.session.timeout.ms)`,
+      gone: 'the process has ended, as its peer port refuses connections',
+    };
+    const sessions = new SessionKeeper(sessionTimeoutMs, {
       ...parts,
       image: () => replica.image,
-      fence: (ids) => this.fenceBrokers(ids),
+      fence: (ids, cause) => this.fenceBrokers(ids, why[cause]),
     });
     this.#sessions = sessions;
     const { balanceIntervalMs } = this.#context.config;
@@ -105,10 +120,13 @@ export class Controller {
     replica.onImage((before, after) => damping.follow(before, after, parts.clock.monotonicMs()));
     const mayLead = (node: NodeId): boolean => damping.mayLead(node, parts.clock.monotonicMs());
     const balancer = new LeaderBalancer(balanceIntervalMs, parts.timers, () =>
-      this.write((image) => ({
-        records: electPreferred(image, BALANCED_AT_A_TIME, mayLead),
-        response: undefined,
-      })),
+      this.write(
+        (image) => ({
+          records: electPreferred(image, BALANCED_AT_A_TIME, mayLead),
+          response: undefined,
+        }),
+        'the preferred leaders are in sync again',
+      ),
     );
     replica.whenActive((isActive) => {
       sessions.activeIs(isActive);
@@ -133,6 +151,7 @@ export class Controller {
       position: number,
       hasSession: boolean,
     ) => WriteResult<MetadataRecord, Response>,
+    reason: Reason,
   ): Promise<Response> {
     const hasSession = this.#sessions?.isAlive(nodeId) ?? false;
     const response = await this.write((image, position) => {
@@ -140,7 +159,7 @@ export class Controller {
       // The answer may wait long for a busy quorum, and the broker sends nothing new before it.
       this.#sessions?.heard(nodeId);
       return decided;
-    });
+    }, reason);
     this.#sessions?.heard(nodeId);
     return response;
   }
@@ -157,14 +176,17 @@ export class Controller {
    * Fences brokers, and returns those that were in service. Many partitions take several steps, and a
    * broker that is heard from meanwhile stays in service.
    */
-  async fenceBrokers(ids: readonly NodeId[]): Promise<NodeId[]> {
+  async fenceBrokers(ids: readonly NodeId[], why = 'no sign of life'): Promise<NodeId[]> {
     // Another call already fences the others.
     let silent = ids.filter((id) => !this.#leaving.has(id));
     do {
       const leaving = silent;
       for (const id of leaving) this.#leaving.add(id);
       try {
-        const fenced = await this.write((image) => fenceStep(image, leaving, RESIGNED_AT_A_TIME));
+        const fenced = await this.write(
+          (image) => fenceStep(image, leaving, RESIGNED_AT_A_TIME),
+          `broker ${leaving.join(', ')}: ${why}`,
+        );
         if (fenced !== null) return fenced;
       } finally {
         for (const id of leaving) this.#leaving.delete(id);
@@ -181,7 +203,11 @@ export class Controller {
 
   /** Writes this node's defaults for topics into the metadata. */
   keepTopicDefaults(): Promise<void> {
-    return this.plan(false, (plan) => keepTopicDefaults(plan, this.#topicDefaults));
+    return this.plan(
+      false,
+      (plan) => keepTopicDefaults(plan, this.#topicDefaults),
+      'the active controller was started with this default',
+    );
   }
 
   /** Returns a position above everything that was committed at the time of the call. */
@@ -201,12 +227,13 @@ export class Controller {
   plan<Response>(
     validateOnly: boolean,
     decide: (plan: ChangePlan, context: DecisionContext) => Response,
+    reason?: Reason,
   ): Promise<Response> {
     return this.write((image, position) => {
       const plan = new ChangePlan(image, position);
       const response = decide(plan, this.#context);
       return { records: validateOnly ? [] : plan.records, response };
-    });
+    }, reason);
   }
 
   /**
@@ -216,28 +243,43 @@ export class Controller {
    */
   async write<Response>(
     operation: (image: MetadataImage, position: number) => WriteResult<MetadataRecord, Response>,
+    reason: Reason = 'it follows from another change',
   ): Promise<Response> {
     const { runtime, leaderId } = this.replica;
     if (runtime === null) throw notActive(leaderId);
     let isChange = false;
     let refusal: unknown;
+    let tell = (): void => {};
     try {
       const response = await runtime.write((image, position) => {
         try {
           const decided = operation(image, position);
           isChange = decided.records.length > 0;
+          if (isChange) tell = () => this.#tell(image, position, decided.records, reason);
           return decided;
         } catch (error) {
           refusal = error;
           throw error;
         }
       });
+      tell();
       if (!isChange) await this.#log.read();
       return response;
     } catch (error) {
       if (refusal !== undefined && error === refusal) await this.#log.read();
       throw error;
     }
+  }
+
+  /** Records the events of a committed entry. */
+  #tell(
+    before: MetadataImage,
+    position: number,
+    records: readonly MetadataRecord[],
+    reason: Reason,
+  ): void {
+    const why = typeof reason === 'string' ? reason : reason(records);
+    this.events?.record(position, eventsOf(before, records), why);
   }
 }
 

@@ -114,7 +114,24 @@ class NodeStore implements KeyValueStore {
 }
 
 function storeError(error: unknown, path: string, action: string): FileError {
-  return new FileError(codeOf(error) ?? 'UNKNOWN', path, action, { cause: error });
+  const code = errnoOf(error) ?? codeOf(error) ?? 'UNKNOWN';
+  return new FileError(code, path, action, { cause: error });
+}
+
+/** LevelDB has one code for all failures of files, and ends its message with the system's text. */
+const ERRNO_TEXTS = [
+  ['Permission denied', 'EACCES'],
+  ['No space left on device', 'ENOSPC'],
+  ['quota exceeded', 'EDQUOT'],
+  ['Read-only file system', 'EROFS'],
+  ['Input/output error', 'EIO'],
+] as const;
+
+function errnoOf(error: unknown): string | undefined {
+  if (typeof error !== 'object' || error === null) return undefined;
+  const { cause, code, message } = error as NodeJS.ErrnoException;
+  if (code !== 'LEVEL_IO_ERROR') return errnoOf(cause);
+  return ERRNO_TEXTS.find(([text]) => message.endsWith(text))?.[1];
 }
 
 /** Returns the innermost error code, as `level` wraps LevelDB's errors into "failed to open". */

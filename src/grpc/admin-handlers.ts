@@ -1,5 +1,5 @@
 import type { UseCases } from '../broker/broker-api.ts';
-import type { ConfigSource } from '../broker/config-entry.ts';
+import type { ConfigEntry, ConfigSource } from '../broker/config-entry.ts';
 import { type OffsetSpec, PARTITIONS_AT_A_TIME } from '../broker/offsets.ts';
 import type { BrokerView, ClusterView } from '../broker/use-cases/cluster.ts';
 import type { TopicView } from '../broker/use-cases/topics.ts';
@@ -21,6 +21,9 @@ export interface ServerFacts {
   readonly maxMessageBytes: number;
 }
 
+/** A request with more keys gets all settings: a topic has fewer. */
+const KEYS_MAX = 100;
+
 /** The calls of `varve.v1.AdminService`. */
 export const adminCalls = (facts: ServerFacts): UnaryCall[] =>
   unaryCalls(adminMethods, {
@@ -28,7 +31,8 @@ export const adminCalls = (facts: ServerFacts): UnaryCall[] =>
       const { clusterId, nodeId } = broker.describeCluster();
       return { ...facts, clusterId, nodeId, features: ['plain_records'] };
     },
-    describeCluster(_, broker) {
+    async describeCluster({ confirmed }, broker) {
+      const confirmation = confirmed ? await broker.confirmMetadata() : undefined;
       const cluster = broker.describeCluster();
       return {
         clusterId: cluster.clusterId,
@@ -37,6 +41,7 @@ export const adminCalls = (facts: ServerFacts): UnaryCall[] =>
         fencedBrokers: cluster.brokers
           .filter(({ state }) => state === 'fenced')
           .map(describeBroker),
+        confirmation,
       };
     },
     allocateProducerId: async (_, broker) => ({
@@ -101,10 +106,10 @@ export const adminCalls = (facts: ServerFacts): UnaryCall[] =>
       topics: outcomes(await broker.createPartitions(topics, validateOnly)),
     }),
 
-    describeConfigs: ({ topics }, broker) => ({
+    describeConfigs: ({ topics, keys }, broker) => ({
       topics: distinct(topics).map((name) =>
         orDenied(
-          () => describeConfigs(broker, name),
+          () => describeConfigs(broker, name, keys.length > KEYS_MAX ? [] : keys),
           (error) => ({ name, error, entries: [] }),
         ),
       ),
@@ -113,7 +118,7 @@ export const adminCalls = (facts: ServerFacts): UnaryCall[] =>
       nodeId: broker.describeCluster().nodeId,
       entries: broker
         .describeBrokerConfigs()
-        .map((entry) => ({ ...entry, value: entry.value ?? '', source: sourceNames[entry.source] }))
+        .map(describeEntry)
         .sort((a, b) => (a.name < b.name ? -1 : 1)),
     }),
     async alterBrokerConfigs({ nodeId, set, unset, validateOnly }, broker) {
@@ -221,13 +226,21 @@ const describeTopic = (topic: TopicView): messages.TopicDescription => ({
   }),
 });
 
-function describeConfigs(broker: UseCases, name: string): messages.TopicConfigs {
-  const entries = broker.describeTopicConfigs(name);
+const describeEntry = (entry: ConfigEntry<string | null>): messages.ConfigEntry => ({
+  ...entry,
+  value: entry.value ?? '',
+  source: sourceNames[entry.source],
+  fallback: entry.synonyms[1]?.value ?? undefined,
+});
+
+function describeConfigs(
+  broker: UseCases,
+  name: string,
+  keys: readonly string[],
+): messages.TopicConfigs {
+  const entries = broker.describeTopicConfigs(name, undefined, keys);
   if (entries === undefined) return { name, error: unknownTopic(name), entries: [] };
-  return {
-    name,
-    entries: entries.map((entry) => ({ ...entry, source: sourceNames[entry.source] })),
-  };
+  return { name, entries: entries.map(describeEntry) };
 }
 
 const unknownTopic = (name: string): ErrorMessage =>

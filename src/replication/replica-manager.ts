@@ -218,9 +218,6 @@ export class ReplicaManager implements LookupState {
     }
     image.brokers.forEachChange(before.brokers, (nodeId, old, broker) => {
       if (isActive(broker) && !isActive(old)) this.#network?.hasComeBack(nodeId);
-      if (isActive(old) && broker?.state === 'fenced') {
-        this.#parts.logger.info({ broker: nodeId }, 'a broker was fenced');
-      }
     });
   }
 

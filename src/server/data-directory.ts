@@ -212,6 +212,12 @@ async function openQuorum(
   try {
     return await MetadataQuorum.open(options, env, logger);
   } catch (cause) {
+    if (cause instanceof FileError && cause.code === 'EACCES') {
+      throw new Error(
+        `${cause.message}; run varve as the user who owns the data directory, or give it to this user: chown -R USER ${options.dataDirectory}`,
+        { cause },
+      );
+    }
     if (!(cause instanceof StoreLockedError)) throw cause;
     throw new Error(
       `the data directory ${options.dataDirectory} is in use by another broker; stop that one, or give another --data-dir`,

@@ -3,6 +3,7 @@ import type { ControllerApi, ControllerNode } from '../controller/api/controller
 import { localController } from '../controller/api/forwarding-controller.ts';
 import { Controller } from '../controller/controller.ts';
 import type { ControllerConfig } from '../controller/controller-config.ts';
+import { EventLog } from '../controller/events/event-log.ts';
 import type { MetadataReplica } from '../controller/metadata-replica.ts';
 import { QuorumAdmin, successors } from '../controller/quorum-admin.ts';
 import type { Env } from '../env/ports.ts';
@@ -11,6 +12,7 @@ import { isActive } from '../metadata/image.ts';
 import { lastRegistrations } from '../metadata/registrations.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import { type BrokerEpoch, NO_BROKER_EPOCH } from '../model/ids.ts';
+import type { Logger } from '../telemetry/logger.ts';
 import type { DataDirectory } from './data-directory.ts';
 import type { PeerServer } from './peer-server.ts';
 
@@ -24,6 +26,7 @@ const HAND_OVER_MS = 2_000;
 export class MetadataNode {
   /** The active controller, wherever it is. */
   readonly controller: ControllerApi;
+  readonly events: EventLog;
   readonly #data: DataDirectory;
   readonly #env: Env;
   readonly #peers: PeerServer | undefined;
@@ -38,12 +41,14 @@ export class MetadataNode {
       topicDefaults,
     }: { readonly config: ControllerConfig; readonly topicDefaults: TopicLogConfig },
     env: Env,
+    logger: Logger,
     peers?: PeerServer,
   ) {
     const { quorum, identity } = data;
     const { nodeId, directoryId } = identity;
     this.#data = data;
     this.#env = env;
+    this.events = new EventLog(env.clock, logger);
     this.#peers = peers;
     const cluster = {
       directoryId,
@@ -60,6 +65,7 @@ export class MetadataNode {
         cluster,
         topicLogSettings,
         clusterDefaults(topicDefaults),
+        this.events,
       ),
       quorum: new QuorumAdmin(nodeId, quorum, env.timers),
     };

@@ -320,7 +320,7 @@ export class Server {
       {
         ...env,
         ...{ controller: metadata.controller, quorum: metadata.controller },
-        ...{ metadata: replica, logs, logger, metrics },
+        ...{ metadata: replica, events: metadata.events, logs, logger, metrics },
         ...{
           accessConfig: access.accessConfig,
           loginConfig: access.loginConfig,
@@ -415,7 +415,13 @@ export class Server {
     }
     const config = parseSettings(controllerSettings, settings);
     const topicDefaults = parseSettings(topicLogDefaultSettings, settings);
-    this.#metadata = new MetadataNode(this.#data!, { config, topicDefaults }, env, this.#peers);
+    this.#metadata = new MetadataNode(
+      this.#data!,
+      { config, topicDefaults },
+      env,
+      logger,
+      this.#peers,
+    );
     return this.#metadata;
   }
 

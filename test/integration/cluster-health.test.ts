@@ -8,7 +8,11 @@ test('what a cluster lacks without one of its brokers is told everywhere', async
   const admin = client.admin();
   // One partition for each broker.
   await admin.createTopics([{ name: 'one', partitionCount: 3, replicationFactor: 1 }]);
-  expect(await cluster.ask(1, 'cluster', 'health')).toBe('all is well with 4 partitions\n');
+  expect(await cluster.try(1, 'cluster', 'health')).toMatchObject({
+    code: 0,
+    stdout: 'all is well with 4 partitions, but 3 have few copies\n',
+    stderr: expect.stringMatching(/^warning: a single copy, .*: one-0, one-1, one-2;/),
+  });
 
   await cluster.node(3).kill();
   await until('it is out of service', async () => {
@@ -42,4 +46,23 @@ test('what a cluster lacks without one of its brokers is told everywhere', async
   expect(metrics).toContain('varve_broker_ailing_partitions{problem="below-minimum"} 1\n');
   expect(metrics).toContain('varve_broker_ailing_partitions{problem="under-replicated"} 2\n');
   await client.close();
+
+  const events = await cluster.ask(1, 'cluster', 'events');
+  expect(events).toMatch(
+    /Z {2}broker 3 was fenced; reason: broker 3: (the process has ended|no heartbeat)/,
+  );
+  expect(events).toMatch(/1 partition lost the leader \(one-\d: 3 -> none\)/);
+
+  // For a moment node 1 still takes itself or the dead node for the controller.
+  await cluster.node(2).kill();
+  const lost = await cluster.try(1, 'cluster', 'health', '--json');
+  expect(lost.code).toBe(1);
+  expect(JSON.parse(lost.stdout)).toMatchObject({
+    ...{ healthy: false, stale: true, controllerId: -1, silentBrokers: [2] },
+    ...{ belowMinimumCount: 3, blockedCount: 3 },
+  });
+  expect(lost.stderr).toContain('broker 2 does not answer, which counts as down here');
+  const listed = await cluster.try(1, 'broker', 'list');
+  expect(listed.stdout).toMatch(/1 +\S+ +answers .*\n +2 +\S+ +no answer .*\n +3 +\S+ +down /);
+  expect(listed).toMatchObject({ code: 0, stderr: expect.stringContaining('the last known ones') });
 });

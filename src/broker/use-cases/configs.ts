@@ -45,7 +45,11 @@ type AlterConfigs = (
 
 export interface ConfigUseCases {
   /** Undefined if there is no such topic. For `minimum`, see `withEffectiveMinimum`. */
-  describeTopicConfigs(topic: string, minimum?: 'effective'): ConfigEntry[] | undefined;
+  describeTopicConfigs(
+    topic: string,
+    minimum?: 'effective',
+    keys?: readonly string[],
+  ): ConfigEntry[] | undefined;
   describeBrokerConfigs(): ConfigEntry<string | null>[];
   describeGroupConfigs(groupId: string): ConfigEntry<string | null, GroupConfigSource>[];
   /** The groups that have settings of their own. */
@@ -120,10 +124,10 @@ export const configUseCases: UseCaseTable<ConfigUseCases> = {
   describeTopicConfigs: {
     isSync: true,
     needs: (topic) => [onTopic('DescribeConfigs', topic)],
-    run({ replicas: { image }, topicDefaults }, name, minimum) {
+    run({ replicas: { image }, topicDefaults }, name, minimum, keys) {
       const topic = topicByName(image, name);
       if (topic === undefined) return undefined;
-      const entries = describeConfigs(image, topic, topicDefaults);
+      const entries = describeConfigs(image, topic, topicDefaults, keys);
       return minimum ? entries.map((entry) => withEffectiveMinimum(image, topic, entry)) : entries;
     },
   },

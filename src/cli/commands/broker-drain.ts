@@ -1,18 +1,19 @@
+import { moveHarms } from '../../client/admin/harm-survey.ts';
 import type { CommandContext } from '../command-context.ts';
 import { type ConnectionOptions, withClient } from '../connection.ts';
 import { untilMoved } from '../copying-replicas.ts';
 import { successes, throwIfAnyFailed } from '../outcomes.ts';
+import { askingOf, type HarmOptions, warnOfHarm } from '../warn-of-harm.ts';
 
-export interface BrokerDrainOptions extends ConnectionOptions {
+export interface BrokerDrainOptions extends ConnectionOptions, HarmOptions {
   readonly wait: boolean;
-  readonly dryRun?: boolean;
   readonly json?: boolean;
 }
 
 /** `varve broker drain`: moves all replicas off a broker. */
 export async function drainBroker(
   nodeId: number,
-  { wait, dryRun = false, json, ...connection }: BrokerDrainOptions,
+  { wait, dryRun = false, json, yes, ...connection }: BrokerDrainOptions,
   context: CommandContext,
 ): Promise<void> {
   const { output, errors, signal } = context;
@@ -22,6 +23,8 @@ export async function drainBroker(
     // Validated first: if one partition has nowhere to go, none is moved.
     const planned = await admin.reassignPartitions(drained, { signal, validateOnly: true });
     throwIfAnyFailed(planned, errors);
+    const harms = await moveHarms(askingOf(admin, context), planned);
+    const warned = await warnOfHarm(harms, { yes, dryRun }, context);
     if (!dryRun) throwIfAnyFailed(await admin.reassignPartitions(drained, { signal }), errors);
     const isWaited = wait && !dryRun;
     if (isWaited) {
@@ -35,7 +38,7 @@ export async function drainBroker(
     const left = isWaited ? 0 : planned.length;
     const moves = successes(planned);
     if (json) {
-      await output.writeJson({ nodeId, left, moves });
+      await output.writeJson({ nodeId, left, moves, ...warned });
       return;
     }
     const lines = moves.map((move) => `${move.topic}-${move.partition} to ${move.replicaIds}\n`);

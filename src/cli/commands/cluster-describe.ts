@@ -1,8 +1,9 @@
+import { stateOf } from '../../client/admin/observed.ts';
 import { formatAddress } from '../../rpc/address.ts';
-import type { Broker } from '../../rpc/generated/varve/v1/admin.ts';
 import { formatColumns } from '../columns.ts';
 import type { CommandContext } from '../command-context.ts';
 import { type ConnectionOptions, withClient } from '../connection.ts';
+import { listPartitions } from '../copying-replicas.ts';
 
 export interface ClusterDescribeOptions extends ConnectionOptions {
   readonly json?: boolean;
@@ -15,27 +16,30 @@ export async function describeCluster(
 ): Promise<void> {
   const { output, signal } = context;
   await withClient(context, options, async (client) => {
-    const cluster = await client.admin().describeCluster({ signal });
-    const { clusterId, controllerId, brokers, fencedBrokers } = cluster;
+    const admin = client.admin();
     if (options.json) {
+      const { clusterId, controllerId, brokers, fencedBrokers } = await admin.describeCluster({
+        signal,
+      });
       await output.writeJson({ clusterId, controllerId, brokers, fencedBrokers });
       return;
     }
-    const hasController = controllerId >= 0;
-    const row = (broker: Broker, state: string) => [
-      broker.nodeId,
-      formatAddress(broker),
-      hasController ? state : 'unknown',
-      broker.rack,
-    ];
-    const rows = [
-      ...brokers.map((broker) => row(broker, 'in service')),
-      ...fencedBrokers.map((broker) => row(broker, 'down')),
-    ].toSorted(([a], [b]) => Number(a) - Number(b));
-    const controller = hasController
-      ? `controller ${controllerId}`
-      : 'no controller: a majority of the voters has to run (varve quorum describe)';
+    const survey = await admin.surveyCluster({ signal });
+    const isAnyCordoned = survey.brokers.some(({ isCordoned }) => isCordoned);
+    const partitions = isAnyCordoned ? await listPartitions(admin, context) : [];
+    const rows = survey.brokers.map((broker) => {
+      const held = partitions.filter(({ replicaIds }) => replicaIds.includes(broker.nodeId));
+      return [
+        broker.nodeId,
+        formatAddress(broker),
+        stateOf(survey, broker, held.length),
+        broker.rack,
+      ];
+    });
+    const controller = survey.isStale
+      ? 'no controller: a majority of the voters has to run (varve quorum describe)'
+      : `controller ${survey.controllerId}`;
     const table = formatColumns(['BROKER', 'ADDRESS', 'STATE', 'RACK'], rows);
-    await output.write(`cluster ${clusterId}, ${controller}\n${table}`);
+    await output.write(`cluster ${survey.clusterId}, ${controller}\n${table}`);
   });
 }

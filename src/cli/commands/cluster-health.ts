@@ -1,4 +1,12 @@
 import {
+  copiesOf,
+  observer,
+  STALE,
+  silenceText,
+  silentIdsOf,
+  withFewCopies,
+} from '../../client/admin/observed.ts';
+import {
   type OldestTransaction,
   oldestOf,
   surveyTransactions,
@@ -6,6 +14,8 @@ import {
 import { type Admin, type QueueDescription, VarveError } from '../../client/main.ts';
 import { type Ailment, ailments, problemsOf } from '../../metadata/partition-health.ts';
 import { QUEUE_STATE_TOPIC, redriveTopicOf } from '../../metadata/queues.ts';
+import { partitionName } from '../../model/ids.ts';
+import { nameList } from '../../model/name-list.ts';
 import type { PartitionDescription } from '../../rpc/generated/varve/v1/admin.ts';
 import { formatColumns } from '../columns.ts';
 import type { CommandContext } from '../command-context.ts';
@@ -24,7 +34,7 @@ export interface ClusterHealthOptions extends ConnectionOptions {
 }
 
 /**
- * `varve cluster health`: lists unhealthy partitions. Fails if there are any, or no controller.
+ * `varve cluster health`: lists unhealthy partitions. Fails if there are any, or no controller answers.
  * A queue with an obstacle or an overdue transaction is only a warning: rolling updates wait for this command, and neither must stop them.
  */
 export async function checkHealth(
@@ -38,13 +48,33 @@ export async function checkHealth(
     for (const resource of ['topic', 'group'] as const)
       if (!(await describesAll(admin, resource, signal)))
         throw new CommandError(ExitCode.refused, HIDDEN);
-    const { controllerId } = await admin.describeCluster({ signal });
+    const survey = await admin.surveyCluster({ signal });
+    const { controllerId, isStale } = survey;
     const topics = successes(await admin.describeTopics([], { signal }));
     const all = topics.flatMap(({ name, partitions }) =>
-      partitions.map((each) => ({ topic: name, ...each, problems: problemsOf(each) })),
+      partitions
+        .map(observer(survey))
+        .map((each) => ({ topic: name, ...each, problems: problemsOf(each) })),
     );
+    const blockedCount = all.filter(({ isBlocked }) => isBlocked).length;
+    const fewCopies = topics.flatMap(({ name: topic, partitions }) =>
+      withFewCopies(partitions, survey.brokers.length).map((each) => ({
+        topic,
+        partition: each.partition,
+        copies: copiesOf(each),
+      })),
+    );
+    const silence = silenceText(survey);
+    if (silence !== '' && !isStale)
+      errors.tell(
+        `warning: ${silence} from here, although the controller has not fenced ${silentIdsOf(survey).length === 1 ? 'it' : 'them'}\n`,
+      );
     const ailing = all.filter(({ problems }) => problems.length > 0);
-    const isHealthy = ailing.length === 0 && controllerId >= 0;
+    const isHealthy = ailing.length === 0 && !isStale;
+    if (isHealthy && fewCopies.length > 0)
+      errors.tell(
+        `warning: a single copy, or fewer than the rest of the topic: ${nameList(fewCopies.map(partitionName))}; varve topic alter NAME --replication-factor N adds copies\n`,
+      );
     // Offline partitions would explain the obstacles, and delay the answer. Older brokers know no queues.
     const asksQueues = isHealthy && topics.some(({ name }) => isOfQueues(name));
     const queues = asksQueues ? await heldUpQueues(admin, signal) : [];
@@ -68,9 +98,14 @@ export async function checkHealth(
         partitions: ailing,
         queues,
         oldestTransaction,
+        ...{ stale: isStale, silentBrokers: silentIdsOf(survey), blockedCount, fewCopies },
       });
     } else if (isHealthy) {
-      await output.write(`all is well with ${all.length} partitions\n`);
+      const but =
+        fewCopies.length === 0
+          ? ''
+          : `, but ${fewCopies.length} ${fewCopies.length === 1 ? 'has' : 'have'} few copies`;
+      await output.write(`all is well with ${all.length} partitions${but}\n`);
       if (oldestTransaction?.isOverdue === false)
         await output.write(`the oldest open transaction is ${nameOf(oldestTransaction)}\n`);
     } else if (ailing.length > 0) {
@@ -78,9 +113,14 @@ export async function checkHealth(
     }
     if (isHealthy) return;
     const found = ailments.map((each) => `${count(each)} ${each}`).join(', ');
-    const controller = controllerId < 0 ? 'there is no controller (varve quorum describe); ' : '';
-    const detail = `${controller}of ${all.length} partitions are ${found}`;
-    throw new CommandError(ExitCode.failure, detail);
+    const detail = `of ${all.length} partitions are ${found}`;
+    if (!isStale) throw new CommandError(ExitCode.failure, detail);
+    const counting = silence === '' ? '' : `; ${silence}, which counts as down here`;
+    errors.tell(`warning: ${STALE}${counting}\n`);
+    throw new CommandError(
+      ExitCode.failure,
+      `there is no controller (varve quorum describe); ${detail}; writes with acks=all wait in ${blockedCount}`,
+    );
   });
 }
 

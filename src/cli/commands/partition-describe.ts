@@ -5,6 +5,7 @@ import { type ConnectionOptions, withClient } from '../connection.ts';
 import { type CopyingReplica, copyingReplicas, isMoving } from '../copying-replicas.ts';
 import { successes, throwIfAnyFailed } from '../outcomes.ts';
 import { formatCount } from '../progress.ts';
+import { tellIfStale } from '../stale-notice.ts';
 import { heldStableOffsets } from '../topic-offsets.ts';
 
 export interface PartitionDescribeOptions extends ConnectionOptions {
@@ -22,6 +23,7 @@ export async function describePartitions(
   await withClient(context, options, async (client) => {
     const admin = client.admin();
     const described = await admin.describeTopics(topics, { signal });
+    await tellIfStale(admin, context);
     const partitions = successes(described).flatMap(({ name, partitions }) =>
       partitions.map((partition) => ({ topic: name, ...partition })),
     );

@@ -1,13 +1,14 @@
+import { moveHarms } from '../../client/admin/harm-survey.ts';
 import type { TopicPartition } from '../../model/ids.ts';
 import type { CommandContext } from '../command-context.ts';
 import { type ConnectionOptions, withClient } from '../connection.ts';
 import { isMoving, untilMoved } from '../copying-replicas.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { throwIfAnyFailed } from '../outcomes.ts';
+import { askingOf, type HarmOptions, warnOfHarm } from '../warn-of-harm.ts';
 
-export interface PartitionReassignOptions extends ConnectionOptions {
+export interface PartitionReassignOptions extends ConnectionOptions, HarmOptions {
   readonly cancel?: boolean;
-  readonly dryRun?: boolean;
   readonly wait?: boolean;
   readonly json?: boolean;
 }
@@ -15,7 +16,14 @@ export interface PartitionReassignOptions extends ConnectionOptions {
 export async function reassignPartition(
   { topic, partition }: TopicPartition,
   nodeIds: readonly number[] | undefined,
-  { cancel = false, dryRun = false, wait = false, json, ...connection }: PartitionReassignOptions,
+  {
+    cancel = false,
+    dryRun = false,
+    wait = false,
+    json,
+    yes,
+    ...connection
+  }: PartitionReassignOptions,
   context: CommandContext,
 ): Promise<void> {
   if ((nodeIds === undefined) !== cancel) {
@@ -25,10 +33,19 @@ export async function reassignPartition(
   const { output, errors, signal } = context;
   await withClient(context, connection, async (client) => {
     const moves = [{ topic, partition, replicaIds: nodeIds ?? [] }];
-    const options = { signal, validateOnly: dryRun };
     const admin = client.admin();
-    const moved = await admin.reassignPartitions({ partitions: moves }, options);
-    throwIfAnyFailed(moved, errors);
+    const move = async (validateOnly: boolean) => {
+      const answer = await admin.reassignPartitions(
+        { partitions: moves },
+        { signal, validateOnly },
+      );
+      throwIfAnyFailed(answer, errors);
+      return answer;
+    };
+    const planned = await move(true);
+    const harms = await moveHarms(askingOf(admin, context), planned);
+    const warned = await warnOfHarm(harms, { yes, dryRun }, context);
+    const moved = dryRun ? planned : await move(false);
     const isWaited = wait && !dryRun;
     if (isWaited) {
       await untilMoved(
@@ -39,7 +56,7 @@ export async function reassignPartition(
       );
     }
     const { replicaIds } = moved[0]!;
-    if (json) await output.writeJson({ topic, partition, replicaIds });
+    if (json) await output.writeJson({ topic, partition, replicaIds, ...warned });
     else {
       const verb = dryRun ? 'can move' : isWaited ? 'has moved' : 'moves';
       await output.write(`${topic}-${partition} ${verb} to ${replicaIds.join(', ')}\n`);

@@ -4,6 +4,7 @@ import { formatColumns } from '../columns.ts';
 import type { CommandContext } from '../command-context.ts';
 import { type ConnectionOptions, withClient } from '../connection.ts';
 import { successes, throwIfAnyFailed } from '../outcomes.ts';
+import { tellIfStale } from '../stale-notice.ts';
 
 export interface TopicDescribeOptions extends ConnectionOptions {
   readonly json?: boolean;
@@ -19,6 +20,7 @@ export async function describeTopics(
   await withClient(context, options, async (client) => {
     const admin = client.admin();
     const topics = await admin.describeTopics(names, { signal });
+    await tellIfStale(admin, context);
     const found = successes(topics);
     const readable = await withReadableSettings(
       admin,

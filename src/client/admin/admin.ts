@@ -5,7 +5,9 @@ import { adminMethods } from '../../rpc/api/services.ts';
 import { fromErrorMessage } from '../../rpc/error-message.ts';
 import type {
   Broker,
+  ClusterEvent,
   ConfigEntry as ConfigEntryMessage,
+  DescribeBrokerResponse,
   OffsetAnswer,
   PartitionReplicas,
   TopicListing,
@@ -32,6 +34,7 @@ import type {
   TopicDescription,
   ValidateOption,
 } from './admin-calls.ts';
+import { type ClusterSurvey, surveyCluster } from './cluster-survey.ts';
 import {
   GroupAdmin,
   type GroupDescription,
@@ -91,6 +94,8 @@ export interface ConfigEntry {
   /** Where the value comes from. `alterBrokerConfigs` has set those of `node` and `cluster`. */
   readonly source: 'topic' | 'node' | 'cluster' | 'broker' | 'default' | 'unknown';
   readonly documentation: string;
+  /** The value that counts if this one is unset. Missing for a built-in value, and from older brokers. */
+  readonly fallback?: string | undefined;
 }
 
 export interface TopicConfigs {
@@ -343,12 +348,13 @@ export class Admin extends AccessAdmin {
     return (await this.#withinQuota(topics, call, options)).map(topicOutcome);
   }
 
+  /** @param options `keys` asks for only these settings. Older brokers tell all. */
   async describeConfigs(
     topics: readonly string[],
-    options: CallOptions = {},
+    options: CallOptions & { readonly keys?: readonly string[] } = {},
   ): Promise<Outcome<TopicConfigs>[]> {
-    this.#check('describeConfigs', options);
-    const request = { topics: topics.map(topicName) };
+    this.#check('describeConfigs', options, 'keys');
+    const request = { topics: topics.map(topicName), keys: options.keys ?? [] };
     const answer = await this.#call(adminMethods.describeConfigs, request, options);
     return answer.topics.map((topic) =>
       topicOutcome({ ...topic, entries: topic.entries.map(configEntry) }),
@@ -480,6 +486,41 @@ export class Admin extends AccessAdmin {
   describeCluster(options: CallOptions = {}): Promise<ClusterDescription> {
     this.#check('describeCluster', options);
     return this.#call(adminMethods.describeCluster, {}, options);
+  }
+
+  /** Calls every broker, and says whether the metadata are current. It takes up to 5 s if brokers hang. */
+  surveyCluster(options: CallOptions = {}): Promise<ClusterSurvey> {
+    this.#check('surveyCluster', options);
+    const describe = (confirmed: boolean) =>
+      this.#call(adminMethods.describeCluster, { confirmed }, options);
+    return surveyCluster(this.#channels, describe, options.signal);
+  }
+
+  /** The disk and the traffic of a broker in service. `withReplicas` adds the size of each replica. */
+  async describeBroker(
+    nodeId: number,
+    options: CallOptions & { readonly withReplicas?: boolean } = {},
+  ): Promise<DescribeBrokerResponse> {
+    this.#check('describeBroker', options, 'withReplicas');
+    const { timeoutMs = this.#timeoutMs, signal, withReplicas = false } = options;
+    checkedNodeId(nodeId);
+    const { brokers } = await this.#call(adminMethods.describeCluster, {}, options);
+    this.#channels.learn(brokers);
+    if (!brokers.some((each) => each.nodeId === nodeId))
+      throw new VarveError('BROKER_ID_NOT_REGISTERED', `no broker ${nodeId} is in service`);
+    const limits = { timeoutMs, signal };
+    return await this.#channels.callNode(
+      nodeId,
+      adminMethods.describeBroker,
+      { withReplicas },
+      limits,
+    );
+  }
+
+  /** The latest 200 fences, changes of leaders and changes of settings, the oldest first. */
+  async listClusterEvents(options: CallOptions = {}): Promise<readonly ClusterEvent[]> {
+    this.#check('listClusterEvents', options);
+    return (await this.#call(adminMethods.listClusterEvents, {}, options)).events;
   }
 
   /** Whichever broker is asked, the leader of the quorum answers, if there is one. */

@@ -1,4 +1,4 @@
-import type { Caller } from '../../model/caller.ts';
+import { type Caller, nodeCaller } from '../../model/caller.ts';
 import type { ProtocolError } from '../../model/errors.ts';
 import type { BrokerEpoch, NodeId, ProducerId } from '../../model/ids.ts';
 import type { HandOver } from '../../replication/tail-checks.ts';
@@ -15,7 +15,12 @@ import { createAcls, deleteAcls } from '../access/acls.ts';
 import { alterQuotas } from '../access/quotas.ts';
 import { alterUsers } from '../access/users.ts';
 import { allocateProducerIds } from '../brokers/allocate-producer-ids.ts';
-import { type BrokerHeartbeat, type HeartbeatAnswer, heartbeat } from '../brokers/heartbeat.ts';
+import {
+  type BrokerHeartbeat,
+  type HeartbeatAnswer,
+  heartbeat,
+  reasonOfHeartbeat,
+} from '../brokers/heartbeat.ts';
 import { giveUpNode, registerNode } from '../brokers/node-replacement.ts';
 import type { BrokerRegistration } from '../brokers/register-broker.ts';
 import { unregisterBroker } from '../brokers/unregister-broker.ts';
@@ -196,6 +201,9 @@ export type ArgumentsOf<Name extends OperationName> =
     : Parameters<ControllerApi[Name]>;
 export type ResultOf<Name extends OperationName> = Awaited<ReturnType<ControllerApi[Name]>>;
 
+const askedBy = ({ principal, host }: Caller, what = 'it'): string =>
+  `${principal === nodeCaller.principal ? 'a node' : principal}${host && ` at ${host}`} asked for ${what}`;
+
 const always = (): boolean => true;
 const never = (): boolean => false;
 const ifOnlyChecked = (_: unknown, validateOnly = false): boolean => validateOnly;
@@ -232,22 +240,28 @@ export const operations: {
   alterTopicConfigs: {
     isRepeatable: ifOnlyChecked,
     isReadBack: true,
-    run: ({ controller }, changes, validateOnly = false) =>
-      controller.plan(validateOnly, (plan, { configRules }) =>
-        alterTopicConfigs(plan, changes, configRules),
+    run: ({ controller, caller }, changes, validateOnly = false) =>
+      controller.plan(
+        validateOnly,
+        (plan, { configRules }) => alterTopicConfigs(plan, changes, configRules),
+        askedBy(caller),
       ),
   },
   alterGroupConfigs: {
     isRepeatable: ifOnlyChecked,
     isReadBack: true,
-    run: ({ controller }, changes, validateOnly = false) =>
-      controller.plan(validateOnly, (plan, context) => alterGroupConfigs(plan, changes, context)),
+    run: ({ controller, caller }, changes, validateOnly = false) =>
+      controller.plan(
+        validateOnly,
+        (plan, context) => alterGroupConfigs(plan, changes, context),
+        askedBy(caller),
+      ),
   },
   alterBrokerConfigs: {
     isRepeatable: ifOnlyChecked,
     isReadBack: true,
-    run: ({ controller }, changes, validateOnly = false) =>
-      controller.plan(validateOnly, (plan) => alterBrokerConfigs(plan, changes)),
+    run: ({ controller, caller }, changes, validateOnly = false) =>
+      controller.plan(validateOnly, (plan) => alterBrokerConfigs(plan, changes), askedBy(caller)),
   },
   registerBroker: {
     isRepeatable: always,
@@ -256,8 +270,15 @@ export const operations: {
   },
   heartbeat: {
     isRepeatable: always,
-    run: ({ controller }, beat) =>
-      controller.writeFor(beat.nodeId, (image) => heartbeat(image, beat)),
+    async run({ controller }, beat) {
+      const answer = await controller.writeFor(
+        beat.nodeId,
+        (image) => heartbeat(image, beat),
+        (records) => reasonOfHeartbeat(beat, records),
+      );
+      const events = controller.events?.after(beat.lastEventId ?? Number.POSITIVE_INFINITY) ?? [];
+      return events.length === 0 ? answer : { ...answer, news: { events } };
+    },
   },
   changeIsr: {
     // The controller refuses a repeated change, and that answer would hide the result of the first.
@@ -265,12 +286,19 @@ export const operations: {
     // A leader asks for no other change meanwhile, so one lost call would keep its partitions below their minimum.
     timeoutMs: 5_000,
     run: ({ controller }, request) =>
-      controller.write((image) => changeIsr(image, request, controller.leaving)),
+      controller.write(
+        (image) => changeIsr(image, request, controller.leaving),
+        'a move to other brokers has ended',
+      ),
   },
   handOver: {
     isRepeatable: always,
     run: ({ controller }, leader, all) =>
-      controller.plan(false, (plan) => handOver(plan, leader, all)),
+      controller.plan(
+        false,
+        (plan) => handOver(plan, leader, all),
+        `broker ${leader} has lost the end of its logs, and other replicas have more`,
+      ),
   },
   allocateProducerIds: {
     // If the answer is lost, its ids simply stay unused.
@@ -281,18 +309,28 @@ export const operations: {
     // Repeating a move changes nothing.
     isRepeatable: always,
     isReadBack: true,
-    run: ({ controller }, request, validateOnly = false) =>
-      controller.plan(validateOnly, (plan) => reassignPartitions(plan, request)),
+    run: ({ controller, caller }, request, validateOnly = false) =>
+      controller.plan(
+        validateOnly,
+        (plan) => reassignPartitions(plan, request),
+        askedBy(caller, 'a move of replicas'),
+      ),
   },
   electLeaders: {
     isRepeatable: ({ isUnclean }) => !isUnclean,
     isReadBack: true,
-    run: ({ controller }, request) => controller.plan(false, (plan) => electLeaders(plan, request)),
+    run: ({ controller, caller }, request) =>
+      controller.plan(
+        false,
+        (plan) => electLeaders(plan, request),
+        askedBy(caller, request.isUnclean ? 'an unclean election' : 'the preferred leaders'),
+      ),
   },
   unregisterBroker: {
     isRepeatable: never,
     isReadBack: true,
-    run: ({ controller }, nodeId) => controller.write((image) => unregisterBroker(image, nodeId)),
+    run: ({ controller, caller }, nodeId) =>
+      controller.write((image) => unregisterBroker(image, nodeId), askedBy(caller)),
   },
   upgradeCluster: {
     isRepeatable: always,
@@ -311,8 +349,12 @@ export const operations: {
   beginPartitionAnew: {
     isRepeatable: ({ validateOnly }) => validateOnly,
     isReadBack: true,
-    run: ({ controller }, request) =>
-      controller.plan(request.validateOnly, (plan) => recreatePartition(plan, request)),
+    run: ({ controller, caller }, request) =>
+      controller.plan(
+        request.validateOnly,
+        (plan) => recreatePartition(plan, request),
+        askedBy(caller, 'an empty partition'),
+      ),
   },
   createQueue: {
     isRepeatable: always,

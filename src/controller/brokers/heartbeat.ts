@@ -3,6 +3,7 @@ import type { BrokerImage, MetadataImage } from '../../metadata/image.ts';
 import type { BrokerState, MetadataRecord } from '../../metadata/metadata-records.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { BrokerEpoch, DamagedReplica, NodeId } from '../../model/ids.ts';
+import type { ListClusterEventsResponse } from '../../rpc/generated/varve/v1/admin.ts';
 import { giveUpReplicas } from '../partitions/partition-changes.ts';
 import { recordsOfState } from './fence-brokers.ts';
 
@@ -17,6 +18,8 @@ export interface BrokerHeartbeat {
   readonly wantsShutdown: boolean;
   /** The replicas on the broker that have lost safe records. */
   readonly damaged: readonly DamagedReplica[];
+  /** The newest event of the cluster that the broker has. Older brokers want none. */
+  readonly lastEventId?: number | undefined;
 }
 
 export interface HeartbeatAnswer {
@@ -25,6 +28,8 @@ export interface HeartbeatAnswer {
   readonly isCaughtUp: boolean;
   /** A broker that wants to stop may do so now. If false, it asks again. */
   readonly shouldShutdown: boolean;
+  /** The events after `lastEventId`, if there are any. */
+  readonly news?: ListClusterEventsResponse | undefined;
 }
 
 /**
@@ -62,6 +67,18 @@ export function heartbeat(
   const isFenced = state === 'fenced';
   const shouldShutdown = beat.wantsShutdown && isFenced;
   return { records, response: { isFenced, isCaughtUp, shouldShutdown } };
+}
+
+/** Why a heartbeat has led to these records. */
+export function reasonOfHeartbeat(
+  { nodeId, wantsShutdown, wantsFence }: BrokerHeartbeat,
+  records: readonly MetadataRecord[],
+): string {
+  if (!records.some(({ type }) => type === 'broker-change'))
+    return `broker ${nodeId} has found damaged replicas`;
+  if (wantsShutdown) return `broker ${nodeId} is being stopped`;
+  if (wantsFence) return `the disk of broker ${nodeId} hangs (log.flush.stall.ms)`;
+  return `broker ${nodeId} sends heartbeats, and has caught up with the metadata`;
 }
 
 interface StateChange {

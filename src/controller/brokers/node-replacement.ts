@@ -33,10 +33,12 @@ export async function giveUpNode(
   const lost = [broker?.directoryId, ...(isStopped ? [directoryId] : [])];
   const role = isStopped && member?.role === 'voter' ? 'voter' : (broker?.lostAs ?? 'observer');
   const giveUpBroker = (): Promise<void> =>
-    controller.write((image, position) =>
-      lost.includes(image.brokers.get(id)?.directoryId)
-        ? replaceBroker(image, position, id, role)
-        : { records: [], response: undefined },
+    controller.write(
+      (image, position) =>
+        lost.includes(image.brokers.get(id)?.directoryId)
+          ? replaceBroker(image, position, id, role)
+          : { records: [], response: undefined },
+      `the data directory of broker ${id} was given up`,
     );
   await quorum.whileLeaving(id, async () => {
     await giveUpBroker();
@@ -62,8 +64,10 @@ export async function registerNode(
   if (controller.image.brokers.get(id)?.lostAs === 'voter') {
     await quorum.promote({ id, directoryId });
   }
-  return await controller.writeFor(id, (image, position, hasSession) =>
-    registerBroker(image, position, registration, hasSession),
+  return await controller.writeFor(
+    id,
+    (image, position, hasSession) => registerBroker(image, position, registration, hasSession),
+    `broker ${id} has started`,
   );
 }
 

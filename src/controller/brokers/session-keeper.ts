@@ -9,7 +9,7 @@ export interface SessionKeeperParts {
   /** The committed metadata. */
   image(): MetadataImage;
   /** Rejects if this node is no longer the active controller. */
-  fence(ids: readonly NodeId[]): Promise<unknown>;
+  fence(ids: readonly NodeId[], cause: 'silent' | 'gone'): Promise<unknown>;
 }
 
 /** Fences the brokers that the active controller no longer hears from. */
@@ -46,7 +46,7 @@ export class SessionKeeper {
   /** Fences a broker whose process has ended, without waiting for its session to expire. */
   gone(nodeId: NodeId): void {
     const state = this.#parts.image().brokers.get(nodeId)?.state ?? 'fenced';
-    if (this.#isActive && state !== 'fenced') this.#fence([nodeId]);
+    if (this.#isActive && state !== 'fenced') this.#fence([nodeId], 'gone');
   }
 
   #arm(): void {
@@ -67,13 +67,13 @@ export class SessionKeeper {
     const stoodStill = nowMs - this.#dueMs > this.#timeoutMs / 2;
     if (stoodStill) this.#sessions.begin(this.#parts.image(), nowMs);
     const ids = this.#sessions.expired(nowMs);
-    if (ids.length > 0) this.#fence(ids);
+    if (ids.length > 0) this.#fence(ids, 'silent');
     this.#arm();
   }
 
-  #fence(ids: readonly NodeId[]): void {
+  #fence(ids: readonly NodeId[], cause: 'silent' | 'gone'): void {
     for (const id of ids) this.#sessions.end(id);
-    this.#parts.fence(ids).catch(() => this.#notFenced(ids));
+    this.#parts.fence(ids, cause).catch(() => this.#notFenced(ids));
   }
 
   /**

@@ -113,7 +113,8 @@ function changeReplicationFactor(
       }
       replicas.push(next);
     }
-    return result(plan.image, name, index, move(plan, topic, index, replicas));
+    const refused = move(plan, topic, index, replicas);
+    return result(plan.image, name, index, refused);
   });
 }
 

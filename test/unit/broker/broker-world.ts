@@ -11,6 +11,7 @@ import { settingValues } from '../../../src/config/setting-values.ts';
 import type { BrokerRegistration } from '../../../src/controller/brokers/register-broker.ts';
 import { Controller } from '../../../src/controller/controller.ts';
 import { controllerSettings } from '../../../src/controller/controller-config.ts';
+import { EventLog } from '../../../src/controller/events/event-log.ts';
 import type { MetadataReplica } from '../../../src/controller/metadata-replica.ts';
 import { QuorumAdmin } from '../../../src/controller/quorum-admin.ts';
 import type { NewTopic } from '../../../src/controller/topics/create-topics.ts';
@@ -104,6 +105,7 @@ export class BrokerWorld {
       ...{ controller, metadata: this.metadataOf(controller.replica) },
       quorum: new QuorumAdmin(NODE, quorum, env.timers),
       ...{ ...env, logs: this.logs, logger, metrics: noMetrics, background },
+      events: new EventLog(env.clock, logger),
       groupConfig: parseSettings(groupSettings, settings),
       settings: settingValues(Object.values(allSettings), settings),
       onReplaced: fail,

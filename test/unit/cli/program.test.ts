@@ -66,6 +66,7 @@ test('the commands are those of the documentation', () => {
     'cluster upgrade',
     'cluster describe',
     'cluster health',
+    'cluster events',
     'broker',
     'broker list',
     'broker drain',

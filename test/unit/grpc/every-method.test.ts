@@ -47,6 +47,9 @@ const ofId = (n: Names) => ({ transactionalId: n.id, producer });
 const rows: readonly Row[] = [
   [a.getCapabilities, 'open'],
   [a.describeCluster, 'open'],
+  [a.describeCluster, 'open', () => ({ confirmed: true })],
+  [a.describeBroker, 'CLUSTER', () => ({ withReplicas: true })],
+  [a.listClusterEvents, 'CLUSTER'],
   [a.describeCaller, 'open'],
   [a.listTopics, 'open'],
   [a.describeTopics, 'open'],

@@ -28,8 +28,6 @@ test('a broker leads and follows what the metadata say, and holds nothing else',
   world.metadata.fence(2);
   world.follow();
   expect(world.manager.partition('t', 1)!.leaderEpoch).toBe(1);
-  const fences = world.lines.filter(({ message }) => message === 'a broker was fenced');
-  expect(fences).toMatchObject([{ fields: { broker: 2 } }]);
 });
 
 test('a leader that hears of its successor serves nobody any more', async () => {

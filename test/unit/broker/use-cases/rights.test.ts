@@ -136,6 +136,7 @@ test('few use cases begin without a right', () => {
     'explainAccess',
     'allowedOperations',
     'may',
+    'confirmMetadata',
     'describeCluster',
   ]);
 });

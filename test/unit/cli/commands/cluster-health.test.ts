@@ -20,6 +20,7 @@ test('a cluster that lacks nothing is told so', async () => {
     partitions: [],
     queues: [],
     oldestTransaction: null,
+    ...{ stale: false, silentBrokers: [], blockedCount: 0, fewCopies: [] },
   });
 });
 

@@ -56,6 +56,7 @@ export interface GetCapabilitiesResponse {
 }
 
 export interface DescribeClusterRequest {
+  readonly confirmed?: boolean | undefined;
 }
 
 export interface DescribeClusterResponse {
@@ -63,6 +64,57 @@ export interface DescribeClusterResponse {
   readonly controllerId: number;
   readonly brokers: readonly Broker[];
   readonly fencedBrokers: readonly Broker[];
+  readonly confirmation?: ClusterConfirmation | undefined;
+}
+
+export interface ClusterConfirmation {
+  readonly nodeId: number;
+  readonly current: boolean;
+  readonly cordonedIds: readonly number[];
+}
+
+export interface DescribeBrokerRequest {
+  readonly withReplicas: boolean;
+}
+
+export interface DescribeBrokerResponse {
+  readonly nodeId: number;
+  readonly path: string;
+  readonly diskBytes: number;
+  readonly freeBytes: number;
+  readonly replicaBytes: number;
+  readonly producedBytes: number;
+  readonly fetchedBytes: number;
+  readonly replicas: readonly ReplicaSize[];
+}
+
+export interface ReplicaSize {
+  readonly topic: string;
+  readonly partition: number;
+  readonly sizeBytes: number;
+}
+
+export interface ListClusterEventsRequest {
+}
+
+export interface ListClusterEventsResponse {
+  readonly events: readonly ClusterEvent[];
+}
+
+export interface ClusterEvent {
+  readonly id: number;
+  readonly timeMs: number;
+  readonly kind: string;
+  readonly subject: string;
+  readonly count: number;
+  readonly changes: readonly EventChange[];
+  readonly reason: string;
+}
+
+export interface EventChange {
+  readonly name: string;
+  readonly before?: string | undefined;
+  readonly after?: string | undefined;
 }
 
 export interface Broker {
@@ -179,6 +231,7 @@ export interface CreatedPartitions {
 
 export interface DescribeConfigsRequest {
   readonly topics: readonly string[];
+  readonly keys: readonly string[];
 }
 
 export interface DescribeConfigsResponse {
@@ -219,6 +272,7 @@ export interface ConfigEntry {
   readonly value: string;
   readonly source: ConfigSource;
   readonly documentation: string;
+  readonly fallback?: string | undefined;
 }
 
 export interface AlterConfigsRequest {
@@ -558,6 +612,8 @@ export interface QueuePartition {
 export interface AdminService {
   getCapabilities(request: GetCapabilitiesRequest): Promise<GetCapabilitiesResponse>;
   describeCluster(request: DescribeClusterRequest): Promise<DescribeClusterResponse>;
+  describeBroker(request: DescribeBrokerRequest): Promise<DescribeBrokerResponse>;
+  listClusterEvents(request: ListClusterEventsRequest): Promise<ListClusterEventsResponse>;
   listTopics(request: ListTopicsRequest): Promise<ListTopicsResponse>;
   describeTopics(request: DescribeTopicsRequest): Promise<DescribeTopicsResponse>;
   createTopics(request: CreateTopicsRequest): Promise<CreateTopicsResponse>;

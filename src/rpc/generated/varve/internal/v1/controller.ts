@@ -3,7 +3,7 @@
 
 /* eslint-disable */
 import type { Acl, UserChange } from "../../v1/access.ts";
-import type { QueueStart } from "../../v1/admin.ts";
+import type { ListClusterEventsResponse, QueueStart } from "../../v1/admin.ts";
 import type { Error } from "../../v1/error.ts";
 
 export const ConfigOperationKind = {
@@ -195,6 +195,7 @@ export interface HeartbeatRequest {
   readonly wantsFence: boolean;
   readonly wantsShutdown: boolean;
   readonly damaged: readonly DamagedPartition[];
+  readonly lastEventId?: number | undefined;
 }
 
 export interface DamagedPartition {
@@ -207,6 +208,7 @@ export interface HeartbeatResponse {
   readonly isFenced: boolean;
   readonly isCaughtUp: boolean;
   readonly shouldShutdown: boolean;
+  readonly news?: ListClusterEventsResponse | undefined;
 }
 
 export interface HandOverRequest {

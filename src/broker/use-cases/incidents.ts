@@ -1,0 +1,103 @@
+import { isCordoned } from '../../controller/brokers/cordon.ts';
+import { orAbort } from '../../env/abortable.ts';
+import { ApiError } from '../../model/errors.ts';
+import type {
+  ClusterConfirmation,
+  ClusterEvent,
+  DescribeBrokerRequest,
+  DescribeBrokerResponse,
+  ListClusterEventsResponse,
+} from '../../rpc/generated/varve/v1/admin.ts';
+import { describeLogDirs } from '../describe-logs.ts';
+import { type Need, onCluster, onGroup, onTopic } from './rights.ts';
+import type { Context, UseCaseTable } from './use-case.ts';
+
+/** Long enough for an election, and shorter than a client waits for one broker. */
+const CONFIRM_MS = 3_000;
+
+/** What operators ask when something is wrong. None of it needs a controller to answer. */
+export interface IncidentUseCases {
+  /** Catches up with the controller, if it can. A node knows a dead controller as its leader for a while. */
+  confirmMetadata(): Promise<ClusterConfirmation>;
+  describeBroker(request: DescribeBrokerRequest): Promise<DescribeBrokerResponse>;
+  listClusterEvents(): ListClusterEventsResponse;
+}
+
+export const incidentUseCases: UseCaseTable<IncidentUseCases> = {
+  confirmMetadata: {
+    needs: () => [],
+    async run(context) {
+      const current = await catchesUp(context);
+      const { nodeId, metadata, access, caller } = context;
+      const ids = access.shows(caller, onCluster('Describe')) ? metadata.image.brokers.keys() : [];
+      return {
+        nodeId,
+        current,
+        cordonedIds: [...ids].filter((id) => isCordoned(metadata.image, id)),
+      };
+    },
+  },
+  describeBroker: {
+    needs: () => [onCluster('Describe')],
+    async run({ nodeId, logs, partitionMeters, access, caller }, { withReplicas }) {
+      const {
+        path,
+        totalBytes: diskBytes,
+        freeBytes,
+        partitions,
+      } = (await describeLogDirs(logs))[0]!;
+      return {
+        ...{ nodeId, path, diskBytes, freeBytes, ...partitionMeters.totals },
+        replicaBytes: partitions.reduce((sum, { sizeInBytes }) => sum + sizeInBytes, 0),
+        replicas: (withReplicas ? partitions : [])
+          .filter(({ topic }) => access.shows(caller, onTopic('Describe', topic)))
+          .map(({ topic, partition, sizeInBytes: sizeBytes }) => ({ topic, partition, sizeBytes })),
+      };
+    },
+  },
+  listClusterEvents: {
+    isSync: true,
+    needs: () => [onCluster('Describe')],
+    run: ({ events, access, caller }) => ({
+      events: events
+        .after(0)
+        .flatMap((event) => visible(event, (need) => access.shows(caller, need))),
+    }),
+  },
+};
+
+async function catchesUp({ metadata, controller, timers }: Context): Promise<boolean> {
+  if (metadata.leaderId === null) return false;
+  const late = new AbortController();
+  const timer = timers.after(CONFIRM_MS, () => late.abort());
+  try {
+    // A controller that has lost its majority waits for it, whatever the signal says.
+    const position = await orAbort(controller.currentPosition(late.signal), late.signal);
+    await metadata.reached(position, late.signal);
+    return true;
+  } catch (error) {
+    if (late.signal.aborted || error instanceof ApiError) return false;
+    throw error;
+  } finally {
+    timer.cancel();
+  }
+}
+
+/** The part of an event that a caller may see. */
+function visible(event: ClusterEvent, has: (need: Need) => boolean): ClusterEvent[] {
+  const { kind, subject } = event;
+  if (kind.startsWith('leaders')) {
+    const topicOf = (name: string): string => name.slice(0, name.lastIndexOf('-'));
+    const changes = event.changes.filter(({ name }) => has(onTopic('Describe', topicOf(name))));
+    return [{ ...event, changes }];
+  }
+  if (kind === 'topic-settings')
+    return has(onTopic('DescribeConfigs', subject || '*')) ? [event] : [];
+  if (kind === 'group-settings')
+    return has(onGroup('DescribeConfigs', subject || '*')) ? [event] : [];
+  // A newer controller may know kinds whose rights this broker does not.
+  return /^broker-(fenced|unfenced|removed)$/.test(kind) ||
+    (kind === 'broker-settings' && has(onCluster('DescribeConfigs')))
+    ? [event]
+    : [];
+}

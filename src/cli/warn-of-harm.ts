@@ -1,0 +1,39 @@
+import type { Harm } from '../client/admin/harm.ts';
+import type { Asking } from '../client/admin/harm-survey.ts';
+import type { Admin } from '../client/main.ts';
+import { delay } from '../env/abortable.ts';
+import type { CommandContext } from './command-context.ts';
+import { printable } from './printable.ts';
+
+const PAUSE_MS = 5_000;
+
+export interface HarmOptions {
+  readonly yes?: boolean | undefined;
+  readonly dryRun?: boolean | undefined;
+}
+
+export const askingOf = (admin: Admin, { env, signal }: CommandContext): Asking => ({
+  admin,
+  nowMs: env.clock.wallMs(),
+  signal,
+});
+
+/**
+ * Prints the warnings, and gives a person the time to press Ctrl-C. It never reads an answer, so scripts keep working.
+ *
+ * @returns the field that the command adds to its JSON
+ */
+export async function warnOfHarm(
+  harms: readonly Harm[],
+  { yes, dryRun }: HarmOptions,
+  { errors, env, signal }: CommandContext,
+): Promise<{ readonly warnings?: readonly string[] }> {
+  if (harms.length === 0) return {};
+  const warnings = harms.map(({ text }) => text);
+  for (const text of warnings) errors.tell(`warning: ${printable(text)}\n`);
+  if (errors.isTerminal && !yes && !dryRun) {
+    errors.tell(`going on in ${PAUSE_MS / 1000} s; Ctrl-C stops it, and --yes skips this wait\n`);
+    await delay(PAUSE_MS, env.timers, signal);
+  }
+  return { warnings };
+}

@@ -1,0 +1,67 @@
+import { adminMethods } from '../../rpc/api/services.ts';
+import type { Broker, DescribeClusterResponse } from '../../rpc/generated/varve/v1/admin.ts';
+import type { BrokerChannels } from '../cluster/broker-channels.ts';
+import { VarveError } from '../errors.ts';
+
+/** More than the 1.5 s after which the controller fences a silent broker. */
+const PROBE_MS = 2_000;
+
+/** The brokers of a cluster, by its metadata and by their own answers. */
+export interface ClusterSurvey {
+  readonly clusterId: string;
+  /** -1 if none answers. */
+  readonly controllerId: number;
+  /** No controller has confirmed the metadata. Leaders, in-sync replicas and `isInService` are then the last known ones. */
+  readonly isStale: boolean;
+  /** Sorted by node id. */
+  readonly brokers: readonly SurveyedBroker[];
+}
+
+export interface SurveyedBroker extends Broker {
+  /** By the metadata. */
+  readonly isInService: boolean;
+  /** It is in service by the metadata, and has not answered this client. */
+  readonly isSilent: boolean;
+  /** It gets no new replicas, as after a drain. False without Describe on the cluster. */
+  readonly isCordoned: boolean;
+}
+
+/** @param describe asks any broker */
+export async function surveyCluster(
+  channels: BrokerChannels,
+  describe: (confirmed: boolean) => Promise<DescribeClusterResponse>,
+  signal: AbortSignal | undefined,
+): Promise<ClusterSurvey> {
+  const known = await describe(false);
+  channels.learn(known.brokers);
+  const silent = new Set<number>();
+  const probe = async ({ nodeId }: Broker): Promise<void> => {
+    try {
+      const limits = { timeoutMs: PROBE_MS, signal };
+      const found = await channels.callNode(nodeId, adminMethods.getCapabilities, {}, limits);
+      if (found.nodeId !== nodeId || found.clusterId !== known.clusterId) silent.add(nodeId);
+    } catch (error) {
+      if (!VarveError.is(error) || signal?.aborted) throw error;
+      // A refusal is an answer.
+      if (error.retriable) silent.add(nodeId);
+    }
+  };
+  await Promise.all(known.brokers.map(probe));
+  // The confirmation comes last, so it covers what has happened during the probes.
+  const { clusterId, controllerId, brokers, fencedBrokers, confirmation } = await describe(true);
+  // An older broker confirms nothing.
+  const isStale = controllerId < 0 || confirmation?.current === false;
+  const surveyed = (broker: Broker, isInService: boolean): SurveyedBroker => ({
+    ...broker,
+    isInService,
+    isSilent: isInService && silent.has(broker.nodeId),
+    isCordoned: confirmation?.cordonedIds.includes(broker.nodeId) ?? false,
+  });
+  return {
+    ...{ clusterId, controllerId: isStale ? -1 : controllerId, isStale },
+    brokers: [
+      ...brokers.map((broker) => surveyed(broker, true)),
+      ...fencedBrokers.map((broker) => surveyed(broker, false)),
+    ].sort((a, b) => a.nodeId - b.nodeId),
+  };
+}

@@ -1,0 +1,264 @@
+import { topicLogDefaultSettings, topicLogSettings } from '../../log/topic-config.ts';
+import { partitionName, type TopicPartition } from '../../model/ids.ts';
+import { VarveError } from '../errors.ts';
+import type { Admin, ConfigEntry } from './admin.ts';
+import type { TopicDescription } from './admin-calls.ts';
+import {
+  type Harm,
+  harmsOfMode,
+  harmsOfMoves,
+  harmsOfSettings,
+  type LogSize,
+  promisesOf,
+  type Settings,
+  WATCHED_KEYS,
+  weakeningOf,
+} from './harm.ts';
+
+// Asks the cluster for the facts that `harm.ts` needs. A failure becomes a warning: it must not stop a change in an incident.
+
+const TIMEOUT_MS = 3_000;
+const TOPICS_AT_A_TIME = 200;
+const MODE = 'access.mode';
+
+export interface Asking {
+  readonly admin: Admin;
+  readonly nowMs: number;
+  readonly signal?: AbortSignal;
+}
+
+export interface Wanted {
+  readonly set?: Readonly<Record<string, string>> | undefined;
+  readonly unset?: readonly string[] | undefined;
+}
+
+/** The keys of the watched settings of topics, by the keys of their defaults. */
+const TOPIC_KEYS: ReadonlyMap<string, string> = new Map(
+  Object.entries(topicLogDefaultSettings)
+    .map(([name, { key }]) => [key, Reflect.get(topicLogSettings, name).key] as const)
+    .filter(([, key]) => WATCHED_KEYS.includes(key)),
+);
+
+export const topicSettingHarms = (asking: Asking, topic: string, wanted: Wanted): Promise<Harm[]> =>
+  orWarning(asking, async () => {
+    if (!keysOf(wanted).some((key) => WATCHED_KEYS.includes(key))) return [];
+    const { error, entries } = (await settingsOf(asking, [topic]))[0]!;
+    if (error !== undefined) throw error;
+    return await weigh(asking, [{ name: topic, ...changed(entries, wanted, 'topic') }]);
+  });
+
+/** For settings of all brokers. Those of one broker neither delete nor weaken anything. */
+export const brokerSettingHarms = (asking: Asking, wanted: Wanted): Promise<Harm[]> =>
+  orWarning(asking, async () => {
+    const keys = keysOf(wanted);
+    if (!keys.some((key) => key === MODE || TOPIC_KEYS.has(key))) return [];
+    const { admin } = asking;
+    const { entries } = await admin.describeBrokerConfigs(limitsOf(asking));
+    const named = entries.filter(({ name }) => keys.includes(name));
+    const { before, after } = changed(named, wanted, 'cluster');
+    const harms = harmsOfMode(before.get(MODE), after.get(MODE));
+    const defaults = { before: byTopicKeys(before), after: byTopicKeys(after) };
+    if (defaults.after.size === 0) return harms;
+    const names = (await admin.listTopics(limitsOf(asking))).map(({ name }) => name);
+    const described = await settingsOf(asking, names);
+    const topics = described
+      .filter(({ error }) => error === undefined)
+      .map(({ name, entries }) => {
+        const inherited = entries.filter(
+          (each) => each.source !== 'topic' && defaults.after.has(each.name),
+        );
+        const set = Object.fromEntries(
+          inherited.map((each) => [each.name, defaults.after.get(each.name)!]),
+        );
+        return { name, ...changed(entries, { set }, 'topic') };
+      });
+    const found = await weigh(asking, topics, { name: 'new topics', ...defaults });
+    const isPartial =
+      found.length > 0 && (topics.length < names.length || !(await seesAll(asking)));
+    const rest = {
+      text: 'this leaves out the topics whose settings you may not see',
+      deletes: true,
+    };
+    return [...harms, ...found, ...(isPartial ? [rest] : [])];
+  });
+
+/** @param planned the answer of `reassignPartitions` with `validateOnly` */
+export const moveHarms = (
+  asking: Asking,
+  planned: readonly (TopicPartition & { readonly replicaIds: readonly number[] })[],
+): Promise<Harm[]> =>
+  orWarning(asking, async () => {
+    if (planned.length === 0) return [];
+    const { brokers, fencedBrokers } = await asking.admin.describeCluster(limitsOf(asking));
+    const racks = new Map([...brokers, ...fencedBrokers].map(({ nodeId, rack }) => [nodeId, rack]));
+    const rackOf = (id: number): string => racks.get(id) ?? '';
+    const topics = await describe(asking, [...new Set(planned.map(({ topic }) => topic))]);
+    const moves = planned
+      .flatMap(({ topic, partition, replicaIds }) => {
+        const now = topics.get(topic)?.partitions[partition];
+        if (now === undefined) return [];
+        const before = now.replicaIds.filter((id) => !now.addingIds.includes(id)).map(rackOf);
+        return { topic, partition, leaderId: now.leaderId, before, after: replicaIds.map(rackOf) };
+      })
+      .filter((move) => weakeningOf(move) !== false);
+    const logs = await measure(asking, moves);
+    return harmsOfMoves(moves.map((move) => ({ ...move, log: logs.get(partitionName(move)) })));
+  });
+
+interface Changed {
+  readonly before: Settings;
+  readonly after: Settings;
+}
+
+/** @param source of the values that an `unset` removes */
+function changed(
+  entries: readonly ConfigEntry[],
+  { set = {}, unset = [] }: Wanted,
+  source: ConfigEntry['source'],
+): Changed {
+  const next = (entry: ConfigEntry): string => {
+    const { name, value, fallback } = entry;
+    if (!unset.includes(name) || entry.source !== source) return set[name] ?? value;
+    if (fallback !== undefined) return fallback;
+    throw new VarveError(
+      'UNSUPPORTED_VERSION',
+      `the broker is too old to tell the default of ${name}`,
+    );
+  };
+  return {
+    before: new Map(entries.map(({ name, value }) => [name, value])),
+    after: new Map(entries.map((entry) => [entry.name, next(entry)])),
+  };
+}
+
+type Named = Changed & { readonly name: string };
+
+/** Counts records only where something gets worse. */
+async function weigh(
+  asking: Asking,
+  topics: readonly Named[],
+  ...withoutLogs: Named[]
+): Promise<Harm[]> {
+  const harmed = topics.filter((topic) => harmsOfSettings([{ ...topic, logs: [] }]).length > 0);
+  const described = await describe(
+    asking,
+    harmed.map(({ name }) => name),
+  );
+  const places = harmed.map(({ name: topic, after }) => {
+    const { keptMs } = promisesOf(after);
+    const sinceMs = Math.max(0, Math.floor(asking.nowMs - keptMs));
+    // A topic that cannot be described counts as one partition without a leader.
+    const { partitions = [{ partition: 0, leaderId: -1 }] } = described.get(topic) ?? {};
+    return partitions.map(({ partition, leaderId }) => ({ topic, partition, leaderId, sinceMs }));
+  });
+  const logs = await measure(asking, places.flat());
+  return harmsOfSettings([
+    ...harmed.map((topic, at) => ({
+      ...topic,
+      logs: places[at]!.map((each) => logs.get(partitionName(each))),
+    })),
+    ...withoutLogs.map((each) => ({ ...each, logs: [] })),
+  ]);
+}
+
+/** By partition name. Each leader is asked by itself, so one that hangs hides only its own partitions. */
+async function measure(
+  asking: Asking,
+  places: readonly (TopicPartition & { readonly leaderId: number; readonly sinceMs?: number })[],
+): Promise<Map<string, LogSize>> {
+  const { admin } = asking;
+  const logs = new Map<string, LogSize>();
+  const byLeader = Map.groupBy(
+    places.filter(({ leaderId }) => leaderId >= 0),
+    ({ leaderId }) => leaderId,
+  );
+  const ask = async (led: typeof places): Promise<void> => {
+    const timed = led.flatMap(({ topic, partition, sinceMs }) =>
+      sinceMs ? { topic, partition, at: { timestampMs: sinceMs } } : [],
+    );
+    const [sizes = [], offsets = []] = await Promise.all([
+      orNothing(
+        asking,
+        admin.describeReplicas(
+          led.map(({ topic, partition }) => ({ topic, partition })),
+          limitsOf(asking),
+        ),
+      ),
+      orNothing(asking, admin.listOffsets(timed, limitsOf(asking))),
+    ]);
+    const firstKept = new Map(
+      offsets.filter(({ error }) => !error).map((each) => [partitionName(each), each.offset]),
+    );
+    for (const [at, log] of sizes.entries()) {
+      if (log.error !== undefined) continue;
+      const records = log.logEndOffset - log.logStartOffset;
+      const first = led[at]!.sinceMs ? firstKept.get(partitionName(log)) : log.logStartOffset;
+      // -1 says that no record is young enough.
+      const expired =
+        first === -1
+          ? records
+          : first && Math.min(records, Math.max(0, first - log.logStartOffset));
+      logs.set(partitionName(log), { records, bytes: log.sizeBytes, expired });
+    }
+  };
+  await Promise.all([...byLeader.values()].map(ask));
+  return logs;
+}
+
+/** By name, without those that cannot be described. */
+async function describe(
+  asking: Asking,
+  names: readonly string[],
+): Promise<Map<string, TopicDescription>> {
+  const topics = await inParts(names, (some) =>
+    asking.admin.describeTopics(some, limitsOf(asking)),
+  );
+  return new Map(topics.filter(({ error }) => !error).map((topic) => [topic.name, topic]));
+}
+
+const settingsOf = (asking: Asking, topics: readonly string[]) =>
+  inParts(topics, (some) =>
+    asking.admin.describeConfigs(some, { ...limitsOf(asking), keys: WATCHED_KEYS }),
+  );
+
+async function inParts<T>(
+  names: readonly string[],
+  ask: (some: string[]) => Promise<T[]>,
+): Promise<T[]> {
+  const answers: T[] = [];
+  for (let at = 0; at < names.length; at += TOPICS_AT_A_TIME)
+    answers.push(...(await ask(names.slice(at, at + TOPICS_AT_A_TIME))));
+  return answers;
+}
+
+async function seesAll(asking: Asking): Promise<boolean> {
+  const question = { operation: 'Describe', topic: '*' } as const;
+  // An older broker knows no rights.
+  const answer = await orNothing(asking, asking.admin.explainAccess(question, limitsOf(asking)));
+  return answer?.mode !== 'enforce' || answer.allowed;
+}
+
+const keysOf = ({ set = {}, unset = [] }: Wanted): string[] => [...Object.keys(set), ...unset];
+
+const byTopicKeys = (defaults: Settings): Settings =>
+  new Map(
+    [...defaults]
+      .filter(([key]) => TOPIC_KEYS.has(key))
+      .map(([key, value]) => [TOPIC_KEYS.get(key)!, value]),
+  );
+
+const limitsOf = ({ signal }: Asking) => ({ timeoutMs: TIMEOUT_MS, ...(signal && { signal }) });
+
+const orNothing = <T>({ signal }: Asking, call: Promise<T>): Promise<T | undefined> =>
+  call.catch((error: unknown) => {
+    if (signal?.aborted || !VarveError.is(error)) throw error;
+    return undefined;
+  });
+
+const orWarning = ({ signal }: Asking, survey: () => Promise<Harm[]>): Promise<Harm[]> =>
+  survey().catch((error: unknown) => {
+    if (signal?.aborted || !VarveError.is(error)) throw error;
+    return [
+      { text: `it is not known what this deletes or weakens: ${error.message}`, deletes: true },
+    ];
+  });

@@ -1,0 +1,233 @@
+import { readSetting, type Setting } from '../../config/setting.ts';
+import { topicLogSettings as settings } from '../../log/topic-config.ts';
+import { partitionName, type TopicPartition } from '../../model/ids.ts';
+import { nameList } from '../../model/name-list.ts';
+import { counted, sizeText, spanText } from '../../model/quantities.ts';
+
+// What a change will delete or weaken, in the words of both the command line and the console. Pure.
+
+export interface Harm {
+  /** One or two sentences, without a capital at the start or a stop at the end. */
+  readonly text: string;
+  /** Records that exist now will be deleted, or may be. */
+  readonly deletes: boolean;
+}
+
+/** One replica of a partition. */
+export interface LogSize {
+  readonly records: number;
+  readonly bytes: number;
+  /** The records before the first one that the new `retention.ms` keeps. Missing if they were not counted. */
+  readonly expired?: number | undefined;
+}
+
+/** Settings by the keys of topics. */
+export type Settings = ReadonlyMap<string, string>;
+
+export interface TopicChange {
+  readonly name: string;
+  readonly before: Settings;
+  readonly after: Settings;
+  /** One for each partition; undefined if its leader has not answered. */
+  readonly logs: readonly (LogSize | undefined)[];
+}
+
+/** The settings that decide which records are kept, and how safely. */
+export const WATCHED_KEYS: readonly string[] = [
+  ...[settings.cleanupPolicy, settings.retentionMs, settings.retentionBytes],
+  ...[settings.deleteRetentionMs, settings.minInsyncReplicas],
+  ...[settings.durability, settings.uncleanLeaderElection],
+].map(({ key }) => key);
+
+const NO_LIMIT = Number.POSITIVE_INFINITY;
+
+/** What settings promise. A value that cannot be read counts as the default: the broker refuses it anyway. */
+export function promisesOf(texts: Settings): Promises {
+  const read = <T>(setting: Setting<T>): T =>
+    (texts.has(setting.key) ? readSetting(setting, texts.get(setting.key)!) : undefined) ??
+    setting.default;
+  const policy = read(settings.cleanupPolicy);
+  const limit = (value: number): number =>
+    policy.includes('delete') && value >= 0 && value < Number.MAX_SAFE_INTEGER ? value : NO_LIMIT;
+  return {
+    keptMs: limit(read(settings.retentionMs)),
+    keptBytes: limit(read(settings.retentionBytes)),
+    isCompacted: policy.includes('compact'),
+    tombstonesMs: read(settings.deleteRetentionMs),
+    minInSync: read(settings.minInsyncReplicas),
+    isDurable: read(settings.durability) === 'durable',
+    isUnclean: read(settings.uncleanLeaderElection),
+  };
+}
+
+interface Promises {
+  readonly keptMs: number;
+  readonly keptBytes: number;
+  readonly isCompacted: boolean;
+  readonly tombstonesMs: number;
+  readonly minInSync: number;
+  readonly isDurable: boolean;
+  readonly isUnclean: boolean;
+}
+
+interface Rule {
+  /** What gets worse, as the predicate of a sentence about topics. False if nothing does. */
+  worse(before: Promises, after: Promises): string | false;
+  /** How many records of a log it may delete. Undefined if that is not known. */
+  deleted?(log: LogSize, after: Promises): number | undefined;
+  readonly by?: string;
+}
+
+const RULES: readonly Rule[] = [
+  {
+    worse: ({ keptMs: was }, { keptMs }) =>
+      keptMs < was &&
+      `will keep records for ${spanText(keptMs)} instead of ${was === NO_LIMIT ? 'for ever' : spanText(was)}`,
+    deleted: ({ expired }) => expired,
+    by: 'The next check of retention',
+  },
+  {
+    worse: ({ keptBytes: was }, { keptBytes }) =>
+      keptBytes < was &&
+      `will keep ${sizeText(keptBytes)} of each partition instead of ${was === NO_LIMIT ? 'any size' : sizeText(was)}`,
+    deleted: ({ records, bytes }, { keptBytes }) =>
+      bytes <= keptBytes ? 0 : Math.ceil(records * (1 - keptBytes / bytes)),
+    by: 'The next check of retention',
+  },
+  {
+    worse: (before, after) =>
+      after.isCompacted &&
+      !before.isCompacted &&
+      'will keep only the newest record of each key, and refuse records without a key',
+    deleted: ({ records }) => records,
+    by: 'Compaction',
+  },
+  {
+    worse: (before, after) =>
+      before.isCompacted &&
+      after.tombstonesMs < before.tombstonesMs &&
+      `will keep tombstones for ${spanText(after.tombstonesMs)} instead of ${spanText(before.tombstonesMs)}. A reader that is further behind misses deletions`,
+  },
+  {
+    worse: ({ minInSync: was }, { minInSync }) =>
+      minInSync < was &&
+      `will acknowledge records that have only ${copies(minInSync)}, instead of at least ${was}`,
+  },
+  {
+    worse: (before, after) =>
+      before.isDurable &&
+      !after.isDurable &&
+      'will acknowledge records before they are on disk. A power cut may then lose them',
+  },
+  {
+    worse: (before, after) =>
+      after.isUnclean &&
+      !before.isUnclean &&
+      'will let a replica lead that is behind. The acknowledged records that it lacks are then lost',
+  },
+];
+
+/** Topics that suffer the same are named together. */
+export function harmsOfSettings(changes: readonly TopicChange[]): Harm[] {
+  const topics = changes.map((each) => ({
+    ...each,
+    before: promisesOf(each.before),
+    after: promisesOf(each.after),
+  }));
+  return RULES.flatMap(({ worse, deleted, by }) =>
+    [...Map.groupBy(topics, ({ before, after }) => worse(before, after))].flatMap(
+      ([what, alike]) => {
+        if (what === false) return [];
+        const text = `${nameList(alike.map(({ name }) => name))} ${what}`;
+        const logs = alike.flatMap(({ logs }) => logs);
+        if (deleted === undefined || logs.length === 0) return { text, deletes: false };
+        const loss = lossOf(logs, (log) => deleted(log, alike[0]!.after), by!);
+        return { ...loss, text: `${text}. ${loss.text}` };
+      },
+    ),
+  );
+}
+
+/** Retention deletes whole segments, and compaction only what is replaced. So the count is an upper bound. */
+function lossOf(
+  logs: readonly (LogSize | undefined)[],
+  deleted: (log: LogSize) => number | undefined,
+  by: string,
+): Harm {
+  let [all, records, bytes, unknown] = [0, 0, 0, 0];
+  for (const log of logs) {
+    const count = log && deleted(log);
+    if (count === undefined) {
+      unknown++;
+      continue;
+    }
+    all += log!.records;
+    records += count;
+    bytes += count === 0 ? 0 : (log!.bytes * count) / log!.records;
+  }
+  if (unknown === logs.length)
+    return { text: `${by} may delete records for good; they could not be counted`, deletes: true };
+  const of = counted(all, 'record');
+  const known =
+    records === 0
+      ? `${by} deletes none of the present ${of}`
+      : `${by} deletes up to ${records.toLocaleString('en')} of ${of} (about ${sizeText(bytes)}) for good`;
+  const rest =
+    unknown === 0
+      ? ''
+      : `. That leaves out ${counted(unknown, 'partition')} that could not be counted`;
+  return { text: known + rest, deletes: records + unknown > 0 };
+}
+
+export interface Move extends TopicPartition {
+  /** The rack of each replica; empty for a broker without one. */
+  readonly before: readonly string[];
+  readonly after: readonly string[];
+  readonly log: LogSize | undefined;
+}
+
+/** Partitions that suffer the same are named together. */
+export function harmsOfMoves(moves: readonly Move[]): Harm[] {
+  return [...Map.groupBy(moves, weakeningOf)].flatMap(([what, alike]) => {
+    if (what === false) return [];
+    const logs = alike.flatMap(({ log }) => log ?? []);
+    const sum = (name: 'records' | 'bytes'): number =>
+      logs.reduce((total, log) => total + log[name], 0);
+    const least = logs.length < alike.length ? 'at least ' : '';
+    const held =
+      logs.length === 0
+        ? ''
+        : ` (${least}${counted(sum('records'), 'record')}, ${sizeText(sum('bytes'))})`;
+    return { text: `${nameList(alike.map(partitionName))}${held} ${what}`, deletes: false };
+  });
+}
+
+export function weakeningOf({ before, after }: Pick<Move, 'before' | 'after'>): string | false {
+  if (after.length < before.length) {
+    const fewer = `will have ${copies(after.length)} instead of ${before.length}`;
+    if (after.length === 1)
+      return `${fewer}. One lost disk then loses all records, and one stopped broker stops all reads and writes`;
+    return after.length === 2
+      ? `${fewer}. With min.insync.replicas=2, one stopped broker then stops all writes`
+      : fewer;
+  }
+  const [was, racks] = [new Set(before).size, new Set(after).size];
+  return (
+    racks < was &&
+    ![...before, ...after].includes('') &&
+    `will lie in ${counted(racks, 'rack')} instead of ${was}`
+  );
+}
+
+/** A change of `access.mode`. */
+export const harmsOfMode = (before: string | undefined, after: string | undefined): Harm[] =>
+  before === 'enforce' && after !== 'enforce'
+    ? [
+        {
+          text: 'rights will no longer be enforced. Every client can then read, change and delete everything',
+          deletes: false,
+        },
+      ]
+    : [];
+
+const copies = (count: number): string => counted(count, 'copy', 'copies');

@@ -1,0 +1,74 @@
+import { nameList } from '../../model/name-list.ts';
+import type { PartitionDescription } from '../../rpc/generated/varve/v1/admin.ts';
+import type { ClusterSurvey, SurveyedBroker } from './cluster-survey.ts';
+
+// What the command line and the console make of a survey. Pure.
+
+export type BrokerState = 'in service' | 'draining' | 'drained' | 'answers' | 'no answer' | 'down';
+
+/** Without a controller nobody is in service or out of it: a broker only answers, or does not. */
+export function stateOf(
+  { isStale }: Pick<ClusterSurvey, 'isStale'>,
+  { isInService, isSilent, isCordoned }: SurveyedBroker,
+  replicaCount: number,
+): BrokerState {
+  if (!isInService) return 'down';
+  if (isSilent) return 'no answer';
+  if (isStale) return 'answers';
+  if (!isCordoned) return 'in service';
+  return replicaCount > 0 ? 'draining' : 'drained';
+}
+
+export const silentIdsOf = ({ brokers }: ClusterSurvey): number[] =>
+  brokers.filter(({ isSilent }) => isSilent).map(({ nodeId }) => nodeId);
+
+export interface ObservedPartition extends PartitionDescription {
+  /** Writes with acks=all wait or fail. */
+  readonly isBlocked: boolean;
+}
+
+/**
+ * Corrects stale metadata: brokers that do not answer count as down. Current metadata stay as they are, because the
+ * controller may hear a broker that this client cannot reach.
+ */
+export function observer(
+  survey: ClusterSurvey,
+): (known: PartitionDescription) => ObservedPartition {
+  const gone = new Set(survey.isStale ? silentIdsOf(survey) : []);
+  return (known) => {
+    const leaderId = gone.has(known.leaderId) ? -1 : known.leaderId;
+    const isrIds = known.isrIds.filter((id) => !gone.has(id));
+    const offlineIds = known.replicaIds.filter(
+      (id) => gone.has(id) || known.offlineIds.includes(id),
+    );
+    // Only a controller can take a replica out of the in-sync set, so the leader waits for each of them.
+    const isBlocked =
+      leaderId < 0 || isrIds.length < Math.max(known.minInSync, known.isrIds.length);
+    return { ...known, leaderId, isrIds, offlineIds, isBlocked };
+  };
+}
+
+export const STALE =
+  'no controller answers, so leaders and in-sync replicas are the last known ones';
+
+/** `brokers 2, 3 do not answer`; empty if all do. */
+export function silenceText(survey: ClusterSurvey): string {
+  const ids = silentIdsOf(survey).map(String);
+  if (ids.length === 0) return '';
+  return ids.length === 1
+    ? `broker ${ids[0]} does not answer`
+    : `brokers ${nameList(ids)} do not answer`;
+}
+
+/** The copies that a partition has for sure: a move may not finish. */
+export const copiesOf = ({ replicaIds, addingIds }: PartitionDescription): number =>
+  replicaIds.length - addingIds.length;
+
+/** The partitions of a topic that have one copy although there are more brokers, or fewer copies than the others. */
+export function withFewCopies<Partition extends PartitionDescription>(
+  partitions: readonly Partition[],
+  brokerCount: number,
+): Partition[] {
+  const usual = partitions.reduce((most, each) => Math.max(most, copiesOf(each)), 2);
+  return partitions.filter((each) => copiesOf(each) < Math.min(usual, brokerCount));
+}

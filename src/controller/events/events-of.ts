@@ -1,0 +1,113 @@
+import type { MetadataImage } from '../../metadata/image.ts';
+import type { MetadataRecord } from '../../metadata/metadata-records.ts';
+import { type NodeId, partitionName } from '../../model/ids.ts';
+import type { EventChange } from '../../rpc/generated/varve/v1/admin.ts';
+
+export type EventKind =
+  | 'broker-fenced'
+  | 'broker-unfenced'
+  | 'broker-removed'
+  | 'leaders-moved'
+  | 'leaders-lost'
+  | 'topic-settings'
+  | 'group-settings'
+  | 'broker-settings';
+
+/** A `ClusterEvent` without its id, time and reason. */
+export interface Happening {
+  readonly kind: EventKind;
+  readonly subject: string;
+  readonly count: number;
+  readonly changes: readonly EventChange[];
+}
+
+/** An event names so many partitions, and an entry has events for so many topics or groups. The rest is counted. */
+export const NAMED_MAX = 10;
+const VALUE_LENGTH_MAX = 200;
+/** No topic has a longer name. */
+const SUBJECT_LENGTH_MAX = 249;
+
+/** What operators should know of one entry of the metadata log. Users, rights and quotas are for the audit log. */
+export const eventsOf = (
+  before: MetadataImage,
+  records: readonly MetadataRecord[],
+): Happening[] => [
+  ...records.flatMap((record) => brokerEvent(before, record) ?? []),
+  ...settingEvents(before, records),
+  ...leaderEvents(before, records),
+];
+
+function brokerEvent({ brokers }: MetadataImage, record: MetadataRecord): Happening | undefined {
+  const of = (kind: EventKind, id: NodeId) => ({ kind, subject: `${id}`, count: 1, changes: [] });
+  if (record.type === 'unregister-broker') return of('broker-removed', record.nodeId);
+  if (record.type !== 'broker-change' && record.type !== 'register-broker') return undefined;
+  const wasFenced = (brokers.get(record.nodeId)?.state ?? 'fenced') === 'fenced';
+  if (wasFenced === (record.state === 'fenced')) return undefined;
+  return of(wasFenced ? 'broker-unfenced' : 'broker-fenced', record.nodeId);
+}
+
+function leaderEvents({ topics }: MetadataImage, records: readonly MetadataRecord[]): Happening[] {
+  const found = (['leaders-moved', 'leaders-lost'] as const).map((kind) => ({
+    ...{ kind, subject: '', count: 0 },
+    changes: [] as EventChange[],
+  }));
+  // Of several records for one partition the last one counts.
+  const last = new Map(
+    records.flatMap((record) =>
+      record.type === 'partition-change' ? [[`${record.topicId} ${record.index}`, record]] : [],
+    ),
+  );
+  for (const { topicId, index: partition, leader } of last.values()) {
+    const topic = topics.get(topicId);
+    const was = topic?.partitions[partition]?.leader;
+    if (was === undefined || was === leader) continue;
+    const event = found[leader === null ? 1 : 0]!;
+    if (event.count++ >= NAMED_MAX) continue;
+    const name = partitionName({ topic: topic!.name, partition });
+    event.changes.push({ name, before: was?.toString(), after: leader?.toString() });
+  }
+  return found.filter(({ count }) => count > 0);
+}
+
+function settingEvents(before: MetadataImage, records: readonly MetadataRecord[]): Happening[] {
+  const changed = records.flatMap((record) => settingChange(before, record) ?? []);
+  return [...Map.groupBy(changed, ({ kind }) => kind)].flatMap(([kind, ofKind]) => {
+    const events = Array.from(
+      Map.groupBy(ofKind, ({ subject }) => subject),
+      ([subject, all]): Happening => ({
+        ...{ kind, subject: subject.slice(0, SUBJECT_LENGTH_MAX).toWellFormed(), count: 1 },
+        changes: all.map(({ change }) => change),
+      }),
+    );
+    if (events.length <= NAMED_MAX + 1) return events;
+    const rest = { kind, subject: '', count: events.length - NAMED_MAX, changes: [] };
+    return [...events.slice(0, NAMED_MAX), rest];
+  });
+}
+
+/** No setting in the metadata is secret. */
+function settingChange(
+  { topics, groupConfigs, brokerConfigs, topicDefaults }: MetadataImage,
+  record: MetadataRecord,
+): { kind: EventKind; subject: string; change: EventChange } | undefined {
+  const of = (kind: EventKind, subject: string, values?: ReadonlyMap<string, string>) => {
+    const { key: name, value } = record as { key: string; value: string | null };
+    const [before, after] = [values?.get(name), value ?? undefined];
+    if (before === after) return undefined;
+    return { kind, subject, change: { name, before: shortened(before), after: shortened(after) } };
+  };
+  if (record.type === 'group-config')
+    return of('group-settings', record.groupId, groupConfigs.get(record.groupId));
+  if (record.type === 'broker-config')
+    return of('broker-settings', `${record.nodeId ?? ''}`, brokerConfigs.get(record.nodeId));
+  // The first defaults of a cluster, and the first settings of a topic, change nothing.
+  if (record.type === 'topic-default' && topicDefaults.has(record.key))
+    return of('broker-settings', '', topicDefaults);
+  const topic = record.type === 'topic-config' ? topics.get(record.topicId) : undefined;
+  return topic && of('topic-settings', topic.name, topic.configs);
+}
+
+const shortened = (value: string | undefined): string | undefined =>
+  value === undefined || value.length <= VALUE_LENGTH_MAX
+    ? value
+    : `${value.slice(0, VALUE_LENGTH_MAX).toWellFormed()}…`;

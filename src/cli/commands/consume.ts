@@ -8,6 +8,7 @@ import { tellOffline } from '../offline-notice.ts';
 import { addLine, type LineFormat } from '../record-lines.ts';
 import { clientPosition, type StartPosition } from '../start-position.ts';
 import { LEADERS_TIMEOUT_MS } from '../topic-offsets.ts';
+import { tellOpenTransactions } from '../transaction-notice.ts';
 
 export interface ConsumeOptions extends ConnectionOptions, LineFormat {
   /** Reads as a member of this group, from its committed offsets. */
@@ -101,7 +102,14 @@ async function copyRecords(
     signal: context.signal,
   });
   const output = new ChunkedOutput(context.output);
-  if (untilEnd) await checkStart(topic, options, client, context.signal);
+  if (untilEnd) {
+    await checkStart(topic, options, client, context.signal);
+    await tellOpenTransactions(
+      client.admin(),
+      context,
+      (each) => each.topic === topic && each.partition === (partition ?? each.partition),
+    );
+  }
   const waiting = new WaitingNotice(topic, context);
   let left = maxRecords;
   try {

@@ -4,6 +4,7 @@ import type { CommandContext } from '../command-context.ts';
 import { type ConnectionOptions, withClient } from '../connection.ts';
 import { printable } from '../printable.ts';
 import { formatCount } from '../progress.ts';
+import { tellOpenTransactions } from '../transaction-notice.ts';
 import { describesAll } from '../visible.ts';
 import { showOrWatch, type WatchOptions } from '../watch.ts';
 
@@ -23,6 +24,9 @@ export async function describeGroup(
       const group = await client.admin().describeGroup(groupId, { signal });
       if (options.json) await output.writeJson(groupJson(group));
       else await output.write(groupText(group));
+      const topics = new Set(group.partitions.map(({ topic }) => topic));
+      if (topics.size > 0)
+        await tellOpenTransactions(client.admin(), context, ({ topic }) => topics.has(topic));
     });
   });
 }

@@ -43,6 +43,20 @@ test('an open transaction is listed, described, seen in offsets and health, and 
   expect((await cli('offsets out')).stdout).not.toContain('STABLE');
 });
 
+test('readers are told when an open transaction hides records', async () => {
+  const { cli, leaveOpen, send, pass } = await world();
+  await send([0], 'out');
+  await cli('consume out --group g --max-records 1');
+  const end = await leaveOpen('late');
+  await pass(2_000);
+  const lines = ['consume out --until-end', 'group describe g'];
+  for (const line of lines) expect((await cli(line)).stderr).toContain('newer records of out-0');
+  expect((await cli('consume out --until-end --partition 1')).stderr).toBe('');
+  await end(true);
+  await pass(500);
+  for (const line of lines) expect((await cli(line)).stderr).toBe('');
+});
+
 test('a hanging transaction is found, and the printed command frees the readers', async () => {
   const { cli, leaveOpen, send, cluster, values } = await world();
   await leaveOpen('never');

@@ -7,7 +7,7 @@ import { BatchBuilder } from '../records/batch-builder.ts';
 import { BatchView } from '../records/batch-view.ts';
 import {
   buildTransactionMarker,
-  readControlRecord,
+  readMarker,
   type TransactionMarker,
 } from '../records/control-batch.ts';
 import { RecordCursor } from '../records/record-cursor.ts';
@@ -121,8 +121,8 @@ export function visitRecords(
     const { producerId, producerEpoch } = batch;
     const producer = batch.isTransactional ? { producerId, producerEpoch } : undefined;
     if (batch.isControl) {
-      const record = readControlRecord(batch);
-      if (record?.type !== 'commit' && record?.type !== 'abort') continue;
+      const record = readMarker(batch);
+      if (record === undefined) continue;
       const marker = { ...record, producerId, producerEpoch, timestampMs: batch.maxTimestamp };
       visit(markerEntry(marker), batch.baseOffset);
       continue;

@@ -1,4 +1,4 @@
-import { type ByteReader, CorruptError } from '../codec/reader.ts';
+import { ByteReader, CorruptError } from '../codec/reader.ts';
 import type { ByteWriter } from '../codec/writer.ts';
 
 /** Most bytes of a string: its length takes two bytes. */
@@ -45,6 +45,14 @@ export function readCompactString(reader: ByteReader): string {
   const text = readNullableCompactString(reader);
   if (text === null) throw new CorruptError('a string that must be there is null');
   return text;
+}
+
+/** Reads the tagged fields of Kafka's flexible formats. */
+export function readTags(reader: ByteReader): Map<number, ByteReader> {
+  const tags = new Map<number, ByteReader>();
+  for (let left = reader.count(reader.uvarint(), 2); left > 0; left--)
+    tags.set(reader.uvarint(), new ByteReader(reader.view(reader.uvarint())));
+  return tags;
 }
 
 /** As in Java, invalid UTF-8 becomes replacement characters. */

@@ -5,6 +5,7 @@ import {
   readCompactString,
   readNullableCompactString,
   readString,
+  readTags,
   writeCompactString,
   writeString,
 } from '../coordinator/record-strings.ts';
@@ -147,15 +148,6 @@ function versionedReader(value: Uint8Array, type: string): ByteReader {
 
 const writeNoTags = (out: ByteWriter): void => out.uvarint(0);
 
-/** Skips tagged fields, or gives one to `take`. */
-function readTags(reader: ByteReader, take?: (tag: number, field: ByteReader) => void): void {
-  for (let left = reader.count(reader.uvarint(), 2); left > 0; left--) {
-    const tag = reader.uvarint();
-    const field = reader.view(reader.uvarint());
-    take?.(tag, new ByteReader(field));
-  }
-}
-
 type Group = NonNullable<(ModernRecord & { readonly type: 'modern-group' })['value']>;
 
 function writeGroup(out: ByteWriter, { epoch, metadataHash: hash, changedMs }: Group): void {
@@ -179,11 +171,11 @@ function readGroup(reader: ByteReader): Group {
   const epoch = reader.int32();
   let metadataHash = 0n;
   let changedMs = 0;
-  readTags(reader, (tag, field) => {
+  for (const [tag, field] of readTags(reader)) {
     if (tag === METADATA_HASH_TAG) {
       metadataHash = (BigInt(field.int32()) << 32n) | BigInt(field.uint32());
     } else if (tag === CHANGED_MS_TAG) changedMs = field.int64();
-  });
+  }
   return { epoch, metadataHash, changedMs };
 }
 
@@ -215,10 +207,10 @@ function readMember(reader: ByteReader): MemberMetadata {
   const member = readKafkaMember(reader);
   let sessionTimeoutMs: number | undefined;
   let classic: ClassicMetadata | undefined;
-  readTags(reader, (tag, field) => {
+  for (const [tag, field] of readTags(reader)) {
     if (tag === SESSION_TIMEOUT_TAG) sessionTimeoutMs = field.int64();
     else if (tag === CLASSIC_MEMBER_TAG) classic = readClassic(field);
-  });
+  }
   return { ...member, sessionTimeoutMs, classic };
 }
 
@@ -312,14 +304,14 @@ function readAssignment(
   for (let left = readCount(reader, UUID_BYTES + 2); left > 0; left--) {
     const id = topicId(Buffer.from(reader.view(UUID_BYTES)).toString('base64url'));
     const partitions = readNumbers(reader);
-    readTags(reader, (tag, field) => {
-      if (tag !== ASSIGNMENT_EPOCHS_TAG || epochs === undefined) return;
+    for (const [tag, field] of readTags(reader)) {
+      if (tag !== ASSIGNMENT_EPOCHS_TAG || epochs === undefined) continue;
       const stored = readNumbers(field);
-      if (stored.length !== partitions.length) return;
+      if (stored.length !== partitions.length) continue;
       const ofTopic = epochs.get(id) ?? new Map<number, number>();
       for (const [at, partition] of partitions.entries()) ofTopic.set(partition, stored[at]!);
       epochs.set(id, ofTopic);
-    });
+    }
     list.push({ topicId: id, partitions });
   }
   return assignmentOf(list);

@@ -91,6 +91,14 @@ export function readControlRecord(batch: BatchView): ControlRecord | undefined {
   return { type, coordinatorEpoch: valueReader.int32() };
 }
 
+/** The record of a control batch, if that ends a transaction. Throws `CorruptError`. */
+export function readMarker(
+  batch: BatchView,
+): Extract<ControlRecord, { readonly coordinatorEpoch: number }> | undefined {
+  const record = readControlRecord(batch);
+  return record?.type === 'commit' || record?.type === 'abort' ? record : undefined;
+}
+
 /**
  * Newer versions only add fields at the end, so they can be read. Versions below 0 do not exist.
  */

@@ -4,6 +4,7 @@ import type { KeyedBytes } from '../coordinator/partition-log.ts';
 import {
   readCompactString,
   readString,
+  readTags,
   writeCompactString,
   writeString,
 } from '../coordinator/record-strings.ts';
@@ -89,7 +90,7 @@ function decodeValue(value: Uint8Array): Transaction {
     PREVIOUS_ID_TAG,
     NEXT_ID_TAG,
     PREVIOUS_EPOCH_TAG,
-  ].map((tag) => (tags.has(tag) ? new ByteReader(tags.get(tag)!).int64() : undefined));
+  ].map((tag) => tags.get(tag)?.int64());
   const previous =
     previousId === undefined || previousEpoch === undefined
       ? null
@@ -103,7 +104,11 @@ function readTopic(reader: ByteReader): EnlistedTopic {
   const partitions = readArray(reader, () => reader.int32());
   const id = readTags(reader).get(TOPIC_ID_TAG);
   if (id === undefined) throw new CorruptError(`topic ${topic} of a transaction has no id`);
-  return { topic, topicId: topicId(Buffer.from(id).toString('base64url')), partitions };
+  return {
+    topic,
+    topicId: topicId(Buffer.from(id.view(id.remaining)).toString('base64url')),
+    partitions,
+  };
 }
 
 const readArray = <Item>(reader: ByteReader, read: () => Item): Item[] =>
@@ -122,11 +127,4 @@ function writeTags(out: ByteWriter, tags: readonly Tag[]): void {
     out.uvarint(bytes.length);
     out.bytes(bytes);
   }
-}
-
-function readTags(reader: ByteReader): Map<number, Uint8Array> {
-  const tags = new Map<number, Uint8Array>();
-  for (let left = reader.uvarint(); left > 0; left--)
-    tags.set(reader.uvarint(), reader.view(reader.uvarint()));
-  return tags;
 }

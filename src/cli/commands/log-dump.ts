@@ -2,7 +2,7 @@ import { compressionName, isCompression } from '../../codec/compression.ts';
 import { CorruptError } from '../../codec/reader.ts';
 import { type InspectedBatch, readBatches } from '../../log/recovery/inspect.ts';
 import type { BatchView } from '../../records/batch-view.ts';
-import { readControlRecord } from '../../records/control-batch.ts';
+import { readMarker } from '../../records/control-batch.ts';
 import { RecordCursor } from '../../records/record-cursor.ts';
 import { ChunkedOutput } from '../chunked-output.ts';
 import type { CommandContext } from '../command-context.ts';
@@ -106,7 +106,7 @@ function batchFields(batch: BatchView): Record<string, string | number | boolean
 }
 
 function markerFields(batch: BatchView): Record<string, string | number> {
-  const record = batch.isControl ? readControlRecord(batch) : undefined;
-  if (record?.type !== 'commit' && record?.type !== 'abort') return {};
+  const record = batch.isControl ? readMarker(batch) : undefined;
+  if (record === undefined) return {};
   return { marker: record.type, coordinatorEpoch: record.coordinatorEpoch };
 }

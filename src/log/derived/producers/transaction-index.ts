@@ -1,6 +1,6 @@
 import type { Offset, ProducerId } from '../../../model/ids.ts';
 import type { BatchView } from '../../../records/batch-view.ts';
-import { readControlRecord } from '../../../records/control-batch.ts';
+import { readMarker } from '../../../records/control-batch.ts';
 import { AbortList } from './abort-list.ts';
 import type { ProducerState } from './producer-states.ts';
 
@@ -39,8 +39,8 @@ export class TransactionIndex {
       this.#open.set(producerId, { ...begun, producerEpoch, lastOffset });
       return;
     }
-    const type = readControlRecord(batch)?.type;
-    if (open === undefined || (type !== 'abort' && type !== 'commit')) return;
+    const type = readMarker(batch)?.type;
+    if (open === undefined || type === undefined) return;
     this.#open.delete(producerId);
     const ended = { producerId, firstOffset: open.firstOffset, markerOffset: baseOffset };
     this.#ended.push(ended);

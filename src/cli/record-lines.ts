@@ -1,5 +1,5 @@
+import { type ReadRecord, recordFields } from '../codec/record-text.ts';
 import type { ChunkedOutput } from './chunked-output.ts';
-import { type ReadRecord, recordFields } from './record-text.ts';
 
 /** How a command prints records. */
 export interface LineFormat {

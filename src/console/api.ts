@@ -6,11 +6,12 @@ import type {
 } from '../client/admin/access-admin.ts';
 import type { ConfigEntry, QuorumDescription } from '../client/admin/admin.ts';
 import type { GroupDescription, GroupListing } from '../client/admin/group-admin.ts';
+import type { BrokerState } from '../client/admin/observed.ts';
 import type { QueueDescription } from '../client/admin/queue-admin.ts';
 import type { OldestTransaction, TransactionSurvey } from '../client/admin/transaction-survey.ts';
 import type { Ailment } from '../metadata/partition-health.ts';
 import type { Acl, Operation, Resource } from '../model/acl.ts';
-import type { PartitionDescription } from '../rpc/generated/varve/v1/admin.ts';
+import type { ClusterEvent, PartitionDescription } from '../rpc/generated/varve/v1/admin.ts';
 
 /**
  * The calls of the page: `POST api/NAME` with JSON in both directions. Page and node come from one
@@ -29,6 +30,9 @@ export interface LoginApi {
 
 export interface UserApi {
   cluster(input: Nothing): ClusterView;
+  contact(input: Nothing): ContactView;
+  events(input: Nothing): readonly ClusterEvent[];
+  broker(input: { nodeId: number }): BrokerView;
   quorum(input: Nothing): QuorumDescription;
   brokerSettings(input: { nodeId: number }): readonly ConfigEntry[];
   topics(input: Nothing): readonly TopicRow[];
@@ -36,6 +40,8 @@ export interface UserApi {
   topicSettings(input: { topic: string }): readonly ConfigEntry[];
   messages(input: MessageQuery): MessagePage;
   message(input: { topic: string; partition: number; offset: number }): Message;
+  /** Lines of `varve consume --format json` for the first of these messages: as many as fit, and at least one. Null if one is gone. */
+  exportMessages(input: { topic: string; places: readonly Place[] }): readonly (string | null)[];
   groups(input: Nothing): { groups: readonly GroupRow[]; warnings: readonly string[] };
   group(input: { group: string }): GroupView;
   queues(input: Nothing): readonly QueueRow[];
@@ -113,6 +119,16 @@ export interface Usage {
   readonly bytes: number | null;
   /** Records that arrive per second. */
   readonly rate: number | null;
+  /** The partitions that these figures lack, because no leader has answered for them. */
+  readonly missing: number;
+}
+
+/** Whom this node reaches. Every page warns if it is not all. */
+export interface ContactView {
+  /** No controller answers. Brokers that do not answer then count as down in all views. */
+  readonly isStale: boolean;
+  /** Names the brokers that are not fenced and do not answer; empty if there are none. */
+  readonly silence: string;
 }
 
 export interface ClusterView extends Usage {
@@ -122,8 +138,14 @@ export interface ClusterView extends Usage {
   readonly topicCount: number;
   readonly partitionCount: number;
   readonly troubledCount: number;
-  /** The worst of the partitions that have a problem. */
+  /** The worst of all. */
+  readonly problem: Ailment | null;
+  /** Partitions that have a problem: those of users first, and then the worst first. */
   readonly troubled: readonly PartitionState[];
+  /** Partitions in which writes with acks=all wait. */
+  readonly blockedCount: number;
+  /** Names the partitions that have a single copy, or fewer than the rest of their topic. */
+  readonly fewCopies: string;
   readonly rates: Series;
 }
 
@@ -132,9 +154,33 @@ export interface BrokerRow {
   readonly address: string;
   readonly rack: string;
   readonly isInService: boolean;
+  readonly state: BrokerState;
   readonly leaders: number;
   readonly replicas: number;
   readonly outOfSync: number;
+}
+
+export interface BrokerView extends BrokerRow {
+  /** Why its own figures are missing; empty if they are there. */
+  readonly warning: string;
+  readonly disk: DiskView | null;
+  /** Bytes a second from producers, and to readers. */
+  readonly incoming: Series;
+  readonly outgoing: Series;
+  /** Those with problems first, then the largest. `replicas` counts all. */
+  readonly partitions: readonly ReplicaRow[];
+}
+
+export interface DiskView {
+  readonly path: string;
+  readonly totalBytes: number | null;
+  readonly freeBytes: number | null;
+  readonly replicaBytes: number;
+}
+
+export interface ReplicaRow extends PartitionState {
+  /** On this broker. */
+  readonly bytes: number | null;
 }
 
 export interface PartitionState extends PartitionDescription {
@@ -148,27 +194,44 @@ export interface PartitionRow extends PartitionState, Usage {
   readonly endOffset: number | null;
 }
 
-export interface TopicRow extends Usage {
+export interface TopicSummary extends Usage {
   readonly name: string;
   readonly isInternal: boolean;
   readonly partitionCount: number;
+  /** Of the partition that has the fewest replicas. */
   readonly replicationFactor: number;
   readonly problem: Ailment | null;
 }
 
-export interface TopicView extends TopicRow {
+export interface TopicRow extends TopicSummary {
+  /** Null if the visitor may not read the settings. */
+  readonly retention: Retention | null;
+}
+
+/** A limit is null if there is none. */
+export interface Retention {
+  readonly ms: number | null;
+  readonly bytes: number | null;
+  readonly isCompacted: boolean;
+}
+
+export interface TopicView extends TopicSummary {
   readonly partitions: readonly PartitionRow[];
   readonly rates: Series;
 }
 
-export interface GroupRow extends GroupListing {
-  readonly memberCount: number | null;
-  readonly topics: readonly string[];
+export interface Lag {
   readonly lag: number | null;
+  /** The partitions that it lacks, because no leader has answered for them. */
+  readonly missing: number;
 }
 
-export interface GroupView extends GroupDescription {
-  readonly lag: number | null;
+export interface GroupRow extends GroupListing, Lag {
+  readonly memberCount: number | null;
+  readonly topics: readonly string[];
+}
+
+export interface GroupView extends GroupDescription, Lag {
   readonly lags: Series;
 }
 
@@ -191,6 +254,11 @@ export interface TransactionsView extends Pick<TransactionSurvey, 'coordinated' 
 /** An offset for each partition, by its index. */
 export type Offsets = Readonly<Record<string, number>>;
 
+export interface Place {
+  readonly partition: number;
+  readonly offset: number;
+}
+
 export interface MessageQuery {
   readonly topic: string;
   readonly partition?: number | undefined;
@@ -201,6 +269,8 @@ export interface MessageQuery {
   readonly key?: string | undefined;
   /** A part of the key, the value or a header. */
   readonly text?: string | undefined;
+  /** `PATH=VALUE`: the value is JSON, and has this at a path such as `items.0.sku`. */
+  readonly field?: string | undefined;
   /** `cursor` of the page before. */
   readonly cursor?: Offsets | undefined;
   /** `ends` of an earlier page, to get only the records that have arrived since. */
@@ -286,6 +356,8 @@ export type ChangeName =
 /** What a change would do. */
 export interface Preview {
   readonly summary: string;
+  /** What it deletes or weakens. */
+  readonly warnings?: readonly string[];
   /** The first row names the columns. */
   readonly table?: readonly (readonly (string | number)[])[];
   /** Set if data may be lost: the name that the operator must type. */

@@ -9,10 +9,12 @@ import type { ChangeName, NodeView, Output, Some, UserApi } from './api.ts';
 import { type Call, call } from './call.ts';
 import { type Change, succeeded } from './change.ts';
 import { clusterChanges } from './cluster-changes.ts';
+import { brokerView, clusterView, contactView } from './cluster-views.ts';
 import { groupChanges } from './group-changes.ts';
 import {
   aclName,
   group,
+  list,
   nodeId,
   offset,
   offsetOrTime,
@@ -23,14 +25,13 @@ import {
   topic,
   user,
 } from './inputs.ts';
-import { readMessage, readMessages } from './messages.ts';
+import { exportMessages, readMessage, readMessages } from './messages.ts';
 import { queueChanges } from './queue-changes.ts';
 import { Refusal } from './refusal.ts';
 import type { Session } from './session.ts';
 import { topicChanges } from './topic-changes.ts';
 import { transactionChanges } from './transaction-changes.ts';
 import {
-  clusterView,
   groupsView,
   groupView,
   queuesView,
@@ -66,6 +67,8 @@ export const changes: Readonly<Record<ChangeName, Change>> = {
   ...{ ...topicChanges, ...groupChanges, ...queueChanges, ...transactionChanges },
   ...{ ...clusterChanges, ...accessChanges },
 };
+/** The changes that leaders and coordinators make without the controller. */
+const ofLeaders = { produce: true, ...groupChanges, ...queueChanges, ...transactionChanges };
 const changeNames = Object.keys(changes) as ChangeName[];
 const offsets = v.optional(
   v.record(
@@ -78,6 +81,9 @@ const sought = v.optional(text(1, 1024));
 
 export const calls: { readonly [Name in keyof UserApi]: Call<Output<Name>, CallContext> } = {
   cluster: call({}, (_, { session }) => clusterView(session)),
+  contact: call({}, (_, { session }) => contactView(session)),
+  events: call({}, (_, { session }) => session.polling.listClusterEvents()),
+  broker: call({ nodeId }, ({ nodeId }, { session }) => brokerView(session, nodeId)),
   quorum: call({}, (_, { session }) => session.polling.describeQuorum()),
   topics: call({}, (_, { session }) => topicsView(session)),
   topic: call({ topic }, ({ topic }, { session }) => topicView(session, topic)),
@@ -115,6 +121,9 @@ export const calls: { readonly [Name in keyof UserApi]: Call<Output<Name>, CallC
       from: v.optional(offsetOrTime),
       key: sought,
       text: sought,
+      field: v.optional(
+        v.pipe(text(1, 1024), v.regex(/^[^=]+=/, 'must be PATH=VALUE, such as customer.id=7')),
+      ),
       cursor: offsets,
       since: offsets,
     },
@@ -124,6 +133,12 @@ export const calls: { readonly [Name in keyof UserApi]: Call<Output<Name>, CallC
 
   message: call({ topic, partition, offset }, (place, { session: { client }, env, signal }) =>
     readMessage(place, { client, env, signal }),
+  ),
+
+  exportMessages: call(
+    { topic, places: list(v.strictObject({ partition, offset }), 50) },
+    ({ topic, places }, { session: { client }, env, signal }) =>
+      exportMessages(topic, places, { client, env, signal }),
   ),
 
   users: call({ part: sought }, async ({ part = '' }, { session }) => {
@@ -168,6 +183,15 @@ export const calls: { readonly [Name in keyof UserApi]: Call<Output<Name>, CallC
     },
     async ({ change, input }, { node, session }) => {
       if (node.isReadOnly) throw new Refusal(403, 'console.read.only forbids changes');
+      // Otherwise the preview would wait for a controller until its time is up.
+      if (
+        !Object.hasOwn(ofLeaders, change) &&
+        (await session.polling.describeCluster()).controllerId < 0
+      )
+        throw new Refusal(
+          503,
+          'this change needs a controller, and there is none; start a majority of the voters',
+        );
       const plan = await changes[change](input, session);
       const { apply: _, ...preview } = plan;
       return { ...preview, token: session.confirmations.offer(plan) };

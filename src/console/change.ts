@@ -1,5 +1,7 @@
 import type { ObjectEntries } from 'valibot';
 import type { Outcome } from '../client/admin/admin-calls.ts';
+import type { Harm } from '../client/admin/harm.ts';
+import type { Preview } from './api.ts';
 import type { Plan } from './confirmations.ts';
 import { type Fields, parse } from './inputs.ts';
 import { isDenial, Refusal } from './refusal.ts';
@@ -27,8 +29,11 @@ export function succeeded<T>(outcomes: readonly Outcome<T>[]): readonly T[] {
   throw new Refusal(409, `${errors.length} of ${outcomes.length} failed. ${errors[0]!.message}`);
 }
 
-/** A sentence for the preview of a setting that decides which messages are kept. */
-export const riskOf = (setting: string): string =>
-  /^(log\.)?(retention|cleanup)\./.test(setting)
-    ? ' Messages that the new value does not keep are deleted for good.'
-    : '';
+/** The warnings of a preview. If records will be deleted, the operator must type `word`. */
+export const warningsOf = (
+  harms: readonly Harm[],
+  word: string,
+): Pick<Preview, 'warnings' | 'typed'> => ({
+  warnings: harms.map(({ text }) => `Warning: ${text}.`),
+  ...(harms.some(({ deletes }) => deletes) && { typed: word }),
+});

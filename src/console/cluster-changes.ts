@@ -1,17 +1,19 @@
 import * as v from 'valibot';
 import type { Admin, ReassignmentRequest } from '../client/admin/admin.ts';
+import { brokerSettingHarms, moveHarms } from '../client/admin/harm-survey.ts';
 import { partitionName, type TopicPartition } from '../model/ids.ts';
 import { counted } from '../model/quantities.ts';
 import type { ClusterChange } from './api.ts';
-import { type Change, change, DRY_RUN, riskOf, succeeded } from './change.ts';
+import { type Change, change, DRY_RUN, succeeded, warningsOf } from './change.ts';
 import type { Plan } from './confirmations.ts';
 import { list, nodeId, partition, text, topic } from './inputs.ts';
 import { Refusal } from './refusal.ts';
+import type { Session } from './session.ts';
 
 export const clusterChanges: Readonly<Record<ClusterChange, Change>> = {
-  reassign: change({ topic, partition, replicaIds: list(nodeId, 100) }, (move, { admin }) => {
+  reassign: change({ topic, partition, replicaIds: list(nodeId, 100) }, (move, session) => {
     const verb = move.replicaIds.length === 0 ? 'Cancels the move of' : 'Moves';
-    return planMoves(admin, { partitions: [move] }, `${verb} ${partitionName(move)}.`);
+    return planMoves(session, { partitions: [move] }, `${verb} ${partitionName(move)}.`);
   }),
 
   electPreferred: change(
@@ -46,7 +48,7 @@ export const clusterChanges: Readonly<Record<ClusterChange, Change>> = {
 
   setBrokerSetting: change(
     { nodeId: v.optional(nodeId), name: text(1, 256), value: v.optional(text(0, 4096)) },
-    async ({ nodeId, name, value }, { admin }) => {
+    async ({ nodeId, name, value }, { admin, asking }) => {
       const wanted = {
         nodeId,
         ...(value === undefined ? { unset: [name] } : { set: { [name]: value } }),
@@ -56,16 +58,16 @@ export const clusterChanges: Readonly<Record<ClusterChange, Change>> = {
       const summary =
         value === undefined ? `Removes the override of ${what}.` : `Sets ${what} to ${value}.`;
       return {
-        summary: summary + riskOf(name),
-        ...(riskOf(name) === '' ? {} : { typed: 'all topics' }),
+        summary,
+        ...warningsOf(await brokerSettingHarms(asking, wanted), 'all topics'),
         apply: () => admin.alterBrokerConfigs(wanted).then(() => `Changed ${what}.`),
       };
     },
   ),
 
-  drainBroker: change({ nodeId }, ({ nodeId }, { admin }) =>
+  drainBroker: change({ nodeId }, ({ nodeId }, session) =>
     planMoves(
-      admin,
+      session,
       { drainedIds: [nodeId] },
       `Moves all replicas of broker ${nodeId} to others. It gets no new ones.`,
     ),
@@ -109,13 +111,14 @@ export const clusterChanges: Readonly<Record<ClusterChange, Change>> = {
 };
 
 export async function planMoves(
-  admin: Admin,
+  { admin, asking }: Session,
   request: ReassignmentRequest,
   summary: string,
 ): Promise<Plan> {
   const moves = succeeded(await admin.reassignPartitions(request, DRY_RUN));
   return {
     summary,
+    ...warningsOf(await moveHarms(asking, moves), 'move'),
     table: [
       ['Partition', 'Planned replicas'],
       ...moves.map((move) => [partitionName(move), move.replicaIds.join(', ')]),

@@ -3,13 +3,15 @@ import type { OffsetSpec } from '../client/admin/admin-calls.ts';
 import type { Client } from '../client/client.ts';
 import type { ClientEnv } from '../client/client-env.ts';
 import type { Consumer } from '../client/consumer/consumer.ts';
+import type { ConsumerRecord } from '../client/consumer/record-decoder.ts';
 import { VarveError } from '../client/errors.ts';
+import { recordFields } from '../codec/record-text.ts';
 import { nextTurn } from '../env/abortable.ts';
 import type { Clock } from '../env/ports.ts';
 import { forEachLimited } from '../env/serial-lane.ts';
 import { partitionName } from '../model/ids.ts';
 import type { PartitionDescription } from '../rpc/generated/varve/v1/admin.ts';
-import type { Input, Message, MessagePage, MessageQuery } from './api.ts';
+import type { Input, Message, MessagePage, MessageQuery, Place } from './api.ts';
 import { partitionsOf } from './inputs.ts';
 import { PartitionScan, type ScanParts } from './partition-scan.ts';
 import { matcherOf, messageOf, WHOLE } from './record-view.ts';
@@ -25,6 +27,8 @@ const FIRST_READS_MS = 10_000;
 const BUDGET_MS = 2_000;
 const READS_AT_A_TIME = 16;
 const WARNINGS_MAX = 5;
+/** An answer of an export ends when it has this many characters. */
+const EXPORT_LENGTH = 4 * 1024 * 1024;
 
 export interface Reading {
   readonly client: Client;
@@ -38,7 +42,8 @@ export async function readMessages(query: MessageQuery, reading: Reading): Promi
   const { clock, timers } = reading.env;
   const warnings = new Set<string>();
   const ranges = await findRanges(query, reading.client.admin(), warnings);
-  const window = (query.key ?? query.text) === undefined ? 2 * PAGE_SIZE : SEARCH_WINDOW;
+  const window =
+    (query.key ?? query.text ?? query.field) === undefined ? 2 * PAGE_SIZE : SEARCH_WINDOW;
   const parts: ScanParts = {
     isBackward: query.order === 'newest',
     limit: PAGE_SIZE,
@@ -95,14 +100,43 @@ async function finderOf(
 
 /** One message with its headers. */
 export async function readMessage(place: Input<'message'>, reading: Reading): Promise<Message> {
+  const record = await recordAt(place, reading);
+  if (record !== undefined) return messageOf(record, WHOLE);
+  throw new Refusal(404, `${partitionName(place)} has no message at offset ${place.offset}`);
+}
+
+/** Whole messages, which `varve produce --format json` can store again. */
+export async function exportMessages(
+  topic: string,
+  places: readonly Place[],
+  reading: Reading,
+): Promise<(string | null)[]> {
+  const { clock } = reading.env;
+  const deadlineMs = clock.monotonicMs() + BUDGET_MS;
+  const lines: (string | null)[] = [];
+  let length = 0;
+  for (const { partition, offset } of places) {
+    const record = await recordAt({ topic, partition, offset }, reading);
+    const line =
+      record === undefined ? null : JSON.stringify({ partition, ...recordFields(record) });
+    lines.push(line);
+    length += line?.length ?? 0;
+    if (length >= EXPORT_LENGTH || clock.monotonicMs() >= deadlineMs) break;
+  }
+  return lines;
+}
+
+async function recordAt(
+  place: Input<'message'>,
+  reading: Reading,
+): Promise<ConsumerRecord | undefined> {
   const consumer = consumerAt(place, reading);
   try {
     const { value: record } = await consumer[Symbol.asyncIterator]().next();
-    if (record?.offset === place.offset) return messageOf(record, WHOLE);
+    return record?.offset === place.offset ? record : undefined;
   } finally {
     await consumer.close();
   }
-  throw new Refusal(404, `${partitionName(place)} has no message at offset ${place.offset}`);
 }
 
 async function merge(
@@ -175,15 +209,19 @@ async function findRanges(
   }
   const byLeader = [...Map.groupBy(chosen, ({ leaderId }) => leaderId)];
   await Promise.all(
-    byLeader.map((each) => askLeader(each).catch((error) => warn(warnings, error))),
+    byLeader.map((each) =>
+      askLeader(each).catch((error) =>
+        warn(warnings, error, `The partitions that broker ${each[0]} leads`),
+      ),
+    ),
   );
   return ranges.sort((a, b) => a.partition - b.partition);
 }
 
 /** A failure of the cluster costs a page only the partitions that it concerns. */
-function warn(warnings: Set<string>, error: unknown): void {
+function warn(warnings: Set<string>, error: unknown, what = 'Some messages'): void {
   if (!VarveError.is(error) || isDenial(error)) throw error;
-  warnings.add(`Some messages are missing: ${error.message}`);
+  warnings.add(`${what} are missing: ${error.message}`);
 }
 
 const consumerAt = (

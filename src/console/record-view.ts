@@ -2,6 +2,7 @@ import type { ConsumerRecord } from '../client/consumer/record-decoder.ts';
 import { headerText } from '../client/consumer/record-headers.ts';
 import { DeadLetterHeader } from '../records/dead-letter-headers.ts';
 import type { DeadLetter, Message, MessageQuery, Payload } from './api.ts';
+import { fieldMatcher } from './json-field.ts';
 
 /** How much of a record goes to the browser. */
 export interface Extent {
@@ -49,9 +50,10 @@ function deadLetterOf(record: ConsumerRecord): DeadLetter | null {
 const payloadOf = (bytes: Uint8Array | null, max: number): Payload | null =>
   bytes && { base64: bufferOf(bytes).toString('base64', 0, max), size: bytes.length };
 
-/** The search of a query. It compares bytes, so it decodes no record. */
-export function matcherOf({ key, text }: MessageQuery): (record: ConsumerRecord) => boolean {
+/** The search of a query. It compares bytes, and decodes a record only for a field. */
+export function matcherOf({ key, text, field }: MessageQuery): (record: ConsumerRecord) => boolean {
   const [whole, part] = [Buffer.from(key ?? ''), Buffer.from(text ?? '')];
+  const hasField = field === undefined ? undefined : fieldMatcher(field);
   const hasPart = (bytes: Uint8Array | null): boolean =>
     bytes !== null && bufferOf(bytes).includes(part);
   return (record) =>
@@ -59,7 +61,8 @@ export function matcherOf({ key, text }: MessageQuery): (record: ConsumerRecord)
     (text === undefined ||
       hasPart(record.value) ||
       hasPart(record.key) ||
-      record.headers.some((header) => header.key.includes(text) || hasPart(header.value)));
+      record.headers.some((header) => header.key.includes(text) || hasPart(header.value))) &&
+    (hasField === undefined || (record.value !== null && hasField(bufferOf(record.value))));
 }
 
 const bufferOf = (bytes: Uint8Array): Buffer =>

@@ -1,5 +1,7 @@
 import type { Admin } from '../client/admin/admin.ts';
 import type { CallOptions } from '../client/admin/admin-calls.ts';
+import type { ClusterSurvey } from '../client/admin/cluster-survey.ts';
+import type { Asking } from '../client/admin/harm-survey.ts';
 import { surveyTransactions, type TransactionSurvey } from '../client/admin/transaction-survey.ts';
 import type { Client } from '../client/client.ts';
 import type { ClientEnv } from '../client/client-env.ts';
@@ -43,6 +45,7 @@ export class Session {
   readonly #env: ClientEnv;
   readonly #logger: Logger;
   #known: Knowledge;
+  #survey: Promise<ClusterSurvey> | undefined;
 
   constructor({ client, polling }: Clients, rights: string, env: ClientEnv, logger: Logger) {
     this.client = client;
@@ -87,6 +90,19 @@ export class Session {
     return this.isRepeat(...question) ? this.polling : this.admin;
   }
 
+  /** The calls of one page share a survey that is under way. */
+  surveyCluster(): Promise<ClusterSurvey> {
+    this.#survey ??= this.polling.surveyCluster().finally(() => {
+      this.#survey = undefined;
+    });
+    return this.#survey;
+  }
+
+  /** The console asks for the facts of a warning by itself, so a denial stays out of the audit log. */
+  get asking(): Asking {
+    return { admin: this.polling, nowMs: this.#env.clock.wallMs() };
+  }
+
   surveyTransactions(admin: Admin, options: CallOptions = {}): Promise<TransactionSurvey> {
     return surveyTransactions(admin, this.#env.clock.wallMs(), options);
   }
@@ -103,6 +119,7 @@ export class Session {
     const ending = new AbortController();
     const first = Promise.all([
       this.#repeat(() => monitor.sampleTopics(), ending.signal),
+      this.#repeat(() => monitor.sampleBrokers(), ending.signal),
       this.#repeat(() => monitor.sampleGroups(), ending.signal),
       this.#repeat(() => monitor.sampleQueues(), ending.signal),
     ]);

@@ -1,7 +1,8 @@
 import * as v from 'valibot';
+import { topicSettingHarms } from '../client/admin/harm-survey.ts';
 import { counted } from '../model/quantities.ts';
 import type { TopicChange } from './api.ts';
-import { type Change, change, DRY_RUN, riskOf, succeeded } from './change.ts';
+import { type Change, change, DRY_RUN, succeeded, warningsOf } from './change.ts';
 import { planMoves } from './cluster-changes.ts';
 import { list, partition, partitionsOf, text, topic, whole } from './inputs.ts';
 import { Refusal } from './refusal.ts';
@@ -66,9 +67,9 @@ export const topicChanges: Readonly<Record<TopicChange, Change>> = {
     },
   ),
 
-  setReplicationFactor: change({ topic, replicationFactor }, (wanted, { admin }) =>
+  setReplicationFactor: change({ topic, replicationFactor }, (wanted, session) =>
     planMoves(
-      admin,
+      session,
       { topics: [wanted] },
       `Gives each partition of ${wanted.topic} ${counted(wanted.replicationFactor, 'replica')}.`,
     ),
@@ -76,7 +77,7 @@ export const topicChanges: Readonly<Record<TopicChange, Change>> = {
 
   setTopicSetting: change(
     { topic, name: text(1, 256), value: v.optional(text(0, 4096)) },
-    async ({ topic, name, value }, { admin }) => {
+    async ({ topic, name, value }, { admin, asking }) => {
       const wanted = [
         { name: topic, ...(value === undefined ? { unset: [name] } : { set: { [name]: value } }) },
       ];
@@ -84,7 +85,8 @@ export const topicChanges: Readonly<Record<TopicChange, Change>> = {
       const [configs] = succeeded(await admin.describeConfigs([topic]));
       const before = configs!.entries.find((entry) => entry.name === name)?.value ?? '';
       return {
-        summary: `Changes ${name} of ${topic}.${riskOf(name)}`,
+        summary: `Changes ${name} of ${topic}.`,
+        ...warningsOf(await topicSettingHarms(asking, topic, wanted[0]!), topic),
         table: [
           ['Now', 'After'],
           [before, value ?? 'the default'],

@@ -4,7 +4,7 @@ import type { GroupDescription } from '../client/admin/group-admin.ts';
 import { VarveError } from '../client/errors.ts';
 import { partitionName } from '../model/ids.ts';
 import type { PartitionReplicas } from '../rpc/generated/varve/v1/admin.ts';
-import type { Usage } from './api.ts';
+import type { Lag, Usage } from './api.ts';
 import { PAGE_PARTITIONS } from './topic-pages.ts';
 
 /** A broker that hangs must not hold up what the others can tell. */
@@ -51,16 +51,20 @@ export const usageOf = (log: LogExtent | undefined, rate: number | null): Usage 
   records: log === undefined ? null : log.logEndOffset - log.logStartOffset,
   bytes: log?.sizeBytes ?? null,
   rate,
+  missing: log === undefined ? 1 : 0,
 });
 
 export const totalOf = (parts: readonly Usage[]): Usage => ({
   records: sumOf(parts.map(({ records }) => records)),
   bytes: sumOf(parts.map(({ bytes }) => bytes)),
   rate: sumOf(parts.map(({ rate }) => rate)),
+  missing: parts.reduce((sum, { missing }) => sum + missing, 0),
 });
 
-export const lagOf = ({ partitions }: GroupDescription): number | null =>
-  sumOf(partitions.map(({ lag }) => (lag < 0 ? null : lag)));
+export const lagOf = ({ partitions }: GroupDescription): Lag => ({
+  lag: sumOf(partitions.map(({ lag }) => (lag < 0 ? null : lag))),
+  missing: partitions.filter(({ offset, lag }) => offset >= 0 && lag < 0).length,
+});
 
 /** The sum of the known values; `null` if all are unknown. */
 function sumOf(values: readonly (number | null)[]): number | null {

@@ -1,74 +1,41 @@
+import type { Admin } from '../client/admin/admin.ts';
 import type { TopicDescription } from '../client/admin/admin-calls.ts';
+import { promisesOf } from '../client/admin/harm.ts';
 import { oldestOf } from '../client/admin/transaction-survey.ts';
 import { VarveError } from '../client/errors.ts';
-import { ailments, problemsOf } from '../metadata/partition-health.ts';
 import { partitionName } from '../model/ids.ts';
-import { formatAddress } from '../rpc/address.ts';
-import type { Broker } from '../rpc/generated/varve/v1/admin.ts';
 import type {
-  BrokerRow,
-  ClusterView,
   GroupView,
   Output,
   PartitionState,
   QueueRow,
+  Retention,
   TopicRow,
+  TopicSummary,
   TopicView,
   TransactionsView,
   Usage,
 } from './api.ts';
-import { ALL_TOPICS } from './monitor.ts';
+import { statesOf, worstOf } from './partition-states.ts';
 import type { Session } from './session.ts';
 import { topicPages } from './topic-pages.ts';
 import { BRIEFLY, lagOf, measureLogs, totalOf, usageOf } from './usage.ts';
 
-const TROUBLED_MAX = 200;
 const TRANSACTIONS_MAX = 500;
+const RETENTION_KEYS = ['cleanup.policy', 'retention.ms', 'retention.bytes'];
 
-export async function clusterView({
-  polling: admin,
-  monitor,
-  sampled,
-}: Session): Promise<ClusterView> {
-  const [cluster] = await Promise.all([admin.describeCluster(), sampled]);
-  const partitions: PartitionState[] = [];
-  const totals: Usage[] = [];
-  let topicCount = 0;
-  for await (const topics of topicPages(admin)) {
-    const states = topics.flatMap(statesOf);
-    partitions.push(...states);
-    totals.push(totalOf(states.map((each) => monitor.usageOf(each))));
-    topicCount += topics.filter(({ internal }) => !internal).length;
-  }
-  const troubled = worstFirst(partitions);
-  const brokers = [
-    ...cluster.brokers.map((broker) => brokerRow(broker, true, partitions)),
-    ...cluster.fencedBrokers.map((broker) => brokerRow(broker, false, partitions)),
-  ];
-  return {
-    clusterId: cluster.clusterId,
-    controllerId: cluster.controllerId,
-    brokers: brokers.sort((a, b) => a.nodeId - b.nodeId),
-    topicCount,
-    partitionCount: partitions.length,
-    troubledCount: troubled.length,
-    troubled: troubled.slice(0, TROUBLED_MAX),
-    rates: monitor.rates.of(ALL_TOPICS),
-    ...totalOf(totals),
-  };
-}
-
-export async function topicsView({
-  polling: admin,
-  monitor,
-  sampled,
-}: Session): Promise<TopicRow[]> {
-  await sampled;
+export async function topicsView(session: Session): Promise<TopicRow[]> {
+  const { polling: admin, monitor, sampled } = session;
+  const [survey] = await Promise.all([session.surveyCluster(), sampled]);
   const rows: TopicRow[] = [];
   for await (const topics of topicPages(admin)) {
-    for (const topic of topics) {
-      const partitions = statesOf(topic).map((each) => ({ ...each, ...monitor.usageOf(each) }));
-      rows.push(topicRow(topic, partitions));
+    const retentions = await retentionsOf(admin, topics);
+    for (const [at, topic] of topics.entries()) {
+      const partitions = statesOf(survey, topic).map((each) => ({
+        ...each,
+        ...monitor.usageOf(each),
+      }));
+      rows.push({ ...summaryOf(topic, partitions), retention: retentions[at] ?? null });
     }
   }
   return rows;
@@ -77,9 +44,11 @@ export async function topicsView({
 export async function topicView(session: Session, name: string): Promise<TopicView> {
   const { monitor } = session;
   const admin = session.adminFor('topic', name);
+  const survey = await session.surveyCluster();
   const topic = await admin.describeTopic(name);
-  const logs = await measureLogs(admin, [topic]);
-  const partitions = statesOf(topic).map((state) => {
+  const states = statesOf(survey, topic);
+  const logs = await measureLogs(admin, [{ ...topic, partitions: states }]);
+  const partitions = states.map((state) => {
     const log = logs.get(partitionName(state));
     return {
       ...state,
@@ -88,7 +57,7 @@ export async function topicView(session: Session, name: string): Promise<TopicVi
       endOffset: log?.logEndOffset ?? null,
     };
   });
-  return { ...topicRow(topic, partitions), partitions, rates: monitor.rates.of(name) };
+  return { ...summaryOf(topic, partitions), partitions, rates: monitor.rates.of(name) };
 }
 
 export async function groupsView({
@@ -104,7 +73,7 @@ export async function groupsView({
         ...listing,
         memberCount: group?.members.length ?? null,
         topics: [...new Set(group?.partitions.map(({ topic }) => topic))],
-        lag: group === undefined ? null : lagOf(group),
+        ...(group === undefined ? { lag: null, missing: 0 } : lagOf(group)),
       };
     }),
     warnings: errors.map(({ message }) => `Some groups are missing: ${message}`),
@@ -113,7 +82,7 @@ export async function groupsView({
 
 export async function groupView(session: Session, groupId: string): Promise<GroupView> {
   const group = await session.adminFor('group', groupId).describeGroup(groupId);
-  return { ...group, lag: lagOf(group), lags: session.monitor.lags.of(groupId) };
+  return { ...group, ...lagOf(group), lags: session.monitor.lags.of(groupId) };
 }
 
 export async function queuesView({
@@ -148,42 +117,34 @@ export async function transactionsView(session: Session): Promise<TransactionsVi
   }
 }
 
-const statesOf = ({ name, partitions }: TopicDescription): PartitionState[] =>
-  partitions.map((each) => ({ ...each, topic: name, problem: problemsOf(each)[0] ?? null }));
-
-/** The partitions that have a problem. */
-const worstFirst = (partitions: readonly PartitionState[]): PartitionState[] =>
-  ailments.flatMap((ailment) => partitions.filter(({ problem }) => problem === ailment));
-
-function brokerRow(
-  broker: Broker,
-  isInService: boolean,
-  partitions: readonly PartitionState[],
-): BrokerRow {
-  const { nodeId, rack } = broker;
-  const held = partitions.filter(({ replicaIds }) => replicaIds.includes(nodeId));
-  return {
-    nodeId,
-    address: formatAddress(broker),
-    rack,
-    isInService,
-    leaders: held.filter(({ leaderId }) => leaderId === nodeId).length,
-    replicas: held.length,
-    outOfSync: held.filter(({ isrIds }) => !isrIds.includes(nodeId)).length,
-  };
+async function retentionsOf(
+  admin: Admin,
+  topics: readonly TopicDescription[],
+): Promise<(Retention | null)[]> {
+  const described = await admin.describeConfigs(
+    topics.map(({ name }) => name),
+    { keys: RETENTION_KEYS },
+  );
+  const limit = (value: number): number | null => (Number.isFinite(value) ? value : null);
+  return described.map(({ error, entries }) => {
+    if (error !== undefined) return null;
+    const { keptMs, keptBytes, isCompacted } = promisesOf(
+      new Map(entries.map(({ name, value }) => [name, value])),
+    );
+    return { ms: limit(keptMs), bytes: limit(keptBytes), isCompacted };
+  });
 }
 
-function topicRow(
+const summaryOf = (
   { name, internal }: TopicDescription,
   partitions: readonly (PartitionState & Usage)[],
-): TopicRow {
-  const { replicaIds, removingIds } = partitions[0]!;
-  return {
-    name,
-    isInternal: internal,
-    partitionCount: partitions.length,
-    replicationFactor: replicaIds.length - removingIds.length,
-    problem: worstFirst(partitions)[0]?.problem ?? null,
-    ...totalOf(partitions),
-  };
-}
+): TopicSummary => ({
+  name,
+  isInternal: internal,
+  partitionCount: partitions.length,
+  replicationFactor: Math.min(
+    ...partitions.map(({ replicaIds, removingIds }) => replicaIds.length - removingIds.length),
+  ),
+  problem: worstOf(partitions),
+  ...totalOf(partitions),
+});

@@ -117,7 +117,7 @@ export class WebConsole {
   ): Promise<unknown> {
     const { id, login } = this.#gate.visitorOf(visit);
     if (!Object.hasOwn(calls, name)) throw new Refusal(404, 'the console has no such call');
-    const slots = name === 'messages' || name === 'message' ? this.#reads : this.#calls;
+    const slots = /messages?$/i.test(name) ? this.#reads : this.#calls;
     const free = slots.take(id === '' ? undefined : login.principal);
     const late = new AbortController();
     const timer = this.#parts.env.timers.after(CALL_MS, () => {

@@ -20,6 +20,9 @@ const acl = {
 /** The input, and the status for a user without rights. */
 const CALLS: Record<keyof UserApi, readonly [input: object, status: number]> = {
   cluster: [{}, 200],
+  contact: [{}, 200],
+  events: [{}, 403],
+  broker: [{ nodeId: 1 }, 200],
   quorum: [{}, 403],
   brokerSettings: [{ nodeId: 1 }, 403],
   topics: [{}, 200],
@@ -27,6 +30,7 @@ const CALLS: Record<keyof UserApi, readonly [input: object, status: number]> = {
   topicSettings: [{ topic }, 403],
   messages: [{ topic, order: 'newest' }, 403],
   message: [{ ...place, offset: 0 }, 403],
+  exportMessages: [{ topic, places: [{ partition: 0, offset: 0 }] }, 403],
   groups: [{}, 200],
   group: [{ group }, 403],
   queues: [{}, 200],

@@ -1,3 +1,4 @@
+import { recordFields } from '../../codec/record-text.ts';
 import { withoutMark } from '../byte-order-mark.ts';
 import { ChunkedOutput } from '../chunked-output.ts';
 import type { CommandContext } from '../command-context.ts';
@@ -6,7 +7,6 @@ import { CommandError, ExitCode } from '../exit-code.ts';
 import { readChunks } from '../input.ts';
 import { type KeyWriteOptions, wholeInput, withKeyedTopic, writeKey } from '../keyed-topics.ts';
 import { LineReader } from '../line-reader.ts';
-import { recordFields } from '../record-text.ts';
 
 export interface EventsReadOptions extends ConnectionOptions {
   readonly after?: number;

@@ -1,5 +1,6 @@
 import { compressionName, isCompression } from '../../codec/compression.ts';
 import { CorruptError } from '../../codec/reader.ts';
+import { recordFields } from '../../codec/record-text.ts';
 import { type InspectedBatch, readBatches } from '../../log/recovery/inspect.ts';
 import type { BatchView } from '../../records/batch-view.ts';
 import { readMarker } from '../../records/control-batch.ts';
@@ -8,7 +9,6 @@ import { ChunkedOutput } from '../chunked-output.ts';
 import type { CommandContext } from '../command-context.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { findPartitionFolders } from '../partition-folders.ts';
-import { recordFields } from '../record-text.ts';
 
 export interface LogDumpOptions {
   readonly records?: boolean;

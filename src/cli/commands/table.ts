@@ -1,10 +1,10 @@
 import type { Version } from '../../client/main.ts';
+import { textField } from '../../codec/record-text.ts';
 import type { CommandContext } from '../command-context.ts';
 import type { ConnectionOptions } from '../connection.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { readChunks } from '../input.ts';
 import { type KeyWriteOptions, wholeInput, withKeyedTopic, writeKey } from '../keyed-topics.ts';
-import { textField } from '../record-text.ts';
 
 export interface TableReadOptions extends ConnectionOptions {
   readonly json?: boolean;

@@ -4,7 +4,7 @@ import type { Output, Preview } from '../api.ts';
 import { call, refreshViews } from './data.tsx';
 import { count } from './format.ts';
 import type { Action } from './forms.tsx';
-import { Dialog, Notice, valuesOf } from './parts.tsx';
+import { Dialog, Notice, valuesOf, Warnings } from './parts.tsx';
 import type { Params } from './route.ts';
 import { type Column, Table } from './table.tsx';
 
@@ -173,7 +173,12 @@ export function ChangeDialog({ action, onClose, tell }: ChangeProps): VNode {
   );
 }
 
-function Effects({ summary, table: [head = [], ...rows] = [], typed }: Preview): VNode {
+function Effects({
+  summary,
+  warnings = [],
+  table: [head = [], ...rows] = [],
+  typed,
+}: Preview): VNode {
   const columns = head.map(
     (name, at): Column<typeof head> => ({
       name: `${name}`,
@@ -183,6 +188,7 @@ function Effects({ summary, table: [head = [], ...rows] = [], typed }: Preview):
   return (
     <>
       <p>{summary}</p>
+      <Warnings of={warnings} />
       {rows.length > 0 && (
         <div class="card">
           <Table rows={rows} columns={columns} id={(row) => row.join()} pageSize={8} />

@@ -2,7 +2,7 @@ import type { VNode } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import uPlot from 'uplot';
 import type { Series } from '../api.ts';
-import { compact, time } from './format.ts';
+import { compact, time, zone } from './format.ts';
 import { Card } from './parts.tsx';
 
 const HEIGHT = 170;
@@ -45,10 +45,12 @@ export function Chart({
   title,
   series,
   format,
+  empty = 'Collecting the first samples…',
 }: {
   title: string;
   series: Series;
   format(value: number | null): string;
+  empty?: string | undefined;
 }): VNode {
   const box = useRef<HTMLDivElement>(null);
   const plot = useRef<uPlot>(null);
@@ -78,12 +80,13 @@ export function Chart({
     pointed === null
       ? peak
       : `${format(values[pointed] ?? null)} at ${clockTime(times[pointed] ?? -1)}`;
+  const zoned = `${note} · ${zone(times[pointed ?? times.length - 1] ?? 0)}`;
   return (
-    <Card title={title} note={hasLine && note}>
+    <Card title={title} note={hasLine && zoned}>
       {hasLine ? (
         <div ref={box} class="chart" role="img" aria-label={`${title}. ${peak}`} />
       ) : (
-        <p class="chart empty">Collecting the first samples…</p>
+        <p class="chart empty">{empty}</p>
       )}
     </Card>
   );

@@ -1,15 +1,17 @@
 import type { VNode } from 'preact';
-import type { ConfigEntry, QuorumDescription, QuorumMember } from '../../client/admin/admin.ts';
+import type { QuorumDescription, QuorumMember } from '../../client/admin/admin.ts';
+import { counted } from '../../model/quantities.ts';
 import type { BrokerRow, ClusterView, PartitionState } from '../api.ts';
 import { ActionMenu, menuColumn } from './actions.tsx';
+import { BrokerBadge, brokerActions, isUp } from './broker.tsx';
 import { Chart } from './chart.tsx';
-import { partitionColumns, partitionMenu } from './columns.tsx';
+import { partitionColumns, partitionMenu, topicColumn, usageStats } from './columns.tsx';
 import { Show, useCall } from './data.tsx';
-import { age, count, rate, size, UNKNOWN } from './format.ts';
-import { direct, editBrokerSetting } from './forms.tsx';
-import { Badge, Card, Health, Notice, Stats, Title, TopicLink } from './parts.tsx';
+import { Events } from './events.tsx';
+import { age, count, rate, UNKNOWN } from './format.ts';
+import { direct } from './forms.tsx';
+import { Badge, Card, Health, Missing, Notice, Stats, Title } from './parts.tsx';
 import { href } from './route.ts';
-import { SettingList } from './settings.tsx';
 import { type Column, numbers, Table, wide } from './table.tsx';
 
 const clusterActions = [
@@ -43,14 +45,24 @@ export function ClusterPage(): VNode {
                 {age(oldest.ageMs)}. <a href={href('transactions')}>Show transactions</a>
               </Notice>
             )}
+            {cluster.blockedCount > 0 && (
+              <Notice tone="bad">
+                Writes with acks=all wait in {count(cluster.blockedCount)} of{' '}
+                {counted(cluster.partitionCount, 'partition')}.
+              </Notice>
+            )}
+            {cluster.fewCopies !== '' && (
+              <Notice tone="warn">
+                A single copy, or fewer than the rest of the topic: {cluster.fewCopies}.
+              </Notice>
+            )}
+            <Missing count={cluster.missing} />
             <Stats
               of={{
-                Brokers: `${cluster.brokers.filter((each) => each.isInService).length} of ${cluster.brokers.length}`,
+                Brokers: `${cluster.brokers.filter(isUp).length} of ${cluster.brokers.length}`,
                 Topics: count(cluster.topicCount),
                 Partitions: count(cluster.partitionCount),
-                Messages: count(cluster.records),
-                Size: size(cluster.bytes),
-                Rate: rate(cluster.rate),
+                ...usageStats(cluster),
                 ...(oldest && { 'Oldest transaction': age(oldest.ageMs) }),
               }}
             />
@@ -61,7 +73,7 @@ export function ClusterPage(): VNode {
             {cluster.troubledCount > 0 && (
               <Card
                 title="Partitions with problems"
-                note={`${count(cluster.troubledCount)} in all, the worst first`}
+                note={`${count(cluster.troubledCount)} in all, internal topics last`}
               >
                 <Table
                   rows={cluster.troubled}
@@ -71,6 +83,7 @@ export function ClusterPage(): VNode {
                 />
               </Card>
             )}
+            <Events isStale={cluster.controllerId < 0} />
             {quorum.isDenied ? (
               <Card title="Quorum">
                 <p class="empty">{quorum.error}</p>
@@ -87,13 +100,12 @@ export function ClusterPage(): VNode {
 
 function Verdict({
   controllerId,
-  troubled,
+  problem,
   brokers,
   isHeldBack,
 }: ClusterView & { isHeldBack: boolean }): VNode {
   if (controllerId < 0) return <Badge tone="bad">No controller</Badge>;
-  const problem = troubled[0]?.problem ?? null;
-  const isShort = problem === null && brokers.some((each) => !each.isInService);
+  const isShort = problem === null && !brokers.every(isUp);
   if (problem === null && !isShort && isHeldBack)
     return <Badge tone="warn">Transaction overdue</Badge>;
   return isShort ? <Badge tone="warn">Broker down</Badge> : <Health problem={problem} />;
@@ -107,31 +119,18 @@ const brokerColumns: readonly Column<BrokerRow>[] = [
   },
   {
     name: 'Status',
-    cell: (row) =>
-      row.isInService ? <Badge tone="good">Up</Badge> : <Badge tone="bad">Down</Badge>,
+    cell: (row) => <BrokerBadge {...row} />,
   },
   wide({ name: 'Address', cell: (row) => <code>{row.address}</code> }),
   wide({ name: 'Rack', value: (row) => row.rack || UNKNOWN }),
   numbers('Leaders', (row) => row.leaders),
   wide(numbers('Replicas', (row) => row.replicas)),
   numbers('Out of sync', (row) => row.outOfSync),
-  menuColumn(
-    (row) => `broker ${row.nodeId}`,
-    ({ nodeId, isInService }) => [
-      direct('Drain broker', 'drainBroker', { nodeId }),
-      !isInService && direct('Replace lost disk', 'replaceBroker', { nodeId }),
-      !isInService && direct('Remove broker', 'removeBroker', { nodeId }),
-    ],
-  ),
+  menuColumn((row) => `broker ${row.nodeId}`, brokerActions),
 ];
 
 const troubledColumns: readonly Column<PartitionState>[] = [
-  {
-    name: 'Topic',
-    kind: 'name',
-    value: (row) => row.topic,
-    cell: (row) => <TopicLink name={row.topic} tab="partitions" />,
-  },
+  topicColumn,
   ...partitionColumns,
   partitionMenu,
 ];
@@ -167,24 +166,5 @@ function Quorum({ leaderId, leaderEpoch, commitIndex, members }: QuorumDescripti
     >
       <Table rows={members} columns={columns} id={(row) => row.nodeId} />
     </Card>
-  );
-}
-
-export function BrokerPage({ name }: { name: string }): VNode {
-  const nodeId = Number(name);
-  const loaded = useCall('brokerSettings', { nodeId });
-  const menu = menuColumn<ConfigEntry>(
-    (row) => row.name,
-    ({ name, value, source }) => [
-      editBrokerSetting(nodeId, { name, value, source }),
-      source === 'node' && direct('Remove override', 'setBrokerSetting', { nodeId, name }),
-      source === 'cluster' && direct('Remove override', 'setBrokerSetting', { name }),
-    ],
-  );
-  return (
-    <>
-      <Title above="Cluster" text={`Broker ${name}`} />
-      <SettingList loaded={loaded} menu={menu} />
-    </>
   );
 }

@@ -1,17 +1,39 @@
 import type { PartitionState, Usage } from '../api.ts';
 import { menuColumn } from './actions.tsx';
-import { rate, size } from './format.ts';
+import { atLeast, count, rate, size } from './format.ts';
 import { partitionActions } from './forms.tsx';
-import { Badge, Health } from './parts.tsx';
+import { Badge, Health, TopicLink } from './parts.tsx';
 import { type Column, numbers, wide } from './table.tsx';
 
 /** Columns that several pages have. */
 
+const total = (
+  name: string,
+  field: 'records' | 'bytes' | 'rate',
+  format: typeof count,
+): Column<Usage> => ({
+  ...numbers(name, (row: Usage) => row[field]),
+  cell: (row) => atLeast(format(row[field]), row),
+});
+
 export const usageColumns: readonly Column<Usage>[] = [
-  numbers('Messages', (row) => row.records),
-  wide(numbers('Size', (row) => row.bytes, size)),
-  wide(numbers('Rate', (row) => row.rate, rate)),
+  total('Messages', 'records', count),
+  wide(total('Size', 'bytes', size)),
+  wide(total('Rate', 'rate', rate)),
 ];
+
+export const usageStats = (usage: Usage): Record<string, string> => ({
+  Messages: atLeast(count(usage.records), usage),
+  Size: atLeast(size(usage.bytes), usage),
+  Rate: atLeast(rate(usage.rate), usage),
+});
+
+export const topicColumn: Column<PartitionState> = {
+  name: 'Topic',
+  kind: 'name',
+  value: (row) => row.topic,
+  cell: (row) => <TopicLink name={row.topic} tab="partitions" />,
+};
 
 export const healthColumn: Column<Pick<PartitionState, 'problem'>> = {
   name: 'Status',

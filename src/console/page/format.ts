@@ -27,6 +27,22 @@ export function size(bytes: number | null): string {
   return `${(bytes / 1024 ** power).toFixed(power === 0 ? 0 : 1)} ${UNITS[power]}`;
 }
 
+export const byteRate = (value: number | null): string =>
+  value === null ? UNKNOWN : `${size(value)}/s`;
+
+/** Marks a total that lacks some partitions. */
+export const atLeast = (text: string, { missing }: { readonly missing: number }): string =>
+  missing > 0 && text !== UNKNOWN ? `≥ ${text}` : text;
+
+export const capital = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
+
+/** Control characters but for tabs and line ends, and all that change the direction of the text after them. */
+const INVISIBLE = /[^\P{Cc}\t\n\r]|\p{Bidi_Control}/gu;
+
+/** Shows such characters as `\u202e`. */
+export const visible = (text: string): string =>
+  text.replace(INVISIBLE, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`);
+
 export const someOf = (names: readonly string[]): string =>
   names.slice(0, NAMED_MAX).join(', ') +
   (names.length > NAMED_MAX ? ` and ${names.length - NAMED_MAX} more` : '');
@@ -47,11 +63,20 @@ export function inUnits(name: string, value: string): string {
   return describeQuantity(Number(value), kind === 'ms' ? timeUnits : byteUnits);
 }
 
-/** In the browser's zone: `2026-01-31 12:00:00.000`. A producer may send any number as a time. */
+/** The browser's zone at a time: `UTC`, `UTC+05:30`. */
+export function zone(ms: number): string {
+  const minutes = -new Date(ms).getTimezoneOffset();
+  if (minutes === 0) return 'UTC';
+  return `UTC${minutes < 0 ? '-' : '+'}${new Date(Math.abs(minutes) * 60_000).toISOString().slice(11, 16)}`;
+}
+
+/** `2026-01-31 12:00:00.000 UTC+01:00`. A producer may send any number as a time. */
 export function time(ms: number): string {
   if (ms < 0) return UNKNOWN;
   const local = new Date(ms - new Date(ms).getTimezoneOffset() * 60_000);
   return Number.isNaN(local.getTime())
     ? `${ms} ms`
-    : local.toISOString().replace('T', ' ').slice(0, -1);
+    : `${local.toISOString().replace('T', ' ').slice(0, -1)} ${zone(ms)}`;
 }
+
+export const timeInSeconds = (ms: number): string => time(ms).replace(/\.\d+/, '');

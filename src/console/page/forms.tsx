@@ -102,7 +102,12 @@ export const PositionField = ({
       <Field label="Offset" name="offset" type="number" initial={initial['offset']} />
     )}
     {kind === 'time' && (
-      <Field label="Local time" name="time" type="datetime-local" initial={initial['time']} />
+      <Field
+        label={`Time in ${Intl.DateTimeFormat().resolvedOptions().timeZone}`}
+        name="time"
+        type="datetime-local"
+        initial={initial['time']}
+      />
     )}
   </>
 );

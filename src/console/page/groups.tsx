@@ -4,9 +4,9 @@ import type { GroupRow, GroupView } from '../api.ts';
 import { ActionButton, ActionMenu } from './actions.tsx';
 import { Chart } from './chart.tsx';
 import { Show, useCall } from './data.tsx';
-import { count, someOf, time, UNKNOWN } from './format.ts';
+import { atLeast, count, someOf, timeInSeconds, UNKNOWN } from './format.ts';
 import { groupActions, resetOffsets } from './forms.tsx';
-import { Badge, Card, OffsetLink, Stats, Title, TopicLink, Warnings } from './parts.tsx';
+import { Badge, Card, Missing, OffsetLink, Stats, Title, TopicLink, Warnings } from './parts.tsx';
 import { href } from './route.ts';
 import { type Column, FilteredTable, numbers, Table, wide } from './table.tsx';
 
@@ -26,7 +26,7 @@ const groupColumns: readonly Column<GroupRow>[] = [
   wide({ name: 'Topics', kind: 'name', value: (row) => someOf(row.topics) }),
   wide({ name: 'Coordinator', value: (row) => `Broker ${row.coordinatorId}` }),
   wide(numbers('Members', (row) => row.memberCount)),
-  numbers('Total lag', (row) => row.lag),
+  { ...numbers('Total lag', (row) => row.lag), cell: (row) => atLeast(count(row.lag), row) },
 ];
 
 /** All groups, or those that read a topic. */
@@ -88,7 +88,7 @@ const offsetColumns: readonly Column<GroupPartition>[] = [
     value: (row) => row.memberId,
     cell: (row) => <code>{row.memberId || UNKNOWN}</code>,
   }),
-  wide({ name: 'Last commit', value: (row) => time(row.committedMs).slice(0, 19) }),
+  wide({ name: 'Last commit', value: (row) => timeInSeconds(row.committedMs) }),
   { ...numbers('Offset', (row) => row.offset), cell: (row) => <OffsetLink {...row} /> },
   wide(numbers('End', (row) => row.endOffset)),
   numbers('Lag', (row) => row.lag),
@@ -108,11 +108,12 @@ export function GroupPage({ name }: { name: string }): VNode {
   );
 }
 
-const Group = ({ lag, lags, members, partitions, type }: GroupView): VNode => (
+const Group = ({ lag, missing, lags, members, partitions, type }: GroupView): VNode => (
   <>
+    <Missing count={missing} of="The lag lacks" />
     <Stats
       of={{
-        Lag: count(lag),
+        Lag: atLeast(count(lag), { missing }),
         Members: count(members.length),
         Partitions: count(partitions.length),
         Protocol: type,

@@ -1,16 +1,18 @@
-import { render, type VNode } from 'preact';
+import { options, render, type VNode } from 'preact';
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { InsideView, VisitorView } from '../api.ts';
 import { AccessPage } from './access.tsx';
 import { BeginAction, ChangeDialog } from './actions.tsx';
-import { BrokerPage, ClusterPage } from './cluster.tsx';
+import { BrokerPage } from './broker.tsx';
+import { ClusterPage } from './cluster.tsx';
 import { Show, useCall } from './data.tsx';
+import { capital, visible } from './format.ts';
 import type { Action } from './forms.tsx';
 import { GroupPage, GroupsPage } from './groups.tsx';
 import { JumpDialog, SECTIONS } from './jump.tsx';
 import { handleKey } from './keys.ts';
 import { Account, finishOidc, LoginPage } from './login.tsx';
-import { Badge, Title } from './parts.tsx';
+import { Badge, Notice, Title } from './parts.tsx';
 import { QueuePage, QueuesPage } from './queues.tsx';
 import { href, type Params, useRoute } from './route.ts';
 import { TopicPage, TopicsPage } from './topics.tsx';
@@ -120,6 +122,7 @@ function Frame({
         />
       </header>
       <main ref={main} tabIndex={-1}>
+        <Contact />
         {/* A page begins anew when rights change, so that it drops the messages that it holds. */}
         <Page key={`${node.rights} ${name}`} name={name} params={params} mode={node.mode} />
       </main>
@@ -131,6 +134,38 @@ function Frame({
     </BeginAction.Provider>
   );
 }
+
+/** Stands above every page, as each would otherwise pass stale metadata off as true. */
+function Contact(): VNode | false {
+  const { data: { isStale = false, silence = '' } = {}, error } = useCall('contact', {});
+  if (error !== undefined) return false;
+  if (!isStale)
+    return (
+      silence !== '' && (
+        <Notice tone="warn">{capital(silence)}, but the controller knows of no failure.</Notice>
+      )
+    );
+  return (
+    <Notice tone="bad">
+      <b>No controller answers.</b> Topics, settings and leaders cannot change until a majority of
+      the voters runs.
+      <small>
+        This node shows the last metadata that it knows.
+        {silence !== '' && ` ${capital(silence)}, which counts as down here.`}
+      </small>
+    </Notice>
+  );
+}
+
+const shown = (child: unknown): unknown => {
+  if (typeof child === 'string') return visible(child);
+  return Array.isArray(child) ? child.map(shown) : child;
+};
+
+// Keys, names and errors come from users. This one place sees every text of the page.
+options.vnode = ({ props }) => {
+  if (props.children !== undefined) Object.assign(props, { children: shown(props.children) });
+};
 
 const { style } = document.documentElement;
 

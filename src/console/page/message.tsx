@@ -2,6 +2,7 @@ import type { VNode } from 'preact';
 import { useLayoutEffect, useMemo, useState } from 'preact/hooks';
 import type { Message, Payload } from '../api.ts';
 import { call, type Loaded, Show } from './data.tsx';
+import { CopyButton, save } from './export.tsx';
 import { count, size, time } from './format.ts';
 import { Card, Dialog, Stats } from './parts.tsx';
 import { bytesOf, hexDump, hexOf, jsonTokens, textOf } from './payload.ts';
@@ -123,8 +124,9 @@ function Content({
           </button>
         ))}
       </div>
+      {isWhole && <CopyButton text={textOf(payload) ?? hexOf(bytes)} />}
       {isWhole && (
-        <button type="button" class="quiet" onClick={() => save(bytes, file)}>
+        <button type="button" class="quiet" onClick={() => save([bytes], file)}>
           Save
         </button>
       )}
@@ -153,10 +155,4 @@ function Json({ tokens }: { tokens: readonly string[] }): VNode {
       ))}
     </pre>
   );
-}
-
-function save(bytes: Uint8Array<ArrayBuffer>, name: string): void {
-  const href = URL.createObjectURL(new Blob([bytes], { type: 'application/octet-stream' }));
-  Object.assign(document.createElement('a'), { href, download: name }).click();
-  URL.revokeObjectURL(href);
 }

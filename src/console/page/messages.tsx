@@ -2,6 +2,7 @@ import type { VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { Message, MessagePage, MessageQuery, Offsets, TopicView } from '../api.ts';
 import { call, type Loaded, onChange, repeat, Show } from './data.tsx';
+import { ExportButton } from './export.tsx';
 import { count, size, time } from './format.ts';
 import { Choice, Field, numberOf, PositionField, positionOf } from './forms.tsx';
 import { Excerpt, MessageDialog } from './message.tsx';
@@ -27,7 +28,7 @@ export function Messages({ topic, params }: { topic: TopicView; params: Params }
   const [opened, setOpened] = useState<Message>();
   const again = (): void => setRound((before) => before + 1);
   useLayoutEffect(() => onChange(again), []);
-  const { start, partition, key, text } = params;
+  const { start, partition, key, text, field } = params;
   const query: MessageQuery = {
     topic: topic.name,
     partition: numberOf(partition),
@@ -35,6 +36,7 @@ export function Messages({ topic, params }: { topic: TopicView; params: Params }
     from: positionOf(params),
     key,
     text,
+    field,
   };
   const search = (values: Params): void => {
     const target = href('topic', { name: topic.name, ...values });
@@ -114,6 +116,12 @@ function SearchForm({
       />
       <Field label="Key equals" name="key" initial={params['key']} blank="Any key" />
       <Field label="Contains" name="text" type="search" initial={params['text']} blank="Any text" />
+      <Field
+        label="JSON field"
+        name="field"
+        initial={params['field']}
+        blank="such as customer.id=7"
+      />
       <button type="submit">Search</button>
       {children}
     </form>
@@ -214,7 +222,7 @@ function Results({
     });
   }, [isLive, loaded.data === undefined]);
 
-  const isSearch = query.key !== undefined || query.text !== undefined;
+  const isSearch = (query.key ?? query.text ?? query.field) !== undefined;
   const further = isSearch ? 'Search further' : 'Load more';
   return (
     <Show loaded={loaded}>
@@ -223,8 +231,10 @@ function Results({
           <Warnings of={warnings} />
           <p class="progress" role="status">
             {isSearch ? `Searched ${count(covered)}` : `Showing ${count(messages.length)}`} of{' '}
+            {warnings.length > 0 && 'at least '}
             {count(covered + remaining + skipped)} messages.
             {skipped > 0 && ` The live tail skipped ${count(skipped)} to keep up.`}
+            <ExportButton topic={query.topic} messages={messages} />
           </p>
           <Table
             rows={messages}

@@ -1,7 +1,8 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
+import { counted } from '../../model/quantities.ts';
 import type { Input, PartitionState } from '../api.ts';
-import { count, UNKNOWN } from './format.ts';
+import { capital, count, UNKNOWN, visible } from './format.ts';
 import { href } from './route.ts';
 
 type Tone = 'good' | 'warn' | 'bad' | 'plain';
@@ -26,6 +27,20 @@ export const Warnings = ({ of }: { of: readonly string[] }): VNode => (
     ))}
   </>
 );
+
+/** Says that totals are partial. */
+export const Missing = ({
+  count,
+  of = 'Messages, size and rate lack',
+}: {
+  count: number;
+  of?: string;
+}): VNode | false =>
+  count > 0 && (
+    <Notice tone="warn">
+      {of} {counted(count, 'partition')} for which no leader answers.
+    </Notice>
+  );
 
 const PROBLEMS = {
   offline: ['bad', 'Offline'],
@@ -57,7 +72,7 @@ export function Title({
   children,
 }: With<{ text: string; above?: string; badge?: ComponentChildren }>): VNode {
   useLayoutEffect(() => {
-    document.title = `${text} · Varve`;
+    document.title = `${visible(text)} · Varve`;
   }, [text]);
   return (
     <div class="title">
@@ -72,6 +87,26 @@ export function Title({
     </div>
   );
 }
+
+export const Tabs = ({
+  page,
+  name,
+  tabs,
+  current,
+}: {
+  page: string;
+  name: string;
+  tabs: Readonly<Record<string, string>>;
+  current: string;
+}): VNode => (
+  <nav class="tabs" aria-label={capital(page)}>
+    {Object.entries(tabs).map(([tab, label]) => (
+      <a key={tab} href={href(page, { name, tab })} aria-current={tab === current && 'page'}>
+        {label}
+      </a>
+    ))}
+  </nav>
+);
 
 export const Stats = ({ of }: { of: Readonly<Record<string, string>> }): VNode => (
   <dl class="stats">

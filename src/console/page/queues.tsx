@@ -5,7 +5,7 @@ import type { DeadLetter, Message, QueueRow } from '../api.ts';
 import { deadOf, isHeldUp } from '../obstacles.ts';
 import { ActionButton } from './actions.tsx';
 import { Show, useCall } from './data.tsx';
-import { age, count, duration, someOf, time, UNKNOWN } from './format.ts';
+import { age, count, duration, someOf, timeInSeconds, UNKNOWN } from './format.ts';
 import { redrive } from './forms.tsx';
 import { Excerpt, MessageDialog } from './message.tsx';
 import { Badge, Card, OffsetLink, Stats, Title, TopicLink, Warnings } from './parts.tsx';
@@ -176,7 +176,7 @@ function DeadLetters({ topic }: { topic: string }): VNode {
 }
 
 const letterColumns = (open: (letter: Message) => void): Column<Message>[] => [
-  wide({ name: 'Time', cell: (row) => time(row.timestampMs).slice(0, 19) }),
+  wide({ name: 'Time', cell: (row) => timeInSeconds(row.timestampMs) }),
   {
     name: 'Error',
     kind: 'name',

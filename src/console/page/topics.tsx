@@ -1,18 +1,37 @@
 import type { VNode } from 'preact';
 import type { ConfigEntry } from '../../client/admin/admin.ts';
-import type { PartitionRow, TopicRow, TopicView } from '../api.ts';
+import { sizeText, spanText } from '../../model/quantities.ts';
+import type { PartitionRow, Retention, TopicRow, TopicView } from '../api.ts';
 import { ActionButton, ActionMenu, menuColumn } from './actions.tsx';
 import { Chart } from './chart.tsx';
-import { healthColumn, partitionColumns, partitionMenu, usageColumns } from './columns.tsx';
+import {
+  healthColumn,
+  partitionColumns,
+  partitionMenu,
+  usageColumns,
+  usageStats,
+} from './columns.tsx';
 import { Show, useCall } from './data.tsx';
-import { count, rate, size } from './format.ts';
+import { count, rate, UNKNOWN } from './format.ts';
 import { createTopic, direct, editSetting, produce, topicActions } from './forms.tsx';
 import { GroupList } from './groups.tsx';
 import { Messages } from './messages.tsx';
-import { Badge, Card, Health, Stats, Title, TopicLink } from './parts.tsx';
-import { href, type Params } from './route.ts';
+import { Badge, Card, Health, Missing, Stats, Tabs, Title, TopicLink } from './parts.tsx';
+import type { Params } from './route.ts';
 import { SettingList } from './settings.tsx';
 import { type Column, FilteredTable, numbers, Table, wide } from './table.tsx';
+
+function Kept({ ms, bytes, isCompacted }: Retention): VNode {
+  const limits = [
+    ms !== null && spanText(ms),
+    bytes !== null && `${sizeText(bytes)} a partition`,
+  ].filter(Boolean);
+  return (
+    <>
+      {isCompacted && <Badge>compacted</Badge>} {limits.join(', ') || (!isCompacted && 'for ever')}
+    </>
+  );
+}
 
 const topicColumns: readonly Column<TopicRow>[] = [
   {
@@ -28,6 +47,11 @@ const topicColumns: readonly Column<TopicRow>[] = [
   healthColumn,
   wide(numbers('Partitions', (row) => row.partitionCount)),
   wide(numbers('Replicas', (row) => row.replicationFactor)),
+  wide({
+    name: 'Retention',
+    value: ({ retention }) => retention && (retention.ms ?? Number.MAX_SAFE_INTEGER),
+    cell: ({ retention }) => (retention === null ? UNKNOWN : <Kept {...retention} />),
+  }),
   ...usageColumns,
 ];
 
@@ -40,13 +64,16 @@ export function TopicsPage(): VNode {
       </Title>
       <Show loaded={loaded}>
         {(topics) => (
-          <FilteredTable
-            title="All topics"
-            rows={topics.toSorted((a, b) => Number(a.isInternal) - Number(b.isInternal))}
-            columns={topicColumns}
-            id={(row) => row.name}
-            empty="The cluster has no topics that you may see."
-          />
+          <>
+            <Missing count={topics.reduce((sum, { missing }) => sum + missing, 0)} />
+            <FilteredTable
+              title="All topics"
+              rows={topics.toSorted((a, b) => Number(a.isInternal) - Number(b.isInternal))}
+              columns={topicColumns}
+              id={(row) => row.name}
+              empty="The cluster has no topics that you may see."
+            />
+          </>
         )}
       </Show>
     </>
@@ -68,26 +95,15 @@ export function TopicPage({ name, params }: { name: string; params: Params }): V
       <Show loaded={loaded}>
         {(topic) => (
           <>
+            <Missing count={topic.missing} />
             <Stats
               of={{
-                Messages: count(topic.records),
-                Size: size(topic.bytes),
-                Rate: rate(topic.rate),
+                ...usageStats(topic),
                 Partitions: count(topic.partitionCount),
                 Replicas: count(topic.replicationFactor),
               }}
             />
-            <nav class="tabs" aria-label="Topic">
-              {Object.entries(TABS).map(([id, label]) => (
-                <a
-                  key={id}
-                  href={href('topic', { name, tab: id })}
-                  aria-current={id === tab && 'page'}
-                >
-                  {label}
-                </a>
-              ))}
-            </nav>
+            <Tabs page="topic" name={name} tabs={TABS} current={tab} />
             {tab === '' && <Messages topic={topic} params={params} />}
             {tab === 'partitions' && <Partitions {...topic} />}
             {tab === 'groups' && <GroupList topic={name} />}

@@ -35,6 +35,7 @@ export const PHONE: BrowserContextOptions = {
 export const PAGES: Readonly<Record<string, string>> = {
   cluster: 'cluster',
   broker: 'broker?name=2',
+  'broker-settings': 'broker?name=2&tab=settings',
   topics: 'topics',
   messages: 'topic?name=orders',
   partitions: 'topic?name=orders&tab=partitions',

@@ -34,6 +34,8 @@ await billing.stop();
 await traffic;
 await cluster.node(3).stop();
 await shootAll({ trouble: 'cluster' }, '[aria-label="Actions for broker 3"]');
+await cluster.node(2).kill();
+await shootAll({ 'no-majority': 'cluster', 'no-majority-topics': 'topics' });
 
 await using secured = await startSecured(scene.browser);
 for (const [look, options] of Object.entries(looks)) {

@@ -80,6 +80,9 @@ export const consoleSuite: Suite<Scenes> = {
         await see(card(page, 'Quorum'), /^controller$/);
         await see(row(page, 'Broker 3'), 'zone-3');
         await page.getByRole('link', { name: 'Broker 2' }).click();
+        await see(page.locator('.stats div', { hasText: 'Disk free' }), /\d [KMGT]iB/);
+        await see(row(card(page, 'Partitions'), 'orders'), /\d KiB/);
+        await page.getByRole('link', { name: 'Settings' }).click();
         await see(row(page, 'broker.rack'), 'zone-2');
         await click(page, 'Next');
         await see(page, /^51–\d+ of/);
@@ -90,7 +93,7 @@ export const consoleSuite: Suite<Scenes> = {
     ),
 
     'changes a setting of another broker, and takes that back': on(
-      'broker?name=2',
+      'broker?name=2&tab=settings',
       async (page) => {
         const name = 'leader.replication.throttled.rate';
         await fill(page, 'Filter', name);
@@ -135,14 +138,59 @@ export const consoleSuite: Suite<Scenes> = {
         await page.getByLabel('Show').selectOption('oldest');
         await seeOrders(page, 0, 50, 1);
         await page.getByLabel('Show').selectOption('time');
-        await fill(page, 'Local time', '2024-01-01T01:10');
+        await fill(page, 'Time in Europe/Berlin', '2024-01-01T01:10');
         await fill(page, 'Contains', 'packed');
         await click(page, 'Search');
         await seeOrders(page, 601, 50, 3);
         await page.reload();
         await seeOrders(page, 601, 50, 3);
+        await see(page.locator('td.time'), '2024-01-01 01:10:01.000 UTC+01:00');
       },
       { timezoneId: 'Europe/Berlin' },
+    ),
+
+    'filters by a JSON field, exports what it lists, and copies a value': on(
+      'topic?name=orders',
+      async (page) => {
+        await fill(page, 'JSON field', 'items.0.sku=A-7');
+        await click(page, 'Search');
+        await seeOrders(page, 2_938, 4, -977);
+        const [download] = await Promise.all([
+          page.waitForEvent('download'),
+          click(page, 'Export'),
+        ]);
+        const lines = readFileSync(await download.path(), 'utf8')
+          .trimEnd()
+          .split('\n');
+        const records = lines.map((line) => JSON.parse(line));
+        assert.deepEqual(records.map(({ key }) => key).sort(), [
+          'order-1961',
+          'order-2938',
+          'order-7',
+          'order-984',
+        ]);
+        assert.deepEqual(records[0].headers, [{ key: 'source', value: 'checkout' }]);
+        await row(page, 'order-984').click();
+        await card(page, 'Value').getByRole('button', { name: 'Copy' }).click();
+        await see(page, 'Copied');
+        assert.equal(
+          await page.evaluate('navigator.clipboard.readText()'),
+          records.find(({ key }) => key === 'order-984').value,
+        );
+      },
+      { permissions: ['clipboard-read', 'clipboard-write'] },
+    ),
+
+    'says what a shorter retention deletes, and asks for the name': on(
+      'topic?name=orders&tab=settings',
+      async (page) => {
+        await choose(page, 'retention.ms', 'Change setting');
+        await fill(page, 'retention.ms', '7');
+        await click(page, 'Review');
+        await see(page, 'for 7 milliseconds instead of for ever');
+        await see(page, 'deletes up to 3,000 of 3,000 records');
+        assert.ok(await page.getByRole('button', { name: 'Confirm' }).isDisabled());
+      },
     ),
 
     'a reset shows its effect first, and the lag is charted': on(
@@ -159,7 +207,7 @@ export const consoleSuite: Suite<Scenes> = {
           .waitFor();
         await click(page, 'Reset offsets');
         await page.getByLabel('Continue at').selectOption('time');
-        await fill(page, 'Local time', '2024-01-01T00:10');
+        await fill(page, 'Time in UTC', '2024-01-01T00:10');
         await click(page, 'Review');
         await see(row(page, 'orders-5'), /skips \d+ messages/);
         assert.equal(await lag(), ORDERS);
@@ -238,9 +286,11 @@ export const consoleSuite: Suite<Scenes> = {
           headers: { [markup]: markup },
         });
         await producer.send({ topic: 'odd', value: Uint8Array.of(0, 255, 65) });
+        await producer.send({ topic: 'odd', key: 'a\u202egpj.exe', value: 'turned' });
         await createGroup(client, markup, 'odd');
         await page.getByRole('link', { name: markup }).click();
         await page.getByRole('link', { name: '0', exact: true }).click();
+        await see(row(page, 'turned'), 'a\\u202egpj.exe');
         await row(page, markup).click();
         await see(card(page, 'Value'), '12345678901234567890');
         for (const part of ['Key', 'Value', 'Headers']) await see(card(page, part), markup);
@@ -389,7 +439,8 @@ export const consoleSuite: Suite<Scenes> = {
         await logIn(page, 'ann');
         for (const [place, text] of Object.entries({
           cluster: 'User:ann lacks the right Describe on the cluster',
-          'broker?name=2': 'User:ann lacks the right DescribeConfigs on the cluster',
+          'broker?name=2': /cannot be shown: .*User:ann lacks the right Describe on the cluster/,
+          'broker?name=2&tab=settings': 'User:ann lacks the right DescribeConfigs on the cluster',
           topics: 'shop-orders',
           groups: 'shop-orders',
           'group?name=shop': 'Lag over time',
@@ -458,13 +509,13 @@ export const consoleSuite: Suite<Scenes> = {
         assert.equal(await page.getByText('shop-orders').count(), 0);
       }),
 
-    'shows a dead broker, still reads all messages, and says when its own node is gone': on(
-      'cluster',
-      async (page, { cluster }) => {
+    'shows a dead broker, still reads all messages, and says when the majority and its own node are gone':
+      on('cluster', async (page, { cluster }) => {
         await see(page, '3 of 3');
         await cluster.node(2).kill();
-        await see(row(page, 'Broker 2'), 'Down');
+        await see(row(card(page, 'Brokers'), 'Broker 2'), 'Down');
         await see(card(page, 'Partitions with problems'), '2 down');
+        await see(row(card(page, 'Latest events'), 'Broker 2 was fenced'), 'the process has ended');
         await page.goto(page.url().replace(/#.*/, '#/topic?name=orders&start=oldest'));
         await until('all partitions are read', async () => {
           await page.reload();
@@ -472,9 +523,15 @@ export const consoleSuite: Suite<Scenes> = {
           return (await page.getByRole('alert').count()) === 0;
         });
         await seeOrders(page, 0, 50, 1);
-        assert.equal(await cluster.node(1).stop(), 0);
+        await cluster.node(3).kill();
+        await see(page, 'No controller answers');
+        await goTo(page, 'cluster');
+        await see(row(card(page, 'Brokers'), 'Broker 3'), 'No answer');
+        await see(page, '1 of 3');
+        await see(page, /Writes with acks=all wait in \d+ of/);
+        await see(page, /lack \d+ partitions for which no leader answers/);
+        await cluster.node(1).kill();
         await see(page, 'The node does not answer');
-      },
-    ),
+      }),
   },
 };

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { parseJsonRecord } from '../../../src/cli/json-record.ts';
-import { recordFields } from '../../../src/cli/record-text.ts';
+import { recordFields } from '../../../src/codec/record-text.ts';
 
 const parse = (text: string) => parseJsonRecord(Buffer.from(text));
 

@@ -42,7 +42,9 @@ test('moves a partition, elects its leader, and gives it up only after a typed n
 });
 
 test('sets a broker setting for the cluster, and refuses one that needs a restart', async () => {
-  const { call, make, preview } = await consoleWorld();
+  const { call, make, preview, send, pass } = await consoleWorld();
+  await send(3);
+  await pass(1_000);
   const setting = { name: 'leader.replication.throttled.rate', value: '1000000' };
   await make('setBrokerSetting', setting);
   expect(await call('brokerSettings', { nodeId: 1 })).toContainEqual(

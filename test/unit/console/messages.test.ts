@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { parseJsonRecord } from '../../../src/cli/json-record.ts';
 import type { MessagePage } from '../../../src/console/api.ts';
 import { hostOf } from '../../support/server-cluster.ts';
 import { consoleWorld } from './console-world.ts';
@@ -90,4 +91,24 @@ test('a partition without a leader is named, and the others are read', async () 
   await pass(2_000);
   const page = await call('messages', { topic: 't', order: 'oldest' });
   expect([numbersOf(page), page.warnings]).toEqual([[0, 2], ['Partition 1 has no leader.']]);
+});
+
+test('finds by a JSON field, and exports whole messages as the command line reads them', async () => {
+  const { call, context, cluster } = await consoleWorld();
+  const long = JSON.stringify({ id: 1, text: 'x'.repeat(900_000) });
+  const values = [long, '{"id":2}', Uint8Array.of(0, 255), long, long, long, long, long];
+  const producer = context.session.client.producer();
+  for (const value of values) await cluster.run(producer.send({ topic: 't', partition: 0, value }));
+  const query = { topic: 't', order: 'oldest' } as const;
+  expect((await call('messages', { ...query, field: 'id=2' })).messages).toMatchObject([
+    { offset: 1 },
+  ]);
+  await expect(call('messages', { ...query, field: 'id' })).rejects.toThrow('PATH=VALUE');
+  const places = [99, ...values.keys()].map((offset) => ({ partition: 0, offset }));
+  const [gone, ...lines] = await call('exportMessages', { topic: 't', places });
+  expect(gone).toBe(null);
+  const read = lines.map((line) =>
+    Buffer.from(parseJsonRecord(Buffer.from(line)).value).toString('base64'),
+  );
+  expect(read).toEqual(values.slice(0, -1).map((value) => Buffer.from(value).toString('base64')));
 });

@@ -22,3 +22,15 @@ test('more groups than fit into one sample take turns', async () => {
   await pass(13_000);
   expect((await call('groups', {})).groups.map(({ lag }) => lag)).toEqual(Array(55).fill(4));
 });
+
+test('a lag that lacks partitions says so, and leaves a gap in its chart', async () => {
+  const { call, send, make, pass, cluster } = await consoleWorld([1, 2, 3]);
+  await make('resetOffsets', { group: 'g', topic: 't', to: 'earliest' });
+  await send(30);
+  await make('reassign', { topic: 't', partition: 0, replicaIds: [3] });
+  await pass(6_000);
+  cluster.crash(3);
+  await pass(20_000);
+  const { lag, missing, lags } = await call('group', { group: 'g' });
+  expect({ lag, missing, last: lags[1].at(-1) }).toEqual({ lag: 20, missing: 1, last: null });
+});

@@ -32,3 +32,23 @@ test('sends a tombstone with headers', async () => {
     headers: [{ key: 'a', value: { base64: btoa('b') } }],
   });
 });
+
+test('a preview says what a change deletes or weakens, and a deletion needs the typed name', async () => {
+  const { preview, send, pass } = await consoleWorld([1, 2, 3]);
+  await send(30);
+  await pass(1_000);
+  const retention = (value: string) =>
+    preview('setTopicSetting', { topic: 't', name: 'retention.ms', value });
+  expect(await retention('7')).toMatchObject({
+    typed: 't',
+    warnings: [expect.stringContaining('up to 30 of 30 records')],
+  });
+  expect(await retention('1d')).not.toHaveProperty('typed');
+  expect((await retention('30d')).warnings).toEqual([]);
+  const { warnings, table } = await preview('setReplicationFactor', {
+    topic: 't',
+    replicationFactor: 1,
+  });
+  expect(warnings).toEqual([expect.stringContaining('will have 1 copy instead of 3')]);
+  expect(table[1]).toEqual(['t-0', expect.stringMatching(/^\d$/)]);
+});

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { age, inUnits, size, time } from '../../../../src/console/page/format.ts';
+import { age, inUnits, size, time, visible } from '../../../../src/console/page/format.ts';
 
 test('formats sizes, settings and times that no date can hold', () => {
   expect([0, 1023, 1536, null].map(size)).toEqual(['0 B', '1023 B', '1.5 KiB', '–']);
@@ -12,4 +12,14 @@ test('formats sizes, settings and times that no date can hold', () => {
 test('an age is in the largest unit of which it has two, and is never negative', () => {
   const ages = [-5_000, 119_999, 120_000, 47 * 3_600_000, 49 * 3_600_000].map(age);
   expect(ages).toEqual(['0 s', '119 s', '2 min', '47 h', '2 d']);
+});
+
+test('a time names its zone', () => {
+  const [, local, offset] = /^(.*) UTC(.*)$/.exec(time(1e12));
+  expect(Date.parse(`${local.replace(' ', 'T')}${offset || 'Z'}`)).toBe(1e12);
+});
+
+test('characters that turn text around are shown, and those that only shape it stay', () => {
+  expect(visible('a\u202eb\u2067\u200f\u0007')).toBe('a\\u202eb\\u2067\\u200f\\u0007');
+  expect(visible('שלום\n\t👩\u200d💻')).toBe('שלום\n\t👩\u200d💻');
 });

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { recordFields } from '../../../src/cli/record-text.ts';
+import { recordFields } from '../../../src/codec/record-text.ts';
 
 const record = { offset: 7, timestampMs: 1000, key: null, value: null, headers: [] };
 

@@ -5,6 +5,7 @@ import type { BrokerServices } from './broker-services.ts';
 import type { MemoryBudget } from './memory-budget.ts';
 import type { RefusalLog } from './refusal-log.ts';
 import { type AccessUseCases, accessUseCases } from './use-cases/access.ts';
+import { type BackupUseCases, backupUseCases } from './use-cases/backup.ts';
 import { type ClusterUseCases, clusterUseCases } from './use-cases/cluster.ts';
 import { type ConfigUseCases, configUseCases } from './use-cases/configs.ts';
 import { type GroupUseCases, groupUseCases } from './use-cases/groups.ts';
@@ -31,6 +32,7 @@ export interface UseCases
     TransactionUseCases,
     AccessUseCases,
     IncidentUseCases,
+    BackupUseCases,
     ClusterUseCases {}
 
 /** The one table of all use cases, each with the rights that it needs. */
@@ -46,6 +48,7 @@ export const useCaseTable: UseCaseTable<UseCases> = {
   ...transactionUseCases,
   ...accessUseCases,
   ...incidentUseCases,
+  ...backupUseCases,
   ...clusterUseCases,
 };
 

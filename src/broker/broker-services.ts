@@ -18,8 +18,9 @@ import type { Channel } from '../rpc/transport.ts';
 import type { AuditLog } from '../telemetry/audit-log.ts';
 import type { Background } from '../telemetry/background.ts';
 import type { Logger } from '../telemetry/logger.ts';
-import type { Metrics } from '../telemetry/metrics.ts';
+import { type Metrics, readGauge } from '../telemetry/metrics.ts';
 import { AccessControl } from './access/access-control.ts';
+import { CommitHold } from './backup/commit-hold.ts';
 import type { BrokerConfig } from './broker-config.ts';
 import { BrokerMeters } from './broker-meters.ts';
 import { Departures } from './departures.ts';
@@ -105,6 +106,7 @@ export interface BrokerServices extends BrokerParts, BrokerSettings {
   readonly queues: Queues;
   readonly schedules: Schedules;
   readonly transactions: Transactions;
+  readonly commitHold: CommitHold;
   readonly shareGroups: ShareGroups;
   readonly shareSessions: ShareSessions;
   readonly uncleanElections: UncleanElections;
@@ -176,9 +178,17 @@ export function makeServices(
   });
   const partitionCount = (topic: string): number => topicByName(image(), topic)!.partitions.length;
   const producerIds = new ProducerIds((count) => controller.allocateProducerIds(count));
+  const commitHold = new CommitHold(parts.timers);
+  readGauge(
+    metrics,
+    'varve_backup_last_timestamp_seconds',
+    'The moment that the last complete backup of the cluster shows; 0 if there was none.',
+    () => (metadata.image.backupMs ?? 0) / 1000,
+  );
   const transactions: Transactions = new Transactions({
     ...parts,
     ...settings,
+    commitHold,
     replicas,
     lookup,
     groups,
@@ -198,6 +208,7 @@ export function makeServices(
   const schedules: Schedules = new Schedules({
     ...parts,
     ...settings,
+    commitHold,
     replicas,
     produce,
     producerIds,
@@ -218,6 +229,7 @@ export function makeServices(
     queues,
     schedules,
     transactions,
+    commitHold,
     shareGroups: new ShareGroups({ ...parts, nodeId, groups, queues, image }),
     shareSessions: new ShareSessions({ ...parts, replicas, queues }),
     partitionMeters: byPartition,

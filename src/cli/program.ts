@@ -1,6 +1,7 @@
 import { Command, Option } from 'commander';
 import { SERVER_VERSION } from '../server/version.ts';
 import { addAcl, addQuota, addUser } from './access-commands.ts';
+import { addBackup } from './backup-commands.ts';
 import type { CommandContext } from './command-context.ts';
 import { addConnection, addGroup } from './command-groups.ts';
 import type { ClusterDescribeOptions } from './commands/cluster-describe.ts';
@@ -89,6 +90,7 @@ const commands: ReadonlyMap<string, (program: Command, context: CommandContext) 
   ['group', addConsumerGroup],
   ['queue', addQueue],
   ['transaction', addTransaction],
+  ['backup', addBackup],
   ['user', addUser],
   ['acl', addAcl],
   ['quota', addQuota],

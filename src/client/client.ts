@@ -76,6 +76,9 @@ interface Closable {
   close(options?: CloseOptions): Promise<void>;
 }
 
+/** The connections of a client, for the parts of this package that have calls of their own. */
+export let channelsOf: (client: Client) => BrokerChannels;
+
 /** A connection to a cluster, from which producers, consumers and the admin are made. */
 export class Client {
   readonly #env: ClientEnv;
@@ -91,6 +94,10 @@ export class Client {
   #keys: KeyClient | undefined;
   #isClosed = false;
   #closing: Promise<void> | undefined;
+
+  static {
+    channelsOf = (client) => client.#channels;
+  }
 
   /** `openClient` makes clients. */
   constructor(

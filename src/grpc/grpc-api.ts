@@ -7,7 +7,7 @@ import { keyMethods } from '../rpc/api/key-service.ts';
 import { fetchMethod, produceMethod } from '../rpc/api/log-service.ts';
 import { workMethod } from '../rpc/api/queue-service.ts';
 import { scheduleMethod } from '../rpc/api/schedule-service.ts';
-import { groupMethods } from '../rpc/api/services.ts';
+import { backupMethods, groupMethods } from '../rpc/api/services.ts';
 import { callerOf } from '../rpc/callers.ts';
 import { CALLER_GONE } from '../rpc/error-message.ts';
 import {
@@ -28,6 +28,7 @@ import { LoginGate } from './login-gate.ts';
 import { ProduceStream } from './produce-stream.ts';
 import { payloadBytes, throttleCall } from './throttle.ts';
 import { transactionCalls } from './transaction-handlers.ts';
+import { unaryCalls } from './unary-calls.ts';
 import { WorkStream } from './work-stream.ts';
 
 interface OpenStream<In> extends TypedStreamEvents<In> {
@@ -63,7 +64,8 @@ export class GrpcApi {
     const gate = new LoginGate(demandsLogin, { ...env, logins, quotas, onRefused });
     this.handlers.admit = (call) => gate.admit(call);
     const admin = adminCalls({ serverVersion, maxMessageBytes: config.maxMessageBytes });
-    for (const [method, serve] of [...admin, ...groupCalls, ...transactionCalls]) {
+    const backup = unaryCalls(backupMethods, {});
+    for (const [method, serve] of [...admin, ...backup, ...groupCalls, ...transactionCalls]) {
       this.handlers.onCall(method, async (request, context) =>
         serve(request, broker.as(callerOf(context))),
       );

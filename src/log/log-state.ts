@@ -62,6 +62,8 @@ export class LogState {
   firstDirtyOffset: Offset;
   /** The log has every tombstone from this offset on. Earlier ones may be gone. */
   tombstonesFrom: Offset;
+  /** See `Log.compactingTo`. */
+  compactingTo = 0;
   /** How often tombstones were dropped since the log was opened. */
   tombstoneDrops = 0;
   /** Counts truncations of the end. A result from an earlier generation is void. */

@@ -207,6 +207,11 @@ export class Log {
     return isCompacted(this.#state.config) ? this.#state.firstDirtyOffset : offset(0);
   }
 
+  /** Since the log was opened, compaction may have removed records in favour of any record before this offset. */
+  get compactingTo(): number {
+    return isCompacted(this.#state.config) ? this.#state.compactingTo : 0;
+  }
+
   /** How often compaction has dropped tombstones since the log was opened. */
   get tombstoneDrops(): number {
     return this.#state.tombstoneDrops;

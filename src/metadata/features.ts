@@ -39,6 +39,9 @@ export const ACCESS_LEVEL = 5;
 /** From this level on, a leader stores a transactional batch only if a coordinator knows its transaction. */
 export const TRANSACTIONS_LEVEL = 5;
 
+/** From this level on, the metadata can say that a topic is being restored, and when the last backup was. */
+export const BACKUP_LEVEL = 5;
+
 /** Nodes that know this level compare logs after a truncation, whatever the cluster's level. */
 export const HAND_OVER_LEVEL = 5;
 

@@ -8,6 +8,7 @@ export interface TopicChange {
   readonly after: TopicImage | undefined;
   /** The indexes of new, removed and changed partitions, in rising order. */
   readonly partitions: readonly number[];
+  /** Also true at the end of a restore, during which other settings hold. */
   readonly configsChanged: boolean;
 }
 
@@ -24,7 +25,7 @@ export function changedTopics(before: MetadataImage, after: MetadataImage): Topi
       before: old,
       after: current,
       partitions: changedPartitions(old, current),
-      configsChanged: old?.configs !== current?.configs,
+      configsChanged: old?.configs !== current?.configs || old?.restore !== current?.restore,
     };
     // If a topic was deleted and created again, the old one must release its name first.
     (current === undefined ? gone : rest).push(change);

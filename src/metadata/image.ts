@@ -9,8 +9,10 @@ import {
 } from '../model/ids.ts';
 import { PersistentMap } from '../model/persistent-map.ts';
 import { type AccessImage, accessRecords, noAccess, replayAccess } from './access.ts';
+import type { TopicRestore } from './backups.ts';
 import {
   ACCESS_LEVEL,
+  BACKUP_LEVEL,
   COMPACTION_LEVEL,
   DYNAMIC_SETTINGS_LEVEL,
   KAFKA_SETTINGS_LEVEL,
@@ -48,6 +50,8 @@ export interface TopicImage {
   readonly partitions: readonly PartitionImage[];
   /** The topic's own settings. */
   readonly configs: ReadonlyMap<string, string>;
+  /** Set if a restore has made the topic. */
+  readonly restore?: TopicRestore;
 }
 
 export interface PartitionImage {
@@ -97,6 +101,8 @@ export interface MetadataImage {
   /** By name. */
   readonly queues: PersistentMap<string, QueueImage>;
   readonly access: AccessImage;
+  /** The moment that the last complete backup shows; missing if there was none. */
+  readonly backupMs?: number;
   /** All producer ids below this one are given out. */
   readonly nextProducerId: ProducerId;
 }
@@ -144,6 +150,9 @@ export const canSchedule = ({ features }: MetadataImage): boolean =>
 
 export const canTransact = ({ features }: MetadataImage): boolean =>
   (features.get(METADATA_VERSION) ?? 0) >= TRANSACTIONS_LEVEL;
+
+export const canBackUp = ({ features }: MetadataImage): boolean =>
+  (features.get(METADATA_VERSION) ?? 0) >= BACKUP_LEVEL;
 
 export const canControlAccess = ({ features }: MetadataImage): boolean =>
   (features.get(METADATA_VERSION) ?? 0) >= ACCESS_LEVEL;
@@ -263,13 +272,15 @@ export function* imageRecords(image: MetadataImage): Generator<MetadataRecord> {
   }
   for (const queue of image.queues.values()) yield { type: 'queue', ...queue };
   yield* accessRecords(image.access);
+  if (image.backupMs !== undefined) yield { type: 'backup', timeMs: image.backupMs };
   for (const topicId of image.removedTopics) yield { type: 'remove-topic', topicId };
-  for (const { topicId, name, partitions, configs } of image.topics.values()) {
+  for (const { topicId, name, partitions, configs, restore } of image.topics.values()) {
     yield { type: 'topic', topicId, name };
     for (const [index, partition] of partitions.entries()) {
       yield { type: 'partition', topicId, index, ...partition };
     }
     for (const [key, value] of configs) yield { type: 'topic-config', topicId, key, value };
+    if (restore !== undefined) yield { type: 'topic-restore', topicId, ...restore };
   }
 }
 
@@ -308,6 +319,12 @@ function changes(
       const { type: _, ...queue } = record;
       return { queues: image.queues.set(queue.name, queue) };
     }
+    case 'topic-restore': {
+      const { type: _, topicId, ...restore } = record;
+      return changedTopic(image, { ...knownTopic(image, topicId), restore });
+    }
+    case 'backup':
+      return { backupMs: record.timeMs };
     case 'remove-queue':
       return { queues: image.queues.delete(record.name) };
     case 'acl':

@@ -10,6 +10,7 @@ import {
   writeQuota,
   writeUser,
 } from './access-record-codec.ts';
+import { readTopicRestore, writeTopicRestore } from './backups.ts';
 import {
   readBrokerChange,
   readRegisterBroker,
@@ -51,7 +52,7 @@ import {
   writePartitionChange,
 } from './partition-record-codec.ts';
 import { readQueue, writeQueue } from './queues.ts';
-import { readCount, readText, readTopicId, writeText } from './record-fields.ts';
+import { readCount, readLong, readText, readTopicId, writeText } from './record-fields.ts';
 
 /** A newer version of the program has written the metadata. */
 export class NewerFormatError extends Error {
@@ -86,6 +87,8 @@ const typeNumbers: { readonly [T in MetadataRecord['type']]: number } = {
   'remove-user': 20,
   quota: 21,
   'access-file': 22,
+  'topic-restore': 26,
+  backup: 27,
 };
 
 /**
@@ -182,6 +185,9 @@ let shared = new ByteWriter(SHARED_BYTES);
  *     20 remove-user      name text
  *     21 quota            for user, client id, ip and each of the four rates: 0 int8, or 1 int8 and text
  *     22 access-file      revision int32
+ *     26 topic-restore    topic id | source text | is running int8 | origins count int32, and of each topic id |
+ *                         ends count int32, and of each int64
+ *     27 backup           time int64
  *
  *     topic id: 22 characters of base64url    text: length int32 | UTF-8    nodes: count int32 | int32 each
  *     state: 0 fenced, 1 unfenced, 2 shutting down
@@ -254,6 +260,12 @@ export function encodeMetadataRecord(record: MetadataRecord): Uint8Array {
     case 'access-file':
       out.int32(record.revision);
       break;
+    case 'topic-restore':
+      writeTopicRestore(out, record);
+      break;
+    case 'backup':
+      out.int64(record.timeMs);
+      break;
     case 'topic-default':
       writeText(out, record.key);
       writeText(out, record.value);
@@ -316,6 +328,8 @@ const readers = new Map<number, (reader: ByteReader, version: number) => Metadat
   [typeNumbers['broker-config'], readBrokerConfig],
   [typeNumbers['group-config'], readGroupConfig],
   [typeNumbers.queue, readQueue],
+  [typeNumbers['topic-restore'], readTopicRestore],
+  [typeNumbers.backup, (reader) => ({ type: 'backup', timeMs: readLong(reader) })],
   [typeNumbers['remove-queue'], (reader) => ({ type: 'remove-queue', name: readText(reader) })],
   [typeNumbers.acl, (reader) => ({ type: 'acl', ...readAcl(reader) })],
   [typeNumbers['remove-acl'], (reader) => ({ type: 'remove-acl', ...readAcl(reader) })],

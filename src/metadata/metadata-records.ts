@@ -1,5 +1,6 @@
 import type { BrokerEpoch, LeaderEpoch, NodeId, ProducerId, TopicId } from '../model/ids.ts';
 import type { AccessRecord } from './access.ts';
+import type { BackupRecord, TopicRestoreRecord } from './backups.ts';
 
 /** The newest metadata format that this program reads and writes. */
 export const METADATA_FORMAT = 1;
@@ -251,5 +252,7 @@ export type MetadataRecord =
   | QueueRecord
   | RemoveQueueRecord
   | AccessRecord
+  | TopicRestoreRecord
+  | BackupRecord
   | RemoveTopicRecord
   | ProducerIdsRecord;

@@ -125,6 +125,8 @@ export class ReplicaManager implements LookupState {
   readonly #partitions = new Map<string, (Partition | undefined)[]>();
   /** Why topics are out of service, by name. */
   readonly #unusable = new Map<string, string>();
+  /** The topics that a restore is still filling. Clients must not take them for whole. */
+  readonly #restoring = new Set<string>();
   #image: MetadataImage = emptyImage;
   #network: ReplicaNetwork | undefined;
   #outOfService: ProtocolError | null = NOT_STARTED;
@@ -228,6 +230,8 @@ export class ReplicaManager implements LookupState {
 
   /** Why a topic is out of service on this broker; undefined if it is not. */
   whyUnusable(topic: string): string | undefined {
+    if (this.#restoring.has(topic))
+      return `topic ${topic} is being restored from a backup; if that was interrupted, run "varve backup restore" again, or delete the topic`;
     return this.#unusable.get(topic);
   }
 
@@ -418,6 +422,7 @@ export class ReplicaManager implements LookupState {
     for (const partition of ofTopic)
       if (partition !== undefined) this.#tailChecks.remove(partition);
     this.#unusable.delete(name);
+    this.#restoring.delete(name);
     this.#backlog.add(name, partitions.keys(), (index) => {
       const partition = ofTopic[index];
       if (partition !== undefined) {
@@ -453,10 +458,16 @@ export class ReplicaManager implements LookupState {
     }
   }
 
-  #configOf({ name, configs }: TopicImage): TopicLogConfig {
+  #configOf({ name, configs, restore }: TopicImage): TopicLogConfig {
     const { config, problems } = logConfigOf(this.#image, configs, this.#settings.topicDefaults);
     this.#setProblems(name, problems);
-    return config;
+    if (restore?.isRunning !== true) {
+      this.#restoring.delete(name);
+      return config;
+    }
+    this.#restoring.add(name);
+    // No queue holds its old records yet, and the operator may still want another retention.
+    return { ...config, retentionMs: -1, retentionBytes: -1 };
   }
 
   #changePartition(topic: TopicImage, index: number, config: TopicLogConfig): void {

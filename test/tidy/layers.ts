@@ -36,6 +36,7 @@ export const layers: ReadonlyMap<string, Module> = new Map([
   ['schedule', pureModuleIn(5)],
   ['transaction', pureModuleIn(5)],
   ['broker', moduleIn(6)],
+  ['backup', moduleIn(6)],
   ['grpc', moduleIn(7)],
   ['kafka', moduleIn(7)],
   ['console', moduleIn(7)],
@@ -64,6 +65,7 @@ export const packageModules: ReadonlyMap<string, string> = new Map([
   ['rolldown', 'console'],
   ['commander', 'cli'],
   ['jose', 'login'],
+  ['aws4fetch', 'backup'],
   ['openid-client', 'console'],
 ]);
 
@@ -86,6 +88,8 @@ export const nodeModules: ReadonlyMap<string, readonly string[]> = new Map([
   // A clone bundles the page from its sources.
   ['console', ['node:fs/promises', 'node:module']],
   ['telemetry', ['node:module']],
+  // For the modes of files, and for the library that signs requests.
+  ['backup', ['node:fs/promises', 'node:module']],
   [
     'server',
     ['node:fs/promises', 'node:http', 'node:module', 'node:net', 'node:os', 'node:process'],

@@ -194,6 +194,7 @@ export class Queues {
     const { nodeId, replicas } = this.#parts;
     const led = new Set<Partition>();
     for (const topic of jobTopicsOf(queue)) {
+      if (topicByName(image, topic)?.restore?.isRunning) continue;
       for (const [index, { leader }] of topicByName(image, topic)?.partitions.entries() ?? []) {
         const partition = leader === nodeId ? replicas.partition(topic, index) : undefined;
         if (partition?.isLed) led.add(partition);

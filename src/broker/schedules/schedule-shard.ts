@@ -215,7 +215,7 @@ export class ScheduleShard {
     }
     const round = planRound(window, {
       ...{ nowMs, producerId: producer.id, serial: producer.serial, arrived: this.#arrived },
-      isBusy: (target) => this.#busy.has(target),
+      isBusy: (target) => this.#busy.has(target) || targets.isRestoring(target),
       topicOf: (topicId) => targets.byId(topicId),
     });
     for (const target of round.unknown)
@@ -289,6 +289,7 @@ export class ScheduleShard {
     const isFirst = this.#window === null;
     const isHeld = (target: Target): boolean =>
       targets.lacksLeader(target) ||
+      targets.isRestoring(target) ||
       (this.#busy.get(target) ?? Number.POSITIVE_INFINITY) < clock.monotonicMs() - HELD_MS;
     this.#scannedMs = null;
     const scan = async (): Promise<void> => {

@@ -15,6 +15,7 @@ import type {
 } from '../../rpc/generated/varve/internal/v1/scheduler.ts';
 import type { TargetTopic } from '../../schedule/admission.ts';
 import { type Outbox, placeOf, type Target } from '../../schedule/stored-records.ts';
+import type { CommitHold } from '../backup/commit-hold.ts';
 import type { Peers } from '../peer-services.ts';
 import type { Produce } from '../produce.ts';
 
@@ -28,6 +29,7 @@ export interface TargetsParts {
   readonly metadata: Pick<MetadataReplica, 'image' | 'reached'>;
   readonly topicDefaults: TopicLogConfig;
   readonly produce: Produce;
+  readonly commitHold: Pick<CommitHold, 'over'>;
 }
 
 /** The topics of scheduled records: what they take, and the way to their leaders. */
@@ -58,6 +60,12 @@ export class Targets {
     return this.#parts.metadata.image.topics.get(topicId)?.partitions[partition]?.leader === null;
   }
 
+  /** Its entries stay as they are, so that a restore that is run again replaces them. */
+  isRestoring(target: Target): boolean {
+    const { topics } = this.#parts.metadata.image;
+    return topics.get(placeOf(target).topicId)?.restore?.isRunning === true;
+  }
+
   /** Whether the metadata says that its topic is deleted. It forgets that after a while. */
   isRemoved(target: Target): boolean {
     return this.#parts.metadata.image.removedTopics.has(placeOf(target).topicId);
@@ -79,6 +87,8 @@ export class Targets {
     outbox: Outbox,
     signal: AbortSignal,
   ): Promise<'delivered' | 'dropped'> {
+    // A backup that has not seen this outbox must not see its records in their topic either.
+    while (this.#parts.commitHold.over !== undefined) await this.#parts.commitHold.over;
     await this.learn(target, signal);
     const { topicId, partition } = placeOf(target);
     const topic = this.#parts.metadata.image.topics.get(topicId);

@@ -33,6 +33,7 @@ import {
   type TransactionRecord,
   type Transactions as TransactionStates,
 } from '../../transaction/transaction-state.ts';
+import type { CommitHold } from '../backup/commit-hold.ts';
 import type { BrokerConfig } from '../broker-config.ts';
 import type { GroupConfig } from '../groups/group-config.ts';
 import type { GroupCoordinator } from '../groups/group-coordinator.ts';
@@ -75,6 +76,7 @@ export interface TransactionParts extends PeerParts {
   readonly lookup: PartitionLookup;
   readonly groups: GroupCoordinator;
   readonly producerIds: ProducerIds;
+  readonly commitHold: CommitHold;
   catchUp(signal: AbortSignal): Promise<void>;
 }
 
@@ -133,6 +135,11 @@ export class Transactions {
 
   hasFailed(index: number): boolean {
     return this.#host.hasFailed(index);
+  }
+
+  /** Resolves when this broker coordinates the ids of a partition, and has begun to write their missing markers. */
+  async loaded(index: number): Promise<void> {
+    await this.#host.shardAt(index);
   }
 
   /** The broker that coordinates an id. The first call creates the topic. */
@@ -284,11 +291,14 @@ export class Transactions {
 
 function makeHost(
   parts: TransactionParts,
-  markers: MarkerSender,
+  sender: MarkerSender,
   meters: TransactionMeters,
 ): ShardHost<TransactionStates, TransactionRecord, TransactionShard> {
   const { config, groupConfig, replicas, controller, producerIds } = parts;
   const partition = (index: number) => replicas.partition(TRANSACTIONS_TOPIC, index);
+  const markers: Pick<MarkerSender, 'send'> = {
+    send: (...args) => parts.commitHold.run(() => sender.send(...args)),
+  };
   return new ShardHost(
     {
       topic: {

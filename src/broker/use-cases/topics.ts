@@ -30,6 +30,7 @@ export interface TopicView {
   readonly isInternal: boolean;
   /** Its `key.index`, if it has set one. Clients need it without the right to read all settings. */
   readonly keyIndex: string | undefined;
+  readonly restore: TopicImage['restore'];
   /** By partition index. */
   readonly partitions: readonly PartitionView[];
   /** Computed on demand: most answers do without it, and a topic may have thousands of partitions. */
@@ -179,6 +180,7 @@ const viewOf = (image: MetadataImage, topic: TopicImage): TopicView => ({
   topicId: topic.topicId,
   isInternal: isInternalTopic(topic.name),
   keyIndex: topic.configs.get('key.index'),
+  restore: topic.restore,
   partitions: topic.partitions,
   healthOf: (partition) => ({
     ...replicaStates(image, partition),

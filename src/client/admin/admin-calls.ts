@@ -22,6 +22,13 @@ export interface TopicDescription {
   readonly internal: boolean;
   /** The setting `key.index`, if the topic has set it. */
   readonly keyIndex?: string | undefined;
+  /** Set if the topic was restored from a backup. It has the records of each origin before those `ends`, by partition. */
+  readonly restore?:
+    | {
+        readonly isRunning: boolean;
+        readonly origins: readonly { readonly topicId: string; readonly ends: readonly number[] }[];
+      }
+    | undefined;
   readonly partitions: readonly PartitionDescription[];
 }
 

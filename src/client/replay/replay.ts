@@ -3,7 +3,7 @@ import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import { nameList } from '../../model/name-list.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { Admin } from '../admin/admin.ts';
-import type { CallOptions, PartitionOffset } from '../admin/admin-calls.ts';
+import type { CallOptions, PartitionOffset, TopicDescription } from '../admin/admin-calls.ts';
 import type { Consumer, ConsumerParts, SeekTarget } from '../consumer/consumer.ts';
 import type { ConsumerOptions, StartPosition } from '../consumer/consumer-options.ts';
 import { ReaderTable } from '../consumer/partition-reader.ts';
@@ -295,11 +295,9 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
   }
 
   async #beginTopic(topic: string, from: Checkpoint | undefined): Promise<Track> {
-    const { topicId, partitions } = await this.#parts.admin.describeTopic(topic, this.#callOptions);
-    if (from !== undefined && from.topicId !== topicId) {
-      const text = `topic ${topic} was deleted and made anew since the checkpoint; replay it from earliest`;
-      throw new VarveError('INCONSISTENT_TOPIC_ID', text);
-    }
+    const described = await this.#parts.admin.describeTopic(topic, this.#callOptions);
+    const { topicId, partitions } = described;
+    if (from !== undefined && from.topicId !== topicId) checkOrigin(from, described.restore);
     const indexes = partitions.map(({ partition }) => partition);
     const [firsts, ends] = await Promise.all([
       this.#ask(topic, 'earliest', indexes),
@@ -477,4 +475,18 @@ export function quietResolvers<T>(): {
   const resolvers = Promise.withResolvers<T>();
   resolvers.promise.catch(() => {});
   return resolvers;
+}
+
+/** A checkpoint of another topic fits only a restored copy of that topic, and only as far as the backup went. */
+function checkOrigin(
+  { topic, topicId, offsets }: Checkpoint,
+  restore: TopicDescription['restore'],
+): void {
+  const ends = restore?.origins.find((origin) => origin.topicId === topicId)?.ends;
+  if (ends !== undefined && offsets.every((offset, at) => offset <= (ends[at] ?? 0))) return;
+  const what =
+    ends === undefined
+      ? 'was deleted and made anew since the checkpoint'
+      : 'was restored from a backup that is older than the checkpoint';
+  throw new VarveError('INCONSISTENT_TOPIC_ID', `topic ${topic} ${what}; replay it from earliest`);
 }

@@ -9,6 +9,7 @@ import type {
   ChangeShareGroupRequest,
   ChangeShareGroupResponse,
 } from '../../rpc/generated/varve/internal/v1/controller.ts';
+import type { BackupService } from '../../rpc/generated/varve/v1/backup.ts';
 import type { Method } from '../../rpc/method.ts';
 import { applyAccessFile } from '../access/access-file.ts';
 import { createAcls, deleteAcls } from '../access/acls.ts';
@@ -55,6 +56,7 @@ import {
   type TopicChoice,
 } from '../topics/change-topics.ts';
 import { type CreatedTopic, createTopics, type NewTopic } from '../topics/create-topics.ts';
+import { beginRestore, finishRestore, noteBackup, restoreMetadata } from '../topics/restore.ts';
 import type { QuorumApi } from './quorum-api.ts';
 
 type Messages<Name extends keyof AdminMethods> =
@@ -65,6 +67,12 @@ export type AdminCall<Name extends keyof AdminMethods> = (
   request: Messages<Name>[0],
   caller: Caller,
 ) => Promise<Messages<Name>[1]>;
+
+/** The same for `varve.v1.BackupService`. */
+type BackupCall<Name extends keyof BackupService> = (
+  request: Parameters<BackupService[Name]>[0],
+  caller: Caller,
+) => ReturnType<BackupService[Name]>;
 
 /**
  * The operations that brokers ask of the active controller, wherever it is. All reject with
@@ -156,6 +164,10 @@ export interface ControllerApi extends QuorumApi {
   readonly deleteAcls: AdminCall<'deleteAcls'>;
   readonly alterUsers: AdminCall<'alterUsers'>;
   readonly alterQuotas: AdminCall<'alterQuotas'>;
+  readonly noteBackup: BackupCall<'noteBackup'>;
+  readonly beginRestore: BackupCall<'beginRestore'>;
+  readonly restoreMetadata: BackupCall<'restoreMetadata'>;
+  readonly finishRestore: BackupCall<'finishRestore'>;
   applyAccessFile(
     request: ApplyAccessFileRequest,
     caller: Caller,
@@ -408,6 +420,32 @@ export const operations: {
     isReadBack: true,
     run: ({ controller }, { changes, validateOnly }) =>
       controller.plan(validateOnly, (plan) => ({ results: alterQuotas(plan, changes) })),
+  },
+  noteBackup: {
+    isRepeatable: always,
+    isReadBack: true,
+    run: ({ controller }, { timeMs }) =>
+      controller.plan(false, (plan) => noteBackup(plan, timeMs)).then(() => ({})),
+  },
+  beginRestore: {
+    isRepeatable: always,
+    isReadBack: true,
+    run: ({ controller }, request) =>
+      controller.plan(false, (plan, context) => ({
+        topicId: beginRestore(plan, request, context),
+      })),
+  },
+  restoreMetadata: {
+    isRepeatable: never,
+    isReadBack: true,
+    run: ({ controller }, { records }) =>
+      controller.plan(false, (plan) => restoreMetadata(plan, records)).then(() => ({})),
+  },
+  finishRestore: {
+    isRepeatable: always,
+    isReadBack: true,
+    run: ({ controller }, { topicIds }) =>
+      controller.plan(false, (plan) => finishRestore(plan, topicIds)).then(() => ({})),
   },
   applyAccessFile: {
     isRepeatable: always,

@@ -1,7 +1,7 @@
 import { CorruptError } from '../../codec/reader.ts';
 import { errorByCode } from '../../model/errors.ts';
 import type { NodeId } from '../../model/ids.ts';
-import type { AdminMethods } from '../../rpc/api/services.ts';
+import type { AdminMethods, BackupMethods } from '../../rpc/api/services.ts';
 import type { ControllerService } from '../../rpc/generated/varve/internal/v1/controller.ts';
 import type { Method } from '../../rpc/method.ts';
 import type { MethodsOf } from '../../rpc/protobuf/proto-codec.ts';
@@ -16,7 +16,7 @@ export interface Mapping<T, Message = object> {
 
 /** An operation uses the internal messages of its name if there are any, else the public ones. */
 type ControllerMethods = MethodsOf<ControllerService>;
-type WireMethods = ControllerMethods & Omit<AdminMethods, keyof ControllerMethods>;
+type WireMethods = ControllerMethods & BackupMethods & Omit<AdminMethods, keyof ControllerMethods>;
 
 /** The operations whose arguments and results are not their messages. */
 type MappedName = {

@@ -1,4 +1,4 @@
-import type { AdminMethods } from '../../rpc/api/services.ts';
+import type { AdminMethods, BackupMethods } from '../../rpc/api/services.ts';
 import { forwardedCaller } from '../../rpc/callers.ts';
 import type { ControllerService } from '../../rpc/generated/varve/internal/v1/controller.ts';
 import type { HandlerTable, MessageCodec, Method } from '../../rpc/method.ts';
@@ -30,6 +30,7 @@ const PEER_BUDGET: RequestBudget = {
 
 const wireMethods: Record<OperationName, Method<object, object>> = {
   ...reflectedMethods<AdminMethods>('varve/v1/admin.proto', PEER_BUDGET),
+  ...reflectedMethods<BackupMethods>('varve/v1/backup.proto', PEER_BUDGET),
   ...reflectedMethods<MethodsOf<ControllerService>>(
     'varve/internal/v1/controller.proto',
     PEER_BUDGET,
@@ -52,7 +53,7 @@ export const controllerMethods: {
   const { path, request, response } = wireMethods[name];
   const mapping = (mappings as Partial<Record<OperationName, typeof UNMAPPED>>)[name] ?? UNMAPPED;
   return {
-    path: path.replace('varve.v1.AdminService', 'varve.internal.v1.ControllerService'),
+    path: path.replace(/varve\.v1\.\w+Service/, 'varve.internal.v1.ControllerService'),
     request: mapped(mapping.request, request),
     response: mapped(mapping.response, response),
   };

@@ -126,6 +126,7 @@ export class CompactionPass {
     const mapBytes = Math.min(maxMapBytes, OffsetMap.bytesFor(wantedEnd - firstDirtyOffset));
     const newestOffsets = new OffsetMap(mapBytes, firstDirtyOffset, seed);
     const endOffset = await this.#readKeys(newestOffsets, { firstDirtyOffset, wantedEnd });
+    state.compactingTo = Math.max(state.compactingTo, endOffset);
     const cleaner = new BatchCleaner({
       newestOffsets,
       firstDirtyOffset,

@@ -140,6 +140,7 @@ export class LogTrimmer {
     }
     state.firstDirtyOffset = offset(Math.min(state.firstDirtyOffset, endOffset));
     state.tombstonesFrom = offset(Math.min(state.tombstonesFrom, endOffset));
+    state.compactingTo = Math.min(state.compactingTo, endOffset);
     // Needed even if the checkpoint lies below the new end: it may name segments beyond that as
     // finished.
     if (state.durable !== null) await checkpoints.save();
@@ -179,6 +180,7 @@ export class LogTrimmer {
     state.uncheckedBefore = offset(0);
     state.firstDirtyOffset = startOffset;
     state.tombstonesFrom = startOffset;
+    state.compactingTo = 0;
     state.tail.clear();
     state.tail.written(startOffset);
     if (state.durable === null) return;

@@ -3,7 +3,12 @@ import { keyMethods } from '../../../src/rpc/api/key-service.ts';
 import { fetchMethod, produceMethod } from '../../../src/rpc/api/log-service.ts';
 import { workMethod } from '../../../src/rpc/api/queue-service.ts';
 import { scheduleMethod } from '../../../src/rpc/api/schedule-service.ts';
-import { adminMethods, groupMethods, transactionMethods } from '../../../src/rpc/api/services.ts';
+import {
+  adminMethods,
+  backupMethods,
+  groupMethods,
+  transactionMethods,
+} from '../../../src/rpc/api/services.ts';
 import { errorOfRpcStatus } from '../../../src/rpc/error-message.ts';
 import type { Method } from '../../../src/rpc/method.ts';
 import {
@@ -181,6 +186,7 @@ const rows: readonly Row[] = [
       partitions: [{ ...at(n.topic), topicId: NONE, records: NONE, plainRecords: [record] }],
     }),
   ],
+  ...Object.values(backupMethods).map((method): Row => [method, 'CLUSTER']),
   [workMethod, 'GROUP', (n) => ({ queue: n.queue, capacity: 10 })],
   [
     scheduleMethod,

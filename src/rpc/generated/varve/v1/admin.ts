@@ -154,6 +154,17 @@ export interface TopicDescription {
   readonly internal: boolean;
   readonly partitions: readonly PartitionDescription[];
   readonly keyIndex?: string | undefined;
+  readonly restore?: TopicRestore | undefined;
+}
+
+export interface TopicRestore {
+  readonly isRunning: boolean;
+  readonly origins: readonly TopicOrigin[];
+}
+
+export interface TopicOrigin {
+  readonly topicId: string;
+  readonly ends: readonly number[];
 }
 
 export interface PartitionDescription {

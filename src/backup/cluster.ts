@@ -1,0 +1,119 @@
+import { type Client, channelsOf } from '../client/client.ts';
+import type { BrokerChannels } from '../client/cluster/broker-channels.ts';
+import { VarveError } from '../client/errors.ts';
+import { delay } from '../env/abortable.ts';
+import { backoffMs } from '../env/backoff.ts';
+import { emptyImage, type MetadataImage, replayAll } from '../metadata/image.ts';
+import { decodeMetadataRecord } from '../metadata/metadata-record-codec.ts';
+import { backupMethods } from '../rpc/api/services.ts';
+import type { Method } from '../rpc/method.ts';
+import { RpcCode, RpcError } from '../rpc/transport.ts';
+import { BackupError } from './store.ts';
+import type { BackupEnv } from './transfer.ts';
+
+/** How long a command waits for a cluster that cannot serve it. A failover takes a few seconds. */
+const PATIENCE_MS = 60_000;
+const CALL_MS = 30_000;
+const BETWEEN_ATTEMPTS = { firstMs: 50, mostMs: 5_000 };
+
+/** The cluster has changed under the work, which must be done again. */
+export class StaleError extends BackupError {
+  override readonly name = 'StaleError';
+}
+
+export const isPassing = (error: unknown): boolean =>
+  error instanceof StaleError || (VarveError.is(error) && error.retriable);
+
+export interface Snapshot {
+  readonly image: MetadataImage;
+  readonly accessMode: string;
+  readonly topicDefaults: Readonly<Record<string, string>>;
+}
+
+/** The cluster that is copied or filled. */
+export class Cluster {
+  readonly client: Client;
+  readonly channels: BrokerChannels;
+  readonly env: BackupEnv;
+  readonly signal: AbortSignal | undefined;
+  #snapshot: Promise<Snapshot> | undefined;
+
+  constructor(client: Client, env: BackupEnv, signal: AbortSignal | undefined) {
+    this.client = client;
+    this.channels = channelsOf(client);
+    this.env = env;
+    this.signal = signal;
+  }
+
+  /** All metadata that were committed before the call. */
+  snapshot(): Promise<Snapshot> {
+    this.#snapshot = this.#dump();
+    return this.#snapshot;
+  }
+
+  callAny<Request, Response>(
+    method: Method<Request, Response>,
+    request: Request,
+  ): Promise<Response> {
+    const limits = { timeoutMs: CALL_MS, attemptTimeoutMs: CALL_MS / 3, signal: this.signal };
+    return this.channels.callAny(method, request, limits);
+  }
+
+  /** Calls one broker, once. */
+  async call<Request, Response>(
+    nodeId: number,
+    method: Method<Request, Response>,
+    request: Request,
+    timeoutMs: number = CALL_MS,
+  ): Promise<Response> {
+    if (this.channels.channelOf(nodeId) === undefined)
+      throw new StaleError(`broker ${nodeId} is out of service`);
+    return await this.channels.callNode(nodeId, method, request, {
+      timeoutMs,
+      signal: this.signal,
+    });
+  }
+
+  /** Like `persist`, with metadata that are fetched anew after a failure. Calls that fail together share them. */
+  withImage<T>(attempt: (image: MetadataImage) => Promise<T>): Promise<T> {
+    let failed: Promise<Snapshot> | undefined;
+    return this.persist(async () => {
+      failed = failed === this.#snapshot ? this.snapshot() : this.#snapshot!;
+      return await attempt((await failed).image);
+    });
+  }
+
+  /** Repeats an attempt while its failures may pass. */
+  async persist<T>(attempt: () => Promise<T>): Promise<T> {
+    const { clock, timers, random } = this.env;
+    const deadlineMs = clock.monotonicMs() + PATIENCE_MS;
+    for (let failures = 0; ; failures++) {
+      try {
+        return await attempt();
+      } catch (error) {
+        if (!isPassing(error) || clock.monotonicMs() >= deadlineMs) throw error;
+      }
+      await delay(backoffMs(BETWEEN_ATTEMPTS, failures, random), timers, this.signal);
+    }
+  }
+
+  async #dump(): Promise<Snapshot> {
+    const answer = await this.callAny(backupMethods.dumpMetadata, {}).catch(explainAge);
+    const { brokers, records, position, accessMode, topicDefaults } = answer;
+    this.channels.learn(brokers);
+    const image = replayAll(emptyImage, records.map(decodeMetadataRecord), position - 1);
+    return { image, accessMode, topicDefaults };
+  }
+}
+
+function explainAge(error: unknown): never {
+  const { cause } = error as Error;
+  const isUnknown =
+    cause instanceof RpcError &&
+    cause.status.code === RpcCode.UNIMPLEMENTED &&
+    cause.status.errorCode === undefined;
+  if (!isUnknown) throw error;
+  throw new BackupError(
+    'the broker is too old for backups; update all nodes, then run "varve cluster upgrade"',
+  );
+}

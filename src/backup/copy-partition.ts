@@ -1,0 +1,161 @@
+import { VarveError } from '../client/errors.ts';
+import type { BatchView } from '../records/batch-view.ts';
+import { emptyBatch } from '../records/rebuild-batch.ts';
+import { splitBatches } from '../records/validate-batch.ts';
+import { backupMethods } from '../rpc/api/services.ts';
+import type { PartitionEnd, ReadBatchesResponse } from '../rpc/generated/varve/v1/backup.ts';
+import type { Archive } from './archive.ts';
+import { type Cluster, StaleError } from './cluster.ts';
+import type { CutPartition } from './cut.ts';
+import { hasErasure } from './erasures.ts';
+import { bytesOf, type Chunk, type PartitionBackup, type PartitionCopy } from './manifest.ts';
+import type { Transfer } from './transfer.ts';
+
+const CHUNK_BYTES = 8 * 1024 * 1024;
+/** A last chunk below this size is read again with what follows it. Frequent backups would otherwise pile up files. */
+const SMALL_BYTES = 256 * 1024;
+
+export const endOf = (copy: PartitionCopy | undefined): number => copy?.chunks.at(-1)?.to ?? 0;
+
+/** Why the chunks of a partition cannot be continued. */
+export type Break = 'diverged' | 'tombstones' | 'outgrown';
+
+export interface Resumption {
+  readonly copy: PartitionCopy;
+  /** Set if chunks were given up whose records the log may still have. */
+  readonly broken?: Break;
+}
+
+/** Decides which chunks of an earlier copy still are the beginning of the log. */
+export function resume(
+  known: PartitionCopy | undefined,
+  log: PartitionEnd,
+  leaderEpoch: number,
+): Resumption {
+  const { startOffset, stableOffset, tombstonesFrom, uncheckedBefore } = log;
+  const copiedTo = endOf(known);
+  // A tombstone in the compacted part deletes nothing that is still there.
+  const tombstonesSeenTo = Math.max(tombstonesFrom, log.compactedTo);
+  const fresh = { chunks: [], leaderEpoch, tombstonesSeenTo, compactedTo: 0, uncheckedBefore };
+  if (known === undefined || copiedTo <= startOffset) return { copy: fresh };
+  const chunks = known.chunks.filter(({ to }) => to > startOffset);
+  const last = chunks.at(-1)!;
+  const isPrefix = last.lastEpoch === log.copiedEpoch && copiedTo <= stableOffset;
+  if (!isPrefix || chunks[0]!.from > startOffset) return { copy: fresh, broken: 'diverged' };
+  // Each replica compacts for itself, so another leader may have records that the last one had removed.
+  const seenTo = known.leaderEpoch === leaderEpoch ? known.tombstonesSeenTo : 0;
+  if (tombstonesFrom > Math.max(copiedTo, seenTo)) return { copy: fresh, broken: 'tombstones' };
+  if (log.compacted && bytesOf(chunks) > 2 * log.sizeBytes + CHUNK_BYTES)
+    return { copy: fresh, broken: 'outgrown' };
+  const isReadAgain =
+    last.bytes < SMALL_BYTES &&
+    copiedTo < stableOffset &&
+    last.from >= Math.max(startOffset, tombstonesFrom);
+  return {
+    copy: {
+      ...{ leaderEpoch, tombstonesSeenTo: seenTo, compactedTo: known.compactedTo },
+      chunks: isReadAgain ? chunks.slice(0, -1) : chunks,
+      uncheckedBefore: Math.max(uncheckedBefore, known.uncheckedBefore),
+    },
+  };
+}
+
+export interface CopyParts {
+  readonly cluster: Cluster;
+  readonly archive: Archive;
+  readonly transfer: Transfer;
+  /** Called after each chunk that a later attempt can build on. */
+  onCopied(copy: PartitionCopy): Promise<void>;
+}
+
+/** Continues a copy up to the cut. @throws an error that `isPassing` if the log is no longer as it was at the cut */
+export async function copyPartition(
+  log: CutPartition,
+  begun: PartitionCopy,
+  parts: CopyParts,
+): Promise<PartitionBackup> {
+  const { startOffset: start, stableOffset: stable, endOffset: end } = log;
+  const chunks = [...begun.chunks];
+  const tail: Chunk[] = [];
+  let copy = { ...begun, chunks };
+  let compactingTo = 0;
+  const copyRange = async (
+    first: number,
+    last: number,
+    add: (chunk: Chunk) => Promise<unknown>,
+  ) => {
+    let from = first;
+    for await (const read of readRange(log, first, last, parts)) {
+      if (read.tombstonesFrom > Math.max(from, copy.tombstonesSeenTo))
+        throw new StaleError(`${log.name} drops tombstones faster than they are copied`);
+      compactingTo = read.compactingTo;
+      const compactedTo = Math.max(log.compactedTo, compactingTo);
+      if (compactedTo > from) copy = { ...copy, compactedTo };
+      const chunk = await store(log, read, parts.archive);
+      await add(chunk);
+      from = chunk.to;
+      await parts.transfer.moved(chunk.bytes, parts.cluster.signal);
+    }
+  };
+  await copyRange(chunks.at(-1)?.to ?? start, stable, (chunk) => {
+    chunks.push(chunk);
+    return parts.onCopied(copy);
+  });
+  await copyRange(stable, end, async (chunk) => tail.push(chunk));
+  // A key whose record was removed in favour of one behind the cut would have no value at all.
+  if (compactingTo > stable)
+    throw new StaleError(`${log.name} is compacted faster than it is copied`);
+  return { ...copy, start, stable, end, tail };
+}
+
+type Read = Omit<ReadBatchesResponse, 'batches'> & {
+  readonly bytes: Uint8Array;
+  readonly batches: readonly BatchView[];
+};
+
+/** Reads one chunk ahead. */
+async function* readRange(
+  { leader, led, name }: CutPartition,
+  first: number,
+  endOffset: number,
+  { cluster, transfer }: CopyParts,
+): AsyncIterable<Read> {
+  const maxBytes = Math.min(CHUNK_BYTES, Math.max(SMALL_BYTES, transfer.bytesPerSecond));
+  const read = (fromOffset: number) => {
+    if (fromOffset >= endOffset) return undefined;
+    const request = { place: led, fromOffset, endOffset, maxBytes };
+    const reading = cluster.call(leader, backupMethods.readBatches, request);
+    reading.catch(() => {});
+    return reading;
+  };
+  for (let next = read(first); next !== undefined; ) {
+    const answer = await next.catch((error: unknown) => {
+      if (!VarveError.is(error) || error.code !== 'OFFSET_OUT_OF_RANGE') throw error;
+      throw new StaleError(`${name} deletes records faster than they are copied`);
+    });
+    const batches = splitBatches(answer.batches);
+    next = read(batches.at(-1)!.nextOffset);
+    yield { ...answer, bytes: answer.batches, batches };
+  }
+}
+
+function store(log: CutPartition, { bytes, batches }: Read, archive: Archive): Promise<Chunk> {
+  const last = batches.at(-1)!;
+  const opened = new Map(log.open.map((each) => [each.producerId, each.firstOffset]));
+  const isOpen = ({ producerId, baseOffset }: BatchView): boolean =>
+    baseOffset >= (opened.get(producerId) ?? Number.POSITIVE_INFINITY);
+  const facts = {
+    from: batches[0]!.baseOffset,
+    to: last.nextOffset,
+    lastEpoch: last.leaderEpoch,
+    latestMs: batches.reduce((latest, { maxTimestamp }) => Math.max(latest, maxTimestamp), -1),
+    ...(log.topic.configs.get('key.index') === 'events' &&
+      batches.some(hasErasure) && { erases: true as const }),
+  };
+  // The transaction may commit later, but its batches in other partitions may lie behind the cut.
+  const kept =
+    opened.size > 0 && batches.some(isOpen)
+      ? Buffer.concat(batches.map((batch) => (isOpen(batch) ? emptyBatch(batch) : batch.bytes)))
+      : bytes;
+  return archive.writeChunk(log.folder, facts, kept);
+}

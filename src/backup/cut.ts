@@ -1,0 +1,121 @@
+import { partsOf } from '../client/cluster/leader-calls.ts';
+import { randomId } from '../env/random-id.ts';
+import {
+  COORDINATOR_TOPICS,
+  type MetadataImage,
+  SCHEDULED_TOPIC,
+  type TopicImage,
+  TRANSACTIONS_TOPIC,
+  topicsByName,
+} from '../metadata/image.ts';
+import { backupMethods } from '../rpc/api/services.ts';
+import type { LedPartition, PartitionEnd } from '../rpc/generated/varve/v1/backup.ts';
+import { type Cluster, type Snapshot, StaleError } from './cluster.ts';
+import { folderOf } from './manifest.ts';
+
+/** A hold is over by then. */
+const CALL_MS = 5_000;
+
+/** A partition and its leader. */
+export interface Place {
+  readonly topic: TopicImage;
+  readonly led: LedPartition;
+  readonly leader: number;
+  /** For messages: `orders-0`. */
+  readonly name: string;
+  readonly folder: string;
+}
+
+export type CutPartition = Place & PartitionEnd;
+
+/** A cluster at one moment: its metadata, and where each partition ends. */
+export interface Cut extends Snapshot {
+  readonly timeMs: number;
+  /** Those of groups, queues and schedules come first. */
+  readonly partitions: readonly CutPartition[];
+}
+
+/**
+ * Notes where all partitions end, while the brokers hold back markers and scheduled records. Clients go on writing
+ * meanwhile. The ends of the state come first, so no group or queue is ahead of its records.
+ *
+ * @param copiedTo where the copy of a partition ends so far
+ * @throws an error that `isPassing` if the cluster has changed meanwhile
+ */
+export async function takeCut(cluster: Cluster, copiedTo: (place: Place) => number): Promise<Cut> {
+  const places = placesOf((await cluster.snapshot()).image);
+  const copied = places.filter(({ topic }) => topic.name !== TRANSACTIONS_TOPIC);
+  const state = copied.filter(({ topic }) => COORDINATOR_TOPICS.has(topic.name));
+  const data = copied.filter(({ topic }) => !COORDINATOR_TOPICS.has(topic.name));
+  const findEnds = (some: readonly Place[]) => endsOf(cluster, some, copiedTo);
+  const cut = await whileHeld(cluster, places, async () => ({
+    timeMs: cluster.env.clock.wallMs(),
+    partitions: [...(await findEnds(state)), ...(await findEnds(data))],
+  }));
+  // A new coordinator has held nothing back, and a transaction may have written to a new partition.
+  const snapshot = await cluster.snapshot();
+  if (outlineOf(placesOf(snapshot.image)) !== outlineOf(places))
+    throw new StaleError('topics or coordinators keep changing');
+  return { ...snapshot, ...cut };
+}
+
+const placesOf = (image: MetadataImage): Place[] =>
+  topicsByName(image)
+    .filter(({ restore }) => restore?.isRunning !== true)
+    .flatMap((topic) =>
+      topic.partitions.map(({ leader, leaderEpoch }, partition) => {
+        const { topicId } = topic;
+        const name = `${topic.name}-${partition}`;
+        if (leader === null) throw new StaleError(`${name} has no leader`);
+        const led = { topicId, partition, leaderEpoch };
+        return { topic, led, leader, name, folder: folderOf(topicId, partition) };
+      }),
+    );
+
+const isHeld = ({ topic }: Place): boolean =>
+  topic.name === TRANSACTIONS_TOPIC || topic.name === SCHEDULED_TOPIC;
+
+const outlineOf = (places: readonly Place[]): string =>
+  places.map((place) => place.folder + (isHeld(place) ? place.led.leaderEpoch : '')).join();
+
+async function whileHeld<T>(
+  cluster: Cluster,
+  places: readonly Place[],
+  work: () => Promise<T>,
+): Promise<T> {
+  const holdId = randomId(cluster.env.random);
+  const brokers = [...Map.groupBy(places.filter(isHeld), ({ leader }) => leader)];
+  const holds = brokers.map(([nodeId, held]) => {
+    const request = { holdId, partitions: held.map(({ led }) => led) };
+    return cluster.call(nodeId, backupMethods.holdCommits, request, CALL_MS);
+  });
+  const working = Promise.all(holds).then(work);
+  await Promise.allSettled([working]);
+  const releases = await Promise.allSettled(
+    brokers.map(async ([nodeId], at) => {
+      await holds[at];
+      return await cluster.call(nodeId, backupMethods.releaseCommits, { holdId }, CALL_MS);
+    }),
+  );
+  const result = await working;
+  if (releases.every((each) => each.status === 'fulfilled' && each.value.wasHeld)) return result;
+  throw new StaleError('the brokers take too long to tell where their partitions end');
+}
+
+async function endsOf(
+  cluster: Cluster,
+  places: readonly Place[],
+  copiedTo: (place: Place) => number,
+): Promise<CutPartition[]> {
+  const ends = new Map<Place, PartitionEnd>();
+  const parts = [...Map.groupBy(places, ({ leader }) => leader).values()].flatMap(partsOf);
+  await Promise.all(
+    parts.map(async (part) => {
+      const partitions = part.map((place) => ({ place: place.led, copiedTo: copiedTo(place) }));
+      const { leader } = part[0]!;
+      const answer = await cluster.call(leader, backupMethods.findEnds, { partitions }, CALL_MS);
+      for (const [at, place] of part.entries()) ends.set(place, answer.partitions[at]!);
+    }),
+  );
+  return places.map((place) => ({ ...place, ...ends.get(place)! }));
+}

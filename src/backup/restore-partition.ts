@@ -1,0 +1,132 @@
+import type { TopicId } from '../model/ids.ts';
+import { splitBatches } from '../records/validate-batch.ts';
+import { backupMethods } from '../rpc/api/services.ts';
+import { type Cluster, StaleError } from './cluster.ts';
+import type { BackupParts } from './create.ts';
+import { findErasures } from './erasures.ts';
+import { bytesOf, chunksOf, folderOf, type TopicBackup } from './manifest.ts';
+import { gap, restoredBatch } from './restored-batches.ts';
+import { BackupError } from './store.ts';
+import type { Limit } from './time-limit.ts';
+
+/** An empty batch covers fewer than 2^31 offsets. */
+const GAP_OFFSETS = 2 ** 30;
+const NOTHING = new Uint8Array(0);
+
+/** A topic of a backup, and the new topic that gets its records. */
+export interface Target {
+  readonly backup: TopicBackup;
+  readonly name: string;
+  readonly topicId: TopicId;
+  /** By partition. */
+  readonly limits: readonly Limit[];
+}
+
+/** Batches for one request. */
+interface Piece {
+  readonly batches: Uint8Array;
+  readonly to: number;
+  readonly unchecked: boolean;
+}
+
+/** The bytes of the files that a partition is restored from. */
+export const bytesToRestore = ({ backup, limits }: Target, index: number): number =>
+  bytesOf(chunksOf(backup.partitions[index]!).filter(({ from }) => from < limits[index]!.end));
+
+/**
+ * Fills a partition from wherever its log ends, and then deletes what lies before the start of the original. The same
+ * backup always gives the same batches, so it goes on after an interruption or a failover.
+ */
+export async function restorePartition(
+  parts: BackupParts,
+  target: Target,
+  index: number,
+  pieceBytes: number,
+): Promise<void> {
+  const { cluster, transfer } = parts;
+  const { end } = target.limits[index]!;
+  const start = Math.min(target.backup.partitions[index]!.start, end);
+  const send = (piece: Omit<Piece, 'to'>, startOffset = 0) =>
+    append(cluster, target, index, { ...piece, startOffset });
+  const findEnd = () => send({ batches: NOTHING, unchecked: false }, start);
+  for (let at = await findEnd(); at !== end; at = await findEnd()) {
+    for await (const piece of piecesFrom(parts, target, index, at, pieceBytes)) {
+      if ((await send(piece)) !== piece.to) break;
+      await transfer.moved(piece.batches.length, cluster.signal);
+    }
+  }
+}
+
+function append(
+  cluster: Cluster,
+  { name, topicId }: Target,
+  partition: number,
+  request: Omit<Piece, 'to'> & { readonly startOffset: number },
+): Promise<number> {
+  return cluster.withImage(async ({ topics }) => {
+    const leader = topics.get(topicId)?.partitions[partition]?.leader;
+    if (leader === undefined) throw new BackupError(`topic ${name} was deleted during its restore`);
+    if (leader === null) throw new StaleError(`${name}-${partition} has no leader`);
+    const place = { topicId, partition, leaderEpoch: -1 };
+    const answer = await cluster.call(leader, backupMethods.restoreBatches, { ...request, place });
+    return answer.endOffset;
+  });
+}
+
+async function* piecesFrom(
+  { archive }: BackupParts,
+  { backup, name, limits }: Target,
+  index: number,
+  first: number,
+  pieceBytes: number,
+): AsyncIterable<Piece> {
+  const partition = backup.partitions[index]!;
+  const limit = limits[index]!;
+  const folder = folderOf(backup.topicId, index);
+  const all = chunksOf(partition);
+  let to = first;
+  // Offsets begin at 0, and the original has deleted these.
+  for (const deletedTo = all[0]?.from ?? limit.end; to < deletedTo; ) {
+    const from = to;
+    to = Math.min(deletedTo, from + GAP_OFFSETS);
+    yield { batches: gap(from, to), to, unchecked: false };
+  }
+  // Also the markers behind the end: what was erased must not come back.
+  const erasures = await findErasures(archive, folder, all);
+  const chunks = all.filter((chunk) => chunk.to > first && chunk.from < limit.end);
+  for await (const bytes of archive.readChunks(folder, chunks)) {
+    let pending: Uint8Array[] = [];
+    let size = 0;
+    let unchecked = false;
+    for (const batch of splitBatches(bytes)) {
+      const { baseOffset, nextOffset } = batch;
+      if (baseOffset < to || baseOffset >= limit.end) continue;
+      if (baseOffset > to) break;
+      const restored = restoredBatch(batch, limit, erasures);
+      if (size > 0 && size + restored.length > pieceBytes) {
+        yield { batches: joined(pending), to, unchecked };
+        [pending, size, unchecked] = [[], 0, false];
+      }
+      pending.push(restored);
+      size += restored.length;
+      unchecked ||= baseOffset < partition.uncheckedBefore;
+      to = Math.min(nextOffset, limit.end);
+    }
+    if (size > 0) yield { batches: joined(pending), to, unchecked };
+  }
+  if (to !== limit.end)
+    throw new BackupError(
+      `${name}-${index} ends at offset ${to}, where the backup has no batch; delete the topic, and restore it again`,
+    );
+}
+
+/** Copies only if the batches no longer follow each other in their file. */
+function joined(batches: readonly Uint8Array[]): Uint8Array {
+  const { buffer, byteOffset } = batches[0]!;
+  let end = byteOffset;
+  for (const batch of batches) {
+    if (batch.buffer !== buffer || batch.byteOffset !== end) return Buffer.concat(batches);
+    end += batch.length;
+  }
+  return new Uint8Array(buffer, byteOffset, end - byteOffset);
+}

@@ -1,0 +1,108 @@
+import { CorruptError } from '../../codec/reader.ts';
+import type { MetadataImage, TopicImage } from '../../metadata/image.ts';
+import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
+import { offset, type TopicId } from '../../model/ids.ts';
+import { decodeJobs } from '../../queue/job-chunks.ts';
+import { splitBatches } from '../../records/validate-batch.ts';
+import type { OffsetWaiter } from '../../replication/offset-waiters.ts';
+import type { Partition } from '../../replication/partition.ts';
+import type {
+  RestoreBatchesRequest,
+  RestoreBatchesResponse,
+  RestoreJobsRequest,
+} from '../../rpc/generated/varve/v1/backup.ts';
+import type { BrokerServices } from '../broker-services.ts';
+
+const COMMIT_TIMEOUT_MS = 20_000;
+
+/**
+ * Appends batches at the offsets that they have, under this leader's epoch. Batches that do not continue the log are a
+ * repeat, or follow some that a failover has lost. The answer tells where to go on in both cases.
+ *
+ * @throws ApiError here and below
+ */
+export async function restoreBatches(
+  { replicas, clock }: BrokerServices,
+  { place, batches, unchecked, startOffset }: RestoreBatchesRequest,
+): Promise<RestoreBatchesResponse> {
+  const { name } = runningRestore(replicas.image, place?.topicId ?? '');
+  const partition = replicas.partition(name, place!.partition);
+  if (partition?.isLed !== true) throw new ApiError(Errors.NOT_LEADER_OR_FOLLOWER);
+  append(partition, batches, unchecked);
+  const { log } = partition;
+  const endOffset = log.logEndOffset;
+  const deadlineMs = clock.monotonicMs() + COMMIT_TIMEOUT_MS;
+  await settled((settle) => partition.whenSafe('all', { offset: endOffset, deadlineMs, settle }));
+  if (startOffset > 0 && startOffset <= endOffset) {
+    if (!partition.isLed) throw new ApiError(Errors.NOT_LEADER_OR_FOLLOWER);
+    const start = offset(startOffset);
+    await log.advanceLogStart(start);
+    await settled((settle) => partition.whenStarted({ offset: start, deadlineMs, settle }));
+  }
+  return { endOffset };
+}
+
+function append(partition: Partition, bytes: Uint8Array, isUnchecked: boolean): void {
+  // The log keeps the bytes, and wants no `Buffer`.
+  const records = new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
+  const isNext = orInvalid(() => {
+    const batches = splitBatches(records);
+    if (batches[0]?.baseOffset !== partition.log.logEndOffset) return false;
+    for (const batch of batches) {
+      // The batches of a new producer with that id would pass for repeats.
+      if (batch.hasProducer) throw new CorruptError('a restored batch must name no producer');
+      if (batch.isTransactional && !batch.isControl)
+        throw new CorruptError('a restored batch must belong to no transaction');
+      batch.assignOffset(batch.baseOffset, partition.leaderEpoch);
+    }
+    return true;
+  });
+  if (!isNext) return;
+  // The log checks them as it checks those of a leader: offsets, epochs and checksums.
+  const outcome = partition.append(records, isUnchecked ? 'leader-of-old' : 'leader');
+  if (!outcome.ok) throw new ApiError(outcome.error, outcome.detail);
+}
+
+/** No leader loads the jobs of a topic while it is restored, so this is the only writer. */
+export async function restoreJobs(
+  { replicas: { image }, queues }: BrokerServices,
+  { queue, topicId, partition, nextOffset, chunks }: RestoreJobsRequest,
+): Promise<void> {
+  const topic = runningRestore(image, topicId);
+  const queueId = image.queues.get(queue)?.queueId;
+  if (queueId === undefined)
+    throw new ApiError(Errors.OFFSET_NOT_AVAILABLE, 'the broker has not heard of the queue yet');
+  if (topic.partitions[partition] === undefined || nextOffset < 0)
+    throw new ApiError(Errors.INVALID_REQUEST, `${topic.name} has no such partition or offset`);
+  orInvalid(() => chunks.map(decodeJobs));
+  // Every leader has a later epoch, and fences this writer.
+  const leader = { queueId, topicId, partition, leaderEpoch: 0 };
+  const coordinator = queues.peerAt(await queues.coordinator.find(queueId));
+  const { stateEpoch } = await coordinator.loadQueueState({ leader, startEpoch: 0 });
+  const progress = { nextOffset, epochs: [], chunks };
+  await coordinator.saveQueueState({ leader, stateEpoch, serial: 1, progress });
+}
+
+function runningRestore({ topics }: MetadataImage, topicId: string): TopicImage {
+  const topic = topics.get(topicId as TopicId);
+  if (topic === undefined)
+    throw new ApiError(Errors.UNKNOWN_TOPIC_ID, `there is no topic of id ${topicId.slice(0, 22)}`);
+  if (topic.restore?.isRunning) return topic;
+  throw new ApiError(Errors.INVALID_REQUEST, `topic ${topic.name} is not being restored`);
+}
+
+function orInvalid<T>(read: () => T): T {
+  try {
+    return read();
+  } catch (error) {
+    if (!(error instanceof CorruptError)) throw error;
+    throw new ApiError(Errors.INVALID_RECORD, error.message);
+  }
+}
+
+const settled = (wait: (settle: OffsetWaiter['settle']) => void): Promise<void> =>
+  new Promise((resolve, reject) =>
+    wait((error: ProtocolError | null) =>
+      error === null ? resolve() : reject(new ApiError(error)),
+    ),
+  );

@@ -1,0 +1,110 @@
+import { isCompacted } from '../../log/topic-config.ts';
+import { ApiError, Errors } from '../../model/errors.ts';
+import { NO_LEADER_EPOCH, type Offset, offset, partitionName } from '../../model/ids.ts';
+import type { BatchView } from '../../records/batch-view.ts';
+import { emptyBatch } from '../../records/rebuild-batch.ts';
+import { splitBatches } from '../../records/validate-batch.ts';
+import type { Partition } from '../../replication/partition.ts';
+import type { ReplicaManager } from '../../replication/replica-manager.ts';
+import type {
+  EndQuery,
+  LedPartition,
+  PartitionEnd,
+  ReadBatchesRequest,
+  ReadBatchesResponse,
+} from '../../rpc/generated/varve/v1/backup.ts';
+
+const MAX_ANSWER_BYTES = 8 * 1024 * 1024;
+/** What the log reads ahead. */
+const READ_BYTES = 1024 * 1024;
+
+type Replicas = Pick<ReplicaManager, 'findById'>;
+
+/** @throws ApiError here and in all functions below */
+export function ledPartition(replicas: Replicas, place: LedPartition | undefined): Partition {
+  const topicId = Buffer.from(place?.topicId ?? '', 'base64url');
+  if (place === undefined || topicId.length === 0)
+    throw new ApiError(Errors.INVALID_REQUEST, 'the request names no partition');
+  const found = replicas.findById({ ...place, topic: '', topicId });
+  if ('refusal' in found) throw new ApiError(found.refusal.error, found.refusal.detail);
+  return found.partition;
+}
+
+/** A leader that was deposed without knowing would give an end that lacks acknowledged records. */
+export async function findEnd(
+  replicas: Replicas,
+  { place, copiedTo }: EndQuery,
+): Promise<PartitionEnd> {
+  const isCurrent = await ledPartition(replicas, place).isCurrent();
+  const { log, topicPartition } = ledPartition(replicas, place);
+  if (!isCurrent) {
+    const detail = `the broker cannot confirm that it still leads ${partitionName(topicPartition)}`;
+    throw new ApiError(Errors.OFFSET_NOT_AVAILABLE, detail);
+  }
+  const { logStartOffset, highWatermark, tombstonesFrom, compactedTo, uncheckedBefore } = log;
+  const hasCopied = copiedTo > logStartOffset && copiedTo <= highWatermark;
+  return {
+    startOffset: logStartOffset,
+    stableOffset: Math.max(logStartOffset, log.lastStableOffset),
+    endOffset: Math.max(logStartOffset, highWatermark),
+    open: Array.from(log.openTransactions, ({ producerId, firstOffset }) => ({
+      producerId,
+      firstOffset,
+    })),
+    copiedEpoch: hasCopied ? log.leaderEpochs.epochAt(offset(copiedTo - 1)) : NO_LEADER_EPOCH,
+    compacted: isCompacted(log.config),
+    ...{ tombstonesFrom, compactedTo, uncheckedBefore },
+    sizeBytes: log.sizeInBytes,
+  };
+}
+
+export async function readBatches(
+  replicas: Replicas,
+  { place, fromOffset, endOffset, maxBytes }: ReadBatchesRequest,
+): Promise<ReadBatchesResponse> {
+  const partition = ledPartition(replicas, place);
+  if (fromOffset < 0 || endOffset <= fromOffset || endOffset > partition.highWatermark) {
+    const detail = `offsets ${fromOffset} to ${endOffset} are not within ${partitionName(partition.topicPartition)}`;
+    throw new ApiError(Errors.OFFSET_OUT_OF_RANGE, detail);
+  }
+  const { log } = partition;
+  const wanted = Math.min(Math.max(1, maxBytes), MAX_ANSWER_BYTES);
+  const pieces: Uint8Array[] = [];
+  const releases: (() => void)[] = [];
+  try {
+    for (let from = offset(fromOffset), bytes = 0; from < endOffset && bytes < wanted; ) {
+      const aborted = log.abortedBatches;
+      const read = await partition.read(from, {
+        maxBytes: Math.min(READ_BYTES, wanted),
+        isolation: 'read_uncommitted',
+      });
+      if (!read.ok) throw new ApiError(read.error, read.detail);
+      if (read.release !== undefined) releases.push(read.release);
+      if (read.nextOffset <= from) throw new ApiError(Errors.OFFSET_NOT_AVAILABLE);
+      for (const batch of read.batches.flatMap(splitBatches)) {
+        if (batch.baseOffset >= endOffset) break;
+        const kept = within(batch, from, endOffset, aborted?.has(batch) === true);
+        pieces.push(kept);
+        bytes += kept.length;
+      }
+      from = read.nextOffset;
+    }
+    // Another leader epoch may have begun meanwhile, with other records.
+    ledPartition(replicas, place);
+    const { tombstonesFrom, compactingTo } = log;
+    return { batches: Buffer.concat(pieces), tombstonesFrom, compactingTo };
+  } finally {
+    for (const release of releases) release();
+  }
+}
+
+/** Compaction joins removed batches into an empty one, which may reach beyond both ends of a read. */
+function within(batch: BatchView, from: Offset, end: number, isAborted: boolean): Uint8Array {
+  const isTooWide = batch.recordCount === 0 && (batch.baseOffset < from || batch.nextOffset > end);
+  if (!isAborted && !isTooWide) return batch.bytes;
+  return emptyBatch({
+    baseOffset: offset(Math.max(batch.baseOffset, from)),
+    lastOffset: offset(Math.min(batch.lastOffset, end - 1)),
+    leaderEpoch: batch.leaderEpoch,
+  });
+}

@@ -1,0 +1,91 @@
+import { checkBackupLevel } from '../../controller/topics/restore.ts';
+import { imageRecords, listedBrokers, TRANSACTIONS_TOPIC } from '../../metadata/image.ts';
+import { encodeMetadataRecord } from '../../metadata/metadata-record-codec.ts';
+import { logConfigOf } from '../../replication/dynamic-settings.ts';
+import type { BackupService } from '../../rpc/generated/varve/v1/backup.ts';
+import { restoreBatches, restoreJobs } from '../backup/fill-partitions.ts';
+import { findEnd, ledPartition, readBatches } from '../backup/read-partitions.ts';
+import { type Need, onCluster } from './rights.ts';
+import type { UseCaseTable } from './use-case.ts';
+
+/** The use cases of backups and restores. `backup.proto` documents them. */
+export type BackupUseCases = BackupService;
+
+/** As in Kafka, ClusterAction is the right to copy every partition. Whoever has Alter could grant it. */
+const toBackUp = (): Need[] => [{ ...onCluster('ClusterAction'), or: onCluster('Alter') }];
+const toRestore = (): Need[] => [onCluster('Alter')];
+
+export const backupUseCases: UseCaseTable<BackupUseCases> = {
+  dumpMetadata: {
+    needs: toBackUp,
+    async run({ metadata, controller, caller: { signal }, access, topicDefaults }) {
+      checkBackupLevel(metadata.image);
+      await metadata.reached(await controller.currentPosition(signal), signal);
+      const { image } = metadata;
+      const { config } = logConfigOf(image, new Map(), topicDefaults);
+      return {
+        clusterId: image.cluster?.clusterId ?? '',
+        brokers: listedBrokers(image).map(({ nodeId, host, port, rack }) => ({
+          ...{ nodeId, host, port, rack },
+        })),
+        records: Array.from(imageRecords(image), encodeMetadataRecord),
+        position: image.position,
+        accessMode: access.mode,
+        topicDefaults: {
+          'cleanup.policy': config.cleanupPolicy.join(),
+          'retention.ms': `${config.retentionMs}`,
+          'retention.bytes': `${config.retentionBytes}`,
+        },
+      };
+    },
+  },
+  holdCommits: {
+    needs: toBackUp,
+    async run({ replicas, transactions, commitHold }, { holdId, partitions }) {
+      checkBackupLevel(replicas.image);
+      // A coordinator that loads goes on with the markers of the one before it, and the hold must wait for those.
+      for (const place of partitions) {
+        const { topic, partition } = ledPartition(replicas, place).topicPartition;
+        if (topic === TRANSACTIONS_TOPIC) await transactions.loaded(partition);
+      }
+      await commitHold.begin(holdId);
+      return {};
+    },
+  },
+  releaseCommits: {
+    needs: toBackUp,
+    run: async ({ commitHold }, { holdId }) => ({ wasHeld: commitHold.release(holdId) }),
+  },
+  findEnds: {
+    needs: toBackUp,
+    run: async ({ replicas }, { partitions }) => ({
+      partitions: await Promise.all(partitions.map((query) => findEnd(replicas, query))),
+    }),
+  },
+  readBatches: { needs: toBackUp, run: ({ replicas }, request) => readBatches(replicas, request) },
+  noteBackup: {
+    needs: toBackUp,
+    changes: ({ timeMs }) => [{ timeMs }],
+    run: ({ controller, caller }, request) => controller.noteBackup(request, caller),
+  },
+  beginRestore: {
+    needs: toRestore,
+    changes: ({ name, source }) => [{ topic: name, source }],
+    run: ({ controller, caller }, request) => controller.beginRestore(request, caller),
+  },
+  restoreBatches: { needs: toRestore, run: restoreBatches },
+  restoreJobs: {
+    needs: toRestore,
+    run: (context, request) => restoreJobs(context, request).then(() => ({})),
+  },
+  restoreMetadata: {
+    needs: toRestore,
+    changes: ({ records }) => [{ records: records.length }],
+    run: ({ controller, caller }, request) => controller.restoreMetadata(request, caller),
+  },
+  finishRestore: {
+    needs: toRestore,
+    changes: ({ topicIds }) => topicIds.map((topicId) => ({ topicId })),
+    run: ({ controller, caller }, request) => controller.finishRestore(request, caller),
+  },
+};

@@ -1,0 +1,113 @@
+import { type Command, InvalidArgumentError, Option } from 'commander';
+import { byteUnits, parseQuantity } from '../config/units.ts';
+import type { CommandContext } from './command-context.ts';
+import { addConnection, addGroup } from './command-groups.ts';
+import type * as backup from './commands/backup.ts';
+import { addKeyValue, duration, someText, wholeNumber } from './option-values.ts';
+import { parseTime } from './start-position.ts';
+
+const PLACE_HELP = `
+A destination is a folder or s3://BUCKET/PREFIX. S3 takes AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY,
+and if needed AWS_SESSION_TOKEN, AWS_REGION and AWS_ENDPOINT_URL.
+A backup is not encrypted. It has all records, and the hashes of passwords.`;
+
+const RESTORE_HELP = `
+Topics refuse all clients until they are whole. After an interruption, run the same command again.
+A topic that keeps its name gets back its groups' offsets, its queues' progress and its scheduled records.
+
+Examples:
+  varve backup restore /mnt/backups
+  varve backup restore s3://backups/varve --topic orders --as orders-monday --until 2026-01-26T18:00:00Z`;
+
+function rate(text: string): number {
+  const bytes = parseQuantity(text.replace(/\/s$/, ''), byteUnits);
+  if (bytes !== undefined && bytes > 0) return bytes;
+  throw new InvalidArgumentError('it must be bytes a second, such as 50MiB');
+}
+
+function time(text: string): number {
+  const parsed = parseTime(text);
+  if (parsed !== undefined) return parsed.timestampMs;
+  throw new InvalidArgumentError('it must be a time with its zone, such as 2026-01-31T12:00:00Z');
+}
+
+const rateOption = (): Option =>
+  new Option('--rate <BYTES>', 'most bytes a second, such as 50MiB').argParser(rate);
+
+const commands = (): Promise<typeof backup> => import('./commands/backup.ts');
+
+export function addBackup(program: Command, context: CommandContext): void {
+  const group = addGroup(
+    program,
+    'backup',
+    'back up a running cluster, and restore it or one topic',
+  );
+  group.addHelpText('after', PLACE_HELP);
+  const create = group
+    .command('create')
+    .description('copy what is new since the last backup; it goes on after an interruption')
+    .argument('<DESTINATION>', 'a folder or s3://BUCKET/PREFIX', someText)
+    .option('--full', 'copy everything again, and share no file with earlier backups')
+    .addOption(rateOption())
+    .option('--json', 'print JSON')
+    .addHelpText('after', PLACE_HELP);
+  addConnection(create).action(async (place: string, options: backup.CreateOptions) =>
+    (await commands()).create(place, options, context),
+  );
+  group
+    .command('list')
+    .description('list the complete backups, the oldest first')
+    .argument('<DESTINATION>', 'a folder or s3://BUCKET/PREFIX', someText)
+    .option('--topic <TOPIC>', 'only those that have this topic', someText)
+    .option('--json', 'print JSON')
+    .action(async (place: string, options: backup.ListOptions) =>
+      (await commands()).list(place, options, context),
+    );
+  group
+    .command('verify')
+    .description('read all files, and name those that are missing or damaged')
+    .argument('<DESTINATION>', 'a folder or s3://BUCKET/PREFIX', someText)
+    .option('--backup <ID>', 'only this backup', someText)
+    .addOption(rateOption())
+    .option('--json', 'print JSON')
+    .action(async (place: string, options: backup.VerifyOptions) =>
+      (await commands()).verify(place, options, context),
+    );
+  group
+    .command('prune')
+    .description('remove old backups, and the files that no other needs; the newest always stays')
+    .argument('<DESTINATION>', 'a folder or s3://BUCKET/PREFIX', someText)
+    .option('--keep <N>', 'keep the newest N backups', wholeNumber(1))
+    .option('--keep-for <DURATION>', 'keep all that are younger, such as 30d', duration)
+    .option('--dry-run', 'only say what would be removed')
+    .option('--json', 'print JSON')
+    .action(async (place: string, options: backup.PruneOptions) =>
+      (await commands()).prune(place, options, context),
+    );
+  const restore = group
+    .command('restore')
+    .description('fill an empty cluster, or bring one topic back')
+    .argument('<SOURCE>', 'a folder or s3://BUCKET/PREFIX', someText)
+    .option('--backup <ID>', 'which backup (default: the newest)', someText)
+    .option('--topic <TOPIC>', 'only this topic; the cluster may be in use', someText)
+    .option('--as <NAME>', 'with --topic: its new name', someText)
+    .option(
+      '--until <TIME>',
+      'with --topic: end each partition before its first later record',
+      time,
+    )
+    .option('--config <KEY=VALUE>', 'a setting for the restored topics; repeatable', addKeyValue)
+    .option(
+      '--replication-factor <N>',
+      'copies of each partition (default: as before)',
+      wholeNumber(1),
+    )
+    .option('--records-only', 'no offsets of groups, progress of queues or scheduled records')
+    .option('--keep-access-mode', 'do not switch on the access control that the original had')
+    .addOption(rateOption())
+    .option('--json', 'print JSON')
+    .addHelpText('after', RESTORE_HELP);
+  addConnection(restore).action(async (place: string, options: backup.RestoreOptions) =>
+    (await commands()).restore(place, options, context),
+  );
+}

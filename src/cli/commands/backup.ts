@@ -1,0 +1,239 @@
+import { Archive } from '../../backup/archive.ts';
+import { Cluster } from '../../backup/cluster.ts';
+import { type BackupParts, createBackup } from '../../backup/create.ts';
+import { FolderStore } from '../../backup/folder-store.ts';
+import { restoreBackup } from '../../backup/restore.ts';
+import { S3Store } from '../../backup/s3-store.ts';
+import { DamageError } from '../../backup/store.ts';
+import { Transfer } from '../../backup/transfer.ts';
+import {
+  type Damage,
+  listBackups,
+  pruneBackups,
+  summaryOf,
+  verifyBackups,
+} from '../../backup/upkeep.ts';
+import { nodeHttp } from '../../env/http-request.ts';
+import { nameList } from '../../model/name-list.ts';
+import { formatColumns } from '../columns.ts';
+import type { CommandContext } from '../command-context.ts';
+import { type ConnectionOptions, withClient } from '../connection.ts';
+import { CommandError, ExitCode } from '../exit-code.ts';
+import type { KeyValues } from '../option-values.ts';
+import { printable } from '../printable.ts';
+import { formatAge, formatBar, formatBytes, Progress } from '../progress.ts';
+
+interface Options {
+  readonly json?: boolean;
+  readonly rate?: number;
+}
+
+export interface CreateOptions extends Options, ConnectionOptions {
+  readonly full?: boolean;
+}
+
+export interface ListOptions extends Options {
+  readonly topic?: string;
+}
+
+export interface VerifyOptions extends Options {
+  readonly backup?: string;
+}
+
+export interface PruneOptions extends Options {
+  readonly keep?: number;
+  readonly keepFor?: number;
+  readonly dryRun?: boolean;
+}
+
+export interface RestoreOptions extends Options, ConnectionOptions {
+  readonly backup?: string;
+  readonly topic?: string;
+  readonly as?: string;
+  readonly until?: number;
+  readonly config?: KeyValues;
+  readonly replicationFactor?: number;
+  readonly recordsOnly?: boolean;
+  readonly keepAccessMode?: boolean;
+}
+
+/** `varve backup create` */
+export function create(
+  place: string,
+  options: CreateOptions,
+  context: CommandContext,
+): Promise<void> {
+  return withCluster(place, options, context, async (parts) => {
+    const summary = summaryOf(await createBackup(parts, options.full));
+    const copiedBytes = parts.transfer.doneBytes;
+    return {
+      json: { ...summary, copiedBytes },
+      text: `backup ${summary.id} is complete: ${counted(summary.topics.length, 'topic')}, ${formatBytes(summary.bytes)}; this run copied ${formatBytes(copiedBytes)}\n`,
+    };
+  });
+}
+
+/** `varve backup restore` */
+export function restore(
+  place: string,
+  options: RestoreOptions,
+  context: CommandContext,
+): Promise<void> {
+  const { topic, as, until: untilMs, config: configs, keepAccessMode: keepsAccessMode } = options;
+  if (topic === undefined && (as ?? untilMs) !== undefined)
+    throw new CommandError(ExitCode.usage, '--as and --until need --topic');
+  return withCluster(place, options, context, async (parts) => {
+    const wanted = { ...options, untilMs, configs, keepsAccessMode };
+    const { manifest, topics, wasDone } = await restoreBackup(parts, wanted).catch(explainDamage);
+    const { id, timeMs } = manifest;
+    const copiedBytes = parts.transfer.doneBytes;
+    const what = topic === undefined ? 'the cluster' : `topic ${as ?? topic}`;
+    const asOf = new Date(Math.min(timeMs, untilMs ?? timeMs)).toISOString();
+    return {
+      json: { id, timeMs, topics, copiedBytes },
+      text: wasDone
+        ? `${what} was restored from backup ${id} already; nothing is changed\n`
+        : `${what} is restored from backup ${id}, as of ${asOf}: ${counted(topics.length, 'topic')}; this run copied ${formatBytes(copiedBytes)}\n`,
+    };
+  });
+}
+
+function explainDamage(error: unknown): never {
+  if (!(error instanceof DamageError)) throw error;
+  throw new CommandError(
+    ExitCode.failure,
+    `${error.message}, so the restore has stopped, and has opened no topic; "varve backup verify" shows which backups are whole`,
+  );
+}
+
+/** `varve backup list` */
+export async function list(
+  place: string,
+  options: ListOptions,
+  context: CommandContext,
+): Promise<void> {
+  const { backups: all, damage } = await listBackups(open(place, context));
+  const backups = all.filter(
+    ({ topics }) => options.topic === undefined || topics.includes(options.topic),
+  );
+  const nowMs = context.env.clock.wallMs();
+  const rows = backups.map(({ id, timeMs, topics, bytes }) => [
+    ...[id, formatAge(Math.max(0, nowMs - timeMs)), topics.length, formatBytes(bytes)],
+  ]);
+  await print(context, options, {
+    json: backups,
+    text: formatColumns(['BACKUP', 'AGE', 'TOPICS', 'SIZE'], rows),
+  });
+  if (damage.length > 0) throw new CommandError(ExitCode.failure, damage.map(describe).join('; '));
+}
+
+/** `varve backup verify` */
+export async function verify(
+  place: string,
+  options: VerifyOptions,
+  context: CommandContext,
+): Promise<void> {
+  const archive = open(place, context);
+  const ids = await archive.someIds(options.backup);
+  const transfer = new Transfer(context.env, options.rate);
+  const damage = await showing(transfer, context, () =>
+    verifyBackups(archive, ids, transfer, context.signal),
+  );
+  const whole = ids.filter((id) => !damage.some(({ backups }) => backups.includes(id)));
+  const read = `${counted(ids.length, 'backup')}, ${formatBytes(transfer.doneBytes)}`;
+  await print(context, options, {
+    json: { whole, damage },
+    text: damage.map((each) => `${describe(each)}\n`).join('') || `all is whole: ${read}\n`,
+  });
+  if (damage.length === 0) return;
+  const rest =
+    whole.length > 0
+      ? `the newest whole backup is ${whole.at(-1)}`
+      : 'no backup that was read is whole';
+  throw new CommandError(
+    ExitCode.failure,
+    `${counted(damage.length, 'file')} cannot be used; ${rest}; make a new one with "varve backup create --full"`,
+  );
+}
+
+const describe = ({ file, problem, records, backups }: Damage): string =>
+  `${file} ${problem}${records === undefined ? '' : `: ${records}, in ${nameList(backups)}`}`;
+
+/** `varve backup prune` */
+export async function prune(
+  place: string,
+  options: PruneOptions,
+  context: CommandContext,
+): Promise<void> {
+  const { keep = 1, keepFor: keepMs = 0, dryRun: isDryRun = false } = options;
+  if ((options.keep ?? options.keepFor) === undefined)
+    throw new CommandError(
+      ExitCode.usage,
+      'say what stays: --keep N, --keep-for DURATION, or both',
+    );
+  const nowMs = context.env.clock.wallMs();
+  const pruned = await pruneBackups(open(place, context), { keep, keepMs, nowMs, isDryRun });
+  const { removed, kept, freedBytes } = pruned;
+  await print(context, options, {
+    json: pruned,
+    text: `${isDryRun ? 'would remove' : 'removed'} ${counted(removed.length, 'backup')} and ${formatBytes(freedBytes)}; the oldest that stays is ${kept[0]}\n`,
+  });
+}
+
+function open(place: string, { env, variables, signal }: CommandContext): Archive {
+  if (place.startsWith('s3://'))
+    return new Archive(new S3Store(place, { ...env, http: nodeHttp, variables, signal }));
+  if (!/^\w+:\/\//.test(place)) return new Archive(new FolderStore(place, env.random));
+  throw new CommandError(ExitCode.usage, `${place} must be a folder or s3://BUCKET/PREFIX`);
+}
+
+interface Result {
+  readonly json: unknown;
+  readonly text: string;
+}
+
+const print = (
+  { output }: CommandContext,
+  options: Options,
+  { json, text }: Result,
+): Promise<void> => (options.json ? output.writeJson(json) : output.write(text));
+
+async function withCluster(
+  place: string,
+  options: Options & ConnectionOptions,
+  context: CommandContext,
+  work: (parts: BackupParts) => Promise<Result>,
+): Promise<void> {
+  const { env, errors, signal } = context;
+  const archive = open(place, context);
+  const transfer = new Transfer(env, options.rate);
+  // On a terminal a warning takes the place of the line of progress.
+  const warn = (text: string): void =>
+    errors.tell(`${errors.isTerminal ? '\r\u001b[K' : ''}warning: ${printable(text)}\n`);
+  await withClient(context, options, async (client) => {
+    const parts = { cluster: new Cluster(client, env, signal), archive, transfer, warn };
+    await print(context, options, await showing(transfer, context, () => work(parts)));
+  });
+}
+
+async function showing<T>(
+  transfer: Transfer,
+  { env, errors }: CommandContext,
+  work: () => Promise<T>,
+): Promise<T> {
+  const progress = new Progress(env, errors, (elapsedMs) => {
+    const { doneBytes, totalBytes } = transfer;
+    const speed = formatBytes(Math.round((1000 * doneBytes) / Math.max(1, elapsedMs)));
+    return `${formatBar(doneBytes, totalBytes || 1)}  ${formatBytes(doneBytes)}  ${speed}/s`;
+  });
+  try {
+    const result = await work();
+    transfer.totalBytes = transfer.doneBytes;
+    return result;
+  } finally {
+    progress.stop();
+  }
+}
+
+const counted = (count: number, noun: string): string =>
+  `${count} ${noun}${count === 1 ? '' : 's'}`;

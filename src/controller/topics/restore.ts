@@ -1,0 +1,126 @@
+import { CorruptError } from '../../codec/reader.ts';
+import { entityKey, hasAcl } from '../../metadata/access.ts';
+import { canBackUp, type MetadataImage, topicByName } from '../../metadata/image.ts';
+import { decodeMetadataRecord, NewerFormatError } from '../../metadata/metadata-record-codec.ts';
+import type { MetadataRecord } from '../../metadata/metadata-records.ts';
+import { EPOCH_GAP } from '../../metadata/recovery-gaps.ts';
+import { ApiError, Errors } from '../../model/errors.ts';
+import { leaderEpoch, type TopicId } from '../../model/ids.ts';
+import type { Refusal } from '../../model/refusal.ts';
+import type { BeginRestoreRequest } from '../../rpc/generated/varve/v1/backup.ts';
+import { ChangePlan, type DecisionContext } from '../change-plan.ts';
+import { createTopics } from './create-topics.ts';
+
+/** Leader epochs have 31 bits. */
+const MAX_ORIGINAL_EPOCH = 2 ** 31 - 3 * EPOCH_GAP;
+
+/** @throws ApiError here and in all functions below */
+export function checkBackupLevel(image: MetadataImage): void {
+  if (canBackUp(image)) return;
+  const detail =
+    'backups need metadata.version 5; update all nodes, then run "varve cluster upgrade"';
+  throw new ApiError(Errors.UNSUPPORTED_VERSION, detail);
+}
+
+export function noteBackup(plan: ChangePlan, timeMs: number): void {
+  checkBackupLevel(plan.image);
+  if (timeMs < 0) throw invalid(`a backup cannot be of the time ${timeMs}`);
+  orThrow(plan.add([{ type: 'backup', timeMs }]));
+}
+
+/** Creates a topic and closes it to clients in one entry, so that nobody ever sees a part of it. */
+export function beginRestore(
+  plan: ChangePlan,
+  request: BeginRestoreRequest,
+  context: DecisionContext,
+): TopicId {
+  const { name, source, partitionCount, replicationFactor, configs } = request;
+  checkBackupLevel(plan.image);
+  const known = topicByName(plan.image, name);
+  if (known?.restore?.source === source) return known.topicId;
+  if (request.leaderEpoch < 0 || request.leaderEpoch > MAX_ORIGINAL_EPOCH)
+    throw invalid(`a topic with leader epoch ${request.leaderEpoch} cannot be restored`);
+  const origins = request.origins.map(({ topicId, ends }) => {
+    if (!/^[\w-]{22}$/.test(topicId) || ends.some((end) => end < 0))
+      throw invalid('an origin needs the id of a topic, and offsets from 0 on');
+    return { topicId: topicId as TopicId, ends };
+  });
+  const draft = new ChangePlan(plan.image, plan.position);
+  const topic = { name, partitionCount, replicationFactor, configs };
+  const created = createTopics(draft, [topic], context)[0]!;
+  orThrow(created.error);
+  const topicId = created.topicId!;
+  // The original may have had many more leaders after the backup, and clients remember their epochs.
+  const first = leaderEpoch((Math.floor(request.leaderEpoch / EPOCH_GAP) + 1) * EPOCH_GAP);
+  const records = draft.records.map((record) =>
+    record.type === 'partition' ? { ...record, leaderEpoch: first } : record,
+  );
+  orThrow(
+    plan.add([...records, { type: 'topic-restore', topicId, source, isRunning: true, origins }]),
+  );
+  return topicId;
+}
+
+export function finishRestore(plan: ChangePlan, topicIds: readonly string[]): void {
+  for (const topicId of topicIds as readonly TopicId[]) {
+    const restore = plan.image.topics.get(topicId)?.restore;
+    if (restore === undefined)
+      throw invalid(`no restore has made a topic of id ${topicId.slice(0, 22)}, or it is deleted`);
+    if (restore.isRunning)
+      orThrow(plan.add([{ type: 'topic-restore', topicId, ...restore, isRunning: false }]));
+  }
+}
+
+/** Adds what the cluster lacks. So a repeat does no harm, and the user who restores keeps the password. */
+export function restoreMetadata(plan: ChangePlan, encoded: readonly Uint8Array[]): void {
+  checkBackupLevel(plan.image);
+  const records = encoded.map(decoded);
+  if (records.filter(({ type }) => type === 'queue').length > 1)
+    throw invalid('a request restores at most one queue, as its position becomes the id');
+  for (const record of records) {
+    const added = lacking(plan, record);
+    if (added !== undefined) orThrow(plan.add([added]));
+  }
+}
+
+function lacking(
+  { image, position }: ChangePlan,
+  record: MetadataRecord,
+): MetadataRecord | undefined {
+  const { access } = image;
+  switch (record.type) {
+    case 'user':
+      return access.users.has(record.name) ? undefined : { ...record, userId: position };
+    case 'acl':
+      return hasAcl(access, record) ? undefined : record;
+    case 'quota':
+      return access.quotas.has(entityKey(record.entity)) ? undefined : record;
+    case 'access-file':
+      return record.revision > access.fileRevision ? record : undefined;
+    case 'group-config':
+      return image.groupConfigs.get(record.groupId)?.has(record.key) ? undefined : record;
+    case 'queue':
+      return image.queues.has(record.name)
+        ? undefined
+        : { ...record, queueId: position, starts: [] };
+    case 'producer-ids':
+      return record.nextProducerId > image.nextProducerId ? record : undefined;
+    default:
+      throw invalid(`a record of the type ${record.type} cannot be restored`);
+  }
+}
+
+function decoded(bytes: Uint8Array): MetadataRecord {
+  try {
+    return decodeMetadataRecord(bytes);
+  } catch (error) {
+    if (!(error instanceof CorruptError || error instanceof NewerFormatError)) throw error;
+    throw invalid(error.message);
+  }
+}
+
+function orThrow(refusal: Refusal | null | undefined): void {
+  if (refusal) throw new ApiError(refusal.error, refusal.detail);
+}
+
+const invalid = (detail: string): ApiError => new ApiError(Errors.INVALID_REQUEST, detail);

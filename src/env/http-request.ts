@@ -1,0 +1,36 @@
+import { request as plainRequest } from 'node:http';
+import { request as secureRequest } from 'node:https';
+
+export interface HttpRequest {
+  readonly method: string;
+  readonly url: URL;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body?: Uint8Array | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface HttpAnswer {
+  readonly status: number;
+  readonly body: Uint8Array;
+}
+
+/** Makes one request, and follows no redirect. Rejects if no whole answer comes. */
+export type Http = (request: HttpRequest) => Promise<HttpAnswer>;
+
+const SILENCE_MS = 60_000;
+
+export const nodeHttp: Http = ({ method, url, headers, body, signal }) =>
+  new Promise((resolve, reject) => {
+    const send = url.protocol === 'https:' ? secureRequest : plainRequest;
+    const request = send(url, { method, headers, signal, timeout: SILENCE_MS }, (response) => {
+      const pieces: Buffer[] = [];
+      response.on('data', (piece: Buffer) => pieces.push(piece));
+      response.on('error', reject);
+      response.on('end', () =>
+        resolve({ status: response.statusCode!, body: Buffer.concat(pieces) }),
+      );
+    });
+    request.on('timeout', () => request.destroy(new Error(`it was silent for ${SILENCE_MS} ms`)));
+    request.on('error', reject);
+    request.end(body);
+  });

@@ -1,0 +1,15 @@
+import { readdirSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { FolderStore } from '../../src/backup/folder-store.ts';
+import { NodeRandom } from '../../src/env/node-random.ts';
+import { backupDrill } from '../support/backup-drill.ts';
+import { TemporaryFolder } from '../support/processes.ts';
+
+test('a cluster under load comes back from a folder that only its owner can read', async () => {
+  using folder = new TemporaryFolder();
+  await backupDrill({ store: new FolderStore(join(folder.path, 'a/b'), new NodeRandom()), variables: {} });
+  if (process.platform === 'win32') return;
+  const paths = readdirSync(folder.path, { recursive: true, encoding: 'utf8' });
+  expect(paths.filter((path) => (statSync(join(folder.path, path)).mode & 0o077) !== 0)).toEqual([]);
+});

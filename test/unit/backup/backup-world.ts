@@ -1,0 +1,110 @@
+import { Archive } from '../../../src/backup/archive.ts';
+import { Cluster } from '../../../src/backup/cluster.ts';
+import { createBackup } from '../../../src/backup/create.ts';
+import { type RestoreOptions, restoreBackup } from '../../../src/backup/restore.ts';
+import type { Store, StoredObject } from '../../../src/backup/store.ts';
+import { Transfer } from '../../../src/backup/transfer.ts';
+import type { Client } from '../../../src/client/client.ts';
+import { anotherClient, type ClusterOptions, clientWorld } from '../../support/client-world.ts';
+
+export class MemoryStore implements Store {
+  readonly location = 'memory';
+  readonly objects = new Map<string, Uint8Array>();
+  /** Runs before each `put` and `get`. It may wait, or throw. */
+  before: (action: 'put' | 'get', name: string) => unknown = () => {};
+
+  get dataFiles(): string[] {
+    return [...this.objects.keys()].filter((name) => name.startsWith('data/'));
+  }
+
+  async put(name: string, bytes: Uint8Array): Promise<void> {
+    await this.before('put', name);
+    this.objects.set(name, new Uint8Array(bytes));
+  }
+
+  async get(name: string): Promise<Uint8Array | undefined> {
+    await this.before('get', name);
+    return this.objects.get(name)?.slice();
+  }
+
+  async *list(folder: string): AsyncIterable<StoredObject> {
+    for (const [name, { length }] of this.objects)
+      if (name.startsWith(folder)) yield { name, bytes: length, modifiedMs: 0 };
+  }
+
+  async remove(name: string): Promise<void> {
+    this.objects.delete(name);
+  }
+
+  /** Makes the `count`-th access to a data file from now on fail, and all later ones. */
+  failAt(count: number): void {
+    let left = count;
+    this.before = (_, name) => {
+      if (name.startsWith('data/') && --left <= 0) throw new Error('the store has failed');
+    };
+  }
+
+  heal(): void {
+    this.before = () => {};
+  }
+}
+
+export const strings = { key: 'string', value: 'string' } as const;
+
+/** Brokers on virtual time, with a store for their backups. Worlds that share it restore each other. */
+export async function backupWorld(options: ClusterOptions = {}, store = new MemoryStore()) {
+  const settings = { 'offsets.topic.num.partitions': '2', ...options.settings };
+  const world = await clientWorld({ ...options, settings });
+  const { run, env, client } = world;
+  const archive = new Archive(store);
+  const warnings: string[] = [];
+  const producer = client.producer(strings);
+  const partsOf = (own: Client, rate?: number) => ({
+    ...{ archive, cluster: new Cluster(own, env, undefined), transfer: new Transfer(env, rate) },
+    warn: (text: string) => void warnings.push(text),
+  });
+  /** Each command has a client of its own, as on the command line. */
+  const command = async <T>(work: (own: Client) => Promise<T>, auth?: object): Promise<T> => {
+    const own = await anotherClient(world, auth && { auth: auth as never });
+    try {
+      return await run(work(own));
+    } finally {
+      await run(own.close());
+    }
+  };
+  return {
+    ...{ ...world, store, archive, warnings, producer, partsOf, admin: client.admin() },
+    backUp: ({ full, rate, auth }: { full?: boolean; rate?: number; auth?: object } = {}) =>
+      command(async (own) => {
+        const parts = partsOf(own, rate);
+        return { ...(await createBackup(parts, full)), copied: parts.transfer.doneBytes };
+      }, auth),
+    restore: ({ auth, ...wanted }: RestoreOptions & { auth?: object } = {}) =>
+      command(async (own) => {
+        const parts = partsOf(own);
+        return { ...(await restoreBackup(parts, wanted)), copied: parts.transfer.doneBytes };
+      }, auth),
+    /** Sends `key=value`, or a tombstone for `key`, each as a batch. */
+    async send(topic: string, texts: readonly string[], more: object = {}): Promise<void> {
+      for (const text of texts) {
+        const [key, value = null] = text.split('=');
+        await run(producer.send({ topic, partition: 0, key: key!, value, ...more }));
+      }
+    },
+    /** `offset:key=value` */
+    async read(topic: string, partition = 0): Promise<string[]> {
+      const records = await world.cluster.records(topic, partition);
+      return records.map(({ offset, key, value }) => `${offset}:${key}=${value}`);
+    },
+    log: (topic: string, nodeId = 1) =>
+      world.cluster.servers.node(nodeId).server!.broker.services.replicas.partition(topic, 0)!.log,
+    /** An empty cluster with the same store. */
+    another: (own: ClusterOptions = {}) => backupWorld(own, store),
+  };
+}
+
+export type BackupWorld = Awaited<ReturnType<typeof backupWorld>>;
+
+/** So many records of 100 KB. */
+export const large = (count: number, key = 'k'): string[] =>
+  Array.from({ length: count }, (_, n) => `${key}${n}=${'x'.repeat(100_000)}`);

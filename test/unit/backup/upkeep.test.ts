@@ -1,0 +1,81 @@
+import { expect, test } from 'vitest';
+import { manifestName } from '../../../src/backup/archive.ts';
+import { Transfer } from '../../../src/backup/transfer.ts';
+import { listBackups, pruneBackups, verifyBackups } from '../../../src/backup/upkeep.ts';
+import { type BackupWorld, backupWorld, large } from './backup-world.ts';
+
+const DAY_MS = 86_400_000;
+
+/** Three backups with a file each. The last no longer needs the first file. */
+async function threeBackups() {
+  const world = await backupWorld();
+  await world.cluster.addTopic('t');
+  const ids = [];
+  for (let n = 0; n < 3; n++) {
+    await world.send('t', large(3));
+    if (n === 2) await world.cluster.deleteRecords('t', 0, 3);
+    ids.push((await world.backUp()).id);
+    await world.pass(10_000);
+  }
+  return { world, ids, files: world.store.dataFiles };
+}
+
+const verify = async ({ archive, env }: BackupWorld) =>
+  await verifyBackups(archive, await archive.ids(), new Transfer(env));
+
+test('verify names each damaged file with its records and backups, and a restore stops at it', async () => {
+  const { world, ids, files } = await threeBackups();
+  const { objects } = world.store;
+  expect(await verify(world)).toEqual([]);
+  objects.delete(files[0]!);
+  // No checksum of a batch covers its offset.
+  objects.get(files[2]!)![7]! ^= 1;
+  expect(await verify(world)).toEqual([
+    { file: files[0], problem: 'is missing', records: 't-0, offsets 0 to 2', backups: ids.slice(0, 2) },
+    { file: files[2], problem: 'fails its checksum', records: 't-0, offsets 6 to 8', backups: [ids[2]] },
+  ]);
+  const other = await world.another();
+  await expect(other.restore({ backup: ids[0] })).rejects.toThrow(`${files[0]} is missing`);
+  expect(await other.run(other.admin.listTopics())).toEqual([]);
+  await expect(other.restore()).rejects.toThrow(`${files[2]} fails its checksum`);
+  await expect(other.read('t')).rejects.toThrow('is being restored');
+});
+
+test('any flipped byte of a manifest is found', async () => {
+  const { world, ids } = await threeBackups();
+  const name = manifestName(ids[2]!);
+  const bytes = world.store.objects.get(name)!;
+  for (const at of bytes.keys()) {
+    bytes[at]! ^= 1;
+    await expect(world.archive.manifest(ids[2]!)).rejects.toThrow(`${name} fails its checksum`);
+    bytes[at]! ^= 1;
+  }
+  bytes[100]! ^= 1;
+  const { backups, damage } = await listBackups(world.archive);
+  expect([backups.length, damage]).toEqual([2, await verify(world)]);
+  const options = { keep: 1, keepMs: 0, nowMs: Number.MAX_VALUE, isDryRun: false };
+  await expect(pruneBackups(world.archive, options)).rejects.toThrow(name);
+  await world.backUp();
+  expect(world.warnings).toEqual([expect.stringContaining(name)]);
+});
+
+test('prune removes old backups and only the files that nothing else needs', async () => {
+  const { world, ids, files } = await threeBackups();
+  const { store, archive, env } = world;
+  const prune = (options: object) =>
+    pruneBackups(archive, { keep: 1, keepMs: 0, nowMs: env.clock.wallMs(), isDryRun: false, ...options });
+  await world.send('t', large(6));
+  store.failAt(2);
+  await expect(world.backUp({ rate: 1 << 18 })).rejects.toThrow();
+  store.heal();
+  const unfinished = store.dataFiles.at(-1)!;
+  const stray = files[0]!.replace(/0-3-/, '0-2-');
+  for (const name of [stray, 'data/notes.txt']) await store.put(name, new Uint8Array(1));
+  expect((await prune({ keepMs: DAY_MS, nowMs: 1 })).freedBytes).toBe(0);
+  expect((await prune({ isDryRun: true })).removed).toEqual(ids.slice(0, 2));
+  expect((await prune({ keepMs: 29_000 })).kept).toEqual(ids.slice(1));
+  expect(store.dataFiles).toEqual([...files, unfinished, 'data/notes.txt']);
+  expect((await prune({})).kept).toEqual([ids[2]]);
+  expect(store.dataFiles).toEqual([...files.slice(1), unfinished, 'data/notes.txt']);
+  expect(await verify(world)).toEqual([]);
+});

@@ -214,6 +214,13 @@ groups:
         annotations:
           summary: "A transaction on {{ $labels.instance }} has held readers back for {{ $value | humanizeDuration }}."
 
+      - alert: VarveBackupTooOld
+        expr: time() - max by (varve_cluster) (varve_backup_last_timestamp_seconds != 0) > 26 * 3600
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The last complete backup is {{ $value | humanizeDuration }} old."
+
       - alert: VarveLoginsFailing
         expr: sum by (varve_cluster) (rate(varve_audit_events_total{event="login", ok="false"}[5m])) > 0
         for: 15m

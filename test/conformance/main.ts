@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import { backupSuite } from './backup.ts';
 import { type Result, runSuite, type Verdict } from './check.ts';
 import { consoleSuite } from './console/suite.ts';
 import { alertSuite } from './deploy/alerts.ts';
@@ -77,6 +78,7 @@ const suites: Suites = {
   'share-cluster': (folder) => runSuite(shareClusterSuite, folder),
   transactions: (folder) => runSuite(transactionSuite, folder),
   'transactions-cluster': (folder) => runSuite(transactionClusterSuite, folder),
+  backup: (folder) => runSuite(backupSuite, folder),
   queue: (folder) => runSuite(queueSuite, folder),
   pipeline: (folder) => runSuite(pipelineSuite, folder),
 };

@@ -8,8 +8,13 @@ import { TemporaryFolder } from '../support/processes.ts';
 
 test('a cluster under load comes back from a folder that only its owner can read', async () => {
   using folder = new TemporaryFolder();
-  await backupDrill({ store: new FolderStore(join(folder.path, 'a/b'), new NodeRandom()), variables: {} });
+  await backupDrill({
+    store: new FolderStore(join(folder.path, 'a/b'), new NodeRandom()),
+    variables: {},
+  });
   if (process.platform === 'win32') return;
   const paths = readdirSync(folder.path, { recursive: true, encoding: 'utf8' });
-  expect(paths.filter((path) => (statSync(join(folder.path, path)).mode & 0o077) !== 0)).toEqual([]);
+  expect(paths.filter((path) => (statSync(join(folder.path, path)).mode & 0o077) !== 0)).toEqual(
+    [],
+  );
 });

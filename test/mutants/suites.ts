@@ -175,6 +175,7 @@ const all: readonly Suite[] = [
   vitest('share-groups', ['test/unit/broker/share']),
   scheduleClusters,
   vitest('schedules', ['test/unit/broker/schedules']),
+  vitest('backups', ['test/unit/backup']),
   accessClusters,
   transactionClusters,
   vitest('transaction-rules', ['test/unit/transaction']),

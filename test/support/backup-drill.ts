@@ -10,7 +10,11 @@ const strings = { key: 'string', value: 'string' } as const;
 const topics = { bulk: 2, in: 2, out: 2, accounts: 'events' } as const;
 const KEYS = ['ann', 'bob', 'eve'];
 /** The brokers share an event loop with the load, on a machine that may be busy. */
-const settings = { 'broker.session.timeout.ms': '10000', 'offsets.commit.timeout.ms': '10000', 'controller.quorum.election.timeout.ms': '2000' };
+const settings = {
+  'broker.session.timeout.ms': '10000',
+  'offsets.commit.timeout.ms': '10000',
+  'controller.quorum.election.timeout.ms': '2000',
+};
 
 /** Where the backups go, for the command and for the drill. */
 export interface Destination {
@@ -67,10 +71,15 @@ export async function backupDrill({ store, variables }: Destination): Promise<vo
 
   await json('prune', '--keep', '1');
   assert.deepEqual(await json('verify'), { whole: [original.second.id], damage: [] });
-  const files = (await Array.fromAsync(store.list(`data/${original.bulkId}/`))).map(({ name }) => name);
+  const files = (await Array.fromAsync(store.list(`data/${original.bulkId}/`))).map(
+    ({ name }) => name,
+  );
   const manifest = Buffer.from((await store.get(`backups/${original.second.id}.json`))!).toString();
-  const [flipped, missing] = files.filter((name) => manifest.includes(`"crc":${Number.parseInt(name.slice(-12, -4), 16)}`));
-  const restoreBulk = () => finished(start('restore', ...brokers, '--topic', 'bulk', '--as', 'copy'));
+  const [flipped, missing] = files.filter((name) =>
+    manifest.includes(`"crc":${Number.parseInt(name.slice(-12, -4), 16)}`),
+  );
+  const restoreBulk = () =>
+    finished(start('restore', ...brokers, '--topic', 'bulk', '--as', 'copy'));
   const bytes = (await store.get(flipped!))!;
   bytes[bytes.length >> 1]! ^= 1;
   await store.put(flipped!, bytes);
@@ -78,7 +87,11 @@ export async function backupDrill({ store, variables }: Destination): Promise<vo
   assert.equal((await client.admin().describeTopic('copy')).restore?.isRunning, true);
   await store.remove(missing!);
   assertNames(await restoreBulk(), `${missing} is missing`);
-  assertNames(await finished(start('verify')), `${flipped} fails its checksum`, `${missing} is missing`);
+  assertNames(
+    await finished(start('verify')),
+    `${flipped} fails its checksum`,
+    `${missing} is missing`,
+  );
 }
 
 function assertNames({ code, stdout, stderr }: Finished, ...texts: readonly string[]): void {
@@ -114,7 +127,11 @@ async function backUpUnderLoad(backUpFirst: (brokers: string[]) => Promise<() =>
   try {
     const backUp = await backUpFirst(cluster.addresses);
     await until('all have worked', async () => (await progressOf(client)).every((sum) => sum > 0));
-    const before = { progress: await progressOf(client), records: await contentOf(client), jobs: readers.jobs.size };
+    const before = {
+      progress: await progressOf(client),
+      records: await contentOf(client),
+      jobs: readers.jobs.size,
+    };
     const second = await backUp();
     isOver = true;
     await writing;
@@ -132,17 +149,32 @@ function startReaders(client: Client) {
   const jobs = new Set<string>();
   const member = client.consumer({ group: 'readers', topics: ['in'], commitIntervalMs: 20 });
   const queue = client.queue('workers', strings);
-  const pipeline = client.pipeline({ group: 'pipeline', topics: ['in'], commitEveryMs: 20, ...strings }, ({ value }, out) => {
-    for (const partition of [0, 1]) out.send({ topic: 'out', partition, value });
-  });
-  const running = Promise.all([member.run(() => {}), queue.run(({ value }) => void jobs.add(value!)), pipeline]);
+  const pipeline = client.pipeline(
+    { group: 'pipeline', topics: ['in'], commitEveryMs: 20, ...strings },
+    ({ value }, out) => {
+      for (const partition of [0, 1]) out.send({ topic: 'out', partition, value });
+    },
+  );
+  const running = Promise.all([
+    member.run(() => {}),
+    queue.run(({ value }) => void jobs.add(value!)),
+    pipeline,
+  ]);
   running.catch(() => {});
-  return { jobs, stop: () => Promise.all([member.close(), queue.close(), pipeline.stop(), running]) };
+  return {
+    jobs,
+    stop: () => Promise.all([member.close(), queue.close(), pipeline.stop(), running]),
+  };
 }
 
 async function offsetsOf(client: Client, group: string): Promise<number[]> {
-  const described = await client.admin().describeGroup(group).catch(() => ({ partitions: [] }));
-  return [0, 1].map((at) => Math.max(0, described.partitions.find(({ partition }) => partition === at)?.offset ?? 0));
+  const described = await client
+    .admin()
+    .describeGroup(group)
+    .catch(() => ({ partitions: [] }));
+  return [0, 1].map((at) =>
+    Math.max(0, described.partitions.find(({ partition }) => partition === at)?.offset ?? 0),
+  );
 }
 
 const progressOf = async (client: Client): Promise<number[]> => [
@@ -160,7 +192,12 @@ interface Stored {
 /** By `TOPIC-PARTITION`. */
 async function contentOf(client: Client): Promise<Record<string, Stored[]>> {
   const content: Record<string, Stored[]> = {};
-  await using consumer = client.consumer({ topics: Object.keys(topics), from: 'earliest', until: 'end', ...strings });
+  await using consumer = client.consumer({
+    topics: Object.keys(topics),
+    from: 'earliest',
+    until: 'end',
+    ...strings,
+  });
   for await (const { topic, partition, offset, timestampMs, key, value } of consumer) {
     content[`${topic}-${partition}`] ??= [];
     content[`${topic}-${partition}`]!.push({ offset, timestampMs, key, value });
@@ -177,13 +214,19 @@ async function compare(
   const valuesOf = (records: readonly Stored[]) => records.map(({ value }) => value!).sort();
   for (const [name, records] of Object.entries(original.records)) {
     const { length } = content[name]!;
-    assert.ok(length >= original.before.records[name]!.length, `${name} has all that was there before the backup`);
+    assert.ok(
+      length >= original.before.records[name]!.length,
+      `${name} has all that was there before the backup`,
+    );
     assert.deepEqual(content[name], records.slice(0, length));
   }
   const inputs = [content['in-0']!, content['in-1']!];
   const progress = await progressOf(client);
   for (const [at, offset] of progress.entries())
-    assert.ok(offset >= original.before.progress[at]! && offset <= inputs[at % 2]!.length, 'an offset is wrong');
+    assert.ok(
+      offset >= original.before.progress[at]! && offset <= inputs[at % 2]!.length,
+      'an offset is wrong',
+    );
   const committed = valuesOf(inputs.flatMap((records, at) => records.slice(0, progress[2 + at])));
   for (const name of ['out-0', 'out-1']) assert.deepEqual(valuesOf(content[name]!), committed);
   for (const key of KEYS) {
@@ -195,12 +238,21 @@ async function compare(
   const readers = startReaders(client);
   try {
     await caughtUp('pipeline');
-    await until('the queue is empty', async () => (await client.admin().describeQueue('workers')).oldestMs === null);
+    await until(
+      'the queue is empty',
+      async () => (await client.admin().describeQueue('workers')).oldestMs === null,
+    );
   } finally {
     await readers.stop();
   }
   const all = valuesOf(inputs.flat());
   assert.deepEqual(valuesOf((await contentOf(client))['out-1']!), all);
-  assert.deepEqual(all.filter((job) => !original.jobs.has(job) && !readers.jobs.has(job)), []);
-  assert.ok(readers.jobs.size <= all.length - original.before.jobs / 2, 'finished jobs stay finished');
+  assert.deepEqual(
+    all.filter((job) => !original.jobs.has(job) && !readers.jobs.has(job)),
+    [],
+  );
+  assert.ok(
+    readers.jobs.size <= all.length - original.before.jobs / 2,
+    'finished jobs stay finished',
+  );
 }

@@ -69,6 +69,7 @@ const topicJson = ({ topic, entries }: Described) => ({
   name: topic.name,
   topicId: topic.topicId,
   internal: topic.internal,
+  restore: topic.restore,
   partitions: topic.partitions.map(
     ({ partition, leaderId, leaderEpoch, replicaIds, isrIds, offlineIds }) => ({
       ...{ partition, leaderId, leaderEpoch, replicaIds, isrIds, offlineIds },
@@ -102,6 +103,9 @@ function topicText({ topic, entries }: Described): string {
   );
   return [
     `${topic.name} (${topic.topicId})\n`,
+    topic.restore?.isRunning
+      ? 'it is being restored from a backup, and serves no client yet\n'
+      : '',
     formatColumns(['PARTITION', 'LEADER', 'EPOCH', 'REPLICAS', 'IN-SYNC', 'OFFLINE'], partitions),
     settings.length === 0 ? '' : formatColumns(['SETTING', 'VALUE', 'SOURCE'], settings),
   ].join('');

@@ -11,12 +11,14 @@ import {
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parse } from 'yaml';
+import { channelsOf } from '../../../src/client/client.ts';
 import {
   type Client,
   connect as connectClient,
   type Transaction,
 } from '../../../src/client/main.ts';
 import { parseAddress } from '../../../src/rpc/address.ts';
+import { backupMethods } from '../../../src/rpc/api/services.ts';
 import { ClusterProcesses, LONG_SESSIONS, until } from '../../support/cluster-processes.ts';
 import { metricsOf } from '../../support/processes.ts';
 import { MissingToolchainError, type Suite } from '../check.ts';
@@ -177,6 +179,15 @@ export const alertSuite: Suite<Scene> = {
       await admin.alterConfigs([{ name: 'later', set: { 'max.message.bytes': 1_000 } }]);
       await expectAlerts(scene, ['VarveSchedulesLate'], (minute) => minute === 1 && sleep(3_000));
       await admin.deleteTopic('later');
+    },
+    'a backup of two days ago, until the next one': async (scene) => {
+      const old = { timeMs: Date.now() - 48 * 3_600_000 };
+      await channelsOf(scene.client).callAny(backupMethods.noteBackup, old, { timeoutMs: 30_000 });
+      await expectAlerts(scene, ['VarveBackupTooOld']);
+      await scene.cluster.ask(1, 'backup', 'create', `${scene.folder}/backups`);
+      const recording = new Recording(scene.cluster, scene.folder);
+      await recording.record(MINUTES);
+      deepStrictEqual((await recording.fired()).includes('VarveBackupTooOld'), false);
     },
     'a transaction whose coordinator has lost its state': async (scene) => {
       const admin = scene.client.admin();

@@ -59,7 +59,10 @@ export class Recording {
       const series = `${name}{job="varve",varve_cluster="main",instance="${id}",${labels}}`;
       const values = this.#series.get(series) ?? [];
       // The clock of promtool starts at 0.
-      const shift = name!.endsWith('_expiry_seconds') ? Date.now() / 1000 : 0;
+      const isTime =
+        name!.endsWith('_expiry_seconds') ||
+        (name!.endsWith('_timestamp_seconds') && value !== '0');
+      const shift = isTime ? Date.now() / 1000 : 0;
       values[this.#minutes] = Number(value) - shift;
       this.#series.set(series, values);
     }

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { createBackup } from '../../../src/backup/create.ts';
 import { shardsOf, visitShard } from '../../../src/backup/restore-state.ts';
-import { decodeGroupRecord } from '../../../src/group/group-record-codec.ts';
 import { delay } from '../../../src/env/abortable.ts';
+import { decodeGroupRecord } from '../../../src/group/group-record-codec.ts';
 import { effort } from '../../support/effort.ts';
 import { type BackupWorld, backupWorld, strings } from './backup-world.ts';
 

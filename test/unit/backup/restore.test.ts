@@ -97,7 +97,9 @@ test('users, rights and quotas come back, and hold before any record is there', 
   await run(admin.setQuota({ user: 'ann' }, { producerByteRate: 1e6 }));
   const auth = passwordOf('root');
   const root = (await anotherClient(world, { auth })).admin();
-  await run(root.alterBrokerConfigs({ set: { 'access.mode': 'enforce', 'log.segment.bytes': '2MiB' } }));
+  await run(
+    root.alterBrokerConfigs({ set: { 'access.mode': 'enforce', 'log.segment.bytes': '2MiB' } }),
+  );
   await expect(world.backUp({ auth: passwordOf('ann') })).rejects.toThrow('ClusterAction');
   await world.backUp({ auth: passwordOf('copier') });
 
@@ -182,7 +184,9 @@ test('a restore overwrites nothing, and names what stands in its way', async () 
 
 test('a restore warns of records that retention will delete, and can keep them', async () => {
   const world = await backupWorld();
-  await world.run(world.admin.createTopic({ name: 't', partitionCount: 1, configs: { 'retention.ms': '60000' } }));
+  await world.run(
+    world.admin.createTopic({ name: 't', partitionCount: 1, configs: { 'retention.ms': '60000' } }),
+  );
   await world.send('t', ['a=1']);
   await world.backUp();
   await world.pass(100_000);
@@ -218,7 +222,12 @@ test('a restore to a time ends within a batch, holds groups back, and applies la
   const { run, admin, client, env } = world;
   await world.cluster.addTopic('t');
   const nowMs = env.clock.wallMs();
-  const times = [-3, -2, 9, -1].map((n) => ({ topic: 't', key: 'k', value: `${n}`, timestampMs: nowMs + n }));
+  const times = [-3, -2, 9, -1].map((n) => ({
+    topic: 't',
+    key: 'k',
+    value: `${n}`,
+    timestampMs: nowMs + n,
+  }));
   await run(world.producer.sendBatch(times));
   await run(admin.resetGroupOffsets('g', [{ topic: 't', to: 'latest' }]));
   await run(admin.createEventStore('e'));

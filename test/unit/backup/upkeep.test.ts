@@ -31,8 +31,18 @@ test('verify names each damaged file with its records and backups, and a restore
   // No checksum of a batch covers its offset.
   objects.get(files[2]!)![7]! ^= 1;
   expect(await verify(world)).toEqual([
-    { file: files[0], problem: 'is missing', records: 't-0, offsets 0 to 2', backups: ids.slice(0, 2) },
-    { file: files[2], problem: 'fails its checksum', records: 't-0, offsets 6 to 8', backups: [ids[2]] },
+    {
+      file: files[0],
+      problem: 'is missing',
+      records: 't-0, offsets 0 to 2',
+      backups: ids.slice(0, 2),
+    },
+    {
+      file: files[2],
+      problem: 'fails its checksum',
+      records: 't-0, offsets 6 to 8',
+      backups: [ids[2]],
+    },
   ]);
   const other = await world.another();
   await expect(other.restore({ backup: ids[0] })).rejects.toThrow(`${files[0]} is missing`);
@@ -63,7 +73,13 @@ test('prune removes old backups and only the files that nothing else needs', asy
   const { world, ids, files } = await threeBackups();
   const { store, archive, env } = world;
   const prune = (options: object) =>
-    pruneBackups(archive, { keep: 1, keepMs: 0, nowMs: env.clock.wallMs(), isDryRun: false, ...options });
+    pruneBackups(archive, {
+      keep: 1,
+      keepMs: 0,
+      nowMs: env.clock.wallMs(),
+      isDryRun: false,
+      ...options,
+    });
   await world.send('t', large(6));
   store.failAt(2);
   await expect(world.backUp({ rate: 1 << 18 })).rejects.toThrow();

@@ -48,7 +48,7 @@ export async function backupDrill({ store, variables }: Destination): Promise<vo
   const original = await backUpUnderLoad(async (brokers) => {
     await killWhen('create', brokers, async () => {
       const unfinished = Buffer.from((await store.get('backups/unfinished.json')) ?? []).toString();
-      return unfinished.match(/"bytes":\d{6}/g)?.length! >= 3;
+      return (unfinished.match(/"bytes":\d{6}/g) ?? []).length >= 3;
     });
     assert.deepEqual(await json('list'), []);
     const create = () => json('create', '--brokers', brokers.join());

@@ -76,9 +76,6 @@ async function replicasAtLeader(
   }
 }
 
-export const isMoving = ({ addingIds, removingIds }: PartitionDescription): boolean =>
-  addingIds.length + removingIds.length > 0;
-
 const copyingIds = ({ replicaIds, isrIds, offlineIds }: PartitionDescription): readonly number[] =>
   replicaIds.filter((id) => !isrIds.includes(id) && !offlineIds.includes(id));
 

@@ -6,6 +6,7 @@ import type { CommandContext } from './command-context.ts';
 import { addConnection, addGroup } from './command-groups.ts';
 import type { ClusterDescribeOptions } from './commands/cluster-describe.ts';
 import type { ClusterHealthOptions } from './commands/cluster-health.ts';
+import type { ClusterRebalanceOptions } from './commands/cluster-rebalance.ts';
 import type { ClusterUpgradeOptions } from './commands/cluster-upgrade.ts';
 import type { ConfigAlterOptions } from './commands/config-alter.ts';
 import type { ConfigShowOptions } from './commands/config-show.ts';
@@ -372,6 +373,22 @@ function addCluster(program: Command, context: CommandContext): void {
   addConnection(health).action(async (options: ClusterHealthOptions) => {
     const { checkHealth } = await import('./commands/cluster-health.ts');
     await checkHealth(options, context);
+  });
+  const rebalance = cluster
+    .command('rebalance')
+    .description('move partitions so that brokers have even replicas, leaders and bytes')
+    .option('--dry-run', 'only show the plan')
+    .option(
+      '--rate <BYTES>',
+      'most that a broker sends in a second for moves, from now on; 0 for no limit',
+    )
+    .option('--no-wait', 'end when the moves have begun')
+    .option('--yes', 'do not wait for Ctrl-C after the plan')
+    .option('--cancel', 'take back all moves that are not finished')
+    .option('--json', 'print JSON');
+  addConnection(rebalance).action(async (options: ClusterRebalanceOptions) => {
+    const { rebalanceCluster } = await import('./commands/cluster-rebalance.ts');
+    await rebalanceCluster(options, context);
   });
   const events = cluster
     .command('events')

@@ -25,15 +25,21 @@ export const askingOf = (admin: Admin, { env, signal }: CommandContext): Asking 
  */
 export async function warnOfHarm(
   harms: readonly Harm[],
-  { yes, dryRun }: HarmOptions,
-  { errors, env, signal }: CommandContext,
+  options: HarmOptions,
+  context: CommandContext,
 ): Promise<{ readonly warnings?: readonly string[] }> {
   if (harms.length === 0) return {};
   const warnings = harms.map(({ text }) => text);
-  for (const text of warnings) errors.tell(`warning: ${printable(text)}\n`);
-  if (errors.isTerminal && !yes && !dryRun) {
-    errors.tell(`going on in ${PAUSE_MS / 1000} s; Ctrl-C stops it, and --yes skips this wait\n`);
-    await delay(PAUSE_MS, env.timers, signal);
-  }
+  for (const text of warnings) context.errors.tell(`warning: ${printable(text)}\n`);
+  await pauseForCtrlC(options, context);
   return { warnings };
+}
+
+export async function pauseForCtrlC(
+  { yes, dryRun }: HarmOptions,
+  { errors, env, signal }: CommandContext,
+): Promise<void> {
+  if (!errors.isTerminal || yes || dryRun) return;
+  errors.tell(`going on in ${PAUSE_MS / 1000} s; Ctrl-C stops it, and --yes skips this wait\n`);
+  await delay(PAUSE_MS, env.timers, signal);
 }

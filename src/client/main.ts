@@ -54,6 +54,7 @@ export type {
   RedriveOptions,
 } from './admin/queue-admin.ts';
 export type { JobFilter, QueueSettings, QueueSpec } from './admin/queue-spec.ts';
+export type { BrokerLoad, PlannedMove, RebalancePlan } from './admin/rebalance-plan.ts';
 export type {
   OpenTransaction,
   OpenTransactionList,

@@ -16,6 +16,14 @@ export const copyRateSetting: Setting<number> = setting.bytes({
   doc: 'Most bytes of old records that this broker sends in a second to all replicas that are out of sync. Set it above the write rate of their partitions, or they never catch up. It never limits in-sync replicas, nor a partition with fewer than min.insync.replicas in sync. With 0, each step of about half a megabyte waits until the replica has flushed the one before.',
 });
 
+/** Set only in the metadata. It may stay set: a broker that comes back is not held up by it. */
+export const moveRateSetting: Setting<number> = setting.bytes({
+  key: 'reassignment.throttled.rate',
+  default: 0,
+  min: 0,
+  doc: 'Most bytes of old records that a broker sends in a second to the new replicas of partitions that move. For those it takes the place of leader.replication.throttled.rate, unless it is 0.',
+});
+
 /** The settings that can change while brokers run. */
 export const dynamicSettings: AnySettingGroup = { ...topicLogDefaultSettings, copyRateSetting };
 
@@ -59,8 +67,12 @@ export function logConfigOf(
 }
 
 /** A broker's dynamic limit on the rate of copies, if it has a valid one. */
-export function copyRateOf({ brokerConfigs }: MetadataImage, nodeId: NodeId): number | undefined {
-  const { key } = copyRateSetting;
+export function rateOf(
+  rate: Setting<number>,
+  { brokerConfigs }: MetadataImage,
+  nodeId: NodeId,
+): number | undefined {
+  const { key } = rate;
   const text = brokerConfigs.get(nodeId)?.get(key) ?? brokerConfigs.get(null)?.get(key);
-  return text === undefined ? undefined : readSetting(copyRateSetting, text);
+  return text === undefined ? undefined : readSetting(rate, text);
 }

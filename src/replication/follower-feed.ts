@@ -39,7 +39,7 @@ const OFFSETS_DELAY_MS = 50;
 export interface FeedParts {
   readonly timers: Timers;
   /** Limits the rate of followers that copy old records; undefined for no limit. */
-  readonly throttle: CopyThrottle | undefined;
+  readonly throttleOf?: ((partition: Partition, follower: NodeId) => CopyThrottle) | undefined;
   /** The partition, or why this broker does not lead it in that epoch. */
   find(position: ReplicaPosition): Partition | ProtocolError;
   /** Called when a follower has made progress, so that it may join the ISR. */
@@ -302,9 +302,10 @@ export class FollowerFeed {
    * throttle.
    */
   #isHeldBack(session: Session): boolean {
-    const { throttle } = this.#parts;
-    if (!throttle?.hasLimit || !session.partition.leader?.mayThrottle(session.nextOffset))
-      return false;
+    const { partition, nextOffset } = session;
+    if (!partition.leader?.mayThrottle(nextOffset)) return false;
+    const throttle = this.#parts.throttleOf?.(partition, this.#follower);
+    if (!throttle?.hasLimit) return false;
     if (session.isQueued) return true;
     session.isQueued = true;
     throttle.queue(() => {

@@ -32,7 +32,7 @@ import { Backlog } from './backlog.ts';
 import { type ConfirmationParts, Confirmations } from './confirmations.ts';
 import { CopyThrottle } from './copy-throttle.ts';
 import { continues, endOf } from './divergence.ts';
-import { copyRateOf, logConfigOf } from './dynamic-settings.ts';
+import { copyRateSetting, logConfigOf, moveRateSetting, rateOf } from './dynamic-settings.ts';
 import { IsrChanges, type IsrController } from './isr-changes.ts';
 import { Partition } from './partition.ts';
 import {
@@ -117,6 +117,7 @@ export class ReplicaManager implements LookupState {
   readonly #parts: ReplicaManagerParts;
   readonly #isrChanges: IsrChanges;
   readonly #throttle: CopyThrottle;
+  readonly #moveThrottle: CopyThrottle;
   /** Opens the replicas of new topics, and removes those of deleted topics. */
   readonly #backlog: Backlog;
   readonly #confirmations: Confirmations;
@@ -139,6 +140,7 @@ export class ReplicaManager implements LookupState {
     this.#parts = parts;
     this.#backlog = new Backlog(parts.timers);
     this.#throttle = new CopyThrottle(settings.copyBytesPerSecond, parts.clock, parts.timers);
+    this.#moveThrottle = new CopyThrottle(0, parts.clock, parts.timers);
     this.#confirmations = new Confirmations({
       ...parts,
       echo: async (node, partition) => (await this.#network?.echo(node, partition)) === true,
@@ -186,7 +188,7 @@ export class ReplicaManager implements LookupState {
         random,
         logger,
         background,
-        throttle: this.#throttle,
+        throttleOf: (partition, follower) => this.#throttleOf(partition, follower),
         connect: (to) => this.#parts.connect(to),
         find: (position) => this.#findForFollower(position),
         incarnationOf: (nodeId) => this.#image.brokers.get(nodeId),
@@ -215,7 +217,10 @@ export class ReplicaManager implements LookupState {
       image.topicDefaults !== before.topicDefaults ||
       image.brokerConfigs !== before.brokerConfigs
     ) {
-      this.#throttle.setRate(copyRateOf(image, this.nodeId) ?? this.#settings.copyBytesPerSecond);
+      this.#throttle.setRate(
+        rateOf(copyRateSetting, image, this.nodeId) ?? this.#settings.copyBytesPerSecond,
+      );
+      this.#moveThrottle.setRate(rateOf(moveRateSetting, image, this.nodeId) ?? 0);
       for (const topic of image.topics.values()) this.#changeTopic(topic);
     }
     image.brokers.forEachChange(before.brokers, (nodeId, old, broker) => {
@@ -572,6 +577,12 @@ export class ReplicaManager implements LookupState {
     ofTopic[index] = partition;
     this.#partitions.set(topic, ofTopic);
     return partition;
+  }
+
+  #throttleOf({ topicId, topicPartition }: Partition, follower: NodeId): CopyThrottle {
+    if (!this.#moveThrottle.hasLimit) return this.#throttle;
+    const state = this.#image.topics.get(topicId)?.partitions[topicPartition.partition];
+    return state?.adding.includes(follower) ? this.#moveThrottle : this.#throttle;
   }
 
   #findForFollower({

@@ -6,8 +6,7 @@ import type { HandlerTable, TypedStream, TypedStreamEvents } from '../rpc/method
 import type { Channel } from '../rpc/transport.ts';
 import type { Background } from '../telemetry/background.ts';
 import type { Logger } from '../telemetry/logger.ts';
-import type { CopyThrottle } from './copy-throttle.ts';
-import { FollowerFeed } from './follower-feed.ts';
+import { type FeedParts, FollowerFeed } from './follower-feed.ts';
 import { IncomingStream } from './incoming-stream.ts';
 import { LeaderLink } from './leader-link.ts';
 import type { Partition } from './partition.ts';
@@ -37,7 +36,7 @@ export interface ReplicaNetworkParts {
   readonly logger: Logger;
   readonly background: Background;
   /** Limits the rate of followers that copy old records; undefined for no limit. */
-  readonly throttle?: CopyThrottle | undefined;
+  readonly throttleOf?: FeedParts['throttleOf'];
   /** Opens a separate connection to a node; undefined while its address is unknown. */
   connect(nodeId: NodeId): Channel | undefined;
   /** The partition, or why this broker does not lead it in that epoch. */
@@ -176,10 +175,10 @@ export class ReplicaNetwork {
     }
     this.#feeds.get(nodeId)?.fail(Errors.NETWORK_EXCEPTION);
     this.#feeds.set(nodeId, incoming);
-    const { timers, throttle, logger, find, reported } = this.#parts;
+    const { timers, throttleOf, logger, find, reported } = this.#parts;
     return new FollowerFeed(nodeId, brokerEpoch, {
       timers,
-      throttle,
+      throttleOf,
       find,
       reported,
       failed: (err) => logger.error({ err, follower: nodeId }, 'unexpected error'),

@@ -5,6 +5,7 @@ import { clusterSuite } from './cluster/cluster-suite.ts';
 import { describeStates, runCrashStates } from './crash-states/run-crash-states.ts';
 import { dropSyncs } from './drop-syncs.ts';
 import { keysSuite } from './keys/keys-suite.ts';
+import { movesSuite } from './moves/moves-suite.ts';
 import { queuesSuite } from './queues/queues-suite.ts';
 import { quorumSuite } from './quorum/quorum-suite.ts';
 import { runSeed, type SeedResult } from './run-seed.ts';
@@ -98,13 +99,14 @@ try {
   else if (suite === 'cluster') process.exitCode = await runSuite(clusterSuite, args);
   else if (suite === 'client') process.exitCode = await runSuite(clientSuite, args);
   else if (suite === 'keys') process.exitCode = await runSuite(keysSuite, args);
+  else if (suite === 'moves') process.exitCode = await runSuite(movesSuite, args);
   else if (suite === 'transactions') process.exitCode = await runSuite(transactionsSuite, args);
   else if (suite === 'queues') process.exitCode = await runSuite(queuesSuite, args);
   else if (suite === 'access') process.exitCode = await runSuite(accessSuite, args);
   else if (suite === 'schedules') process.exitCode = await runSuite(schedulesSuite, args);
   else
     throw new Error(
-      `there is no suite ${suite}, but raft, cluster, client, keys, queues, schedules, transactions and access`,
+      `there is no suite ${suite}, but raft, cluster, moves, client, keys, queues, schedules, transactions and access`,
     );
 } catch (error) {
   console.error(error instanceof Error ? error.message : error);

@@ -1,8 +1,9 @@
+import { isMoving } from '../../client/admin/rebalance.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import { formatColumns } from '../columns.ts';
 import type { CommandContext } from '../command-context.ts';
 import { type ConnectionOptions, withClient } from '../connection.ts';
-import { type CopyingReplica, copyingReplicas, isMoving } from '../copying-replicas.ts';
+import { type CopyingReplica, copyingReplicas } from '../copying-replicas.ts';
 import { successes, throwIfAnyFailed } from '../outcomes.ts';
 import { formatCount } from '../progress.ts';
 import { tellIfStale } from '../stale-notice.ts';

@@ -1,8 +1,9 @@
 import { moveHarms } from '../../client/admin/harm-survey.ts';
+import { isMoving } from '../../client/admin/rebalance.ts';
 import type { TopicPartition } from '../../model/ids.ts';
 import type { CommandContext } from '../command-context.ts';
 import { type ConnectionOptions, withClient } from '../connection.ts';
-import { isMoving, untilMoved } from '../copying-replicas.ts';
+import { untilMoved } from '../copying-replicas.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { throwIfAnyFailed } from '../outcomes.ts';
 import { askingOf, type HarmOptions, warnOfHarm } from '../warn-of-harm.ts';

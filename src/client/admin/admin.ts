@@ -44,6 +44,8 @@ import {
 } from './group-admin.ts';
 import type { QueueAdmin, QueueDescription, QueueReset, RedriveOptions } from './queue-admin.ts';
 import type { QueueSettings, QueueSpec } from './queue-spec.ts';
+import { beginRebalance, cancelMoves, planRebalance } from './rebalance.ts';
+import type { RebalancePlan } from './rebalance-plan.ts';
 import {
   type OpenTransactionList,
   type PartitionTransaction,
@@ -640,6 +642,30 @@ export class Admin extends AccessAdmin {
     const request = { partitions, unclean: options.unclean ?? false };
     const answer = await this.#call(adminMethods.electLeaders, request, options);
     return answer.partitions.map((one) => outcome(one, subjectOf(one)));
+  }
+
+  /**
+   * Plans moves that keep racks apart, and even out the replicas, bytes and preferred leaders of the brokers. Changes nothing.
+   * Refused while partitions move, or a broker with replicas is out of service.
+   */
+  async planRebalance(options: CallOptions = {}): Promise<RebalancePlan> {
+    this.#check('planRebalance', options);
+    return await planRebalance(this, this.#env, options);
+  }
+
+  /** Begins the moves of a plan, as `reassignPartitions` does. Refused if those partitions have other replicas by now. */
+  async rebalance(
+    plan: Pick<RebalancePlan, 'moves'>,
+    options: CallOptions = {},
+  ): Promise<Outcome<TopicPartition>[]> {
+    this.#check('rebalance', options);
+    return await beginRebalance(this, plan, options);
+  }
+
+  /** Takes back all unfinished moves, whoever has begun them. */
+  async cancelMoves(options: CallOptions = {}): Promise<Outcome<TopicPartition>[]> {
+    this.#check('cancelMoves', options);
+    return await cancelMoves(this, options);
   }
 
   /** Forgets a broker that is stopped for good and holds no partition. */

@@ -5,7 +5,11 @@ import { hasDynamicSettings } from '../../metadata/image.ts';
 import type { MetadataRecord } from '../../metadata/metadata-records.ts';
 import type { NodeId } from '../../model/ids.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
-import { copyRateSetting, dynamicSettings } from '../../replication/dynamic-settings.ts';
+import {
+  copyRateSetting,
+  dynamicSettings,
+  moveRateSetting,
+} from '../../replication/dynamic-settings.ts';
 import { cordonSetting } from '../brokers/cordon.ts';
 import type { ChangePlan } from '../change-plan.ts';
 import type { ChangedTopic } from '../topics/change-topics.ts';
@@ -25,6 +29,7 @@ const followerRateSetting = setting.bytes({
 export const metadataOnlySettings: readonly Setting<unknown>[] = [
   cordonSetting,
   followerRateSetting,
+  moveRateSetting,
 ];
 
 /** The settings in which brokers may differ. */
@@ -35,6 +40,7 @@ export const alterableSettings: AnySettingGroup = {
   ...dynamicSettings,
   cordonSetting,
   followerRateSetting,
+  moveRateSetting,
   accessMode: accessSettings.mode,
 };
 
@@ -43,7 +49,7 @@ const keys = Object.values(alterableSettings).map(({ key }) => key);
 class BrokerConfigRules extends TopicConfigRules {
   override checkKey(key: string): Refusal | null {
     if (keys.includes(key)) return null;
-    const detail = `${shownKey(key)} cannot change while a broker runs: only defaults for topics, ${accessSettings.mode.key}, ${copyRateSetting.key} and ${cordonSetting.key} can, other settings need a restart`;
+    const detail = `${shownKey(key)} cannot change while a broker runs: only defaults for topics, ${accessSettings.mode.key}, ${copyRateSetting.key}, ${moveRateSetting.key} and ${cordonSetting.key} can, other settings need a restart`;
     return refuse('INVALID_REQUEST', `${detail}${hintFor(key, keys)}`);
   }
 }

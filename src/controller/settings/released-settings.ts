@@ -36,6 +36,7 @@ function needsLevel5(key: string, value: string): boolean {
       return Number(value) < 1024 || Number(value) > 256 * 1024 ** 2;
     case 'key.index':
     case 'access.mode':
+    case 'reassignment.throttled.rate':
     case 'follower.replication.throttled.rate':
       return true;
     default:

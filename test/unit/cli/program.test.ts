@@ -74,6 +74,7 @@ test('the commands are those of the documentation', () => {
     'cluster upgrade',
     'cluster describe',
     'cluster health',
+    'cluster rebalance',
     'cluster events',
     'broker',
     'broker list',

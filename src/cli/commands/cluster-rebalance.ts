@@ -1,0 +1,110 @@
+import { isMoving } from '../../client/admin/rebalance.ts';
+import type { Admin, BrokerLoad, RebalancePlan } from '../../client/main.ts';
+import { partitionName } from '../../model/ids.ts';
+import { counted, sizeText } from '../../model/quantities.ts';
+import { formatColumns } from '../columns.ts';
+import type { CommandContext } from '../command-context.ts';
+import { withClient } from '../connection.ts';
+import { listPartitions, untilMoved } from '../copying-replicas.ts';
+import { CommandError, ExitCode } from '../exit-code.ts';
+import { throwIfAnyFailed } from '../outcomes.ts';
+import { describesAll } from '../visible.ts';
+import { type HarmOptions, pauseForCtrlC } from '../warn-of-harm.ts';
+import { type AdminOptions, withAdmin } from '../with-admin.ts';
+
+export interface ClusterRebalanceOptions extends AdminOptions, HarmOptions {
+  readonly rate?: string;
+  readonly wait: boolean;
+  readonly cancel?: boolean;
+}
+
+const RATE_KEY = 'reassignment.throttled.rate';
+/** `--json` has all. */
+const MAX_SHOWN_MOVES = 100;
+
+/** `varve cluster rebalance`: evens out the brokers. The controller carries out the moves, also if this command ends. */
+export async function rebalanceCluster(
+  options: ClusterRebalanceOptions,
+  context: CommandContext,
+): Promise<void> {
+  if (options.cancel) return await cancel(options, context);
+  const { rate, dryRun = false, wait, json } = options;
+  const { output, errors, signal } = context;
+  await withClient(context, options, async (client) => {
+    const admin = client.admin();
+    const setRate = async (validateOnly: boolean): Promise<void> => {
+      if (rate !== undefined)
+        await admin.alterBrokerConfigs({ set: { [RATE_KEY]: rate } }, { signal, validateOnly });
+    };
+    await setRate(true);
+    if (!(await describesAll(admin, 'topic', signal)))
+      errors.tell('note: the plan leaves out topics that you may not describe\n');
+    if (!dryRun && (await listPartitions(admin, context)).some(isMoving)) {
+      await setRate(false);
+      if (wait) await follow(admin, context);
+    }
+    const plan = await admin.planRebalance({ signal });
+    if (!json) await output.write(planText(plan));
+    if (plan.moves.length > 0 && !dryRun) {
+      await pauseForCtrlC(options, context);
+      await setRate(false);
+      throwIfAnyFailed(await admin.rebalance(plan, { signal }), errors);
+      if (wait) await follow(admin, context);
+      if (!json) await output.write(wait ? 'all moves are done\n' : 'the moves have begun\n');
+    }
+    // Otherwise the controller does this at its next check.
+    if (wait && !dryRun) await admin.electLeaders([], { signal });
+    if (json) await output.writeJson(plan);
+  });
+}
+
+async function follow(admin: Admin, context: CommandContext): Promise<void> {
+  const { entries } = await admin.describeBrokerConfigs({ signal: context.signal });
+  const rate = Number(entries.find(({ name }) => name === RATE_KEY)?.value ?? 0);
+  if (rate > 0)
+    context.errors.tell(`each broker sends at most ${sizeText(rate)} a second (${RATE_KEY})\n`);
+  context.errors.tell(
+    'the moves go on after Ctrl-C; "varve cluster rebalance --cancel" ends them\n',
+  );
+  const tell = (left: number, progress: string): string =>
+    `${counted(left, 'partition')} still moving${progress}`;
+  await untilMoved(admin, isMoving, tell, context);
+}
+
+function cancel(options: ClusterRebalanceOptions, context: CommandContext): Promise<void> {
+  if (options.rate !== undefined || options.dryRun)
+    throw new CommandError(ExitCode.usage, '--cancel goes with neither --rate nor --dry-run');
+  return withAdmin(context, options, async (admin, call) => {
+    const cancelled = await admin.cancelMoves(call);
+    throwIfAnyFailed(cancelled, context.errors);
+    return {
+      json: { cancelled: cancelled.map(({ topic, partition }) => ({ topic, partition })) },
+      text: `cancelled ${counted(cancelled.length, 'move')}; finished ones stay\n`,
+    };
+  });
+}
+
+function planText({ moves, brokers }: RebalancePlan): string {
+  const loads = brokers.map(({ nodeId, rack, isCordoned, before, after }) => {
+    const change = (key: keyof BrokerLoad, text: (amount: number) => string = String): string =>
+      [...new Set([text(before[key]), text(after[key])])].join(' -> ');
+    const name = `${nodeId}${isCordoned ? ' (drained)' : ''}`;
+    return [name, rack || '-', change('replicas'), change('leaders'), change('bytes', sizeText)];
+  });
+  const table = formatColumns(['BROKER', 'RACK', 'REPLICAS', 'LEADERS', 'SIZE'], loads);
+  if (moves.length === 0) return `${table}\nno move would make the brokers more even\n`;
+  const rows = moves
+    .toSorted((a, b) => b.copiedBytes - a.copiedBytes)
+    .slice(0, MAX_SHOWN_MOVES)
+    .map((move) => [
+      ...[partitionName(move), `${move.fromIds}`, `${move.replicaIds}`],
+      sizeText(move.copiedBytes),
+    ]);
+  const more = moves.length - rows.length;
+  const bytes = moves.reduce((sum, { copiedBytes }) => sum + copiedBytes, 0);
+  return [
+    formatColumns(['PARTITION', 'FROM', 'TO', 'COPIES'], rows),
+    more > 0 ? `and ${counted(more, 'smaller one')}; --json lists all\n` : '',
+    `\n${table}\nthe plan changes ${counted(moves.length, 'partition')} and copies ${sizeText(bytes)}\n`,
+  ].join('');
+}

@@ -1,0 +1,121 @@
+import { partitionName, type TopicPartition } from '../../model/ids.ts';
+import { nameList } from '../../model/name-list.ts';
+import type { PartitionDescription } from '../../rpc/generated/varve/v1/admin.ts';
+import type { ClientEnv } from '../client-env.ts';
+import { partsOf } from '../cluster/leader-calls.ts';
+import { argumentError, VarveError } from '../errors.ts';
+import type { Admin } from './admin.ts';
+import type { CallOptions, Outcome } from './admin-calls.ts';
+import { planMoves, type RebalancePlan } from './rebalance-plan.ts';
+
+const SLICE_MS = 10;
+
+type Described = TopicPartition & PartitionDescription;
+
+export const isMoving = ({ addingIds, removingIds }: PartitionDescription): boolean =>
+  addingIds.length + removingIds.length > 0;
+
+async function allPartitions(admin: Admin, options: CallOptions): Promise<Described[]> {
+  return (await admin.describeTopics([], options)).flatMap(({ name: topic, partitions }) =>
+    partitions.map((each) => ({ topic, ...each })),
+  );
+}
+
+function refuseMoving(partitions: readonly Described[]): void {
+  const moving = partitions.filter(isMoving).map(partitionName);
+  if (moving.length === 0) return;
+  const text = `partitions are still moving: ${nameList(moving)}; wait for them, or cancel their moves`;
+  throw new VarveError('REASSIGNMENT_IN_PROGRESS', text);
+}
+
+export async function planRebalance(
+  admin: Admin,
+  { clock, timers }: ClientEnv,
+  options: CallOptions,
+): Promise<RebalancePlan> {
+  const { isStale, brokers } = await admin.surveyCluster(options);
+  if (isStale) {
+    const text = 'no controller answers, so no partition can move; start a majority of the voters';
+    throw new VarveError('NOT_CONTROLLER', text);
+  }
+  const partitions = await allPartitions(admin, options);
+  refuseMoving(partitions);
+  const up = brokers.filter(({ isInService, isSilent }) => isInService && !isSilent);
+  const down = new Set(partitions.flatMap(({ replicaIds }) => replicaIds));
+  for (const { nodeId } of up) down.delete(nodeId);
+  for (const nodeId of down) {
+    const text = `broker ${nodeId} holds replicas and is not in service; start it, or run "varve broker drain ${nodeId}"`;
+    throw new VarveError('BROKER_NOT_AVAILABLE', text);
+  }
+  const sizes = await admin.describeReplicas(partitions, options);
+  const placed = partitions.flatMap(({ topic, partition, replicaIds }, at) => {
+    const { error, sizeBytes: bytes } = sizes[at]!;
+    if (error === undefined) return { topic, partition, replicaIds, bytes };
+    if (isDeleted(error)) return [];
+    throw error;
+  });
+  const steps = planMoves(
+    up.map(({ nodeId, rack, isCordoned }) => ({ nodeId, rack, isCordoned })),
+    placed,
+  );
+  // The console plans within a broker.
+  for (let beganMs = clock.monotonicMs(); ; ) {
+    const step = steps.next();
+    if (step.done) return step.value;
+    if (clock.monotonicMs() - beganMs < SLICE_MS) continue;
+    await new Promise<void>((resolve) => timers.nextTurn(resolve));
+    options.signal?.throwIfAborted();
+    beganMs = clock.monotonicMs();
+  }
+}
+
+const isDeleted = ({ code }: VarveError): boolean => code === 'UNKNOWN_TOPIC_OR_PARTITION';
+
+export async function beginRebalance(
+  admin: Admin,
+  plan: Pick<RebalancePlan, 'moves'>,
+  options: CallOptions,
+): Promise<Outcome<TopicPartition>[]> {
+  if (!Array.isArray(plan?.moves))
+    throw argumentError('`rebalance` takes the result of `planRebalance`');
+  const partitions = await allPartitions(admin, options);
+  refuseMoving(partitions);
+  const now = new Map(partitions.map((each) => [partitionName(each), `${each.replicaIds}`]));
+  const moves = plan.moves.filter((move) => now.has(partitionName(move)));
+  // An old plan would undo a change of the replication factor.
+  const changed = moves.filter((move) => now.get(partitionName(move)) !== `${move.fromIds}`);
+  if (changed.length > 0) {
+    const text = `the replicas of ${nameList(changed.map(partitionName))} have changed since the plan was made; plan again`;
+    throw new VarveError('INVALID_REPLICA_ASSIGNMENT', text);
+  }
+  return await reassign(admin, moves, options);
+}
+
+export async function cancelMoves(
+  admin: Admin,
+  options: CallOptions,
+): Promise<Outcome<TopicPartition>[]> {
+  const moving = (await allPartitions(admin, options)).filter(isMoving);
+  const outcomes = await reassign(
+    admin,
+    moving.map((each) => ({ ...each, replicaIds: [] })),
+    options,
+  );
+  return outcomes.filter(({ error }) => error?.code !== 'NO_REASSIGNMENT_IN_PROGRESS');
+}
+
+/** Each request is one entry of the metadata log, so they go in parts. */
+async function reassign(
+  admin: Admin,
+  moves: readonly (TopicPartition & { readonly replicaIds: readonly number[] })[],
+  options: CallOptions,
+): Promise<Outcome<TopicPartition>[]> {
+  const outcomes: Outcome<TopicPartition>[] = [];
+  for (const part of partsOf(moves)) {
+    const partitions = part.map(({ topic, partition, replicaIds }) => ({
+      ...{ topic, partition, replicaIds },
+    }));
+    outcomes.push(...(await admin.reassignPartitions({ partitions }, options)));
+  }
+  return outcomes.filter(({ error }) => error === undefined || !isDeleted(error));
+}

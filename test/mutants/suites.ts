@@ -178,6 +178,7 @@ const all: readonly Suite[] = [
   vitest('backups', ['test/unit/backup']),
   accessClusters,
   transactionClusters,
+  vitest('rebalance', ['test/property/rebalance', 'test/unit/cli/commands/cluster-rebalance']),
   vitest('transaction-rules', ['test/unit/transaction']),
   vitest('transaction-shards', ['test/unit/broker/transactions']),
   vitest('pipelines', ['test/unit/client/transaction/pipeline']),

@@ -101,6 +101,30 @@ export const manualSuite: Suite<Site> = {
       deepStrictEqual(await voters(site), [4, 5, 6]);
       await enterShown(site, 'varve cluster health');
     },
+    'use two new brokers, and give them up again': async (site) => {
+      const { cluster, client } = site;
+      const admin = client.admin();
+      const expectEven = async (ids: readonly number[]) => {
+        const steps = example('deploy/README.md', 'Use a new broker');
+        for (const line of steps.trim().split('\n')) await enter(site, line);
+        const all = (await admin.describeTopics([])).flatMap(({ partitions }) => partitions);
+        for (const held of [
+          all.flatMap((each) => each.replicaIds),
+          all.map((each) => each.leaderId),
+        ]) {
+          const counts = ids.map((id) => held.filter((each) => each === id).length);
+          ok(Math.max(...counts) - Math.min(...counts) <= 1, `the brokers ${ids} have ${counts}`);
+        }
+      };
+      await admin.createTopic({ name: 'wide', partitionCount: 60, replicationFactor: 3 });
+      for (const fresh of [7, 8]) {
+        await cluster.add(fresh, ...LONG_SESSIONS);
+        await start(site, fresh);
+      }
+      await expectEven([4, 5, 6, 7, 8]);
+      for (const fresh of [7, 8]) await enter(site, `varve broker drain ${fresh}`);
+      await expectEven([4, 5, 6]);
+    },
     'no send has failed meanwhile, and each record is there once': async ({ load }) => {
       await load.goOn(100);
       await load.end();

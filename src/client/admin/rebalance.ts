@@ -4,11 +4,26 @@ import type { PartitionDescription } from '../../rpc/generated/varve/v1/admin.ts
 import type { ClientEnv } from '../client-env.ts';
 import { partsOf } from '../cluster/leader-calls.ts';
 import { argumentError, VarveError } from '../errors.ts';
-import type { Admin } from './admin.ts';
-import type { CallOptions, Outcome } from './admin-calls.ts';
+import type { CallOptions, Outcome, TopicQueries } from './admin-calls.ts';
+import type { ClusterSurvey } from './cluster-survey.ts';
 import { planMoves, type RebalancePlan } from './rebalance-plan.ts';
 
 const SLICE_MS = 10;
+
+type Move = TopicPartition & { readonly replicaIds: readonly number[] };
+
+/** The calls of `Admin` that a rebalance uses. */
+interface Admin extends Pick<TopicQueries, 'describeTopics'> {
+  surveyCluster(options: CallOptions): Promise<ClusterSurvey>;
+  describeReplicas(
+    partitions: readonly TopicPartition[],
+    options: CallOptions,
+  ): Promise<Outcome<{ readonly sizeBytes: number }>[]>;
+  reassignPartitions(
+    moves: { readonly partitions: readonly Move[] },
+    options: CallOptions,
+  ): Promise<Outcome<TopicPartition>[]>;
+}
 
 type Described = TopicPartition & PartitionDescription;
 
@@ -107,7 +122,7 @@ export async function cancelMoves(
 /** Each request is one entry of the metadata log, so they go in parts. */
 async function reassign(
   admin: Admin,
-  moves: readonly (TopicPartition & { readonly replicaIds: readonly number[] })[],
+  moves: readonly Move[],
   options: CallOptions,
 ): Promise<Outcome<TopicPartition>[]> {
   const outcomes: Outcome<TopicPartition>[] = [];

@@ -94,7 +94,7 @@ export const pauseLoads: Readonly<Record<string, PauseLoad>> = {
       );
       await producer.close();
       return async () => {
-        await client.admin().deleteTopic(topic, PATIENTLY);
+        await client.admin().deleteTopic(topic, { ...PATIENTLY, purge: true });
         const folders = () => globSync(join(folder, 'node-*', `${topic}-*`));
         await until('deleted', () => folders().length === 0, 1_000);
       };

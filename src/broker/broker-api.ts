@@ -8,6 +8,7 @@ import { type AccessUseCases, accessUseCases } from './use-cases/access.ts';
 import { type BackupUseCases, backupUseCases } from './use-cases/backup.ts';
 import { type ClusterUseCases, clusterUseCases } from './use-cases/cluster.ts';
 import { type ConfigUseCases, configUseCases } from './use-cases/configs.ts';
+import { type DeletedTopicUseCases, deletedTopicUseCases } from './use-cases/deleted-topics.ts';
 import { type GroupUseCases, groupUseCases } from './use-cases/groups.ts';
 import { type IncidentUseCases, incidentUseCases } from './use-cases/incidents.ts';
 import { type KeyUseCases, keyUseCases } from './use-cases/keys.ts';
@@ -24,6 +25,7 @@ export interface UseCases
   extends RecordUseCases,
     KeyUseCases,
     TopicUseCases,
+    DeletedTopicUseCases,
     ConfigUseCases,
     GroupUseCases,
     QueueUseCases,
@@ -40,6 +42,7 @@ export const useCaseTable: UseCaseTable<UseCases> = {
   ...recordUseCases,
   ...keyUseCases,
   ...topicUseCases,
+  ...deletedTopicUseCases,
   ...configUseCases,
   ...groupUseCases,
   ...queueUseCases,

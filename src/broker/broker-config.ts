@@ -5,6 +5,8 @@ import { copyRateSetting } from '../replication/dynamic-settings.ts';
 export interface BrokerConfig {
   readonly requestMemoryBytes: number;
   readonly deleteTopicEnabled: boolean;
+  readonly deletedRetentionMs: number;
+  readonly deletedPartitionsMax: number;
   readonly heartbeatIntervalMs: number;
   readonly replicaLagMaxMs: number;
   readonly copyBytesPerSecond: number;
@@ -34,6 +36,19 @@ export const brokerSettings: SettingGroup<BrokerConfig> = {
     key: 'delete.topic.enable',
     default: true,
     doc: 'Whether topics can be deleted.',
+  }),
+  deletedRetentionMs: setting.ms({
+    key: 'delete.topic.retention.ms',
+    default: 24 * 60 * 60_000,
+    min: 0,
+    max: 366 * 24 * 60 * 60_000,
+    doc: 'How long a deleted topic can be undeleted. 0 removes its records at once. The value of the broker that takes the request counts. A disk that runs short ends this time early.',
+  }),
+  deletedPartitionsMax: setting.int({
+    key: 'delete.topic.partitions.max',
+    default: 5_000,
+    min: 1,
+    doc: 'The most partitions that all deleted topics of the cluster may have together. Beyond it the oldest are purged, but never the one that was deleted last.',
   }),
   heartbeatIntervalMs: setting.ms({
     key: 'broker.heartbeat.interval.ms',

@@ -39,6 +39,7 @@ import { RefusalLog } from './refusal-log.ts';
 import { Schedules } from './schedules/schedules.ts';
 import { ShareGroups } from './share/share-groups.ts';
 import { ShareSessions } from './share/share-sessions.ts';
+import { TopicPurges } from './topic-purges.ts';
 import { Transactions } from './transactions/transactions.ts';
 import { UncleanElections } from './unclean-elections.ts';
 
@@ -110,6 +111,7 @@ export interface BrokerServices extends BrokerParts, BrokerSettings {
   readonly shareGroups: ShareGroups;
   readonly shareSessions: ShareSessions;
   readonly uncleanElections: UncleanElections;
+  readonly topicPurges: TopicPurges;
   readonly departures: Departures;
   readonly memory: MemoryBudget;
   readonly meters: BrokerMeters;
@@ -159,7 +161,7 @@ export function makeServices(
   const image = () => replicas.image;
   const lookup: PartitionLookup = (claim) => replicas.find(claim);
   const byPartition = new PartitionMeters(metrics, config.meteredPartitionsMax, () =>
-    parts.logs.logs(),
+    parts.logs.liveLogs(),
   );
   const meters = new BrokerMeters(metrics, clock, byPartition);
   const memory = new MemoryBudget(config.requestMemoryBytes);
@@ -237,6 +239,12 @@ export function makeServices(
     recordCache: new RecordCache(),
     producerIds,
     uncleanElections: new UncleanElections({ ...parts, image, isActive, logEnds }),
+    topicPurges: new TopicPurges({
+      ...parts,
+      partitionsMax: config.deletedPartitionsMax,
+      image,
+      isActive,
+    }),
     departures: new Departures(clock),
     refusals: new RefusalLog(clock, parts.logger),
   };

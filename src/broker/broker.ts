@@ -48,7 +48,7 @@ export class Broker {
   get leaderCount(): number {
     let count = 0;
     for (const partition of this.services.replicas.partitions()) {
-      if (partition.isLed) count++;
+      if (partition.isLed && !partition.isDeleted) count++;
     }
     return count;
   }
@@ -80,6 +80,7 @@ export class Broker {
       this.services.queues.follow();
       this.services.schedules.follow();
       this.services.transactions.follow();
+      this.services.topicPurges.follow();
     });
     this.services.replicas.start(brokerEpoch, metadata.image);
     this.services.uncleanElections.start();
@@ -87,6 +88,7 @@ export class Broker {
     this.services.queues.follow();
     this.services.schedules.follow();
     this.services.transactions.follow();
+    this.services.topicPurges.follow();
     if (registration.isFenced && !signal.aborted) await this.#live(brokerEpoch);
     logger.info({ brokerEpoch, leaders: this.leaderCount }, 'broker registered');
   }
@@ -155,6 +157,7 @@ export class Broker {
     this.#ending.abort();
     this.#lifecycle?.stop();
     this.services.uncleanElections.stop();
+    this.services.topicPurges.stop();
     this.#unfollow?.();
     this.services.groups.stop();
     this.services.queues.stop();

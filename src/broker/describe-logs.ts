@@ -26,10 +26,9 @@ export async function describeLogDirs(logs: LogDirectory): Promise<LogDirDescrip
     return [{ path, error: Errors.KAFKA_STORAGE_ERROR, partitions: [], ...unknown }];
   }
   const space = await logs.space();
-  const partitions = Array.from(logs.logs(), ({ topicPartition, sizeInBytes }) => ({
-    ...topicPartition,
-    sizeInBytes,
-  }));
+  const partitions = logs
+    .liveLogs()
+    .map(({ topicPartition, sizeInBytes }) => ({ ...topicPartition, sizeInBytes }));
   const totalBytes = orUnknown(space.totalBytes);
   return [
     { path, error: Errors.NONE, partitions, totalBytes, freeBytes: orUnknown(space.freeBytes) },

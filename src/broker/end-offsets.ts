@@ -58,7 +58,7 @@ export async function offsetRangesOf(
   const counts: (() => Promise<void>)[] = [];
   const ranges = questions.map(({ topic, partition, countFrom }, at): OffsetRange | undefined => {
     const replica = replicas.partition(topic, partition);
-    if (!replica?.isLed || !replica.knowsSafeRecords) return undefined;
+    if (!replica?.isLed || replica.isDeleted || !replica.knowsSafeRecords) return undefined;
     const range = { start: replica.log.logStartOffset, end: replica.highWatermark };
     if (countFrom !== undefined)
       counts.push(async () => {

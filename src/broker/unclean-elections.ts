@@ -6,7 +6,7 @@ import {
   uncleanCandidates,
 } from '../controller/partitions/elect-leaders.ts';
 import type { Timer, Timers } from '../env/ports.ts';
-import { type MetadataImage, topicByName } from '../metadata/image.ts';
+import { liveTopics, type MetadataImage, topicByName } from '../metadata/image.ts';
 import { allowsUncleanElection } from '../metadata/topic-safety.ts';
 import { type Caller, nodeCaller } from '../model/caller.ts';
 import { ApiError, Errors } from '../model/errors.ts';
@@ -105,7 +105,7 @@ export class UncleanElections {
 
   #leaderless(isChosen: typeof allowsUncleanElection = () => true): TopicPartition[] {
     const image = this.#parts.image();
-    return [...image.topics.values()]
+    return liveTopics(image)
       .filter((topic) => isChosen(image, topic))
       .flatMap(({ name: topic, partitions }) =>
         partitions.flatMap(({ leader }, partition) =>

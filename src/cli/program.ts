@@ -32,6 +32,7 @@ import type { TopicDeleteOptions } from './commands/topic-delete.ts';
 import type { TopicDescribeOptions } from './commands/topic-describe.ts';
 import type { TopicListOptions } from './commands/topic-list.ts';
 import { addConsumerGroup } from './consumer-group-commands.ts';
+import { addDeletedTopicCommands } from './deleted-topic-commands.ts';
 import { exitCodeHelp } from './exit-code.ts';
 import { addEvents, addTable } from './key-commands.ts';
 import {
@@ -165,12 +166,17 @@ function addTopic(program: Command, context: CommandContext): void {
     const { createTopic } = await import('./commands/topic-create.ts');
     await createTopic(name, options, context);
   });
-  const list = topic.command('list').description('list all topics').option('--json', 'print JSON');
+  const list = topic
+    .command('list')
+    .description('list all topics')
+    .option('--deleted', 'list those that can be undeleted')
+    .option('--json', 'print JSON');
   addConnection(list).action(async (options: TopicListOptions) => {
     const { listTopics } = await import('./commands/topic-list.ts');
     await listTopics(options, context);
   });
   addTopicOfNames(topic, context);
+  addDeletedTopicCommands(topic, context);
 }
 
 function addTopicOfNames(topic: Command, context: CommandContext): void {
@@ -200,8 +206,9 @@ function addTopicOfNames(topic: Command, context: CommandContext): void {
   });
   const remove = topic
     .command('delete')
-    .description('delete topics with all their records')
+    .description('delete topics; by default they can be undeleted for a day')
     .argument('<NAME...>')
+    .option('--purge', 'remove their records at once and for good')
     .option('--yes', 'at a terminal, delete also the internal topics of groups and queues')
     .option('--json', 'print JSON');
   addConnection(remove).action(async (names: string[], options: TopicDeleteOptions) => {

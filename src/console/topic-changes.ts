@@ -40,7 +40,7 @@ export const topicChanges: Readonly<Record<TopicChange, Change>> = {
   deleteTopic: change({ topic }, async ({ topic }, { admin }) => {
     const { topicId, partitions } = await admin.describeTopic(topic);
     return {
-      summary: `Deletes ${topic} and all messages in its ${counted(partitions.length, 'partition')}. This cannot be undone.`,
+      summary: `Deletes ${topic} and all messages in its ${counted(partitions.length, 'partition')}. Its name is free at once. While the cluster keeps it, by default for a day, "varve topic undelete" brings it back.`,
       typed: topic,
       async apply() {
         if ((await admin.describeTopic(topic)).topicId !== topicId) {

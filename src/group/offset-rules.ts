@@ -6,6 +6,7 @@ import type { GroupRecord } from './group-records.ts';
 import { type GroupState, offsetsOf, type PartitionOffset } from './group-state.ts';
 import type { ModernGroup } from './modern-group.ts';
 import { deleteGroup } from './modern-upkeep.ts';
+import { topicOf } from './offset-keys.ts';
 
 /** An offset that a member or a tool wants to commit. */
 export interface OffsetToCommit {
@@ -64,12 +65,6 @@ export const simpleGroup = (groupId: string, changedMs: number): GroupRecord => 
   },
 });
 
-/** Whether the offset's topic still exists. A recreated topic of the same name does not count. */
-export function isCurrent(image: MetadataImage, { partition, topicId }: PartitionOffset): boolean {
-  const topic = topicByName(image, partition.topic);
-  return topic !== undefined && (topicId === null || topicId === topic.topicId);
-}
-
 export const withoutOffset = (groupId: string, partition: TopicPartition): GroupRecord => ({
   type: 'offset',
   groupId,
@@ -90,7 +85,8 @@ export function withoutGroup(state: GroupState, groupId: string): GroupRecord[] 
 /**
  * Deletes the expired offsets of a group (KIP-211). Retention counts from when the group became
  * empty or stopped reading the topic; a retention time given with the commit counts from the
- * commit. A group without members and offsets is deleted. Nothing expires while an offset is pending.
+ * commit. A group without members and offsets is deleted. Nothing expires while an offset is pending, and
+ * the offsets of a deleted topic stay until it is purged.
  */
 export function expireGroup(
   state: GroupState,
@@ -122,12 +118,12 @@ function keptOffsets(
         ...[state.classic, state.modern].map((groups) => groups.get(groupId)?.changedMs ?? 0),
       );
   return new Set(
-    [...offsetsOf(state, groupId).values()].filter(
-      (each) =>
-        isCurrent(image, each) &&
-        (isRead(each.partition.topic) ||
-          nowMs < (each.expiresMs ?? Math.max(emptyMs, each.committedMs) + retentionMs)),
-    ),
+    [...offsetsOf(state, groupId).values()].filter((each) => {
+      const topic = topicOf(image, each.partition, each);
+      if (topic === undefined) return false;
+      const expiresMs = each.expiresMs ?? Math.max(emptyMs, each.committedMs) + retentionMs;
+      return topic.deletion !== undefined || isRead(topic.name) || nowMs < expiresMs;
+    }),
   );
 }
 

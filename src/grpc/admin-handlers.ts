@@ -99,8 +99,22 @@ export const adminCalls = (facts: ServerFacts): UnaryCall[] =>
         })),
       };
     },
-    deleteTopics: async ({ names }, broker) => ({
-      topics: outcomes(await broker.deleteTopics(names.map((name) => ({ name })))),
+    async deleteTopics({ names, purge }, broker) {
+      const deleted = await broker.deleteTopics(
+        names.map((name) => ({ name })),
+        purge,
+      );
+      return {
+        topics: deleted.map(({ name, error, purgeAtMs }) => ({
+          name,
+          error: errorOf(error),
+          purgeAtMs,
+        })),
+      };
+    },
+    listDeletedTopics: (_, broker) => ({ topics: broker.findDeletedTopics() }),
+    purgeTopics: async ({ topics }, broker) => ({
+      topics: await broker.purgeDeletedTopics(topics),
     }),
     createPartitions: async ({ topics, validateOnly }, broker) => ({
       topics: outcomes(await broker.createPartitions(topics, validateOnly)),

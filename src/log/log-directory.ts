@@ -1,7 +1,8 @@
 import { nextTurn } from '../env/abortable.ts';
 import type { Clock, FileSystem, Random, DiskSpace as Space, Timer, Timers } from '../env/ports.ts';
-import { forEachLimited } from '../env/serial-lane.ts';
+import { forEachLimited, SerialLane } from '../env/serial-lane.ts';
 import { assert } from '../model/assert.ts';
+import { isHiddenName } from '../model/hidden-name.ts';
 import {
   type Offset,
   type PartitionId,
@@ -32,6 +33,7 @@ import { TailCache } from './read/tail-cache.ts';
 import { type LoaderOwner, LogLoader } from './recovery/log-loader.ts';
 import { Scrubber } from './recovery/scrubber.ts';
 import type { TruncatedTails } from './recovery/truncated-tails.ts';
+import { RenamedLog } from './renamed-log.ts';
 import { SegmentReaders } from './segment/segment-readers.ts';
 import type { TopicLogConfig } from './topic-config.ts';
 import { CheckpointFile, type CheckpointSource } from './write/checkpoint-file.ts';
@@ -75,10 +77,14 @@ const RETAINED_PER_TURN = 1_000;
 const PREPARE_LIMIT = 2;
 /** How many logs are closed at a time. The disk does many fsyncs in the time of a few. */
 const CLOSED_AT_A_TIME = 64;
+/** How many logs are closed or recovered at a time for a new name. Other logs need the threads, too. */
+const RENAMED_AT_A_TIME = 4;
 /** How long a stop saves indexes and snapshots, at six fsyncs a log. Docker kills a process after 10 s. */
 const SAVING_MS = 4_000;
 /** How many idle files are closed at a time when there is no free file handle. */
 const GIVEN_BACK = 16;
+
+const isDeleted = ({ topicPartition }: Log): boolean => isHiddenName(topicPartition.topic);
 
 /**
  * The logs of a broker in its data directory. It opens, recovers and flushes them, records in
@@ -95,8 +101,13 @@ export class LogDirectory {
   readonly #logs = new Map<string, Log>();
   /** Logs whose checkpoints have changed since the timer last wrote the checkpoints. */
   readonly #changed = new Set<Checkpointable>();
-  /** Folders that are being renamed for deletion, by name in lower case: a disk may ignore case. */
+  /** Folders that are leaving their name, by that name in lower case: a disk may ignore case. */
   readonly #leaving = new Map<string, Promise<void>>();
+  /** Logs that are not open under their new name yet, by that name. */
+  readonly #renamed = new Map<string, RenamedLog>();
+  readonly #renameLanes = Array.from({ length: RENAMED_AT_A_TIME }, () => new SerialLane());
+  #renameSteps = 0;
+  readonly #journalReleases = new SerialLane();
   readonly #retired: RetiredFolders;
   readonly #scrubber: Scrubber;
   readonly #cleaner: LogCleaner<Log>;
@@ -186,7 +197,7 @@ export class LogDirectory {
       health.failure === null ? this.#logs.values() : [],
     );
     this.#cleaner = new LogCleaner(config, ports, reporter, () =>
-      health.failure === null ? this.#logs.values() : [],
+      health.failure === null ? this.liveLogs() : [],
     );
     const gauge = readGauge.bind(null, ports.metrics);
     gauge(
@@ -213,6 +224,15 @@ export class LogDirectory {
       'varve_log_key_index_files',
       'Files of all key indexes. Each is open.',
       overIndexes(({ tables }) => tables?.files.length ?? 0),
+    );
+    gauge(
+      'varve_log_deleted_bytes',
+      'Size of the replicas of deleted topics, which a purge frees.',
+      () =>
+        [...this.#logs.values()].reduce(
+          (sum, log) => sum + (isDeleted(log) ? log.sizeInBytes : 0),
+          0,
+        ),
     );
     gauge('varve_log_disk_free_bytes', 'Free space of the disk.', () => space.lastSeen.freeBytes);
     gauge('varve_log_disk_size_bytes', 'Size of the disk.', () => space.lastSeen.totalBytes);
@@ -292,9 +312,28 @@ export class LogDirectory {
     return this.#logs.values();
   }
 
+  /** The logs of topics that are not deleted. Retention and compaction leave the others as they are. */
+  liveLogs(): Log[] {
+    return [...this.#logs.values()].filter((log) => !isDeleted(log));
+  }
+
+  /** Whether a log is on its way to this name. It cannot be opened meanwhile. */
+  isArriving(topicPartition: TopicPartition): boolean {
+    return this.#renamed.size > 0 && this.#renamed.has(partitionName(topicPartition));
+  }
+
+  /** How many bytes the disk lacks to be well clear of its reserve, after all deleted logs are removed. */
+  async missingBytes(): Promise<number> {
+    await Promise.allSettled(this.#leaving.values());
+    await this.#retired.settled();
+    await this.#shared.space.look();
+    return this.#shared.space.missingBytes;
+  }
+
   /** Returns or creates the log of a partition. A new one has no folder before an append. */
   openLog(topicPartition: TopicPartition, topicId: TopicId, config: TopicLogConfig): Log {
     const name = partitionName(topicPartition);
+    assert(!this.#renamed.has(name), 'a log is opened when it has its new name');
     const existing = this.#logs.get(name);
     if (existing !== undefined) {
       assert(existing.topicId === topicId, 'a log of an older topic is deleted first');
@@ -303,8 +342,39 @@ export class LogDirectory {
     }
     const identity = logIdentity(this.path, topicPartition, topicId);
     const recovered = emptyLog(newDerived(identity, config, this.#shared));
-    const folderIsFree = this.#leaving.get(name.toLowerCase()) ?? Promise.resolve();
+    const folderIsFree = this.#whenFree(name);
     return this.#add(identity, config, { recovered, folderIsFree });
+  }
+
+  /**
+   * Gives a log another topic name, which no log has. A new log can take the old name at once. The log is then
+   * closed, and `log(to)` is a new object when this resolves, unless it was renamed again or deleted meanwhile.
+   * Does nothing if the partition has no log of that topic.
+   */
+  async rename(from: TopicPartition, topicId: TopicId, topic: string): Promise<void> {
+    const to = { topic, partition: from.partition };
+    const [oldName, name] = [partitionName(from), partitionName(to)];
+    const taken = this.#take(oldName, topicId);
+    if (taken === undefined) return;
+    assert(!this.#logs.has(name) && !this.#renamed.has(name), 'a log gets a name that is free');
+    const renamed = taken instanceof RenamedLog ? taken : this.#beginRename(taken);
+    this.#renamed.set(name, renamed);
+    const { lane } = renamed;
+    const { health } = this.#shared;
+    const areFree = Promise.allSettled([oldName, name].map((each) => this.#whenFree(each)));
+    const moved = lane.run(() => health.guard(() => renamed.move(to, areFree)));
+    const step = ++renamed.steps;
+    const isLast = (): boolean => this.#renamed.get(name) === renamed && renamed.steps === step;
+    const opened = lane.run(() =>
+      health.guard(async () => {
+        if (!isLast() || this.#isClosed) return;
+        await renamed.reopen();
+        if (!isLast()) return;
+        this.#renamed.delete(name);
+        this.#logs.set(name, renamed.log);
+      }),
+    );
+    await Promise.all([this.#leave(oldName, moved), opened]);
   }
 
   /**
@@ -315,12 +385,9 @@ export class LogDirectory {
    */
   async delete(topicPartition: TopicPartition, topicId: TopicId, isDamaged = false): Promise<void> {
     const name = partitionName(topicPartition);
-    const log = this.#logs.get(name);
-    if (log?.topicId !== topicId) return;
-    this.#logs.delete(name);
-    this.#changed.delete(log.writer);
-    const folded = name.toLowerCase();
-    const earlier = this.#leaving.get(folded);
+    const log = this.#take(name, topicId);
+    if (log === undefined) return;
+    const earlier = this.#whenFree(name);
     let isKept = false;
     const retired = this.#shared.health.guard(async () => {
       // First, so that the log refuses everything from now on.
@@ -334,15 +401,15 @@ export class LogDirectory {
       // deleted.
       await this.#checkpointFile.save();
     });
-    this.#leaving.set(folded, retired);
-    try {
-      await retired;
-    } finally {
-      if (this.#leaving.get(folded) === retired) this.#leaving.delete(folded);
-    }
+    await this.#leave(name, retired);
     const id = { topicId, partition: topicPartition.partition };
     if (isKept) this.#retired.keepDamaged(retiredFolder(name, topicId, 'damaged'), id);
     else this.#retired.removeLater(retiredFolder(name, topicId, 'delete'));
+  }
+
+  /** Has all logs write their files, and removes the journal as it is now. It may hold records of deleted logs. */
+  async emptyJournal(): Promise<void> {
+    if (!this.#isClosed) await this.#journalReleases.run(() => this.#shared.journal.release());
   }
 
   /** Removes the kept files of damaged logs, except those that are still needed. */
@@ -361,7 +428,9 @@ export class LogDirectory {
     await this.#cleaner.stop();
     await this.#checkpointFile.stop();
     // Running deletions would otherwise change the folder after another process has taken it over.
+    await Promise.allSettled([...this.#renamed.values()].map((each) => each.settled()));
     await Promise.allSettled([...this.#leaving.values(), this.#truncatedTails.settled()]);
+    await this.#journalReleases.run(async () => {});
     // The largest first, as the next start would take longest to read those.
     const logs = [...this.#logs.values()].sort((a, b) => b.sizeInBytes - a.sizeInBytes);
     const { clock } = this.#ports;
@@ -376,6 +445,7 @@ export class LogDirectory {
       await this.#shared.journal.clear();
     } catch (error) {
       for (const log of logs) await log.abandon();
+      for (const { log } of this.#renamed.values()) await log.abandon();
       await this.#shared.journal.abandon();
       // A disk failure was already reported.
       if (this.failure === null) throw error;
@@ -415,6 +485,40 @@ export class LogDirectory {
     );
   }
 
+  /** Takes the log of this topic away from its name. */
+  #take(name: string, topicId: TopicId): Log | RenamedLog | undefined {
+    const log = this.#logs.get(name) ?? this.#renamed.get(name);
+    if (log?.topicId !== topicId) return undefined;
+    this.#logs.delete(name);
+    this.#renamed.delete(name);
+    if (log instanceof Log) this.#changed.delete(log.writer);
+    return log;
+  }
+
+  #beginRename(log: Log): RenamedLog {
+    return new RenamedLog(log, {
+      root: this.path,
+      shared: this.#shared,
+      truncatedTails: this.#truncatedTails,
+      limited: (work) => this.#renameLanes[this.#renameSteps++ % RENAMED_AT_A_TIME]!.run(work),
+    });
+  }
+
+  #whenFree(name: string): Promise<void> {
+    return this.#leaving.get(name.toLowerCase()) ?? Promise.resolve();
+  }
+
+  /** Keeps later logs of this name away from the folder until `left` resolves. */
+  async #leave(name: string, left: Promise<void>): Promise<void> {
+    const folded = name.toLowerCase();
+    this.#leaving.set(folded, left);
+    try {
+      await left;
+    } finally {
+      if (this.#leaving.get(folded) === left) this.#leaving.delete(folded);
+    }
+  }
+
   #damagedCount(): number {
     return [...this.#logs.values()].filter(({ corruption }) => corruption !== null).length;
   }
@@ -442,7 +546,7 @@ export class LogDirectory {
 
   #collectCheckpoints(): ReturnType<CheckpointSource['collect']> {
     const logs: LogCheckpoint[] = [];
-    for (const log of this.#logs.values()) {
+    for (const log of [...this.#logs.values(), ...this.#renamed.values()]) {
       const checkpoint = log.checkpoint();
       if (checkpoint !== null) logs.push(checkpoint);
     }
@@ -468,7 +572,7 @@ export class LogDirectory {
       this.#reporter.warn(elapsed, 'the clock has jumped, nothing is deleted by time this once');
     }
     try {
-      for (const [at, log] of [...this.#logs.values()].entries()) {
+      for (const [at, log] of this.liveLogs().entries()) {
         if ((at + 1) % RETAINED_PER_TURN === 0) {
           await nextTurn(timers);
         }

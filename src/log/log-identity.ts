@@ -16,3 +16,10 @@ export function logIdentity(
 ): LogIdentity {
   return { topicPartition, topicId, root, folder: `${root}/${partitionName(topicPartition)}` };
 }
+
+/** The same for a log under each of its names. */
+export const idOf = ({
+  topicId,
+  topicPartition,
+}: Pick<LogIdentity, 'topicId' | 'topicPartition'>): string =>
+  `${topicId}/${topicPartition.partition}`;

@@ -10,6 +10,7 @@ import type { FeatureRange } from './metadata-records.ts';
  * 4. Topics can be compacted, and brokers keep consumer groups in such a topic. Older brokers would
  * delete its old segments. Some settings of brokers can change while they run.
  * 5. Topics can have all of Kafka's settings and a key index. Groups have settings, and there are queues, scheduled records, users, ACLs, quotas and transactions.
+ * Deleted topics are kept for a while.
  */
 export const METADATA_VERSION = 'metadata.version';
 
@@ -41,6 +42,9 @@ export const TRANSACTIONS_LEVEL = 5;
 
 /** From this level on, the metadata can say that a topic is being restored, and when the last backup was. */
 export const BACKUP_LEVEL = 5;
+
+/** From this level on, a deleted topic can be kept and undeleted. */
+export const UNDELETE_LEVEL = 5;
 
 /** Nodes that know this level compare logs after a truncation, whatever the cluster's level. */
 export const HAND_OVER_LEVEL = 5;

@@ -20,6 +20,7 @@ import {
   REPLICATION_LEVEL,
   SCHEDULES_LEVEL,
   TRANSACTIONS_LEVEL,
+  UNDELETE_LEVEL,
 } from './features.ts';
 import { levelOf } from './metadata-record-codec.ts';
 import type {
@@ -33,7 +34,9 @@ import type {
   PartitionRecord,
   ProducerIdsRecord,
   RegisterBrokerRecord,
+  RenameTopicRecord,
   TopicConfigRecord,
+  TopicDeletion,
   TopicRecord,
   UnregisterBrokerRecord,
 } from './metadata-records.ts';
@@ -45,7 +48,12 @@ export type BrokerImage = Omit<RegisterBrokerRecord, 'type'>;
 
 export interface TopicImage {
   readonly topicId: TopicId;
+  /** A `hiddenName` while the topic is deleted. */
   readonly name: string;
+  /** The other names under which clients have known it. Folders and offsets of groups may still have them. */
+  readonly formerNames?: readonly string[] | undefined;
+  /** Set while the topic is deleted. Its replicas go on as before, but no client can see it. */
+  readonly deletion?: TopicDeletion | undefined;
   /** By partition index. A change of one partition copies this array. */
   readonly partitions: readonly PartitionImage[];
   /** The topic's own settings. */
@@ -88,8 +96,9 @@ export interface MetadataImage {
   /** The feature levels that the cluster uses, by name. */
   readonly features: PersistentMap<string, number>;
   readonly brokers: PersistentMap<NodeId, BrokerImage>;
+  /** Also the deleted ones, until they are purged. For clients, use `liveTopic` and `liveTopics`. */
   readonly topics: PersistentMap<TopicId, TopicImage>;
-  /** By `collisionKey` of the topic name, which is unique. Use `topicByName` to find a topic. */
+  /** By `collisionKey` of the topic name, which is unique. Use `topicByName` to find a topic. Lacks the deleted ones. */
   readonly topicIds: PersistentMap<string, TopicId>;
   readonly removedTopics: RemovedTopics;
   /** Defaults for topics without the setting. They replace those in the nodes' settings. */
@@ -157,6 +166,9 @@ export const canBackUp = ({ features }: MetadataImage): boolean =>
 export const canControlAccess = ({ features }: MetadataImage): boolean =>
   (features.get(METADATA_VERSION) ?? 0) >= ACCESS_LEVEL;
 
+export const canUndelete = ({ features }: MetadataImage): boolean =>
+  (features.get(METADATA_VERSION) ?? 0) >= UNDELETE_LEVEL;
+
 /** Whether a broker can lead partitions and get new ones. */
 export const isActive = (broker: BrokerImage | undefined): boolean => broker?.state === 'unfenced';
 
@@ -176,9 +188,27 @@ export function topicByName(image: MetadataImage, name: string): TopicImage | un
   return topic?.name === name ? topic : undefined;
 }
 
-/** All topics, sorted by name. */
+/** The topic of this id, unless it is deleted. */
+export function liveTopic({ topics }: MetadataImage, id: TopicId): TopicImage | undefined {
+  const topic = topics.get(id);
+  return topic?.deletion === undefined ? topic : undefined;
+}
+
+/** The topics that are not deleted. */
+export const liveTopics = ({ topics }: MetadataImage): TopicImage[] =>
+  [...topics.values()].filter(({ deletion }) => deletion === undefined);
+
+export type DeletedTopicImage = TopicImage & { readonly deletion: TopicDeletion };
+
+/** The topics that can be undeleted, in the order of their deletion. */
+export const deletedTopics = ({ topics }: MetadataImage): DeletedTopicImage[] =>
+  [...topics.values()]
+    .filter((topic): topic is DeletedTopicImage => topic.deletion !== undefined)
+    .sort((a, b) => a.deletion.deletedAtMs - b.deletion.deletedAtMs);
+
+/** The topics that are not deleted, sorted by name. */
 export const topicsByName = (image: MetadataImage): TopicImage[] =>
-  [...image.topics.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
+  liveTopics(image).sort((a, b) => (a.name < b.name ? -1 : 1));
 
 export const GROUPS_TOPIC = '__consumer_offsets';
 export const TRANSACTIONS_TOPIC = '__transaction_state';
@@ -274,8 +304,12 @@ export function* imageRecords(image: MetadataImage): Generator<MetadataRecord> {
   yield* accessRecords(image.access);
   if (image.backupMs !== undefined) yield { type: 'backup', timeMs: image.backupMs };
   for (const topicId of image.removedTopics) yield { type: 'remove-topic', topicId };
-  for (const { topicId, name, partitions, configs, restore } of image.topics.values()) {
+  for (const topic of image.topics.values()) {
+    const { topicId, name, formerNames, deletion, partitions, configs, restore } = topic;
     yield { type: 'topic', topicId, name };
+    // Before the partitions, whose epochs it would raise.
+    if (formerNames !== undefined)
+      yield { type: 'rename-topic', topicId, name, formerNames, ...(deletion && { deletion }) };
     for (const [index, partition] of partitions.entries()) {
       yield { type: 'partition', topicId, index, ...partition };
     }
@@ -334,6 +368,8 @@ function changes(
     case 'quota':
     case 'access-file':
       return { access: replayAccess(image.access, record) };
+    case 'rename-topic':
+      return withTopicName(image, record);
     case 'remove-topic':
       return withoutTopic(image, record.topicId);
     case 'producer-ids':
@@ -423,10 +459,15 @@ function withFeatureLevel(
 
 /** A new leader epoch marks the place in the log, the same on all replicas, from which transactions count. */
 function withTransactions(partition: PartitionImage): PartitionImage {
-  const leaderEpoch = (partition.leaderEpoch + 1) as LeaderEpoch;
-  const partitionEpoch = partition.partitionEpoch + 1;
-  return { ...partition, leaderEpoch, partitionEpoch, transactionsFrom: leaderEpoch };
+  const next = inNextEpoch(partition);
+  return { ...next, transactionsFrom: next.leaderEpoch };
 }
+
+const inNextEpoch = (partition: PartitionImage): PartitionImage => ({
+  ...partition,
+  leaderEpoch: (partition.leaderEpoch + 1) as LeaderEpoch,
+  partitionEpoch: partition.partitionEpoch + 1,
+});
 
 function knownBroker(image: MetadataImage, id: NodeId, epoch: BrokerEpoch): BrokerImage {
   const broker = image.brokers.get(id);
@@ -443,6 +484,19 @@ function withTopic(image: MetadataImage, record: TopicRecord): Partial<MetadataI
   return {
     topics: image.topics.set(topicId, topic),
     topicIds: image.topicIds.set(collisionKey(name), topicId),
+  };
+}
+
+/** Each replica opens its log anew under the new name, so its leader must forget what it knew: the epochs rise. */
+function withTopicName(image: MetadataImage, record: RenameTopicRecord): Partial<MetadataImage> {
+  const { topicId, name, formerNames, deletion } = record;
+  const before = knownTopic(image, topicId);
+  const others = image.topicIds.delete(collisionKey(before.name));
+  assert(!others.has(collisionKey(name)), 'no names of two topics collide');
+  const partitions = before.partitions.map(inNextEpoch);
+  return {
+    ...changedTopic(image, { ...before, name, formerNames, deletion, partitions }),
+    topicIds: deletion === undefined ? others.set(collisionKey(name), topicId) : others,
   };
 }
 

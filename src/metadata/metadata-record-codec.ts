@@ -29,6 +29,7 @@ import {
   rangeOf,
   supportedFeatures,
   TRANSACTIONS_LEVEL,
+  UNDELETE_LEVEL,
 } from './features.ts';
 import {
   type BrokerConfigRecord,
@@ -53,6 +54,7 @@ import {
 } from './partition-record-codec.ts';
 import { readQueue, writeQueue } from './queues.ts';
 import { readCount, readLong, readText, readTopicId, writeText } from './record-fields.ts';
+import { readRenameTopic, writeRenameTopic } from './rename-record-codec.ts';
 
 /** A newer version of the program has written the metadata. */
 export class NewerFormatError extends Error {
@@ -87,6 +89,7 @@ const typeNumbers: { readonly [T in MetadataRecord['type']]: number } = {
   'remove-user': 20,
   quota: 21,
   'access-file': 22,
+  'rename-topic': 23,
   'topic-restore': 26,
   backup: 27,
 };
@@ -120,6 +123,7 @@ function versionOf(record: MetadataRecord): number {
  */
 export const levelOf = (record: MetadataRecord): number => {
   const { type } = record;
+  if (type === 'rename-topic') return UNDELETE_LEVEL;
   if (typeNumbers[type] >= typeNumbers.acl) return ACCESS_LEVEL;
   if (type === 'broker-config') return DYNAMIC_SETTINGS_LEVEL;
   if (type === 'group-config' || type === 'queue' || type === 'remove-queue')
@@ -185,6 +189,8 @@ let shared = new ByteWriter(SHARED_BYTES);
  *     20 remove-user      name text
  *     21 quota            for user, client id, ip and each of the four rates: 0 int8, or 1 int8 and text
  *     22 access-file      revision int32
+ *     23 rename-topic     topic id | name text | former names count int32, and of each text |
+ *                         0 int8, or 1 int8 and deleted name text | deleted at int64 | purge at int64
  *     26 topic-restore    topic id | source text | is running int8 | origins count int32, and of each topic id |
  *                         ends count int32, and of each int64
  *     27 backup           time int64
@@ -270,6 +276,9 @@ export function encodeMetadataRecord(record: MetadataRecord): Uint8Array {
       writeText(out, record.key);
       writeText(out, record.value);
       break;
+    case 'rename-topic':
+      writeRenameTopic(out, record);
+      break;
     case 'remove-topic':
       out.utf8(record.topicId);
       break;
@@ -319,6 +328,7 @@ const readers = new Map<number, (reader: ByteReader, version: number) => Metadat
   [typeNumbers.partition, readPartition],
   [typeNumbers['partition-change'], readPartitionChange],
   [typeNumbers['topic-config'], readTopicConfig],
+  [typeNumbers['rename-topic'], readRenameTopic],
   [typeNumbers['remove-topic'], readRemoveTopic],
   [typeNumbers['producer-ids'], readProducerIds],
   [typeNumbers['broker-change'], readBrokerChange],

@@ -223,7 +223,27 @@ export interface BrokerConfigRecord {
   readonly value: string | null;
 }
 
-/** Deletes a topic. Its id stays known, so that its folders are not taken for unknown ones. */
+/** When a topic was deleted, and under which name. The times are in ms since 1970. */
+export interface TopicDeletion {
+  readonly name: string;
+  readonly deletedAtMs: number;
+  /** Until then it can be undeleted. */
+  readonly purgeAtMs: number;
+}
+
+/** Deletes a topic so that it can be undeleted, or undeletes it. It begins a new leader epoch in each partition. */
+export interface RenameTopicRecord {
+  readonly type: 'rename-topic';
+  readonly topicId: TopicId;
+  /** A `hiddenName` for a deleted topic. */
+  readonly name: string;
+  /** The other names under which clients have known the topic. */
+  readonly formerNames: readonly string[];
+  /** Missing unless the topic is deleted. */
+  readonly deletion?: TopicDeletion;
+}
+
+/** Removes a topic for good. Its id stays known, so that its folders are not taken for unknown ones. */
 export interface RemoveTopicRecord {
   readonly type: 'remove-topic';
   readonly topicId: TopicId;
@@ -252,6 +272,7 @@ export type MetadataRecord =
   | QueueRecord
   | RemoveQueueRecord
   | AccessRecord
+  | RenameTopicRecord
   | TopicRestoreRecord
   | BackupRecord
   | RemoveTopicRecord

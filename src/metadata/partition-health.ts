@@ -1,5 +1,5 @@
 import type { NodeId } from '../model/ids.ts';
-import type { MetadataImage, PartitionImage } from './image.ts';
+import { liveTopics, type MetadataImage, type PartitionImage } from './image.ts';
 import type { ReplicaAssignment } from './metadata-records.ts';
 import { minInSyncOf } from './topic-safety.ts';
 
@@ -84,7 +84,7 @@ export const problemsOf = (partition: DescribedPartition): readonly Ailment[] =>
  */
 export function countLagging(image: MetadataImage, node: NodeId): number {
   let count = 0;
-  for (const { partitions } of image.topics.values()) {
+  for (const { partitions } of liveTopics(image)) {
     for (const { leader, replicas, adding, isr } of partitions) {
       const isNeeded = replicas.includes(node) && !adding.includes(node);
       if (leader !== null && isNeeded && !isr.includes(node)) count++;
@@ -101,7 +101,7 @@ export const isMoving = ({
 /** How many partitions of the cluster are moving to other brokers. */
 export function countMoving(image: MetadataImage): number {
   let count = 0;
-  for (const { partitions } of image.topics.values()) {
+  for (const { partitions } of liveTopics(image)) {
     for (const partition of partitions) if (isMoving(partition)) count++;
   }
   return count;
@@ -110,7 +110,7 @@ export function countMoving(image: MetadataImage): number {
 /** How many partitions of the cluster have each problem. */
 export function countAilments(image: MetadataImage): Readonly<Record<Ailment, number>> {
   const counts = { offline: 0, 'below-minimum': 0, 'under-replicated': 0 };
-  for (const topic of image.topics.values()) {
+  for (const topic of liveTopics(image)) {
     for (const partition of topic.partitions) {
       const found = ailmentsOf({
         hasLeader: partition.leader !== null,

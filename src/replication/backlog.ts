@@ -4,12 +4,12 @@ import type { Timers } from '../env/ports.ts';
 const STEPS_PER_TURN = 500;
 
 /**
- * Opens and removes the replicas of new and deleted topics, one step for each partition. A small
+ * Opens, renames and removes the replicas of topics, one step for each partition. A small
  * topic is done at once. A large one is spread over turns of the event loop, in order.
  */
 export class Backlog {
   readonly #timers: Timers;
-  /** By topic name, oldest first. */
+  /** By topic name or id, oldest first. The same work may stand under several. */
   readonly #work = new Map<string, Iterator<unknown>>();
   #isDue = false;
 
@@ -17,10 +17,11 @@ export class Backlog {
     this.#timers = timers;
   }
 
-  /** Finishes older work for that topic name, and then adds this work. */
-  add<T>(topic: string, items: Iterable<T>, step: (item: T) => void): void {
-    this.finish(topic);
-    this.#work.set(topic, stepsOf(items, step));
+  /** Finishes older work for these topics, and then adds this work. */
+  add<T>(topics: readonly string[], items: Iterable<T>, step: (item: T) => void): void {
+    for (const topic of topics) this.finish(topic);
+    const steps = stepsOf(items, step);
+    for (const topic of topics) this.#work.set(topic, steps);
   }
 
   /** Does what fits into this turn, and the rest later. */

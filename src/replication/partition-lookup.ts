@@ -1,4 +1,4 @@
-import { type MetadataImage, topicByName } from '../metadata/image.ts';
+import { liveTopic, type MetadataImage, topicByName } from '../metadata/image.ts';
 import { Errors, type ProtocolError } from '../model/errors.ts';
 import { type LeaderEpoch, NO_LEADER_EPOCH, type NodeId, type TopicId } from '../model/ids.ts';
 import type { Refusal } from '../model/refusal.ts';
@@ -20,6 +20,8 @@ export interface PartitionClaim {
   readonly topicId: Uint8Array;
   /** -1 accepts any epoch. */
   readonly leaderEpoch: number;
+  /** Set only for the marker of a transaction, which must end also in a deleted topic. */
+  readonly mayBeDeleted?: boolean;
   /** Set only by a reader that can also fetch from a follower. */
   readonly nearby?: NearbyClaim | undefined;
 }
@@ -73,6 +75,7 @@ export function findPartition(state: LookupState, claim: PartitionClaim): FoundP
   const unusable = state.whyUnusable(claim.topic);
   if (unusable !== undefined) return { refusal: refusal(Errors.KAFKA_STORAGE_ERROR, unusable) };
   const partition = state.partition(claim.topic, claim.partition);
+  if (partition?.isDeleted && !claim.mayBeDeleted) return { refusal: notLed(state, claim) };
   const { nearby } = claim;
   const name = `${claim.topic}-${claim.partition}`;
   if (partition?.refusal === Errors.KAFKA_STORAGE_ERROR) {
@@ -108,7 +111,7 @@ export function findPartitionById(state: LookupState, claim: PartitionClaim): Fo
   const isById = claim.topicId.length > 0 && state.outOfService === null;
   if (!isById || 'partition' in found) return found;
   const id = Buffer.from(claim.topicId).toString('base64url') as TopicId;
-  const topic = state.image.topics.get(id);
+  const topic = liveTopic(state.image, id);
   if (topic === undefined) {
     return { refusal: refusal(Errors.UNKNOWN_TOPIC_ID, `there is no topic of id ${id}`) };
   }

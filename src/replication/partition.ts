@@ -1,6 +1,7 @@
 import type { AppendOrigin, AppendOutcome, Log } from '../log/log.ts';
 import type { LogReadOutcome } from '../log/read/log-reader.ts';
 import { Errors, type ProtocolError } from '../model/errors.ts';
+import { isHiddenName } from '../model/hidden-name.ts';
 import {
   type LeaderEpoch,
   NO_LEADER_EPOCH,
@@ -59,6 +60,8 @@ export class Partition {
   readonly topicId: TopicId;
   /** The 16 bytes of `topicId`, as requests carry it. */
   readonly topicIdBytes: Uint8Array;
+  /** Its topic is deleted and not purged yet. It replicates, but serves no client. */
+  readonly isDeleted: boolean;
   readonly log: Log;
   readonly follower: FollowerRole;
   /** Called when this broker begins to lead in a new epoch. */
@@ -83,6 +86,7 @@ export class Partition {
     this.topicPartition = log.topicPartition;
     this.topicId = log.topicId;
     this.topicIdBytes = Buffer.from(log.topicId, 'base64url');
+    this.isDeleted = isHiddenName(log.topicPartition.topic);
     this.log = log;
     this.#self = self;
     this.follower = new FollowerRole(this, this.#waiters, () => {

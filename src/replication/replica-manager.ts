@@ -6,6 +6,7 @@ import {
   canTransact,
   emptyImage,
   isActive,
+  liveTopics,
   type MetadataImage,
   type PartitionImage,
   type TopicImage,
@@ -13,6 +14,7 @@ import {
 import { changedTopics } from '../metadata/image-delta.ts';
 import { minInSyncOf } from '../metadata/topic-safety.ts';
 import { Errors, type ProtocolError } from '../model/errors.ts';
+import { hiddenName, isHiddenName } from '../model/hidden-name.ts';
 import {
   type BrokerEpoch,
   type DamagedReplica,
@@ -96,6 +98,12 @@ export interface ReplicaManagerParts
   connect(nodeId: NodeId): Channel | undefined;
 }
 
+/** A topic whose logs have another name than it has. */
+interface Renaming {
+  readonly topic: TopicImage;
+  readonly from: string;
+}
+
 /** The end of a missing log. It ranks below an empty log. */
 const NO_LOG: ReplicaEnd = {
   nextOffset: -1 as Offset,
@@ -118,7 +126,7 @@ export class ReplicaManager implements LookupState {
   readonly #isrChanges: IsrChanges;
   readonly #throttle: CopyThrottle;
   readonly #moveThrottle: CopyThrottle;
-  /** Opens the replicas of new topics, and removes those of deleted topics. */
+  /** Opens, renames and removes the replicas of topics. */
   readonly #backlog: Backlog;
   readonly #confirmations: Confirmations;
   readonly #tailChecks: TailChecks;
@@ -198,6 +206,7 @@ export class ReplicaManager implements LookupState {
     this.#lastTickMs = this.#parts.clock.monotonicMs();
     this.#scheduleTick();
     this.#removeForgotten(image);
+    this.#renameOutdated(image);
     this.follow(image);
     this.#backlog.finishAll();
     this.#tailChecks.start();
@@ -207,10 +216,18 @@ export class ReplicaManager implements LookupState {
   follow(image: MetadataImage): void {
     const before = this.#image;
     this.#image = image;
-    for (const change of changedTopics(before, image)) {
-      if (change.after === undefined) this.#removeTopic(change.before!);
-      else if (change.before === undefined) this.#addTopic(change.after);
-      else this.#changeTopic(change.after, change.configsChanged ? undefined : change.partitions);
+    const changes = changedTopics(before, image);
+    for (const { before: old, after } of changes) if (after === undefined) this.#removeTopic(old!);
+    this.#renameTopics(
+      changes.flatMap(({ before: old, after: topic }) =>
+        old && topic && old.name !== topic.name ? { topic, from: old.name } : [],
+      ),
+    );
+    for (const { before: old, after, configsChanged, partitions } of changes) {
+      if (after === undefined) continue;
+      if (old === undefined) this.#addTopic(after);
+      else if (old.name === after.name)
+        this.#changeTopic(after, configsChanged ? undefined : partitions);
     }
     this.#backlog.advance();
     if (
@@ -294,17 +311,25 @@ export class ReplicaManager implements LookupState {
       if (leader !== nodeId) return leader !== null;
       return this.partition(topic, index)?.isLed === true;
     };
-    return [...this.#image.topics.values()].flatMap(({ name: topic, partitions }) =>
+    return liveTopics(this.#image).flatMap(({ name: topic, partitions }) =>
       partitions.flatMap((state, partition) =>
         isServed(topic, partition, state) ? [] : [{ topic, partition }],
       ),
     );
   }
 
-  /** Where the logs of this broker end; nothing while it is out of service. */
+  /** Where the logs of this broker end; nothing while it is out of service, or one of them is being renamed. */
   logEnds(questions: readonly LogEndQuestion[]): ReplicaEnd[] {
     if (this.#outOfService !== null) return [];
-    return questions.map(({ topic, partition, end }) => {
+    // The asker may know a topic by an older or newer name.
+    const named = questions.map((asked) => ({
+      ...asked,
+      topic:
+        (asked.end && this.#image.topics.get(asked.end.topicId as TopicId)?.name) ?? asked.topic,
+    }));
+    for (const { end } of named) if (end) this.#backlog.finish(end.topicId);
+    if (named.some((asked) => this.#parts.logs.isArriving(asked))) return [];
+    return named.map(({ topic, partition, end }) => {
       const log = this.partition(topic, partition)?.log;
       if (log?.corruption !== null || (end && end.topicId !== log.topicId)) return NO_LOG;
       return { ...endOf(log), damaged: log.isDamaged, continues: !!end && continues(log, end) };
@@ -418,24 +443,82 @@ export class ReplicaManager implements LookupState {
     }
   }
 
+  /** Topics may have been deleted or undeleted while this broker was down, or opened its logs. */
+  #renameOutdated({ topics }: MetadataImage): void {
+    const outdated = new Map<string, Renaming>();
+    for (const log of this.#parts.logs.logs()) {
+      const topic = topics.get(log.topicId)!;
+      const from = log.topicPartition.topic;
+      if (topic.name === from) continue;
+      outdated.set(`${topic.topicId}/${from}`, { topic, from });
+      this.#tailChecks.add(log);
+    }
+    this.#renameTopics([...outdated.values()]);
+    this.#backlog.finishAll();
+  }
+
+  /** All old names are given up first, as two topics may have swapped theirs. */
+  #renameTopics(renamings: readonly Renaming[]): void {
+    const hidden = renamings.map(({ topic, from }) => {
+      if (isHiddenName(from)) return { topic, from };
+      const to = topic.deletion === undefined ? hiddenName(from, topic.topicId) : topic.name;
+      this.#rename(topic, from, to);
+      return { topic, from: to };
+    });
+    for (const { topic, from } of hidden)
+      if (from !== topic.name) this.#rename(topic, from, topic.name);
+  }
+
+  /** Each replica ends, and a new one takes its role when the log is open under the new name. */
+  #rename({ topicId, partitions }: TopicImage, from: string, to: string): void {
+    const { logs, background } = this.#parts;
+    this.#backlog.finish(from);
+    const ofTopic = this.#partitions.get(from) ?? [];
+    this.#partitions.delete(from);
+    this.#unusable.delete(from);
+    this.#restoring.delete(from);
+    for (const partition of ofTopic) if (partition) this.#tailChecks.withdraw(partition);
+    const arrived = (index: number): void => {
+      const topic = this.#image.topics.get(topicId);
+      if (topic?.name !== to || this.#outOfService !== null) return;
+      this.#changeTopic(topic, [index]);
+    };
+    this.#backlog.add([from, to, topicId], partitions.keys(), (index) => {
+      this.#end(ofTopic[index]);
+      const renamed = logs.rename({ topic: from, partition: index }, topicId, to);
+      background(
+        'rename a log',
+        renamed.then(() => arrived(index)),
+      );
+    });
+  }
+
+  #end(partition: Partition | undefined): void {
+    if (partition === undefined) return;
+    this.#network?.unfollow(partition);
+    partition.resign(Errors.UNKNOWN_TOPIC_OR_PARTITION);
+  }
+
   #removeTopic({ name, topicId, partitions }: TopicImage): void {
     const { logs, background, logger } = this.#parts;
     logger.info({ topic: name, topicId }, 'topic removed');
     this.#backlog.finish(name);
     const ofTopic = this.#partitions.get(name) ?? [];
     this.#partitions.delete(name);
-    for (const partition of ofTopic)
-      if (partition !== undefined) this.#tailChecks.remove(partition);
+    for (const partition of ofTopic) if (partition) this.#tailChecks.withdraw(partition);
     this.#unusable.delete(name);
     this.#restoring.delete(name);
-    this.#backlog.add(name, partitions.keys(), (index) => {
-      const partition = ofTopic[index];
-      if (partition !== undefined) {
-        this.#network?.unfollow(partition);
-        partition.resign(Errors.UNKNOWN_TOPIC_OR_PARTITION);
-      }
-      const deleted = logs.delete({ topic: name, partition: index }, topicId);
-      background('delete the log of a removed topic', deleted);
+    this.#backlog.add([name], partitions.keys(), (index) => {
+      const topicPartition = { topic: name, partition: index };
+      this.#end(ofTopic[index]);
+      this.#tailChecks.remove({ topicId, topicPartition });
+      const deleted = logs.delete(topicPartition, topicId);
+      // A topic is also deleted to erase its records, and the journal of an idle broker may stay for ever.
+      const isLast = index === partitions.length - 1;
+      background(
+        'delete the log of a removed topic',
+        isLast ? deleted.then(() => logs.emptyJournal()) : deleted,
+      );
     });
   }
 
@@ -443,9 +526,9 @@ export class ReplicaManager implements LookupState {
   #addTopic(added: TopicImage): void {
     let image = this.#image;
     let config = this.#configOf(added);
-    this.#backlog.add(added.name, added.partitions.keys(), (index) => {
+    this.#backlog.add([added.name], added.partitions.keys(), (index) => {
       const topic = this.#image.topics.get(added.topicId);
-      if (topic === undefined) return;
+      if (topic?.name !== added.name) return;
       if (image !== this.#image) [image, config] = [this.#image, this.#configOf(topic)];
       this.#changePartition(topic, index, config);
     });
@@ -456,6 +539,8 @@ export class ReplicaManager implements LookupState {
    *   all
    */
   #changeTopic(topic: TopicImage, partitions?: readonly number[]): void {
+    // Its logs may still be under their old name.
+    this.#backlog.finish(topic.topicId);
     const config = this.#configOf(topic);
     for (const index of partitions ?? topic.partitions.keys()) {
       if (partitions === undefined) this.partition(topic.name, index)?.log.updateConfig(config);
@@ -476,6 +561,7 @@ export class ReplicaManager implements LookupState {
   }
 
   #changePartition(topic: TopicImage, index: number, config: TopicLogConfig): void {
+    if (this.#parts.logs.isArriving({ topic: topic.name, partition: index })) return;
     const state = topic.partitions[index]!;
     if (!state.replicas.includes(this.nodeId)) {
       this.#removeReplica(topic, index, 'it has moved to other brokers');
@@ -550,10 +636,10 @@ export class ReplicaManager implements LookupState {
     const partition = this.partition(name, index);
     if (partition !== undefined) {
       this.#network?.unfollow(partition);
-      this.#tailChecks.remove(partition);
       partition.resign(Errors.NOT_LEADER_OR_FOLLOWER);
       this.#partitions.get(name)![index] = undefined;
     }
+    this.#tailChecks.remove(log);
     // The files of a damaged log stay for now: the leader may turn out to be damaged in records
     // that are sound here.
     background('remove a replica', logs.delete(topicPartition, topicId, log.isDamaged));

@@ -1,5 +1,6 @@
 import type { Clock, Timer, Timers } from '../env/ports.ts';
 import type { LogDirectory } from '../log/log-directory.ts';
+import { idOf } from '../log/log-identity.ts';
 import { HAND_OVER_LEVEL, includesLevel, METADATA_VERSION, rangeOf } from '../metadata/features.ts';
 import { isActive, type MetadataImage, type PartitionImage } from '../metadata/image.ts';
 import {
@@ -58,6 +59,8 @@ export interface TailCheckParts {
   passed(partition: Partition): void;
 }
 
+type Replica = Pick<Partition, 'topicId' | 'topicPartition'>;
+
 /** A replica that is elected, and does not lead yet. */
 interface Candidate {
   readonly partition: Partition;
@@ -78,9 +81,9 @@ interface Candidate {
 export class TailChecks {
   readonly #self: NodeId;
   readonly #parts: TailCheckParts;
-  /** The replicas that may lack safe records at their end. */
-  readonly #unchecked = new Set<Partition>();
-  readonly #candidates = new Map<Partition, Candidate>();
+  /** The replicas that may lack safe records at their end, by `idOf`: a replica that is renamed still does. */
+  readonly #unchecked = new Set<string>();
+  readonly #candidates = new Map<string, Candidate>();
   /** Brokers that have not answered the last question yet. */
   readonly #asked = new Set<NodeId>();
   #isStarted = false;
@@ -96,9 +99,9 @@ export class TailChecks {
    * Adds a replica that the broker has opened. One that is created after `start` is empty on
    * purpose and needs no check.
    */
-  add(partition: Partition): void {
+  add(partition: Replica): void {
     if (!this.#isStarted && this.#parts.logs.hasTruncatedTail(partition.topicPartition))
-      this.#unchecked.add(partition);
+      this.#unchecked.add(idOf(partition));
   }
 
   /** Call it when all replicas that the broker had at its start are added. */
@@ -108,17 +111,22 @@ export class TailChecks {
   }
 
   /** The replica is gone, or needs no check any more. */
-  remove(partition: Partition): void {
-    this.#candidates.delete(partition);
-    if (this.#unchecked.delete(partition)) this.#clearIfDone();
+  remove(partition: Replica): void {
+    this.withdraw(partition);
+    if (this.#unchecked.size > 0 && this.#unchecked.delete(idOf(partition))) this.#clearIfDone();
+  }
+
+  /** The replica is closed for now. */
+  withdraw(partition: Replica): void {
+    if (this.#candidates.size > 0) this.#candidates.delete(idOf(partition));
   }
 
   /** Takes in the state of a partition. True if this replica is elected and must not lead yet. */
   holdsBack(partition: Partition, state: PartitionImage): boolean {
-    if (!this.#unchecked.has(partition)) return false;
+    if (this.#unchecked.size === 0 || !this.#unchecked.has(idOf(partition))) return false;
     const { leader, isr, replicas } = state;
     if (leader !== this.#self || partition.log.corruption !== null) {
-      this.#candidates.delete(partition);
+      this.withdraw(partition);
       // The replica has joined another leader's ISR, so it has all safe records.
       if (leader !== null && isr.includes(this.#self)) this.remove(partition);
       return false;
@@ -134,11 +142,11 @@ export class TailChecks {
       this.remove(partition);
       return false;
     }
-    const before = this.#candidates.get(partition);
+    const before = this.#candidates.get(idOf(partition));
     if (before?.state.leaderEpoch === state.leaderEpoch) before.state = state;
     else {
       const sinceMs = before?.sinceMs ?? this.#parts.clock.monotonicMs();
-      this.#candidates.set(partition, {
+      this.#candidates.set(idOf(partition), {
         partition,
         state,
         sinceMs,

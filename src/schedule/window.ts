@@ -40,6 +40,8 @@ export interface WindowLimits {
   nowMs(): number;
   /** Whether a target has taken no records for a while. */
   isHeld(target: Target): boolean;
+  /** Whether the entries of a target are not to leave for now, however late they are. It must be held, too. */
+  readonly isSuspended?: (target: Target) => boolean;
   /** If it is given, the entries of deleted topics are due at once. It doubles the cost of a scan. */
   readonly isRemoved?: ((target: Target) => boolean) | undefined;
 }
@@ -106,9 +108,12 @@ export class Window {
     return this.#horizon.dueMs;
   }
 
-  /** The time of the first entry of a parked target; infinite if there is none. */
+  /** The time of the first entry of a parked target that is not suspended; infinite if there is none. */
   get parkedMs(): number {
-    return [...this.#parked.values()].reduce((a, b) => Math.min(a, b), Number.POSITIVE_INFINITY);
+    return [...this.#parked].reduce(
+      (ms, [target, dueMs]) => (this.#limits.isSuspended?.(target) ? ms : Math.min(ms, dueMs)),
+      Number.POSITIVE_INFINITY,
+    );
   }
 
   /** When an entry leaves. */
@@ -154,13 +159,13 @@ export class Window {
     if (this.#bytes > this.#limits.budgetBytes()) this.#trim();
   }
 
-  /** The targets that have entries, each with the time of its first. */
+  /** The targets that have entries and are not suspended, each with the time of its first. */
   heads(): { readonly target: Target; readonly dueMs: number }[] {
     const heads = [];
     for (const [target, lane] of this.#lanes) {
       const first = this.#first(lane);
       if (first === undefined) this.#lanes.delete(target);
-      else heads.push({ target, dueMs: first.dueMs });
+      else if (!this.#limits.isSuspended?.(target)) heads.push({ target, dueMs: first.dueMs });
     }
     return heads;
   }

@@ -45,7 +45,7 @@ export function registerQuorumMetrics(
 /** Gauges of a broker that has come into service. */
 export function registerBrokerMetrics(metrics: Metrics, broker: Broker): void {
   const gauge = readGauge.bind(null, metrics);
-  gauge('varve_broker_topics', 'Topics of the cluster.', () => broker.image.topics.size);
+  gauge('varve_broker_topics', 'Topics of the cluster.', () => broker.image.topicIds.size);
   gauge('varve_broker_leader_partitions', 'Partitions that it leads.', () => broker.leaderCount);
   gauge('varve_broker_lagging_replicas', 'Replicas here that are not in sync.', () =>
     countLagging(broker.image, broker.nodeId),

@@ -280,6 +280,13 @@ const records: readonly MetadataRecord[] = [
   },
   { type: 'topic-config', topicId: topic, key: 'retention.ms', value: '1' },
   { type: 'topic-config', topicId: topic, key: 'retention.ms', value: null },
+  {
+    type: 'rename-topic',
+    topicId: topic,
+    name: 'a',
+    formerNames: ['b'],
+    deletion: { name: 'b', deletedAtMs: 1, purgeAtMs: 2 },
+  },
   { type: 'remove-topic', topicId: topic },
   { type: 'producer-ids', nextProducerId: producerId(1000) },
   { type: 'feature-level', name: 'metadata.version', level: 2 },

@@ -116,7 +116,10 @@ async function attackInRounds(attack: KafkaAttack, admin: Admin, frames: number)
       const [end] = await admin.listOffsets([{ ...partition, at: 'latest' }]);
       appended += end!.offset;
     }
-    await admin.deleteTopics(names.filter((name) => !OTHERS_TOPICS.includes(name)));
+    await admin.deleteTopics(
+      names.filter((name) => !OTHERS_TOPICS.includes(name)),
+      { purge: true },
+    );
   }
   return appended;
 }

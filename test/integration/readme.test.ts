@@ -71,6 +71,29 @@ test('all TypeScript compiles with `strict`', async () => {
   expect({ code, stdout }).toEqual({ code: 0, stdout: '' });
 });
 
+test('a deleted topic comes back as the manual says, also when a producer has taken its name', async () => {
+  const script = `
+    set -euo pipefail
+    varve() { ${process.execPath} ${root}src/cli/main.ts "\${@//orders/undone}"; }
+    varve topic create orders
+    echo old | varve produce orders
+    varve topic delete orders
+    ${example('deploy/DISASTERS.md', 'A deleted topic')}
+    varve topic delete orders
+    OLD_ID=$(varve topic list --deleted | awk '$1 == "undone" { print $5 }')
+    varve topic create orders
+    echo new | varve produce orders
+    ${example('deploy/DISASTERS.md', 'A deleted topic', 2).replace('OLD_ID', '$OLD_ID')}
+    varve consume orders --from earliest --until-end
+    varve consume orders-new --from earliest --until-end`;
+  const env = { ...process.env, VARVE_BROKERS: broker.address };
+  const { code, stdout, stderr } = await finished(
+    spawn('bash', ['--norc', '-c', script], { env, stdio: ['ignore', 'pipe', 'pipe'] }),
+  );
+  expect(code, stderr).toBe(0);
+  expect(stdout).toMatch(/\nold\nnew\n$/);
+});
+
 test('the commands can be typed one after another', async () => {
   const commands = example('src/cli/README.md', 'The command line').replaceAll(
     'varve-data/node-1',

@@ -120,6 +120,11 @@ test('compaction and deletion wait for a reader of their files', async () => {
   await eventually(async () => expect(await node.keysOf('t')).toBe('ab'));
 
   await whileOpen(() => node.admin.deleteTopics(['t']));
+  await eventually(() => expect(readdirSync(dataDir)).not.toContain('t-0'));
+  await node.admin.undeleteTopic('t');
+  expect(await node.keysOf('t')).toBe('ab');
+
+  await whileOpen(() => node.admin.deleteTopics(['t'], { purge: true }));
   await eventually(() => expect(readdirSync(dataDir).join()).not.toContain('t-0'));
 });
 

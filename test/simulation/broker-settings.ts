@@ -10,6 +10,8 @@ export const drawBrokerSettings = (random: SimulatedRandom): Map<string, string>
     ['http.listener', ''],
     ['kafka.listeners', ''],
     ['shutdown.timeout.ms', '200'],
+    // In the end no folder of a deleted topic may be left. The clusters keep theirs.
+    ['delete.topic.retention.ms', '0'],
     ['log.retention.check.interval.ms', random.pick(['40', '150', '600'])],
     ['log.marks.interval.ms', random.pick(['5', '30', '200', '1000'])],
     ['log.tail.cache.bytes', random.pick(['0', '4096', '67108864'])],

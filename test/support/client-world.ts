@@ -51,7 +51,7 @@ export class OperatedCluster {
   /** Creates a topic, in place of one of that name. Partition 0 is on node 1, partition 1 on node 2, and so on. */
   async addTopic(name: string, partitionCount = 1): Promise<{ topicId: string }> {
     const admin = this.#operator.admin();
-    await this.servers.run(admin.deleteTopics([name]));
+    await this.servers.run(admin.deleteTopics([name], { purge: true }));
     const topic = await this.#change(
       admin.createTopic({ name, partitionCount, replicationFactor: 1 }),
     );
@@ -62,7 +62,7 @@ export class OperatedCluster {
   }
 
   async removeTopic(name: string): Promise<void> {
-    await this.#change(this.#operator.admin().deleteTopic(name));
+    await this.#change(this.#operator.admin().deleteTopic(name, { purge: true }));
   }
 
   async growTopic(name: string, totalCount: number): Promise<void> {

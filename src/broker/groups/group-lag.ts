@@ -1,7 +1,7 @@
 import type { GroupState, PartitionOffset } from '../../group/group-state.ts';
-import { isCurrent } from '../../group/offset-rules.ts';
+import { currentOffset } from '../../group/offset-keys.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
-import type { TopicPartition } from '../../model/ids.ts';
+import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import type { EndQuestion, OffsetRange } from '../end-offsets.ts';
 
 /** How many committed records of a partition follow the offset that a group has committed. */
@@ -40,7 +40,7 @@ export async function largestLags(
     const range = ends.get(read.get(name)!);
     if (range === undefined) return;
     const lag = Math.max(0, range.end - Math.max(range.start, committed.offset));
-    if (lag <= threshold || !isCurrent(parts.image(), committed)) return;
+    if (lag <= threshold) return;
     largest.push({ groupId, ...committed.partition, lag, countFrom: committed.offset });
     if (largest.length >= 2 * limit) keepLargest();
   });
@@ -67,8 +67,14 @@ async function visitOffsets(
   let count = 0;
   for (const { offsets } of shards) {
     for (const [groupId, ofGroup] of offsets) {
-      for (const [name, committed] of ofGroup) {
-        visit(groupId, name, committed);
+      for (const [name, stored] of ofGroup) {
+        const committed = currentOffset(parts.image(), stored);
+        if (committed !== undefined)
+          visit(
+            groupId,
+            committed === stored ? name : partitionName(committed.partition),
+            committed,
+          );
         if (++count % OFFSETS_PER_TURN === 0) await parts.nextTurn();
       }
     }

@@ -10,17 +10,22 @@ import {
 } from '../../group/group-state.ts';
 import { checkCommit, checkFetch } from '../../group/modern-queries.ts';
 import {
+  claimKey,
+  currentOffset,
+  currentPartition,
+  findOffset,
+  isPending,
+} from '../../group/offset-keys.ts';
+import {
   commitOffsets,
   expireGroup,
   hasMembers,
-  isCurrent,
   type OffsetToCommit,
   readsTopic,
   simpleGroup,
   withoutGroup,
   withoutOffset,
 } from '../../group/offset-rules.ts';
-import { pendingOf } from '../../group/pending-offsets.ts';
 import { topicByName } from '../../metadata/image.ts';
 import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
@@ -94,6 +99,10 @@ export class GroupOffsets {
     if (error !== Errors.NONE) return offsets.map(() => error);
     const beganMs = this.#nowMs;
     try {
+      this.#claimKeys(
+        groupId,
+        offsets.map(({ partition }) => partition),
+      );
       // The group must stay if the transaction is aborted.
       if (producer !== undefined && !isKnownGroup(this.#runtime.latest, groupId))
         this.#runtime.append([simpleGroup(groupId, this.#parts.clock.wallMs())]);
@@ -131,9 +140,8 @@ export class GroupOffsets {
   /** Whether a transaction may still change the offset of a partition. */
   isPending(groupId: string, partition: TopicPartition): boolean {
     const { latest, committed } = this.#runtime;
-    return [latest, committed].some(
-      ({ pending }) => pendingOf(pending, groupId, partition).length > 0,
-    );
+    const image = this.#parts.image();
+    return [latest, committed].some((state) => isPending(state, groupId, image, partition));
   }
 
   /** Calls `listener` after each commit of the shard. The returned function removes it. */
@@ -146,8 +154,10 @@ export class GroupOffsets {
     const found = new Map<string, StableOffset>();
     for (const each of this.list(groupId, asker)) found.set(partitionName(each.partition), each);
     for (const { pending } of [this.#runtime.latest, this.#runtime.committed])
-      for (const [name, [first]] of pending.get(groupId) ?? [])
-        found.set(name, { partition: first!.partition, isPending: true });
+      for (const each of [...(pending.get(groupId)?.values() ?? [])].flat()) {
+        const partition = currentPartition(this.#parts.image(), each.partition, each.committed);
+        if (partition) found.set(partitionName(partition), { partition, isPending: true });
+      }
     return [...found.values()];
   }
 
@@ -187,19 +197,25 @@ export class GroupOffsets {
     const modern = this.#runtime.latest.modern.get(groupId);
     if (modern && asker) checkFetch(modern, asker.memberId, asker.memberEpoch);
     const image = this.#parts.image();
-    return [...offsetsOf(this.#runtime.committed, groupId).values()].filter((each) =>
-      isCurrent(image, each),
+    return [...offsetsOf(this.#runtime.committed, groupId).values()].flatMap(
+      (each) => currentOffset(image, each) ?? [],
     );
   }
 
   committedOffset(groupId: string, partition: TopicPartition): PartitionOffset | undefined {
-    const known = offsetsOf(this.#runtime.committed, groupId).get(partitionName(partition));
-    return known !== undefined && isCurrent(this.#parts.image(), known) ? known : undefined;
+    const image = this.#parts.image();
+    const stored = findOffset(this.#runtime.committed, groupId, image, partition);
+    return stored && currentOffset(image, stored);
   }
 
   /** Deletes offsets of topics that no member reads. One outcome for each partition. */
-  delete(groupId: string, partitions: readonly TopicPartition[]): Promise<ProtocolError[]> {
-    return this.#runtime
+  async delete(groupId: string, partitions: readonly TopicPartition[]): Promise<ProtocolError[]> {
+    try {
+      this.#claimKeys(groupId, partitions);
+    } catch (error) {
+      rethrow(error);
+    }
+    return await this.#runtime
       .write((state) => {
         if (!isKnownGroup(state, groupId)) throw new ApiError(Errors.GROUP_ID_NOT_FOUND);
         const isRead = readsTopic(state, groupId);
@@ -243,10 +259,32 @@ export class GroupOffsets {
       if (this.#isEnded) return;
       // A member is about to join it.
       if (this.#classic.active(groupId)?.isEmpty) continue;
+      this.#followRenames(groupId);
       await this.#delete((state) => {
         const { clock, image } = this.#parts;
         return expireGroup(state, groupId, image(), retentionMs, clock.wallMs());
       });
+    }
+  }
+
+  /** Gives offsets the name under which their topic was undeleted, for those who read the log and go by its keys. */
+  #followRenames(groupId: string): void {
+    const image = this.#parts.image();
+    for (const stored of offsetsOf(this.#runtime.latest, groupId).values()) {
+      const current = currentOffset(image, stored);
+      if (current === undefined || current === stored) continue;
+      const records = claimKey(this.#runtime.latest, groupId, image, current.partition);
+      if (records?.length) this.#runtime.append(records);
+    }
+  }
+
+  /** See `claimKey`. Throws `ApiError`. */
+  #claimKeys(groupId: string, partitions: readonly TopicPartition[]): void {
+    for (const partition of partitions) {
+      const records = claimKey(this.#runtime.latest, groupId, this.#parts.image(), partition);
+      // All clients retry after this error.
+      if (records === null) throw new ApiError(Errors.COORDINATOR_LOAD_IN_PROGRESS);
+      if (records.length > 0) this.#runtime.append(records);
     }
   }
 

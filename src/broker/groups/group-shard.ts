@@ -18,6 +18,7 @@ import { type DescribedModernGroup, describe, stateOf } from '../../group/modern
 import type { HeartbeatRequest } from '../../group/modern-request.ts';
 import { deleteGroup } from '../../group/modern-upkeep.ts';
 import { ShareMembers } from '../../group/share-members.ts';
+import { liveTopic } from '../../metadata/image.ts';
 import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
 import type { TopicId } from '../../model/ids.ts';
 import { ClassicMembers } from './classic-members.ts';
@@ -144,7 +145,7 @@ export class GroupShard {
   }
 
   topicName(topicId: TopicId): string | undefined {
-    return this.#parts.image().topics.get(topicId)?.name;
+    return liveTopic(this.#parts.image(), topicId)?.name;
   }
 
   describe(groupId: string): DescribedGroup {

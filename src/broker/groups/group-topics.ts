@@ -1,5 +1,10 @@
 import type { GroupTopic, GroupTopics } from '../../group/subscription-topics.ts';
-import { type MetadataImage, type TopicImage, topicByName } from '../../metadata/image.ts';
+import {
+  liveTopics,
+  type MetadataImage,
+  type TopicImage,
+  topicByName,
+} from '../../metadata/image.ts';
 
 /**
  * The topics of the cluster as groups see them. An unchanged topic stays the same object, so that groups need not look at
@@ -16,7 +21,9 @@ export class GroupTopicCache {
   at(image: MetadataImage, timestamp: number): GroupTopics {
     if (image === this.#image && this.#topics !== undefined) return { ...this.#topics, timestamp };
     if (image.topicIds !== this.#image?.topicIds) {
-      this.#names = [...image.topics.values()].map(({ name }) => name).sort();
+      this.#names = liveTopics(image)
+        .map(({ name }) => name)
+        .sort();
     }
     const racks = [...image.brokers.values()].map(({ nodeId, rack }) => `${nodeId} ${rack}`).join();
     if (racks !== this.#racks) this.#known = new WeakMap();

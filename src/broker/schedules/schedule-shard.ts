@@ -106,7 +106,7 @@ export class ScheduleShard {
     // Any record may be due that the first scan has not found yet.
     if (window === null) return this.isEnded ? 0 : this.#parts.clock.monotonicMs() - this.#beganMs;
     const sent = [...window.outboxes].flatMap(([target, at]) =>
-      this.#arrived.has(target) ? [] : at,
+      this.#arrived.has(target) || this.#parts.targets.isSuspended(target) ? [] : at,
     );
     const firsts = [...window.heads(), ...sent];
     return (
@@ -192,6 +192,7 @@ export class ScheduleShard {
       const nowMs = this.#parts.now().earliestMs;
       this.#runRound(window, nowMs);
       for (const [target, { offset }] of window.outboxes) {
+        if (this.#parts.targets.isSuspended(target)) continue;
         if (!this.#busy.has(target) && !this.#arrived.has(target))
           this.#workFor(target, () => this.#send(target, offset));
       }
@@ -261,6 +262,7 @@ export class ScheduleShard {
     if (outbox === undefined)
       throw new ApiError(Errors.OFFSET_OUT_OF_RANGE, `offset ${offset} is gone`);
     const outcome = await targets.deliver(target, outbox, this.#ending.signal);
+    if (outcome === 'suspended') return;
     this.#arrived.add(target);
     meters[outcome].add(outbox.count);
     if (outcome === 'delivered')
@@ -287,7 +289,9 @@ export class ScheduleShard {
   #scan(): void {
     const { clock, scans, meters, logger, targets, budgetBytes, now } = this.#parts;
     const isFirst = this.#window === null;
+    const isSuspended = (target: Target): boolean => targets.isSuspended(target);
     const isHeld = (target: Target): boolean =>
+      isSuspended(target) ||
       targets.lacksLeader(target) ||
       targets.isRestoring(target) ||
       (this.#busy.get(target) ?? Number.POSITIVE_INFINITY) < clock.monotonicMs() - HELD_MS;
@@ -295,7 +299,7 @@ export class ScheduleShard {
     const scan = async (): Promise<void> => {
       const isRemoved = this.#full() ? (target: Target) => targets.isRemoved(target) : undefined;
       const window = new Window(
-        { budgetBytes, isHeld, isRemoved, nowMs: () => now().earliestMs },
+        { budgetBytes, isHeld, isSuspended, isRemoved, nowMs: () => now().earliestMs },
         this.#window,
       );
       const unreadable = await this.#log.scan(window, () => {

@@ -66,7 +66,15 @@ export class Targets {
     return topics.get(placeOf(target).topicId)?.restore?.isRunning === true;
   }
 
-  /** Whether the metadata says that its topic is deleted. It forgets that after a while. */
+  /** Whether its topic is deleted and may come back. Its records wait until that is decided. */
+  isSuspended(target: Target): boolean {
+    const { topics, topicIds } = this.#parts.metadata.image;
+    return (
+      topics.size > topicIds.size && topics.get(placeOf(target).topicId)?.deletion !== undefined
+    );
+  }
+
+  /** Whether the metadata says that its topic is purged. It forgets that after a while. */
   isRemoved(target: Target): boolean {
     return this.#parts.metadata.image.removedTopics.has(placeOf(target).topicId);
   }
@@ -86,13 +94,14 @@ export class Targets {
     target: Target,
     outbox: Outbox,
     signal: AbortSignal,
-  ): Promise<'delivered' | 'dropped'> {
+  ): Promise<'delivered' | 'dropped' | 'suspended'> {
     // A backup that has not seen this outbox must not see its records in their topic either.
     while (this.#parts.commitHold.over !== undefined) await this.#parts.commitHold.over;
     await this.learn(target, signal);
     const { topicId, partition } = placeOf(target);
     const topic = this.#parts.metadata.image.topics.get(topicId);
     if (topic === undefined) return 'dropped';
+    if (topic.deletion !== undefined) return 'suspended';
     const leader = topic.partitions[partition]?.leader ?? null;
     if (leader === null)
       throw new ApiError(Errors.LEADER_NOT_AVAILABLE, `${topic.name}-${partition} has no leader`);

@@ -2,6 +2,7 @@ import { shareSetting } from '../../controller/queues/share-settings.ts';
 import { delay } from '../../env/abortable.ts';
 import type { Clock, Timers } from '../../env/ports.ts';
 import { checkText } from '../../group/share-members.ts';
+import { liveTopic } from '../../metadata/image.ts';
 import { jobTopicsOf } from '../../metadata/queues.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { NO_LEADER_EPOCH } from '../../model/ids.ts';
@@ -229,8 +230,8 @@ export class ShareSessions {
 
   #find(asked: SharePartition, groupId: string, caller: ShareCaller): Partition | Refusal {
     const { replicas } = this.#parts;
-    const { topics, queues } = replicas.image;
-    const topic = topics.get(asked.topicId)?.name;
+    const { queues } = replicas.image;
+    const topic = liveTopic(replicas.image, asked.topicId)?.name;
     if (topic === undefined)
       return refuse('UNKNOWN_TOPIC_ID', `there is no topic of id ${asked.topicId}`);
     const denial = caller.refusalOn(topic);

@@ -69,7 +69,8 @@ export class MarkerWriter {
     const topic = this.#parts.image().topics.get(marker.topicId as TopicId)?.name;
     if (topic === undefined) throw new ApiError(Errors.UNKNOWN_TOPIC_ID);
     const topicId = Buffer.from(marker.topicId, 'base64url');
-    await this.#with({ topic, partition: index, topicId, leaderEpoch }, ({ log }, append) => {
+    const claim = { topic, partition: index, topicId, leaderEpoch, mayBeDeleted: true };
+    await this.#with(claim, ({ log }, append) => {
       const producer = log.producer(producerId);
       const order = compareLastMarker(producer, { coordinatorEpoch, offset: decisionOffset });
       if (order > 0) throw new ApiError(Errors.TRANSACTION_COORDINATOR_FENCED);

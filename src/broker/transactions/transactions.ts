@@ -222,8 +222,8 @@ export class Transactions {
   listOpen(): OpenTransaction[] {
     const nowMs = this.#parts.clock.wallMs();
     const found: OpenTransaction[] = [];
-    for (const { isLed, log, topicPartition } of this.#parts.replicas.partitions()) {
-      if (!isLed || !log.hasTransactions) continue;
+    for (const { isLed, isDeleted, log, topicPartition } of this.#parts.replicas.partitions()) {
+      if (!isLed || isDeleted || !log.hasTransactions) continue;
       for (const { producerId, producerEpoch, firstOffset, openedMs } of log.openTransactions) {
         const ageMs = Math.max(0, nowMs - openedMs);
         found.push({ ...topicPartition, producerId, producerEpoch, firstOffset, ageMs });

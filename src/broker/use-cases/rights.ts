@@ -1,5 +1,5 @@
 import { checkedRight, needsExactName } from '../../access/decision.ts';
-import type { MetadataImage } from '../../metadata/image.ts';
+import { liveTopic, type MetadataImage } from '../../metadata/image.ts';
 import { CLUSTER_NAME, type Operation, type Right } from '../../model/acl.ts';
 import type { TopicId } from '../../model/ids.ts';
 
@@ -51,8 +51,8 @@ export function toCreate(topic: string): Need {
 /** An unknown id needs no right: the use case answers that there is no such topic. */
 export const onTopicWithId =
   (operation: Operation, topicId: TopicId) =>
-  ({ topics }: MetadataImage): Need[] => {
-    const name = topics.get(topicId)?.name;
+  (image: MetadataImage): Need[] => {
+    const name = liveTopic(image, topicId)?.name;
     return name === undefined
       ? []
       : [{ ...onTopic(operation, name), shownAs: `the topic with id ${topicId}` }];

@@ -7,6 +7,7 @@ import type {
 import type { CreatedTopic, NewTopic } from '../../controller/topics/create-topics.ts';
 import {
   isInternalTopic,
+  liveTopic,
   type MetadataImage,
   type PartitionImage,
   type TopicImage,
@@ -40,12 +41,13 @@ export interface TopicView {
 export interface TopicUseCases {
   /** Sorted by name. */
   listTopics(): TopicView[];
-  /** The topics that have a partition whose replicas are being moved. */
+  /** The topics that have a partition whose replicas are being moved. Also deleted ones, as a drain must wait for them. */
   listMovingTopics(): TopicView[];
   findTopic(name: string): TopicView | undefined;
   findTopicById(topicId: TopicId): TopicView | undefined;
   createTopics(topics: readonly NewTopic[], validateOnly: boolean): Promise<CreatedTopic[]>;
-  deleteTopics(choices: readonly TopicChoice[]): Promise<DeletedTopic[]>;
+  /** @param purge removes them for good; otherwise they can be undeleted for a while */
+  deleteTopics(choices: readonly TopicChoice[], purge?: boolean): Promise<DeletedTopic[]>;
   createPartitions(
     topics: readonly NewPartitions[],
     validateOnly: boolean,
@@ -79,7 +81,7 @@ export const topicUseCases: UseCaseTable<TopicUseCases> = {
     isSync: true,
     needs: (topicId) => [onTopicWithId('Describe', topicId)],
     run({ replicas: { image } }, topicId) {
-      const topic = image.topics.get(topicId);
+      const topic = liveTopic(image, topicId);
       return topic && viewOf(image, topic);
     },
   },
@@ -108,16 +110,23 @@ export const topicUseCases: UseCaseTable<TopicUseCases> = {
   },
   deleteTopics: {
     needs: EACH_ITEM,
-    changes: (choices) =>
-      choices.map((choice) => ('name' in choice ? { topic: choice.name } : choice)),
-    run(context, choices) {
+    changes: (choices, purge) =>
+      choices.map((choice) => ({
+        ...('name' in choice ? { topic: choice.name } : choice),
+        ...(purge && { purge }),
+      })),
+    run(context, choices, purge) {
+      const { deletedRetentionMs: keptMs } = context.config;
+      const deletedAtMs = Math.floor(context.clock.wallMs());
+      const kept =
+        purge || keptMs === 0 ? undefined : { deletedAtMs, purgeAtMs: deletedAtMs + keptMs };
       const quota = mutationQuota(context, false);
       const { image } = context.metadata;
       const deleted = allowedItems(
         choices,
         (choice) => checkDeletion(context, choice, quota),
         (error, choice): DeletedTopic => ({ name: '', ...choice, error }),
-        (allowed) => context.controller.deleteTopics(allowed, context.caller),
+        (allowed) => context.controller.deleteTopics(allowed, kept, context.caller),
       );
       return quota.settle(deleted, (results) =>
         sumOfDone(results, (at) => topicByName(image, results[at]!.name)?.partitions.length ?? 0),
@@ -146,6 +155,11 @@ export const topicUseCases: UseCaseTable<TopicUseCases> = {
   },
 };
 
+export const DELETION_DISABLED: Refusal = refuse(
+  'TOPIC_DELETION_DISABLED',
+  'delete.topic.enable is false on this broker',
+);
+
 const sumOfDone = (
   results: readonly ChangedTopic[],
   partitionsAt: (at: number) => number,
@@ -162,13 +176,12 @@ function checkDeletion(
     metadata: { image },
   } = context;
   const isByName = 'name' in choice;
-  const topic = isByName ? topicByName(image, choice.name) : image.topics.get(choice.topicId);
+  const topic = isByName ? topicByName(image, choice.name) : liveTopic(image, choice.topicId);
   const refusal = refusalOf(context, [
     isByName ? onTopic('Delete', choice.name) : onTopicWithId('Delete', choice.topicId),
   ]);
   if (refusal !== undefined) return refusal;
-  if (!config.deleteTopicEnabled)
-    return refuse('TOPIC_DELETION_DISABLED', 'delete.topic.enable is false on this broker');
+  if (!config.deleteTopicEnabled) return DELETION_DISABLED;
   // The controller may know the id, but without its name this broker cannot check the right.
   if (!isByName && topic === undefined && access.mode === 'enforce')
     return refuse('UNKNOWN_TOPIC_ID', `there is no topic of id ${choice.topicId}`);

@@ -3,12 +3,14 @@ import { QUEUE_STATE_TOPIC, redriveTopicOf } from '../../metadata/queues.ts';
 import type { CommandContext } from '../command-context.ts';
 import { type ConnectionOptions, withClient } from '../connection.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
+import { noteKept, utcText } from '../kept-topics.ts';
 import { successes, throwIfAnyFailed } from '../outcomes.ts';
 import { printable } from '../printable.ts';
 
 export interface TopicDeleteOptions extends ConnectionOptions {
   readonly json?: boolean;
   readonly yes?: boolean;
+  readonly purge?: boolean;
 }
 
 export async function deleteTopics(
@@ -24,10 +26,20 @@ export async function deleteTopics(
     throw new CommandError(ExitCode.refused, printable(detail));
   }
   await withClient(context, options, async (client) => {
-    const topics = await client.admin().deleteTopics(names, { signal });
-    const deleted = successes(topics).map(({ name }) => name);
-    if (options.json) await output.writeJson(deleted.map((name) => ({ name })));
-    else if (deleted.length > 0) await output.write(`deleted ${deleted.join(', ')}\n`);
+    const { purge = false } = options;
+    const topics = await client.admin().deleteTopics(names, { signal, purge });
+    const deleted = successes(topics);
+    const shown = deleted.map(({ name }) => name).join(', ');
+    if (options.json) await output.writeJson(deleted);
+    else if (deleted.length > 0) await output.write(`deleted ${shown}\n`);
+    const kept = deleted.filter(({ purgeAtMs }) => purgeAtMs !== undefined);
+    if (kept.length > 0 && errors.isTerminal) {
+      const name = deleted.length === 1 ? shown : 'NAME';
+      errors.tell(
+        `the records stay on disk until ${utcText(kept[0]!.purgeAtMs!)}: "varve topic undelete ${name}" brings them back, and "varve topic purge ${name}" removes them now\n`,
+      );
+    }
+    if (purge) await noteKept(client.admin(), names, context);
     throwIfAnyFailed(topics, errors);
   });
 }

@@ -2,9 +2,11 @@ import { type Client, VarveError } from '../../client/main.ts';
 import { formatColumns } from '../columns.ts';
 import type { CommandContext } from '../command-context.ts';
 import { type ConnectionOptions, withClient } from '../connection.ts';
+import { utcText } from '../kept-topics.ts';
 import { offsetsOf } from '../topic-offsets.ts';
 
 export interface TopicListOptions extends ConnectionOptions {
+  readonly deleted?: boolean;
   readonly json?: boolean;
 }
 
@@ -17,6 +19,7 @@ export async function listTopics(
 ): Promise<void> {
   const { output, signal } = context;
   await withClient(context, options, async (client) => {
+    if (options.deleted) return await listDeleted(client, options, context);
     const topics = await client.admin().listTopics({ signal });
     const counts = await countRecords(client, topics, signal);
     const rows = topics.map(({ name, topicId, partitionCount }) => ({
@@ -32,6 +35,19 @@ export async function listTopics(
     ]);
     await output.write(formatColumns(['NAME', 'PARTITIONS', 'RECORDS', 'ID'], cells));
   });
+}
+
+async function listDeleted(
+  client: Client,
+  { json }: TopicListOptions,
+  { output, signal }: CommandContext,
+): Promise<void> {
+  const topics = await client.admin().listDeletedTopics({ signal });
+  if (json) return await output.writeJson(topics);
+  const cells = topics.map(({ name, partitionCount, deletedAtMs, purgeAtMs, topicId }) => [
+    ...[name, partitionCount, utcText(deletedAtMs), utcText(purgeAtMs), topicId],
+  ]);
+  await output.write(formatColumns(['NAME', 'PARTITIONS', 'DELETED', 'KEPT-UNTIL', 'ID'], cells));
 }
 
 /** The record count of each topic whose leaders have all answered. */

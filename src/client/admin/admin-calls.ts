@@ -16,6 +16,11 @@ export interface ValidateOption {
   readonly validateOnly?: boolean;
 }
 
+export interface PurgeOption {
+  /** True to remove the records at once, so that the topic cannot be undeleted. */
+  readonly purge?: boolean;
+}
+
 export interface TopicDescription {
   readonly name: string;
   readonly topicId: string;

@@ -7,6 +7,7 @@ import type {
   Broker,
   ClusterEvent,
   ConfigEntry as ConfigEntryMessage,
+  DeletedTopicListing,
   DescribeBrokerResponse,
   OffsetAnswer,
   PartitionReplicas,
@@ -31,6 +32,7 @@ import type {
   OffsetSpec,
   Outcome,
   PartitionOffset,
+  PurgeOption,
   TopicDescription,
   ValidateOption,
 } from './admin-calls.ts';
@@ -304,18 +306,64 @@ export class Admin extends AccessAdmin {
     );
   }
 
+  /**
+   * Deletes topics. Their names are free at once. Each can be undeleted until its `purgeAtMs`, which is missing if it is
+   * gone for good.
+   */
   async deleteTopics(
     names: readonly string[],
-    options: CallOptions = {},
-  ): Promise<Outcome<{ readonly name: string }>[]> {
-    this.#check('deleteTopics', options);
+    options: CallOptions & PurgeOption = {},
+  ): Promise<Outcome<{ readonly name: string; readonly purgeAtMs?: number | undefined }>[]> {
+    this.#check('deleteTopics', options, 'purge');
+    const { purge = false } = options;
+    if (typeof purge !== 'boolean') throw argumentError('`purge` must be true or false');
     const call = (some: readonly string[], limits: CallOptions) =>
-      this.#call(adminMethods.deleteTopics, { names: some }, limits);
+      this.#call(adminMethods.deleteTopics, { names: some, purge }, limits);
     return (await this.#withinQuota(names.map(topicName), call, options)).map(topicOutcome);
   }
 
-  async deleteTopic(name: string, options: CallOptions = {}): Promise<void> {
+  async deleteTopic(name: string, options: CallOptions & PurgeOption = {}): Promise<void> {
     only(await this.deleteTopics([name], options));
+  }
+
+  /** The topics that can be undeleted, in the order of their deletion. */
+  async listDeletedTopics(options: CallOptions = {}): Promise<readonly DeletedTopicListing[]> {
+    this.#check('listDeletedTopics', options);
+    return (await this.#call(adminMethods.listDeletedTopics, {}, options)).topics;
+  }
+
+  /**
+   * Brings a deleted topic back with its id, records and settings, and the offsets of its groups. Of several deleted
+   * topics of this name it takes the last, or that of `topicId`.
+   */
+  async undeleteTopic(
+    name: string,
+    options: CallOptions & { readonly topicId?: string; readonly newName?: string } = {},
+  ): Promise<TopicListing> {
+    onlyKnown('`undeleteTopic`', options, {
+      signal: true,
+      timeoutMs: true,
+      topicId: true,
+      newName: true,
+    });
+    const newName = options.newName === undefined ? '' : topicName(options.newName);
+    const request = { name: topicName(name), topicId: chosenId(options), newName };
+    return await this.#call(adminMethods.undeleteTopic, request, options);
+  }
+
+  /**
+   * Removes the deleted topics of this name for good, or only that of `topicId`. It never touches a topic that is in use.
+   *
+   * @returns their ids
+   */
+  async purgeTopic(
+    name: string,
+    options: CallOptions & { readonly topicId?: string } = {},
+  ): Promise<readonly string[]> {
+    onlyKnown('`purgeTopic`', options, { signal: true, timeoutMs: true, topicId: true });
+    const request = { topics: [{ name: topicName(name), topicId: chosenId(options) }] };
+    const { topics } = await this.#call(adminMethods.purgeTopics, request, options);
+    return only(topics.map(topicOutcome)).topicIds;
   }
 
   /** All topics, sorted by name. */
@@ -938,6 +986,13 @@ function topicOutcome<
     return outcome(topic, `topic ${topic.name}`);
   const { error, message } = fromErrorMessage(topic.error);
   return { ...topic, error: varveErrorOf(error, message) };
+}
+
+/** An empty id would choose every topic of a name, so it is refused. */
+function chosenId({ topicId }: { readonly topicId?: string }): string {
+  if (topicId === undefined) return '';
+  if (typeof topicId === 'string' && topicId !== '') return topicId;
+  throw argumentError('`topicId` must be an id that `listDeletedTopics` gives');
 }
 
 function only<T>(outcomes: readonly Outcome<T>[]): Omit<T, 'error'> {

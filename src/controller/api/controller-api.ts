@@ -56,6 +56,7 @@ import {
   type TopicChoice,
 } from '../topics/change-topics.ts';
 import { type CreatedTopic, createTopics, type NewTopic } from '../topics/create-topics.ts';
+import { type KeptPeriod, purgeTopics, undeleteTopic } from '../topics/deleted-topics.ts';
 import { beginRestore, finishRestore, noteBackup, restoreMetadata } from '../topics/restore.ts';
 import type { QuorumApi } from './quorum-api.ts';
 
@@ -89,7 +90,14 @@ export interface ControllerApi extends QuorumApi {
     validateOnly: boolean,
     caller: Caller,
   ): Promise<CreatedTopic[]>;
-  deleteTopics(choices: readonly TopicChoice[], caller: Caller): Promise<DeletedTopic[]>;
+  /** @param kept undefined purges them at once */
+  deleteTopics(
+    choices: readonly TopicChoice[],
+    kept: KeptPeriod | undefined,
+    caller: Caller,
+  ): Promise<DeletedTopic[]>;
+  readonly undeleteTopic: AdminCall<'undeleteTopic'>;
+  readonly purgeTopics: AdminCall<'purgeTopics'>;
   createPartitions(
     topics: readonly NewPartitions[],
     validateOnly: boolean,
@@ -241,7 +249,19 @@ export const operations: {
   deleteTopics: {
     isRepeatable: never,
     isReadBack: true,
-    run: ({ controller }, choices) => controller.plan(false, (plan) => deleteTopics(plan, choices)),
+    run: ({ controller }, choices, kept) =>
+      controller.plan(false, (plan) => deleteTopics(plan, choices, kept)),
+  },
+  undeleteTopic: {
+    isRepeatable: never,
+    isReadBack: true,
+    run: ({ controller }, request) =>
+      controller.plan(false, (plan, context) => undeleteTopic(plan, request, context)),
+  },
+  purgeTopics: {
+    isRepeatable: never,
+    isReadBack: true,
+    run: ({ controller }, request) => controller.plan(false, (plan) => purgeTopics(plan, request)),
   },
   createPartitions: {
     isRepeatable: ifOnlyChecked,

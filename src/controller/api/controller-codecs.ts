@@ -91,6 +91,7 @@ export const fromDeletedTopic = (topic: messages.DeletedTopic): DeletedTopic => 
   name: topic.name,
   ...errorOf(topic),
   ...topicIdIn(topic),
+  ...(topic.purgeAtMs === undefined ? {} : { purgeAtMs: topic.purgeAtMs }),
 });
 
 export const toChangedTopic = ({ name, error }: ChangedTopic): messages.ChangedTopic => ({

@@ -58,8 +58,8 @@ export const mappings: Mappings = {
   },
   deleteTopics: {
     request: {
-      to: ([choices]) => ({ topics: choices }),
-      from: (request) => [request.topics.map(codecs.fromTopicChoice)],
+      to: ([choices, kept]) => ({ topics: choices, kept }),
+      from: (request) => [request.topics.map(codecs.fromTopicChoice), request.kept],
     },
     response: topics(codecs.toDeletedTopic, codecs.fromDeletedTopic),
   },

@@ -2,6 +2,7 @@ import type { WriteResult } from '../../coordinator/coordinator-runtime.ts';
 import { canReplicate, type MetadataImage } from '../../metadata/image.ts';
 import type { MetadataRecord } from '../../metadata/metadata-records.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
+import { isHiddenName } from '../../model/hidden-name.ts';
 import {
   brokerEpoch,
   type DamagedReplica,
@@ -75,6 +76,7 @@ function replicasOf(image: MetadataImage, nodeId: NodeId): DamagedReplica[] {
     }
   }
   if (only.length === 0) return replicas;
-  const detail = `only broker ${nodeId} has all records of ${nameList(only)}: start it with its data directory, or give them up first with "varve partition recreate"`;
+  const purge = only.some(isHiddenName) ? ', and a deleted topic with "varve topic purge"' : '';
+  const detail = `only broker ${nodeId} has all records of ${nameList(only)}: start it with its data directory, or give them up first with "varve partition recreate"${purge}`;
   throw new ApiError(Errors.INVALID_REQUEST, detail);
 }

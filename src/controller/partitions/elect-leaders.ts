@@ -1,5 +1,6 @@
 import {
   isActive,
+  liveTopics,
   type MetadataImage,
   type PartitionImage,
   topicByName,
@@ -91,8 +92,8 @@ export function electLeaders(
   return elected.filter(({ error }) => error?.error.name !== 'ELECTION_NOT_NEEDED');
 }
 
-const allPartitions = ({ topics }: MetadataImage): ElectionRequest['partitions'] =>
-  [...topics.values()].flatMap((topic) =>
+const allPartitions = (image: MetadataImage): ElectionRequest['partitions'] =>
+  liveTopics(image).flatMap((topic) =>
     topic.partitions.map((_, partition) => ({ topic: topic.name, partition })),
   );
 

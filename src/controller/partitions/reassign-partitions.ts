@@ -9,6 +9,7 @@ import {
 import type { ReplicaAssignment } from '../../metadata/metadata-records.ts';
 import { isMoving } from '../../metadata/partition-health.ts';
 import { minInSyncOf } from '../../metadata/topic-safety.ts';
+import { isHiddenName, topicIdIn } from '../../model/hidden-name.ts';
 import { type NodeId, partitionName, type TopicPartition } from '../../model/ids.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
 import { cordon, cordonHint, isCordoned } from '../brokers/cordon.ts';
@@ -65,11 +66,15 @@ export function reassignPartitions(
   ];
 }
 
+/** The replicas of a deleted topic move, too. Lists of moves show it under its hidden name. */
+const movableTopic = (image: MetadataImage, name: string): TopicImage | undefined =>
+  isHiddenName(name) ? image.topics.get(topicIdIn(name)) : topicByName(image, name);
+
 function reassign(
   plan: ChangePlan,
   { topic: name, partition: index, replicas }: Reassignment,
 ): ReassignedPartition {
-  const topic = topicByName(plan.image, name);
+  const topic = movableTopic(plan.image, name);
   const partition = topic?.partitions[index];
   const refusal =
     topic === undefined || partition === undefined
@@ -134,15 +139,12 @@ function drainBroker(plan: ChangePlan, nodeId: NodeId): ReassignedPartition[] | 
       const target = replicas.filter((node) => !removing.includes(node));
       const rest = target.filter((node) => node !== nodeId);
       const next = findPlace(image, rest, loads);
+      const wanted = target.flatMap((node) => (node === nodeId ? (next ?? []) : node));
+      // Nobody can lower the replication factor of a deleted topic, so it makes do with fewer copies.
       const refusal =
-        next === undefined
-          ? noPlace(image, { topic: topic.name, partition: index }, nodeId, target)
-          : move(
-              plan,
-              topic,
-              index,
-              target.map((node) => (node === nodeId ? next : node)),
-            );
+        next !== undefined || (topic.deletion !== undefined && rest.length > 0)
+          ? move(plan, topic, index, wanted)
+          : noPlace(image, { topic: topic.name, partition: index }, nodeId, target);
       moved.push(result(plan.image, topic.name, index, refusal));
     }
   }
@@ -167,7 +169,7 @@ function result(
   partition: number,
   error: Refusal | null,
 ): ReassignedPartition {
-  const { replicas = [], removing = [] } = topicByName(image, topic)?.partitions[partition] ?? {};
+  const { replicas = [], removing = [] } = movableTopic(image, topic)?.partitions[partition] ?? {};
   const target = replicas.filter((node) => !removing.includes(node));
   return { topic, partition, replicas: target, ...(error === null ? {} : { error }) };
 }

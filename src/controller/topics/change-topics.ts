@@ -1,5 +1,6 @@
 import {
   COORDINATOR_TOPICS,
+  liveTopic,
   type MetadataImage,
   type TopicImage,
   topicByName,
@@ -11,6 +12,7 @@ import { type ChangePlan, type DecisionContext, newPartitions } from '../change-
 import { type ConfigChanges, wantedConfigs } from '../settings/config-changes.ts';
 import { checkOlderNodes } from '../settings/released-settings.ts';
 import { checkPartitionCount } from './create-topics.ts';
+import { canBeKept, hideTopic, type KeptPeriod } from './deleted-topics.ts';
 import { checkKeyedConfigs, hasVersions } from './keyed-topics.ts';
 import { checkReplicas } from './manual-assignment.ts';
 import { checkPlaces, placePartitions } from './replication-factor.ts';
@@ -30,6 +32,8 @@ export interface DeletedTopic extends ChangedTopic {
   readonly name: string;
   /** Missing if the request failed and did not give the id. */
   readonly topicId?: TopicId;
+  /** Until when it can be undeleted; missing if it is gone for good. */
+  readonly purgeAtMs?: number;
 }
 
 export interface NewPartitions {
@@ -40,8 +44,16 @@ export interface NewPartitions {
   readonly replicaAssignments?: readonly (readonly number[])[];
 }
 
-/** Deletes topics. Their ids stay in the metadata, so that brokers can delete the folders. */
-export function deleteTopics(plan: ChangePlan, choices: readonly TopicChoice[]): DeletedTopic[] {
+/**
+ * Deletes topics. Their ids stay in the metadata, so that brokers can delete the folders.
+ *
+ * @param kept missing if they are to be purged at once
+ */
+export function deleteTopics(
+  plan: ChangePlan,
+  choices: readonly TopicChoice[],
+  kept?: KeptPeriod,
+): DeletedTopic[] {
   const before = plan.image;
   // A name and an id of the same topic count as a repetition.
   const items = choices.map((choice) => ({ choice, name: chosenKey(before, choice) }));
@@ -50,8 +62,10 @@ export function deleteTopics(plan: ChangePlan, choices: readonly TopicChoice[]):
     const topic = chooseTopic(plan.image, choice, repeated.has(key));
     if ('error' in topic) return { name: '', ...choice, error: topic };
     const { topicId, name } = topic;
-    const error = plan.add([{ type: 'remove-topic', topicId }]);
-    return error === null ? { name, topicId } : { name, error };
+    const isKept = kept !== undefined && canBeKept(plan.image, topic);
+    const error = plan.add([isKept ? hideTopic(topic, kept) : { type: 'remove-topic', topicId }]);
+    if (error !== null) return { name, error };
+    return isKept ? { name, topicId, purgeAtMs: kept.purgeAtMs } : { name, topicId };
   });
 }
 
@@ -167,7 +181,7 @@ function chooseTopic(
     const detail = `topic ${shown} stands twice in the request`;
     return refuse('INVALID_REQUEST', detail);
   }
-  const topic = isNamed ? topicByName(image, choice.name) : image.topics.get(choice.topicId);
+  const topic = isNamed ? topicByName(image, choice.name) : liveTopic(image, choice.topicId);
   if (topic !== undefined) return topic;
   return isNamed
     ? refuse('UNKNOWN_TOPIC_OR_PARTITION', `there is no topic ${shown}`)

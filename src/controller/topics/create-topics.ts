@@ -68,8 +68,7 @@ function createTopic(
   const { image } = plan;
   const { name } = topic;
   const { random, configRules } = context;
-  const refusal =
-    checkTopicName(name) ?? checkNameIsFree(image, name) ?? checkCase(image, name, context.config);
+  const refusal = checkNewName(image, name, context.config);
   if (refusal !== null) return refusal;
   const given = initialConfigs(topic.configs, configRules);
   const configs = 'error' in given ? given : withPinnedConfigs(given);
@@ -144,6 +143,14 @@ function placeByHand(
   const placed = assignReplicas(image, name, assignments);
   return 'error' in placed ? placed : { partitionCount: placed.length, replicas: () => placed };
 }
+
+/** Null if a topic can get this name. */
+export const checkNewName = (
+  image: MetadataImage,
+  name: string,
+  config: ControllerConfig,
+): Refusal | null =>
+  checkTopicName(name) ?? checkNameIsFree(image, name) ?? checkCase(image, name, config);
 
 function checkNameIsFree(image: MetadataImage, name: string): Refusal | null {
   const other = collidingTopic(image, name);

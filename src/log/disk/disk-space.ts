@@ -73,6 +73,11 @@ export class DiskSpace {
     return this.#isShort;
   }
 
+  /** What the last check lacked to find twice the reserve free. Space that is made by then keeps records from being refused. */
+  get missingBytes(): number {
+    return Math.max(2 * this.#reserveBytes - this.#freeBytes, this.#isShort ? 1 : 0);
+  }
+
   /** Reserves bytes for an append. Returns an error text if there is no space for them. */
   // Hot path: called once for each append.
   take(bytes: number): string | null {

@@ -94,7 +94,8 @@ export function parseFolder(name: string): FolderName | undefined {
       id: { topicId: damaged[2] as TopicId, partition: Number(damaged[1]) },
     };
   }
-  const match = /^([A-Za-z0-9._-]{1,249})-(0|[1-9]\d{0,8})$/.exec(name);
+  const match =
+    /^([A-Za-z0-9._-]{1,249}|[A-Za-z0-9._-]{1,226}~[A-Za-z0-9_-]{22})-(0|[1-9]\d{0,8})$/.exec(name);
   if (match === null) return undefined;
   return {
     kind: 'partition',

@@ -1,10 +1,10 @@
 import { forEachLimited } from '../../env/serial-lane.ts';
 import { offset, partitionName, type TopicId, type TopicPartition } from '../../model/ids.ts';
-import { LogCorruptError } from '../disk/disk-health.ts';
+import { LogCorruptError, StorageError } from '../disk/disk-health.ts';
 import type { RetiredFolders } from '../disk/retired-folders.ts';
 import type { LogCheckpoint } from '../format/checkpoints.ts';
 import { parseFolder, retiredFolder } from '../format/file-names.ts';
-import { type LogIdentity, logIdentity } from '../log-identity.ts';
+import { idOf, type LogIdentity, logIdentity } from '../log-identity.ts';
 import type { LogReports } from '../log-reports.ts';
 import type { LogShared } from '../log-shared.ts';
 import { type CorruptLog, emptyLog, type LogContent, newDerived } from '../log-state.ts';
@@ -54,6 +54,13 @@ export interface LoadedDirectory {
   cleanUp(): Promise<void>;
 }
 
+/** What the data directory knows of the log in a folder. */
+interface FoundFolder {
+  readonly topicId: TopicId;
+  readonly checkpoint: LogCheckpoint | undefined;
+  readonly journal: FoundJournal;
+}
+
 /**
  * Loads a data directory at start. It reads the checkpoints and the commit journal, decides what each
  * folder is, and recovers the logs of the topics that exist.
@@ -65,6 +72,8 @@ export class LogLoader {
   readonly #directory: OpeningDirectory;
   readonly #retired: RetiredFolders;
   readonly #reporter: LogReports;
+  /** The folders of the logs so far, by `idOf`. */
+  readonly #opened = new Map<string, string>();
   #truncatedTails!: TruncatedTails;
 
   constructor(path: string, shared: LogShared, owner: LoaderOwner, directory: OpeningDirectory) {
@@ -110,13 +119,19 @@ export class LogLoader {
     const progress = new RecoveryProgress(folders.length, clock, this.#reporter, (state) =>
       this.#owner.onRecovery?.(state),
     );
+    // A power cut may keep only one of the two: the new name of a folder, or the checkpoints that have it.
+    const byId = new Map([...checkpoints.values()].map((each) => [idOf(each), each]));
     await forEachLimited(folders, config.recoveryThreads, async ({ name, topicPartition }) => {
-      const found = { checkpoint: checkpoints.get(name), journal };
-      await this.#openFolder(name, topicPartition, found, progress);
-      checkpoints.delete(name);
+      const topicId = await this.#readTopicId(name, topicPartition, checkpoints.get(name));
+      if (topicId !== undefined) {
+        const found = { topicId, checkpoint: byId.get(idOf({ topicId, topicPartition })), journal };
+        await this.#openFolder(name, topicPartition, found, progress);
+      }
       progress.partitionDone();
     });
+    for (const { name } of folders) checkpoints.delete(name);
     for (const checkpoint of checkpoints.values()) {
+      if (this.#opened.has(idOf(checkpoint))) continue;
       const deleted = retiredFolder(
         partitionName(checkpoint.topicPartition),
         checkpoint.topicId,
@@ -140,13 +155,11 @@ export class LogLoader {
   async #openFolder(
     name: string,
     topicPartition: TopicPartition,
-    found: { readonly checkpoint: LogCheckpoint | undefined; readonly journal: FoundJournal },
+    found: FoundFolder,
     progress: RecoveryProgress,
   ): Promise<void> {
-    const topicId = await this.#readTopicId(name, topicPartition, found.checkpoint);
-    if (topicId === undefined) return;
-    // The checkpoint may belong to an older topic of the same name.
-    const checkpoint = found.checkpoint?.topicId === topicId ? found.checkpoint : undefined;
+    const { topicId } = found;
+    const checkpoint = found.checkpoint && { ...found.checkpoint, topicPartition };
     const { partition } = topicPartition;
     const journaled = found.journal.writesOf({ topicId, partition });
     const { files, clock } = this.#shared;
@@ -165,6 +178,13 @@ export class LogLoader {
       await this.#retired.retire(name, topicId, 'stray');
       return;
     }
+    const twin = this.#opened.get(idOf(identity));
+    if (twin !== undefined) {
+      throw new StorageError(
+        `${folder} and ${twin} are the same partition of topic ${topicId}; move away the one that is a copy`,
+      );
+    }
+    this.#opened.set(idOf(identity), folder);
     const settings = {
       folder,
       journaled,

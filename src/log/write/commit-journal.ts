@@ -147,11 +147,11 @@ export class CommitJournal {
     return [this.#part, this.#settling].some((part) => part?.owners.has(owner) === true);
   }
 
-  /** Resolves when the parts that have entries of this log at the call are removed, whether they are full or not. */
-  async release(owner: JournalUser): Promise<void> {
+  /** Resolves when the parts that have entries of this log, or of any, at the call are removed, whether they are full or not. */
+  async release(owner?: JournalUser): Promise<void> {
     const part = this.#part;
     await this.#drained;
-    if (part?.owners.has(owner) !== true) return;
+    if (part === null || (owner !== undefined && !part.owners.has(owner))) return;
     this.#running = this.#running.then(() => this.#settleIfFull(part));
     await this.#running;
     await this.#drained;

@@ -28,7 +28,7 @@ export interface ClusterLoad {
 }
 
 /** Producers, consumers, a group and the owners of topics. */
-export function recordsLoad({ scene, history, risky }: ClusterWorld): ClusterLoad {
+export function recordsLoad({ scene, history, risky, undeleted }: ClusterWorld): ClusterLoad {
   const workload = new Workload(scene, drawClusterTopics);
   const compacted = new Map<string, ReplicaCheck>();
   return {
@@ -45,16 +45,25 @@ export function recordsLoad({ scene, history, risky }: ClusterWorld): ClusterLoa
     lacking: [],
     compacted,
     async run() {
-      const [table] = await Promise.all([writeTable(scene), workload.run(), risky.run(scene)]);
+      const [table] = await Promise.all([
+        writeTable(scene),
+        workload.run(),
+        risky.run(scene),
+        undeleted.run(),
+      ]);
       compacted.set(`${TABLE}-0`, holdsTable(table));
     },
-    readAll: () => workload.readAll(),
+    async readAll() {
+      await Promise.all([workload.readAll(), undeleted.check()]);
+    },
     inspect: () => risky.findings(),
-    violations: () => [],
+    violations: () =>
+      undeleted.findings.map((problem) => ({ checker: 'undeleted topics are whole', problem })),
     counts: () => [
       ['commits of the group', history.group.commits.length],
       ['partitions given to members', history.group.ownerships.length],
       ['unclean elections', risky.uncleanElections],
+      ...undeleted.counts,
     ],
   };
 }

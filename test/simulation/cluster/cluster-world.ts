@@ -6,6 +6,7 @@ import { type ClusterPlan, type ClusterShape, VOTERS } from './cluster-plan.ts';
 import { flipBit, newPlaces, oldPlaces } from './flip-bit.ts';
 import { FolderCopies } from './folder-copies.ts';
 import { RiskyTopic } from './risky-topic.ts';
+import { UndeletedTopic } from './undeleted-topic.ts';
 
 /** Clients rest so many times longer than with a single broker, to which all of a seed happens in less time. */
 const EASE = 60;
@@ -20,6 +21,7 @@ export class ClusterWorld {
   readonly ids: readonly number[];
   readonly copies: FolderCopies = new FolderCopies(this);
   readonly risky: RiskyTopic;
+  readonly undeleted: UndeletedTopic;
   readonly #shape: ClusterShape;
   /** How often nodes have moved to another port. */
   readonly #moves = new Map<number, number>();
@@ -60,6 +62,10 @@ export class ClusterWorld {
         this.history.changes++;
       },
     };
+    this.undeleted = new UndeletedTopic(
+      this,
+      faults.some(({ kind }) => kind === 'full disk'),
+    );
     this.cluster.onLogged = (id, { level, message, fields }) => {
       if (message === 'a node does not answer') this.copies.silent(id, fields['address']);
       if (level !== 'debug')

@@ -72,7 +72,7 @@ class Storm {
     if (known.length === 0) return;
     const name = this.#random.pick(known);
     this.told.created.delete(name);
-    const request = { names: [name] };
+    const request = { names: [name], purge: false };
     const at = this.#random.pick(this.#up);
     const answer = await answerOf(this.#cluster.call(at, adminMethods.deleteTopics, request));
     const isDone = answer !== undefined && answer.topics[0]!.error === undefined;

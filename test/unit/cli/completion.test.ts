@@ -25,7 +25,7 @@ test.each([
   [['varve', 'to'], ['topic']],
   [
     ['varve', 'topic', ''],
-    ['create', 'list', 'describe', 'alter', 'delete'],
+    ['create', 'list', 'describe', 'alter', 'delete', 'undelete', 'purge'],
   ],
   [
     ['varve', 'log', 'dump', '-'],

@@ -30,6 +30,8 @@ test('the commands are those of the documentation', () => {
     'topic describe',
     'topic alter',
     'topic delete',
+    'topic undelete',
+    'topic purge',
     'produce',
     'consume',
     'replay',

@@ -1,11 +1,7 @@
 import { expect, test } from 'vitest';
 import { emptyGroupState, offsetsOf, replayGroupRecord } from '../../../src/group/group-state.ts';
-import {
-  commitOffsets,
-  expireGroup,
-  isCurrent,
-  readsTopic,
-} from '../../../src/group/offset-rules.ts';
+import { currentOffset } from '../../../src/group/offset-keys.ts';
+import { commitOffsets, expireGroup, readsTopic } from '../../../src/group/offset-rules.ts';
 import { topicId } from '../../../src/model/ids.ts';
 import { ClusterMetadata } from '../../support/cluster-metadata.ts';
 
@@ -99,12 +95,12 @@ test('a topic that is made again does not inherit offsets', () => {
   w.commit('a', 0, 5);
   w.group(0, subscription('a'));
   const [old] = w.offsets;
-  expect(isCurrent(w.cluster.image, old)).toBe(true);
+  expect(currentOffset(w.cluster.image, old)).toBe(old);
   const { topicId: id } = old;
   w.cluster.write([{ type: 'remove-topic', topicId: id }]);
-  expect(isCurrent(w.cluster.image, old)).toBe(false);
+  expect(currentOffset(w.cluster.image, old)).toBeUndefined();
   w.cluster.write([{ type: 'topic', topicId: topicId('another'.padEnd(22, 'x')), name: 'a' }]);
-  expect(isCurrent(w.cluster.image, old)).toBe(false);
+  expect(currentOffset(w.cluster.image, old)).toBeUndefined();
   w.expire(1);
   expect(w.left).toEqual(['the group']);
 });

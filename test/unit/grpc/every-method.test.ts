@@ -65,6 +65,10 @@ const rows: readonly Row[] = [
     (n) => ({ topics: [{ name: n.topic, partitionCount: 1, replicationFactor: 1, configs: {} }] }),
   ],
   [a.deleteTopics, 'TOPIC', (n) => ({ names: [n.topic] })],
+  [a.deleteTopics, 'TOPIC', (n) => ({ names: [n.topic], purge: true })],
+  [a.listDeletedTopics, 'open'],
+  [a.undeleteTopic, 'TOPIC', (n) => ({ name: `${n.topic}-deleted` })],
+  [a.purgeTopics, 'TOPIC', (n) => ({ topics: [{ name: `${n.topic}-deleted`, topicId: '' }] })],
   [a.createPartitions, 'TOPIC', (n) => ({ topics: [{ name: n.topic, totalCount: 5 }] })],
   [a.describeConfigs, 'TOPIC', (n) => ({ topics: [n.topic] })],
   [
@@ -208,6 +212,8 @@ beforeAll(async () => {
   const n = namesWith('secret');
   await run(admin.createTopic({ name: n.topic, partitionCount: 1 }));
   await run(admin.createTable(n.table));
+  await run(admin.createTopic({ name: `${n.topic}-deleted` }));
+  await run(admin.deleteTopic(`${n.topic}-deleted`));
   await run(root.producer().send({ topic: n.topic, value: 'secret-value' }));
   await run(root.table(n.table, { value: 'string' }).put('k', 'secret-value'));
   await run(admin.resetGroupOffsets(n.group, [{ topic: n.topic, to: 'latest' }]));

@@ -6,7 +6,7 @@ test('a change learns that its client has gone', async () => {
   const world = await ConnectionWorld.open();
   const signals = [];
   // A controller that is not found.
-  world.world.controller.deleteTopics = (_, { signal }) => {
+  world.world.controller.deleteTopics = (_, __, { signal }) => {
     signals.push(signal);
     return new Promise(() => {});
   };

@@ -151,7 +151,7 @@ test('a damaged replica keeps its files, through a power cut, while its leader i
   const { content } = tree.find(SEGMENT.replace('t-0', kept), 'look');
   expect(Buffer.from(content.read(0, content.size)).includes('safe')).toBe(true);
 
-  await cluster.run(admin.deleteTopics(['t']));
+  await cluster.run(admin.deleteTopics(['t'], { purge: true }));
   await cluster.pass(2_000);
   expect(keptFolders(cluster, leaderId)).toEqual([]);
 });

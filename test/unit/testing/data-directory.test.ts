@@ -32,7 +32,10 @@ test('a topic with the longest name there can be is deleted, and the broker live
     await first.close();
     const second = await startBroker({ dataDir });
     await second.close();
-    expect((await readdir(dataDir)).filter((name) => name.startsWith('a'))).toEqual([`${topic}-0`]);
+    expect((await readdir(dataDir)).filter((name) => name.startsWith('a'))).toEqual([
+      `${topic}-0`,
+      expect.stringMatching(/^a{226}~.{22}-0$/),
+    ]);
   }));
 
 test('logs whose metadata is gone are not taken for a new cluster', () =>

@@ -11,9 +11,9 @@ test('topics are deleted, and those that are missing told', async () => {
     stdout: 'deleted a\n',
     stderr: '',
   });
-  const { code, stdout, stderr } = await run(['topic', 'delete', 'b', 'a', '--json']);
+  const { code, stdout, stderr } = await run(['topic', 'delete', 'b', 'a', '--json', '--purge']);
   expect({ code, stdout }).toEqual({ code: 3, stdout: '[{"name":"b"}]\n' });
-  expect(stderr).toMatch(/^varve: [^\n]*"a"[^\n]*\n$/);
+  expect(stderr).toMatch(/\nvarve: [^\n]*"a"[^\n]*\n$/);
   const left = JSON.parse((await run(['topic', 'list', '--json'])).stdout);
   expect(left).toMatchObject([{ name: 'c' }]);
 });

@@ -51,7 +51,8 @@ test('new topics come across with their settings in either form, and their place
 
 test('topics are chosen by name, by id, or by both, as the request has it', () => {
   const choices = [{ name: 'a' }, { topicId: id }, { name: '', topicId: id }];
-  expect(across(methods.deleteTopics.request, [choices])).toEqual([choices]);
+  for (const kept of [undefined, { deletedAtMs: 1, purgeAtMs: 2 ** 42 }])
+    expect(across(methods.deleteTopics.request, [choices, kept])).toEqual([choices, kept]);
 });
 
 test('further partitions come across, placed by hand or not', () => {

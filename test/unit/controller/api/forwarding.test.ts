@@ -120,7 +120,7 @@ test('a change is not begun for a caller that has gone before a controller was f
   const others = [...cluster.nodes.values()].filter(({ id }) => id !== other.id);
   for (const { id } of others) cluster.crash(id);
   const gone = new AbortController();
-  const deleting = other.forwarding.deleteTopics([{ name: 'a' }], {
+  const deleting = other.forwarding.deleteTopics([{ name: 'a' }], undefined, {
     ...nodeCaller,
     signal: gone.signal,
   });
@@ -139,7 +139,7 @@ test('a caller with a signal waits for a controller no longer than others', asyn
   for (const { id } of cluster.nodes.values()) if (id !== other.id) cluster.crash(id);
   const { signal } = new AbortController();
   const deleting = cluster.run(
-    other.forwarding.deleteTopics([{ name: 'a' }], { ...nodeCaller, signal }),
+    other.forwarding.deleteTopics([{ name: 'a' }], undefined, { ...nodeCaller, signal }),
   );
   await expect(deleting).rejects.toThrow('no active controller was found within 30 s');
 });

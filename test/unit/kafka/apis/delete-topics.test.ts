@@ -42,7 +42,7 @@ test('an id deletes the topic that has it, and an unknown one is told again with
     { name: null, topicId: unknown, errorCode: 100 },
     { name: 'nowhere', errorCode: 3 },
   ]);
-  expect(world.world.broker.image.topics.size).toBe(5);
+  expect(world.world.broker.image.topicIds.size).toBe(5);
 });
 
 test('a name beside an id deletes nothing: they may be of two topics', async () => {

@@ -167,10 +167,10 @@ describe('the truncation of a log', () => {
   });
 
   it('keeps the marks true while it waits for its turn', async () => {
-    const other = world.directory.openLog({ topic: 'other', partition: 0 }, orders, smallTopic);
+    const other = world.directory.openLog({ topic: 'orders', partition: 1 }, orders, smallTopic);
     other.append(makeBatch(), leaderEpoch(0), 'client');
     await world.machine.scheduler.run(() => other.flushedOffset === 1);
-    world.machine.disk.plan({ operation: 'sync', path: /orders.*log$/, delayMs: 500 });
+    world.machine.disk.plan({ operation: 'sync', path: /orders-0.*log$/, delayMs: 500 });
     world.append(makeBatch(), leaderEpoch(2));
     await world.settle(20);
     world.log.truncateTo(offset(4)).catch(() => {});

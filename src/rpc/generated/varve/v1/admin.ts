@@ -210,6 +210,7 @@ export interface CreatedTopic {
 
 export interface DeleteTopicsRequest {
   readonly names: readonly string[];
+  readonly purge: boolean;
 }
 
 export interface DeleteTopicsResponse {
@@ -219,6 +220,54 @@ export interface DeleteTopicsResponse {
 export interface DeletedTopic {
   readonly name: string;
   readonly error?: Error | undefined;
+  readonly purgeAtMs?: number | undefined;
+}
+
+export interface ListDeletedTopicsRequest {
+}
+
+export interface ListDeletedTopicsResponse {
+  readonly topics: readonly DeletedTopicListing[];
+}
+
+export interface DeletedTopicListing {
+  readonly name: string;
+  readonly topicId: string;
+  readonly partitionCount: number;
+  readonly deletedAtMs: number;
+  readonly purgeAtMs: number;
+}
+
+export interface UndeleteTopicRequest {
+  readonly name: string;
+  readonly topicId: string;
+  readonly newName: string;
+}
+
+export interface UndeleteTopicResponse {
+  readonly name: string;
+  readonly topicId: string;
+  readonly partitionCount: number;
+}
+
+export interface PurgeTopicsRequest {
+  readonly topics: readonly TopicToPurge[];
+}
+
+export interface TopicToPurge {
+  readonly name: string;
+  readonly topicId: string;
+  readonly deletedAtMs?: number | undefined;
+}
+
+export interface PurgeTopicsResponse {
+  readonly topics: readonly PurgedTopic[];
+}
+
+export interface PurgedTopic {
+  readonly name: string;
+  readonly error?: Error | undefined;
+  readonly topicIds: readonly string[];
 }
 
 export interface CreatePartitionsRequest {
@@ -629,6 +678,9 @@ export interface AdminService {
   describeTopics(request: DescribeTopicsRequest): Promise<DescribeTopicsResponse>;
   createTopics(request: CreateTopicsRequest): Promise<CreateTopicsResponse>;
   deleteTopics(request: DeleteTopicsRequest): Promise<DeleteTopicsResponse>;
+  listDeletedTopics(request: ListDeletedTopicsRequest): Promise<ListDeletedTopicsResponse>;
+  undeleteTopic(request: UndeleteTopicRequest): Promise<UndeleteTopicResponse>;
+  purgeTopics(request: PurgeTopicsRequest): Promise<PurgeTopicsResponse>;
   createPartitions(request: CreatePartitionsRequest): Promise<CreatePartitionsResponse>;
   describeConfigs(request: DescribeConfigsRequest): Promise<DescribeConfigsResponse>;
   describeBrokerConfigs(request: DescribeBrokerConfigsRequest): Promise<DescribeBrokerConfigsResponse>;

@@ -66,6 +66,12 @@ export interface CreatedTopic {
 
 export interface DeleteTopicsRequest {
   readonly topics: readonly TopicChoice[];
+  readonly kept?: KeptPeriod | undefined;
+}
+
+export interface KeptPeriod {
+  readonly deletedAtMs: number;
+  readonly purgeAtMs: number;
 }
 
 export interface TopicChoice {
@@ -81,6 +87,7 @@ export interface DeletedTopic {
   readonly name: string;
   readonly error?: Error | undefined;
   readonly topicId?: string | undefined;
+  readonly purgeAtMs?: number | undefined;
 }
 
 export interface CreatePartitionsRequest {

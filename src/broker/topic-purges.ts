@@ -1,0 +1,119 @@
+import type { ControllerApi } from '../controller/api/controller-api.ts';
+import type { Clock, Timer, Timers } from '../env/ports.ts';
+import type { LogDirectory } from '../log/log-directory.ts';
+import { type DeletedTopicImage, deletedTopics, type MetadataImage } from '../metadata/image.ts';
+import { nodeCaller } from '../model/caller.ts';
+import { ApiError } from '../model/errors.ts';
+import type { Background } from '../telemetry/background.ts';
+import type { Logger } from '../telemetry/logger.ts';
+
+const CHECK_MS = 1_000;
+/** Nodes carry out an entry of the metadata in one turn. */
+const PURGED_AT_A_TIME = 500;
+
+export interface TopicPurgesParts {
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly logger: Logger;
+  readonly background: Background;
+  readonly controller: Pick<ControllerApi, 'purgeTopics'>;
+  readonly logs: Pick<LogDirectory, 'log' | 'missingBytes'>;
+  readonly partitionsMax: number;
+  image(): MetadataImage;
+  /** Whether this node is the active controller. */
+  isActive(): boolean;
+}
+
+/**
+ * Asks the controller to purge deleted topics. The node of the active controller does so for those that are too old or
+ * too many, and each broker for those whose space it needs. No broker removes a replica by itself: it would still count
+ * as in sync, and could lead without its records after an undelete.
+ */
+export class TopicPurges {
+  readonly #parts: TopicPurgesParts;
+  #timer: Timer | undefined;
+  #isStopped = false;
+
+  constructor(parts: TopicPurgesParts) {
+    this.#parts = parts;
+  }
+
+  /** Checks regularly while there are deleted topics. */
+  follow(): void {
+    const { timers, background, image } = this.#parts;
+    const { topics, topicIds } = image();
+    if (this.#timer !== undefined || this.#isStopped || topics.size === topicIds.size) return;
+    this.#timer = timers.after(CHECK_MS, () => background('purge deleted topics', this.#check()));
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#timer?.cancel();
+  }
+
+  async #check(): Promise<void> {
+    const { clock, logs, partitionsMax, image, isActive } = this.#parts;
+    const deleted = () => deletedTopics(image());
+    try {
+      if (isActive()) {
+        const expired = deleted().filter(({ deletion }) => deletion.purgeAtMs <= clock.wallMs());
+        await this.#purge(expired, 'delete.topic.retention.ms has passed');
+        const all = deleted();
+        const excess = all.reduce((sum, topic) => sum + partitionsOf(topic), -partitionsMax);
+        const surplus = oldest(all.slice(0, -1), excess, partitionsOf);
+        await this.#purge(surplus, 'deleted topics exceed delete.topic.partitions.max', 'warn');
+      }
+      if (this.#isStopped) return;
+      const missingBytes = await logs.missingBytes();
+      const large = oldest(deleted(), missingBytes, (topic) => this.#bytesOf(topic));
+      await this.#purge(large, 'the disk of this broker runs short', 'warn');
+    } catch (error) {
+      // There is no controller now. The next check asks again.
+      if (!(error instanceof ApiError)) throw error;
+    } finally {
+      this.#timer = undefined;
+      this.follow();
+    }
+  }
+
+  #bytesOf({ name: topic, partitions }: DeletedTopicImage): number {
+    const { logs } = this.#parts;
+    return partitions.reduce(
+      (sum, _, partition) => sum + (logs.log({ topic, partition })?.sizeInBytes ?? 0),
+      0,
+    );
+  }
+
+  async #purge(
+    due: readonly DeletedTopicImage[],
+    reason: string,
+    level: 'info' | 'warn' = 'info',
+  ): Promise<void> {
+    const { controller, logger } = this.#parts;
+    for (let at = 0; at < due.length && !this.#isStopped; at += PURGED_AT_A_TIME) {
+      const topics = due
+        .slice(at, at + PURGED_AT_A_TIME)
+        .map(({ topicId, deletion: { name, deletedAtMs } }) => ({ name, topicId, deletedAtMs }));
+      const purged = await controller.purgeTopics({ topics }, nodeCaller);
+      for (const { name, topicIds } of purged.topics)
+        for (const topicId of topicIds)
+          logger[level]({ topic: name, topicId, reason }, 'a deleted topic was purged');
+    }
+  }
+}
+
+const partitionsOf = ({ partitions }: DeletedTopicImage): number => partitions.length;
+
+/** The first topics that together free `needed`. It leaves out those that free nothing. */
+function oldest(
+  topics: readonly DeletedTopicImage[],
+  needed: number,
+  freedBy: (topic: DeletedTopicImage) => number,
+): DeletedTopicImage[] {
+  let left = needed;
+  return topics.filter((topic) => {
+    const freed = left > 0 ? freedBy(topic) : 0;
+    left -= freed;
+    return freed > 0;
+  });
+}

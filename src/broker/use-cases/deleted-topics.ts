@@ -1,0 +1,61 @@
+import { deletedTopics } from '../../metadata/image.ts';
+import { toErrorMessage } from '../../rpc/error-message.ts';
+import type {
+  DeletedTopicListing,
+  PurgedTopic,
+  TopicToPurge,
+  UndeleteTopicRequest,
+  UndeleteTopicResponse,
+} from '../../rpc/generated/varve/v1/admin.ts';
+import { onTopic, toCreate } from './rights.ts';
+import { DELETION_DISABLED } from './topics.ts';
+import { allowedItems, EACH_ITEM, refusalOf, type UseCaseTable } from './use-case.ts';
+
+/** The rights on a deleted topic are those on the name under which it was deleted. */
+export interface DeletedTopicUseCases {
+  /** In the order of their deletion. */
+  findDeletedTopics(): DeletedTopicListing[];
+  undeleteTopic(request: UndeleteTopicRequest): Promise<UndeleteTopicResponse>;
+  purgeDeletedTopics(topics: readonly TopicToPurge[]): Promise<PurgedTopic[]>;
+}
+
+export const deletedTopicUseCases: UseCaseTable<DeletedTopicUseCases> = {
+  findDeletedTopics: {
+    isSync: true,
+    needs: () => [],
+    shows: ({ name }) => onTopic('Describe', name),
+    run: ({ replicas: { image } }) =>
+      deletedTopics(image).map(({ topicId, partitions, deletion }) => ({
+        ...deletion,
+        topicId,
+        partitionCount: partitions.length,
+      })),
+  },
+  undeleteTopic: {
+    needs: ({ name, newName }) => [
+      onTopic('Delete', name),
+      toCreate(newName || name),
+      // Under another name, other rights apply to its records.
+      ...((newName || name) === name ? [] : [onTopic('Read', name)]),
+    ],
+    changes: ({ name, ...choice }) => [{ topic: name, ...choice }],
+    run: ({ controller, caller }, request) => controller.undeleteTopic(request, caller),
+  },
+  purgeDeletedTopics: {
+    needs: EACH_ITEM,
+    changes: (topics) => topics.map(({ name, topicId }) => ({ topic: name, topicId })),
+    run: (context, topics) =>
+      allowedItems(
+        topics,
+        ({ name }) =>
+          refusalOf(context, [onTopic('Delete', name)]) ??
+          (context.config.deleteTopicEnabled ? undefined : DELETION_DISABLED),
+        ({ error, detail }, { name }): PurgedTopic => ({
+          ...{ name, topicIds: [] },
+          error: toErrorMessage(error, detail),
+        }),
+        async (allowed) =>
+          (await context.controller.purgeTopics({ topics: allowed }, context.caller)).topics,
+      ),
+  },
+};

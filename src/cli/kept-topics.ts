@@ -1,0 +1,23 @@
+import { type Admin, VarveError } from '../client/main.ts';
+import type { CommandContext } from './command-context.ts';
+
+/** A time to the second, with its zone. */
+export const utcText = (ms: number): string => new Date(ms).toISOString().replace(/\.\d+Z$/, 'Z');
+
+/** Says that the cluster still keeps deleted topics of these names. The user may have meant one of those. */
+export async function noteKept(
+  admin: Admin,
+  names: readonly string[],
+  { errors, signal }: CommandContext,
+): Promise<void> {
+  const kept = await admin.listDeletedTopics({ signal }).catch((error: unknown) => {
+    // The command has done its work, and a broker of an earlier version keeps nothing.
+    if (!VarveError.is(error)) throw error;
+    return [];
+  });
+  for (const { name, topicId, deletedAtMs } of kept.filter((each) => names.includes(each.name))) {
+    errors.tell(
+      `varve: the ${name} that was deleted at ${utcText(deletedAtMs)} is still kept; "varve topic purge ${name} --id ${topicId}" removes it for good\n`,
+    );
+  }
+}

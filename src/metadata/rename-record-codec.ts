@@ -1,0 +1,32 @@
+import { type ByteReader, CorruptError } from '../codec/reader.ts';
+import type { ByteWriter } from '../codec/writer.ts';
+import type { RenameTopicRecord } from './metadata-records.ts';
+import { readText, readTopicId, writeText } from './record-fields.ts';
+
+export function writeRenameTopic(out: ByteWriter, record: RenameTopicRecord): void {
+  const { topicId, name, formerNames, deletion } = record;
+  out.utf8(topicId);
+  writeText(out, name);
+  out.int32(formerNames.length);
+  for (const former of formerNames) writeText(out, former);
+  out.int8(deletion === undefined ? 0 : 1);
+  if (deletion === undefined) return;
+  writeText(out, deletion.name);
+  out.int64(deletion.deletedAtMs);
+  out.int64(deletion.purgeAtMs);
+}
+
+export function readRenameTopic(reader: ByteReader): RenameTopicRecord {
+  const topicId = readTopicId(reader);
+  const name = readText(reader);
+  const length = reader.count(reader.int32(), 4);
+  const formerNames = Array.from({ length }, () => readText(reader));
+  const record = { type: 'rename-topic', topicId, name, formerNames } as const;
+  const flag = reader.int8();
+  if (flag === 0) return record;
+  if (flag !== 1) throw new CorruptError(`a renamed topic has the flag ${flag}`);
+  return {
+    ...record,
+    deletion: { name: readText(reader), deletedAtMs: reader.int64(), purgeAtMs: reader.int64() },
+  };
+}

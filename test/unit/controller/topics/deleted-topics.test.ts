@@ -1,0 +1,65 @@
+import { expect, test } from 'vitest';
+import { ChangePlan } from '../../../../src/controller/change-plan.ts';
+import { deleteTopics } from '../../../../src/controller/topics/change-topics.ts';
+import { METADATA_VERSION } from '../../../../src/metadata/features.ts';
+import { emptyImage, imageRecords, replayAll } from '../../../../src/metadata/image.ts';
+import {
+  decodeMetadataRecord,
+  encodeMetadataRecord,
+} from '../../../../src/metadata/metadata-record-codec.ts';
+import { newTopic, started } from '../started-controller.ts';
+
+const kept = { deletedAtMs: 1_000, purgeAtMs: 2_000 };
+
+test('a cluster that released nodes may join keeps no deleted topic, and none keeps that of a coordinator', async () => {
+  const { controller } = await started();
+  await controller.createTopics([newTopic('orders'), newTopic('__scheduled')]);
+  const recordAt = (level: number, name: string) => {
+    const { image } = controller;
+    const plan = new ChangePlan(
+      { ...image, features: image.features.set(METADATA_VERSION, level) },
+      image.position,
+    );
+    deleteTopics(plan, [{ name }], kept);
+    return plan.records.map(({ type }) => type).join();
+  };
+  expect([recordAt(4, 'orders'), recordAt(5, 'orders'), recordAt(5, '__scheduled')]).toEqual([
+    'remove-topic',
+    'rename-topic',
+    'remove-topic',
+  ]);
+});
+
+test('a snapshot has deleted and undeleted topics as they are, beside a new one of their name', async () => {
+  const { controller } = await started();
+  for (const newName of ['old', undefined]) {
+    await controller.createTopics([newTopic('orders')]);
+    await controller.deleteTopics([{ name: 'orders' }], kept);
+    if (newName) await controller.undeleteTopic({ name: 'orders', topicId: '', newName });
+  }
+  await controller.createTopics([newTopic('orders')]);
+  const { image } = controller;
+  const records = [...imageRecords(image)].map((each) =>
+    decodeMetadataRecord(encodeMetadataRecord(each)),
+  );
+  const restored = replayAll(emptyImage, records, image.position - 1);
+  expect(image.topics.size).toBe(3);
+  expect(new Map(restored.topics)).toEqual(new Map(image.topics));
+  expect(new Map(restored.topicIds)).toEqual(new Map(image.topicIds));
+});
+
+test('a late purge does not hit a topic that was undeleted, or deleted again', async () => {
+  const { controller } = await started();
+  const [{ topicId }] = await controller.createTopics([newTopic('orders')]);
+  const purge = async (deletedAtMs: number) =>
+    (await controller.purgeTopics({ topics: [{ name: 'orders', topicId, deletedAtMs }] }))
+      .topics[0]!.topicIds;
+  await controller.deleteTopics([{ topicId }], kept);
+  expect((await controller.deleteTopics([{ topicId }]))[0]!.error?.error.name).toBe(
+    'UNKNOWN_TOPIC_ID',
+  );
+  await controller.undeleteTopic({ name: 'orders', topicId, newName: '' });
+  expect(await purge(1_000)).toEqual([]);
+  await controller.deleteTopics([{ topicId }], { deletedAtMs: 1_500, purgeAtMs: 2_500 });
+  expect([await purge(1_000), await purge(1_500)]).toEqual([[], [topicId]]);
+});

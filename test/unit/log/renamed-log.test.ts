@@ -1,0 +1,101 @@
+import { expect, test } from 'vitest';
+import type { Log } from '../../../src/log/log.ts';
+import { hiddenName } from '../../../src/model/hidden-name.ts';
+import { offset, topicId } from '../../../src/model/ids.ts';
+import { epoch0, LogWorld, makeBatch, orders, ROOT, topicPartition } from './log-world.ts';
+
+const newer = topicId('AAAAAAAAAAAAAAAAAAAAAg');
+const HIDDEN = hiddenName('orders', orders);
+const at = (topic: string) => ({ topic, partition: 0 });
+
+/** `orders-0` has the offsets from 3 to 20, in several segments. The last ones are only in the journal. */
+async function filled(seed: number, valueBytes = 500): Promise<LogWorld> {
+  const world = new LogWorld(seed);
+  world.config = { ...world.config, journalPartitionsMin: 1 };
+  await world.start();
+  for (let tag = 0; tag < 20; tag++) {
+    await world.appendDurably(makeBatch({ tag, valueBytes: tag < 18 ? valueBytes : 5 }));
+    if (tag === 5) await world.run(world.log.advanceLogStart(offset(3)));
+  }
+  return world;
+}
+
+const rangeOf = (log: Log | undefined) =>
+  log && [log.logStartOffset, log.logEndOffset, log.corruption];
+const logsOf = ({ directory }: LogWorld, id: string) =>
+  [...directory.logs()].filter((log) => log.topicId === id);
+
+test.each(['power', 'process'] as const)(
+  'a crash of the %s at any step of two renames leaves each log once, and whole',
+  async (kind) => {
+    let isDone = false;
+    for (let steps = 0; !isDone; steps++) {
+      const world = await filled(steps);
+      const { directory, topicConfig, machine } = world;
+      void directory.rename(topicPartition, orders, HIDDEN);
+      const next = directory.openLog(topicPartition, newer, topicConfig);
+      next.append(makeBatch(), epoch0, 'client');
+      void directory.rename(at(HIDDEN), orders, 'old');
+      const hasArrived = () => directory.log(at('old')) !== undefined && next.flushedOffset === 1;
+      let left = steps;
+      await machine.scheduler.run(() => left-- <= 0 || hasArrived());
+      isDone = hasArrived();
+      const acknowledged = next.flushedOffset;
+      await world.crashAndOpen(kind);
+      expect(logsOf(world, orders).map(rangeOf), `${steps} steps`).toEqual([[3, 20, null]]);
+      expect(logsOf(world, newer)[0]?.logEndOffset ?? 0).toBeGreaterThanOrEqual(acknowledged);
+      if (isDone) expect(steps).toBeGreaterThan(20);
+    }
+  },
+);
+
+test.each([500, 100_000])(
+  'what a log of %i-byte records takes after its rename survives a power cut',
+  async (valueBytes) => {
+    const world = new LogWorld(1);
+    world.topicConfig = { ...world.topicConfig, segmentBytes: 500_000 };
+    world.config = { ...world.config, checkpointIntervalMs: 60_000 };
+    await world.start();
+    for (let tag = 0; tag < 12; tag++) await world.appendDurably(makeBatch({ tag, valueBytes }));
+    const before = await world.readAll();
+    await world.run(world.directory.rename(topicPartition, orders, HIDDEN));
+    await world.run(world.directory.rename(at(HIDDEN), orders, 'orders'));
+    await world.appendDurably(makeBatch());
+    await world.crashAndOpen('power');
+    expect([(await world.readAll()).slice(0, 12), world.log.logEndOffset]).toEqual([before, 13]);
+  },
+);
+
+test('a log that is deleted on its way leaves nothing, and a stop on the way loses nothing', async () => {
+  const [deleted, stopped] = [await filled(1), await filled(1)];
+  for (const { directory } of [deleted, stopped])
+    void directory.rename(topicPartition, orders, HIDDEN);
+  await deleted.run(deleted.directory.delete(at(HIDDEN), orders));
+  for (const world of [deleted, stopped]) await world.restartCleanly();
+  expect(await deleted.run(deleted.env.files.list(ROOT))).toEqual(['durable-marks']);
+  expect(rangeOf(stopped.directory.log(at(HIDDEN)))).toEqual([3, 20, null]);
+});
+
+test('a log that is damaged, or has cut its tail, still is under its new name', async () => {
+  const world = await filled(1);
+  await world.restartCleanly();
+  await world.appendDurably(makeBatch());
+  await world.run(world.log.writer.settleJournal());
+  world.crash('process');
+  await world.open();
+  const last = (await world.names()).findLast((name) => name.endsWith('.log'))!;
+  const file = await world.run(world.env.files.open(`${ROOT}/orders-0/${last}`, 'write'));
+  await world.run(file.write(await world.sizeOf(last), [new Uint8Array(30).fill(7)]));
+  await world.crashAndOpen('process');
+  await world.run(world.directory.rename(topicPartition, orders, HIDDEN));
+  await world.crashAndOpen('power');
+  expect(world.directory.hasTruncatedTail(at(HIDDEN))).toBe(true);
+
+  await world.run(world.directory.rename(at(HIDDEN), orders, 'orders'));
+  await world.cutFile(last, 10);
+  await world.crashAndOpen('power');
+  await world.run(world.directory.rename(topicPartition, orders, HIDDEN));
+  expect(world.directory.log(at(HIDDEN))!.corruption).not.toBeNull();
+  await world.crashAndOpen('power');
+  expect(world.directory.log(at(HIDDEN))!.corruption).not.toBeNull();
+});

@@ -85,22 +85,6 @@ export const manualSuite: Suite<Site> = {
       await start(site, 3);
       deepStrictEqual(await voters(site), FIRST);
     },
-    'move to other machines, one by one': async (site) => {
-      const { cluster } = site;
-      for (const old of FIRST) {
-        const fresh = old + FIRST.length;
-        await cluster.add(fresh, ...LONG_SESSIONS);
-        await start(site, fresh);
-        const steps = example('deploy/README.md', 'Move to other machines');
-        for (const line of steps.trim().split('\n')) {
-          const step = line.replace(/\b[14]\b/g, (id) => `${id === '1' ? old : fresh}`);
-          if (step === `# stop node ${old}`) strictEqual(await cluster.node(old).stop(), 0);
-          else await enter(site, step);
-        }
-      }
-      deepStrictEqual(await voters(site), [4, 5, 6]);
-      await enterShown(site, 'varve cluster health');
-    },
     'use two new brokers, and give them up again': async (site) => {
       const { cluster, client } = site;
       const admin = client.admin();
@@ -121,9 +105,29 @@ export const manualSuite: Suite<Site> = {
         await cluster.add(fresh, ...LONG_SESSIONS);
         await start(site, fresh);
       }
-      await expectEven([4, 5, 6, 7, 8]);
-      for (const fresh of [7, 8]) await enter(site, `varve broker drain ${fresh}`);
-      await expectEven([4, 5, 6]);
+      await expectEven([...FIRST, 7, 8]);
+      for (const fresh of [7, 8]) {
+        await enter(site, `varve broker drain ${fresh}`);
+        strictEqual(await cluster.node(fresh).stop(), 0);
+        await enter(site, `varve broker remove ${fresh}`);
+      }
+      await expectEven(FIRST);
+    },
+    'move to other machines, one by one': async (site) => {
+      const { cluster } = site;
+      for (const old of FIRST) {
+        const fresh = old + FIRST.length;
+        await cluster.add(fresh, ...LONG_SESSIONS);
+        await start(site, fresh);
+        const steps = example('deploy/README.md', 'Move to other machines');
+        for (const line of steps.trim().split('\n')) {
+          const step = line.replace(/\b[14]\b/g, (id) => `${id === '1' ? old : fresh}`);
+          if (step === `# stop node ${old}`) strictEqual(await cluster.node(old).stop(), 0);
+          else await enter(site, step);
+        }
+      }
+      deepStrictEqual(await voters(site), [4, 5, 6]);
+      await enterShown(site, 'varve cluster health');
     },
     'no send has failed meanwhile, and each record is there once': async ({ load }) => {
       await load.goOn(100);

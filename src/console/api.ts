@@ -146,7 +146,23 @@ export interface ClusterView extends Usage {
   readonly blockedCount: number;
   /** Names the partitions that have a single copy, or fewer than the rest of their topic. */
   readonly fewCopies: string;
+  readonly moves: MovesView;
   readonly rates: Series;
+}
+
+/** The partitions that are moving to other brokers, whoever has begun that. */
+export interface MovesView extends Progress {
+  readonly count: number;
+  /** The partitions that the progress lacks, because no leader has answered for them. */
+  readonly missing: number;
+  /** The first of them. */
+  readonly partitions: readonly (PartitionState & Progress)[];
+}
+
+/** What the new replicas have, and what they need. */
+export interface Progress {
+  readonly copiedRecords: number;
+  readonly totalRecords: number;
 }
 
 export interface BrokerRow {
@@ -338,6 +354,7 @@ export type ClusterChange =
   | 'removeVoter'
   | 'transferLeadership'
   | 'upgradeCluster';
+export type RebalanceChange = 'rebalance' | 'cancelMoves';
 export type AccessChange =
   | 'createUser'
   | 'setPassword'
@@ -351,7 +368,10 @@ export type ChangeName =
   | QueueChange
   | TransactionChange
   | ClusterChange
+  | RebalanceChange
   | AccessChange;
+
+export type Cells = readonly (readonly (string | number)[])[];
 
 /** What a change would do. */
 export interface Preview {
@@ -359,7 +379,9 @@ export interface Preview {
   /** What it deletes or weakens. */
   readonly warnings?: readonly string[];
   /** The first row names the columns. */
-  readonly table?: readonly (readonly (string | number)[])[];
+  readonly table?: Cells;
+  /** A second table. */
+  readonly details?: Cells;
   /** Set if data may be lost: the name that the operator must type. */
   readonly typed?: string;
 }

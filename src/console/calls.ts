@@ -27,6 +27,7 @@ import {
 } from './inputs.ts';
 import { exportMessages, readMessage, readMessages } from './messages.ts';
 import { queueChanges } from './queue-changes.ts';
+import { rebalanceChanges } from './rebalance-changes.ts';
 import { Refusal } from './refusal.ts';
 import type { Session } from './session.ts';
 import { topicChanges } from './topic-changes.ts';
@@ -65,7 +66,7 @@ const has = (name: string | undefined, part: string): boolean =>
 
 export const changes: Readonly<Record<ChangeName, Change>> = {
   ...{ ...topicChanges, ...groupChanges, ...queueChanges, ...transactionChanges },
-  ...{ ...clusterChanges, ...accessChanges },
+  ...{ ...clusterChanges, ...rebalanceChanges, ...accessChanges },
 };
 /** The changes that leaders and coordinators make without the controller. */
 const ofLeaders = { produce: true, ...groupChanges, ...queueChanges, ...transactionChanges };

@@ -1,5 +1,6 @@
 import type { ClusterSurvey, SurveyedBroker } from '../client/admin/cluster-survey.ts';
 import { silenceText, stateOf, withFewCopies } from '../client/admin/observed.ts';
+import { isMoving } from '../client/admin/rebalance.ts';
 import { VarveError } from '../client/errors.ts';
 import { partitionName } from '../model/ids.ts';
 import { nameList } from '../model/name-list.ts';
@@ -10,6 +11,7 @@ import type {
   BrokerView,
   ClusterView,
   ContactView,
+  MovesView,
   PartitionState,
   Usage,
 } from './api.ts';
@@ -18,7 +20,7 @@ import { type ObservedState, statesOf, troubledOf, worstOf } from './partition-s
 import { Refusal } from './refusal.ts';
 import type { Session } from './session.ts';
 import { topicPages } from './topic-pages.ts';
-import { BRIEFLY, totalOf } from './usage.ts';
+import { BRIEFLY, measureLogs, totalOf } from './usage.ts';
 
 const TROUBLED_MAX = 200;
 const REPLICAS_MAX = 1_000;
@@ -56,10 +58,45 @@ export async function clusterView(session: Session): Promise<ClusterView> {
     troubled: troubled.slice(0, TROUBLED_MAX),
     blockedCount: partitions.filter(({ isBlocked }) => isBlocked).length,
     fewCopies: nameList(fewCopies),
+    moves: await movesView(session, partitions.filter(isMoving)),
     rates: monitor.rates.of(ALL_TOPICS),
     ...totalOf(totals),
   };
 }
+
+async function movesView(
+  { polling }: Session,
+  moving: readonly PartitionState[],
+): Promise<MovesView> {
+  const logs = await measureLogs(
+    polling,
+    moving.map((each) => ({ name: each.topic, partitions: [each] })),
+  );
+  const rows = moving.map((state) => {
+    const {
+      logStartOffset: start = 0,
+      logEndOffset: end = 0,
+      replicas = [],
+    } = logs.get(partitionName(state)) ?? {};
+    const copied = replicas
+      .filter(({ nodeId }) => state.addingIds.includes(nodeId))
+      .map(({ flushedOffset }) => Math.max(0, flushedOffset - start));
+    return {
+      ...state,
+      copiedRecords: sum(copied),
+      totalRecords: (end - start) * state.addingIds.length,
+    };
+  });
+  return {
+    count: rows.length,
+    missing: rows.length - logs.size,
+    copiedRecords: sum(rows.map(({ copiedRecords }) => copiedRecords)),
+    totalRecords: sum(rows.map(({ totalRecords }) => totalRecords)),
+    partitions: rows.slice(0, TROUBLED_MAX),
+  };
+}
+
+const sum = (values: readonly number[]): number => values.reduce((a, b) => a + b, 0);
 
 export async function brokerView(session: Session, nodeId: number): Promise<BrokerView> {
   const survey = await session.surveyCluster();

@@ -10,12 +10,15 @@ import { PAGE_PARTITIONS } from './topic-pages.ts';
 /** A broker that hangs must not hold up what the others can tell. */
 export const BRIEFLY: { readonly timeoutMs: number } = { timeoutMs: 3_000 };
 
-export type LogExtent = Pick<PartitionReplicas, 'logStartOffset' | 'logEndOffset' | 'sizeBytes'>;
+export type LogExtent = Pick<
+  PartitionReplicas,
+  'logStartOffset' | 'logEndOffset' | 'sizeBytes' | 'replicas'
+>;
 
 /** The logs of topics by partition name, without those whose leaders do not answer. */
 export async function measureLogs(
   admin: Admin,
-  topics: readonly TopicDescription[],
+  topics: readonly Pick<TopicDescription, 'name' | 'partitions'>[],
 ): Promise<Map<string, LogExtent>> {
   const led = topics
     .flatMap(({ name, partitions }) =>

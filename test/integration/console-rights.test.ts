@@ -69,6 +69,8 @@ const CHANGES: Record<ChangeName, object> = {
   removeVoter: { nodeId: 1 },
   transferLeadership: { nodeId: 1 },
   upgradeCluster: {},
+  rebalance: {},
+  cancelMoves: {},
   createUser: { user: 'new', password: 'hush-new' },
   setPassword: { user: 'root', password: 'hush-new' },
   deleteUser: { user: 'root' },

@@ -231,7 +231,8 @@ async function inParts<T>(
   return answers;
 }
 
-async function seesAll(asking: Asking): Promise<boolean> {
+/** Whether the caller may describe every topic. */
+export async function seesAll(asking: Asking): Promise<boolean> {
   const question = { operation: 'Describe', topic: '*' } as const;
   // An older broker knows no rights.
   const answer = await orNothing(asking, asking.admin.explainAccess(question, limitsOf(asking)));

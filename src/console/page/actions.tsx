@@ -1,6 +1,6 @@
 import { type Context, createContext, type VNode } from 'preact';
 import { useContext, useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import type { Output, Preview } from '../api.ts';
+import type { Cells, Output, Preview } from '../api.ts';
 import { call, refreshViews } from './data.tsx';
 import { count } from './format.ts';
 import type { Action } from './forms.tsx';
@@ -173,12 +173,7 @@ export function ChangeDialog({ action, onClose, tell }: ChangeProps): VNode {
   );
 }
 
-function Effects({
-  summary,
-  warnings = [],
-  table: [head = [], ...rows] = [],
-  typed,
-}: Preview): VNode {
+function Grid({ cells: [head = [], ...rows] = [] }: { cells: Cells | undefined }): VNode | false {
   const columns = head.map(
     (name, at): Column<typeof head> => ({
       name: `${name}`,
@@ -186,14 +181,21 @@ function Effects({
     }),
   );
   return (
+    rows.length > 0 && (
+      <div class="card">
+        <Table rows={rows} columns={columns} id={(row) => row.join()} pageSize={8} />
+      </div>
+    )
+  );
+}
+
+function Effects({ summary, warnings = [], table, details, typed }: Preview): VNode {
+  return (
     <>
       <p>{summary}</p>
       <Warnings of={warnings} />
-      {rows.length > 0 && (
-        <div class="card">
-          <Table rows={rows} columns={columns} id={(row) => row.join()} pageSize={8} />
-        </div>
-      )}
+      <Grid cells={table} />
+      <Grid cells={details} />
       {typed !== undefined && (
         <label>
           <span>

@@ -10,11 +10,13 @@ import { Show, useCall } from './data.tsx';
 import { Events } from './events.tsx';
 import { age, count, rate, UNKNOWN } from './format.ts';
 import { direct } from './forms.tsx';
+import { Moves, rebalance } from './moves.tsx';
 import { Badge, Card, Health, Missing, Notice, Stats, Title } from './parts.tsx';
 import { href } from './route.ts';
 import { type Column, numbers, Table, wide } from './table.tsx';
 
 const clusterActions = [
+  rebalance,
   direct('Elect preferred leaders', 'electPreferred'),
   direct('Upgrade metadata version', 'upgradeCluster'),
 ];
@@ -70,6 +72,7 @@ export function ClusterPage(): VNode {
             <Card title="Brokers">
               <Table rows={cluster.brokers} columns={brokerColumns} id={(row) => row.nodeId} />
             </Card>
+            {cluster.moves.count > 0 && <Moves {...cluster.moves} />}
             {cluster.troubledCount > 0 && (
               <Card
                 title="Partitions with problems"

@@ -175,3 +175,15 @@ export const createGroup = (client: Client, group: string, topic: string): Promi
     const outcomes = await client.admin().resetGroupOffsets(group, [{ topic, to: 'earliest' }]);
     return outcomes.every(({ error }) => error === undefined);
   });
+
+/** Makes a topic whose three partitions of 1.9 MiB all lie on broker 1. */
+export async function createLopsided(client: Client): Promise<void> {
+  const [admin, topic] = [client.admin(), 'lopsided'];
+  await admin.createTopic({ name: topic, partitionCount: 3 });
+  await admin.reassignPartitions({
+    partitions: [0, 1, 2].map((partition) => ({ topic, partition, replicaIds: [1] })),
+  });
+  await using producer = client.producer({ compression: 'none' });
+  const value = Buffer.alloc(50_000);
+  for (let at = 0; at < 120; at++) await producer.send({ topic, partition: at % 3, value });
+}

@@ -8,6 +8,7 @@ import { until } from '../../support/cluster-processes.ts';
 import type { Suite } from '../check.ts';
 import {
   createGroup,
+  createLopsided,
   createQueue,
   GROUPS,
   PAGES,
@@ -508,6 +509,23 @@ export const consoleSuite: Suite<Scenes> = {
         assert.equal(page.url(), `${secured.urlOf(1)}#/topics`);
         assert.equal(await page.getByText('shop-orders').count(), 0);
       }),
+
+    'plans a rebalance, shows its progress, and cancels it': on(
+      'cluster',
+      async (page, { client }) => {
+        await createLopsided(client);
+        await choose(page, 'the cluster', 'Rebalance');
+        await page.locator('[name=rate]').fill('1KiB');
+        await click(page, 'Review');
+        await see(row(page.getByRole('dialog'), 'lopsided-'), '1.9 MiB');
+        await confirm(page, 'Began to move');
+        await row(card(page, 'Moves'), 'lopsided').getByRole('progressbar').first().waitFor();
+        await click(page, 'Cancel moves');
+        await confirm(page, 'Cancelled');
+        await card(page, 'Moves').waitFor({ state: 'detached' });
+        await client.admin().deleteTopic('lopsided');
+      },
+    ),
 
     'shows a dead broker, still reads all messages, and says when the majority and its own node are gone':
       on('cluster', async (page, { cluster }) => {

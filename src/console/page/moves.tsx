@@ -1,0 +1,55 @@
+import type { VNode } from 'preact';
+import { counted } from '../../model/quantities.ts';
+import type { MovesView, PartitionState, Progress } from '../api.ts';
+import { ActionButton } from './actions.tsx';
+import { partitionColumns, partitionMenu, topicColumn } from './columns.tsx';
+import { atLeast, count } from './format.ts';
+import { type Action, direct, Field } from './forms.tsx';
+import { Card } from './parts.tsx';
+import { type Column, Table } from './table.tsx';
+
+export const rebalance: Action = {
+  label: 'Rebalance',
+  change: 'rebalance',
+  form: () => (
+    <Field
+      label="Bytes a second from each broker, such as 50MiB"
+      name="rate"
+      blank="The present limit"
+    />
+  ),
+  input: ({ rate }) => ({ rate: rate || undefined }),
+};
+
+const columns: readonly Column<PartitionState & Progress>[] = [
+  topicColumn,
+  ...partitionColumns,
+  {
+    name: 'Copied',
+    cell: ({ copiedRecords, totalRecords }) =>
+      totalRecords > 0 && (
+        <progress
+          value={copiedRecords}
+          max={totalRecords}
+          aria-label={`${count(copiedRecords)} of ${count(totalRecords)} messages`}
+        />
+      ),
+  },
+  partitionMenu,
+];
+
+export const Moves = (moves: MovesView): VNode => (
+  <Card title="Moves" note={<ActionButton action={direct('Cancel moves', 'cancelMoves')} />}>
+    <p class="progress" role="status">
+      {counted(moves.count, 'partition')} still moving,{' '}
+      {atLeast(count(Math.max(0, moves.totalRecords - moves.copiedRecords)), moves)} messages to
+      copy.
+    </p>
+    <Table
+      rows={moves.partitions}
+      columns={columns}
+      id={(row) => `${row.topic}-${row.partition}`}
+      pageSize={10}
+    />
+  </Card>
+);

@@ -5,7 +5,7 @@ import type { DeadLetter, Message, QueueRow } from '../api.ts';
 import { deadOf, isHeldUp } from '../obstacles.ts';
 import { ActionButton } from './actions.tsx';
 import { Show, useCall } from './data.tsx';
-import { age, count, duration, someOf, timeInSeconds, UNKNOWN } from './format.ts';
+import { age, atLeast, count, duration, someOf, timeInSeconds, UNKNOWN } from './format.ts';
 import { redrive } from './forms.tsx';
 import { Excerpt, MessageDialog } from './message.tsx';
 import { Badge, Card, OffsetLink, Stats, Title, TopicLink, Warnings } from './parts.tsx';
@@ -15,6 +15,18 @@ import { type Column, FilteredTable, numbers, Table, wide } from './table.tsx';
 const OBSTACLES_MAX = 5;
 
 const HeldUp = (): VNode => <Badge tone="bad">Held up</Badge>;
+
+/** The counts lack the partitions that no leader has told, which an obstacle then names. */
+const jobs = (value: number | null, isPartial: boolean): string =>
+  atLeast(count(value), { missing: Number(isPartial) });
+
+const counts = (
+  name: string,
+  field: 'waiting' | 'running' | 'retrying' | 'dead',
+): Column<QueueRow> => ({
+  ...numbers(name, (row: QueueRow) => row[field]),
+  cell: (row) => jobs(row[field], row.isHeldUp),
+});
 
 const queueColumns: readonly Column<QueueRow>[] = [
   {
@@ -28,10 +40,10 @@ const queueColumns: readonly Column<QueueRow>[] = [
     ),
   },
   wide({ name: 'Topics', kind: 'name', value: (row) => someOf(row.topics) }),
-  numbers('Waiting', (row) => row.waiting),
-  wide(numbers('Running', (row) => row.running)),
-  wide(numbers('Retrying', (row) => row.retrying)),
-  numbers('Dead', (row) => row.dead),
+  counts('Waiting', 'waiting'),
+  wide(counts('Running', 'running')),
+  wide(counts('Retrying', 'retrying')),
+  counts('Dead', 'dead'),
 ];
 
 export function QueuesPage(): VNode {
@@ -86,16 +98,17 @@ const partitionColumns: readonly Column<QueueDescription['partitions'][number]>[
 
 function Queue(queue: QueueDescription): VNode {
   const { waiting, blocked, running, retrying, oldestMs, partitions } = queue;
+  const shown = (value: number | null): string => jobs(value, isHeldUp(queue));
   return (
     <>
       <Warnings of={warningsOf(queue)} />
       <Stats
         of={{
-          Waiting: count(waiting),
-          ...(queue.order === 'key' ? { 'Blocked by key': count(blocked) } : {}),
-          Running: count(running),
-          Retrying: count(retrying),
-          Dead: count(deadOf(queue)),
+          Waiting: shown(waiting),
+          ...(queue.order === 'key' ? { 'Blocked by key': shown(blocked) } : {}),
+          Running: shown(running),
+          Retrying: shown(retrying),
+          Dead: shown(deadOf(queue)),
           'Oldest job': oldestMs === null ? UNKNOWN : age(Date.now() - oldestMs),
         }}
       />

@@ -50,7 +50,7 @@ export async function createBackup(parts: BackupParts, isFull = false): Promise<
   });
   const afterLast = ids.length === 0 ? 0 : timeOf(ids.at(-1)!) + 1;
   const manifest = manifestOf(idOf(Math.max(cut.timeMs, afterLast)), cut, partitions);
-  for (const { name, restore } of cut.image.topics.values())
+  for (const { name, restore } of topicsByName(cut.image))
     if (restore?.isRunning) parts.warn(`topic ${name} is left out, as it is being restored`);
   await archive.checkSizes(filesOf(manifest.topics));
   await archive.complete(manifest);

@@ -1,3 +1,4 @@
+import { topicByName } from '../metadata/image.ts';
 import type { TopicId } from '../model/ids.ts';
 import { splitBatches } from '../records/validate-batch.ts';
 import { backupMethods } from '../rpc/api/services.ts';
@@ -63,9 +64,11 @@ function append(
   partition: number,
   request: Omit<Piece, 'to'> & { readonly startOffset: number },
 ): Promise<number> {
-  return cluster.withImage(async ({ topics }) => {
-    const leader = topics.get(topicId)?.partitions[partition]?.leader;
-    if (leader === undefined) throw new BackupError(`topic ${name} was deleted during its restore`);
+  return cluster.withImage(async (image) => {
+    const topic = topicByName(image, name);
+    if (topic?.topicId !== topicId)
+      throw new BackupError(`topic ${name} was deleted during its restore`);
+    const { leader } = topic.partitions[partition]!;
     if (leader === null) throw new StaleError(`${name}-${partition} has no leader`);
     const place = { topicId, partition, leaderEpoch: -1 };
     const answer = await cluster.call(leader, backupMethods.restoreBatches, { ...request, place });

@@ -1,5 +1,5 @@
 import { CorruptError } from '../../codec/reader.ts';
-import type { MetadataImage, TopicImage } from '../../metadata/image.ts';
+import { type MetadataImage, type TopicImage, topicByName } from '../../metadata/image.ts';
 import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
 import { offset, type TopicId } from '../../model/ids.ts';
 import { decodeJobs } from '../../queue/job-chunks.ts';
@@ -25,8 +25,8 @@ export async function restoreBatches(
   { replicas, clock }: BrokerServices,
   { place, batches, unchecked, startOffset }: RestoreBatchesRequest,
 ): Promise<RestoreBatchesResponse> {
-  const { name } = runningRestore(replicas.image, place?.topicId ?? '');
-  const partition = replicas.partition(name, place!.partition);
+  const { topicId = '', partition: index = 0 } = place ?? {};
+  const partition = replicas.partition(runningRestore(replicas.image, topicId, index).name, index);
   if (partition?.isLed !== true) throw new ApiError(Errors.NOT_LEADER_OR_FOLLOWER);
   append(partition, batches, unchecked);
   const { log } = partition;
@@ -68,12 +68,11 @@ export async function restoreJobs(
   { replicas: { image }, queues }: BrokerServices,
   { queue, topicId, partition, nextOffset, chunks }: RestoreJobsRequest,
 ): Promise<void> {
-  const topic = runningRestore(image, topicId);
+  runningRestore(image, topicId, partition);
   const queueId = image.queues.get(queue)?.queueId;
   if (queueId === undefined)
     throw new ApiError(Errors.OFFSET_NOT_AVAILABLE, 'the broker has not heard of the queue yet');
-  if (topic.partitions[partition] === undefined || nextOffset < 0)
-    throw new ApiError(Errors.INVALID_REQUEST, `${topic.name} has no such partition or offset`);
+  if (nextOffset < 0) throw new ApiError(Errors.INVALID_REQUEST, `${nextOffset} is no offset`);
   orInvalid(() => chunks.map(decodeJobs));
   // Every leader has a later epoch, and fences this writer.
   const leader = { queueId, topicId, partition, leaderEpoch: 0 };
@@ -83,10 +82,12 @@ export async function restoreJobs(
   await coordinator.saveQueueState({ leader, stateEpoch, serial: 1, progress });
 }
 
-function runningRestore({ topics }: MetadataImage, topicId: string): TopicImage {
-  const topic = topics.get(topicId as TopicId);
-  if (topic === undefined)
+function runningRestore(image: MetadataImage, topicId: string, partition: number): TopicImage {
+  const topic = image.topics.get(topicId as TopicId);
+  if (topic === undefined || topicByName(image, topic.name) !== topic)
     throw new ApiError(Errors.UNKNOWN_TOPIC_ID, `there is no topic of id ${topicId.slice(0, 22)}`);
+  if (topic.partitions[partition] === undefined)
+    throw new ApiError(Errors.INVALID_REQUEST, `topic ${topic.name} has no partition ${partition}`);
   if (topic.restore?.isRunning) return topic;
   throw new ApiError(Errors.INVALID_REQUEST, `topic ${topic.name} is not being restored`);
 }

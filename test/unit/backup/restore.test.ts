@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { restoreBackup } from '../../../src/backup/restore.ts';
 import { delay } from '../../../src/env/abortable.ts';
+import { topicByName } from '../../../src/metadata/image.ts';
 import { anotherClient } from '../../support/client-world.ts';
 import { passwordOf } from '../../support/secured-world.ts';
 import { type BackupWorld, backupWorld, large, strings } from './backup-world.ts';
@@ -159,6 +160,36 @@ test('a restore outlives a leader', async () => {
   await other.run(restoring);
   for (const partition of [0, 1, 2])
     expect(await other.read('t', partition)).toEqual(await world.read('t', partition));
+});
+
+test('a restore stops when its topic is deleted, and retention waits for its end', async () => {
+  const world = await backupWorld({ settings: { 'log.retention.check.interval.ms': '500' } });
+  await world.cluster.addTopic('t');
+  await world.send('t', large(20));
+  await world.backUp();
+  const options = { topic: 't', as: 'u', configs: { 'retention.ms': '1' } };
+  const restoring = restoreBackup(world.partsOf(world.client, 256 * 1024), options);
+  restoring.catch(() => {});
+  await world.pass(4_000);
+  expect(world.log('u').logEndOffset).toBeGreaterThan(0);
+  expect(world.log('u').logStartOffset).toBe(0);
+  await world.cluster.removeTopic('u');
+  expect((await world.failure(restoring)).message).toBe('topic u was deleted during its restore');
+});
+
+test('the metadata of backups and restores survive a snapshot', async () => {
+  const world = await backupWorld();
+  const { topicId } = await world.cluster.addTopic('t', 2);
+  await world.send('t', ['a=1']);
+  const { timeMs } = await world.backUp();
+  await world.restore({ topic: 't', as: 'u' });
+  // A dump is a snapshot, encoded and replayed.
+  const { image } = await world.run(world.partsOf(world.client).cluster.snapshot());
+  expect(image.backupMs).toBe(timeMs);
+  expect(topicByName(image, 'u')!.restore).toMatchObject({
+    isRunning: false,
+    origins: [{ topicId, ends: [1, 0] }],
+  });
 });
 
 test('a restore overwrites nothing, and names what stands in its way', async () => {

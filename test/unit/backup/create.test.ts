@@ -157,3 +157,18 @@ test('the copy of a compacted partition does not grow for ever', () => {
     resume({ ...facts, chunks: [chunk] }, { ...log, sizeBytes }, 0).broken;
   expect([brokenAt(15e6), brokenAt(1e6)]).toEqual([undefined, 'outgrown']);
 });
+
+test('a deleted topic is in no backup, and its namesake gets nothing of its state', async () => {
+  const world = await backupWorld();
+  await world.cluster.addTopic('t');
+  await world.send('t', ['old=1']);
+  await world.run(world.admin.resetGroupOffsets('g', [{ topic: 't', to: 'latest' }]));
+  await world.run(world.producer.schedule({ topic: 't', key: 'old', value: '2', delayMs: 9_000 }));
+  await world.cluster.addTopic('t');
+  await world.backUp();
+  const other = await world.another();
+  expect((await other.restore()).topics).toEqual(['t']);
+  await other.pass(30_000);
+  expect(await other.read('t')).toEqual([]);
+  expect((await other.run(other.admin.listGroups())).groups).toEqual([]);
+});

@@ -1,6 +1,8 @@
+import { hash } from 'node:crypto';
 import { errorOfMessage } from '../client/errors.ts';
 import { ByteReader } from '../codec/reader.ts';
 import { SCHEDULED_TOPIC } from '../metadata/image.ts';
+import type { TopicPartition } from '../model/ids.ts';
 import { splitBatches } from '../records/validate-batch.ts';
 import { scheduleEntryBytes, scheduleMethod } from '../rpc/api/schedule-service.ts';
 import type { ScheduleEntry } from '../rpc/generated/varve/v1/schedule.ts';
@@ -52,7 +54,7 @@ export async function restoreSchedules(
         if (target === undefined) continue;
         if (!entries.has(target)) entries.set(target, []);
         const own = entries.get(target)!;
-        if (!isOutbox) own.push(waitingEntry(key, value, partition));
+        if (!isOutbox) own.push(waitingEntry(key, value, { topic: target.name, partition }));
         else if (!(await hasArrived(parts, target, partition, decodeOutbox(value))))
           for (const entry of outboxEntries(decodeOutbox(value), partition)) own.push(entry);
       }
@@ -88,10 +90,18 @@ async function hasArrived(
   return false;
 }
 
-function waitingEntry(key: Uint8Array, value: Uint8Array, partition: number): ScheduleEntry {
+function waitingEntry(
+  key: Uint8Array,
+  value: Uint8Array,
+  { topic, partition }: TopicPartition,
+): ScheduleEntry {
   const name = Buffer.from(key).toString();
   const body = readBody(new ByteReader(value.subarray(value.length - bodyBytesIn(value))));
-  return { id: name.slice(name.indexOf('/') + 1), atMs: dueOf(value), partition, ...body };
+  // An entry from before its topic was undeleted under another name may share its id with a later one.
+  const id = name.startsWith(`${topic}/`)
+    ? name.slice(topic.length + 1)
+    : `varve-restored-${hash('sha256', key)}`;
+  return { id, atMs: dueOf(value), partition, ...body };
 }
 
 /** Their own ids are free again, and may name other records by now. */

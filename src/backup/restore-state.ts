@@ -11,7 +11,9 @@ import { partitionName } from '../model/ids.ts';
 import { type Chunk, decodeJobs, encodeJobs } from '../queue/job-chunks.ts';
 import { stateShard } from '../queue/state-shard.ts';
 import { backupMethods, groupMethods } from '../rpc/api/services.ts';
+import type { ResetOffsetsRequest, ResetOffsetsResponse } from '../rpc/generated/varve/v1/group.ts';
 import type { Archive } from './archive.ts';
+import type { Cluster } from './cluster.ts';
 import type { BackupParts } from './create.ts';
 import { chunksOf, folderOf, type Manifest, type TopicBackup } from './manifest.ts';
 import type { Target } from './restore-partition.ts';
@@ -61,25 +63,15 @@ export async function restoreGroups(
   manifest: Manifest,
   targets: readonly Target[],
 ): Promise<void> {
+  const byId = new Map(targets.map((target) => [target.backup.topicId, target]));
   const byName = new Map(targets.map((target) => [target.backup.name, target]));
-  const calls = new CoordinatorCalls(COMMIT_MS, cluster.env, cluster.channels);
-  const commitOf = ({
-    partition: { topic, partition },
-    offset,
-    metadata,
-    topicId,
-  }: PartitionOffset) => {
-    const target = byName.get(topic);
-    const limit = target?.limits[partition];
-    if (limit === undefined || (topicId ?? target!.backup.topicId) !== target!.backup.topicId)
-      return [];
-    return {
-      topic,
-      partition,
-      topicId: target!.topicId,
-      offset: Math.min(offset, limit.end),
-      metadata,
-    };
+  const commitOf = ({ partition: key, offset, metadata, topicId }: PartitionOffset) => {
+    // An offset belongs to its id. Its key may have the name from before an undeletion.
+    const target = topicId === null ? byName.get(key.topic) : byId.get(topicId);
+    const end = target?.limits[key.partition]?.end;
+    if (target === undefined || end === undefined) return [];
+    const place = { topic: target.name, topicId: target.topicId, partition: key.partition };
+    return { ...place, offset: Math.min(offset, end), metadata };
   };
   for (const shard of shardsOf(manifest, GROUPS_TOPIC)) {
     let state = emptyGroupState;
@@ -88,29 +80,30 @@ export async function restoreGroups(
       if (record?.type === 'offset') state = replayGroupRecord(state, record);
     });
     await forEachLimited(state.offsets, 4 * AT_A_TIME, async ([groupId, committed]) => {
-      for (const offsets of partsOf([...committed.values()].flatMap(commitOf))) {
-        await calls
-          .ask(
-            groupCoordinator(groupId),
-            groupMethods.resetOffsets,
-            { groupId, offsets },
-            {
-              signal: cluster.signal,
-              check(answer) {
-                const failed = answer.offsets.find(({ error }) => error !== undefined);
-                if (failed)
-                  throw errorOfMessage(failed.error!, `group ${groupId}, ${partitionName(failed)}`);
-              },
-            },
-          )
-          .catch((error: unknown) => {
-            if (!VarveError.is(error) || error.code !== 'NON_EMPTY_GROUP') throw error;
-            throw new BackupError(
-              `group ${groupId} has members, so it cannot get its offsets; stop them and run the command again, or add --records-only`,
-            );
-          });
-      }
+      for (const offsets of partsOf([...committed.values()].flatMap(commitOf)))
+        await commit(cluster, { groupId, offsets });
     });
+  }
+}
+
+async function commit(cluster: Cluster, request: ResetOffsetsRequest): Promise<void> {
+  const { env, channels, signal } = cluster;
+  const { groupId } = request;
+  const check = ({ offsets }: ResetOffsetsResponse): void => {
+    const failed = offsets.find(({ error }) => error !== undefined);
+    if (failed) throw errorOfMessage(failed.error!, `group ${groupId}, ${partitionName(failed)}`);
+  };
+  const calls = new CoordinatorCalls(COMMIT_MS, env, channels);
+  try {
+    await calls.ask(groupCoordinator(groupId), groupMethods.resetOffsets, request, {
+      signal,
+      check,
+    });
+  } catch (error) {
+    if (!VarveError.is(error) || error.code !== 'NON_EMPTY_GROUP') throw error;
+    throw new BackupError(
+      `group ${groupId} has members, so it cannot get its offsets; stop them and run the command again, or add --records-only`,
+    );
   }
 }
 

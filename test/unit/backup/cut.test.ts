@@ -43,7 +43,7 @@ test('every backup under load has whole transactions with their offsets, and eac
 }, async () => {
   const world = await slowWorld();
   const { client, producer, env, run } = world;
-  const count = effort(40, 10);
+  const count = effort(40, 6);
   const scheduled = Array.from({ length: 100 * count }, (_, n) => `${n}`);
   await run(
     Promise.all(

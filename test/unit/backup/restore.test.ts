@@ -86,6 +86,28 @@ test('groups, queues and scheduled records go on where they were', async () => {
   expect(await drain(other, 'new')).toEqual(['waits#1']);
 });
 
+test('a topic that was undeleted under another name comes back with all its state', async () => {
+  const world = await backupWorld();
+  const { run, admin, producer } = world;
+  const schedule = (topic: string) =>
+    run(producer.schedule({ topic, id: 'x', key: topic, value: '', delayMs: 20_000 }));
+  await world.cluster.addTopic('t');
+  await world.send('t', ['a=1']);
+  await run(admin.resetGroupOffsets('g', [{ topic: 't', to: 'latest' }]));
+  await schedule('t');
+  await world.cluster.removeTopic('t');
+  await run(admin.undeleteTopic('t', { newName: 'u' }));
+  await schedule('u');
+  await world.backUp();
+  const other = await world.another();
+  await other.restore();
+  expect(await offsetsOf(other, 'g')).toEqual([1]);
+  await world.pass(30_000);
+  await other.pass(30_000);
+  expect(await other.read('u')).toHaveLength(3);
+  expect(await world.read('u')).toHaveLength(3);
+});
+
 test('users, rights and quotas come back, and hold before any record is there', async () => {
   const world = await backupWorld();
   const { run, admin } = world;

@@ -176,6 +176,7 @@ const all: readonly Suite[] = [
   scheduleClusters,
   vitest('schedules', ['test/unit/broker/schedules']),
   vitest('backups', ['test/unit/backup']),
+  vitest('undelete', ['test/unit/broker/undelete.test.ts', 'test/unit/log/renamed-log.test.ts']),
   accessClusters,
   transactionClusters,
   vitest('rebalance', ['test/property/rebalance', 'test/unit/cli/commands/cluster-rebalance']),

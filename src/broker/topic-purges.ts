@@ -61,7 +61,7 @@ export class TopicPurges {
         const all = deleted();
         const excess = all.reduce((sum, topic) => sum + partitionsOf(topic), -partitionsMax);
         const surplus = oldest(all.slice(0, -1), excess, partitionsOf);
-        await this.#purge(surplus, 'deleted topics exceed delete.topic.partitions.max', 'warn');
+        await this.#purge(surplus, 'deleted topics exceed delete.topic.partitions.max');
       }
       if (this.#isStopped) return;
       const missingBytes = await logs.missingBytes();

@@ -4,7 +4,7 @@ import type {
   Quota,
   UserDescription,
 } from '../client/admin/access-admin.ts';
-import type { ConfigEntry, QuorumDescription } from '../client/admin/admin.ts';
+import type { ConfigEntry, DeletedTopicListing, QuorumDescription } from '../client/admin/admin.ts';
 import type { GroupDescription, GroupListing } from '../client/admin/group-admin.ts';
 import type { BrokerState } from '../client/admin/observed.ts';
 import type { QueueDescription } from '../client/admin/queue-admin.ts';
@@ -36,6 +36,7 @@ export interface UserApi {
   quorum(input: Nothing): QuorumDescription;
   brokerSettings(input: { nodeId: number }): readonly ConfigEntry[];
   topics(input: Nothing): readonly TopicRow[];
+  deletedTopics(input: Nothing): readonly DeletedTopicListing[];
   topic(input: { topic: string }): TopicView;
   topicSettings(input: { topic: string }): readonly ConfigEntry[];
   messages(input: MessageQuery): MessagePage;
@@ -334,6 +335,8 @@ export interface Payload {
 export type TopicChange =
   | 'createTopic'
   | 'deleteTopic'
+  | 'undeleteTopic'
+  | 'purgeTopic'
   | 'addPartitions'
   | 'setReplicationFactor'
   | 'setTopicSetting'

@@ -87,6 +87,7 @@ export const calls: { readonly [Name in keyof UserApi]: Call<Output<Name>, CallC
   broker: call({ nodeId }, ({ nodeId }, { session }) => brokerView(session, nodeId)),
   quorum: call({}, (_, { session }) => session.polling.describeQuorum()),
   topics: call({}, (_, { session }) => topicsView(session)),
+  deletedTopics: call({}, (_, { session }) => session.polling.listDeletedTopics()),
   topic: call({ topic }, ({ topic }, { session }) => topicView(session, topic)),
   groups: call({}, (_, { session }) => groupsView(session)),
   group: call({ group }, ({ group }, { session }) => groupView(session, group)),

@@ -1,18 +1,32 @@
 import * as v from 'valibot';
+import type { Admin, DeletedTopicListing } from '../client/admin/admin.ts';
 import { topicSettingHarms } from '../client/admin/harm-survey.ts';
 import { counted } from '../model/quantities.ts';
 import type { TopicChange } from './api.ts';
 import { type Change, change, DRY_RUN, succeeded, warningsOf } from './change.ts';
 import { planMoves } from './cluster-changes.ts';
 import { list, partition, partitionsOf, text, topic, whole } from './inputs.ts';
-import { Refusal } from './refusal.ts';
+import { isDenial, Refusal } from './refusal.ts';
 
 const pairs = v.optional(
   list(v.strictTuple([text(1, 256), text(0, 4096)], 'must be NAME=VALUE'), 100),
   [],
 );
 const replicationFactor = whole(1, 32_767);
+const topicId = text(22, 22);
 const DELIVERY_MS = 15_000;
+
+async function findDeleted(admin: Admin, name: string, id: string): Promise<DeletedTopicListing> {
+  const deleted = await admin.listDeletedTopics();
+  const found = deleted.find((each) => each.name === name && each.topicId === id);
+  if (found !== undefined) return found;
+  // The list leaves out what the visitor may not describe. This call says which right is missing.
+  succeeded((await admin.describeTopics([name])).filter(({ error }) => error && isDenial(error)));
+  throw new Refusal(
+    404,
+    `there is no deleted topic ${name} with this id; it was purged or undeleted`,
+  );
+}
 
 export const topicChanges: Readonly<Record<TopicChange, Change>> = {
   createTopic: change(
@@ -40,7 +54,7 @@ export const topicChanges: Readonly<Record<TopicChange, Change>> = {
   deleteTopic: change({ topic }, async ({ topic }, { admin }) => {
     const { topicId, partitions } = await admin.describeTopic(topic);
     return {
-      summary: `Deletes ${topic} and all messages in its ${counted(partitions.length, 'partition')}. Its name is free at once. While the cluster keeps it, by default for a day, "varve topic undelete" brings it back.`,
+      summary: `Deletes ${topic} and all messages in its ${counted(partitions.length, 'partition')}. Its name is free at once. While the cluster keeps it, by default for a day, you can undelete it on the page of all topics.`,
       typed: topic,
       async apply() {
         if ((await admin.describeTopic(topic)).topicId !== topicId) {
@@ -48,6 +62,33 @@ export const topicChanges: Readonly<Record<TopicChange, Change>> = {
         }
         await admin.deleteTopic(topic);
         return `Deleted ${topic}.`;
+      },
+    };
+  }),
+
+  undeleteTopic: change(
+    { topic, topicId, newName: topic },
+    async ({ topic, topicId, newName }, { admin }) => {
+      const { partitionCount } = await findDeleted(admin, topic, topicId);
+      const as = newName === topic ? '' : ` as ${newName}`;
+      return {
+        summary: `Brings ${topic} back${as}, with the messages in its ${counted(partitionCount, 'partition')} and the offsets of its groups.`,
+        async apply() {
+          await admin.undeleteTopic(topic, { topicId, newName });
+          return `Undeleted ${topic}${as}.`;
+        },
+      };
+    },
+  ),
+
+  purgeTopic: change({ topic, topicId }, async ({ topic, topicId }, { admin }) => {
+    const { partitionCount } = await findDeleted(admin, topic, topicId);
+    return {
+      summary: `Removes the deleted topic ${topic} and all messages in its ${counted(partitionCount, 'partition')}. This cannot be undone.`,
+      typed: topic,
+      async apply() {
+        await admin.purgeTopic(topic, { topicId });
+        return `Purged ${topic}.`;
       },
     };
   }),

@@ -26,6 +26,7 @@ const CALLS: Record<keyof UserApi, readonly [input: object, status: number]> = {
   quorum: [{}, 403],
   brokerSettings: [{ nodeId: 1 }, 403],
   topics: [{}, 200],
+  deletedTopics: [{}, 200],
   topic: [{ topic }, 403],
   topicSettings: [{ topic }, 403],
   messages: [{ topic, order: 'newest' }, 403],
@@ -47,6 +48,8 @@ const CALLS: Record<keyof UserApi, readonly [input: object, status: number]> = {
 const CHANGES: Record<ChangeName, object> = {
   createTopic: { topic: 'new' },
   deleteTopic: { topic },
+  undeleteTopic: { topic, topicId: 'A'.repeat(22), newName: topic },
+  purgeTopic: { topic, topicId: 'A'.repeat(22) },
   addPartitions: { topic, partitions: 2 },
   setReplicationFactor: { topic, replicationFactor: 1 },
   setTopicSetting: { topic, name: 'retention.ms', value: '1' },

@@ -56,6 +56,8 @@ import {
   type TransactionList,
 } from './transaction-admin.ts';
 
+export type { DeletedTopicListing };
+
 /** A topic to create. Omitted fields take the broker's defaults. */
 export interface TopicSpec {
   readonly name: string;

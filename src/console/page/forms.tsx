@@ -1,6 +1,6 @@
 import type { RefObject, VNode } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
-import type { ConfigEntry } from '../../client/admin/admin.ts';
+import type { ConfigEntry, DeletedTopicListing } from '../../client/admin/admin.ts';
 import type { ChangeName, GroupView, PartitionState, TopicView } from '../api.ts';
 import { go, type Params } from './route.ts';
 
@@ -203,6 +203,16 @@ export const topicActions = ({
     input: ({ factor }) => ({ topic, replicationFactor: numberOf(factor) }),
   },
   { ...direct('Delete topic', 'deleteTopic', { topic }), after: () => go('topics') },
+];
+
+export const deletedTopicActions = ({ name: topic, topicId }: DeletedTopicListing): Action[] => [
+  {
+    label: 'Undelete',
+    change: 'undeleteTopic',
+    form: () => <Field label="Name" name="newName" initial={topic} />,
+    input: ({ newName }) => ({ topic, topicId, newName }),
+  },
+  direct('Purge', 'purgeTopic', { topic, topicId }),
 ];
 
 export const editSetting = (topic: string, name: string, initial: string): Action => ({

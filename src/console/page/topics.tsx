@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import type { ConfigEntry } from '../../client/admin/admin.ts';
+import type { ConfigEntry, DeletedTopicListing } from '../../client/admin/admin.ts';
 import { sizeText, spanText } from '../../model/quantities.ts';
 import type { PartitionRow, Retention, TopicRow, TopicView } from '../api.ts';
 import { ActionButton, ActionMenu, menuColumn } from './actions.tsx';
@@ -12,8 +12,15 @@ import {
   usageStats,
 } from './columns.tsx';
 import { Show, useCall } from './data.tsx';
-import { count, rate, UNKNOWN } from './format.ts';
-import { createTopic, direct, editSetting, produce, topicActions } from './forms.tsx';
+import { count, rate, timeInSeconds, UNKNOWN } from './format.ts';
+import {
+  createTopic,
+  deletedTopicActions,
+  direct,
+  editSetting,
+  produce,
+  topicActions,
+} from './forms.tsx';
 import { GroupList } from './groups.tsx';
 import { Messages } from './messages.tsx';
 import { Badge, Card, Health, Missing, Stats, Tabs, Title, TopicLink } from './parts.tsx';
@@ -76,7 +83,34 @@ export function TopicsPage(): VNode {
           </>
         )}
       </Show>
+      <DeletedTopics />
     </>
+  );
+}
+
+const deletedColumns: readonly Column<DeletedTopicListing>[] = [
+  { name: 'Name', kind: 'name', value: (row) => row.name },
+  wide(numbers('Partitions', (row) => row.partitionCount)),
+  {
+    name: 'Deleted',
+    value: (row) => row.deletedAtMs,
+    cell: (row) => timeInSeconds(row.deletedAtMs),
+  },
+  wide({
+    name: 'Kept until',
+    value: (row) => row.purgeAtMs,
+    cell: (row) => timeInSeconds(row.purgeAtMs),
+  }),
+  menuColumn((row) => `the deleted topic ${row.name}`, deletedTopicActions),
+];
+
+function DeletedTopics(): VNode | null {
+  const { data } = useCall('deletedTopics', {});
+  if (data === undefined || data.length === 0) return null;
+  return (
+    <Card title="Deleted topics">
+      <Table rows={data.toReversed()} columns={deletedColumns} id={(row) => row.topicId} empty="" />
+    </Card>
   );
 }
 

@@ -272,6 +272,14 @@ export const consoleSuite: Suite<Scenes> = {
         'the topic is gone',
         async () => !(await client.admin().listTopics()).some(({ name }) => name === 'drafts'),
       );
+      await choose(page, 'the deleted topic drafts', 'Undelete');
+      await fill(page, 'Name', 'drafts-old');
+      await click(page, 'Review');
+      await confirm(page, 'Undeleted drafts as drafts-old');
+      await client.admin().deleteTopic('drafts-old');
+      await choose(page, 'the deleted topic drafts-old', 'Purge');
+      await fill(page, 'Type drafts-old to confirm', 'drafts-old');
+      await confirm(page, 'Purged drafts-old');
     }),
 
     'what comes from users stays text, and bytes stay bytes': on(

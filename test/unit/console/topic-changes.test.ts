@@ -24,6 +24,17 @@ test('does not delete a topic that was made anew after the preview', async () =>
   await expect(call('confirm', { token })).rejects.toThrow('made anew');
 });
 
+test('undeletes a topic under another name, and purges one', async () => {
+  const { call, make, preview } = await consoleWorld();
+  await make('deleteTopic', { topic: 't' });
+  const [{ topicId }] = await call('deletedTopics', {});
+  await make('undeleteTopic', { topic: 't', topicId, newName: 'back' });
+  await expect(preview('purgeTopic', { topic: 't', topicId })).rejects.toThrow('no deleted topic');
+  await make('deleteTopic', { topic: 'back' });
+  await make('purgeTopic', { topic: 'back', topicId });
+  expect(await call('deletedTopics', {})).toEqual([]);
+});
+
 test('sends a tombstone with headers', async () => {
   const { call, make } = await consoleWorld();
   await make('produce', { topic: 't', partition: 2, key: 'k', value: null, headers: [['a', 'b']] });

@@ -26,6 +26,8 @@ export class LogWriter implements Flushable, Checkpointable, HandleHolder, Journ
   readonly #lane = new SerialLane();
   readonly #folderIsFree: Promise<void>;
   readonly #onFlushed: (flushedOffset: Offset) => void;
+  /** While an older log still has the folder: whether the flusher has asked for a cycle. */
+  #putOff: { isDue: boolean } | null = { isDue: false };
   /** Some acknowledged records may not be fsynced. */
   #isUnsynced = false;
 
@@ -40,6 +42,11 @@ export class LogWriter implements Flushable, Checkpointable, HandleHolder, Journ
     this.#shared = shared;
     this.#state = state;
     this.#folderIsFree = log.folderIsFree;
+    const resume = (): void => {
+      if (this.#putOff!.isDue) shared.flusher.schedule(this);
+      this.#putOff = null;
+    };
+    log.folderIsFree.then(resume, resume);
     this.#onFlushed = log.onFlushed;
     this.disk = new LogDisk(identity, shared, this, state.segments.length > 0);
     const key = { topicId, partition: topicPartition.partition };
@@ -48,6 +55,11 @@ export class LogWriter implements Flushable, Checkpointable, HandleHolder, Journ
   }
 
   flushCycle(to: 'files' | 'journal'): Promise<void> {
+    // To wait here would take one of the flusher's few places from all other logs.
+    if (this.#putOff !== null) {
+      this.#putOff.isDue = true;
+      return Promise.resolve();
+    }
     return this.run(() => (to === 'journal' ? this.#journalCycle() : this.#writeCycle()));
   }
 

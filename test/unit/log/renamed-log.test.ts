@@ -99,3 +99,28 @@ test('a log that is damaged, or has cut its tail, still is under its new name', 
   await world.crashAndOpen('power');
   expect(world.directory.log(at(HIDDEN))!.corruption).not.toBeNull();
 });
+
+test('new logs that wait for their folders hold up no other log', async () => {
+  const world = new LogWorld(1);
+  await world.start();
+  const { directory, topicConfig, machine } = world;
+  const write = (topic: string, partition: number, id = orders): Log => {
+    const log = directory.openLog({ topic, partition }, id, topicConfig);
+    log.append(makeBatch(), epoch0, 'client');
+    return log;
+  };
+  const partitions = [0, 1, 2];
+  for (const partition of partitions) write('orders', partition);
+  await world.settle(1_000);
+  machine.disk.plan({ operation: 'rename', path: /orders-\d$/, delayMs: 60_000, times: 3 });
+  const waiting = partitions.map((partition) => {
+    void directory.rename({ topic: 'orders', partition }, orders, HIDDEN);
+    return write('orders', partition, newer);
+  });
+  const other = write('other', 3, newer);
+  const flushed = () => [...waiting, other].map(({ flushedOffset }) => flushedOffset);
+  await world.settle(20_000);
+  expect([flushed(), world.stalls]).toEqual([[0, 0, 0, 1], []]);
+  await world.settle(200_000);
+  expect(flushed()).toEqual([1, 1, 1, 1]);
+});

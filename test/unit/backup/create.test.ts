@@ -164,6 +164,7 @@ test('a deleted topic is in no backup, and its namesake gets nothing of its stat
   await world.send('t', ['old=1']);
   await world.run(world.admin.resetGroupOffsets('g', [{ topic: 't', to: 'latest' }]));
   await world.run(world.producer.schedule({ topic: 't', key: 'old', value: '2', delayMs: 9_000 }));
+  await world.run(world.admin.deleteTopic('t'));
   await world.cluster.addTopic('t');
   await world.backUp();
   const other = await world.another();

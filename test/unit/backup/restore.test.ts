@@ -95,7 +95,7 @@ test('a topic that was undeleted under another name comes back with all its stat
   await world.send('t', ['a=1']);
   await run(admin.resetGroupOffsets('g', [{ topic: 't', to: 'latest' }]));
   await schedule('t');
-  await world.cluster.removeTopic('t');
+  await run(admin.deleteTopic('t'));
   await run(admin.undeleteTopic('t', { newName: 'u' }));
   await schedule('u');
   await world.backUp();
@@ -195,7 +195,7 @@ test('a restore stops when its topic is deleted, and retention waits for its end
   await world.pass(4_000);
   expect(world.log('u').logEndOffset).toBeGreaterThan(0);
   expect(world.log('u').logStartOffset).toBe(0);
-  await world.cluster.removeTopic('u');
+  await world.run(world.admin.deleteTopic('u'));
   expect((await world.failure(restoring)).message).toBe('topic u was deleted during its restore');
 });
 

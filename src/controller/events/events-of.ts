@@ -60,7 +60,8 @@ function leaderEvents({ topics }: MetadataImage, records: readonly MetadataRecor
   for (const { topicId, index: partition, leader } of last.values()) {
     const topic = topics.get(topicId);
     const was = topic?.partitions[partition]?.leader;
-    if (was === undefined || was === leader) continue;
+    // No client sees a deleted topic, and no right names it.
+    if (was === undefined || was === leader || topic!.deletion !== undefined) continue;
     const event = found[leader === null ? 1 : 0]!;
     if (event.count++ >= NAMED_MAX) continue;
     const name = partitionName({ topic: topic!.name, partition });

@@ -61,9 +61,10 @@ test('a script is told what a shorter retention deletes, and goes on', async () 
 });
 
 test('a person gets the time for Ctrl-C, unless they say --yes', async () => {
-  const { run, retention } = await world();
+  const { cluster, run, retention } = await world();
   const [stderr, stop] = [terminal(), new AbortController()];
-  void stderr.until('Ctrl-C').then(() => stop.abort(new Interrupted('SIGINT')));
+  const press = () => stop.abort(new Interrupted('SIGINT'));
+  void stderr.until('Ctrl-C').then(() => cluster.clients.env.timers.after(4_000, press));
   const stopped = await run('topic alter t --config retention.ms=7', {
     stderr,
     signal: stop.signal,

@@ -33,7 +33,9 @@ async function world() {
 }
 
 test('one node logs a fence and its moved leaders, once and with the reason', async () => {
-  const { cluster, others, logged } = await world();
+  const { cluster, admin, others, logged } = await world();
+  await cluster.run(admin.createTopic({ name: 'deleted', partitionCount: 3 }));
+  await cluster.run(admin.deleteTopic('deleted'));
   cluster.crash(others[0]);
   await cluster.pass(10_000);
   const reason = `broker ${others[0]}: the process has ended, as its peer port refuses connections`;

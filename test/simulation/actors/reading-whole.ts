@@ -3,7 +3,10 @@ import { VarveError } from '../../../src/client/errors.ts';
 import type { Read, SimulatedTopic } from '../history.ts';
 import { readToEnd } from './consuming.ts';
 import { markPartitions } from './observing.ts';
-import { answered, type Scene } from './scene.ts';
+import { answered, type Scene, sleep } from './scene.ts';
+
+/** So many more reads outlast the time for which a node is cut off. */
+const DOUBTS = 12;
 
 interface Marks {
   readonly start: number;
@@ -26,6 +29,7 @@ export async function readWhole(
   let attempts = 0;
   const read = () =>
     readToEnd(scene, client, topic, `last reader of ${topic.key} no. ${attempts++}`);
+  let doubts = history.isCluster ? DOUBTS : 0;
   for (;;) {
     const before = await marksOf(scene, client, topic, partitionCount);
     const reads = await answered(scene, read).catch(noneIfOutOfRange);
@@ -33,6 +37,10 @@ export async function readWhole(
     const hasMoved = ({ start, end }: Marks, partition: number): boolean =>
       start !== after[partition]!.start || end !== after[partition]!.end;
     if (before.some(hasMoved) || isOfOlderTopic(reads, topic, after)) continue;
+    if (endsTooEarly(scene, topic, after) && doubts-- > 0) {
+      await sleep(scene, 10);
+      continue;
+    }
     for (const [partition, { start, end }] of after.entries()) {
       history.finalLogs.push({
         topic: topic.key,
@@ -46,6 +54,16 @@ export async function readWhole(
     return;
   }
 }
+
+/** A deposed leader that is cut off still tells its old end. A loss shows in that the end stays there. */
+const endsTooEarly = ({ history }: Scene, { key }: SimulatedTopic, marks: Marks[]): boolean =>
+  history.sends.some(
+    (send) =>
+      send.topic === key &&
+      send.outcome === 'ok' &&
+      history.isBinding(send) &&
+      send.offset >= (marks[send.partition]?.end ?? Number.POSITIVE_INFINITY),
+  );
 
 /** A node that is cut off still serves a deleted topic. An empty one shows only in that nothing is read. */
 function isOfOlderTopic(reads: Read[], topic: SimulatedTopic, marks: Marks[]): boolean {

@@ -1,7 +1,12 @@
 import type { ControllerApi } from '../controller/api/controller-api.ts';
 import type { Clock, Timer, Timers } from '../env/ports.ts';
 import type { LogDirectory } from '../log/log-directory.ts';
-import { type DeletedTopicImage, deletedTopics, type MetadataImage } from '../metadata/image.ts';
+import {
+  type DeletedTopicImage,
+  deletedTopics,
+  hasDeletedTopics,
+  type MetadataImage,
+} from '../metadata/image.ts';
 import { nodeCaller } from '../model/caller.ts';
 import { ApiError } from '../model/errors.ts';
 import type { Background } from '../telemetry/background.ts';
@@ -41,8 +46,7 @@ export class TopicPurges {
   /** Checks regularly while there are deleted topics. */
   follow(): void {
     const { timers, background, image } = this.#parts;
-    const { topics, topicIds } = image();
-    if (this.#timer !== undefined || this.#isStopped || topics.size === topicIds.size) return;
+    if (this.#timer !== undefined || this.#isStopped || !hasDeletedTopics(image())) return;
     this.#timer = timers.after(CHECK_MS, () => background('purge deleted topics', this.#check()));
   }
 

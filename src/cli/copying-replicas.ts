@@ -1,3 +1,4 @@
+import { type ListedPartition, listPartitions } from '../client/admin/partitions.ts';
 import { type Admin, VarveError } from '../client/main.ts';
 import { delay } from '../env/abortable.ts';
 import { partitionName } from '../model/ids.ts';
@@ -5,10 +6,6 @@ import type { PartitionDescription } from '../rpc/generated/varve/v1/admin.ts';
 import type { CommandContext } from './command-context.ts';
 import { successes } from './outcomes.ts';
 import { formatCount } from './progress.ts';
-
-export interface ListedPartition extends PartitionDescription {
-  readonly topic: string;
-}
 
 /** How much a replica that is not in sync has of its partition. */
 export interface CopyingReplica {
@@ -20,17 +17,6 @@ export interface CopyingReplica {
 const POLL_MS = 500;
 /** The progress is optional, so a slower leader is skipped. */
 const PATIENCE_MS = 2_000;
-
-/** The partitions of all topics. */
-export async function listPartitions(
-  admin: Admin,
-  { signal }: CommandContext,
-): Promise<ListedPartition[]> {
-  const topics = successes(await admin.describeTopics([], { signal }));
-  return topics.flatMap(({ name: topic, partitions }) =>
-    partitions.map((partition) => ({ topic, ...partition })),
-  );
-}
 
 /** The replicas that are catching up, by partition name; none if the leader does not answer. */
 export async function copyingReplicas(
@@ -89,7 +75,7 @@ export async function untilMoved(
   const { errors, signal, env } = context;
   let first: Remaining | undefined;
   for (;;) {
-    const left = (await listPartitions(admin, context)).filter(isLeft);
+    const left = (await listPartitions(admin, { signal })).filter(isLeft);
     if (left.length === 0) return;
     const copying = [...(await copyingReplicas(admin, left, context)).values()].flat();
     const records = copying.reduce((sum, each) => sum + each.totalRecords - each.copiedRecords, 0);

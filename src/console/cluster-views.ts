@@ -1,6 +1,6 @@
 import type { ClusterSurvey, SurveyedBroker } from '../client/admin/cluster-survey.ts';
 import { silenceText, stateOf, withFewCopies } from '../client/admin/observed.ts';
-import { isMoving } from '../client/admin/rebalance.ts';
+import { isMoving } from '../client/admin/partitions.ts';
 import { VarveError } from '../client/errors.ts';
 import { partitionName } from '../model/ids.ts';
 import { nameList } from '../model/name-list.ts';

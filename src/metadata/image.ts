@@ -198,6 +198,10 @@ export function liveTopic({ topics }: MetadataImage, id: TopicId): TopicImage | 
 export const liveTopics = ({ topics }: MetadataImage): TopicImage[] =>
   [...topics.values()].filter(({ deletion }) => deletion === undefined);
 
+/** Takes constant time, unlike `deletedTopics`. */
+export const hasDeletedTopics = ({ topics, topicIds }: MetadataImage): boolean =>
+  topics.size > topicIds.size;
+
 export type DeletedTopicImage = TopicImage & { readonly deletion: TopicDeletion };
 
 /** The topics that can be undeleted, in the order of their deletion. */

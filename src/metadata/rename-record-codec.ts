@@ -1,7 +1,7 @@
 import { type ByteReader, CorruptError } from '../codec/reader.ts';
 import type { ByteWriter } from '../codec/writer.ts';
 import type { RenameTopicRecord } from './metadata-records.ts';
-import { readText, readTopicId, writeText } from './record-fields.ts';
+import { readList, readText, readTopicId, writeText } from './record-fields.ts';
 
 export function writeRenameTopic(out: ByteWriter, record: RenameTopicRecord): void {
   const { topicId, name, formerNames, deletion } = record;
@@ -19,8 +19,7 @@ export function writeRenameTopic(out: ByteWriter, record: RenameTopicRecord): vo
 export function readRenameTopic(reader: ByteReader): RenameTopicRecord {
   const topicId = readTopicId(reader);
   const name = readText(reader);
-  const length = reader.count(reader.int32(), 4);
-  const formerNames = Array.from({ length }, () => readText(reader));
+  const formerNames = readList(reader, 4, () => readText(reader));
   const record = { type: 'rename-topic', topicId, name, formerNames } as const;
   const flag = reader.int8();
   if (flag === 0) return record;

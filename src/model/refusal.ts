@@ -1,5 +1,5 @@
 import type { ErrorName, ProtocolError } from './errors.ts';
-import { Errors } from './errors.ts';
+import { ApiError, Errors } from './errors.ts';
 
 /** Why one item of a request is refused. Other items are not affected. */
 export interface Refusal {
@@ -17,6 +17,12 @@ export const refuse = (name: ErrorName, detail: string): Refusal => ({
   error: Errors[name],
   detail,
 });
+
+export const errorOf = ({ error, detail }: Refusal): ApiError => new ApiError(error, detail);
+
+export function orThrow(refusal: Refusal | null | undefined): void {
+  if (refusal) throw errorOf(refusal);
+}
 
 /** The names that a request repeats. It is unclear which item was meant. */
 export function repeatedNames(items: readonly { readonly name: string }[]): ReadonlySet<string> {

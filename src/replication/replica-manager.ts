@@ -472,12 +472,7 @@ export class ReplicaManager implements LookupState {
   /** Each replica ends, and a new one takes its role when the log is open under the new name. */
   #rename({ topicId, partitions }: TopicImage, from: string, to: string): void {
     const { logs, background } = this.#parts;
-    this.#backlog.finish(from);
-    const ofTopic = this.#partitions.get(from) ?? [];
-    this.#partitions.delete(from);
-    this.#unusable.delete(from);
-    this.#restoring.delete(from);
-    for (const partition of ofTopic) if (partition) this.#tailChecks.withdraw(partition);
+    const ofTopic = this.#releaseName(from);
     const arrived = (index: number): void => {
       const topic = this.#image.topics.get(topicId);
       if (topic?.name !== to || this.#outOfService !== null) return;
@@ -493,6 +488,17 @@ export class ReplicaManager implements LookupState {
     });
   }
 
+  /** Frees the name of a topic for the next one. Returns its replicas by index, which the caller must end. */
+  #releaseName(name: string): readonly (Partition | undefined)[] {
+    this.#backlog.finish(name);
+    const ofTopic = this.#partitions.get(name) ?? [];
+    this.#partitions.delete(name);
+    this.#unusable.delete(name);
+    this.#restoring.delete(name);
+    for (const partition of ofTopic) if (partition) this.#tailChecks.withdraw(partition);
+    return ofTopic;
+  }
+
   #end(partition: Partition | undefined): void {
     if (partition === undefined) return;
     this.#network?.unfollow(partition);
@@ -502,12 +508,7 @@ export class ReplicaManager implements LookupState {
   #removeTopic({ name, topicId, partitions }: TopicImage): void {
     const { logs, background, logger } = this.#parts;
     logger.info({ topic: name, topicId }, 'topic removed');
-    this.#backlog.finish(name);
-    const ofTopic = this.#partitions.get(name) ?? [];
-    this.#partitions.delete(name);
-    for (const partition of ofTopic) if (partition) this.#tailChecks.withdraw(partition);
-    this.#unusable.delete(name);
-    this.#restoring.delete(name);
+    const ofTopic = this.#releaseName(name);
     this.#backlog.add([name], partitions.keys(), (index) => {
       const topicPartition = { topic: name, partition: index };
       this.#end(ofTopic[index]);

@@ -1,7 +1,6 @@
 import { deepStrictEqual, rejects, strictEqual } from 'node:assert/strict';
-import { once } from 'node:events';
 import { mkdirSync } from 'node:fs';
-import { type AddressInfo, createServer } from 'node:net';
+import { freePort } from '../../bench/run/workspace.ts';
 import { S3Store } from '../../src/backup/s3-store.ts';
 import { nodeHttp } from '../../src/env/http-request.ts';
 import { NodeRandom } from '../../src/env/node-random.ts';
@@ -20,21 +19,13 @@ interface Minio extends AsyncDisposable {
   destination(location: string, more?: Readonly<Record<string, string>>): Destination;
 }
 
-async function freeAddress(): Promise<string> {
-  const server = createServer().listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const { port } = server.address() as AddressInfo;
-  await once(server.close(), 'close');
-  return `127.0.0.1:${port}`;
-}
-
 async function prepare(folder: string): Promise<Minio> {
   const installed = await installOnce('minio', PACKAGE, async (target) => {
     const options = ['--yes', '--quiet', '--prefix', `${target}/env`, '--channel', 'conda-forge'];
     await execute('micromamba', ['create', ...options, PACKAGE]);
   });
   await using stack = new AsyncDisposableStack();
-  const address = await freeAddress();
+  const address = `127.0.0.1:${await freePort()}`;
   // MinIO takes a folder for a bucket.
   mkdirSync(`${folder}/data/backups`, { recursive: true });
   const minio = stack.use(

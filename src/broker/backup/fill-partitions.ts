@@ -1,5 +1,5 @@
 import { CorruptError } from '../../codec/reader.ts';
-import { type MetadataImage, type TopicImage, topicByName } from '../../metadata/image.ts';
+import { liveTopic, type MetadataImage, type TopicImage } from '../../metadata/image.ts';
 import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
 import { offset, type TopicId } from '../../model/ids.ts';
 import { decodeJobs } from '../../queue/job-chunks.ts';
@@ -83,8 +83,8 @@ export async function restoreJobs(
 }
 
 function runningRestore(image: MetadataImage, topicId: string, partition: number): TopicImage {
-  const topic = image.topics.get(topicId as TopicId);
-  if (topic === undefined || topicByName(image, topic.name) !== topic)
+  const topic = liveTopic(image, topicId as TopicId);
+  if (topic === undefined)
     throw new ApiError(Errors.UNKNOWN_TOPIC_ID, `there is no topic of id ${topicId.slice(0, 22)}`);
   if (topic.partitions[partition] === undefined)
     throw new ApiError(Errors.INVALID_REQUEST, `topic ${topic.name} has no partition ${partition}`);

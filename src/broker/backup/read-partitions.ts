@@ -1,6 +1,7 @@
 import { isCompacted } from '../../log/topic-config.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { NO_LEADER_EPOCH, type Offset, offset, partitionName } from '../../model/ids.ts';
+import { errorOf } from '../../model/refusal.ts';
 import type { BatchView } from '../../records/batch-view.ts';
 import { emptyBatch } from '../../records/rebuild-batch.ts';
 import { splitBatches } from '../../records/validate-batch.ts';
@@ -26,7 +27,7 @@ export function ledPartition(replicas: Replicas, place: LedPartition | undefined
   if (place === undefined || topicId.length === 0)
     throw new ApiError(Errors.INVALID_REQUEST, 'the request names no partition');
   const found = replicas.findById({ ...place, topic: '', topicId });
-  if ('refusal' in found) throw new ApiError(found.refusal.error, found.refusal.detail);
+  if ('refusal' in found) throw errorOf(found.refusal);
   return found.partition;
 }
 

@@ -194,8 +194,9 @@ export class Queues {
     const { nodeId, replicas } = this.#parts;
     const led = new Set<Partition>();
     for (const topic of jobTopicsOf(queue)) {
-      if (topicByName(image, topic)?.restore?.isRunning) continue;
-      for (const [index, { leader }] of topicByName(image, topic)?.partitions.entries() ?? []) {
+      const known = topicByName(image, topic);
+      if (known === undefined || known.restore?.isRunning) continue;
+      for (const [index, { leader }] of known.partitions.entries()) {
         const partition = leader === nodeId ? replicas.partition(topic, index) : undefined;
         if (partition?.isLed) led.add(partition);
       }

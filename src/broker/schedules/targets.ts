@@ -3,7 +3,12 @@ import type { ControllerApi } from '../../controller/api/controller-api.ts';
 import type { MetadataReplica } from '../../controller/metadata-replica.ts';
 import type { Clock } from '../../env/ports.ts';
 import type { TopicLogConfig } from '../../log/topic-config.ts';
-import { type MetadataImage, type TopicImage, topicByName } from '../../metadata/image.ts';
+import {
+  hasDeletedTopics,
+  type MetadataImage,
+  type TopicImage,
+  topicByName,
+} from '../../metadata/image.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { producerId, type TopicId } from '../../model/ids.ts';
 import { BATCH_HEADER_BYTES } from '../../records/batch-view.ts';
@@ -68,9 +73,9 @@ export class Targets {
 
   /** Whether its topic is deleted and may come back. Its records wait until that is decided. */
   isSuspended(target: Target): boolean {
-    const { topics, topicIds } = this.#parts.metadata.image;
+    const { image } = this.#parts.metadata;
     return (
-      topics.size > topicIds.size && topics.get(placeOf(target).topicId)?.deletion !== undefined
+      hasDeletedTopics(image) && image.topics.get(placeOf(target).topicId)?.deletion !== undefined
     );
   }
 

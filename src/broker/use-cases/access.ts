@@ -7,10 +7,10 @@ import {
   type Resource,
   type Right,
 } from '../../model/acl.ts';
-import { refuse } from '../../model/refusal.ts';
+import { errorOf, refuse } from '../../model/refusal.ts';
 import type * as messages from '../../rpc/generated/varve/v1/access.ts';
 import { onCluster } from './rights.ts';
-import { type Context, demand, errorOf, type UseCaseTable } from './use-case.ts';
+import { type Context, demand, type UseCaseTable } from './use-case.ts';
 
 /** `access.proto` documents these. */
 export interface AccessUseCases {

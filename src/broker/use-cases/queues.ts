@@ -1,4 +1,5 @@
 import { deadLettersOf, describeQueue } from '../../controller/queues/queues.ts';
+import { errorOf } from '../../model/refusal.ts';
 import type {
   CreateQueueRequest,
   CreateQueueResponse,
@@ -13,7 +14,7 @@ import type {
 import { mutationQuota, TOPICS_OF_A_QUEUE } from '../access/mutation-quota.ts';
 import type { OpenWorker, WorkerSink } from '../queues/worker-session.ts';
 import { type Needs, onDeadLetters, onGroup, onTopic, onTopicsOfQueue } from './rights.ts';
-import { errorOf, type UseCaseTable, watchRights } from './use-case.ts';
+import { type UseCaseTable, watchRights } from './use-case.ts';
 
 /** The use cases of queues. `admin.proto` and `queue.proto` document them. A queue has the rights of a group. */
 export interface QueueUseCases {

@@ -1,18 +1,11 @@
 import type { ShareHeartbeat } from '../../group/share-members.ts';
-import type { Refusal } from '../../model/refusal.ts';
+import { errorOf, type Refusal } from '../../model/refusal.ts';
 import type { QueueStart } from '../../rpc/generated/varve/v1/admin.ts';
 import { mutationQuota, TOPICS_OF_A_QUEUE } from '../access/mutation-quota.ts';
 import type { Asker, ShareGroups, ShareHeartbeatAnswer } from '../share/share-groups.ts';
 import type { ShareAnswer, ShareRequest } from '../share/share-messages.ts';
 import { onCluster, onGroup, onTopic } from './rights.ts';
-import {
-  allowedItems,
-  type Context,
-  demand,
-  errorOf,
-  refusalOf,
-  type UseCaseTable,
-} from './use-case.ts';
+import { allowedItems, type Context, demand, refusalOf, type UseCaseTable } from './use-case.ts';
 
 /** `ShareGroups` and `ShareSessions` document these. */
 export interface ShareUseCases {

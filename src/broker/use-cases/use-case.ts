@@ -1,6 +1,6 @@
 import type { Caller } from '../../model/caller.ts';
-import { ApiError } from '../../model/errors.ts';
-import type { Refusal } from '../../model/refusal.ts';
+import type { ApiError } from '../../model/errors.ts';
+import { errorOf, type Refusal } from '../../model/refusal.ts';
 import { type Change, recordChanges } from '../access/changes.ts';
 import type { BrokerServices } from '../broker-services.ts';
 import type { Need, Needs } from './rights.ts';
@@ -123,8 +123,6 @@ export function refusalOf(
     }
   return undefined;
 }
-
-export const errorOf = ({ error, detail }: Refusal): ApiError => new ApiError(error, detail);
 
 /** @throws ApiError if the caller lacks one of these rights */
 export function demand(context: Context, needs: Needs): void {

@@ -22,6 +22,7 @@ import { CommandError, ExitCode } from '../exit-code.ts';
 import type { KeyValues } from '../option-values.ts';
 import { printable } from '../printable.ts';
 import { formatAge, formatBar, formatBytes, Progress } from '../progress.ts';
+import { type CommandResult, printResult } from '../with-admin.ts';
 
 interface Options {
   readonly json?: boolean;
@@ -120,7 +121,7 @@ export async function list(
   const rows = backups.map(({ id, timeMs, topics, bytes }) => [
     ...[id, formatAge(Math.max(0, nowMs - timeMs)), topics.length, formatBytes(bytes)],
   ]);
-  await print(context, options, {
+  await printResult(context, options, {
     json: backups,
     text: formatColumns(['BACKUP', 'AGE', 'TOPICS', 'SIZE'], rows),
   });
@@ -141,7 +142,7 @@ export async function verify(
   );
   const whole = ids.filter((id) => !damage.some(({ backups }) => backups.includes(id)));
   const read = `${counted(ids.length, 'backup')}, ${formatBytes(transfer.doneBytes)}`;
-  await print(context, options, {
+  await printResult(context, options, {
     json: { whole, damage },
     text: damage.map((each) => `${describe(each)}\n`).join('') || `all is whole: ${read}\n`,
   });
@@ -174,7 +175,7 @@ export async function prune(
   const nowMs = context.env.clock.wallMs();
   const pruned = await pruneBackups(open(place, context), { keep, keepMs, nowMs, isDryRun });
   const { removed, kept, freedBytes } = pruned;
-  await print(context, options, {
+  await printResult(context, options, {
     json: pruned,
     text: `${isDryRun ? 'would remove' : 'removed'} ${counted(removed.length, 'backup')} and ${formatBytes(freedBytes)}; the oldest that stays is ${kept[0]}\n`,
   });
@@ -187,22 +188,11 @@ function open(place: string, { env, variables, signal }: CommandContext): Archiv
   throw new CommandError(ExitCode.usage, `${place} must be a folder or s3://BUCKET/PREFIX`);
 }
 
-interface Result {
-  readonly json: unknown;
-  readonly text: string;
-}
-
-const print = (
-  { output }: CommandContext,
-  options: Options,
-  { json, text }: Result,
-): Promise<void> => (options.json ? output.writeJson(json) : output.write(text));
-
 async function withCluster(
   place: string,
   options: Options & ConnectionOptions,
   context: CommandContext,
-  work: (parts: BackupParts) => Promise<Result>,
+  work: (parts: BackupParts) => Promise<CommandResult>,
 ): Promise<void> {
   const { env, errors, signal } = context;
   const archive = open(place, context);
@@ -212,7 +202,7 @@ async function withCluster(
     errors.tell(`${errors.isTerminal ? '\r\u001b[K' : ''}warning: ${printable(text)}\n`);
   await withClient(context, options, async (client) => {
     const parts = { cluster: new Cluster(client, env, signal), archive, transfer, warn };
-    await print(context, options, await showing(transfer, context, () => work(parts)));
+    await printResult(context, options, await showing(transfer, context, () => work(parts)));
   });
 }
 

@@ -1,9 +1,9 @@
 import { STALE, stateOf } from '../../client/admin/observed.ts';
+import { listPartitions } from '../../client/admin/partitions.ts';
 import { formatAddress } from '../../rpc/address.ts';
 import { formatColumns } from '../columns.ts';
 import type { CommandContext } from '../command-context.ts';
 import { type ConnectionOptions, withClient } from '../connection.ts';
-import { listPartitions } from '../copying-replicas.ts';
 
 export interface BrokerListOptions extends ConnectionOptions {
   readonly json?: boolean;
@@ -18,7 +18,7 @@ export async function listBrokers(
   await withClient(context, options, async (client) => {
     const admin = client.admin();
     const survey = await admin.surveyCluster({ signal });
-    const partitions = await listPartitions(admin, context);
+    const partitions = await listPartitions(admin, { signal: context.signal });
     const rows = survey.brokers.map((broker) => {
       const { nodeId, rack, isInService, isSilent } = broker;
       const replicas = partitions.filter(({ replicaIds }) => replicaIds.includes(nodeId)).length;

@@ -1,9 +1,9 @@
 import { stateOf } from '../../client/admin/observed.ts';
+import { listPartitions } from '../../client/admin/partitions.ts';
 import { formatAddress } from '../../rpc/address.ts';
 import { formatColumns } from '../columns.ts';
 import type { CommandContext } from '../command-context.ts';
 import { type ConnectionOptions, withClient } from '../connection.ts';
-import { listPartitions } from '../copying-replicas.ts';
 
 export interface ClusterDescribeOptions extends ConnectionOptions {
   readonly json?: boolean;
@@ -26,7 +26,7 @@ export async function describeCluster(
     }
     const survey = await admin.surveyCluster({ signal });
     const isAnyCordoned = survey.brokers.some(({ isCordoned }) => isCordoned);
-    const partitions = isAnyCordoned ? await listPartitions(admin, context) : [];
+    const partitions = isAnyCordoned ? await listPartitions(admin, { signal: context.signal }) : [];
     const rows = survey.brokers.map((broker) => {
       const held = partitions.filter(({ replicaIds }) => replicaIds.includes(broker.nodeId));
       return [

@@ -1,11 +1,16 @@
-import { isMoving } from '../../client/admin/rebalance.ts';
-import type { Admin, BrokerLoad, RebalancePlan } from '../../client/main.ts';
-import { partitionName } from '../../model/ids.ts';
+import { isMoving, listPartitions } from '../../client/admin/partitions.ts';
+import {
+  copiedBytesOf,
+  loadCells,
+  MOVE_RATE_KEY,
+  moveRows,
+} from '../../client/admin/rebalance-text.ts';
+import type { Admin, RebalancePlan } from '../../client/main.ts';
 import { counted, sizeText } from '../../model/quantities.ts';
 import { formatColumns } from '../columns.ts';
 import type { CommandContext } from '../command-context.ts';
 import { withClient } from '../connection.ts';
-import { listPartitions, untilMoved } from '../copying-replicas.ts';
+import { untilMoved } from '../copying-replicas.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { throwIfAnyFailed } from '../outcomes.ts';
 import { describesAll } from '../visible.ts';
@@ -18,7 +23,6 @@ export interface ClusterRebalanceOptions extends AdminOptions, HarmOptions {
   readonly cancel?: boolean;
 }
 
-const RATE_KEY = 'reassignment.throttled.rate';
 /** `--json` has all. */
 const MAX_SHOWN_MOVES = 100;
 
@@ -34,12 +38,15 @@ export async function rebalanceCluster(
     const admin = client.admin();
     const setRate = async (validateOnly: boolean): Promise<void> => {
       if (rate !== undefined)
-        await admin.alterBrokerConfigs({ set: { [RATE_KEY]: rate } }, { signal, validateOnly });
+        await admin.alterBrokerConfigs(
+          { set: { [MOVE_RATE_KEY]: rate } },
+          { signal, validateOnly },
+        );
     };
     await setRate(true);
     if (!(await describesAll(admin, 'topic', signal)))
       errors.tell('note: the plan leaves out topics that you may not describe\n');
-    if (!dryRun && (await listPartitions(admin, context)).some(isMoving)) {
+    if (!dryRun && (await listPartitions(admin, { signal })).some(isMoving)) {
       await setRate(false);
       if (wait) await follow(admin, context);
     }
@@ -60,9 +67,11 @@ export async function rebalanceCluster(
 
 async function follow(admin: Admin, context: CommandContext): Promise<void> {
   const { entries } = await admin.describeBrokerConfigs({ signal: context.signal });
-  const rate = Number(entries.find(({ name }) => name === RATE_KEY)?.value ?? 0);
+  const rate = Number(entries.find(({ name }) => name === MOVE_RATE_KEY)?.value ?? 0);
   if (rate > 0)
-    context.errors.tell(`each broker sends at most ${sizeText(rate)} a second (${RATE_KEY})\n`);
+    context.errors.tell(
+      `each broker sends at most ${sizeText(rate)} a second (${MOVE_RATE_KEY})\n`,
+    );
   context.errors.tell(
     'the moves go on after Ctrl-C; "varve cluster rebalance --cancel" ends them\n',
   );
@@ -84,27 +93,19 @@ function cancel(options: ClusterRebalanceOptions, context: CommandContext): Prom
   });
 }
 
-function planText({ moves, brokers }: RebalancePlan): string {
-  const loads = brokers.map(({ nodeId, rack, isCordoned, before, after }) => {
-    const change = (key: keyof BrokerLoad, text: (amount: number) => string = String): string =>
-      [...new Set([text(before[key]), text(after[key])])].join(' -> ');
-    const name = `${nodeId}${isCordoned ? ' (drained)' : ''}`;
-    return [name, rack || '-', change('replicas'), change('leaders'), change('bytes', sizeText)];
+function planText(plan: RebalancePlan): string {
+  const { moves, brokers } = plan;
+  const loads = brokers.map((broker) => {
+    const [name, ...changes] = loadCells(broker, ' -> ');
+    return [name, broker.rack || '-', ...changes];
   });
   const table = formatColumns(['BROKER', 'RACK', 'REPLICAS', 'LEADERS', 'SIZE'], loads);
   if (moves.length === 0) return `${table}\nno move would make the brokers more even\n`;
-  const rows = moves
-    .toSorted((a, b) => b.copiedBytes - a.copiedBytes)
-    .slice(0, MAX_SHOWN_MOVES)
-    .map((move) => [
-      ...[partitionName(move), `${move.fromIds}`, `${move.replicaIds}`],
-      sizeText(move.copiedBytes),
-    ]);
+  const rows = moveRows(plan, MAX_SHOWN_MOVES, ',');
   const more = moves.length - rows.length;
-  const bytes = moves.reduce((sum, { copiedBytes }) => sum + copiedBytes, 0);
   return [
     formatColumns(['PARTITION', 'FROM', 'TO', 'COPIES'], rows),
     more > 0 ? `and ${counted(more, 'smaller one')}; --json lists all\n` : '',
-    `\n${table}\nthe plan changes ${counted(moves.length, 'partition')} and copies ${sizeText(bytes)}\n`,
+    `\n${table}\nthe plan changes ${counted(moves.length, 'partition')} and copies ${sizeText(copiedBytesOf(plan))}\n`,
   ].join('');
 }

@@ -1,4 +1,4 @@
-import { isMoving } from '../../client/admin/rebalance.ts';
+import { isMoving } from '../../client/admin/partitions.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import { formatColumns } from '../columns.ts';
 import type { CommandContext } from '../command-context.ts';

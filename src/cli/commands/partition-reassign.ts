@@ -1,5 +1,5 @@
 import { moveHarms } from '../../client/admin/harm-survey.ts';
-import { isMoving } from '../../client/admin/rebalance.ts';
+import { isMoving } from '../../client/admin/partitions.ts';
 import type { TopicPartition } from '../../model/ids.ts';
 import type { CommandContext } from '../command-context.ts';
 import { type ConnectionOptions, withClient } from '../connection.ts';

@@ -1,20 +1,19 @@
 import type { CommandContext } from '../command-context.ts';
-import { type ConnectionOptions, withClient } from '../connection.ts';
+import { type AdminOptions, withAdmin } from '../with-admin.ts';
 
-export interface TopicPurgeOptions extends ConnectionOptions {
+export interface TopicPurgeOptions extends AdminOptions {
   readonly id?: string;
-  readonly json?: boolean;
 }
 
-export async function purgeTopic(
+export const purgeTopic = (
   name: string,
-  { id: topicId, json, ...connection }: TopicPurgeOptions,
+  { id, ...options }: TopicPurgeOptions,
   context: CommandContext,
-): Promise<void> {
-  const { output, signal } = context;
-  await withClient(context, connection, async (client) => {
-    const ids = await client.admin().purgeTopic(name, { signal, ...(topicId && { topicId }) });
-    if (json) await output.writeJson(ids.map((topicId) => ({ name, topicId })));
-    else await output.write(ids.map((id) => `purged ${name} (${id})\n`).join(''));
+): Promise<void> =>
+  withAdmin(context, options, async (admin, call) => {
+    const ids = await admin.purgeTopic(name, { ...call, ...(id && { topicId: id }) });
+    return {
+      json: ids.map((topicId) => ({ name, topicId })),
+      text: ids.map((topicId) => `purged ${name} (${topicId})\n`).join(''),
+    };
   });
-}

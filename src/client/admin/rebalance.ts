@@ -1,11 +1,12 @@
+import { nextTurn } from '../../env/abortable.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import { nameList } from '../../model/name-list.ts';
-import type { PartitionDescription } from '../../rpc/generated/varve/v1/admin.ts';
 import type { ClientEnv } from '../client-env.ts';
 import { partsOf } from '../cluster/leader-calls.ts';
 import { argumentError, VarveError } from '../errors.ts';
 import type { CallOptions, Outcome, TopicQueries } from './admin-calls.ts';
 import type { ClusterSurvey } from './cluster-survey.ts';
+import { isMoving, type ListedPartition, listPartitions } from './partitions.ts';
 import { planMoves, type RebalancePlan } from './rebalance-plan.ts';
 
 const SLICE_MS = 10;
@@ -25,18 +26,7 @@ interface Admin extends Pick<TopicQueries, 'describeTopics'> {
   ): Promise<Outcome<TopicPartition>[]>;
 }
 
-type Described = TopicPartition & PartitionDescription;
-
-export const isMoving = ({ addingIds, removingIds }: PartitionDescription): boolean =>
-  addingIds.length + removingIds.length > 0;
-
-async function allPartitions(admin: Admin, options: CallOptions): Promise<Described[]> {
-  return (await admin.describeTopics([], options)).flatMap(({ name: topic, partitions }) =>
-    partitions.map((each) => ({ topic, ...each })),
-  );
-}
-
-function refuseMoving(partitions: readonly Described[]): void {
+function refuseMoving(partitions: readonly ListedPartition[]): void {
   const moving = partitions.filter(isMoving).map(partitionName);
   if (moving.length === 0) return;
   const text = `partitions are still moving: ${nameList(moving)}; wait for them, or cancel their moves`;
@@ -53,13 +43,13 @@ export async function planRebalance(
     const text = 'no controller answers, so no partition can move; start a majority of the voters';
     throw new VarveError('NOT_CONTROLLER', text);
   }
-  const partitions = await allPartitions(admin, options);
+  const partitions = await listPartitions(admin, options);
   refuseMoving(partitions);
   const up = brokers.filter(({ isInService, isSilent }) => isInService && !isSilent);
-  const down = new Set(partitions.flatMap(({ replicaIds }) => replicaIds));
-  for (const { nodeId } of up) down.delete(nodeId);
-  for (const nodeId of down) {
-    const text = `broker ${nodeId} holds replicas and is not in service; start it, or run "varve broker drain ${nodeId}"`;
+  const upIds = new Set(up.map(({ nodeId }) => nodeId));
+  const downId = partitions.flatMap(({ replicaIds }) => replicaIds).find((id) => !upIds.has(id));
+  if (downId !== undefined) {
+    const text = `broker ${downId} holds replicas and is not in service; start it, or run "varve broker drain ${downId}"`;
     throw new VarveError('BROKER_NOT_AVAILABLE', text);
   }
   const sizes = await admin.describeReplicas(partitions, options);
@@ -78,7 +68,7 @@ export async function planRebalance(
     const step = steps.next();
     if (step.done) return step.value;
     if (clock.monotonicMs() - beganMs < SLICE_MS) continue;
-    await new Promise<void>((resolve) => timers.nextTurn(resolve));
+    await nextTurn(timers);
     options.signal?.throwIfAborted();
     beganMs = clock.monotonicMs();
   }
@@ -93,7 +83,7 @@ export async function beginRebalance(
 ): Promise<Outcome<TopicPartition>[]> {
   if (!Array.isArray(plan?.moves))
     throw argumentError('`rebalance` takes the result of `planRebalance`');
-  const partitions = await allPartitions(admin, options);
+  const partitions = await listPartitions(admin, options);
   refuseMoving(partitions);
   const now = new Map(partitions.map((each) => [partitionName(each), `${each.replicaIds}`]));
   const moves = plan.moves.filter((move) => now.has(partitionName(move)));
@@ -110,7 +100,7 @@ export async function cancelMoves(
   admin: Admin,
   options: CallOptions,
 ): Promise<Outcome<TopicPartition>[]> {
-  const moving = (await allPartitions(admin, options)).filter(isMoving);
+  const moving = (await listPartitions(admin, options)).filter(isMoving);
   const outcomes = await reassign(
     admin,
     moving.map((each) => ({ ...each, replicaIds: [] })),

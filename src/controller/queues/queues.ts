@@ -3,7 +3,7 @@ import { hasKafkaSettings, type MetadataImage, topicByName } from '../../metadat
 import type { MetadataRecord, QueueFilter, QueueStart } from '../../metadata/metadata-records.ts';
 import { jobTopicsOf, type QueueImage, redriveTopicOf } from '../../metadata/queues.ts';
 import { ApiError, type ErrorName, Errors } from '../../model/errors.ts';
-import type { Refusal } from '../../model/refusal.ts';
+import { orThrow } from '../../model/refusal.ts';
 import { MAX_DELAY_MS } from '../../rpc/api/queue-service.ts';
 import type {
   CreateQueueRequest,
@@ -268,10 +268,6 @@ function ensureTopic(
   const { topicId } = known;
   const lacking = Object.entries(settings).filter(([key]) => !known.configs.has(key));
   orThrow(plan.add(lacking.map(([key, value]) => ({ type: 'topic-config', topicId, key, value }))));
-}
-
-function orThrow(refusal: Refusal | null | undefined): void {
-  if (refusal) throw new ApiError(refusal.error, refusal.detail);
 }
 
 const refused = (name: ErrorName, detail: string): ApiError => new ApiError(Errors[name], detail);

@@ -9,7 +9,7 @@ import {
 import type { RenameTopicRecord, TopicDeletion } from '../../metadata/metadata-records.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { hiddenName } from '../../model/hidden-name.ts';
-import { type Refusal, refuse } from '../../model/refusal.ts';
+import { errorOf, orThrow, type Refusal, refuse } from '../../model/refusal.ts';
 import { toErrorMessage } from '../../rpc/error-message.ts';
 import type {
   PurgeTopicsRequest,
@@ -48,7 +48,7 @@ export function undeleteTopic(
 ): UndeleteTopicResponse {
   const { image } = plan;
   const topic = deletedTopics(image).findLast((each) => isChosen(each, request));
-  if (topic === undefined) throw failure(notKept(image, request));
+  if (topic === undefined) throw errorOf(notKept(image, request));
   const name = request.newName || request.name;
   const kept = COORDINATOR_TOPICS.get(name);
   if (kept !== undefined)
@@ -56,12 +56,11 @@ export function undeleteTopic(
   const taken = checkNewName(image, name, config);
   if (taken?.error === Errors.TOPIC_ALREADY_EXISTS) {
     const detail = `${taken.detail}; undelete the deleted topic under another name`;
-    throw failure({ ...taken, detail });
+    throw errorOf({ ...taken, detail });
   }
   const { topicId, partitions } = topic;
   const formerNames = topic.formerNames!.filter((former) => former !== name);
-  const refusal = taken ?? plan.add([{ type: 'rename-topic', topicId, name, formerNames }]);
-  if (refusal !== null) throw failure(refusal);
+  orThrow(taken ?? plan.add([{ type: 'rename-topic', topicId, name, formerNames }]));
   return { name, topicId, partitionCount: partitions.length };
 }
 
@@ -100,5 +99,3 @@ function notKept(image: MetadataImage, { name, topicId }: TopicToPurge): Refusal
     `there is no deleted topic ${shown(name)}${id}; ${hint}`,
   );
 }
-
-const failure = ({ error, detail }: Refusal): ApiError => new ApiError(error, detail);

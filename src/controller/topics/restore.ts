@@ -6,7 +6,7 @@ import type { MetadataRecord } from '../../metadata/metadata-records.ts';
 import { EPOCH_GAP } from '../../metadata/recovery-gaps.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { leaderEpoch, type TopicId } from '../../model/ids.ts';
-import type { Refusal } from '../../model/refusal.ts';
+import { orThrow } from '../../model/refusal.ts';
 import type { BeginRestoreRequest } from '../../rpc/generated/varve/v1/backup.ts';
 import { ChangePlan, type DecisionContext } from '../change-plan.ts';
 import { createTopics } from './create-topics.ts';
@@ -117,10 +117,6 @@ function decoded(bytes: Uint8Array): MetadataRecord {
     if (!(error instanceof CorruptError || error instanceof NewerFormatError)) throw error;
     throw invalid(error.message);
   }
-}
-
-function orThrow(refusal: Refusal | null | undefined): void {
-  if (refusal) throw new ApiError(refusal.error, refusal.detail);
 }
 
 const invalid = (detail: string): ApiError => new ApiError(Errors.INVALID_REQUEST, detail);

@@ -39,22 +39,23 @@ export async function findPartitionFolders(
   );
 }
 
-/** Warns if segments may lack records that only the commit journal has. Returns the data directory of that journal. */
+export const dataDirectoryOf = ({ path }: PartitionFolder): string => dirname(resolve(path));
+
+/** Warns if segments may lack records that only the commit journal has. */
 export async function warnOfJournal(
-  { path }: PartitionFolder,
+  folder: PartitionFolder,
   { env, errors }: CommandContext,
-): Promise<string | undefined> {
-  const directory = dirname(resolve(path));
+): Promise<void> {
+  const directory = dataDirectoryOf(folder);
   const names = await env.files.list(directory).catch((error: unknown) => {
     // The user may have the right to read only the partition.
     if (!(error instanceof FileError)) throw error;
     return [];
   });
-  if (names.every((name) => parseJournalFile(name) === undefined)) return undefined;
+  if (names.every((name) => parseJournalFile(name) === undefined)) return;
   errors.tell(
     `warning: ${directory} has a commit journal, so its segments may lack the newest records; they have all after the node has stopped in order\n`,
   );
-  return directory;
 }
 
 async function asPartitionFolder(

@@ -178,6 +178,7 @@ export class LogDirectory {
       flusher: new Flusher(flushing, timers, health, (ms) => owner.onFlushStall(ms)),
       journal: new CommitJournal(journaling, { files, timers }, health, {
         onCommit: () => this.#checkpointFile.changed(),
+        savePoint: () => this.#checkpointFile.save(),
         onStall: (ms) => owner.onFlushStall(ms),
       }),
       readers: new SegmentReaders({ limit: config.openSegmentsMax }, files, reporter),

@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { connect } from '../../src/client/main.ts';
 import { NodeFiles } from '../../src/env/node-files.ts';
@@ -32,4 +32,9 @@ test('the log tools warn of the journal of a killed node, and verify finds damag
   const { code, stdout } = await command(['log', 'verify', data]);
   expect(code).toBe(1);
   expect(stdout).toMatch(/commit-journal.\d+ is damaged: .* write \* into a file cut-tails/);
+  rmSync(journal);
+  expect(await command(['log', 'verify', data])).toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining(`${journal} is missing`),
+  });
 });

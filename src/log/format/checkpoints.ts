@@ -93,6 +93,7 @@ export interface Checkpoints {
  *       unchecked before i64, high watermark i64
  *     | optional, unsynced topics i32, their ids (22 characters)
  *     | optional, for each log: first dirty offset i64, tombstones from i64
+ *     | optional, 1 i8: the journal's part stays while this file names it
  *     a log: topic length i16, topic, partition i32, topic id (22 characters),
  *     log start i64, end offset i64, segment base i64, position i32, finished before i64,
  *     offset entries i32, their CRC-32C u32, time entries i32, their CRC-32C u32,
@@ -127,6 +128,7 @@ export function encodeCheckpoints(
     out.int64(firstDirtyOffset);
     out.int64(tombstonesFrom);
   }
+  if (!journal.mayBeRemoved) out.int8(1);
   return encodeChecked(MAGIC, VERSION, out.toBytes());
 }
 
@@ -161,7 +163,7 @@ export function decodeCheckpoints(bytes: Uint8Array): Checkpoints {
   const count = reader.count(reader.int32(), MIN_ENTRY_BYTES);
   const checkpoints: Omit<LogCheckpoint, keyof LaterFields | keyof CompactionFields>[] = [];
   for (let i = 0; i < count; i++) checkpoints.push(corruptIfBroken(() => decodeCheckpoint(reader)));
-  const journal = { part: reader.int64(), position: reader.int64() };
+  const point = { part: reader.int64(), position: reader.int64() };
   const later = checkpoints.map((checkpoint) =>
     reader.remaining === 0
       ? { claimedTimes: null, uncheckedBefore: null, highWatermark: checkpoint.logStartOffset }
@@ -181,6 +183,7 @@ export function decodeCheckpoints(bytes: Uint8Array): Checkpoints {
       ...compaction,
     });
   }
+  const journal: JournalPoint = reader.remaining === 0 ? { ...point, mayBeRemoved: true } : point;
   return { logs, journal, unsyncedTopics };
 }
 

@@ -6,7 +6,10 @@ import { type Offset, offset, type TopicId, topicId } from '../../model/ids.ts';
 /** Everything of the journal before this point is durable. */
 export interface JournalPoint {
   readonly part: number;
+  /** 0 if no log needs the journal. Otherwise the part must exist. */
   readonly position: number;
+  /** Earlier versions removed a part while the checkpoints still named it. */
+  readonly mayBeRemoved?: true;
 }
 
 /** No point. Parts are numbered from 1. */

@@ -5,6 +5,7 @@ import { splitBatches } from '../../records/validate-batch.ts';
 import { LogCorruptError, StorageError } from '../disk/disk-health.ts';
 import { type LogCheckpoint, NO_INDEX } from '../format/checkpoints.ts';
 import {
+  journalFile,
   offsetFile,
   offsetsOf,
   parseJournalFile,
@@ -23,7 +24,7 @@ import {
   type JournalWrite,
 } from '../format/journal-format.ts';
 import { LeaderEpochs } from '../format/leader-epochs.ts';
-import { ALL_LOGS } from './truncated-tails.ts';
+import { ALL_LOGS, TruncatedTails } from './truncated-tails.ts';
 
 /** The commit journal that an earlier process has left. */
 export interface FoundJournal {
@@ -40,7 +41,7 @@ export interface FoundJournal {
 /**
  * Reads the commit journal of a data directory. After the last sound frame, anything but an end mark
  * and zeros counts as torn. Throws `StorageError` if durable frames are missing: below the
- * checkpoint, or in a part that another part follows.
+ * checkpoint, in a part that another part follows, or with the whole part that the checkpoint names.
  */
 export async function readJournal(
   files: FileSystem,
@@ -48,9 +49,15 @@ export async function readJournal(
   checkpointed: JournalPoint,
 ): Promise<FoundJournal> {
   const numbered: { readonly name: string; readonly number: number }[] = [];
-  for (const name of await files.list(directory)) {
+  const names = await files.list(directory);
+  for (const name of names) {
     const number = parseJournalFile(name);
     if (number !== undefined) numbered.push({ name, number });
+  }
+  const needed = journalFile(checkpointed.part);
+  if (checkpointed.position > 0 && !checkpointed.mayBeRemoved && !names.includes(needed)) {
+    const isGivenUp = (await TruncatedTails.open(files, directory, names)).has(ALL_LOGS);
+    if (!isGivenUp) throw unusable(`${directory}/${needed} is missing`);
   }
   const writes = new Map<string, JournalWrite[]>();
   let before: SoundPart | undefined;
@@ -161,8 +168,11 @@ function take(entry: JournalEntry, writes: Map<string, JournalWrite[]>): void {
 const nameOf = ({ topicId, partition }: JournalKey): string => `${topicId}-${partition}`;
 
 const damaged = (path: string, problem: string): StorageError =>
+  unusable(`${path} is damaged: ${problem}`);
+
+const unusable = (problem: string): StorageError =>
   new StorageError(
-    `${path} is damaged: ${problem}; it holds acknowledged records of partitions that are not in their own files yet. Restore it. Or, to go on without those records, remove all commit-journal files and write ${ALL_LOGS} into a file ${TRUNCATED_TAILS_FILE} beside them: the node then leads only after it has asked the other replicas for more`,
+    `${problem}; it holds acknowledged records of partitions that are not in their own files yet. Restore it. Or, to go on without those records, write ${ALL_LOGS} into a file ${TRUNCATED_TAILS_FILE} in that folder and remove all commit-journal files: the node then leads only after it has asked the other replicas for more`,
   );
 
 /** What the journal and the checkpoints know of a log. */

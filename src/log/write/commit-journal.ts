@@ -34,6 +34,8 @@ export interface CommitJournalSettings {
 export interface JournalEvents {
   /** Called after each commit, when `point` has moved. */
   onCommit(): void;
+  /** Resolves when `point` is durable. A start then knows whether there must be a journal. */
+  savePoint(): Promise<void>;
   onStall(stalledMs: number): void;
 }
 
@@ -57,6 +59,8 @@ interface Part {
   /** The size of the file, with its zeros. */
   size: number;
   chain: number;
+  /** From its first frame until its logs have its bytes in their own files. */
+  isNeeded: boolean;
 }
 
 /** A larger commit takes its time for its bytes, so it gains little by zeros or by the journal. */
@@ -136,10 +140,7 @@ export class CommitJournal {
 
   /** Everything before this point is durable. */
   get point(): JournalPoint {
-    // A part without a frame does not count: even its header is not durable yet.
-    const newest = [this.#part, this.#settling].find(
-      (part) => part !== null && part.owners.size > 0,
-    );
+    const newest = [this.#part, this.#settling].find((part) => part?.isNeeded);
     if (newest == null) return { part: this.#nextNumber - 1, position: 0 };
     return { part: newest.number, position: newest.position };
   }
@@ -228,6 +229,9 @@ export class CommitJournal {
     const part = this.#part ?? (await this.#newPart());
     await this.#write(part, entries);
     for (const owner of owners) part.owners.add(owner);
+    const isFirst = this.point.position === 0;
+    part.isNeeded = true;
+    if (isFirst) await this.#events.savePoint();
     this.#waitingBytes -= bytes;
     this.#settleIfFull();
     this.#events.onCommit();
@@ -262,7 +266,8 @@ export class CommitJournal {
     // The name must be durable before anything in the part counts.
     await this.#files.syncDirectory(directory);
     const chain = chainOfHeader(header);
-    this.#part = { number, path, file, header, owners: new Set(), position: 0, size: 0, chain };
+    const empty = { owners: new Set<JournalUser>(), position: 0, size: 0, isNeeded: false };
+    this.#part = { number, path, file, header, chain, ...empty };
     this.#removeWhenIdle(this.#part);
     return this.#part;
   }
@@ -301,6 +306,8 @@ export class CommitJournal {
    * there would be missing, and its stale writes would count again.
    */
   async #remove(part: Part): Promise<void> {
+    part.isNeeded = false;
+    await this.#events.savePoint();
     await part.file.close();
     await this.#files.removeFile(part.path);
     await this.#files.syncDirectory(this.#settings.directory);

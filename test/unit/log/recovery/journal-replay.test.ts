@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { decodeCheckpoints, encodeCheckpoints } from '../../../../src/log/format/checkpoints.ts';
 import { NO_JOURNAL } from '../../../../src/log/format/journal-format.ts';
 import { readJournal } from '../../../../src/log/recovery/journal-replay.ts';
 import { offset, topicId } from '../../../../src/model/ids.ts';
@@ -239,9 +240,54 @@ describe('a damaged journal', () => {
     const { files } = world.env;
     const none = await world.run(readJournal(files, ROOT, NO_JOURNAL));
     expect([none.parts, none.nextNumber]).toEqual([[], 1]);
-    const later = await world.run(readJournal(files, ROOT, { part: 8, position: 99 }));
+    const later = await world.run(readJournal(files, ROOT, { part: 8, position: 0 }));
     expect(later.nextNumber).toBe(9);
     const key = { topicId: topicId('AAAAAAAAAAAAAAAAAAAAAQ'), partition: 0 };
     expect(later.writesOf(key)).toEqual([]);
+  });
+});
+
+describe('a missing journal', () => {
+  /** The timer has not written the checkpoints since the journal began. */
+  async function withoutJournal(): Promise<LogWorld> {
+    const world = new LogWorld(1);
+    world.config = { ...world.config, journalPartitionsMin: 1, checkpointIntervalMs: 3_600_000 };
+    await world.start();
+    for (const tag of [0, 1]) await world.appendDurably(makeBatch({ tag }));
+    world.crash('power');
+    await world.run(world.env.files.removeFile(`${ROOT}/${PART}`));
+    return world;
+  }
+
+  it('is refused from its first commit on', async () => {
+    const world = await withoutJournal();
+    await expect(world.open()).rejects.toThrow(`${PART} is missing; it holds acknowledged records`);
+  });
+
+  it('is given up when the operator says so', async () => {
+    const world = await withoutJournal();
+    await world.run(world.env.files.open(`${ROOT}/cut-tails`, 'create'));
+    await change(world, 'cut-tails', () => Buffer.from('*\n'));
+    await world.open();
+    expect(world.log.logEndOffset).toBe(1);
+    expect(world.directory.hasTruncatedTail(topicPartition)).toBe(true);
+  });
+
+  it('is no damage if an earlier version wrote the checkpoints', async () => {
+    const world = await withoutJournal();
+    await change(world, 'durable-marks', (bytes) => {
+      const { logs, journal } = decodeCheckpoints(bytes);
+      return encodeCheckpoints([...logs.values()], { ...journal, mayBeRemoved: true });
+    });
+    await world.open();
+    expect(world.log.logEndOffset).toBe(1);
+  });
+
+  it('is no damage right after the node has removed it', async () => {
+    const world = await journaled();
+    await world.run(world.directory.emptyJournal());
+    expect(await rootOf(world)).not.toContain(PART);
+    await world.crashAndOpen('power');
+    expect(await world.readAll()).toHaveLength(4);
   });
 });

@@ -42,6 +42,7 @@ function world(maxBytes = 1_000_000) {
   const stalls: number[] = [];
   const journal = new CommitJournal({ directory: '.', maxBytes, stallMs: 100 }, env, health, {
     onCommit: () => commits++,
+    savePoint: async () => {},
     onStall: (ms) => stalls.push(ms),
   });
   return {

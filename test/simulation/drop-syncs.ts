@@ -133,15 +133,16 @@ async function dropSite(
 /** A line that only hands the call of a sync on, under the same name, is not a place that decides to. */
 const handsOn = /^(sync|syncDirectory): \(.*\.\1\(/;
 
+/** The twins of the ports, and the store of backups, whose own test checks its syncs. */
+const notSimulated = /^src\/(env\/(node|memory|ports)|telemetry|backup\/folder-store)/;
+
 /** Lines of the program that sync and that no seed has come to. */
 function unreached(sites: readonly string[]): string[] {
   const root = join(import.meta.dirname, '../..');
   const files = readdirSync(join(root, 'src'), { recursive: true, encoding: 'utf8' });
   return files
     .map((file) => `src/${file.replaceAll('\\', '/')}`)
-    .filter(
-      (file) => file.endsWith('.ts') && !/^src\/(env\/(node|memory|ports)|telemetry)/.test(file),
-    )
+    .filter((file) => file.endsWith('.ts') && !notSimulated.test(file))
     .sort()
     .flatMap((file) =>
       readFileSync(join(root, file), 'utf8')

@@ -1,3 +1,4 @@
+import { printable } from '../model/printable.ts';
 import type { Output } from './output.ts';
 
 /** The size at which the buffer counts as full. */
@@ -30,6 +31,8 @@ export class ChunkedOutput {
     const chunk = Buffer.concat(this.#pieces, this.#bytes);
     this.#pieces = [];
     this.#bytes = 0;
-    await this.#output.write(chunk);
+    // A terminal would obey the control characters in a record. A pipe gets the bytes as they are.
+    const { isTerminal } = this.#output;
+    await this.#output.write(isTerminal ? chunk.toString().replace(/[^\n\t]+/g, printable) : chunk);
   }
 }

@@ -1,4 +1,3 @@
-import { types } from 'node:util';
 import { orAbort } from '../../env/abortable.ts';
 import type { NewRecord, RecordHeader } from '../../records/record.ts';
 import type { Logger } from '../../telemetry/logger.ts';
@@ -230,8 +229,19 @@ const timeOf = (timestampMs: number): number =>
 export function headersOf(
   given: NonNullable<ProducerRecord<never, never>['headers']>,
 ): RecordHeader[] {
-  if (isList(given)) return given.map(({ key, value }) => headerOf(key, value));
-  if (types.isMap(given)) return Array.from(given, ([key, value]) => headerOf(key, value));
+  if (isList(given))
+    return given.map((each) =>
+      Array.isArray(each) ? headerOf(each[0], each[1]) : headerOf(each.key, each.value),
+    );
+  if (typeof given !== 'object' || given === null)
+    throw argumentError(
+      `the headers of a record must be an object, a Map or a list, not ${given === null ? 'null' : `a ${typeof given}`}`,
+    );
+  // A Map, or the Headers of `fetch`. They have no keys of their own.
+  if (Symbol.iterator in given)
+    return Array.from(given as Iterable<[unknown, unknown]>, ([key, value]) =>
+      headerOf(key, value),
+    );
   // Hot path: no pair is made for a header.
   const values = given as Readonly<Record<string, unknown>>;
   return Object.keys(values).map((key) => headerOf(key, values[key]));

@@ -8,7 +8,7 @@ export interface ProducerRecord<K, V> {
   /** Named values beside the record's own; a string is written as UTF-8. */
   readonly headers?:
     | Readonly<Record<string, Uint8Array | string | null>>
-    | ReadonlyMap<string, Uint8Array | string | null>
+    | Iterable<readonly [string, Uint8Array | string | null]>
     | readonly OutgoingHeader[];
   /** Sends the record to this partition, bypassing the partitioner. */
   readonly partition?: number;

@@ -34,12 +34,10 @@ export function placeReplicas(request: PlacementRequest): (readonly NodeId[])[] 
     if (partition > 0 && partition % cycle === 0 && new Set(loads.values()).size === 1) {
       return Array.from({ length: partitionCount }, (_, at) => placed[at % partition]!);
     }
-    const [leader, ...others] = rotated(brokers, start + partition);
-    const round = Math.floor(partition / brokers.length);
-    const replicas = [leader!];
-    while (replicas.length < replicationFactor) {
-      replicas.push(nextReplica(replicas, rotated(others, round), loads));
-    }
+    const others = rotated(brokers, start + partition);
+    const replicas = [others.shift()!];
+    const inTurn = rotated(others, Math.floor(partition / brokers.length));
+    while (replicas.length < replicationFactor) replicas.push(nextReplica(replicas, inTurn, loads));
     for (const broker of replicas) loads.set(broker, loads.get(broker)! + 1);
     placed.push(replicas.map((broker) => broker.nodeId));
   }
@@ -52,18 +50,24 @@ export function nextReplica(
   others: readonly PlacementBroker[],
   loads: ReadonlyMap<PlacementBroker, number>,
 ): PlacementBroker {
-  const rest = others.filter((broker) => !replicas.includes(broker));
-  const apart = rest.filter((broker) => !replicas.some((other) => shareRack(broker, other)));
-  const candidates = apart.length > 0 ? apart : rest;
-  let best = candidates[0]!;
-  for (const broker of candidates) if (loads.get(broker)! < loads.get(best)!) best = broker;
-  return best;
+  let best: PlacementBroker | undefined;
+  let bestLoad = Number.POSITIVE_INFINITY;
+  let isBestApart = false;
+  // Hot path: a topic of 10,000 partitions on 100 brokers comes here two million times.
+  for (const broker of others) {
+    const load = loads.get(broker)!;
+    if ((isBestApart && load >= bestLoad) || replicas.includes(broker)) continue;
+    const isApart = !replicas.some((other) => shareRack(broker, other));
+    if (isApart === isBestApart ? load >= bestLoad : isBestApart) continue;
+    [best, bestLoad, isBestApart] = [broker, load, isApart];
+  }
+  return best!;
 }
 
 /** The same brokers in the same order, beginning at another one. */
 function rotated(brokers: readonly PlacementBroker[], by: number): PlacementBroker[] {
   const at = by % Math.max(brokers.length, 1);
-  return [...brokers.slice(at), ...brokers.slice(0, at)];
+  return brokers.slice(at).concat(brokers.slice(0, at));
 }
 
 const shareRack = (a: PlacementBroker, b: PlacementBroker): boolean =>

@@ -1,3 +1,4 @@
+import { freePort } from '../test/support/cluster-processes.ts';
 import { eventMeasurement } from './event-scenarios.ts';
 import { type GroupResult, groupMeasurement } from './group-scenarios.ts';
 import type { ActiveResult, ConnectionsJob } from './load/connections.ts';
@@ -10,7 +11,7 @@ import { CpuWatch } from './run/cpu-watch.ts';
 import { requireOpenFiles } from './run/open-files.ts';
 import { churnDisk, evictFromPageCache } from './run/page-cache.ts';
 import { residentBytes } from './run/resident.ts';
-import { announced, freePort, type Workspace } from './run/workspace.ts';
+import { announced, type Workspace } from './run/workspace.ts';
 import type {
   CatchUpScenario,
   ConnectionsScenario,

@@ -1,9 +1,10 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { freePort } from '../../test/support/cluster-processes.ts';
 import { brokerMeasures, type Driver, type Place, type ServerStart } from '../broker-measures.ts';
 import type { LoadJob } from '../load/job.ts';
 import type { Child } from '../run/child.ts';
-import { freePort, type Workspace } from '../run/workspace.ts';
+import type { Workspace } from '../run/workspace.ts';
 import type { SystemName } from '../scenario.ts';
 import type { Measures, System } from '../system.ts';
 import { installKafka, KafkaJvm } from './kafka-jvm.ts';

@@ -1,5 +1,4 @@
 import { mkdirSync, mkdtempSync, rmSync, statfsSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -126,19 +125,6 @@ export function resultOf<Result>(lines: readonly string[]): Result {
   const result = lines.map(parseEvent).findLast((event) => event?.event === 'result');
   if (result === undefined) throw new Error(`no result in: ${lines.slice(-5).join(' | ')}`);
   return result as Result;
-}
-
-/** A port that was free a moment ago, for servers that cannot pick one and say which. */
-export async function freePort(): Promise<number> {
-  return await new Promise((resolve, reject) => {
-    const server = createServer();
-    server.on('error', reject);
-    server.listen(0, '127.0.0.1', () => {
-      const address = server.address();
-      if (address === null || typeof address === 'string') throw new Error('no port was given');
-      server.close(() => resolve(address.port));
-    });
-  });
 }
 
 const TMPFS_MAGIC = 0x0102_1994;

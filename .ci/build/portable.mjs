@@ -86,6 +86,7 @@ export function portable(root) {
 /** Without comments, which are most of each file. */
 export function protoTexts(folder) {
   const files = readdirSync(folder, { recursive: true }).filter((file) => file.endsWith('.proto'));
-  const textOf = (file) => readFileSync(join(folder, file), 'utf8').replace(/^\s*(\/\/.*)?/gm, '');
+  const textOf = (file) =>
+    readFileSync(join(folder, file), 'utf8').replace(/^ *(\/\/.*)?\r?\n/gm, '');
   return Object.fromEntries(files.sort().map((file) => [file.replaceAll(sep, '/'), textOf(file)]));
 }

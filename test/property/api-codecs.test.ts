@@ -14,8 +14,8 @@ import { EncodedRecords } from '../../src/rpc/api/plain-record-codec.ts';
 import { workMethod } from '../../src/rpc/api/queue-service.ts';
 import { scheduleMethod } from '../../src/rpc/api/schedule-service.ts';
 import type { MessageCodec } from '../../src/rpc/method.ts';
-import { loadProto } from '../../src/rpc/protobuf/proto-codec.ts';
 import { effort } from '../support/effort.ts';
+import { loadProto } from '../support/load-proto.ts';
 
 /** The hand-written codecs against protobufjs, on messages of every kind and on bytes of none. */
 const roots = {

@@ -7,8 +7,8 @@ import { introduceMethod } from '../../src/quorum/introduce-codec.ts';
 import { exchangeMethod, type PeerFrame } from '../../src/quorum/peer-frames.ts';
 import type { Entry } from '../../src/raft/entry.ts';
 import type { RaftMessage } from '../../src/raft/messages.ts';
-import { loadProto } from '../../src/rpc/protobuf/proto-codec.ts';
 import { effort } from '../support/effort.ts';
+import { loadProto } from '../support/load-proto.ts';
 
 /** The codecs between nodes against protobufjs, on messages of every kind and on bytes of none. */
 const root = loadProto('varve/internal/v1/raft.proto');

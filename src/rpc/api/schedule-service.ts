@@ -6,7 +6,8 @@ import type {
   ScheduleResponse,
 } from '../generated/varve/v1/schedule.ts';
 import type { MessageCodec, Method } from '../method.ts';
-import { protoTypes, reflectedCodec } from '../protobuf/proto-codec.ts';
+import { reflectedCodec } from '../protobuf/proto-codec.ts';
+import { protoTypes } from '../protobuf/proto-types.ts';
 import {
   boolFieldSize,
   bytesFieldSize,

@@ -1,9 +1,9 @@
-import { createRequire } from 'node:module';
 import type * as protobuf from 'protobufjs';
 import { CorruptError } from '../../codec/reader.ts';
 import type { MessageCodec, Method } from '../method.ts';
 import { toBytes } from '../plain-bytes.ts';
 import { protoText } from './proto-text.ts';
+import { packageOf, protoTypes } from './proto-types.ts';
 import { ProtobufReader, requestHeapBytes, WIRE_BYTES } from './protobuf.ts';
 
 /** Limits for a request and for its decoded form. */
@@ -29,31 +29,6 @@ export const ADMIN_BUDGET: RequestBudget = {
 export const unaryHeapBytes = (messageBytes: number): number =>
   requestHeapBytes(Math.min(messageBytes, ADMIN_BUDGET.maxBytes));
 
-/**
- * Loads a `.proto` file with its imports. Call it only when the first message is due: protobufjs
- * alone takes 20 ms to load.
- */
-export function loadProto(file: string): protobuf.Root {
-  const { Root, parse } = createRequire(import.meta.url)('protobufjs') as typeof protobuf;
-  const root = new Root();
-  const files = new Set([file]);
-  for (const each of files) {
-    for (const imported of parse(protoText(each), root).imports ?? []) files.add(imported);
-  }
-  root.resolveAll();
-  return root;
-}
-
-const roots = new Map<string, protobuf.Root>();
-
-/** Finds the messages of a package by name. The file is read once, at the first message. */
-export function protoTypes(file: string, packageName: string): (name: string) => protobuf.Type {
-  return (name) => {
-    if (!roots.has(file)) roots.set(file, loadProto(file));
-    return roots.get(file)!.lookupType(`${packageName}.${name}`);
-  };
-}
-
 type Message<T> = T extends AsyncIterable<infer Each> | Promise<infer Each> ? Each : T;
 
 /** The methods of a service, from its generated interface. */
@@ -72,7 +47,7 @@ export function reflectedMethods<Methods>(
   budget: RequestBudget = ADMIN_BUDGET,
 ): Methods {
   const text = protoText(file);
-  const packageName = /^package ([\w.]+);/m.exec(text)![1]!;
+  const packageName = packageOf(text);
   const service = /^service (\w+)/m.exec(text)![1]!;
   const messageType = protoTypes(file, packageName);
   const methods: Record<string, Method<object, object>> = {};
@@ -86,7 +61,6 @@ export function reflectedMethods<Methods>(
   return methods as Methods;
 }
 
-/** The package carries the texts without their indentation. */
 export const callNames = (text: string): string[] => text.match(/(?<=^ *rpc )\w+/gm) ?? [];
 
 /** A codec by reflection, for everything that is not the hot path. */

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { CorruptError } from '../../../src/codec/reader.ts';
 import { brokerEpoch, leaderEpoch, nodeId, offset } from '../../../src/model/ids.ts';
 import { replicateMethod } from '../../../src/replication/replicate-codec.ts';
-import { loadProto } from '../../../src/rpc/protobuf/proto-codec.ts';
+import { loadProto } from '../../support/load-proto.ts';
 
 /** By hand on one side, protobufjs with the published description on the other. */
 const root = loadProto('varve/internal/v1/replication.proto');

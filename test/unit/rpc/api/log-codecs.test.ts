@@ -6,8 +6,8 @@ import {
   fetchResponseCodec,
   produceRequestCodec,
 } from '../../../../src/rpc/api/log-codecs.ts';
-import { loadProto } from '../../../../src/rpc/protobuf/proto-codec.ts';
 import { MAX_SUBMESSAGES } from '../../../../src/rpc/protobuf/protobuf.ts';
+import { loadProto } from '../../../support/load-proto.ts';
 
 // Round trips and damage are in test/property/api-codecs.test.ts.
 const root = loadProto('varve/v1/log.proto');

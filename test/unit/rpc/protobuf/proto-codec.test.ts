@@ -2,7 +2,7 @@ import protobuf from 'protobufjs';
 import { describe, expect, test } from 'vitest';
 import { CorruptError } from '../../../../src/codec/reader.ts';
 import { adminMethods } from '../../../../src/rpc/api/services.ts';
-import { loadProto } from '../../../../src/rpc/protobuf/proto-codec.ts';
+import { loadProto } from '../../../support/load-proto.ts';
 import { bytes } from '../transport-world.ts';
 
 const root = loadProto('varve/v1/admin.proto');

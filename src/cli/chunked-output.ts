@@ -1,4 +1,3 @@
-import { printable } from '../model/printable.ts';
 import type { Output } from './output.ts';
 
 /** The size at which the buffer counts as full. */
@@ -31,8 +30,6 @@ export class ChunkedOutput {
     const chunk = Buffer.concat(this.#pieces, this.#bytes);
     this.#pieces = [];
     this.#bytes = 0;
-    // A terminal would obey the control characters in a record. A pipe gets the bytes as they are.
-    const { isTerminal } = this.#output;
-    await this.#output.write(isTerminal ? chunk.toString().replace(/[^\n\t]+/g, printable) : chunk);
+    await this.#output.write(chunk);
   }
 }

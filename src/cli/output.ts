@@ -37,9 +37,11 @@ export class Output {
 
   /**
    * Resolves when the stream has accepted the chunk, which gives backpressure. Rejects with
-   * `OutputClosedError` if the reader has closed the pipe.
+   * `OutputClosedError` if the reader has closed the pipe. Bytes come from records, and a terminal
+   * would obey their control characters, so it gets those as text.
    */
-  write(chunk: string | Uint8Array): Promise<void> {
+  write(given: string | Uint8Array): Promise<void> {
+    const chunk = this.isTerminal && typeof given !== 'string' ? printableLines(given) : given;
     return new Promise((resolve, reject) => {
       this.#stream.write(chunk, (error) => {
         if (error) reject(this.#failure ?? describeFailure(error));
@@ -57,6 +59,11 @@ export class Output {
     this.#stream.write(text, () => {});
   }
 }
+
+const printableLines = (bytes: Uint8Array): string =>
+  Buffer.from(bytes)
+    .toString()
+    .replace(/[^\n\t]+/g, printable);
 
 function describeFailure(error: Error): Error {
   if ('code' in error && error.code === 'EPIPE') {

@@ -39,23 +39,23 @@ export async function findPartitionFolders(
   );
 }
 
-export const dataDirectoryOf = ({ path }: PartitionFolder): string => dirname(resolve(path));
-
-/** Warns if segments may lack records that only the commit journal has. */
+/** Warns if segments may lack records that only the commit journal has. Returns the data directory, if it can be read. */
 export async function warnOfJournal(
-  folder: PartitionFolder,
+  { path }: PartitionFolder,
   { env, errors }: CommandContext,
-): Promise<void> {
-  const directory = dataDirectoryOf(folder);
+): Promise<string | undefined> {
+  const directory = dirname(resolve(path));
   const names = await env.files.list(directory).catch((error: unknown) => {
     // The user may have the right to read only the partition.
     if (!(error instanceof FileError)) throw error;
-    return [];
+    return undefined;
   });
-  if (names.every((name) => parseJournalFile(name) === undefined)) return;
-  errors.tell(
-    `warning: ${directory} has a commit journal, so its segments may lack the newest records; they have all after the node has stopped in order\n`,
-  );
+  if (names === undefined) return undefined;
+  if (names.some((name) => parseJournalFile(name) !== undefined))
+    errors.tell(
+      `warning: ${directory} has a commit journal, so its segments may lack the newest records; they have all after the node has stopped in order\n`,
+    );
+  return directory;
 }
 
 async function asPartitionFolder(

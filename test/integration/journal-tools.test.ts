@@ -31,7 +31,9 @@ test('the log tools warn of the journal of a killed node, and verify finds damag
   writeFileSync(journal, bytes);
   const { code, stdout } = await command(['log', 'verify', data]);
   expect(code).toBe(1);
-  expect(stdout).toMatch(/commit-journal.\d+ is damaged: .* write \* into a file cut-tails/);
+  expect(stdout).toMatch(
+    /commit-journal.\d+ is damaged: .* write commit-journal.\d+ into a file cut-tails/,
+  );
   rmSync(journal);
   expect(await command(['log', 'verify', data])).toMatchObject({
     code: 1,

@@ -1,4 +1,4 @@
-import { FileError, type FileSystem } from '../../env/ports.ts';
+import type { FileSystem } from '../../env/ports.ts';
 import { StorageError } from '../../log/disk/disk-health.ts';
 import { verifyFolder } from '../../log/recovery/inspect.ts';
 import { readJournal } from '../../log/recovery/journal-replay.ts';
@@ -6,7 +6,7 @@ import { readCheckpoints } from '../../log/write/checkpoint-file.ts';
 import type { CommandContext } from '../command-context.ts';
 import { countReads } from '../counted-files.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { dataDirectoryOf, findPartitionFolders, warnOfJournal } from '../partition-folders.ts';
+import { findPartitionFolders, warnOfJournal } from '../partition-folders.ts';
 import { formatBar, formatBytes, formatCount, Progress } from '../progress.ts';
 
 export interface LogVerifyOptions {
@@ -24,8 +24,7 @@ export async function verifyLog(
 ): Promise<void> {
   const { env, output, errors, signal } = context;
   const folders = await findPartitionFolders(env.files, path);
-  await warnOfJournal(folders[0]!, context);
-  const directory = dataDirectoryOf(folders[0]!);
+  const directory = await warnOfJournal(folders[0]!, context);
   const totalBytes = folders.reduce((sum, { bytes }) => sum + bytes, 0);
   let readBytes = 0;
   const files = countReads(env.files, (bytes) => {
@@ -46,8 +45,8 @@ export async function verifyLog(
     else await output.write(`${describePlace(where)}: ${problem}\n`);
   };
   try {
-    const ofJournal = await problemOfJournal(env.files, directory);
-    if (ofJournal !== undefined) await report(directory, -1, ofJournal);
+    const ofJournal = directory && (await problemOfJournal(env.files, directory));
+    if (ofJournal) await report(directory, -1, ofJournal);
     for (const folder of folders) {
       for await (const { file, position, problem } of verifyFolder(files, folder.path)) {
         await report(`${folder.path}/${file}`, position, problem);
@@ -71,8 +70,6 @@ async function problemOfJournal(files: FileSystem, directory: string): Promise<s
     await readJournal(files, directory, (await readCheckpoints(files, directory)).journal);
     return undefined;
   } catch (error) {
-    // The user may have the right to read only the partition.
-    if (error instanceof FileError && error.code === 'EACCES') return undefined;
     if (!(error instanceof StorageError)) throw error;
     return error.message;
   }

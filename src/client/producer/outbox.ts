@@ -229,19 +229,19 @@ const timeOf = (timestampMs: number): number =>
 export function headersOf(
   given: NonNullable<ProducerRecord<never, never>['headers']>,
 ): RecordHeader[] {
-  if (isList(given))
-    return given.map((each) =>
+  // JavaScript programs write `headers: isTraced && { … }`.
+  if (!given) return [];
+  if (typeof given !== 'object')
+    throw argumentError(
+      `the headers of a record must be an object, a Map or a list, not a ${typeof given}`,
+    );
+  // A Map and the Headers of `fetch` have no keys of their own.
+  if (Symbol.iterator in given) {
+    const listed = [...(given as Iterable<OutgoingHeader | [unknown, unknown]>)];
+    return listed.map((each) =>
       Array.isArray(each) ? headerOf(each[0], each[1]) : headerOf(each.key, each.value),
     );
-  if (typeof given !== 'object' || given === null)
-    throw argumentError(
-      `the headers of a record must be an object, a Map or a list, not ${given === null ? 'null' : `a ${typeof given}`}`,
-    );
-  // A Map, or the Headers of `fetch`. They have no keys of their own.
-  if (Symbol.iterator in given)
-    return Array.from(given as Iterable<[unknown, unknown]>, ([key, value]) =>
-      headerOf(key, value),
-    );
+  }
   // Hot path: no pair is made for a header.
   const values = given as Readonly<Record<string, unknown>>;
   return Object.keys(values).map((key) => headerOf(key, values[key]));
@@ -255,6 +255,3 @@ function headerOf(key: unknown, value: unknown): RecordHeader {
     `header ${JSON.stringify(key)} must have a text as its name and a Uint8Array, a string or null as its value`,
   );
 }
-
-/** `Array.isArray` does not narrow readonly arrays. */
-const isList = (value: object): value is readonly OutgoingHeader[] => Array.isArray(value);

@@ -58,8 +58,8 @@ export function nextReplica(
     const load = loads.get(broker)!;
     if ((isBestApart && load >= bestLoad) || replicas.includes(broker)) continue;
     const isApart = !replicas.some((other) => shareRack(broker, other));
-    if (isApart === isBestApart ? load >= bestLoad : isBestApart) continue;
-    [best, bestLoad, isBestApart] = [broker, load, isApart];
+    const isBetter = isApart === isBestApart ? load < bestLoad : isApart;
+    if (isBetter) [best, bestLoad, isBestApart] = [broker, load, isApart];
   }
   return best!;
 }

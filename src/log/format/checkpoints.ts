@@ -128,7 +128,7 @@ export function encodeCheckpoints(
     out.int64(firstDirtyOffset);
     out.int64(tombstonesFrom);
   }
-  if (!journal.mayBeRemoved) out.int8(1);
+  if (!journal.isOfEarlierVersion) out.int8(1);
   return encodeChecked(MAGIC, VERSION, out.toBytes());
 }
 
@@ -183,7 +183,8 @@ export function decodeCheckpoints(bytes: Uint8Array): Checkpoints {
       ...compaction,
     });
   }
-  const journal: JournalPoint = reader.remaining === 0 ? { ...point, mayBeRemoved: true } : point;
+  const journal: JournalPoint =
+    reader.remaining === 0 ? { ...point, isOfEarlierVersion: true } : point;
   return { logs, journal, unsyncedTopics };
 }
 

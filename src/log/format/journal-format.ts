@@ -9,7 +9,7 @@ export interface JournalPoint {
   /** 0 if no log needs the journal. Otherwise the part must exist. */
   readonly position: number;
   /** Earlier versions removed a part while the checkpoints still named it. */
-  readonly mayBeRemoved?: true;
+  readonly isOfEarlierVersion?: true;
 }
 
 /** No point. Parts are numbered from 1. */

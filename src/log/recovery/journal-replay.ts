@@ -24,13 +24,13 @@ import {
   type JournalWrite,
 } from '../format/journal-format.ts';
 import { LeaderEpochs } from '../format/leader-epochs.ts';
-import { ALL_LOGS, TruncatedTails } from './truncated-tails.ts';
+import { TruncatedTails } from './truncated-tails.ts';
 
 /** The commit journal that an earlier process has left. */
 export interface FoundJournal {
   /** The file names of its parts. */
   readonly parts: readonly string[];
-  /** The bytes after the last sound frame; `null` if the journal ends cleanly. */
+  /** The bytes after the last sound frame, or those that the operator has given up; `null` if the journal ends cleanly. */
   readonly torn: { readonly where: string; readonly bytes: number } | null;
   /** The number for the next part. No earlier part had it. */
   readonly nextNumber: number;
@@ -54,10 +54,18 @@ export async function readJournal(
     const number = parseJournalFile(name);
     if (number !== undefined) numbered.push({ name, number });
   }
-  const needed = journalFile(checkpointed.part);
-  if (checkpointed.position > 0 && !checkpointed.mayBeRemoved && !names.includes(needed)) {
-    const isGivenUp = (await TruncatedTails.open(files, directory, names)).has(ALL_LOGS);
-    if (!isGivenUp) throw unusable(`${directory}/${needed} is missing`);
+  const named = journalFile(checkpointed.part);
+  const isMissing = !names.includes(named);
+  const isGivenUp =
+    isMissing && (await TruncatedTails.open(files, directory, names)).givesUp(named);
+  const unusable = (problem: string): StorageError =>
+    new StorageError(
+      `${problem}; it holds acknowledged records of partitions that are not in their own files yet. Restore it. Or, to go on without those records, write ${named} into a file ${TRUNCATED_TAILS_FILE} in that folder and remove all commit-journal files: the node then leads only after it has asked the other replicas for more`,
+    );
+  const damaged = (path: string, problem: string): StorageError =>
+    unusable(`${path} is damaged: ${problem}`);
+  if (isMissing && !isGivenUp && checkpointed.position > 0 && !checkpointed.isOfEarlierVersion) {
+    throw unusable(`${directory}/${named} is missing`);
   }
   const writes = new Map<string, JournalWrite[]>();
   let before: SoundPart | undefined;
@@ -65,7 +73,7 @@ export async function readJournal(
   for (const { name, number } of numbered) {
     const path = `${directory}/${name}`;
     const bytes = await files.readFile(path);
-    const part = readPart(path, number, bytes, writes);
+    const part = readPart(path, number, bytes, writes, damaged);
     if (number === checkpointed.part && part.end < checkpointed.position) {
       throw damaged(
         path,
@@ -90,7 +98,7 @@ export async function readJournal(
     }
   }
   return {
-    torn,
+    torn: isGivenUp ? { where: `${directory}/${named}`, bytes: checkpointed.position } : torn,
     parts: numbered.map(({ name }) => name),
     nextNumber: Math.max(checkpointed.part, numbered.at(-1)?.number ?? 0) + 1,
     writesOf: (key) => writes.get(nameOf(key)) ?? [],
@@ -126,6 +134,7 @@ function readPart(
   number: number,
   bytes: Uint8Array,
   writes: Map<string, JournalWrite[]>,
+  damaged: (path: string, problem: string) => StorageError,
 ): SoundPart {
   const headerBytes = bytes.subarray(0, JOURNAL_HEADER_BYTES);
   const header = soundHeader(headerBytes, number);
@@ -166,14 +175,6 @@ function take(entry: JournalEntry, writes: Map<string, JournalWrite[]>): void {
 }
 
 const nameOf = ({ topicId, partition }: JournalKey): string => `${topicId}-${partition}`;
-
-const damaged = (path: string, problem: string): StorageError =>
-  unusable(`${path} is damaged: ${problem}`);
-
-const unusable = (problem: string): StorageError =>
-  new StorageError(
-    `${problem}; it holds acknowledged records of partitions that are not in their own files yet. Restore it. Or, to go on without those records, write ${ALL_LOGS} into a file ${TRUNCATED_TAILS_FILE} in that folder and remove all commit-journal files: the node then leads only after it has asked the other replicas for more`,
-  );
 
 /** What the journal and the checkpoints know of a log. */
 export interface JournaledLog {

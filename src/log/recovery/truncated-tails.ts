@@ -38,11 +38,16 @@ export class TruncatedTails {
     const names = Buffer.from(
       await files.readFile(`${directory}/${TRUNCATED_TAILS_FILE}`),
     ).toString();
-    return new TruncatedTails(files, directory, names.split('\n'));
+    return new TruncatedTails(files, directory, names.split(/\s+/));
   }
 
   has(name: string): boolean {
     return this.#names.has(name) || this.#names.has(ALL_LOGS);
+  }
+
+  /** Whether the operator has written the name of this part of the journal. A node never writes such a line. */
+  givesUp(part: string): boolean {
+    return this.#names.has(part);
   }
 
   /** Must resolve before the truncation, because nothing else shows it afterwards. */

@@ -231,7 +231,8 @@ export class CommitJournal {
     for (const owner of owners) part.owners.add(owner);
     const isFirst = this.point.position === 0;
     part.isNeeded = true;
-    if (isFirst) await this.#events.savePoint();
+    // The commit does not wait: the checkpoints of many logs take long. A failure was reported.
+    if (isFirst) this.#events.savePoint().catch(() => {});
     this.#waitingBytes -= bytes;
     this.#settleIfFull();
     this.#events.onCommit();

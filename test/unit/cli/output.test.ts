@@ -60,3 +60,17 @@ test('JSON holds nothing that a terminal obeys, and keeps its meaning', async ()
   expect(stream.text).toMatch(/^[ -~]+\n$/);
   expect(JSON.parse(stream.text)).toEqual(value);
 });
+
+test.each([
+  ['a terminal gets the control characters of a record as text', true, 'é\t\\u001b[2J\\u202e\n'],
+  ['a pipe gets them as they are', false, 'é\t\u001b[2J\u202e\n'],
+])('%s', async (_, isTTY, expected) => {
+  let written = '';
+  const write = (chunk, done) => {
+    written += chunk;
+    done();
+    return true;
+  };
+  await new Output({ write, isTTY, on: () => {} }).write(Buffer.from('é\t\u001b[2J\u202e\n'));
+  expect(written).toBe(expected);
+});

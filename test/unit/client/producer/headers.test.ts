@@ -11,6 +11,10 @@ test.each([
   expect(headersOf(given)).toEqual([{ key: 'kind', value: Buffer.from('a') }]);
 });
 
-test.each(['kind', 7, null])('%s is refused as headers', (given) => {
+test.each([false, '', 0, null])('%s is no headers', (given) => {
+  expect(headersOf(given)).toEqual([]);
+});
+
+test.each(['kind', 7])('%s is refused as headers', (given) => {
   expect(() => headersOf(given)).toThrow('must be an object, a Map or a list');
 });

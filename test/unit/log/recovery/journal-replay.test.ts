@@ -254,6 +254,7 @@ describe('a missing journal', () => {
     world.config = { ...world.config, journalPartitionsMin: 1, checkpointIntervalMs: 3_600_000 };
     await world.start();
     for (const tag of [0, 1]) await world.appendDurably(makeBatch({ tag }));
+    await world.settle(100);
     world.crash('power');
     await world.run(world.env.files.removeFile(`${ROOT}/${PART}`));
     return world;
@@ -264,10 +265,12 @@ describe('a missing journal', () => {
     await expect(world.open()).rejects.toThrow(`${PART} is missing; it holds acknowledged records`);
   });
 
-  it('is given up when the operator says so', async () => {
+  it('is given up when the operator names it, and not when the node has noted a cut', async () => {
     const world = await withoutJournal();
     await world.run(world.env.files.open(`${ROOT}/cut-tails`, 'create'));
-    await change(world, 'cut-tails', () => Buffer.from('*\n'));
+    await change(world, 'cut-tails', () => Buffer.from('*'));
+    await expect(world.open()).rejects.toThrow(`write ${PART} into a file cut-tails`);
+    await change(world, 'cut-tails', () => Buffer.from(`${PART}\r\n`));
     await world.open();
     expect(world.log.logEndOffset).toBe(1);
     expect(world.directory.hasTruncatedTail(topicPartition)).toBe(true);
@@ -277,7 +280,7 @@ describe('a missing journal', () => {
     const world = await withoutJournal();
     await change(world, 'durable-marks', (bytes) => {
       const { logs, journal } = decodeCheckpoints(bytes);
-      return encodeCheckpoints([...logs.values()], { ...journal, mayBeRemoved: true });
+      return encodeCheckpoints([...logs.values()], { ...journal, isOfEarlierVersion: true });
     });
     await world.open();
     expect(world.log.logEndOffset).toBe(1);

@@ -1,12 +1,12 @@
 import { deepStrictEqual, rejects, strictEqual } from 'node:assert/strict';
 import { mkdirSync } from 'node:fs';
-import { freePort } from '../../bench/run/workspace.ts';
 import { S3Store } from '../../src/backup/s3-store.ts';
 import { nodeHttp } from '../../src/env/http-request.ts';
 import { NodeRandom } from '../../src/env/node-random.ts';
 import { NodeTimers } from '../../src/env/node-timers.ts';
 import { forEachLimited } from '../../src/env/serial-lane.ts';
 import { backupDrill, type Destination } from '../support/backup-drill.ts';
+import { freePort } from '../support/cluster-processes.ts';
 import { installOnce } from './cache.ts';
 import type { Suite } from './check.ts';
 import { execute } from './command.ts';

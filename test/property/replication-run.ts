@@ -1,5 +1,5 @@
 import { ChangePlan } from '../../src/controller/change-plan.ts';
-import { changeIsr, type IsrChange } from '../../src/controller/partitions/change-isr.ts';
+import { changeIsr } from '../../src/controller/partitions/change-isr.ts';
 import { electPreferred } from '../../src/controller/partitions/elect-leaders.ts';
 import { handOver } from '../../src/controller/partitions/hand-over.ts';
 import { reassignPartitions } from '../../src/controller/partitions/reassign-partitions.ts';
@@ -8,6 +8,7 @@ import type { PartitionImage } from '../../src/metadata/image.ts';
 import { Errors } from '../../src/model/errors.ts';
 import { NO_LEADER_EPOCH, nodeId, offset, type TopicId } from '../../src/model/ids.ts';
 import { BatchView } from '../../src/records/batch-view.ts';
+import type { IsrChange } from '../../src/replication/isr-changes.ts';
 import { ReplicaManager } from '../../src/replication/replica-manager.ts';
 import { serveReplicas } from '../../src/replication/replica-network.ts';
 import { HandlerTable } from '../../src/rpc/method.ts';

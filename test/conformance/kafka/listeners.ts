@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { freePort } from '../../../bench/run/workspace.ts';
+import { freePort } from '../../support/cluster-processes.ts';
 import type { Certificates, Listeners } from './client.ts';
 
 const folder = new URL('../../fixtures/tls/', import.meta.url);

@@ -2,8 +2,9 @@ import { appendFileSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Kafka } from '../../../bench/peers/kafka.ts';
 import type { Child } from '../../../bench/run/child.ts';
-import { freePort, parseEvent, type Workspace } from '../../../bench/run/workspace.ts';
+import { parseEvent, type Workspace } from '../../../bench/run/workspace.ts';
 import { buildPackage } from '../../../bench/varve.ts';
+import { freePort } from '../../support/cluster-processes.ts';
 import type { Listeners } from './client.ts';
 import {
   boundTo,

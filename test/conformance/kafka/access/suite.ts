@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
-import { freePort, Workspace } from '../../../../bench/run/workspace.ts';
-import { until } from '../../../support/cluster-processes.ts';
+import { Workspace } from '../../../../bench/run/workspace.ts';
+import { freePort, until } from '../../../support/cluster-processes.ts';
 import { KafkaCaller } from '../../../support/kafka-caller.ts';
 import {
   type Ask,

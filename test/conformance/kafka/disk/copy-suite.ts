@@ -2,7 +2,8 @@ import { deepStrictEqual, ok, strictEqual } from 'node:assert/strict';
 import { cpSync } from 'node:fs';
 import { Kafka } from '../../../../bench/peers/kafka.ts';
 import type { Child } from '../../../../bench/run/child.ts';
-import { freePort, Workspace } from '../../../../bench/run/workspace.ts';
+import { Workspace } from '../../../../bench/run/workspace.ts';
+import { freePort } from '../../../support/cluster-processes.ts';
 import { BrokerProcess, run } from '../../../support/processes.ts';
 import type { Suite } from '../../check.ts';
 import {

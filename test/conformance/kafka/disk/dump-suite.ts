@@ -1,8 +1,8 @@
 import { deepStrictEqual, match, notDeepStrictEqual, ok, strictEqual } from 'node:assert/strict';
 import { cpSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { freePort } from '../../../../bench/run/workspace.ts';
 import { connect } from '../../../../src/client/main.ts';
+import { freePort } from '../../../support/cluster-processes.ts';
 import { BrokerProcess } from '../../../support/processes.ts';
 import type { Suite } from '../../check.ts';
 import { PARTITIONS, produceSample, sampleRecords } from '../../records.ts';

@@ -1,5 +1,6 @@
 import { assert } from '../model/assert.ts';
 import { type LeaderEpoch, leaderEpoch } from '../model/ids.ts';
+import { ownBytes } from '../model/own-bytes.ts';
 import { type Configuration, NO_CONFIGURATION } from './configuration.ts';
 import { type Entry, entryBytes, type Position, type SnapshotMeta } from './entry.ts';
 
@@ -96,7 +97,9 @@ export class RaftLog {
       const last = this.last;
       assert(entry.index === last.index + 1, 'a log has no gap');
       assert(entry.epoch >= last.epoch, 'epochs in a log do not fall');
-      this.#entries.push(entry);
+      this.#entries.push(
+        entry.kind === 'command' ? { ...entry, bytes: ownBytes(entry.bytes) } : entry,
+      );
       if (entry.kind === 'configuration') this.#configurations.push(entry);
     }
   }

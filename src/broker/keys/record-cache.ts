@@ -3,7 +3,7 @@ import type { KeyRecord } from '../../rpc/generated/varve/v1/key.ts';
 /** Of each of the two generations. */
 const GENERATION_BYTES = 16 * 1024 * 1024;
 /** The heap that the objects of a record with an id take. */
-const OBJECT_BYTES = 400;
+const OBJECT_BYTES = 500;
 /** A larger record is rare, and would push out many others. */
 const MAX_RECORD_BYTES = 16 * 1024;
 

@@ -156,14 +156,26 @@ async function readFrom(
   return { records, span };
 }
 
-/** The bytes are copied, as a view would keep its whole batch in memory. */
-const recordAt = (cursor: RecordCursor): KeyRecord => ({
-  key: copy(cursor.key)!,
-  value: copy(cursor.value),
-  headers: cursor.headers.map(({ key, value }) => ({ key, value: copy(value) })),
-  offset: cursor.offset,
-  timestampMs: cursor.timestamp,
-});
-
-const copy = (bytes: Uint8Array | null): Uint8Array | undefined =>
-  bytes === null ? undefined : Buffer.from(bytes);
+/**
+ * The record gets memory of its own, as the cache counts only its bytes. A view would keep its whole batch,
+ * and a small `Buffer` the whole pool from which Node cut it.
+ */
+function recordAt({ key, value, headers, offset, timestamp }: RecordCursor): KeyRecord {
+  let size = key!.length + (value?.length ?? 0);
+  for (const header of headers) size += header.value?.length ?? 0;
+  const memory = Buffer.allocUnsafeSlow(size);
+  let end = 0;
+  const copy = (bytes: Uint8Array | null): Uint8Array | undefined => {
+    if (bytes === null) return undefined;
+    memory.set(bytes, end);
+    end += bytes.length;
+    return memory.subarray(end - bytes.length, end);
+  };
+  return {
+    key: copy(key)!,
+    value: copy(value),
+    headers: headers.map((header) => ({ key: header.key, value: copy(header.value) })),
+    offset,
+    timestampMs: timestamp,
+  };
+}

@@ -1,6 +1,7 @@
 import { CorruptError } from '../../codec/reader.ts';
 import { Errors } from '../../model/errors.ts';
 import { type LeaderEpoch, type Offset, offset } from '../../model/ids.ts';
+import { ownBytes } from '../../model/own-bytes.ts';
 import type { Refused } from '../../model/refusal.ts';
 import type { BatchView } from '../../records/batch-view.ts';
 import { refusalOfCorrupt, splitBatches } from '../../records/validate-batch.ts';
@@ -191,16 +192,6 @@ interface Appending {
   /** The timestamps in the headers may differ from those of the records. */
   readonly hasClaimedTimes: boolean;
 }
-
-/** A view may keep at most this many times its own size in memory. */
-const MAX_WASTE = 4;
-
-/**
- * Copies the batches if they are a small part of a message. The log keeps them in memory for long,
- * and a view would keep the whole message.
- */
-const ownBytes = (records: Uint8Array): Uint8Array =>
-  records.buffer.byteLength > records.length * MAX_WASTE ? records.slice() : records;
 
 function repeated({ first, last }: Repetition, isAppendTime: boolean): Appended {
   return {

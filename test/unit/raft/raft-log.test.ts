@@ -122,3 +122,10 @@ test('the first entry that is missing, or another, is found', () => {
   expect(log.firstMissing(entriesOf(1, 1, 3))).toBe(2);
   expect(log.firstMissing(entriesOf(1, 1, 2, 2))).toBe(3);
 });
+
+test('an entry does not keep the larger buffer that its command is part of', () => {
+  const bytes = Buffer.alloc(65_536, 7).subarray(100, 110);
+  const log = new RaftLog(formed, [{ kind: 'command', ...at(1, 1), bytes }]);
+  const kept = (log.entryAt(1) as Entry & { kind: 'command' }).bytes;
+  expect([...new Uint8Array(kept.buffer)]).toEqual([...bytes]);
+});

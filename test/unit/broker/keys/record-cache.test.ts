@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { RecordCache } from '../../../../src/broker/keys/record-cache.ts';
 import { KeyCluster } from '../../../simulation/keys/key-cluster.ts';
 import { EVENTS } from '../../../simulation/keys/key-topics.ts';
@@ -19,6 +19,17 @@ test('the cache keeps a record that is in use, and at most 32 MiB of others', ()
   const kept = offsets.filter((at) => cache.get(at) !== undefined);
   expect(kept.length * value.length).toBeLessThan(32 * 2 ** 20);
   expect(kept.length).toBeGreaterThan(1_000);
+});
+
+test('a cached record keeps no more memory than its own bytes', async () => {
+  using of = vi.spyOn(RecordCache.prototype, 'of');
+  const keys = await KeyCluster.open(EVENTS, [1, 2]);
+  await keys.append(1, ['a=kept']);
+  expect(await keys.read(1, 'a')).toBe('0:kept @0');
+  const { key, value, headers } = of.mock.results.at(-1)!.value.get(0);
+  const parts = [key, value, ...headers.map((header) => header.value)];
+  const size = Buffer.concat(parts).length;
+  for (const part of parts) expect(part.buffer.byteLength).toBeLessThanOrEqual(size);
 });
 
 test('after a forced election a read does not get the record that had the offset before', async () => {

@@ -147,7 +147,7 @@ test('a node whose journal is given up as the manual says lets another replica l
   );
   expect(parts).not.toEqual([]);
   for (const name of parts) await cluster.run(files.removeFile(`/data/${name}`));
-  await cluster.run(replaceFile(files, '/data', 'cut-tails', Buffer.from('*\n')));
+  await cluster.run(replaceFile(files, '/data', 'cut-tails', Buffer.from(parts.join('\n'))));
   await start(IDS);
   expect(await send()).toBe(50);
 });

@@ -32,6 +32,14 @@ test("each link of the users' pages leads to a file and a heading that exist", (
   expect(broken).toEqual([]);
 });
 
-test("no users' page links to an INTERNALS.md, which the package leaves out", () => {
-  expect(links.filter(({ target }) => target.endsWith('INTERNALS.md'))).toEqual([]);
+/** Whether npm packs a file. The last pattern of `files` that fits it, or a folder of it, decides. */
+function isPacked(path: string): boolean {
+  const { files } = JSON.parse(read('package.json')) as { files: string[] };
+  const fits = (pattern: string): boolean => posix.matchesGlob(path, `${pattern}{,/**}`);
+  const last = files.findLast((pattern) => fits(pattern.replace(/^!/, '')));
+  return last !== undefined && !last.startsWith('!');
+}
+
+test("the package has each file that a users' page links to", () => {
+  expect(links.filter(({ target }) => !isPacked(target))).toEqual([]);
 });

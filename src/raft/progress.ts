@@ -41,6 +41,8 @@ export class Progress {
   isActive = true;
   /** In state `probe`: the leader sends no entries before it hears from the follower. */
   isPaused = false;
+  /** How many more appends the leader may send in this tick. Only learners have a limit. */
+  appendsLeft: number = Number.POSITIVE_INFINITY;
   #state: 'probe' | 'replicate' = 'probe';
   #transfer: Transfer | null = null;
   /** Oldest first; their indexes rise. */
@@ -63,7 +65,7 @@ export class Progress {
 
   /** True if the leader may send another message with entries. */
   get hasRoom(): boolean {
-    if (this.#transfer !== null) return false;
+    if (this.#transfer !== null || this.appendsLeft <= 0) return false;
     if (this.#state === 'probe') return !this.isPaused;
     return (
       this.#inFlight.length < this.#config.inFlightMessagesMax &&
@@ -73,6 +75,7 @@ export class Progress {
 
   /** Records that an append with these entries, from `nextIndex` on, was sent. */
   sent(entries: readonly Entry[], commitIndex: number): void {
+    this.appendsLeft--;
     this.sentCommitIndex = Math.max(this.sentCommitIndex, commitIndex);
     if (this.#state === 'probe') {
       this.isPaused = true;

@@ -21,6 +21,11 @@ export interface RaftConfig {
   /** Most bytes of entries that a follower may leave unanswered. One message may go beyond. */
   readonly inFlightBytesMax: number;
   /**
+   * Most appends to all learners in one tick. Each learner has an equal share, and at least one.
+   * Without a limit, a burst with an entry from each broker costs the square of the brokers.
+   */
+  readonly learnerAppendsMax: number;
+  /**
    * Most bytes of uncommitted entries on a leader, which refuses proposals beyond that. If all
    * entries are committed, it accepts one proposal of any size.
    */
@@ -40,6 +45,7 @@ export const DEFAULT_RAFT_CONFIG: RaftConfig = {
   messageBytesMax: 1024 * 1024,
   inFlightMessagesMax: 64,
   inFlightBytesMax: 8 * 1024 * 1024,
+  learnerAppendsMax: 200,
   uncommittedBytesMax: 64 * 1024 * 1024,
   entriesKept: 1_000,
   bytesKept: 4 * 1024 * 1024,
@@ -56,6 +62,7 @@ export function validateRaftConfig(config: RaftConfig): void {
   assert(isWhole(config.messageBytesMax, 1), 'messageBytesMax is a whole number from 1');
   assert(isWhole(config.inFlightMessagesMax, 1), 'inFlightMessagesMax is a whole number from 1');
   assert(isWhole(config.inFlightBytesMax, 1), 'inFlightBytesMax is a whole number from 1');
+  assert(isWhole(config.learnerAppendsMax, 1), 'learnerAppendsMax is a whole number from 1');
   assert(isWhole(config.uncommittedBytesMax, 1), 'uncommittedBytesMax is a whole number from 1');
   assert(isWhole(config.entriesKept, 0), 'entriesKept is a whole number from 0');
   assert(isWhole(config.bytesKept, 0), 'bytesKept is a whole number from 0');

@@ -19,6 +19,7 @@ export interface LoadedChunk {
 export class Replication {
   readonly #context: NodeContext;
   #progresses: ReadonlyMap<NodeId, Progress> = new Map();
+  #learners: readonly Progress[] = [];
 
   constructor(context: NodeContext) {
     this.#context = context;
@@ -43,6 +44,8 @@ export class Replication {
         this.of(member) ?? new Progress(member, config, log.last.index + 1),
       ]),
     );
+    this.#learners = learners.flatMap((learner) => this.of(learner) ?? []);
+    for (const progress of this.all) progress.appendsLeft = Number.POSITIVE_INFINITY;
   }
 
   /**
@@ -151,8 +154,23 @@ export class Replication {
     this.sendTo(progress);
   }
 
-  /** Sends a piece of a snapshot again after an election timeout without an answer. */
   tick(): void {
+    this.#renewShares();
+    this.#repeatChunks();
+  }
+
+  /** A learner that has used up its share gets all entries that have waited in one message. */
+  #renewShares(): void {
+    const share = Math.ceil(this.#context.config.learnerAppendsMax / this.#learners.length);
+    for (const progress of this.#learners) {
+      const hasWaited = progress.appendsLeft <= 0;
+      progress.appendsLeft = share;
+      if (hasWaited) this.sendTo(progress);
+    }
+  }
+
+  /** Sends a piece of a snapshot again after an election timeout without an answer. */
+  #repeatChunks(): void {
     for (const progress of this.all) {
       const { transfer } = progress;
       if (transfer === null || transfer.isLoading) continue;

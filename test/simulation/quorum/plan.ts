@@ -114,6 +114,7 @@ function drawShape(random: SimulatedRandom): ClusterShape {
       messageBytesMax: random.pick([200, 600, 4_000]),
       inFlightMessagesMax: random.pick([2, 8, 64]),
       entriesKept: random.pick([0, 4, 30]),
+      learnerAppendsMax: random.fork('learner appends').pick([1, 4, 200]),
     },
     clockRates: Array.from({ length: NODES_MAX }, () =>
       isSkewed ? random.between(80, 125) / 100 : 1,

@@ -64,6 +64,7 @@ function drawConfig(random: SimulatedRandom): RaftConfig {
     messageBytesMax: random.pick([30, 120, 1000]),
     inFlightMessagesMax: random.pick([1, 3, 8]),
     inFlightBytesMax: random.pick([60, 400, 10_000]),
+    learnerAppendsMax: random.fork('learner appends').pick([1, 4, 200]),
     uncommittedBytesMax: random.pick([200, 2_000]),
     entriesKept: random.pick([0, 2, 10]),
     bytesKept: random.fork('bytes kept').pick([40, 10_000, 10_000]),

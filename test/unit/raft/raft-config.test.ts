@@ -11,6 +11,7 @@ test.each([
   ['messageBytesMax', 0],
   ['inFlightMessagesMax', 0.5],
   ['inFlightBytesMax', Number.NaN],
+  ['learnerAppendsMax', 0],
   ['uncommittedBytesMax', -1],
   ['entriesKept', -1],
   ['bytesKept', -1],

@@ -49,6 +49,22 @@ test('the commit index goes to who has the entries, at once and once', () => {
   expect(one.sent('append')).toEqual([]);
 });
 
+test('a learner gets its share of appends in a tick, and then the rest in one', () => {
+  const learners = [memberOf(4), memberOf(5)];
+  const one = leading({ learners, config: { learnerAppendsMax: 4 } });
+  const entriesTo = (id: number) =>
+    one.sent('append').flatMap(({ to, message }) => (to === id ? [message.entries.length] : []));
+  one.matched(4, 1);
+  one.run(one.node.tick());
+  one.take();
+  for (let count = 0; count < 5; count++) propose(one, 1);
+  expect(entriesTo(3)).toEqual([1, 1, 1, 1, 1]);
+  expect(entriesTo(4)).toEqual([1, 1]);
+  one.take();
+  one.run(one.node.tick());
+  expect(entriesTo(4)).toEqual([3]);
+});
+
 test('an answer to a heartbeat finds out what was lost', () => {
   const one = leading({ config: { inFlightMessagesMax: 1 } });
   propose(one, 1);

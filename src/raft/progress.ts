@@ -75,7 +75,6 @@ export class Progress {
 
   /** Records that an append with these entries, from `nextIndex` on, was sent. */
   sent(entries: readonly Entry[], commitIndex: number): void {
-    this.appendsLeft--;
     this.sentCommitIndex = Math.max(this.sentCommitIndex, commitIndex);
     if (this.#state === 'probe') {
       this.isPaused = true;

@@ -195,6 +195,8 @@ export class Replication {
     const entries = withEntries ? log.slice(nextIndex, config.messageBytesMax) : [];
     this.#context.send(member, { kind: 'append', epoch, prev, entries, commitIndex });
     progress.sent(entries, Math.min(commitIndex, entries.at(-1)?.index ?? prev.index));
+    // A learner that is behind needs all these messages, so only the one that reaches the end counts.
+    if (progress.nextIndex > log.last.index) progress.appendsLeft--;
   }
 
   #load({ member }: Progress, transfer: Transfer, offset: number): void {

@@ -32,7 +32,7 @@ export const logSettings: SettingGroup<LogConfig> = {
     key: 'log.retention.check.interval.ms',
     default: 300_000,
     min: 1,
-    doc: 'How often the broker looks for segments that retention may delete.',
+    doc: 'How often the broker looks for segments that retention may delete. It also looks within 30 s after it has begun to lead a partition.',
   }),
   checkpointIntervalMs: setting.ms({
     key: 'log.marks.interval.ms',

@@ -1,5 +1,5 @@
 import { nextTurn } from '../env/abortable.ts';
-import type { Clock, FileSystem, Random, DiskSpace as Space, Timer, Timers } from '../env/ports.ts';
+import type { Clock, FileSystem, Random, DiskSpace as Space, Timers } from '../env/ports.ts';
 import { forEachLimited, SerialLane } from '../env/serial-lane.ts';
 import { assert } from '../model/assert.ts';
 import { isHiddenName } from '../model/hidden-name.ts';
@@ -39,7 +39,7 @@ import type { TopicLogConfig } from './topic-config.ts';
 import { CheckpointFile, type CheckpointSource } from './write/checkpoint-file.ts';
 import { CommitJournal } from './write/commit-journal.ts';
 import { Flusher } from './write/flusher.ts';
-import { hasClockJumped } from './write/retention.ts';
+import { RetentionChecks } from './write/retention-checks.ts';
 import { UnsyncedTopics } from './write/unsynced-topics.ts';
 import { WriteHandles } from './write/write-handles.ts';
 
@@ -69,8 +69,6 @@ export interface LogDirectoryOwner extends LoaderOwner {
   onFlushStall(stalledMs: number): void;
 }
 
-/** The wall clock has jumped if it gained more than this between two checks of retention. */
-const CLOCK_TOLERANCE_MS = 60_000;
 /** This many logs take a few milliseconds. A log with nothing to delete never yields by itself. */
 const RETAINED_PER_TURN = 1_000;
 /** How many logs save their indexes at a time before the checkpoints are written. */
@@ -111,8 +109,7 @@ export class LogDirectory {
   readonly #retired: RetiredFolders;
   readonly #scrubber: Scrubber;
   readonly #cleaner: LogCleaner<Log>;
-  #retentionTimer: Timer | null = null;
-  #lastRetention = { wallMs: 0, monotonicMs: 0 };
+  readonly #retention: RetentionChecks;
   #isClosed = false;
   #lossyTopics: readonly TopicId[] = [];
   #truncatedTails!: TruncatedTails;
@@ -199,6 +196,10 @@ export class LogDirectory {
     this.#scrubber = new Scrubber({ intervalMs, bytesPerSecond }, ports, reporter, () =>
       health.failure === null ? this.#logs.values() : [],
     );
+    this.#retention = new RetentionChecks(config.retentionCheckIntervalMs, {
+      ...{ clock, timers, reporter },
+      check: (nowMs) => this.#applyRetention(nowMs),
+    });
     this.#cleaner = new LogCleaner(config, ports, reporter, () =>
       health.failure === null ? this.liveLogs() : [],
     );
@@ -320,6 +321,11 @@ export class LogDirectory {
     return [...this.#logs.values()].filter((log) => !isDeleted(log));
   }
 
+  /** Call it when this broker begins to lead a partition. */
+  hastenRetention(): void {
+    this.#retention.hasten();
+  }
+
   /** Whether a log is on its way to this name. It cannot be opened meanwhile. */
   isArriving(topicPartition: TopicPartition): boolean {
     return this.#renamed.size > 0 && this.#renamed.has(partitionName(topicPartition));
@@ -426,7 +432,7 @@ export class LogDirectory {
    */
   async close(): Promise<void> {
     this.#isClosed = true;
-    this.#retentionTimer?.cancel();
+    this.#retention.stop();
     await this.#scrubber.stop();
     await this.#cleaner.stop();
     await this.#checkpointFile.stop();
@@ -471,8 +477,7 @@ export class LogDirectory {
     await this.#checkpointFile.save();
     await loaded.cleanUp();
     await this.#shared.space.look();
-    this.#lastRetention = { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() };
-    this.#scheduleRetention();
+    this.#retention.start();
     if (config.scrubBytesPerSecond > 0) this.#scrubber.start();
     this.#cleaner.start();
     const damaged = this.#damagedCount();
@@ -557,37 +562,22 @@ export class LogDirectory {
     return { logs, journal: this.#shared.journal.point, unsyncedTopics };
   }
 
-  #scheduleRetention(): void {
-    const { retentionCheckIntervalMs } = this.#settings.config;
-    this.#retentionTimer = this.#ports.timers.after(retentionCheckIntervalMs, () => {
-      void this.#applyRetention();
-    });
-  }
-
-  async #applyRetention(): Promise<void> {
-    const { clock, timers } = this.#ports;
-    const now = { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() };
-    const { wallMs, monotonicMs } = this.#lastRetention;
-    const elapsed = { wallMs: now.wallMs - wallMs, monotonicMs: now.monotonicMs - monotonicMs };
-    this.#lastRetention = now;
-    const hasJumped = hasClockJumped(elapsed, CLOCK_TOLERANCE_MS);
-    if (hasJumped) {
-      this.#reporter.warn(elapsed, 'the clock has jumped, nothing is deleted by time this once');
-    }
+  /** Returns whether the directory is still in service. */
+  async #applyRetention(nowMs: number | null): Promise<boolean> {
     try {
       for (const [at, log] of this.liveLogs().entries()) {
         if ((at + 1) % RETAINED_PER_TURN === 0) {
-          await nextTurn(timers);
+          await nextTurn(this.#ports.timers);
         }
         // The directory may have been closed meanwhile. A deleted log ignores the call.
-        if (this.#isClosed) return;
-        await log.applyRetention(hasJumped ? null : now.wallMs, this.#owner.highWatermark(log));
+        if (this.#isClosed) return false;
+        await log.applyRetention(nowMs, this.#owner.highWatermark(log));
       }
     } catch (error) {
       // The directory is out of service, which was reported, and nothing can be deleted any more.
       if (this.failure === null) throw error;
-      return;
+      return false;
     }
-    this.#scheduleRetention();
+    return true;
   }
 }

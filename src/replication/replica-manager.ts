@@ -625,6 +625,7 @@ export class ReplicaManager implements LookupState {
     const mustWait = this.#tailChecks.holdsBack(partition, state);
     if (leader === this.nodeId) {
       this.#network?.unfollow(partition);
+      if (!partition.isLed) this.#parts.logs.hastenRetention();
       if (mustWait) partition.resign(Errors.LEADER_NOT_AVAILABLE);
       else partition.lead({ leaderEpoch, replicas, isr, partitionEpoch, minInSync });
       return;

@@ -148,6 +148,19 @@ test.each([true, false])(
   },
 );
 
+test('retention deletes although no leader lasts for a whole interval of its checks', async () => {
+  const world = await queueWorld({ holdRetention: false });
+  const { send, pass, run, admin, cluster } = world;
+  await run(admin.alterConfigs([{ name: 't', set: { 'retention.ms': 5_000 } }]));
+  await send([1]);
+  await pass(10_000);
+  await restart(world);
+  await pass(25_000);
+  expect(await cluster.values('t')).toEqual(['1']);
+  await pass(10_000);
+  expect(await cluster.values('t')).toEqual([]);
+});
+
 test('new partitions, topics and queues begin at their first record', async () => {
   const { work, send, pass, run, admin, cluster } = await queueWorld();
   const { seen } = work();

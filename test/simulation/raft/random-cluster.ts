@@ -149,8 +149,11 @@ function isServing(cluster: RaftCluster, faults: RandomFaults): boolean {
   const outcome = cluster.ask(leader, (node) => node.propose([faults.nextCommand()]));
   if (outcome.refused !== null || cluster.read(leader).refused !== null) return false;
   settle(cluster);
-  const members = membersOf(cluster);
   const isRead = (cluster.counts.get('read-ready') ?? 0) > readsBefore;
+  // A learner that has used up its share of appends gets the rest with the next tick.
+  cluster.call(leader, (node) => node.tick());
+  settle(cluster);
+  const members = membersOf(cluster);
   return isRead && members.every(({ appliedIndex }) => appliedIndex >= outcome.last.index);
 }
 

@@ -1,0 +1,180 @@
+import { expect, test } from 'vitest';
+import { HAND_OVER_LEVEL, METADATA_VERSION } from '../../src/metadata/features.ts';
+import { TailChecks } from '../../src/replication/tail-checks.ts';
+import { silentLogger } from '../../src/telemetry/logger.ts';
+import { Scheduler } from '../simulation/env/scheduler.ts';
+import { SimulatedRandom } from '../simulation/env/simulated-random.ts';
+import { firstSeed } from '../support/property-seed.ts';
+
+const SEEDS = 300;
+const SELF = 1;
+const OTHERS = [2, 3, 4];
+const PATIENCE_MS = 30_000;
+const features = [{ name: METADATA_VERSION, min: 1, max: HAND_OVER_LEVEL }];
+
+/**
+ * A broker is elected for three partitions whose tails it has cut. The test plays the other brokers and the
+ * controller. All logs of a partition are prefixes of each other, so their ends say everything.
+ */
+class Election {
+  readonly outcomes: string[] = [];
+  readonly violations: string[] = [];
+  isForgotten = false;
+  /** The share of requests that get lost. */
+  #loss;
+  readonly #random;
+  readonly #scheduler;
+  readonly #checks;
+  readonly #partitions;
+  readonly #brokers = new Map(
+    [SELF, ...OTHERS].map((nodeId) => [
+      nodeId,
+      { nodeId, brokerEpoch: 1, state: 'unfenced', features },
+    ]),
+  );
+
+  constructor(random) {
+    this.#random = random;
+    this.#loss = random.pick([0, 0.3, 0.3, 1]);
+    const scheduler = new Scheduler(random);
+    this.#scheduler = scheduler;
+    this.#checks = new TailChecks(SELF, {
+      clock: { monotonicMs: () => scheduler.nowMs },
+      timers: { after: (ms, happen) => scheduler.after(ms, happen) },
+      logger: silentLogger,
+      background: (_, work) => work.catch((error) => this.violations.push(`${error}`)),
+      logs: {
+        hasTruncatedTail: () => true,
+        tailsAreChecked: async () => {
+          this.isForgotten = true;
+        },
+      },
+      image: () => ({ brokers: this.#brokers }),
+      logEnds: (nodeId, questions) => this.#call(() => this.#answer(nodeId, questions), []),
+      handOver: (all) => this.#call(() => all.map((each) => this.#handOver(each))),
+      passed: (partition) => this.#lead(partition),
+    });
+    this.#partitions = [0, 1, 2].map((partition) => ({
+      ...{ topicId: 'id', topicPartition: { topic: 't', partition }, follower: {} },
+      log: {
+        ...{ corruption: null, leaderEpochs: { epochAt: () => 0 } },
+        ...{ logStartOffset: 0, logEndOffset: random.below(8) },
+      },
+      ends: new Map(OTHERS.map((nodeId) => [nodeId, random.below(8)])),
+      state: {
+        ...{ leader: SELF, leaderEpoch: 0, replicas: [SELF, ...OTHERS], eligible: [] },
+        isr: [SELF, ...OTHERS.filter(() => random.chance(0.6))],
+      },
+      isDecided: false,
+    }));
+  }
+
+  async run() {
+    for (const partition of this.#partitions) this.#checks.add(partition);
+    this.#checks.start();
+    for (const partition of this.#partitions) this.#beginEpoch(partition);
+    for (let step = 0; step < 30; step++) {
+      const nodeId = this.#random.pick(OTHERS);
+      if (this.#random.chance(0.4)) this.#empty(this.#random.pick(this.#partitions), nodeId);
+      else this.#stopOrStart(nodeId);
+      await this.#pass(this.#random.pick([0, 20, 150, 150, 150, 11_000]));
+    }
+    this.#loss = 0;
+    await this.#pass(PATIENCE_MS + 2_000);
+  }
+
+  #pass(ms) {
+    return this.#scheduler.run(this.#scheduler.nowMs + ms);
+  }
+
+  #beginEpoch(partition, changes = {}) {
+    const { state } = partition;
+    partition.state = { ...state, leaderEpoch: state.leaderEpoch + 1, ...changes };
+    partition.sinceMs = this.#scheduler.nowMs;
+    this.#checks.holdsBack(partition, partition.state);
+  }
+
+  /** A move or a refill takes the log of a replica. */
+  #empty(partition, nodeId) {
+    if (partition.isDecided) return;
+    partition.ends.set(nodeId, 0);
+    this.#beginEpoch(partition, { isr: partition.state.isr.filter((each) => each !== nodeId) });
+  }
+
+  /** A broker that starts may have cut its tails, too. */
+  #stopOrStart(nodeId) {
+    const broker = this.#brokers.get(nodeId);
+    if (broker.state === 'unfenced') {
+      this.#brokers.set(nodeId, { ...broker, state: 'fenced' });
+      return;
+    }
+    for (const { ends } of this.#partitions)
+      ends.set(nodeId, Math.max(0, ends.get(nodeId) - this.#random.below(3)));
+    const brokerEpoch = broker.brokerEpoch + 1;
+    this.#brokers.set(nodeId, { ...broker, state: 'unfenced', brokerEpoch });
+  }
+
+  /** The request and the answer each take their time, and the request may be lost. */
+  async #call(serve, unanswered = undefined) {
+    const travel = () =>
+      new Promise((resolve) => this.#scheduler.after(this.#random.below(150), resolve));
+    await travel();
+    const answer = this.#random.chance(this.#loss) ? unanswered : serve();
+    await travel();
+    return answer;
+  }
+
+  #isActive(nodeId) {
+    return this.#brokers.get(nodeId).state === 'unfenced';
+  }
+
+  #answer(nodeId, questions) {
+    const isCurrent = ({ partition, end }) =>
+      end.leaderEpoch === this.#partitions[partition].state.leaderEpoch;
+    if (!this.#isActive(nodeId) || !questions.every(isCurrent)) return [];
+    return questions.map(({ partition, end }) => {
+      const nextOffset = this.#partitions[partition].ends.get(nodeId);
+      return { nextOffset, damaged: false, continues: nextOffset >= end.nextOffset };
+    });
+  }
+
+  #handOver({ partition: index, leaderEpoch, successor: { nodeId, brokerEpoch } }) {
+    const partition = this.#partitions[index];
+    if (partition.state.leaderEpoch !== leaderEpoch) return;
+    if (!this.#isActive(nodeId) || this.#brokers.get(nodeId).brokerEpoch !== brokerEpoch) {
+      this.#beginEpoch(partition);
+      return;
+    }
+    if (partition.ends.get(nodeId) <= partition.log.logEndOffset)
+      this.violations.push(`partition ${index} goes to broker ${nodeId}, whose log is no longer`);
+    this.#decide(partition, 'handed over');
+    this.#beginEpoch(partition, { leader: nodeId, isr: [nodeId, SELF] });
+  }
+
+  #lead(partition) {
+    const { state, ends, log, sinceMs } = partition;
+    const hasWaited = this.#scheduler.nowMs - sinceMs >= PATIENCE_MS;
+    const isLonger = (nodeId) => this.#isActive(nodeId) && ends.get(nodeId) > log.logEndOffset;
+    if (!hasWaited && state.isr.some(isLonger))
+      this.violations.push('the broker leads although a replica in sync and in service has more');
+    this.#decide(partition, 'led');
+  }
+
+  #decide(partition, outcome) {
+    partition.isDecided = true;
+    this.outcomes.push(outcome);
+  }
+}
+
+test('a broker with a cut tail leads or hands over without losing records that others have', async () => {
+  const outcomes = [];
+  for (let seed = firstSeed; seed < firstSeed + SEEDS; seed++) {
+    const election = new Election(new SimulatedRandom(seed));
+    await election.run();
+    expect(election.violations, `seed ${seed}`).toEqual([]);
+    expect([election.outcomes.length, election.isForgotten], `seed ${seed}`).toEqual([3, true]);
+    outcomes.push(...election.outcomes);
+  }
+  for (const outcome of ['led', 'handed over'])
+    expect(outcomes.filter((each) => each === outcome).length, outcome).toBeGreaterThan(SEEDS / 2);
+});

@@ -63,6 +63,9 @@ const atOneThousandASecond = (name: string, factor: number): Aim => ({
   bounds: [{ factor, of: limit('latency-1000ps', `end_to_end_${name}`) }],
 });
 
+const besideNats = (work: string, scenario: string, name: string, factor: number): Aim =>
+  times(work, factor, 'NATS with fsync', nats(scenario, `end_to_end_${name}`), scenario);
+
 const replicated: readonly Aim[] = [
   ...(
     [
@@ -84,13 +87,12 @@ const replicated: readonly Aim[] = [
     isAtLeast: false,
     bounds: [{ factor: 0.5, of: kafkaNoFsync('replicated-latency-1000ps', `end_to_end_${name}`) }],
   })),
-  {
-    work: 'one record end to end, 3 replicas, durable, p99',
-    aim: '≤ 1.5× NATS with fsync',
-    of: durable('replicated-latency-1000ps', 'end_to_end_p99'),
-    isAtLeast: false,
-    bounds: [{ factor: 1.5, of: nats('replicated-latency-1000ps', 'end_to_end_p99') }],
-  },
+  besideNats(
+    'one record end to end, 3 replicas, durable, p99',
+    'replicated-latency-1000ps',
+    'p99',
+    1.5,
+  ),
 ];
 
 /** A figure of Varve as a multiple of another. A time is to be below it, and a rate above. */
@@ -219,10 +221,14 @@ export const aims: readonly Aim[] = [
       { factor: 0.7, of: limit('produce-1k', 'throughput') },
     ],
   },
-  aheadOfKafka('read 100 B, every value touched', varve('fetch-100b', 'throughput'), 1.5),
+  aheadOfKafka('read 100 B, for await', varve('fetch-100b', 'throughput'), 1.1),
+  aheadOfKafka('read 100 B, batches()', varve('fetch-100b-batches', 'throughput'), 2, 'fetch-100b'),
   aheadOfKafka('read 1 KiB, every value touched', varve('fetch-1k', 'throughput'), 1.5),
   atOneThousandASecond('p50', 1.3),
   atOneThousandASecond('p99', 2),
+  besideNats('one record end to end, durable, p50', 'latency-1000ps', 'p50', 1.1),
+  besideNats('one record end to end, durable, p99', 'latency-1000ps', 'p99', 1.5),
+  besideNats('the same after heavy writing, p50', 'latency-after-writing', 'p50', 1.5),
   ...manyClients,
   {
     work: '1,000 partitions, durable',
@@ -233,10 +239,10 @@ export const aims: readonly Aim[] = [
   },
   {
     work: 'process start to first acknowledged record, built package',
-    aim: '≤ 200 ms',
+    aim: '≤ 6× node -e 0',
     of: varve('startup', 'first_ack'),
     isAtLeast: false,
-    bounds: [{ factor: 200 }],
+    bounds: [{ factor: 6, of: figure('limit')('startup', 'first_ack') }],
   },
   {
     work: 'idle memory',

@@ -39,23 +39,35 @@ export async function findPartitionFolders(
   );
 }
 
-/** Warns if segments may lack records that only the commit journal has. Returns the data directory, if it can be read. */
-export async function warnOfJournal(
-  { path }: PartitionFolder,
-  { env, errors }: CommandContext,
-): Promise<string | undefined> {
-  const directory = dirname(resolve(path));
-  const names = await env.files.list(directory).catch((error: unknown) => {
-    // The user may have the right to read only the partition.
+/** The folder that holds a partition's folder, and the names in it. */
+export interface DataDirectoryListing {
+  readonly path: string;
+  readonly names: readonly string[];
+}
+
+/** Undefined if the user has the right to read only the partition. */
+export async function listDataDirectory(
+  files: FileSystem,
+  partition: PartitionFolder,
+): Promise<DataDirectoryListing | undefined> {
+  const path = dirname(resolve(partition.path));
+  try {
+    return { path, names: await files.list(path) };
+  } catch (error) {
     if (!(error instanceof FileError)) throw error;
     return undefined;
-  });
-  if (names === undefined) return undefined;
-  if (names.some((name) => parseJournalFile(name) !== undefined))
-    errors.tell(
-      `warning: ${directory} has a commit journal, so its segments may lack the newest records; they have all after the node has stopped in order\n`,
-    );
-  return directory;
+  }
+}
+
+/** Warns if segments may lack records that only the commit journal has. */
+export function warnOfJournal(
+  directory: DataDirectoryListing | undefined,
+  { errors }: CommandContext,
+): void {
+  if (!directory?.names.some((name) => parseJournalFile(name) !== undefined)) return;
+  errors.tell(
+    `warning: ${directory.path} has a commit journal, so its segments may lack the newest records; they have all after the node has stopped in order\n`,
+  );
 }
 
 async function asPartitionFolder(

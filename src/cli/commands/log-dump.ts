@@ -8,7 +8,7 @@ import { RecordCursor } from '../../records/record-cursor.ts';
 import { ChunkedOutput } from '../chunked-output.ts';
 import type { CommandContext } from '../command-context.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { findPartitionFolders, warnOfJournal } from '../partition-folders.ts';
+import { findPartitionFolders, listDataDirectory, warnOfJournal } from '../partition-folders.ts';
 
 export interface LogDumpOptions {
   readonly records?: boolean;
@@ -35,7 +35,7 @@ export async function dumpLog(
     errors.tell(`varve: ${place}: ${problem}\n`);
   };
   const folders = await findPartitionFolders(env.files, path);
-  await warnOfJournal(folders[0]!, context);
+  warnOfJournal(await listDataDirectory(env.files, folders[0]!), context);
   for (const folder of folders) {
     for await (const found of readBatches(env.files, folder.path)) {
       signal.throwIfAborted();

@@ -6,7 +6,7 @@ import { readCheckpoints } from '../../log/write/checkpoint-file.ts';
 import type { CommandContext } from '../command-context.ts';
 import { countReads } from '../counted-files.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { findPartitionFolders, warnOfJournal } from '../partition-folders.ts';
+import { findPartitionFolders, listDataDirectory, warnOfJournal } from '../partition-folders.ts';
 import { formatBar, formatBytes, formatCount, Progress } from '../progress.ts';
 
 export interface LogVerifyOptions {
@@ -24,7 +24,8 @@ export async function verifyLog(
 ): Promise<void> {
   const { env, output, errors, signal } = context;
   const folders = await findPartitionFolders(env.files, path);
-  const directory = await warnOfJournal(folders[0]!, context);
+  const directory = await listDataDirectory(env.files, folders[0]!);
+  warnOfJournal(directory, context);
   const totalBytes = folders.reduce((sum, { bytes }) => sum + bytes, 0);
   let readBytes = 0;
   const files = countReads(env.files, (bytes) => {
@@ -45,8 +46,8 @@ export async function verifyLog(
     else await output.write(`${describePlace(where)}: ${problem}\n`);
   };
   try {
-    const ofJournal = directory && (await problemOfJournal(env.files, directory));
-    if (ofJournal) await report(directory, -1, ofJournal);
+    const ofJournal = directory && (await problemOfJournal(env.files, directory.path));
+    if (ofJournal) await report(directory.path, -1, ofJournal);
     for (const folder of folders) {
       for await (const { file, position, problem } of verifyFolder(files, folder.path)) {
         await report(`${folder.path}/${file}`, position, problem);

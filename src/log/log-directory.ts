@@ -321,7 +321,7 @@ export class LogDirectory {
     return [...this.#logs.values()].filter((log) => !isDeleted(log));
   }
 
-  /** Call it when this broker begins to lead a partition. */
+  /** Lets retention check the logs soon, as this broker has begun to lead a partition. */
   hastenRetention(): void {
     this.#retention.hasten();
   }

@@ -21,7 +21,7 @@ export interface RaftConfig {
   /** Most bytes of entries that a follower may leave unanswered. One message may go beyond. */
   readonly inFlightBytesMax: number;
   /**
-   * Most appends in one tick to all learners that have caught up. Each has an equal share, and at least one.
+   * The learners that have caught up share about this many appends in a tick. Each gets at least one.
    * Without a limit, a burst with an entry from each broker costs the square of the brokers.
    */
   readonly learnerAppendsMax: number;

@@ -45,6 +45,7 @@ export class Replication {
       ]),
     );
     this.#learners = learners.flatMap((learner) => this.of(learner) ?? []);
+    // A promoted learner must lose its limit. The next tick limits the others again.
     for (const progress of this.all) progress.appendsLeft = Number.POSITIVE_INFINITY;
   }
 
@@ -195,7 +196,7 @@ export class Replication {
     const entries = withEntries ? log.slice(nextIndex, config.messageBytesMax) : [];
     this.#context.send(member, { kind: 'append', epoch, prev, entries, commitIndex });
     progress.sent(entries, Math.min(commitIndex, entries.at(-1)?.index ?? prev.index));
-    // A learner that is behind needs all these messages, so only the one that reaches the end counts.
+    // Only an append that reaches the end of the log counts, so the limit does not slow a learner that catches up.
     if (progress.nextIndex > log.last.index) progress.appendsLeft--;
   }
 

@@ -4,7 +4,7 @@ import { hasClockJumped } from './retention.ts';
 
 /** The wall clock has jumped if it gained more than this between two checks. */
 const CLOCK_TOLERANCE_MS = 60_000;
-/** Kafka waits as long after a start. By then a new leader knows what its queues hold. */
+/** Kafka waits as long after a start. A new leader deletes nothing before it has loaded its queues, which takes less. */
 const HASTENED_MS = 30_000;
 
 export interface RetentionChecksParts {
@@ -22,6 +22,10 @@ export class RetentionChecks {
   #last = { wallMs: 0, monotonicMs: 0 };
   /** `null` before the start, during a check, and after the stop. */
   #next: { readonly timer: Timer; readonly atMs: number } | null = null;
+  /** A check that begins before this time may be too early for the newest leadership, so another follows soon. */
+  #wantedAtMs = Number.NEGATIVE_INFINITY;
+  /** The last check saw a jump. The operator then has a whole interval to correct the clock. */
+  #hasJumped = false;
   #isStopped = false;
 
   constructor(intervalMs: number, parts: RetentionChecksParts) {
@@ -40,10 +44,10 @@ export class RetentionChecks {
     this.#cancel();
   }
 
-  /** Brings the next check forward. Only a leader deletes, and it may not lead for a whole interval. */
+  /** Brings the next check forward. Only a leader deletes, and a leadership can end before the interval does. */
   hasten(): void {
-    const latestMs = this.#parts.clock.monotonicMs() + HASTENED_MS;
-    if (this.#next === null || this.#next.atMs <= latestMs) return;
+    this.#wantedAtMs = this.#parts.clock.monotonicMs() + HASTENED_MS;
+    if (this.#hasJumped || this.#next === null || this.#next.atMs <= this.#wantedAtMs) return;
     this.#cancel();
     this.#checkAfter(HASTENED_MS);
   }
@@ -66,10 +70,12 @@ export class RetentionChecks {
     const { wallMs, monotonicMs } = this.#last;
     const elapsed = { wallMs: now.wallMs - wallMs, monotonicMs: now.monotonicMs - monotonicMs };
     this.#last = now;
-    const hasJumped = hasClockJumped(elapsed, CLOCK_TOLERANCE_MS);
-    if (hasJumped)
+    this.#hasJumped = hasClockJumped(elapsed, CLOCK_TOLERANCE_MS);
+    if (this.#hasJumped)
       reporter.warn(elapsed, 'the clock has jumped, nothing is deleted by time this once');
-    const goesOn = await check(hasJumped ? null : now.wallMs);
-    if (goesOn && !this.#isStopped) this.#checkAfter(this.#intervalMs);
+    const goesOn = await check(this.#hasJumped ? null : now.wallMs);
+    if (!goesOn || this.#isStopped) return;
+    const isWanted = !this.#hasJumped && now.monotonicMs < this.#wantedAtMs;
+    this.#checkAfter(isWanted ? Math.min(HASTENED_MS, this.#intervalMs) : this.#intervalMs);
   }
 }

@@ -304,7 +304,8 @@ export class CommitJournal {
 
   /**
    * Removes a part durably. If a power cut brought it back without the next part, the void entries
-   * there would be missing, and its stale writes would count again.
+   * there would be missing, and its stale writes would count again. After an orderly stop, it would
+   * also meet an earlier version that cannot read it, or bring back records that were purged.
    */
   async #remove(part: Part): Promise<void> {
     part.isNeeded = false;

@@ -1,6 +1,6 @@
 import { levelStore } from '../../../src/client/replay/checkpoint-stores.ts';
 import { openIdentity } from '../../../src/log/disk/identity.ts';
-import { offsetsOf } from '../../../src/log/format/file-names.ts';
+import { offsetsOf, parseJournalFile } from '../../../src/log/format/file-names.ts';
 import { verifyFolder } from '../../../src/log/recovery/inspect.ts';
 import {
   leaderEpoch,
@@ -233,6 +233,19 @@ export const syncScenarios: readonly SyncScenario[] = [
       await stage.world.crashAndOpen('process');
       await stage.world.crashAndOpen('power');
       return await staleWriteProblem(stage);
+    },
+  },
+  {
+    name: 'a journal that an orderly stop has removed',
+    async play({ world }) {
+      world.config = { ...world.config, journalPartitionsMin: 1 };
+      await world.start();
+      for (let tag = 0; tag < 3; tag++) await world.appendDurably(makeBatch({ tag }));
+      await world.run(world.directory.close());
+      world.crash('power');
+      const names = await world.run(world.env.files.list(ROOT));
+      const part = names.find((name) => parseJournalFile(name) !== undefined);
+      return part && `${part} is back`;
     },
   },
   {

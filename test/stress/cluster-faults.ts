@@ -20,6 +20,9 @@ const FAULT_MS = 2_500;
 /** So long replicas have to get into sync at full load. */
 const FULL_LOAD_MS = 10_000;
 
+/** The default cache of open segments takes hours to fill at this load, and until then it looks like a leak. */
+const SMALL_CACHE = { VARVE_LOG_OPEN_SEGMENTS_MAX: '32' };
+
 /** The load on a cluster, for those who have to lower it. */
 export interface Load {
   /** How long each sender rests before a record. */
@@ -55,6 +58,7 @@ export async function threeNodes(topic: string, extent: Extent): Promise<Subject
     ? stack.adopt(new NamespaceWires(IDS, 'varve-stress', '10.77.79'), (made) => made.close())
     : undefined;
   const cluster = stack.use(wires ? clusterOn(wires) : await ClusterProcesses.prepared());
+  for (const node of cluster.nodes.values()) node.variables = SMALL_CACHE;
   const start = (id: number) => cluster.start(id);
   const faults: Fault[] = [
     { ...lasting((id) => cluster.node(id).kill(), start), ends: 'one' },

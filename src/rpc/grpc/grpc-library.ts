@@ -1,32 +1,17 @@
-import {
-  ChannelCredentials,
-  Client,
-  connectivityState,
-  Metadata,
-  Server,
-  ServerCredentials,
-} from '@grpc/grpc-js';
+import { createRequire } from 'node:module';
+import type * as grpc from '@grpc/grpc-js';
 import type { Clock } from '../../env/ports.ts';
 import { areTimersFake, checkNextTick, isInTestRunner } from '../../env/real-time.ts';
 import { requireInRealTime } from '../../env/real-time-require.ts';
 
-/** The parts of grpc-js that use timers, and those that they check with `instanceof`. */
-export interface GrpcLibrary {
-  readonly ChannelCredentials: typeof ChannelCredentials;
-  readonly Client: typeof Client;
-  readonly connectivityState: typeof connectivityState;
-  readonly Metadata: typeof Metadata;
-  readonly Server: typeof Server;
-  readonly ServerCredentials: typeof ServerCredentials;
+/** The package grpc-js, or a copy of it. */
+export type GrpcLibrary = typeof grpc & {
   /** The clock of its deadlines, if that is not the global `Date`. */
   readonly clock?: Pick<Clock, 'wallMs'>;
-}
-
-const shared: GrpcLibrary = {
-  ...{ ChannelCredentials, Client, connectivityState },
-  ...{ Metadata, Server, ServerCredentials },
 };
 
+/** Undefined until a program needs it: a test would otherwise load grpc-js twice. */
+let shared: GrpcLibrary | undefined;
 /** Undefined until a test needs it. */
 let forTests: GrpcLibrary | undefined;
 
@@ -34,16 +19,24 @@ let forTests: GrpcLibrary | undefined;
  * grpc-js uses the global timers, and hangs when they are fake. So tests get a copy of it that is
  * bound to the real ones. All other programs get the ordinary package.
  */
-export function grpcLibrary(): GrpcLibrary {
+export function loadGrpcLibrary(): GrpcLibrary {
   if (forTests === undefined && (areTimersFake() || isInTestRunner())) expectFakeTimers();
-  const library = forTests ?? shared;
+  return loadedGrpcLibrary();
+}
+
+/** The library for a new channel or listener. Throws where its calls would hang. */
+export function grpcLibrary(): GrpcLibrary {
+  const library = loadGrpcLibrary();
   checkTimers(library);
   return library;
 }
 
+/** For the path of each call, which is too hot to look for a test runner. */
+export const loadedGrpcLibrary = (): GrpcLibrary => forTests ?? loadShared();
+
 /** Channels and listeners that are made from now on work under fake timers. */
 export function expectFakeTimers(): void {
-  forTests ??= realTimeCopy() ?? shared;
+  forTests ??= realTimeCopy() ?? loadShared();
 }
 
 /** Throws where a call would hang. */
@@ -55,6 +48,11 @@ export function checkTimers(library: GrpcLibrary): void {
       ? 'do not bundle varve and @grpc/grpc-js into the test'
       : "import 'varve/testing' before the client connects";
   throw new Error(`fake timers stop this connection: ${remedy}, or use real timers`);
+}
+
+function loadShared(): GrpcLibrary {
+  shared ??= createRequire(import.meta.url)('@grpc/grpc-js') as GrpcLibrary;
+  return shared;
 }
 
 function realTimeCopy(): GrpcLibrary | undefined {

@@ -1,17 +1,17 @@
 import type { Socket } from 'node:net';
 import type { SecureContextOptions } from 'node:tls';
-import {
-  type Metadata,
-  type Responder,
-  type Server,
-  type ServerCredentials,
+import type {
+  Metadata,
+  Responder,
+  Server,
+  ServerCredentials,
   ServerInterceptingCall,
-  type ServerInterceptingCallInterface,
-  type ServerInterceptor,
-  type ServerUnaryCall,
-  type ServiceDefinition,
-  type sendUnaryData,
-  type UntypedServiceImplementation,
+  ServerInterceptingCallInterface,
+  ServerInterceptor,
+  ServerUnaryCall,
+  ServiceDefinition,
+  sendUnaryData,
+  UntypedServiceImplementation,
 } from '@grpc/grpc-js';
 import type { Timer, Timers } from '../../env/ports.ts';
 import { Errors, type ProtocolError } from '../../model/errors.ts';
@@ -31,7 +31,7 @@ import { ConnectionGuard } from './connection-guard.ts';
 import { divertPlain } from './first-byte.ts';
 import { credentialsOf, takeAuthorization } from './grpc-headers.ts';
 import { replaceDecoder, resetCall, setUpSessions, streamOf } from './grpc-internals.ts';
-import { grpcLibrary } from './grpc-library.ts';
+import { grpcLibrary, loadedGrpcLibrary } from './grpc-library.ts';
 import { GrpcServerCall, peerName } from './grpc-server-call.ts';
 import { GrpcServerStream } from './grpc-server-stream.ts';
 import { addStandardServices, isHealth, type StandardServices } from './grpc-standard-services.ts';
@@ -211,7 +211,7 @@ class GrpcListener implements Listener {
         intake.open();
         this.#admit(call, headers, open, (status) => stream.fail(status));
       });
-      return new ServerInterceptingCall(call, { start: (next) => next(listener) });
+      return intercept(call, { start: (next) => next(listener) });
     };
   }
 
@@ -285,7 +285,7 @@ class GrpcListener implements Listener {
     };
     // The outbox ends a call only if its client does not read, and then no status would reach it.
     const outbox = new Outbox({ peer: peerName(call.getPeer()), fail: cut, cut }, this.#unsent);
-    return new ChargedCall(call, outbox, {
+    return chargedCall(call, outbox, {
       start: (next) =>
         next({
           // Not earlier, for the same reason as in `#interceptor`.
@@ -340,24 +340,32 @@ class GrpcListener implements Listener {
   }
 }
 
+function intercept(
+  call: ServerInterceptingCallInterface,
+  responder: Responder,
+): ServerInterceptingCall {
+  const library = loadedGrpcLibrary();
+  return new library.ServerInterceptingCall(call, responder);
+}
+
 /** A call whose answers grpc-js sends. They are charged until they have left. */
-class ChargedCall extends ServerInterceptingCall {
-  readonly #outbox: Outbox;
-
-  constructor(call: ServerInterceptingCallInterface, outbox: Outbox, responder: Responder) {
-    super(call, responder);
-    this.#outbox = outbox;
-  }
-
-  override sendMessage(message: unknown, callback: () => void): void {
+function chargedCall(
+  call: ServerInterceptingCallInterface,
+  outbox: Outbox,
+  responder: Responder,
+): ServerInterceptingCall {
+  const charged = intercept(call, responder);
+  const send = charged.sendMessage.bind(charged);
+  charged.sendMessage = (message: unknown, callback: () => void): void => {
     const bytes = message instanceof Uint8Array ? message.length : STANDARD_ANSWER_BYTES;
-    this.#outbox.send(bytes, (left) =>
-      super.sendMessage(message, () => {
+    outbox.send(bytes, (left) =>
+      send(message, () => {
         left();
         callback();
       }),
     );
-  }
+  };
+  return charged;
 }
 
 /** `varve.v1.LogService` of `/varve.v1.LogService/Produce`. */

@@ -8,6 +8,7 @@ import type {
   Transport,
 } from '../transport.ts';
 import { GrpcChannel } from './grpc-channel.ts';
+import { loadGrpcLibrary } from './grpc-library.ts';
 import { openGrpcListener } from './grpc-listener.ts';
 
 export interface GrpcTransportSettings {
@@ -28,6 +29,8 @@ export class GrpcTransport implements Transport {
     this.#settings = settings;
     this.#clock = env.clock;
     this.#timers = env.timers;
+    // Now, so that loading it counts against no time limit of a call or an election.
+    loadGrpcLibrary();
   }
 
   connect(address: string, options: ConnectOptions): Channel {

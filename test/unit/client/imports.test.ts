@@ -6,13 +6,16 @@ const main = new URL('../../../src/client/main.ts', import.meta.url).href;
 const transport = new URL('../../../src/rpc/grpc/grpc-transport.ts', import.meta.url).href;
 const modules = ['client', 'codec', 'env', 'model', 'records', 'rpc', 'telemetry'];
 
-/** The URLs of all modules that a program loads which imports `urls`. */
+/** The URLs of all modules that a program loads which imports `urls`, and makes the transport if one has it. */
 async function loadedBy(...urls: string[]): Promise<string[]> {
   const program = `
     import { registerHooks } from 'node:module';
     const loaded = [];
     registerHooks({ load(url, context, next) { loaded.push(url); return next(url, context); } });
-    for (const url of ${JSON.stringify(urls)}) await import(url);
+    for (const url of ${JSON.stringify(urls)}) {
+      const { GrpcTransport } = await import(url);
+      if (GrpcTransport) new GrpcTransport({}, {});
+    }
     console.log(JSON.stringify(loaded));
   `;
   return JSON.parse(await printedBy(program)) as string[];

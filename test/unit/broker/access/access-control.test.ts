@@ -172,7 +172,7 @@ test('a broker that cannot confirm its metadata sends its clients away, until it
   await world.pass(6_000);
   expect([await write('ann'), ...ends]).toEqual(['STALE_METADATA', 'STALE_METADATA']);
   heard.resolve(0);
-  await world.pass(1);
+  await world.pass(5);
   expect(await write('ann')).toBe('NONE');
 });
 

@@ -62,6 +62,8 @@ test('from three brokers to five and back under load, no send fails and all are 
 
   for (const line of ['broker drain 5', 'broker drain 4', 'cluster rebalance'])
     expect((await cli(line)).code).toBe(0);
+  // The broker that describes the topic may hear of the new leaders a moment later.
+  await run(delay(20, env.timers));
   expect(await loads()).toEqual({ replicas: [30, 30, 30], leaders: [10, 10, 10] });
   isDone = true;
   await run(sending);

@@ -23,8 +23,6 @@ export interface CleanerPorts {
   readonly metrics: Metrics;
 }
 
-/** The wall clock has jumped if it gained more than this between two checks. */
-const CLOCK_TOLERANCE_MS = 60_000;
 /** The cleaner skips a log for this long after its compaction has failed. */
 const FAILED_MS = 10 * 60_000;
 /**
@@ -125,7 +123,7 @@ export class LogCleaner<Log extends Cleanable> {
     let isDone = false;
     await this.#attempt(log, async () => {
       const result = await log.compact(dirty, {
-        nowMs: hasClockJumped(elapsed, CLOCK_TOLERANCE_MS) ? -1 : now.wallMs,
+        nowMs: hasClockJumped(elapsed) ? -1 : now.wallMs,
         maxMapBytes,
         seed: [random.uint32(), random.uint32()],
         isStopped: () => this.#isStopped,

@@ -2,8 +2,6 @@ import type { Clock, Timer, Timers } from '../../env/ports.ts';
 import type { LogReporter } from '../log-reporter.ts';
 import { hasClockJumped } from './retention.ts';
 
-/** The wall clock has jumped if it gained more than this between two checks. */
-const CLOCK_TOLERANCE_MS = 60_000;
 /** Kafka waits as long after a start. A new leader deletes nothing before it has loaded its queues, which takes less. */
 const HASTENED_MS = 30_000;
 
@@ -70,7 +68,7 @@ export class RetentionChecks {
     const { wallMs, monotonicMs } = this.#last;
     const elapsed = { wallMs: now.wallMs - wallMs, monotonicMs: now.monotonicMs - monotonicMs };
     this.#last = now;
-    this.#hasJumped = hasClockJumped(elapsed, CLOCK_TOLERANCE_MS);
+    this.#hasJumped = hasClockJumped(elapsed);
     if (this.#hasJumped)
       reporter.warn(elapsed, 'the clock has jumped, nothing is deleted by time this once');
     const goesOn = await check(this.#hasJumped ? null : now.wallMs);

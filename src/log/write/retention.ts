@@ -30,13 +30,15 @@ export function expiryOf(
   return null;
 }
 
+const CLOCK_TOLERANCE_MS = 60_000;
+
 /**
- * Whether the wall clock has jumped ahead since the last check: it gained more than `toleranceMs`
+ * Whether the wall clock has jumped ahead since the last check: it gained more than the tolerance
  * on the monotonic clock. Nothing is then deleted by time in that round.
  */
-export function hasClockJumped(
-  elapsed: { readonly wallMs: number; readonly monotonicMs: number },
-  toleranceMs: number,
-): boolean {
-  return elapsed.wallMs - elapsed.monotonicMs > toleranceMs;
+export function hasClockJumped(elapsed: {
+  readonly wallMs: number;
+  readonly monotonicMs: number;
+}): boolean {
+  return elapsed.wallMs - elapsed.monotonicMs > CLOCK_TOLERANCE_MS;
 }

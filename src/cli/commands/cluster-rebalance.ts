@@ -59,11 +59,11 @@ export async function rebalanceCluster(
     if (isToMove) {
       throwIfAnyFailed(await admin.rebalance(plan, { signal }), errors);
       if (wait) await follow(admin, plan.moves, context);
-      if (!json) await output.write(wait ? 'all moves are done\n' : 'the moves have begun\n');
     }
     // Otherwise the controller does this at its next check.
     if (wait && !dryRun) await admin.electLeaders([], { signal });
     if (json) await output.writeJson(plan);
+    else if (isToMove) await output.write(wait ? 'all moves are done\n' : 'the moves have begun\n');
   });
 }
 

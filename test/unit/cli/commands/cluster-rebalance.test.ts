@@ -1,6 +1,8 @@
 import { expect, test } from 'vitest';
 import { openClient } from '../../../../src/client/client.ts';
 import { delay } from '../../../../src/env/abortable.ts';
+import { ApiError, Errors } from '../../../../src/model/errors.ts';
+import { adminMethods } from '../../../../src/rpc/api/services.ts';
 import { clientWorld } from '../../../support/client-world.ts';
 import { varve } from '../run-varve.ts';
 // A command is loaded when it first runs, and the scheduler does not wait for that.
@@ -19,7 +21,10 @@ async function world(partitionCount: number, added: number) {
   const connect = () => openClient({ brokers: cluster.addresses }, { env, transport: wire });
   const begin = (line: string) => varve(line.split(' '), { env, connect });
   const cli = (line: string) => run(begin(line));
-  const partitions = async () => (await run(admin.describeTopic('t'))).partitions;
+  // Commands call broker 1. `admin` may call another, which learns of their changes later.
+  const partitions = async () =>
+    (await cluster.servers.call(1, adminMethods.describeTopics, { names: ['t'] })).topics[0]
+      .partitions;
   const count = (ids: number[]) =>
     Object.values(Object.groupBy(ids, String)).map((all) => all.length);
   const loads = async () => ({
@@ -62,8 +67,6 @@ test('from three brokers to five and back under load, no send fails and all are 
 
   for (const line of ['broker drain 5', 'broker drain 4', 'cluster rebalance'])
     expect((await cli(line)).code).toBe(0);
-  // The broker that describes the topic may hear of the new leaders a moment later.
-  await run(delay(20, env.timers));
   expect(await loads()).toEqual({ replicas: [30, 30, 30], leaders: [10, 10, 10] });
   isDone = true;
   await run(sending);
@@ -72,6 +75,16 @@ test('from three brokers to five and back under load, no send fails and all are 
   expect(sent).toBeGreaterThan(100);
   expect(values.sort((a, b) => a - b)).toEqual([...Array(sent).keys()]);
   expect(cluster.errors).toEqual([]);
+});
+
+test('the moves are not called done before their leaders are elected', async () => {
+  const { cli, wire } = await world(4, 1);
+  wire.onCall = (method) => {
+    if (method === 'ElectLeaders') throw new ApiError(Errors.CLUSTER_AUTHORIZATION_FAILED);
+  };
+  const { code, stdout } = await cli('cluster rebalance');
+  expect(code).not.toBe(0);
+  expect(stdout).toMatch(/the plan changes .*\n$/);
 });
 
 test('a rate slows the moves, which can be cancelled, or followed again with another rate', async () => {

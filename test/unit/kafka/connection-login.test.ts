@@ -106,9 +106,8 @@ test.each([
   expect(answerOf(apiNamed('SaslAuthenticate'), 1, kafka.wire.frames[1]).errorCode).toBe(58);
   await kafka.turn();
   expect(kafka.wire).toMatchObject({ end: 'open', isPaused: true });
-  // A simulated timer may be 1.5 ms late.
-  await kafka.world.pass(102);
-  expect(kafka.wire.end).toBe('cut');
+  await kafka.world.until(() => kafka.wire.end === 'cut');
+  expect(kafka.refused).toEqual([expect.stringContaining('login failed')]);
   expect(kafka.memory.usedBytes).toBe(0);
   expect(JSON.stringify([kafka.refused, kafka.world.lines, kafka.world.audited])).not.toContain(
     PASSWORD,

@@ -84,7 +84,6 @@ test.each(walks)(
       const ask = async (about: Names) => {
         const kafka = await connectAs(walker);
         const answer = await kafka.call(row.api, version, row.given(about));
-        if (row.api === 'SaslAuthenticate') await kafka.world.pass(102);
         expect(kafka.wire.end).toBe(row.api === 'SaslAuthenticate' ? 'cut' : 'open');
         return { answer, bytes: kafka.wire.frames.at(-1)! };
       };

@@ -1,3 +1,4 @@
+import { expect } from 'vitest';
 import type { ConnectionParts } from '../../../src/kafka/connection.ts';
 import type { Grant } from '../../../src/model/grants.ts';
 import { accessWorld } from '../../support/access-world.ts';
@@ -22,7 +23,10 @@ export async function securedWorld(settings: Record<string, string> = {}) {
       const frame = wire.frames[before];
       const answer = frame === undefined ? null : answerOf(apiNamed(name), version, frame);
       // A failed login closes its connection a little later.
-      if (name.startsWith('Sasl') && answer?.errorCode) await world.pass(100);
+      if (name.startsWith('Sasl') && answer?.errorCode && more.needsSasl !== false) {
+        await world.until(() => wire.end !== 'open');
+        expect(kafka.refused).toEqual([expect.stringContaining('login failed')]);
+      }
       return answer;
     };
     return Object.assign(kafka, { call });

@@ -172,7 +172,11 @@ test('a broker that cannot confirm its metadata sends its clients away, until it
   await world.pass(6_000);
   expect([await write('ann'), ...ends]).toEqual(['STALE_METADATA', 'STALE_METADATA']);
   heard.resolve(0);
-  await world.pass(5);
+  // That answer is too old to count, so the broker asks again, without its usual pause of 2.5 s.
+  const { scheduler } = world.machine;
+  const heardMs = scheduler.nowMs;
+  await world.until(() => logins.whyEnded(NO_LOGIN) === undefined);
+  expect(scheduler.nowMs - heardMs).toBeLessThan(2_500);
   expect(await write('ann')).toBe('NONE');
 });
 

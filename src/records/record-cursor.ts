@@ -27,6 +27,8 @@ export type RecordCursorOptions =
  */
 export class RecordCursor {
   readonly #reader: ByteReader;
+  /** The first value makes V8 store a small integer. */
+  readonly #size: number = 0;
   readonly #buffer: ArrayBufferLike;
   readonly #bufferAt: number;
   readonly #baseOffset: Offset;
@@ -50,6 +52,7 @@ export class RecordCursor {
     const records =
       'records' in options ? options.records : recordsOf(batch, options.maxDecompressedBytes);
     this.#reader = new ByteReader(records);
+    this.#size = records.length;
     this.#buffer = records.buffer;
     this.#bufferAt = records.byteOffset;
     this.#baseOffset = batch.baseOffset;
@@ -77,31 +80,42 @@ export class RecordCursor {
    * that. For any other record, or a malformed one, it returns false and changes nothing.
    */
   #readUsual(): boolean {
+    // The varints are written out, because V8 would not inline five calls.
     const { bytes, position } = this.#reader;
-    const body = shortVarint(bytes, position);
-    // The attributes take the byte between the two numbers.
-    const time = shortVarint(bytes, position + (body & 3) + 1);
-    const timeEnd = position + (body & 3) + 1 + (time & 3);
-    const offsetDelta = shortVarint(bytes, timeEnd);
-    const key = shortVarint(bytes, timeEnd + (offsetDelta & 3));
-    if (body === 0 || time === 0 || offsetDelta === 0 || key === 0) return false;
-    const keyBytes = zigZag(key >>> 2);
-    const keyStart = timeEnd + (offsetDelta & 3) + (key & 3);
-    const keyEnd = keyStart + Math.max(0, keyBytes);
-    const value = shortVarint(bytes, keyEnd);
-    const valueBytes = zigZag(value >>> 2);
-    const valueStart = keyEnd + (value & 3);
-    const end = valueStart + Math.max(0, valueBytes);
-    if (value === 0 || keyBytes < -1 || valueBytes < -1 || bytes[end] !== 0) return false;
-    if (end + 1 !== position + (body & 3) + zigZag(body >>> 2)) return false;
-    this.#readTimestamp(zigZag(time >>> 2));
-    this.#readOffset(zigZag(offsetDelta >>> 2));
+    const size = this.#size;
+    if (position + USUAL_START_BYTES > size) return false;
+    let at = position;
+    let body = bytes[at++]!;
+    if (body > 0x7f) body = (body & 0x7f) | (bytes[at++]! << 7);
+    const end = at + (body >> 1);
+    // The attributes are reserved.
+    at++;
+    let time = bytes[at++]!;
+    if (time > 0x7f) time = (time & 0x7f) | (bytes[at++]! << 7);
+    let offsetDelta = bytes[at++]!;
+    if (offsetDelta > 0x7f) offsetDelta = (offsetDelta & 0x7f) | (bytes[at++]! << 7);
+    let key = bytes[at++]!;
+    if (key > 0x7f) key = (key & 0x7f) | (bytes[at++]! << 7);
+    const keyStart = at;
+    const keyBytes = zigZag(key);
+    if (keyBytes > 0) at += keyBytes;
+    if (at + 2 > size) return false;
+    let value = bytes[at++]!;
+    if (value > 0x7f) value = (value & 0x7f) | (bytes[at++]! << 7);
+    const valueStart = at;
+    const valueBytes = zigZag(value);
+    if (valueBytes > 0) at += valueBytes;
+    if ((body | time | offsetDelta | key | value) > TWO_BYTE_VARINT_MAX) return false;
+    if ((body & 1) === 1 || keyBytes < -1 || valueBytes < -1) return false;
+    if (at + 1 !== end || end > size || bytes[at] !== 0) return false;
+    this.#readTimestamp(zigZag(time));
+    this.#readOffset(zigZag(offsetDelta));
     this.#keyStart = keyStart;
     this.#keyBytes = keyBytes;
     this.#valueStart = valueStart;
     this.#valueBytes = valueBytes;
     this.#headerCount = 0;
-    this.#reader.skip(end + 1 - position);
+    this.#reader.rewind(end);
     return true;
   }
 
@@ -203,6 +217,9 @@ export class RecordCursor {
   }
 }
 
+/** The most bytes of a usual record before its key: four varints and the attributes. */
+const USUAL_START_BYTES = 9;
+const TWO_BYTE_VARINT_MAX = 0x3fff;
 const NO_HEADERS: readonly RecordHeader[] = Object.freeze([]);
 const lenientUtf8 = new TextDecoder('utf-8', { ignoreBOM: true });
 
@@ -216,18 +233,6 @@ export function recordsOf(batch: BatchView, maxDecompressedBytes: number): Uint8
   // decompress.
   if (recordCount === 0 || batch.compression === Compression.none) return payload;
   return decompress(batch.compression, payload, maxDecompressedBytes);
-}
-
-/**
- * Reads a varint of one or two bytes that does not end the array. Returns its value times 4 plus
- * its length, or 0 if there is none.
- */
-function shortVarint(bytes: Uint8Array, at: number): number {
-  if (at + 1 >= bytes.length) return 0;
-  const first = bytes[at]!;
-  if (first < 0x80) return (first << 2) | 1;
-  const second = bytes[at + 1]!;
-  return second < 0x80 ? (((first & 0x7f) | (second << 7)) << 2) | 2 : 0;
 }
 
 export const zigZag = (raw: number): number => (raw >>> 1) ^ -(raw & 1);

@@ -87,6 +87,17 @@ test('the moves are not called done before their leaders are elected', async () 
   expect(stdout).toMatch(/the plan changes .*\n$/);
 });
 
+test('a preferred leader that cannot be elected is noted', async () => {
+  const { cli, wire, cluster } = await world(4, 1);
+  wire.aroundCall = async (method, send) => {
+    if (method === 'ElectLeaders') await cluster.servers.node(4).server.close();
+    return await send();
+  };
+  const { code, stderr } = await cli('cluster rebalance');
+  expect(stderr).toContain('the preferred leader does not lead yet in 1 partition.');
+  expect(code).toBe(0);
+});
+
 test('a rate slows the moves, which can be cancelled, or followed again with another rate', async () => {
   const { cli, pass, fill, partitions, loads } = await world(4, 1);
   await fill();

@@ -14,6 +14,7 @@ import { fileURLToPath } from 'node:url';
 import { build } from 'vite';
 import { pageFiles } from '../src/console/page-files.ts';
 import { ascii } from './build/ascii.mjs';
+import { builtins } from './build/builtins.mjs';
 import { firstChunk, portable, WASM_CODECS } from './build/portable.mjs';
 
 const LIBRARIES = ['server', 'client', 'testing'];
@@ -71,7 +72,7 @@ const bundle = (input, output, options) =>
         },
       },
     },
-    plugins: [consolePage, portable(root), ascii],
+    plugins: [consolePage, portable(root), builtins, ascii],
   });
 
 const entries = (modules) =>

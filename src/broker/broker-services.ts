@@ -69,7 +69,7 @@ export interface BrokerParts {
   /** The controller fences a broker that has sent no heartbeat for this long. */
   readonly sessionTimeoutMs: number;
   /** All settings of the node, for clients that ask for them. */
-  readonly settings: readonly SettingValue[];
+  settings(): readonly SettingValue[];
   /**
    * Opens a connection to another node, which the caller closes. Undefined if the node's address is
    * not known.

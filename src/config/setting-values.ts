@@ -24,3 +24,15 @@ export function settingValues(
   }
   return [...byKey.values()].sort((a, b) => (a.declared.key < b.declared.key ? -1 : 1));
 }
+
+/** Like `settingValues`, but does the work at the first call of the result. Few nodes are asked. */
+export function lazySettingValues(
+  groups: readonly AnySettingGroup[],
+  given: GivenSettings,
+): () => readonly SettingValue[] {
+  let values: readonly SettingValue[] | undefined;
+  return () => {
+    values ??= settingValues(groups, given);
+    return values;
+  };
+}

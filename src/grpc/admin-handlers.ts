@@ -16,176 +16,168 @@ import { orDenied } from './refusals.ts';
 import { replicaTranslations } from './replica-handlers.ts';
 import { type UnaryCall, unaryCalls } from './unary-calls.ts';
 
-export interface ServerFacts {
-  readonly serverVersion: string;
-  readonly maxMessageBytes: number;
-}
-
 /** A request with more keys gets all settings: a topic has fewer. */
 const KEYS_MAX = 100;
 
 /** The calls of `varve.v1.AdminService`. */
-export const adminCalls = (facts: ServerFacts): UnaryCall[] =>
-  unaryCalls(adminMethods, {
-    getCapabilities(_, broker) {
-      const { clusterId, nodeId } = broker.describeCluster();
-      return { ...facts, clusterId, nodeId, features: ['plain_records'] };
-    },
-    async describeCluster({ confirmed }, broker) {
-      const confirmation = confirmed ? await broker.confirmMetadata() : undefined;
-      const cluster = broker.describeCluster();
-      return {
-        clusterId: cluster.clusterId,
-        controllerId: confirmation?.current === false ? -1 : cluster.controllerId,
-        brokers: inService(cluster),
-        fencedBrokers: cluster.brokers
-          .filter(({ state }) => state === 'fenced')
-          .map(describeBroker),
-        confirmation,
-      };
-    },
-    allocateProducerId: async (_, broker) => ({
-      producerId: await broker.allocateProducerId(),
-      producerEpoch: 0,
-    }),
+export const adminCalls: readonly UnaryCall[] = unaryCalls(adminMethods, {
+  getCapabilities(_, broker, facts) {
+    const { clusterId, nodeId } = broker.describeCluster();
+    return { ...facts, clusterId, nodeId, features: ['plain_records'] };
+  },
+  async describeCluster({ confirmed }, broker) {
+    const confirmation = confirmed ? await broker.confirmMetadata() : undefined;
+    const cluster = broker.describeCluster();
+    return {
+      clusterId: cluster.clusterId,
+      controllerId: confirmation?.current === false ? -1 : cluster.controllerId,
+      brokers: inService(cluster),
+      fencedBrokers: cluster.brokers.filter(({ state }) => state === 'fenced').map(describeBroker),
+      confirmation,
+    };
+  },
+  allocateProducerId: async (_, broker) => ({
+    producerId: await broker.allocateProducerId(),
+    producerEpoch: 0,
+  }),
 
-    listQueues({ names }, broker) {
-      const cluster = broker.describeCluster();
-      const queues = broker.findQueues(names);
-      return { queues, brokers: inService(cluster), clusterId: cluster.clusterId };
-    },
+  listQueues({ names }, broker) {
+    const cluster = broker.describeCluster();
+    const queues = broker.findQueues(names);
+    return { queues, brokers: inService(cluster), clusterId: cluster.clusterId };
+  },
 
-    listTopics: (_, broker) => ({
-      topics: broker.listTopics().map(({ name, topicId, partitions }) => ({
-        name,
-        topicId,
-        partitionCount: partitions.length,
-      })),
-    }),
-    describeTopics({ names, withHidden }, broker) {
-      const cluster = broker.describeCluster();
-      const topics =
-        names.length === 0
-          ? (withHidden ? broker.listStoredTopics() : broker.listTopics()).map(describeTopic)
-          : distinct(names).map((name) =>
-              orDenied(
-                () => {
-                  const topic = broker.findTopic(name);
-                  return topic === undefined
-                    ? undescribed(name, unknownTopic(name))
-                    : describeTopic(topic);
-                },
-                (error) => undescribed(name, error),
-              ),
-            );
-      return { topics, brokers: inService(cluster), clusterId: cluster.clusterId };
-    },
-    async createTopics({ topics, validateOnly }, broker) {
-      // In a proto3 message "not given" is 0; the use case says -1, as Kafka does.
-      const wanted = topics.map((topic) => ({
+  listTopics: (_, broker) => ({
+    topics: broker.listTopics().map(({ name, topicId, partitions }) => ({
+      name,
+      topicId,
+      partitionCount: partitions.length,
+    })),
+  }),
+  describeTopics({ names, withHidden }, broker) {
+    const cluster = broker.describeCluster();
+    const topics =
+      names.length === 0
+        ? (withHidden ? broker.listStoredTopics() : broker.listTopics()).map(describeTopic)
+        : distinct(names).map((name) =>
+            orDenied(
+              () => {
+                const topic = broker.findTopic(name);
+                return topic === undefined
+                  ? undescribed(name, unknownTopic(name))
+                  : describeTopic(topic);
+              },
+              (error) => undescribed(name, error),
+            ),
+          );
+    return { topics, brokers: inService(cluster), clusterId: cluster.clusterId };
+  },
+  async createTopics({ topics, validateOnly }, broker) {
+    // In a proto3 message "not given" is 0; the use case says -1, as Kafka does.
+    const wanted = topics.map((topic) => ({
+      name: topic.name,
+      partitionCount: topic.partitionCount || -1,
+      replicationFactor: topic.replicationFactor || -1,
+      configs: topic.configs,
+    }));
+    const created = await broker.createTopics(wanted, validateOnly);
+    return {
+      topics: created.map((topic) => ({
         name: topic.name,
-        partitionCount: topic.partitionCount || -1,
-        replicationFactor: topic.replicationFactor || -1,
-        configs: topic.configs,
-      }));
-      const created = await broker.createTopics(wanted, validateOnly);
-      return {
-        topics: created.map((topic) => ({
-          name: topic.name,
-          error: errorOf(topic.error),
-          topicId: topic.topicId ?? '',
-          partitionCount: topic.partitionCount,
-          replicationFactor: topic.replicationFactor,
-        })),
-      };
-    },
-    async deleteTopics({ names, purge }, broker) {
-      const deleted = await broker.deleteTopics(
-        names.map((name) => ({ name })),
-        purge,
-      );
-      return {
-        topics: deleted.map(({ name, error, purgeAtMs }) => ({
-          name,
-          error: errorOf(error),
-          purgeAtMs,
-        })),
-      };
-    },
-    listDeletedTopics: (_, broker) => ({ topics: broker.findDeletedTopics() }),
-    purgeTopics: async ({ topics }, broker) => ({
-      topics: await broker.purgeDeletedTopics(topics),
-    }),
-    createPartitions: async ({ topics, validateOnly }, broker) => ({
-      topics: outcomes(await broker.createPartitions(topics, validateOnly)),
-    }),
+        error: errorOf(topic.error),
+        topicId: topic.topicId ?? '',
+        partitionCount: topic.partitionCount,
+        replicationFactor: topic.replicationFactor,
+      })),
+    };
+  },
+  async deleteTopics({ names, purge }, broker) {
+    const deleted = await broker.deleteTopics(
+      names.map((name) => ({ name })),
+      purge,
+    );
+    return {
+      topics: deleted.map(({ name, error, purgeAtMs }) => ({
+        name,
+        error: errorOf(error),
+        purgeAtMs,
+      })),
+    };
+  },
+  listDeletedTopics: (_, broker) => ({ topics: broker.findDeletedTopics() }),
+  purgeTopics: async ({ topics }, broker) => ({
+    topics: await broker.purgeDeletedTopics(topics),
+  }),
+  createPartitions: async ({ topics, validateOnly }, broker) => ({
+    topics: outcomes(await broker.createPartitions(topics, validateOnly)),
+  }),
 
-    describeConfigs: ({ topics, keys }, broker) => ({
-      topics: distinct(topics).map((name) =>
-        orDenied(
-          () => describeConfigs(broker, name, keys.length > KEYS_MAX ? [] : keys),
-          (error) => ({ name, error, entries: [] }),
-        ),
+  describeConfigs: ({ topics, keys }, broker) => ({
+    topics: distinct(topics).map((name) =>
+      orDenied(
+        () => describeConfigs(broker, name, keys.length > KEYS_MAX ? [] : keys),
+        (error) => ({ name, error, entries: [] }),
       ),
-    }),
-    describeBrokerConfigs: (_, broker) => ({
-      nodeId: broker.describeCluster().nodeId,
-      entries: broker
-        .describeBrokerConfigs()
-        .map(describeEntry)
-        .sort((a, b) => (a.name < b.name ? -1 : 1)),
-    }),
-    async alterBrokerConfigs({ nodeId, set, unset, validateOnly }, broker) {
-      const changes = [{ name: `${nodeId ?? ''}`, set, unset }];
-      const { error: refusal } = (await broker.alterBrokerConfigs(changes, validateOnly))[0]!;
-      if (refusal !== undefined) throw new ApiError(refusal.error, refusal.detail);
-      return {};
-    },
-    alterConfigs: async ({ topics, validateOnly }, broker) => ({
-      topics: outcomes(await broker.alterTopicConfigs(topics, validateOnly)),
-    }),
+    ),
+  }),
+  describeBrokerConfigs: (_, broker) => ({
+    nodeId: broker.describeCluster().nodeId,
+    entries: broker
+      .describeBrokerConfigs()
+      .map(describeEntry)
+      .sort((a, b) => (a.name < b.name ? -1 : 1)),
+  }),
+  async alterBrokerConfigs({ nodeId, set, unset, validateOnly }, broker) {
+    const changes = [{ name: `${nodeId ?? ''}`, set, unset }];
+    const { error: refusal } = (await broker.alterBrokerConfigs(changes, validateOnly))[0]!;
+    if (refusal !== undefined) throw new ApiError(refusal.error, refusal.detail);
+    return {};
+  },
+  alterConfigs: async ({ topics, validateOnly }, broker) => ({
+    topics: outcomes(await broker.alterTopicConfigs(topics, validateOnly)),
+  }),
 
-    listOffsets: async ({ partitions, confirmed, readCommitted }, broker) => ({
-      partitions: await mapLimited(partitions, PARTITIONS_AT_A_TIME, async (query) => {
-        const { topic, partition, topicId, countFrom } = query;
-        const isolation = readCommitted ? 'read_committed' : 'read_uncommitted';
-        const known = { topicId: Buffer.from(topicId, 'base64url'), isolation, countFrom } as const;
-        const spec = query.latest && confirmed ? 'confirmed-latest' : offsetSpec(query);
-        const result = await broker.listOffset(topic, partition, spec, known);
-        return {
-          topic,
-          partition,
-          error: errorOf(result),
-          offset: result.offset,
-          timestampMs: result.timestampMs,
-          leaderEpoch: result.leaderEpoch,
-          tombstonesFrom: result.tombstonesFrom ?? 0,
-          compactedTo: result.compactedTo ?? 0,
-          highWatermark: result.highWatermark,
-          recordCount: result.recordCount,
-        };
-      }),
+  listOffsets: async ({ partitions, confirmed, readCommitted }, broker) => ({
+    partitions: await mapLimited(partitions, PARTITIONS_AT_A_TIME, async (query) => {
+      const { topic, partition, topicId, countFrom } = query;
+      const isolation = readCommitted ? 'read_committed' : 'read_uncommitted';
+      const known = { topicId: Buffer.from(topicId, 'base64url'), isolation, countFrom } as const;
+      const spec = query.latest && confirmed ? 'confirmed-latest' : offsetSpec(query);
+      const result = await broker.listOffset(topic, partition, spec, known);
+      return {
+        topic,
+        partition,
+        error: errorOf(result),
+        offset: result.offset,
+        timestampMs: result.timestampMs,
+        leaderEpoch: result.leaderEpoch,
+        tombstonesFrom: result.tombstonesFrom ?? 0,
+        compactedTo: result.compactedTo ?? 0,
+        highWatermark: result.highWatermark,
+        recordCount: result.recordCount,
+      };
     }),
-    deleteRecords: async ({ partitions }, broker) => ({
-      partitions: await mapLimited(
-        partitions,
-        PARTITIONS_AT_A_TIME,
-        async ({ topic, partition, beforeOffset }) => {
-          const result = await broker.deleteRecords(topic, partition, beforeOffset);
-          return { topic, partition, error: errorOf(result), logStartOffset: result.offset };
-        },
-      ),
-    }),
+  }),
+  deleteRecords: async ({ partitions }, broker) => ({
+    partitions: await mapLimited(
+      partitions,
+      PARTITIONS_AT_A_TIME,
+      async ({ topic, partition, beforeOffset }) => {
+        const result = await broker.deleteRecords(topic, partition, beforeOffset);
+        return { topic, partition, error: errorOf(result), logStartOffset: result.offset };
+      },
+    ),
+  }),
 
-    describeQuorum: (_, broker) => broker.describeQuorum().then(toQuorumDescription),
-    addVoter: ({ nodeId }, broker) => broker.addVoter(nodeIdOf(nodeId)).then(nothing),
-    removeVoter: ({ nodeId, force }, broker) =>
-      broker.removeVoter(nodeIdOf(nodeId), force).then(nothing),
-    transferLeadership: ({ nodeId }, broker) =>
-      broker.transferLeadership(nodeIdOf(nodeId)).then(nothing),
+  describeQuorum: (_, broker) => broker.describeQuorum().then(toQuorumDescription),
+  addVoter: ({ nodeId }, broker) => broker.addVoter(nodeIdOf(nodeId)).then(nothing),
+  removeVoter: ({ nodeId, force }, broker) =>
+    broker.removeVoter(nodeIdOf(nodeId), force).then(nothing),
+  transferLeadership: ({ nodeId }, broker) =>
+    broker.transferLeadership(nodeIdOf(nodeId)).then(nothing),
 
-    ...replicaTranslations,
-  });
+  ...replicaTranslations,
+});
 
 /** A short request can repeat a name very often, and each would be answered at length. */
 const distinct = (names: readonly string[]): string[] => [...new Set(names)];

@@ -16,8 +16,8 @@ import {
   type TypedStream,
   type TypedStreamEvents,
 } from '../rpc/method.ts';
-import type { OnRefused, RpcStatus } from '../rpc/transport.ts';
-import { adminCalls, type ServerFacts } from './admin-handlers.ts';
+import type { CallContext, OnRefused, RpcStatus } from '../rpc/transport.ts';
+import { adminCalls } from './admin-handlers.ts';
 import { FetchStream } from './fetch-stream.ts';
 import { groupCalls } from './group-handlers.ts';
 import { GroupStream } from './group-stream.ts';
@@ -28,7 +28,7 @@ import { LoginGate } from './login-gate.ts';
 import { ProduceStream } from './produce-stream.ts';
 import { payloadBytes, throttleCall } from './throttle.ts';
 import { transactionCalls } from './transaction-handlers.ts';
-import { unaryCalls } from './unary-calls.ts';
+import { type ServerFacts, type UnaryCall, unaryCalls } from './unary-calls.ts';
 import { WorkStream } from './work-stream.ts';
 
 interface OpenStream<In> extends TypedStreamEvents<In> {
@@ -41,11 +41,20 @@ export interface GrpcFacts extends Pick<ServerFacts, 'serverVersion'> {
   readonly demandsLogin?: boolean;
 }
 
+/** All brokers of a process share this list: tests start hundreds of them. */
+const CALLS: readonly UnaryCall[] = [
+  ...adminCalls,
+  ...unaryCalls(backupMethods, {}),
+  ...groupCalls,
+  ...transactionCalls,
+];
+
 /** The gRPC API: everything it serves, and the streams that are open. */
 export class GrpcApi {
   readonly handlers: HandlerTable;
   readonly #open = new Set<OpenStream<never>>();
   readonly #begun = Promise.withResolvers<void>();
+  readonly #refusals: BrokerApi['refusals'];
   #isStopping = false;
 
   constructor(
@@ -60,41 +69,26 @@ export class GrpcApi {
       (path, response, peer) => broker.refusals.noteAnswer(path, response, peer),
       new TimeSlices(env.clock, env.timers),
     );
+    this.#refusals = broker.refusals;
     const { logins, quotas } = broker;
     const gate = new LoginGate(demandsLogin, { ...env, logins, quotas, onRefused });
     this.handlers.admit = (call) => gate.admit(call);
-    const admin = adminCalls({ serverVersion, maxMessageBytes: config.maxMessageBytes });
-    const backup = unaryCalls(backupMethods, {});
-    for (const [method, serve] of [...admin, ...backup, ...groupCalls, ...transactionCalls]) {
-      this.handlers.onCall(method, async (request, context) =>
-        serve(request, broker.as(callerOf(context))),
+    const facts = { serverVersion, maxMessageBytes: config.maxMessageBytes };
+    const answer = ([method, serve]: UnaryCall, bytes: Uint8Array, context: CallContext) =>
+      this.#answer(method, bytes, context, async (request) =>
+        serve(request, broker.as(callerOf(context)), facts),
       );
-    }
-    this.handlers.onCall(scheduleMethod, async (request, context) => {
-      const caller = callerOf(context);
-      await throttleCall(caller, 'producer_byte_rate', payloadBytes(request.entries), {
-        ...env,
-        quotas,
-      });
-      return await broker.as(caller).schedule(request);
-    });
-    for (const [path, handler] of this.handlers.unary) {
-      this.handlers.unary.set(path, async (request, context) => {
-        await this.#begun.promise;
-        if (this.#isStopping) throw new ApiError(Errors.BROKER_STOPPING);
-        // The request may have come long after its headers.
-        const ended = context.admission?.whyEnded();
-        if (ended !== undefined) throw ended;
-        try {
-          return await handler(request, context);
-        } catch (error) {
-          if (error instanceof ApiError) {
-            broker.refusals.note(path, { error: error.error, detail: error.message }, context.peer);
-          }
-          throw error;
-        }
-      });
-    }
+    for (const call of CALLS) this.handlers.unary.set(call[0].path, answer.bind(undefined, call));
+    this.handlers.unary.set(scheduleMethod.path, (bytes, context) =>
+      this.#answer(scheduleMethod, bytes, context, async (request) => {
+        const caller = callerOf(context);
+        await throttleCall(caller, 'producer_byte_rate', payloadBytes(request.entries), {
+          ...env,
+          quotas,
+        });
+        return await broker.as(caller).schedule(request);
+      }),
+    );
     this.#serve(
       produceMethod,
       (stream, caller) => new ProduceStream(config, env, broker, caller, stream),
@@ -138,6 +132,28 @@ export class GrpcApi {
     this.#isStopping = true;
     this.#begun.resolve();
     for (const stream of this.#open) stream.shutdown(new ApiError(Errors.BROKER_STOPPING));
+  }
+
+  async #answer<Request, Response>(
+    method: Method<Request, Response>,
+    bytes: Uint8Array,
+    context: CallContext,
+    handler: (request: Request) => Promise<Response>,
+  ): Promise<Uint8Array> {
+    await this.#begun.promise;
+    if (this.#isStopping) throw new ApiError(Errors.BROKER_STOPPING);
+    // The request may have come long after its headers.
+    const ended = context.admission?.whyEnded();
+    if (ended !== undefined) throw ended;
+    try {
+      return await this.handlers.answer(method, bytes, context, handler);
+    } catch (error) {
+      if (error instanceof ApiError) {
+        const refusal = { error: error.error, detail: error.message };
+        this.#refusals.note(method.path, refusal, context.peer);
+      }
+      throw error;
+    }
   }
 
   #serve<In, Out>(

@@ -1,9 +1,14 @@
 import type { UseCases } from '../broker/broker-api.ts';
 import type { Method } from '../rpc/method.ts';
 
+export interface ServerFacts {
+  readonly serverVersion: string;
+  readonly maxMessageBytes: number;
+}
+
 type Translation<M> =
   M extends Method<infer Request, infer Response>
-    ? (request: Request, broker: UseCases) => Response | Promise<Response>
+    ? (request: Request, broker: UseCases, facts: ServerFacts) => Response | Promise<Response>
     : never;
 
 /** Whether the use case of this name takes the request of the method as it is, and gives its response. */
@@ -25,7 +30,7 @@ export type Translations<Methods> = {
 
 export type UnaryCall = readonly [
   method: Method<unknown, unknown>,
-  serve: (request: unknown, broker: UseCases) => unknown,
+  serve: (request: unknown, broker: UseCases, facts: ServerFacts) => unknown,
 ];
 
 /** Pairs each method with the code that serves it. */

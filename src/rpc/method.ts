@@ -111,14 +111,22 @@ export class HandlerTable implements ServerHandlers {
     method: Method<Request, Response>,
     handler: (request: Request, context: CallContext) => Promise<Response>,
   ): void {
-    this.unary.set(method.path, async (bytes, context) => {
-      const request = decodeOr(method.request, bytes, (error) => {
-        throw this.#refuse(error, context);
-      });
-      const response = await this.#slices.run(() => handler(request, context));
-      this.#onAnswer(method.path, response as object, context.peer);
-      return await this.#slices.run(() => method.response.encode(response));
+    this.unary.set(method.path, (bytes, context) => this.answer(method, bytes, context, handler));
+  }
+
+  /** Decodes a request, runs `handler` with it, and encodes the response. */
+  async answer<Request, Response>(
+    method: Method<Request, Response>,
+    bytes: Uint8Array,
+    context: CallContext,
+    handler: (request: Request, context: CallContext) => Promise<Response>,
+  ): Promise<Uint8Array> {
+    const request = decodeOr(method.request, bytes, (error) => {
+      throw this.#refuse(error, context);
     });
+    const response = await this.#slices.run(() => handler(request, context));
+    this.#onAnswer(method.path, response as object, context.peer);
+    return await this.#slices.run(() => method.response.encode(response));
   }
 
   onStream<Request, Response>(

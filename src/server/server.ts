@@ -2,7 +2,7 @@ import { Broker } from '../broker/broker.ts';
 import { brokerSettings } from '../broker/broker-config.ts';
 import { groupSettings } from '../broker/groups/group-config.ts';
 import { checkUnknown, type GivenSettings, parseSettings } from '../config/parse-settings.ts';
-import { settingValues } from '../config/setting-values.ts';
+import { lazySettingValues } from '../config/setting-values.ts';
 import { withoutUnitKeys } from '../config/unit-keys.ts';
 import { consoleSettings } from '../console/console-config.ts';
 import { controllerSettings } from '../controller/controller-config.ts';
@@ -331,7 +331,7 @@ export class Server {
         background: makeBackground(logger, metrics),
         sessionTimeoutMs: parseSettings(controllerSettings, options.settings).sessionTimeoutMs,
         groupConfig: parseSettings(groupSettings, options.settings),
-        settings: settingValues(Object.values(allSettings), options.settings),
+        settings: lazySettingValues(Object.values(allSettings), options.settings),
         connect: (to) => this.#peers?.channels.connect(to),
         onReplaced: (error) => this.#end('another process runs under its node id', error),
       },

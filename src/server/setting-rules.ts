@@ -1,5 +1,5 @@
 import { accessSettings } from '../access/access-config.ts';
-import type { GivenSettings } from '../config/parse-settings.ts';
+import type { AnySettingGroup, GivenSettings } from '../config/parse-settings.ts';
 import { SettingError } from '../config/setting.ts';
 import { type SettingValue, settingValues } from '../config/setting-values.ts';
 import { controllerSettings } from '../controller/controller-config.ts';
@@ -32,6 +32,13 @@ const batches: readonly Rule[] = [
   largestBatch('socket.request.max.bytes', 'Kafka clients cannot send such a batch'),
 ];
 
+const ruledKeys = new Set([HEARTBEATS, ...batches].flatMap(({ key, limit }) => [key, limit]));
+/** The settings that a rule names, each as a group of its own. */
+const ruled: readonly AnySettingGroup[] = Object.values<AnySettingGroup>(allSettings)
+  .flatMap((group) => Object.values(group))
+  .filter(({ key }) => ruledKeys.has(key))
+  .map((setting) => ({ setting }));
+
 /**
  * Checks settings against each other. Returns a warning for each combination that is allowed, but
  * useless.
@@ -39,9 +46,7 @@ const batches: readonly Rule[] = [
  * @throws SettingError if a node of a cluster could not stay in service with them
  */
 export function checkTogether(given: GivenSettings, hasPeers: boolean): string[] {
-  const values = new Map(
-    settingValues(Object.values(allSettings), given).map((each) => [each.declared.key, each]),
-  );
+  const values = new Map(settingValues(ruled, given).map((each) => [each.declared.key, each]));
   const numberOf = (key: string): number => Number(values.get(key)!.value);
   const problemOf = ({ key, limit, else: otherwise }: Rule): string =>
     `${described(values.get(key)!)} does not fit ${limit}, which is ${described(values.get(limit)!)}: ${otherwise}`;

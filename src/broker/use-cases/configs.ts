@@ -135,13 +135,13 @@ export const configUseCases: UseCaseTable<ConfigUseCases> = {
     isSync: true,
     needs: () => [onCluster('DescribeConfigs')],
     run: ({ settings, replicas, nodeId }) =>
-      describeBrokerConfigs(settings, replicas.image, nodeId),
+      describeBrokerConfigs(settings(), replicas.image, nodeId),
   },
   describeGroupConfigs: {
     isSync: true,
     needs: (groupId) => [onGroup('DescribeConfigs', groupId)],
     run: ({ settings, replicas: { image }, nodeId }, groupId) =>
-      describeGroupConfigs(image, groupId, describeBrokerConfigs(settings, image, nodeId)),
+      describeGroupConfigs(image, groupId, describeBrokerConfigs(settings(), image, nodeId)),
   },
   listConfiguredGroups: {
     isSync: true,

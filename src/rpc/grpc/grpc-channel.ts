@@ -32,7 +32,7 @@ import {
 } from '../transport.ts';
 import { withHeaders } from './grpc-headers.ts';
 import { http2StreamOf, useAssembler, writeMessage } from './grpc-internals.ts';
-import { checkTimers, type GrpcLibrary, grpcLibrary } from './grpc-library.ts';
+import { checkedGrpcLibrary, checkTimers, type GrpcLibrary } from './grpc-library.ts';
 import { fromGrpcStatus } from './grpc-status.ts';
 import { SendGauge } from './send-gauge.ts';
 
@@ -56,7 +56,7 @@ const CALLER_ABORTED: RpcStatus = { code: RpcCode.CANCELLED, message: 'the calle
  * channels.
  */
 export class GrpcChannel implements Channel {
-  readonly #grpc = grpcLibrary();
+  readonly #grpc = checkedGrpcLibrary();
   readonly #clock: Pick<Clock, 'wallMs'>;
   readonly #timers: Timers;
   readonly #reportUnexpected: (error: unknown) => void;

@@ -21,18 +21,18 @@ let forTests: GrpcLibrary | undefined;
  */
 export function loadGrpcLibrary(): GrpcLibrary {
   if (forTests === undefined && (areTimersFake() || isInTestRunner())) expectFakeTimers();
-  return loadedGrpcLibrary();
+  return grpcLibraryInUse();
 }
 
 /** The library for a new channel or listener. Throws where its calls would hang. */
-export function grpcLibrary(): GrpcLibrary {
+export function checkedGrpcLibrary(): GrpcLibrary {
   const library = loadGrpcLibrary();
   checkTimers(library);
   return library;
 }
 
 /** For the path of each call, which is too hot to look for a test runner. */
-export const loadedGrpcLibrary = (): GrpcLibrary => forTests ?? loadShared();
+export const grpcLibraryInUse = (): GrpcLibrary => forTests ?? loadShared();
 
 /** Channels and listeners that are made from now on work under fake timers. */
 export function expectFakeTimers(): void {

@@ -1,4 +1,4 @@
-import type { Socket } from 'node:net';
+import { isIPv4, type Socket } from 'node:net';
 import type { SecureContextOptions } from 'node:tls';
 import type {
   Metadata,
@@ -9,9 +9,7 @@ import type {
   ServerInterceptingCallInterface,
   ServerInterceptor,
   ServerUnaryCall,
-  ServiceDefinition,
   sendUnaryData,
-  UntypedServiceImplementation,
 } from '@grpc/grpc-js';
 import type { Timer, Timers } from '../../env/ports.ts';
 import { Errors, type ProtocolError } from '../../model/errors.ts';
@@ -31,7 +29,7 @@ import { ConnectionGuard } from './connection-guard.ts';
 import { divertPlain } from './first-byte.ts';
 import { credentialsOf, takeAuthorization } from './grpc-headers.ts';
 import { replaceDecoder, resetCall, setUpSessions, streamOf } from './grpc-internals.ts';
-import { grpcLibrary, loadedGrpcLibrary } from './grpc-library.ts';
+import { checkedGrpcLibrary, grpcLibraryInUse } from './grpc-library.ts';
 import { GrpcServerCall, peerName } from './grpc-server-call.ts';
 import { GrpcServerStream } from './grpc-server-stream.ts';
 import { addStandardServices, isHealth, type StandardServices } from './grpc-standard-services.ts';
@@ -96,7 +94,7 @@ class GrpcListener implements Listener {
     this.#reportUnexpected = env.reportUnexpected;
     this.#options = options;
     this.#service = service;
-    const { Server, ServerCredentials } = grpcLibrary();
+    const { Server, ServerCredentials } = checkedGrpcLibrary();
     this.#server = new Server({
       'grpc.max_receive_message_length': options.maxMessageBytes,
       'grpc.max_send_message_length': -1,
@@ -130,9 +128,9 @@ class GrpcListener implements Listener {
       this.#every(options.messageTimeoutMs / TICKS, () => this.#endLateMessages()),
       this.#every(options.stalledReaderMs / STALL_TICKS, () => this.#unsent.tick()),
     ];
-    this.#server.addService(definitionOf(service), this.#implementationOf(service));
-    const names = [...service.unary.keys(), ...service.streams.keys()].map(serviceOf);
-    this.#standard = addStandardServices(this.#server, [...new Set(names)], options.reflection);
+    this.#register(service);
+    const names = () => [...service.unary.keys(), ...service.streams.keys()].map(serviceOf);
+    this.#standard = addStandardServices(this.#server, names, options.reflection);
   }
 
   get address(): string {
@@ -145,7 +143,9 @@ class GrpcListener implements Listener {
 
   bind(host: string, address: string, credentials: ServerCredentials): Promise<void> {
     return new Promise((resolve, reject) => {
-      this.#server.bindAsync(address, credentials, (error, port) => {
+      // For any other target grpc-js sets up a DNS resolver, which reads files and takes memory.
+      const target = isIPv4(host) ? `ipv4:${address}` : address;
+      this.#server.bindAsync(target, credentials, (error, port) => {
         if (error === null) {
           this.#address = formatAddress({ host, port });
           resolve();
@@ -321,22 +321,23 @@ class GrpcListener implements Listener {
     });
   }
 
-  #implementationOf(service: ServerHandlers): UntypedServiceImplementation {
-    const implementation: UntypedServiceImplementation = {};
-    for (const [path, handler] of service.unary) {
-      implementation[path] = (
-        unary: ServerUnaryCall<Uint8Array, Uint8Array>,
-        respond: sendUnaryData<Uint8Array>,
-      ): void => {
-        const call = new GrpcServerCall(unary, respond, {
-          reportUnexpected: this.#reportUnexpected,
-          onClosed: () => this.#open.delete(call),
-        });
-        this.#open.add(call);
-        void call.run(handler, this.#admissions.get(unary.metadata));
-      };
-    }
-    return implementation;
+  /** Not `addService`, which keeps a function of its own for each method. */
+  #register({ unary: handlers, streams }: ServerHandlers): void {
+    const serve = (
+      unary: ServerUnaryCall<Uint8Array, Uint8Array>,
+      respond: sendUnaryData<Uint8Array>,
+    ): void => {
+      const call = new GrpcServerCall(unary, respond, {
+        reportUnexpected: this.#reportUnexpected,
+        onClosed: () => this.#open.delete(call),
+      });
+      this.#open.add(call);
+      void call.run(handlers.get(unary.getPath())!, this.#admissions.get(unary.metadata));
+    };
+    const server = this.#server;
+    for (const path of handlers.keys()) server.register(path, serve, toBuffer, toBytes, 'unary');
+    // The interceptor takes streams over, so grpc-js never calls their handler.
+    for (const path of streams.keys()) server.register(path, () => {}, toBuffer, toBytes, 'bidi');
   }
 }
 
@@ -344,7 +345,7 @@ function intercept(
   call: ServerInterceptingCallInterface,
   responder: Responder,
 ): ServerInterceptingCall {
-  const library = loadedGrpcLibrary();
+  const library = grpcLibraryInUse();
   return new library.ServerInterceptingCall(call, responder);
 }
 
@@ -373,22 +374,6 @@ const serviceOf = (path: string): string => path.split('/')[1]!;
 const limitOf = (error: ProtocolError): string =>
   error === Errors.REQUEST_TOO_LARGE ? 'grpc.message.max.bytes' : 'queued.max.request.bytes';
 
-function definitionOf(service: ServerHandlers): ServiceDefinition {
-  const method = (path: string, isStream: boolean): ServiceDefinition[string] => ({
-    path,
-    requestStream: isStream,
-    responseStream: isStream,
-    requestSerialize: toBuffer,
-    requestDeserialize: toBytes,
-    responseSerialize: toBuffer,
-    responseDeserialize: toBytes,
-  });
-  return Object.fromEntries([
-    ...[...service.unary.keys()].map((path) => [path, method(path, false)]),
-    ...[...service.streams.keys()].map((path) => [path, method(path, true)]),
-  ]);
-}
-
 const secureContextOf = ({ ca, cert, key }: TlsOptions): SecureContextOptions => ({
   ...(ca === undefined ? {} : { ca: toBuffer(ca) }),
   ...(cert === undefined ? {} : { cert: toBuffer(cert) }),
@@ -396,7 +381,7 @@ const secureContextOf = ({ ca, cert, key }: TlsOptions): SecureContextOptions =>
 });
 
 function serverCredentials(tls: TlsOptions | undefined): ServerCredentials {
-  const { ServerCredentials } = grpcLibrary();
+  const { ServerCredentials } = checkedGrpcLibrary();
   if (tls === undefined) return ServerCredentials.createInsecure();
   const { ca, cert, key } = tls;
   if (cert === undefined || key === undefined) {

@@ -18,16 +18,17 @@ export interface StandardServices {
  */
 export function addStandardServices(
   server: Server,
-  serviceNames: readonly string[],
+  serviceNames: () => readonly string[],
   reflection: readonly string[] | undefined,
 ): StandardServices {
   const require = createRequire(import.meta.url);
   const loadHealth = (): typeof grpcHealth => require('grpc-health-check');
-  const names = ['', ...serviceNames];
   let serving = true;
   let health: grpcHealth.HealthImplementation | undefined;
   const tellHealth = (): void => {
-    for (const name of names) health?.setStatus(name, serving ? 'SERVING' : 'NOT_SERVING');
+    if (health === undefined) return;
+    for (const name of new Set(['', ...serviceNames()]))
+      health.setStatus(name, serving ? 'SERVING' : 'NOT_SERVING');
   };
   addLazyServices(server, healthMethods, (library) => {
     health = new (loadHealth().HealthImplementation)();

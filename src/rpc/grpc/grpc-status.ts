@@ -1,7 +1,7 @@
 import type { StatusObject } from '@grpc/grpc-js';
 import { errorByCode } from '../../model/errors.ts';
 import { RpcCode, type RpcStatus } from '../transport.ts';
-import { loadedGrpcLibrary } from './grpc-library.ts';
+import { grpcLibraryInUse } from './grpc-library.ts';
 
 /**
  * How gRPC's trailers carry an `RpcStatus`: `grpc-status` and `grpc-message` as everywhere, and for
@@ -20,7 +20,7 @@ const MESSAGE_CHARACTERS = 512;
 
 /** Converts a status for a server to send. */
 export function toGrpcStatus(status: RpcStatus): StatusObject {
-  const { Metadata } = loadedGrpcLibrary();
+  const { Metadata } = grpcLibraryInUse();
   const metadata = new Metadata();
   if (status.errorCode !== undefined) {
     const error = errorByCode(status.errorCode);

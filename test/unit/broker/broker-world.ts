@@ -107,7 +107,7 @@ export class BrokerWorld {
       ...{ ...env, logs: this.logs, logger, metrics: noMetrics, background },
       events: new EventLog(env.clock, logger),
       groupConfig: parseSettings(groupSettings, settings),
-      settings: settingValues(Object.values(allSettings), settings),
+      settings: () => settingValues(Object.values(allSettings), settings),
       onReplaced: fail,
       accessConfig: parseSettings(accessSettings, settings),
       loginConfig: parseSettings(loginSettings, settings),

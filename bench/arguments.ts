@@ -18,6 +18,8 @@ export interface Arguments {
   readonly json: string | undefined;
   /** Length of the timed part of each measurement. */
   readonly seconds: number;
+  /** How often each scenario is measured. The figures are the medians. */
+  readonly rounds: number;
   /** After these, no further measurement is begun. */
   readonly minutes: number;
   /** Instead of measuring anything. */
@@ -35,7 +37,7 @@ export class UsageError extends Error {
 }
 
 export const usage = `usage: npm run bench -- [--scenario NAME|GROUP,...] [--peers ${PEERS.join()}]
-                        [--seconds N] [--minutes N] [--json FILE]
+                        [--seconds N] [--rounds N] [--minutes N] [--json FILE]
        npm run bench -- --compare REV [--scenario …]   this tree beside another commit
        npm run bench -- --aims      what the aims need, with all peers, and how they are met
        npm run bench -- --full      all of it, rows to bench/results/, aims and report
@@ -64,6 +66,7 @@ export function parseArguments(argv: readonly string[], today: string): Argument
     peers: chosenPeers(peers),
     json: values.json ?? (full ? new URL(`${today}.jsonl`, RESULTS).pathname : undefined),
     seconds: numberUpTo(MAX_SECONDS, '--seconds', values.seconds ?? '10'),
+    rounds: Math.ceil(numberUpTo(MAX_ROUNDS, '--rounds', values.rounds ?? '1')),
     minutes: numberUpTo(MAX_MINUTES, '--minutes', values.minutes ?? '120'),
     list,
     aims: wantsAims || full,
@@ -82,6 +85,7 @@ function readOptions(argv: readonly string[]) {
         compare: { type: 'string' },
         json: { type: 'string' },
         seconds: { type: 'string' },
+        rounds: { type: 'string' },
         minutes: { type: 'string' },
         list: { type: 'boolean' },
         aims: { type: 'boolean' },
@@ -146,4 +150,5 @@ function numberUpTo(max: number, option: string, text: string): number {
 
 /** Ten minutes of the fastest load already fill a disk. */
 const MAX_SECONDS = 600;
+const MAX_ROUNDS = 99;
 const MAX_MINUTES = 24 * 60;

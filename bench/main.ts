@@ -4,6 +4,7 @@ import { aims, judge, renderFindings } from './aims.ts';
 import { type Arguments, parseArguments, RESULTS, UsageError, usage } from './arguments.ts';
 import { VarveBefore } from './compare.ts';
 import { writeReport } from './report/report.ts';
+import { inRounds } from './rounds.ts';
 import { appendRows, type Outcome, type Row, type RunIdentity, readRows, toRows } from './rows.ts';
 import { identifyRun } from './run/identity.ts';
 import { Workspace } from './run/workspace.ts';
@@ -127,15 +128,18 @@ async function measureAll(
       workspace.killAll();
     }
   };
-  const keep = (outcome: Outcome | undefined): void => {
-    if (outcome === undefined) return;
-    outcomes.push(outcome);
-    if (given.json !== undefined) appendRows(given.json, toRows(outcome, run));
+  const inTurn = async (all: readonly Planned[]): Promise<Outcome[]> => {
+    const results: (Outcome | undefined)[] = [];
+    for (const one of all) results.push(await attempt(one));
+    return results.filter((outcome) => outcome !== undefined);
   };
   for (const scenario of given.scenarios) {
-    const all = planned([scenario], systems);
-    if (scenario.kind === 'service') (await atOneRate(all, attempt)).forEach(keep);
-    else for (const one of all) keep(await attempt(one));
+    const results = await inRounds(planned([scenario], systems), given.rounds, (all) =>
+      scenario.kind === 'service' ? atOneRate(all, attempt) : inTurn(all),
+    );
+    outcomes.push(...results);
+    if (given.json !== undefined)
+      for (const outcome of results) appendRows(given.json, toRows(outcome, run));
   }
   return { outcomes, failures };
 }

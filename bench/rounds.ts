@@ -1,0 +1,40 @@
+import type { Outcome } from './rows.ts';
+import { median } from './system.ts';
+
+/**
+ * Measures the systems of one scenario several times, and returns the medians of each. Every other
+ * round runs backwards, so that no system always follows another.
+ */
+export async function inRounds<Planned>(
+  planned: readonly Planned[],
+  rounds: number,
+  measure: (planned: readonly Planned[]) => Promise<readonly Outcome[]>,
+): Promise<Outcome[]> {
+  const outcomes: Outcome[] = [];
+  for (let round = 0; round < rounds; round++)
+    outcomes.push(...(await measure(round % 2 === 0 ? planned : planned.toReversed())));
+  return [...Map.groupBy(outcomes, ({ system, mode }) => `${system} ${mode}`).values()].map(
+    medians,
+  );
+}
+
+function medians(outcomes: readonly Outcome[]): Outcome {
+  const first = outcomes[0]!;
+  const all = outcomes.map(({ measurement }) => measurement);
+  const byName = Map.groupBy(
+    all.flatMap(({ metrics }) => metrics),
+    ({ name }) => name,
+  );
+  return {
+    ...first,
+    load: [first.load[0], outcomes.at(-1)!.load[1]],
+    measurement: {
+      metrics: [...byName.values()].map((same) => ({
+        ...same[0]!,
+        value: median(same.map(({ value }) => value)),
+      })),
+      records: all.reduce((sum, { records }) => sum + records, 0),
+      seconds: all.reduce((sum, { seconds }) => sum + seconds, 0),
+    },
+  };
+}

@@ -1,0 +1,25 @@
+import { expect, test } from 'vitest';
+import { inRounds } from '../../../bench/rounds.ts';
+
+test('rounds alternate their order, and give each system its median without its failed rounds', async () => {
+  const values = { varve: [9, 1, 4], nats: [7, undefined, 7] };
+  const order = [];
+  const outcomes = await inRounds(['varve', 'nats'], 3, async (systems) =>
+    systems.flatMap((system) => {
+      order.push(system);
+      const value = values[system].shift();
+      if (value === undefined) return [];
+      const measurement = {
+        metrics: [{ name: 'p50', value, unit: 'ms' }],
+        records: 10,
+        seconds: 2,
+      };
+      return [{ scenario: 's', system, mode: 'fsync', measurement, load: [order.length, value] }];
+    }),
+  );
+  expect(order).toEqual(['varve', 'nats', 'nats', 'varve', 'varve', 'nats']);
+  expect(outcomes).toMatchObject([
+    { system: 'varve', measurement: { metrics: [{ value: 4 }], records: 30 }, load: [1, 4] },
+    { system: 'nats', measurement: { metrics: [{ value: 7 }], seconds: 4 } },
+  ]);
+});

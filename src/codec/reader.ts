@@ -51,8 +51,8 @@ export class ByteReader {
     return start;
   }
 
-  /** Goes back to a position that the reader had before. */
-  rewind(position: number): void {
+  /** The caller has checked that `position` is within the bytes. */
+  moveTo(position: number): void {
     this.#position = position;
   }
 

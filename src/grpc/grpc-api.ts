@@ -74,13 +74,15 @@ export class GrpcApi {
     const gate = new LoginGate(demandsLogin, { ...env, logins, quotas, onRefused });
     this.handlers.admit = (call) => gate.admit(call);
     const facts = { serverVersion, maxMessageBytes: config.maxMessageBytes };
-    const answer = ([method, serve]: UnaryCall, bytes: Uint8Array, context: CallContext) =>
-      this.#answer(method, bytes, context, async (request) =>
+    const serveCall = ([method, serve]: UnaryCall, bytes: Uint8Array, context: CallContext) =>
+      this.#answerIfAdmitted(method, bytes, context, async (request) =>
         serve(request, broker.as(callerOf(context)), facts),
       );
-    for (const call of CALLS) this.handlers.unary.set(call[0].path, answer.bind(undefined, call));
+    // A bound function takes less memory than a closure with its scope.
+    for (const call of CALLS)
+      this.handlers.unary.set(call[0].path, serveCall.bind(undefined, call));
     this.handlers.unary.set(scheduleMethod.path, (bytes, context) =>
-      this.#answer(scheduleMethod, bytes, context, async (request) => {
+      this.#answerIfAdmitted(scheduleMethod, bytes, context, async (request) => {
         const caller = callerOf(context);
         await throttleCall(caller, 'producer_byte_rate', payloadBytes(request.entries), {
           ...env,
@@ -134,7 +136,7 @@ export class GrpcApi {
     for (const stream of this.#open) stream.shutdown(new ApiError(Errors.BROKER_STOPPING));
   }
 
-  async #answer<Request, Response>(
+  async #answerIfAdmitted<Request, Response>(
     method: Method<Request, Response>,
     bytes: Uint8Array,
     context: CallContext,

@@ -27,7 +27,7 @@ export type RecordCursorOptions =
  */
 export class RecordCursor {
   readonly #reader: ByteReader;
-  /** The first value makes V8 store a small integer. */
+  /** Starts at 0, so that V8 stores a small integer. */
   readonly #size: number = 0;
   readonly #buffer: ArrayBufferLike;
   readonly #bufferAt: number;
@@ -115,7 +115,7 @@ export class RecordCursor {
     this.#valueStart = valueStart;
     this.#valueBytes = valueBytes;
     this.#headerCount = 0;
-    this.#reader.rewind(end);
+    this.#reader.moveTo(end);
     return true;
   }
 
@@ -182,7 +182,7 @@ export class RecordCursor {
     const reader = this.#reader;
     const { bytes } = reader;
     const headers = new Array<RecordHeader>(this.#headerCount);
-    reader.rewind(this.#headersStart);
+    reader.moveTo(this.#headersStart);
     for (let i = 0; i < headers.length; i++) {
       const keyBytes = reader.varint();
       const at = reader.skip(keyBytes);

@@ -61,13 +61,13 @@ export async function rebalanceCluster(
       if (wait) await follow(admin, plan.moves, context);
     }
     // Otherwise the controller does this at its next check.
-    if (wait && !dryRun) await electLeaders(admin, context);
+    if (wait && !dryRun) await electOrNote(admin, context);
     if (json) await output.writeJson(plan);
     else if (isToMove) await output.write(wait ? 'all moves are done\n' : 'the moves have begun\n');
   });
 }
 
-async function electLeaders(admin: Admin, { errors, signal }: CommandContext): Promise<void> {
+async function electOrNote(admin: Admin, { errors, signal }: CommandContext): Promise<void> {
   const failed = (await admin.electLeaders([], { signal })).filter(({ error }) => error);
   if (failed.length === 0) return;
   errors.tell(

@@ -2,8 +2,11 @@ import type { Clock, Timers } from '../../env/ports.ts';
 
 /** How long readers may keep the event loop. Timers then run at least every second slice. */
 const SLICE_MS = 10;
-/** A clock read costs a tenth of a short record, so a fast loop reads it every fourth record. */
-const FAST_STRIDE = 4;
+/**
+ * A fast loop reads the clock once for this many records. Once for four still slows it by a tenth.
+ * This many records may run without a pause if the loop suddenly gets slow.
+ */
+const FAST_STRIDE = 16;
 const FAST_MS = 0.1;
 const CHECKS_UNTIL_FAST = 64;
 

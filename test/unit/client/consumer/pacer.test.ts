@@ -36,7 +36,7 @@ test('a fast loop seldom reads the clock', () => {
 test('a fast loop that gets slow pauses within 16 records, whenever that happens', () => {
   for (let fastRecords = 0; fastRecords < 200; fastRecords++) {
     const { pacer, time } = makePacer();
-    for (let i = 0; i < fastRecords; i++) pacer.pause();
+    for (let i = 0; i < fastRecords; i++) expect(pacer.pause()).toBeUndefined();
     let slowRecords = 0;
     for (; pacer.pause() === undefined; slowRecords++) time.nowMs += 100;
     expect(slowRecords).toBeLessThanOrEqual(16);

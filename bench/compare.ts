@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { cpSync, symlinkSync } from 'node:fs';
+import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Workspace } from './run/workspace.ts';
 import type { Scenario, SystemName } from './scenario.ts';
@@ -24,7 +24,7 @@ export class VarveBefore extends Varve {
   }
 }
 
-/** Puts the sources of a commit into a folder, with today's bench and packages. */
+/** Puts the sources of a commit into a folder, with today's packages. */
 export function checkOut(revision: string, tree: string): void {
   const run = (file: string, args: readonly string[]): void => {
     const { status, stderr, error } = spawnSync(file, args, { cwd: ROOT, encoding: 'utf8' });
@@ -33,7 +33,6 @@ export function checkOut(revision: string, tree: string): void {
   const archive = join(tree, 'sources.tar');
   run('git', ['archive', '-o', archive, '--end-of-options', revision, ...SOURCES]);
   run('tar', ['-xf', archive, '-C', tree]);
-  cpSync(join(ROOT, 'bench'), join(tree, 'bench'), { recursive: true });
   symlinkSync(join(ROOT, 'node_modules'), join(tree, 'node_modules'));
 }
 

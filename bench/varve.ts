@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { cpSync, symlinkSync } from 'node:fs';
+import { cpSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { brokerMeasures, type Driver, type Member, type ServerStart } from './broker-measures.ts';
@@ -41,7 +41,9 @@ export class Varve implements System, Driver {
   }
 
   async prepare(): Promise<void> {
-    if (this.#isBuilt) this.#root = buildPackage(this.#workspace.makeFolder('package'), this.tree);
+    if (!this.#isBuilt) return;
+    this.#root = buildPackage(this.#workspace.makeFolder('package'), this.tree);
+    addLoads(this.#root);
   }
 
   async format(): Promise<void> {}
@@ -84,7 +86,7 @@ export class Varve implements System, Driver {
   }
 
   startLoad(job: LoadJob, deadlineMs: number): Child {
-    const script = pathToFileURL(join(this.tree, 'bench/load/main.ts'));
+    const script = pathToFileURL(join(this.#root, 'bench/load/main.ts'));
     return this.#workspace.startScript(script, job, deadlineMs);
   }
 
@@ -131,6 +133,16 @@ export function buildPackage(folder: string, tree: string = ROOT): string {
   }
   symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'));
   return folder;
+}
+
+/**
+ * Copies the loads into a package, and gives them its client. The client's sources take more heap
+ * than its build, and that can make V8 collect the whole heap many times a second.
+ */
+function addLoads(folder: string): void {
+  cpSync(join(ROOT, 'bench'), join(folder, 'bench'), { recursive: true });
+  mkdirSync(join(folder, 'src/client'), { recursive: true });
+  writeFileSync(join(folder, 'src/client/main.ts'), "export * from '../../dist/client/main.js';\n");
 }
 
 export const ROOT: string = fileURLToPath(new URL('../', import.meta.url));

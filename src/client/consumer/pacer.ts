@@ -6,7 +6,7 @@ const SLICE_MS = 10;
  * A fast loop reads the clock once for this many records. Once for four still slows it by a tenth.
  * This many records may run without a pause if the loop suddenly gets slow.
  */
-const FAST_STRIDE = 16;
+const FAST_STRIDE = 12;
 const FAST_MS = 0.1;
 const CHECKS_UNTIL_FAST = 64;
 

@@ -30,15 +30,15 @@ test('a fast loop seldom reads the clock', () => {
   const { pacer, time } = makePacer();
   let records = 0;
   for (; pacer.pause() === undefined; records++) time.nowMs += 0.0004;
-  expect(time.reads).toBeLessThan(records / 15);
+  expect(time.reads).toBeLessThan(records / 11);
 });
 
-test('a fast loop that gets slow pauses within 16 records, whenever that happens', () => {
+test('a fast loop that gets slow pauses within 12 records, whenever that happens', () => {
   for (let fastRecords = 0; fastRecords < 200; fastRecords++) {
     const { pacer, time } = makePacer();
     for (let i = 0; i < fastRecords; i++) expect(pacer.pause()).toBeUndefined();
     let slowRecords = 0;
     for (; pacer.pause() === undefined; slowRecords++) time.nowMs += 100;
-    expect(slowRecords).toBeLessThanOrEqual(16);
+    expect(slowRecords).toBeLessThanOrEqual(12);
   }
 });

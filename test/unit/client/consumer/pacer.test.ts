@@ -12,7 +12,7 @@ function makePacer() {
   return { pacer, time, turns };
 }
 
-test.each([0.0005, 0.5, 3, 30])(
+test.each([0.001, 0.5, 3, 30])(
   'records of %s ms wait for the event loop after a slice',
   async (costMs) => {
     const { pacer, time, turns } = makePacer();

@@ -15,7 +15,8 @@ import { build } from 'vite';
 import { pageFiles } from '../src/console/page-files.ts';
 import { ascii } from './build/ascii.mjs';
 import { builtins } from './build/builtins.mjs';
-import { firstChunk, portable, WASM_CODECS } from './build/portable.mjs';
+import { codeSplitting } from './build/chunks.mjs';
+import { portable, WASM_CODECS } from './build/portable.mjs';
 
 const LIBRARIES = ['server', 'client', 'testing'];
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
@@ -63,6 +64,7 @@ const bundle = (input, output, options) =>
       ...options,
       rolldownOptions: {
         input,
+        preserveEntrySignatures: 'allow-extension',
         output: {
           // They are in the types; a process keeps the text of all that it has loaded.
           comments: { jsdoc: false },
@@ -83,7 +85,7 @@ const files = (format, extension) => ({
   format,
   entryFileNames: `[name].${extension}`,
   chunkFileNames: `chunks/[name].${extension}`,
-  codeSplitting: { groups: [firstChunk] },
+  codeSplitting,
 });
 
 await bundle(entries(['cli', ...LIBRARIES]), files('es', 'js'), {

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { dirname } from 'node:path';
+import { dirname, join } from 'node:path';
 import { runInNewContext } from 'node:vm';
 import type { Clock } from './ports.ts';
 import { realTime } from './real-time.ts';
@@ -35,6 +35,7 @@ export function requireInRealTime(name: string, from: string): RealTimeCopy | un
       get: (target, name) => (name === 'nextTick' ? nextTick : Reflect.get(target, name)),
     }),
   };
+  const shared = createRequire(entry);
   const modules = new Map<string, { exports: unknown }>();
 
   function load(path: string): unknown {
@@ -42,9 +43,12 @@ export function requireInRealTime(name: string, from: string): RealTimeCopy | un
     if (known !== undefined) return known.exports;
     const module = { exports: {} };
     modules.set(path, module);
-    const shared = createRequire(path);
-    const require = (id: string): unknown =>
-      id.startsWith('.') && !id.endsWith('.json') ? load(shared.resolve(id)) : shared(id);
+    const require = (id: string): unknown => {
+      if (!id.startsWith('.')) return shared(id);
+      // Node's own search for the file is slow. The package names each without its `.js`.
+      const file = join(dirname(path), id);
+      return id.endsWith('.json') ? shared(file) : load(`${file}.js`);
+    };
     const scope = {
       ...globals,
       module,

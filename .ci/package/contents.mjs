@@ -15,6 +15,22 @@ export default async function contents() {
     }
   });
 
+  await check('an embedded broker loads few files, and the client only when it connects', () => {
+    const program = `
+      import assert from 'node:assert';
+      import { registerHooks } from 'node:module';
+      const files = [];
+      registerHooks({ load(url, context, next) { files.push(url); return next(url, context); } });
+      const hasClient = () => files.some((url) => url.endsWith('/chunks/client.js'));
+      const broker = await (await import('varve/testing')).startBroker();
+      const own = files.filter((url) => url.includes('/varve/dist/'));
+      assert(own.length <= 16 && !hasClient(), own.join(' '));
+      await (await broker.connect()).close();
+      assert(hasClient());
+      await broker.close();`;
+    run(app(), process.execPath, ['--input-type=module', '-e', program]);
+  });
+
   await check('a Git address installs a package that works', () => {
     const bare = join(work, 'varve.git');
     run(work, 'git', ['clone', '--quiet', '--bare', root, bare]);

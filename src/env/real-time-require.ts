@@ -16,6 +16,9 @@ export interface RealTimeCopy {
  * global ones. Its files get them as parameters, the way in which Node gives them `require`. Other
  * packages that it requires are the shared ones.
  *
+ * A file is loaded at its first use, as a test needs only some. So the package must be compiled from ES
+ * modules, which never replace or list the exports of a file.
+ *
  * @param from the URL of the module that asks for it
  * @returns undefined in a bundle, which has no files of the package
  */
@@ -36,9 +39,9 @@ export function requireInRealTime(name: string, from: string): RealTimeCopy | un
     }),
   };
   const shared = createRequire(entry);
-  const modules = new Map<string, { exports: unknown }>();
+  const modules = new Map<string, { exports: object }>();
 
-  function load(path: string): unknown {
+  function load(path: string): object {
     const known = modules.get(path);
     if (known !== undefined) return known.exports;
     const module = { exports: {} };
@@ -47,7 +50,7 @@ export function requireInRealTime(name: string, from: string): RealTimeCopy | un
       if (!id.startsWith('.')) return shared(id);
       // Node's own search for the file is slow. The package names each without its `.js`.
       const file = join(dirname(path), id);
-      return id.endsWith('.json') ? shared(file) : load(`${file}.js`);
+      return id.endsWith('.json') ? shared(file) : atFirstUse(() => load(`${file}.js`));
     };
     const scope = {
       ...globals,
@@ -63,4 +66,12 @@ export function requireInRealTime(name: string, from: string): RealTimeCopy | un
   }
 
   return { exports: load(entry), clock: { wallMs: () => RealDate.now() } };
+}
+
+/** Stands for the exports of a file, which is loaded when one of them is read. */
+function atFirstUse(load: () => object): object {
+  const get = (_: object, name: PropertyKey): unknown =>
+    Reflect.get(Object.setPrototypeOf(exports, load()), name);
+  const exports: object = Object.create(new Proxy({}, { get }));
+  return exports;
 }

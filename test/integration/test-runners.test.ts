@@ -36,14 +36,19 @@ test('fake timers may come, jump and go while a broker runs', async () => {
   expect(await send()).toBe(2);
 });
 
-test.concurrent("a cluster works under node:test's fake timers from before the import", async () => {
-  const { code, stdout } = await run(`
+test.concurrent.each(['before', 'after'])(
+  "a cluster works under node:test's fake timers from %s the import",
+  async (when) => {
+    const { code, stdout } = await run(`
     import { mock } from 'node:test';
-    mock.timers.enable({ now: 5000 });
+    if (${when === 'before'}) mock.timers.enable({ now: 5000 });
+    const testing = await import(${TESTING});
+    if (${when === 'after'}) mock.timers.enable({ now: 5000 });
     const { failoverStory } = await import(${url('../support/failover-story.ts')});
-    console.log(String(await failoverStory(await import(${TESTING}))));`);
-  expect({ code, stdout }).toEqual({ code: 0, stdout: '5000,5000\n' });
-});
+    console.log(String(await failoverStory(testing)));`);
+    expect({ code, stdout }).toEqual({ code: 0, stdout: '5000,5000\n' });
+  },
+);
 
 test.concurrent.each(['before', 'after'])(
   'the client alone works under node:test, with fakes from %s `connect`',

@@ -56,6 +56,8 @@ function loadShared(): GrpcLibrary {
 }
 
 function realTimeCopy(): GrpcLibrary | undefined {
+  // The copy would load it later, perhaps under fake timers. See `loadHttp2PastFakes`.
+  process.getBuiltinModule('node:http2');
   const copy = requireInRealTime('@grpc/grpc-js', import.meta.url);
   return copy && Object.create(copy.exports as object, { clock: { value: copy.clock } });
 }

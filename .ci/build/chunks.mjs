@@ -2,24 +2,26 @@
 // millisecond for each, so this puts the client and the server into a few large ones.
 import { firstChunk } from './portable.mjs';
 
-/** The parts that a process may load without the others, by their first modules. */
-const PARTS = {
-  cli: /\/src\/cli\/run-process\.ts$/,
-  // Not those that run a node or read its files: they may load the whole server.
-  commands: /\/cli\/commands\/(?!start|local|backup|log-|snapshot-|quorum-re[cj]|config-docs)/,
-  client: /\/src\/client\/main\.ts$/,
-  // The embedded broker is the server without the libraries for logs and metrics.
-  server: /\/src\/testing\/main\.ts$/,
-};
+// The parts that a process may load without the others, by their first modules.
+const CLI = /\/src\/cli\/run-process\.ts$/;
+/** Not those that run a node or read its files: they may load the whole server. */
+const COMMANDS = /\/cli\/commands\/(?!start|local|backup|log-|snapshot-|quorum-re[cj]|config-docs)/;
+const CLIENT = /\/src\/client\/main\.ts$/;
+/** The embedded broker is the server without the libraries for logs and metrics. */
+const SERVER = /\/src\/testing\/main\.ts$/;
+/** Half of the server. V8 keeps megabytes of memory from parsing all of it in one file. */
+const STORAGE = /\/src\/(server\/(data-directory|metadata-node)|replication\/replica-manager)\.ts$/;
 
-/** Modules that the same parts import share a chunk. So no two chunks import each other. */
+/** A chunk has all that its modules import, except what an earlier one here has. So none form a cycle. */
 function chunkOf(id, graph) {
   if (graph.getModuleInfo(id).isEntry || id.includes('/src/testing/')) return null;
   const importers = importersOf(id, graph);
-  const parts = Object.keys(PARTS).filter((part) => importers.some((by) => PARTS[part].test(by)));
-  // The commands need the client anyway.
-  if (parts.includes('client')) return parts.filter((part) => part !== 'commands').join('-');
-  return parts.includes('server') ? parts.join('-') : null;
+  const isIn = (part) => importers.some((importer) => part.test(importer));
+  if (!isIn(CLIENT) && !isIn(SERVER)) return null;
+  if (isIn(CLI)) return 'base';
+  if (isIn(CLIENT)) return isIn(SERVER) ? 'protocol' : 'client';
+  if (isIn(COMMANDS)) return 'settings';
+  return isIn(STORAGE) ? 'storage' : 'server';
 }
 
 /** The module itself, and all that load it through static imports. */

@@ -93,25 +93,40 @@ abstract class DecodingPuller<K, V, T> implements Puller<T> {
 }
 
 export class RecordPuller<K, V> extends DecodingPuller<K, V, ConsumerRecord<K, V>> {
+  // Hot path: what only the end of a batch needs stays out, so that V8 inlines the rest.
   pull(): Pulled<ConsumerRecord<K, V>> {
-    for (;;) {
-      const current = this.current ?? this.takeBatch();
-      if (current === undefined) return undefined;
-      const { reader, batch, cursor } = current;
-      if (!isStale(current) && this.decoder.advance(cursor, reader)) {
-        const decoded = this.decoder.decode(cursor, reader);
-        if (decoded instanceof Promise) return this.#whenDecoded(decoded, current);
-        return this.#handOut(decoded, current);
-      }
+    const current = this.#moveOn(this.current) ? this.current : this.#nextBatch();
+    if (current === undefined) return undefined;
+    const decoded = this.decoder.decode(current.cursor, current.reader);
+    if (decoded instanceof Promise) return this.#whenDecoded(decoded, current);
+    return this.#handOut(decoded, current);
+  }
+
+  /** Moves the cursor to the next wanted record, if the batch has one. */
+  #moveOn(current: Current | undefined): boolean {
+    if (current === undefined || isStale(current)) return false;
+    return this.decoder.advance(current.cursor, current.reader);
+  }
+
+  /** The next batch that has a wanted record, with its cursor there. */
+  #nextBatch(): Current | undefined {
+    do {
+      const ended = this.current;
       this.current = undefined;
-      if (!isStale(current)) this.source.advance(reader, batch.nextOffset);
-    }
+      if (ended !== undefined && !isStale(ended))
+        this.source.advance(ended.reader, ended.batch.nextOffset);
+    } while (this.takeBatch() !== undefined && !this.#moveOn(this.current));
+    return this.current;
   }
 
   #handOut(decoded: Decoded<K, V>, current: Current): Pulled<ConsumerRecord<K, V>> {
     if (decoded instanceof Unreadable) return this.leaveOut(decoded, current);
-    current.reader.handOut(decoded.offset);
-    this.source.advance(current.reader, decoded.offset + 1);
+    const { reader } = current;
+    const { offset } = decoded;
+    reader.handOut(offset);
+    // The source has work to do only at the reader's end.
+    if (offset + 1 < reader.endOffset) reader.advance(offset + 1);
+    else this.source.advance(reader, offset + 1);
     return decoded;
   }
 

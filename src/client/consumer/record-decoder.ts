@@ -51,6 +51,7 @@ export type Decoded<K, V> = ConsumerRecord<K, V> | Unreadable;
 /** Turns the records of batches into what the program reads. */
 export class RecordDecoder<K, V> {
   readonly onUnreadable: OnUnreadable;
+  readonly #wantsBytes: boolean;
   readonly #decodeKey: Decoder;
   readonly #decodeValue: Decoder;
   readonly #maxDecompressedBytes: number;
@@ -64,12 +65,14 @@ export class RecordDecoder<K, V> {
     maxDecompressedBytes: number,
   ) {
     const { onUnreadable = 'fail' } = options;
+    const [key, value] = [options.key ?? 'bytes', options.value ?? 'bytes'];
     if (typeof onUnreadable !== 'function') {
       oneOf('onUnreadable, unless it is a function,', onUnreadable, ['fail', 'skip']);
     }
     this.onUnreadable = onUnreadable;
-    this.#decodeKey = decoderOf(options.key ?? 'bytes', 'key');
-    this.#decodeValue = decoderOf(options.value ?? 'bytes', 'value');
+    this.#decodeKey = decoderOf(key, 'key');
+    this.#decodeValue = decoderOf(value, 'value');
+    this.#wantsBytes = key === 'bytes' && value === 'bytes';
     this.#maxDecompressedBytes = maxDecompressedBytes;
   }
 
@@ -100,7 +103,16 @@ export class RecordDecoder<K, V> {
 
   /** The record that the cursor is at; a promise if a schema checks asynchronously. */
   decode(cursor: RecordCursor, reader: PartitionReader): Decoded<K, V> | Promise<Decoded<K, V>> {
-    // Hot path: no allocation beside the record and its views.
+    return this.#wantsBytes
+      ? (asBytes(cursor, reader) as ConsumerRecord<K, V>)
+      : this.#deserialize(cursor, reader);
+  }
+
+  // Hot path: no allocation beside the record and its views.
+  #deserialize(
+    cursor: RecordCursor,
+    reader: PartitionReader,
+  ): Decoded<K, V> | Promise<Decoded<K, V>> {
     const { topic, partition } = reader;
     const { offset, timestamp: timestampMs, headers, key: keyBytes, value: valueBytes } = cursor;
     let key: unknown = null;

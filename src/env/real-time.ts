@@ -82,6 +82,12 @@ export function loadHttp2PastFakes(): void {
   }
 }
 
+/** Loads Node's HTTP/2 now, so that later fakes cannot reach it. */
+export function loadHttp2(): void {
+  loadHttp2PastFakes();
+  process.getBuiltinModule('node:http2');
+}
+
 /** Bound, because Deno refuses any other `this`. */
 function fromGlobals(): RealTime {
   return {

@@ -1,7 +1,7 @@
 import { createRequire } from 'node:module';
 import type * as grpc from '@grpc/grpc-js';
 import type { Clock } from '../../env/ports.ts';
-import { areTimersFake, checkNextTick, isInTestRunner } from '../../env/real-time.ts';
+import { areTimersFake, checkNextTick, isInTestRunner, loadHttp2 } from '../../env/real-time.ts';
 import { requireInRealTime } from '../../env/real-time-require.ts';
 
 /** The package grpc-js, or a copy of it. */
@@ -56,8 +56,8 @@ function loadShared(): GrpcLibrary {
 }
 
 function realTimeCopy(): GrpcLibrary | undefined {
-  // The copy would load it later, perhaps under fake timers. See `loadHttp2PastFakes`.
-  process.getBuiltinModule('node:http2');
+  // The copy would load it later, perhaps under fake timers.
+  loadHttp2();
   const copy = requireInRealTime('@grpc/grpc-js', import.meta.url);
   return copy && Object.create(copy.exports as object, { clock: { value: copy.clock } });
 }

@@ -89,6 +89,8 @@ export class ClientHistory {
   /** The compacted table as it was written, and as its projection has it at the end. */
   readonly table = new Map<string, bigint>();
   projected: unknown;
+  /** The offset after the newest record of the table that was acknowledged. */
+  tableEnd = 0;
   readonly counts = new Map<string, number>();
   #ticks = 0;
 

@@ -1,7 +1,7 @@
 import { SimulatedRandom } from '../env/simulated-random.ts';
 
 export const FAULT_KINDS = [
-  ...['node crash', 'power cut', 'frozen node'],
+  ...['node crash', 'power cut', 'frozen node', 'node cut off'],
   ...['worker crash', 'frozen worker', 'worker cut off', 'broken connections'],
   ...['records deleted', 'partition added', 'topic added'],
 ] as const;

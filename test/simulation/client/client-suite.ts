@@ -10,7 +10,7 @@ const NEEDED: readonly string[] = [
   ...['for await', 'batches', 'run'].map((way) => `loops with ${way}`),
   ...['throw', 'hang', 'pause', 'seek', 'stop', 'close'].map((deed) => `handlers that ${deed}`),
   ...['hooks that throw', 'long rests', 'commits with gaps', 'loops ended by an unreadable record'],
-  ...['projections rebuilt', 'saves that fail'],
+  ...['projections rebuilt', 'saves that fail', 'replays that catch up'],
   'warning: records were deleted before they were read',
   'warning: the member has lost its partitions',
   'warning: close has stopped waiting for work on records',

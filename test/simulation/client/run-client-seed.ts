@@ -5,6 +5,7 @@ import type { ClientFault, ClientPlan } from './client-plan.ts';
 import { ClientWorld, NODES, Process } from './client-world.ts';
 import { ProjectionProgram } from './projection-program.ts';
 import { checkPromises } from './promises.ts';
+import { replayInStorm } from './replay-program.ts';
 import { GROUP, WorkerProgram } from './worker-program.ts';
 import { Writer } from './writer.ts';
 
@@ -72,7 +73,7 @@ class Storm {
     await Promise.all([
       ...[0, 1, 2].map((place) => this.#keepWorker(place)),
       ...world.plan.faults.map((fault) => world.sleep(fault.atMs).then(() => this.#strike(fault))),
-      ...[this.#writer.write(), projection.runInStorm()],
+      ...[this.#writer.write(), projection.runInStorm(), replayInStorm(world)],
       world.sleep(world.plan.stormMs).then(() => {
         world.isOver = true;
       }),
@@ -101,7 +102,7 @@ class Storm {
 
   async #strike({ kind, target, forMs }: ClientFault): Promise<void> {
     const world = this.#world;
-    const isOfNode = kind === 'node crash' || kind === 'power cut' || kind === 'frozen node';
+    const isOfNode = ['node crash', 'power cut', 'frozen node', 'node cut off'].includes(kind);
     const victim = isOfNode ? 'a node' : `worker ${target}`;
     if (this.#hit.has(victim)) return;
     this.#hit.add(victim);
@@ -116,12 +117,22 @@ class Storm {
 
   async #strikeNode(kind: ClientFault['kind'], id: number, forMs: number): Promise<void> {
     const world = this.#world;
+    if (kind === 'node cut off') return await this.#cutOff(id, forMs);
     const { machine } = world.cluster.node(id);
     if (kind === 'frozen node') machine.pause();
     else world.cluster.crash(id, kind === 'power cut' ? 'power' : 'process');
     await world.sleep(forMs);
     if (kind === 'frozen node') machine.resume();
     else await world.startNode(id);
+  }
+
+  /** Clients still reach the node. It takes twice as long, so that they meet a leader that has been replaced. */
+  async #cutOff(id: number, forMs: number): Promise<void> {
+    const { wires } = this.#world.cluster;
+    const others = NODES.filter((other) => other !== id).map(hostOf);
+    for (const other of others) wires.cut(hostOf(id), other);
+    await this.#world.sleep(2 * forMs);
+    for (const other of others) wires.mend(hostOf(id), other);
   }
 
   async #strikeWorker(kind: ClientFault['kind'], place: number, forMs: number): Promise<void> {

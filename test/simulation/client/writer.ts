@@ -128,9 +128,12 @@ export class Writer {
   }
 
   async #setKey(key: string, value: number | null): Promise<void> {
-    const { table } = this.#world.history;
+    const { history } = this.#world;
+    const { table } = history;
     if (value === null) table.delete(key);
     else table.set(key, BigInt(value));
-    await this.#producer.send({ topic: TABLE, key, value: value === null ? null : `${value}` });
+    const record = { topic: TABLE, key, value: value === null ? null : `${value}` };
+    const { offset } = await this.#producer.send(record);
+    history.tableEnd = Math.max(history.tableEnd, offset + 1);
   }
 }

@@ -225,6 +225,7 @@ const all: readonly Suite[] = [
   property('modern-group', 1),
   property('peer-frames', 1),
   property('peer-hostile', 6),
+  property('prefetch', 1),
   property('raft-hostile', 1),
   property('records', 1),
   property('replication', 150, 10),

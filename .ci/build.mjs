@@ -48,6 +48,15 @@ const consolePage = {
       : null,
 };
 
+/** After Jest's `resetModules` a late `require` would load a second copy of the client. */
+const eagerClient = {
+  name: 'eager-client',
+  load: (id) =>
+    id.endsWith('/src/testing/load-client.ts')
+      ? "import * as client from '../client/connect.ts'; export const loadClient = async () => client;"
+      : null,
+};
+
 const bundle = (input, output, options) =>
   build({
     root,
@@ -74,7 +83,7 @@ const bundle = (input, output, options) =>
         },
       },
     },
-    plugins: [consolePage, portable(root), builtins, ascii],
+    plugins: [consolePage, portable(root), builtins, ascii, output.format === 'cjs' && eagerClient],
   });
 
 const entries = (modules) =>

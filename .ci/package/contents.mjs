@@ -31,6 +31,23 @@ export default async function contents() {
     run(app(), process.execPath, ['--input-type=module', '-e', program]);
   });
 
+  await check('a client loads none of the server', () => {
+    const program = `
+      import assert from 'node:assert';
+      import { registerHooks } from 'node:module';
+      let bytes = 0;
+      registerHooks({ load(url, context, next) {
+        const loaded = next(url, context);
+        if (url.includes('/varve/dist/')) bytes += loaded.source?.length ?? 0;
+        return loaded;
+      } });
+      const { connect } = await import('varve/client');
+      const { code } = await connect({ brokers: ['127.0.0.1:1'] }).catch((error) => error);
+      assert.equal(code, 'NETWORK_EXCEPTION');
+      assert(bytes > 0 && bytes < 900_000, bytes + ' bytes');`;
+    run(app(), process.execPath, ['--input-type=module', '-e', program]);
+  });
+
   await check('a Git address installs a package that works', () => {
     const bare = join(work, 'varve.git');
     run(work, 'git', ['clone', '--quiet', '--bare', root, bare]);

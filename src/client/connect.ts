@@ -5,6 +5,7 @@ import { NodeTimers } from '../env/node-timers.ts';
 import type { Timers } from '../env/ports.ts';
 import { warnProcess } from '../env/process-warning.ts';
 import { loadHttp2PastFakes } from '../env/real-time.ts';
+import { GrpcTransport } from '../rpc/grpc/grpc-transport.ts';
 import type { TlsOptions } from '../rpc/transport.ts';
 import { unfailingLogger } from '../telemetry/unfailing-logger.ts';
 import { type Client, type ClientOptions, openClient } from './client.ts';
@@ -52,8 +53,6 @@ export function connect(options: ConnectOptions): Promise<Client> {
 export async function connectWith(options: ConnectOptions, timers: Timers): Promise<Client> {
   onlyKnown('`connect`', options, names);
   loadHttp2PastFakes();
-  // Imported lazily: a program that never connects does not pay for it.
-  const { GrpcTransport } = await import('../rpc/grpc/grpc-transport.ts');
   // Half of a reader's time goes into checksums without it.
   useNativeCrc32c();
   const { tls } = options;

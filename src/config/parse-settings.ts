@@ -30,7 +30,9 @@ export function parseSettings<T>(group: SettingGroup<T>, given: GivenSettings): 
  * The keys of a group in the order of their declaration. Keys in other units follow the main key.
  */
 export const settingKeys = (group: AnySettingGroup): string[] =>
-  Object.values(group).flatMap(({ key, inUnits = {} }) => [key, ...Object.keys(inUnits)]);
+  Object.values(group).flatMap(({ key, inUnits }) =>
+    inUnits ? [key, ...Object.keys(inUnits)] : key,
+  );
 
 /**
  * Throws `SettingError` for the first given key that no group declares. The error suggests the

@@ -10,7 +10,8 @@ export function withoutUnitKeys<Value extends string | GivenSetting>(
   groups: readonly AnySettingGroup[],
 ): Map<string, Value | GivenSetting> {
   const settings = new Map<string, Value | GivenSetting>(given);
-  for (const { key: own, inUnits = {} } of groups.flatMap((group) => Object.values(group))) {
+  for (const { key: own, inUnits } of groups.flatMap((group) => Object.values(group))) {
+    if (inUnits === undefined) continue;
     for (const [key, unit] of Object.entries(inUnits)) {
       const value = settings.get(key);
       if (value === undefined) continue;

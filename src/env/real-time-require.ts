@@ -16,8 +16,8 @@ export interface RealTimeCopy {
  * global ones. Its files get them as parameters, the way in which Node gives them `require`. Other
  * packages that it requires are the shared ones.
  *
- * A file is loaded at its first use, as a test needs only some. So the package must be compiled from ES
- * modules, which never replace or list the exports of a file.
+ * A file is loaded when one of its exports is first read, as a test needs only some. So no file of the
+ * package may list the exports of another, call it as a function, or require it only for its effects.
  *
  * @param from the URL of the module that asks for it
  * @returns undefined in a bundle, which has no files of the package

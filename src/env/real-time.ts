@@ -59,7 +59,7 @@ const monotonicMs: () => number = (Object.getPrototypeOf(performance).now ?? per
  */
 export const realTime: RealTime = areTimersFake() ? behindFakes() : fromGlobals();
 
-// `varve/testing` loads grpc-js as soon as it is imported.
+// A server may load grpc-js at any time from now on.
 loadHttp2PastFakes();
 
 /**

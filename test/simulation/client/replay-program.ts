@@ -20,13 +20,14 @@ async function catchUp({ history }: ClientWorld, process: Process): Promise<void
   const end = history.tableEnd;
   let isWarned = false;
   const client = await process.connect((line) => {
-    isWarned ||= line.includes('cannot confirm');
+    isWarned ||= line.includes('the replay may lack');
   });
   const replay = client.replay(TABLE, { from: { last: 1 }, onOutOfRange: 'earliest' });
   const reading = Array.fromAsync(replay);
   const [{ offsets }] = await Promise.all([replay.caughtUp.finally(() => replay.close()), reading]);
+  if (isWarned || end === 0) return;
   history.count('replays that catch up');
-  if (offsets[0]! >= end || isWarned) return;
+  if (offsets[0]! >= end) return;
   const problem = `it has caught up at ${offsets[0]}, but ${end - 1} was acknowledged before it began`;
   history.complaints.push({ checker: 'a replay catches up with all', problem });
 }

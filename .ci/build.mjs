@@ -1,6 +1,6 @@
-// Builds the published package into dist/: the types of src/ one by one, and its code in as few files
-// as its entries allow, because a broker that loads 150 files takes a sixth longer to start. Code
-// finds proto/ two folders up, which holds for src/MODULE/, dist/ENTRY/ and dist/chunks/ alike.
+// Builds the published package into dist/: the types of src/ one by one, and its code in few files
+// (see build/chunks.mjs). Code finds proto/ two folders up, which holds for src/MODULE/, dist/ENTRY/
+// and dist/chunks/ alike.
 // `node .ci/build.mjs FOLDER` builds into that folder instead.
 //
 // Node, Bun, Deno and bundlers get the ES modules for both `import` and `require` (see `exports` in

@@ -11,12 +11,14 @@ import type { FeatureRange } from './metadata-records.ts';
  * delete its old segments. Some settings of brokers can change while they run.
  * 5. Topics can have all of Kafka's settings and a key index. Groups have settings, and there are queues, scheduled records, users, ACLs, quotas and transactions.
  * Deleted topics are kept for a while.
+ * 6. What depends on a topic follows it through erasure, deletion and purge. Topics can forbid
+ * their deletion.
  */
 export const METADATA_VERSION = 'metadata.version';
 
 /** The levels that this version of the program knows. */
 export const supportedFeatures: readonly FeatureRange[] = [
-  { name: METADATA_VERSION, min: 2, max: 5 },
+  { name: METADATA_VERSION, min: 2, max: 6 },
 ];
 
 /** From this level on, partitions can have several replicas. */
@@ -45,6 +47,9 @@ export const BACKUP_LEVEL = 5;
 
 /** From this level on, a deleted topic can be kept and undeleted. */
 export const UNDELETE_LEVEL = 5;
+
+/** From this level on, every broker carries the events of a topic's life to what depends on it. */
+export const LIFE_CYCLE_LEVEL = 6;
 
 /** Nodes that know this level compare logs after a truncation, whatever the cluster's level. */
 export const HAND_OVER_LEVEL = 5;

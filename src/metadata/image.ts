@@ -16,6 +16,7 @@ import {
   COMPACTION_LEVEL,
   DYNAMIC_SETTINGS_LEVEL,
   KAFKA_SETTINGS_LEVEL,
+  LIFE_CYCLE_LEVEL,
   METADATA_VERSION,
   REPLICATION_LEVEL,
   SCHEDULES_LEVEL,
@@ -170,6 +171,9 @@ export const canControlAccess = ({ features }: MetadataImage): boolean =>
 
 export const canUndelete = ({ features }: MetadataImage): boolean =>
   (features.get(METADATA_VERSION) ?? 0) >= UNDELETE_LEVEL;
+
+export const hasLifeCycle = ({ features }: MetadataImage): boolean =>
+  (features.get(METADATA_VERSION) ?? 0) >= LIFE_CYCLE_LEVEL;
 
 /** Whether a broker can lead partitions and get new ones. */
 export const isActive = (broker: BrokerImage | undefined): boolean => broker?.state === 'unfenced';

@@ -371,7 +371,7 @@ test('a node alone forms its cluster in one entry, and is in service with the ne
   const { image } = world.broker;
   // The first entry begins the epoch of the leader.
   expect([image.position, image.brokers.get(NODE)?.brokerEpoch]).toEqual([4, 3]);
-  expect([...image.features]).toEqual([['metadata.version', 5]]);
+  expect([...image.features]).toEqual([['metadata.version', 6]]);
   await world.crashAndStart();
   expect(world.broker.image.position).toBe(6);
 });

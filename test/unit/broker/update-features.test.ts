@@ -18,7 +18,7 @@ test('a higher level needs an upgrade, that of now nothing, and others cannot be
   expect(check(5, 5)).toBe('is done');
   expect(check(2, 2)).toBe('is done');
   expect(check(5, 2)).toContain('is at level 5 and cannot go back to 2');
-  expect(check(5, 6)).toContain('cannot be at level 6');
+  expect(check(5, 7)).toContain('cannot be at level 7');
   expect(check(2, 4)).toBe('is needed');
   expect(check(2, 5, 5)).toContain('stands twice');
 });

@@ -55,7 +55,7 @@ test('each Kafka API asks for the rights that Kafka asks for', async () => {
       records: [makeBatch()],
       feature: 'varve.metadata.version',
       upgradeType: 1,
-      maxVersionLevel: 5,
+      maxVersionLevel: 6,
     };
     await kafka.ask(name, versions.last, filled(request, given));
     lines.push(`${name}: ${[...rights].join(', ') || '-'}`);

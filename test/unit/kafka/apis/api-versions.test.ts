@@ -27,12 +27,12 @@ test('from version 3 on it tells the levels of the metadata, by a name that no K
     const answer = await world.ask('ApiVersions', version, question);
     expect(answer).toMatchObject({
       supportedFeatures: [
-        { name, minVersion: 2, maxVersion: 5 },
+        { name, minVersion: 2, maxVersion: 6 },
         { name: 'share.version', minVersion: version === 3 ? 1 : 0, maxVersion: 1 },
         { name: 'transaction.version', minVersion: version === 3 ? 1 : 0, maxVersion: 2 },
       ],
       finalizedFeatures: [
-        { name, minVersionLevel: 5, maxVersionLevel: 5 },
+        { name, minVersionLevel: 6, maxVersionLevel: 6 },
         { name: 'share.version', maxVersionLevel: 1 },
         { name: 'transaction.version', maxVersionLevel: 2 },
       ],

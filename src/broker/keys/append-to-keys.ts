@@ -42,6 +42,7 @@ export async function appendToKeys(parts: AppendParts, append: KeyAppend): Promi
   const bytes = 2 * batch.length + ITEM_OVERHEAD_BYTES;
   if (!parts.memory.tryTake(bytes)) throw new ApiError(Errors.BROKER_OVERLOADED);
   try {
+    let forgotten: Pointer = -1;
     for (let tables = keyed.currentTables; ; tables = undefined) {
       tables ??= await keyed.tables();
       const hashes = conditions.map(({ key }) => tables.hashOfKey(key));
@@ -51,7 +52,12 @@ export async function appendToKeys(parts: AppendParts, append: KeyAppend): Promi
       if (newest === undefined || keyed.currentTables !== tables) continue;
       // The id comes first: the version that a repeat expects is outdated by its own first attempt.
       const stored = newest[conditions.length] ?? -1;
-      if (stored >= 0) return await repeated(keyed, offsetOf(stored), records);
+      if (stored > forgotten) {
+        const isKnown = await keyed.remembers(tables, records[0]!.key, offsetOf(stored));
+        if (isKnown) return await repeated(keyed, offsetOf(stored), records);
+        if (isKnown === false) forgotten = stored;
+        continue;
+      }
       const isMet = conditions.every(({ version }, at) => version === keyed.versionOf(newest[at]));
       if (!isMet) return await conflicting(keyed, append, newest);
       const { baseOffset, lastOffset } = store(parts, keyed, batch, records.length);
@@ -111,9 +117,17 @@ async function repeated(
   records: readonly KeyRecord[],
 ): Promise<AppendResult> {
   await keyed.committed(at);
-  const stored = await readAppend(keyed.partition, at);
-  // Compaction may have removed the records from a table. A repeat then is all that tells of them.
-  return resultOf(keyed, stored[0]?.offset === at ? stored : placedAt(at, records), true);
+  const { records: stored, endOffset } = await readAppend(keyed.partition, at);
+  // Compaction and erasures remove records. The repeat then is all that tells of them.
+  const given = placedAt(at, records);
+  if (stored[0]?.offset !== at) return resultOf(keyed, given, true);
+  const offsets = new Set(stored.map(({ offset }) => offset));
+  const removed = given.filter(({ offset }) => offset < endOffset && !offsets.has(offset));
+  return resultOf(
+    keyed,
+    [...stored, ...removed].sort((a, b) => a.offset - b.offset),
+    true,
+  );
 }
 
 async function conflicting(

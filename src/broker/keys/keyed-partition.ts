@@ -9,6 +9,7 @@ import { NO_LEADER_EPOCH, type Offset, offsetAfter, partitionName } from '../../
 import { type Refusal, refuse } from '../../model/refusal.ts';
 import type { Partition } from '../../replication/partition.ts';
 import type { ReplicaManager } from '../../replication/replica-manager.ts';
+import { readAppend } from './stored-records.ts';
 
 /** How long a request waits for an index that still loads. Then its client is told to retry. */
 const LOAD_PATIENCE_MS = 1_000;
@@ -116,6 +117,26 @@ export class KeyedPartition {
     return pointer < 0 || (this.isTable && hasFlag(pointer, TOMBSTONE))
       ? undefined
       : offsetOf(pointer);
+  }
+
+  /**
+   * Whether the id of the append at an offset still counts; undefined if the look-up has to be
+   * repeated. A rebuilt index lacks the ids of erased events. So such an id counts only while no
+   * replica may remove its record, which covers the repeats of its own client.
+   */
+  async remembers(
+    tables: KeyTables,
+    firstKey: Uint8Array,
+    at: Offset,
+  ): Promise<boolean | undefined> {
+    if (this.isTable) return true;
+    const markers = (await tables.lookUp([tables.hashOfMarker(tables.hashOfKey(firstKey))]))();
+    if (markers === undefined) return undefined;
+    if (offsetOf(markers[0]!) <= at) return true;
+    await this.committed(at);
+    const [first] = (await readAppend(this.partition, at)).records;
+    const oldestMs = this.#parts.clock.wallMs() - this.partition.log.config.minCompactionLagMs;
+    return first?.offset === at && first.timestampMs > oldestMs;
   }
 
   /** Resolves when all in-sync replicas have the record at this offset. */

@@ -113,7 +113,10 @@ async function readOnce(
   if (stored === undefined) return undefined;
   if (stored.length === 0) return result;
   const at = offsetOf(stored[0]!);
-  const own = versionsOf(await readAppend(partition, at), false).find(
+  const isKnown = await keyed.remembers(tables, read.key, at);
+  if (isKnown === undefined) return undefined;
+  if (!isKnown) return result;
+  const own = versionsOf((await readAppend(partition, at)).records, false).find(
     ({ key }) => Buffer.compare(key, read.key) === 0,
   );
   return { ...result, appendVersion: own?.version ?? at };

@@ -94,14 +94,18 @@ function readsFor(offsets: readonly Offset[], span: number): PointRead[] {
   return reads;
 }
 
-/** The committed records of the append that begins at an offset. */
-export async function readAppend(partition: Partition, at: Offset): Promise<KeyRecord[]> {
-  const { records } = await readFrom(partition, at, 1, (from) => Math.max(from, at));
+/** What the log still has of the committed append that begins at an offset, and where that ends. */
+export async function readAppend(
+  partition: Partition,
+  at: Offset,
+): Promise<{ readonly records: KeyRecord[]; readonly endOffset: number }> {
+  const { records, nextOffset } = await readFrom(partition, at, 1, (from) => Math.max(from, at));
   // In a copy of a topic, one batch has many appends. Each begins with its id.
-  const next = records.findIndex(
+  const next = records.find(
     ({ offset, headers }) => offset > at && headers.some(({ key }) => key === ID_HEADER),
   );
-  return next < 0 ? records : records.slice(0, next);
+  const endOffset = next?.offset ?? nextOffset;
+  return { records: records.filter(({ offset }) => offset < endOffset), endOffset };
 }
 
 /** The version that these records leave for each of their keys. */
@@ -132,12 +136,12 @@ async function readFrom(
   from: Offset,
   maxBytes: number,
   nextWanted: NextWanted,
-): Promise<{ readonly records: KeyRecord[]; readonly span: number }> {
+): Promise<{ readonly records: KeyRecord[]; readonly span: number; readonly nextOffset: number }> {
   const read = await partition.read(from, { maxBytes, isolation: 'read_committed' });
   const records: KeyRecord[] = [];
   let span = 1;
   // Retention may have deleted the record since the index was asked.
-  if (!read.ok && from < partition.log.logStartOffset) return { records, span };
+  if (!read.ok && from < partition.log.logStartOffset) return { records, span, nextOffset: from };
   if (!read.ok) throw new ApiError(read.error, read.detail);
   for (const batch of read.batches.flatMap(splitBatches)) {
     const { baseOffset, nextOffset } = batch;
@@ -153,7 +157,7 @@ async function readFrom(
     }
   }
   read.release?.();
-  return { records, span };
+  return { records, span, nextOffset: read.nextOffset };
 }
 
 /**

@@ -84,12 +84,10 @@ export async function findDirtyPart(
   return { firstDirtyOffset, endOffset, dirtyRatio, isDue };
 }
 
-/** The time of the first batch; infinite if it has none. */
-async function firstTimestampOf(
+/** -1 if the segment has no time. It is then due at once, as those behind it may be of any age. */
+const firstTimestampOf = (
   segment: Segment,
   intervalBytes: number,
   readers: SegmentReaders,
-): Promise<number> {
-  const firstMs = await readers.use(segment, intervalBytes, ({ file }) => firstTimestampIn(file));
-  return firstMs < 0 ? Number.POSITIVE_INFINITY : firstMs;
-}
+): Promise<number> =>
+  readers.use(segment, intervalBytes, ({ file }) => firstTimestampIn(file, segment.sizeInBytes));

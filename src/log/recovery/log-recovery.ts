@@ -376,7 +376,7 @@ class Recovery {
     if (segment.isEmpty) return -1;
     const file = await this.#files.open(segment.path('.log'), 'read');
     try {
-      return await firstTimestampIn(file);
+      return await firstTimestampIn(file, segment.sizeInBytes);
     } finally {
       await file.close();
     }

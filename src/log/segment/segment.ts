@@ -48,7 +48,7 @@ export class Segment {
   indexCheckpoint: IndexCheckpoint = NO_INDEX;
   /** An earlier version built the time index from batch headers. Rebuild it before use. */
   hasClaimedTimes = false;
-  /** The largest timestamp of the first batch; -1 if there is none. */
+  /** The largest timestamp of the first batch with records; -1 if there is none. */
   firstTimestampMs = -1;
   /** The derived state at the end of a closed segment, until it is saved. */
   snapshotAtEnd: Snapshot | null = null;

@@ -3,6 +3,7 @@ import { assert } from '../../model/assert.ts';
 import type { Offset } from '../../model/ids.ts';
 import { BATCH_HEADER_BYTES, BatchField, type BatchView } from '../../records/batch-view.ts';
 import { MisledError } from '../disk/disk-health.ts';
+import { BatchScanner } from '../format/batch-scanner.ts';
 import { latestTimestampOf } from '../format/latest-timestamp.ts';
 import { SegmentSurvey } from '../format/segment-survey.ts';
 import type { Segment } from './segment.ts';
@@ -62,13 +63,21 @@ export async function provedSearchFrom(
   return from;
 }
 
-/** The largest timestamp in the first batch of a segment. */
-export async function firstTimestampIn(file: File): Promise<number> {
+/**
+ * The largest timestamp in the first batch that has records; -1 if there is none. Compaction and
+ * restores leave empty batches, which have no time.
+ */
+export async function firstTimestampIn(file: File, sizeInBytes: number): Promise<number> {
   const header = await file.read(0, BATCH_HEADER_BYTES);
   assert(header.length === BATCH_HEADER_BYTES, 'a segment that is not empty has a batch');
   const view = new DataView(header.buffer, header.byteOffset);
-  const at = BatchField.maxTimestamp;
-  return view.getInt32(at) * 0x1_0000_0000 + view.getUint32(at + 4);
+  if (view.getInt32(BatchField.recordCount) > 0)
+    return Number(view.getBigInt64(BatchField.maxTimestamp));
+  const scanner = new BatchScanner(file, { from: 0, to: sizeInBytes });
+  while (await scanner.fill())
+    for (let batch = scanner.next(); batch !== null; batch = scanner.next())
+      if (batch.recordCount > 0) return batch.maxTimestamp;
+  return -1;
 }
 
 async function proveEntry(open: OpenSegment, segment: Segment, entry: number): Promise<void> {

@@ -147,8 +147,10 @@ export class LogAppender {
       state.segments.push(new Segment(this.#folder, state.logEndOffset));
     const segment = state.active!;
     const indexes = segment.indexes!;
-    // Compaction may have left no record in the first batch, and with it no time.
-    if (segment.firstTimestampMs < 0) segment.firstTimestampMs = batches[0]!.maxTimestamp;
+    // Compaction and restores leave batches without a record, and so without a time.
+    if (segment.firstTimestampMs < 0)
+      segment.firstTimestampMs =
+        batches.find(({ recordCount }) => recordCount > 0)?.maxTimestamp ?? -1;
     const baseOffset = state.logEndOffset;
     for (const batch of batches) {
       const { lastOffset, sizeInBytes } = batch;

@@ -8,6 +8,7 @@ import type { KeyFile } from './key-file.ts';
 import { closeAll, loadChain } from './key-file-chain.ts';
 import { writeKeyFile } from './key-file-writer.ts';
 import { KeyTables } from './key-tables.ts';
+import { findRemovedBatches } from './removed-batches.ts';
 import { MergeSource, memtableSource } from './sorted-sources.ts';
 
 /** This many files of one level become one file of the next. */
@@ -209,11 +210,17 @@ export class KeyIndex {
       const { baseOffset, level } = parts[0]!.footer;
       const { topicId, seed, endOffset, lastEpoch } = parts.at(-1)!.footer;
       const range = { topicId, seed, baseOffset, endOffset, lastEpoch, level: level + 1 };
+      const isTable = log.config.keyIndex === 'table';
+      // A table takes no transactions, so its newest entry always counts.
+      const compacted = {
+        from: baseOffset,
+        to: isTable ? 0 : Math.min(endOffset, log.compactedTo),
+      };
       const source = new MergeSource(parts, {
+        isRemoved: await findRemovedBatches(log, compacted, this.#context.timers, signal),
         from: log.logStartOffset,
         idsFrom: log.compactedTo,
-        newestOnlyBefore:
-          log.config.keyIndex === 'table' ? Number.POSITIVE_INFINITY : log.compactedTo,
+        newestOnlyBefore: isTable ? Number.POSITIVE_INFINITY : compacted.to,
       });
       try {
         tables.merged(parts, await writeKeyFile({ ...this.#context, signal }, range, source));

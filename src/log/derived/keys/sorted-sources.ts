@@ -64,6 +64,8 @@ export interface Pruning {
   readonly newestOnlyBefore: number;
   /** The ids of appends before this offset are forgotten. */
   readonly idsFrom: number;
+  /** Whether the record is known to be gone. It may have been aborted, so it supersedes nothing. */
+  isRemoved(at: number): boolean;
 }
 
 /** The entries of files that follow each other in the log, oldest first. */
@@ -84,10 +86,14 @@ export class MergeSource implements SortedSource {
   }
 
   next(hash: Hash): Pointer | 'empty' | 'end' {
-    const { from, idsFrom, newestOnlyBefore } = this.#pruning;
+    const { from, idsFrom, newestOnlyBefore, isRemoved } = this.#pruning;
     for (;;) {
       const least = this.#least();
       if (least === 'empty') return least;
+      if (least !== undefined && isRemoved(offsetOf(least.block!.pointer(least.at)))) {
+        this.#pass(least);
+        continue;
+      }
       const held = this.#held;
       const isSameHash = least?.block?.compare(least.at, this.#heldHash) === 0;
       for (let word = 0; word < 4; word++) hash[word] = this.#heldHash[word]!;
@@ -108,6 +114,10 @@ export class MergeSource implements SortedSource {
     this.#held = cursor?.block?.pointer(cursor.at) ?? -1;
     if (cursor === undefined) return;
     cursor.block!.readHash(cursor.at, this.#heldHash);
+    this.#pass(cursor);
+  }
+
+  #pass(cursor: Cursor): void {
     cursor.advance();
     if (cursor.isAtEnd) this.#cursors = this.#cursors.filter((each) => each !== cursor);
   }

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { offset } from '../../../../src/model/ids.ts';
+import { emptyBatch } from '../../../../src/records/rebuild-batch.ts';
 import { splitBatches } from '../../../../src/records/validate-batch.ts';
 import { filesWith } from '../../../support/files-with.ts';
 import { keyedBatch, recordsIn } from '../../log/log-world.ts';
@@ -92,7 +93,6 @@ test('after the stated time no file has the erased events, and all other events 
   expect(await untouched()).toEqual(before);
   const rest = ['1:b=1', '3:b=2', '4:c=', '6:b=3', '8:a=', '9:a=new'];
   expect(await allRecords(world)).toEqual(rest);
-  expect(await keys.append(['a=SECRET'], {}, { id: 'first' })).toContain('duplicate');
   expect([await keys.read('a'), await keys.read('b')]).toEqual(['9:new @9', '1:1 3:2 6:3 @6']);
   await world.crashAndStart();
   await world.pass(2 * HOUR_MS);
@@ -111,3 +111,50 @@ test('after the stated time no file has a value that was deleted from a table', 
   expect(await secretFiles(world)).toEqual([]);
   expect([await keys.read('a'), await keys.read('b')]).toEqual(['@none', '1:1 @1']);
 });
+
+test.each([
+  ['still has the events', 0.5 * HOUR_MS, false],
+  ['has removed them', 2 * HOUR_MS, false],
+  ['has rebuilt its index', 2 * HOUR_MS, true],
+])(
+  'repeats after an erasure get the same answers from a replica that %s',
+  async (_, ms, rebuilds) => {
+    const keys = await KeysWorld.open('events', 1, SETTINGS);
+    const { world } = keys.grpc;
+    await shorten(world);
+    const ofErased = () => keys.append(['a=1'], {}, { id: 'one' });
+    const ofBoth = () => keys.append(['b=1', 'a=2'], {}, { id: 'two' });
+    await ofErased();
+    await ofBoth();
+    await keys.erase('a');
+    // A client that has lost its answer must not bring the event back.
+    expect(await ofErased()).toBe('duplicate a@0');
+    await world.pass(ms);
+    if (rebuilds) world.broker.services.replicas.partition('k', 0).log.keyIndex.tables.misled(0);
+    const read = await keys.answer(keys.sendRead('a', { appendId: 'one' }));
+    expect([read.version, read.appendVersion]).toEqual([3, undefined]);
+    expect(await ofBoth()).toBe('duplicate b@1 a@2');
+    expect([await ofErased(), await ofErased()]).toEqual(['a@4', 'duplicate a@4']);
+  },
+);
+
+test.each(['runs on', 'restarts', 'has closed the segment'])(
+  'a quiet log that begins with an empty batch removes erased events, if its node %s',
+  async (fate) => {
+    const keys = await KeysWorld.open('events', 1, SETTINGS);
+    const { world } = keys.grpc;
+    await shorten(world);
+    const partition = world.broker.services.replicas.partition('k', 0);
+    // The clean part is so large that only its age makes the rest due.
+    await keys.append([`b=${'x'.repeat(5_000)}`]);
+    await world.pass(2 * HOUR_MS);
+    const { leaderEpoch } = partition;
+    partition.append(emptyBatch({ baseOffset: 1, lastOffset: 1, leaderEpoch }), 'leader');
+    if (fate === 'has closed the segment') partition.log.roll();
+    expect(await keys.append(['a=SECRET'])).toBe('a@2');
+    await keys.erase('a');
+    if (fate === 'restarts') await world.crashAndStart();
+    await world.pass(2 * HOUR_MS);
+    expect(await secretFiles(world)).toEqual([]);
+  },
+);

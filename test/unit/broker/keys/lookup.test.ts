@@ -1,4 +1,6 @@
 import { expect, test } from 'vitest';
+import { BatchBuilder } from '../../../../src/records/batch-builder.ts';
+import { buildTransactionMarker } from '../../../../src/records/control-batch.ts';
 import { keyedBatch, makeBatch } from '../../log/log-world.ts';
 import { item } from '../broker-world.ts';
 import { KeysWorld } from './keys-world.ts';
@@ -72,4 +74,24 @@ test('a page of records that compaction has removed does not end a search', asyn
   expect(log().compactedTo).toBe(3);
   expect(await keys.read('a', { limit: 1 })).toBe('2:z @none');
   expect(await keys.read('a', { backwards: true, before: 2, limit: 1 })).toBe('@none');
+});
+
+test('a merge keeps a committed value behind an aborted one, and drops what compaction took', async () => {
+  const { keys, world, set, produce, log } = await open();
+  await set({ 'key.index': 'lookup', 'cleanup.policy': 'compact' });
+  await produce(0, ['a', 'old'], ['a', 'committed']);
+  const partition = world.broker.services.replicas.partition('k', 0);
+  const producer = { id: 7, epoch: 0, baseSequence: 0 };
+  const aborted = new BatchBuilder({ compression: 0, producer, isTransactional: true });
+  aborted.append({ key: Buffer.from('a'), value: Buffer.from('aborted'), timestampMs: 1_000 });
+  partition.append(aborted.build(), 'transaction');
+  const marker = { type: 'abort', producerId: 7, producerEpoch: 0, coordinatorEpoch: 0 };
+  partition.append(buildTransactionMarker({ ...marker, timestampMs: 1_000 }), 'coordinator');
+  for (const key of 'bcde') {
+    await produce(0, [key, '']);
+    log().roll();
+    await world.pass(5_000);
+  }
+  expect(await keys.read('a')).toBe('1:committed @none');
+  expect([log().logEndOffset, log().keyIndex.tables.entryCount]).toEqual([8, 5]);
 });

@@ -49,7 +49,7 @@ export const accessChanges: Readonly<Record<AccessChange, Change>> = {
   setPassword: change({ user, password }, async ({ user, password }, { admin }) => {
     await checkExists(admin, user);
     return {
-      summary: `Gives ${user} another password. Its open connections and logins go on.`,
+      summary: `Gives ${user} another password, and ends its logins to the console. The open connections of its programs go on.`,
       apply: () => admin.setPassword(user, password).then(() => `${user} has a new password.`),
     };
   }),

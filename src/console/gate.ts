@@ -97,6 +97,7 @@ export class Gate {
 
   /** Returns the cookie for a new login. The id is always new, so nobody can plant one beforehand. */
   enter(visit: Visit, login: Login): string {
+    checkRoute(visit);
     const { clock, random } = this.#parts.env;
     for (const [id, ticket] of this.#tickets) if (this.#isOver(ticket)) this.#tickets.delete(id);
     const cookie = randomId(random) + randomId(random);

@@ -18,6 +18,8 @@ export interface Login {
   readonly expiresMs: number;
   /** Set if it rests on a password. The login ends when this user is deleted. */
   readonly user?: Pick<User, 'name' | 'userId'>;
+  /** The stored key of the password, if the login also ends when that changes. */
+  readonly storedKey?: Uint8Array;
 }
 
 /** A login has failed. Its message goes to the client. */

@@ -126,19 +126,23 @@ export class Logins {
   }
 
   /**
-   * Why a login does not hold now: it has expired, its user is deleted, or the broker's metadata are stale.
+   * Why a login does not hold now: it has expired, its user is deleted, the password behind a
+   * cookie has changed, or the broker's metadata are stale.
    *
    * @param isNeeded whether `NO_LOGIN` is refused while rights are enforced, in place of being checked as a principal
    */
   whyEnded(login: Login, isNeeded = false): ApiError | undefined {
     const { access, clock, image } = this.#parts;
-    const { user, expiresMs } = login;
+    const { user, expiresMs, storedKey } = login;
     if (login === NO_LOGIN && isNeeded && access.mode === 'enforce')
       return new LoginError(
         'this cluster needs a login: give a user name and password, a token, or a client certificate',
       );
-    if (user !== undefined && image().access.users.get(user.name)?.userId !== user.userId)
+    const present = user && image().access.users.get(user.name);
+    if (user !== undefined && present?.userId !== user.userId)
       return new LoginError(`user ${JSON.stringify(user.name)} has been deleted`, login.principal);
+    if (storedKey && Buffer.compare(storedKey, present!.verifiers[0]!.storedKey) !== 0)
+      return new LoginError('the password has changed', login.principal);
     if (clock.wallMs() >= expiresMs) return new ApiError(Errors.LOGIN_EXPIRED);
     return access.staleness;
   }
@@ -199,7 +203,7 @@ export class Logins {
 
   #password(origin: Origin, name: string, password: string): Promise<Login> {
     checkPrivate(origin, 'a password');
-    return this.#passwords.check(origin.host, name, password);
+    return this.#passwords.check(origin, name, password);
   }
 
   #token(origin: Origin, token: string): Promise<Login> {
@@ -246,6 +250,7 @@ interface Step {
   readonly next?: (message: string) => Step;
 }
 
+/** A sidecar counts: it ends the TLS of its mesh, and its address gives the caller no right. */
 const isPrivate = ({ host, isEncrypted }: Origin): boolean =>
   isEncrypted || host === '' || isLoopback(host);
 

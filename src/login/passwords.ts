@@ -12,7 +12,7 @@ import type { PasswordHashing, Random } from '../env/ports.ts';
 import type { MetadataImage } from '../metadata/image.ts';
 import { RecentMap } from '../model/recent-map.ts';
 import type { CheckQueue } from './check-queue.ts';
-import { type Login, loginOfUser, wrongPassword } from './login.ts';
+import { type Login, loginOfUser, type Origin, wrongPassword } from './login.ts';
 
 const MAX_REMEMBERED = 20_000;
 
@@ -39,7 +39,7 @@ export class Passwords {
   }
 
   /** Rejects with `LoginError`, or with BROKER_OVERLOADED. */
-  async check(host: string, name: string, password: string): Promise<Login> {
+  async check({ host, listener }: Origin, name: string, password: string): Promise<Login> {
     const { image, random } = this.#parts;
     this.#secret ??= random.bytes(32);
     const digest = hmac('SCRAM-SHA-256', this.#secret, JSON.stringify([host, name, password]));
@@ -49,7 +49,10 @@ export class Passwords {
     if (!isPassed()) await this.#queue.run(host, key, () => this.#hash(key, name, password));
     // The user may have been deleted, or have got another password, meanwhile.
     if (!isPassed()) throw wrongPassword(userNow());
-    return loginOfUser(userNow()!);
+    const login = loginOfUser(userNow()!);
+    // A program shows its password for each new call or connection. A browser shows only a cookie.
+    if (listener !== 'console') return login;
+    return { ...login, storedKey: this.#passed.get(key)!.storedKey };
   }
 
   async #hash(key: string, name: string, password: string): Promise<void> {

@@ -16,9 +16,23 @@ export function canonicalAddress(text: string): string | undefined {
   return halves.flatMap((half) => [half >> 8, half & 255]).join('.');
 }
 
-/** Whether only this machine can reach that host, or come from it. */
+/** Whether only this machine can reach that host. For a caller, see `isFromOwnMachine`. */
 export const isLoopback = (host: string): boolean =>
   host === 'localhost' || /^(?:127\.|::1$)/.test(canonicalAddress(host) ?? '');
+
+/**
+ * Whether a connection has begun on this machine. Not all of 127/8 says so: the sidecar of a mesh
+ * forwards other pods from 127.0.0.6.
+ */
+export function isFromOwnMachine(socket: {
+  readonly remoteAddress?: string | undefined;
+  readonly localAddress?: string | undefined;
+}): boolean {
+  const peer = canonicalAddress(socket.remoteAddress ?? '') ?? '';
+  if (peer === '127.0.0.1' || peer === '::1') return true;
+  // Some systems call another loopback address from that same address.
+  return isLoopback(peer) && peer === canonicalAddress(socket.localAddress ?? '');
+}
 
 /** Whether the network cannot read or change what is fetched from there: https, or http on this machine. */
 export const isPrivateUrl = ({ protocol, hostname }: URL): boolean =>

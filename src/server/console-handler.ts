@@ -5,7 +5,7 @@ import type { HttpAnswer, Route } from '../console/http-answer.ts';
 import { Refusal } from '../console/refusal.ts';
 import type { WebConsole } from '../console/web-console.ts';
 import type { Env } from '../env/ports.ts';
-import { canonicalAddress, isLoopback } from '../model/hosts.ts';
+import { canonicalAddress, isFromOwnMachine, isLoopback } from '../model/hosts.ts';
 import { parseAddress } from '../rpc/address.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import type { ServingNode } from './console-client.ts';
@@ -101,7 +101,7 @@ export class ConsoleHandler {
       return { host, isEncrypted: true, isPrivate: true, needsLogin };
     }
     const isEncrypted = 'encrypted' in socket;
-    const isPrivate = isEncrypted || isLoopback(peer);
+    const isPrivate = isEncrypted || isFromOwnMachine(socket);
     if (isPrivate || (this.#config.insecure && !needsLogin))
       return { host: peer, isEncrypted, isPrivate, needsLogin };
     return 'without TLS the console answers only its own machine; use a tunnel, set http.tls.cert.file and http.tls.key.file, or name a proxy that sends X-Forwarded-For in console.trusted.proxies';

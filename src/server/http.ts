@@ -8,7 +8,7 @@ import type {
 import type { AddressInfo, Socket } from 'node:net';
 import type { HttpAnswer as Answer, AnswersHttp } from '../console/http-answer.ts';
 import type { RecoveryState } from '../log/recovery/recovery-progress.ts';
-import { isLoopback } from '../model/hosts.ts';
+import { isFromOwnMachine } from '../model/hosts.ts';
 import { formatAddress, parseAddress } from '../rpc/address.ts';
 import { ConnectionLimits } from '../rpc/grpc/connection-limits.ts';
 import type { TlsOptions } from '../rpc/transport.ts';
@@ -169,7 +169,7 @@ async function route(
   if (request.method !== 'GET' && request.method !== 'HEAD') {
     return json(405, { error: 'this page can only be read, use GET' });
   }
-  if (sources.hidesPages && !isLoopback(request.socket.remoteAddress ?? '')) {
+  if (sources.hidesPages && !isFromOwnMachine(request.socket)) {
     return json(403, {
       error: 'other machines read metrics and health only with http.insecure=true',
     });

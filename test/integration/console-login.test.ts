@@ -80,6 +80,19 @@ describe('a password', () => {
     expect(await statusOf(bob)).toBe(401);
   });
 
+  test('a login ends with its password, also if that comes back, and its previews with it', async () => {
+    await node.admin.createUser('cy', passwordOf('cy'));
+    await node.admin.grant({ user: 'cy', admin: true });
+    const logIn = (name: string) => node.browser().logIn(name);
+    const [busy, idle, other] = [await logIn('cy'), await logIn('cy'), await logIn('ann')];
+    const preview = await busy.call('preview', { change: 'createTopic', input: { topic: 't' } });
+    await node.admin.setPassword('cy', 'another-one');
+    expect((await busy.call('confirm', { token: preview.body.token })).status).toBe(401);
+    await node.admin.setPassword('cy', passwordOf('cy'));
+    expect([await statusOf(idle), await statusOf(other)]).toEqual([401, 200]);
+    expect(await statusOf(await logIn('cy'))).toBe(200);
+  });
+
   test("another node on the same host neither takes nor replaces this one's cookie", async () => {
     await using other = await consoleNode({
       'http.tls.cert.file': pem('server.crt'),
@@ -127,18 +140,24 @@ test('the listener takes a renewed certificate', async () => {
 });
 
 test.each([
-  ['false', 403],
-  ['true', 200],
-])('with http.insecure=%s another machine gets %i for metrics', async (insecure, status) => {
-  await using node = await consoleNode({ 'http.insecure': insecure });
-  const disguise = (accepted: unknown): void =>
-    void Object.defineProperty((accepted as { socket: object }).socket, 'remoteAddress', {
-      value: '192.0.2.1',
-    });
-  subscribe('net.server.socket', disguise);
-  onTestFinished(() => void unsubscribe('net.server.socket', disguise));
-  expect((await fetch(`${node.server.consoleUrl}metrics`)).status).toBe(status);
-});
+  ['false', '192.0.2.1', 403],
+  ['false', '127.0.0.6', 403],
+  ['false', '::ffff:127.0.0.6', 403],
+  ['true', '192.0.2.1', 200],
+])(
+  'with http.insecure=%s, %s gets %i for metrics, and no console',
+  async (insecure, from, status) => {
+    await using node = await consoleNode({ 'http.insecure': insecure });
+    const disguise = (accepted: unknown): void =>
+      void Object.defineProperty((accepted as { socket: object }).socket, 'remoteAddress', {
+        value: from,
+      });
+    subscribe('net.server.socket', disguise);
+    onTestFinished(() => void unsubscribe('net.server.socket', disguise));
+    expect((await fetch(`${node.server.consoleUrl}metrics`)).status).toBe(status);
+    expect((await node.browser().call('topics')).text).toContain('only its own machine');
+  },
+);
 
 describe('OpenID Connect', async () => {
   const [keys, otherKeys] = [await generateKeyPair('RS256'), await generateKeyPair('RS256')];

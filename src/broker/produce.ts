@@ -3,11 +3,18 @@ import type { Clock } from '../env/ports.ts';
 import { hasVersions } from '../log/topic-config.ts';
 import { COORDINATOR_TOPICS } from '../metadata/image.ts';
 import { Errors, type ProtocolError } from '../model/errors.ts';
-import { type LeaderEpoch, NO_LEADER_EPOCH, offsetAfter, partitionName } from '../model/ids.ts';
+import {
+  type LeaderEpoch,
+  NO_LEADER_EPOCH,
+  offsetAfter,
+  partitionName,
+  type TopicPartition,
+} from '../model/ids.ts';
 import type { Refusal, Refused } from '../model/refusal.ts';
 import { BatchView } from '../records/batch-view.ts';
 import type { Partition, RequiredAcks } from '../replication/partition.ts';
 import type { PartitionLookup } from '../replication/partition-lookup.ts';
+import { type Erasure, erasureOfBatches } from './keys/erasure.ts';
 import { findMisplacedKey } from './keys/misplaced-keys.ts';
 import type { MemoryBudget } from './memory-budget.ts';
 import type { PartitionMeters } from './partition-meters.ts';
@@ -54,6 +61,21 @@ export interface ProduceOptions {
   readonly numbersById?: boolean;
 }
 
+/** Decides about the erase markers in the batches for an event store, and hears how they end. */
+export interface EraseGuard {
+  refusal(topic: string): Refusal | undefined;
+  record(place: TopicPartition, erasure: Erasure, result: ProduceResult): void;
+}
+
+/** What a broker writes by itself, such as a dead letter, has no caller who could have the right. */
+const NO_ERASING: EraseGuard = {
+  refusal: (topic) => ({
+    error: Errors.INVALID_RECORD,
+    detail: `the record is an erase marker, and ${topic} is an event store; use an ordinary topic`,
+  }),
+  record() {},
+};
+
 export interface ProduceParts {
   readonly clock: Clock;
   readonly lookup: PartitionLookup;
@@ -68,6 +90,7 @@ interface Waiting {
   readonly acks: RequiredAcks;
   readonly deadlineMs: number;
   readonly numbersById: boolean;
+  readonly guard: EraseGuard;
   /** Called once for each item. */
   settled(): void;
 }
@@ -84,7 +107,11 @@ export class Produce {
   }
 
   // Hot path: per item one lookup, one append and one waiter.
-  run(items: readonly ProduceItem[], options: ProduceOptions): Promise<ProduceResult[]> {
+  run(
+    items: readonly ProduceItem[],
+    options: ProduceOptions,
+    guard: EraseGuard = NO_ERASING,
+  ): Promise<ProduceResult[]> {
     let bytes = 0;
     for (const item of items) bytes += item.records.length + ITEM_OVERHEAD_BYTES;
     const { budget } = this.#parts;
@@ -92,13 +119,14 @@ export class Produce {
       const detail = `requests of ${budget.usedBytes} bytes are being worked on, ${budget.limitBytes} are allowed`;
       return Promise.resolve(items.map(() => failedProduce(Errors.BROKER_OVERLOADED, detail)));
     }
-    return this.#appendAll(items, options).finally(() => budget.give(bytes));
+    return this.#appendAll(items, options, guard).finally(() => budget.give(bytes));
   }
 
   /** The waiters must not refer to an item, or its whole request would stay in memory. */
   async #appendAll(
     items: readonly ProduceItem[],
     options: ProduceOptions,
+    guard: EraseGuard,
   ): Promise<ProduceResult[]> {
     const answer = Promise.withResolvers<ProduceResult[]>();
     const results: ProduceResult[] = [];
@@ -111,7 +139,7 @@ export class Produce {
     };
     const deadlineMs = this.#parts.clock.monotonicMs() + options.timeoutMs;
     const { acks, numbersById = false } = options;
-    const waiting = { acks, deadlineMs, numbersById, settled: settle };
+    const waiting = { acks, deadlineMs, numbersById, guard, settled: settle };
     for (const item of items) results.push(this.#append(item, waiting, options.transaction));
     settle();
     return answer.promise;
@@ -151,7 +179,9 @@ export class Produce {
     const result = failedProduce(Errors.NONE, '');
     const first = transaction && firstTransactional(item.records);
     if (transaction === undefined || first === undefined) {
-      this.#store(partition, item.records, 'client', waiting, result);
+      if (partition.log.config.keyIndex === 'events')
+        this.#storeEvents(partition, item.records, waiting, result);
+      else this.#store(partition, item.records, 'client', waiting, result);
       return result;
     }
     const claim = {
@@ -175,6 +205,32 @@ export class Produce {
     if (hasVersions(partition.log.config)) proceed(noTransactions(item.topic));
     else this.#parts.gate.admit(partition, claim, proceed);
     return result;
+  }
+
+  #storeEvents(
+    partition: Partition,
+    records: Uint8Array,
+    waiting: Waiting,
+    result: ProduceResult,
+  ): void {
+    const erasure = erasureOfBatches(records);
+    if (erasure === undefined) {
+      this.#store(partition, records, 'client', waiting, result);
+      return;
+    }
+    const { guard } = waiting;
+    const place = partition.topicPartition;
+    const settled = (): void => {
+      if ('keys' in erasure) guard.record(place, erasure, result);
+      waiting.settled();
+    };
+    const refusal = 'error' in erasure ? erasure : guard.refusal(place.topic);
+    if (refusal === undefined) {
+      this.#store(partition, records, 'client', { ...waiting, settled }, result);
+      return;
+    }
+    Object.assign(result, refusal);
+    settled();
   }
 
   /** Appends, and fills in the result when the batches are safe or have failed. */

@@ -1,10 +1,14 @@
 import { checkBackupLevel } from '../../controller/topics/restore.ts';
 import { imageRecords, listedBrokers, TRANSACTIONS_TOPIC } from '../../metadata/image.ts';
 import { encodeMetadataRecord } from '../../metadata/metadata-record-codec.ts';
+import type { TopicId } from '../../model/ids.ts';
+import { errorOf } from '../../model/refusal.ts';
 import { logConfigOf } from '../../replication/dynamic-settings.ts';
 import type { BackupService } from '../../rpc/generated/varve/v1/backup.ts';
 import { restoreBatches, restoreJobs } from '../backup/fill-partitions.ts';
 import { findEnd, ledPartition, readBatches } from '../backup/read-partitions.ts';
+import { erasureOfBatches } from '../keys/erasure.ts';
+import { Erasing } from './erasing.ts';
 import { type Need, onCluster } from './rights.ts';
 import type { UseCaseTable } from './use-case.ts';
 
@@ -73,7 +77,19 @@ export const backupUseCases: UseCaseTable<BackupUseCases> = {
     changes: ({ name, source }) => [{ topic: name, source }],
     run: ({ controller, caller }, request) => controller.beginRestore(request, caller),
   },
-  restoreBatches: { needs: toRestore, run: restoreBatches },
+  restoreBatches: {
+    needs: toRestore,
+    async run(context, request) {
+      const { topicId = '', partition = 0 } = request.place ?? {};
+      const topic = context.replicas.image.topics.get(topicId as TopicId);
+      const write = () => restoreBatches(context, request);
+      if (topic?.configs.get('key.index') !== 'events') return await write();
+      const erasure = erasureOfBatches(request.batches);
+      if (erasure === undefined) return await write();
+      if ('error' in erasure) throw errorOf(erasure);
+      return await new Erasing(context).run({ topic: topic.name, partition }, erasure, write);
+    },
+  },
   restoreJobs: {
     needs: toRestore,
     run: (context, request) => restoreJobs(context, request).then(() => ({})),

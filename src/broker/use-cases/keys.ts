@@ -1,7 +1,10 @@
+import { Errors } from '../../model/errors.ts';
 import type { KeyAppend, KeyRead } from '../../rpc/generated/varve/v1/key.ts';
 import { type AppendResult, appendToKeys } from '../keys/append-to-keys.ts';
+import { erasureOfRecords } from '../keys/erasure.ts';
 import type { KeyWait } from '../keys/key-waits.ts';
 import { type ReadResult, readKey } from '../keys/read-key.ts';
+import { Erasing } from './erasing.ts';
 import { onTopic } from './rights.ts';
 import type { UseCaseTable } from './use-case.ts';
 
@@ -12,6 +15,9 @@ export interface KeyUseCases {
   waitForKey(read: KeyRead): KeyWait;
 }
 
+const outcomeOf = ({ conflicts }: AppendResult) =>
+  conflicts.length > 0 ? Errors.VERSION_CONFLICT : Errors.NONE;
+
 export const keyUseCases: UseCaseTable<KeyUseCases> = {
   appendToKeys: {
     // A conflict tells the version of a key.
@@ -20,7 +26,15 @@ export const keyUseCases: UseCaseTable<KeyUseCases> = {
       ...(conditions.length > 0 ? [onTopic('Read', topic)] : []),
     ],
     async run(context, append) {
-      const result = await appendToKeys(context, append);
+      const erasure = erasureOfRecords(append.records);
+      const write = () => appendToKeys(context, append);
+      // In a table such a record is a plain tombstone.
+      const erases =
+        erasure !== undefined &&
+        context.replicas.partition(append.topic, append.partition)?.log.config.keyIndex !== 'table';
+      const result = await (erases
+        ? new Erasing(context).run(append, erasure, write, outcomeOf)
+        : write());
       context.meters.keyAppended(result);
       return result;
     },

@@ -31,6 +31,7 @@ import {
   type ProduceOptions,
   type ProduceResult,
 } from '../produce.ts';
+import { Erasing } from './erasing.ts';
 import { onCluster, onGroup, onTopic, onTopicWithId, onTransactionalId } from './rights.ts';
 import {
   allowedItems,
@@ -87,7 +88,7 @@ export const recordUseCases: UseCaseTable<RecordUseCases> = {
         items,
         byTopic(({ topic }) => ofId ?? refusalOf(context, [onTopic('Write', topic)])),
         ({ error, detail }) => failedProduce(error, detail),
-        (allowed) => produce.run(allowed, options),
+        (allowed) => produce.run(allowed, options, new Erasing(context)),
       ).then((results) => {
         meters.produceEnded(beganMs, results);
         results.forEach((result, at) => {

@@ -85,19 +85,21 @@ function carryOut(
   return isSync ? shown(result) : (result as Promise<unknown>).then(shown);
 }
 
+export const isAudited = ({ access, accessConfig }: Context): boolean =>
+  access.mode !== 'off' || accessConfig.auditFile !== '';
+
 async function carryOutChange(
   name: string,
   useCase: AnyUseCase,
   context: Context,
   args: unknown[],
 ): Promise<unknown> {
-  const { access, audit, caller, metadata } = context;
-  const isAudited = (): boolean => access.mode !== 'off' || context.accessConfig.auditFile !== '';
-  const wasAudited = isAudited();
+  const { audit, caller, metadata } = context;
+  const wasAudited = isAudited(context);
   const rules = metadata.image.access;
   const record = (result: unknown): void => {
     // While access control is off, the log of the node tells only what changes access control itself.
-    if (!wasAudited && !isAudited() && rules === metadata.image.access) return;
+    if (!wasAudited && !isAudited(context) && rules === metadata.image.access) return;
     const kind = { action: name, isRoutine: useCase.isRoutine ?? false };
     recordChanges(audit, caller, kind, useCase.changes!(...args), result);
   };

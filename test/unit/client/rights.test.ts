@@ -83,7 +83,11 @@ const features: readonly (readonly [string, Rights, (client: Client) => Promise<
     [{ producer: 'e*' }, { consumer: 'e' }, { consumer: 'e.snapshots' }],
     (c) => entity(c).handle('a', () => ['x']),
   ],
-  ['erase', [{ producer: 'e' }, { producer: 'e.snapshots' }], (c) => c.eventStore('e').erase('a')],
+  [
+    'erase',
+    [{ producer: 'e' }, { consumer: 'e' }, { producer: 'e.snapshots' }],
+    (c) => c.eventStore('e').erase('a'),
+  ],
   [
     'createEventStore again',
     [{ producer: 'e' }, { producer: 'e.snapshots' }],

@@ -55,7 +55,7 @@ export const logSettings: SettingGroup<LogConfig> = {
     key: 'log.disk.free.min.bytes',
     default: -1,
     min: -1,
-    doc: 'Space of the disk that is kept free for the metadata. With less, records are answered DISK_FULL until there is more. -1: a twentieth of the disk, at most 1 GiB.',
+    doc: 'Space of the disk that is kept for the metadata and for writes that free space. With less, records are answered DISK_FULL until there is more. -1: a twentieth of the disk, at most 1 GiB.',
   }),
   flushStallMs: setting.ms({
     key: 'log.flush.stall.ms',

@@ -3,6 +3,7 @@ import { assert } from '../model/assert.ts';
 import { Errors, type ProtocolError } from '../model/errors.ts';
 import {
   type LeaderEpoch,
+  NO_LEADER_EPOCH,
   type Offset,
   offset,
   type ProducerId,
@@ -22,6 +23,7 @@ import type { KeyIndex } from './derived/keys/key-index.ts';
 import type { ProducerState } from './derived/producers/producer-states.ts';
 import type { OpenTransaction } from './derived/producers/transaction-index.ts';
 import { LogCorruptError, StorageError } from './disk/disk-health.ts';
+import type { DiskUse } from './disk/disk-space.ts';
 import type { LogCheckpoint } from './format/checkpoints.ts';
 import type { LeaderEpochs } from './format/leader-epochs.ts';
 import type { TimedOffset } from './format/time-lookup.ts';
@@ -58,6 +60,8 @@ export class Log {
    * them.
    */
   mayDropTombstones: (endOffset: Offset) => boolean = () => true;
+  /** Asked only about batches for which the disk has no space beside its reserve. */
+  diskUseOf: (records: Uint8Array) => DiskUse = () => 'records';
   readonly writer: LogWriter;
   readonly #folder: string;
   readonly #shared: LogShared;
@@ -272,7 +276,9 @@ export class Log {
     if (shortage !== null) {
       const isFull = this.#shared.space.refused(records.length);
       if (isFull) this.#shared.makeRoom(this.topicId, this.topicPartition.partition);
-      return { ok: false, error: Errors.DISK_FULL, detail: shortage };
+      const isFollower = epoch === NO_LEADER_EPOCH;
+      if (!this.#shared.space.takeFromReserve(records.length, this.diskUseOf(records), isFollower))
+        return { ok: false, error: Errors.DISK_FULL, detail: shortage };
     }
     const outcome = this.#appender.append(records, epoch, origin, this.#state.config);
     if (outcome.ok && !outcome.duplicate) this.#shared.flusher.schedule(this.writer);

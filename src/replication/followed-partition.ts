@@ -78,7 +78,7 @@ export class FollowedPartition {
   /** Applies a push of the current session. The caller handles a divergence. */
   // Hot path: called once for each partition and message. It reads no record.
   take(push: ReplicaPush): AfterPush {
-    const { records, errorCode, highWatermark, logStartOffset, hasClaimedTimes } = push;
+    const { records, errorCode, logStartOffset, hasClaimedTimes } = push;
     const { partition } = this;
     if (errorCode !== Errors.NONE.code) return 'try later';
     for (const bytes of records) {
@@ -87,15 +87,21 @@ export class FollowedPartition {
         const isElsewhere = outcome.error === Errors.OFFSET_OUT_OF_RANGE;
         if (isElsewhere && this.#beginsWithin(bytes, logStartOffset)) return 'begin with it';
         this.#refused(outcome);
+        // Retention and compaction make the space that these records need.
+        if (outcome.error === Errors.DISK_FULL) this.#learnBounds(push);
         return 'try later';
       }
       this.#unflushed.push({ endOffset: partition.log.logEndOffset, bytes: bytes.length });
     }
-    partition.follower.learnHighWatermark(highWatermark);
-    this.#leaderLogStart = logStartOffset;
-    this.raiseStart();
+    this.#learnBounds(push);
     this.failures = 0;
     return 'goes on';
+  }
+
+  #learnBounds({ highWatermark, logStartOffset }: ReplicaPush): void {
+    this.partition.follower.learnHighWatermark(highWatermark);
+    this.#leaderLogStart = logStartOffset;
+    this.raiseStart();
   }
 
   #append(bytes: Uint8Array, hasClaimedTimes: boolean): AppendOutcome {

@@ -33,6 +33,7 @@ import type { Logger } from '../telemetry/logger.ts';
 import { Backlog } from './backlog.ts';
 import { type ConfirmationParts, Confirmations } from './confirmations.ts';
 import { CopyThrottle } from './copy-throttle.ts';
+import { diskUseOf } from './disk-use.ts';
 import { continues, endOf } from './divergence.ts';
 import { copyRateSetting, logConfigOf, moveRateSetting, rateOf } from './dynamic-settings.ts';
 import { IsrChanges, type IsrController } from './isr-changes.ts';
@@ -685,6 +686,7 @@ export class ReplicaManager implements LookupState {
       this.#confirmations.confirm(asked),
     );
     partition.onLeaderEpoch = this.#parts.onLeaderEpoch ?? partition.onLeaderEpoch;
+    log.diskUseOf = (records) => diskUseOf(records, log, this.image);
     this.#tailChecks.add(partition);
     const { topic, partition: index } = log.topicPartition;
     const ofTopic = this.#partitions.get(topic) ?? [];

@@ -37,6 +37,10 @@ export class CompactedSegment {
     return this.#sizeInBytes;
   }
 
+  get unwrittenBytes(): number {
+    return this.#sizeInBytes - this.#writtenBytes;
+  }
+
   /** @param cleaned what stays of the batch; `null` if nothing does */
   add(batch: BatchView, cleaned: CleanedBatch | null): void {
     if (cleaned === null) {
@@ -51,7 +55,7 @@ export class CompactedSegment {
   /** Writes what was added, whose views may be stale after this. Returns the number of bytes. */
   async write(): Promise<number> {
     const pieces = this.#pieces;
-    const bytes = this.#sizeInBytes - this.#writtenBytes;
+    const bytes = this.unwrittenBytes;
     if (bytes === 0) return 0;
     this.#pieces = [];
     await this.#file.write(this.#writtenBytes, pieces);

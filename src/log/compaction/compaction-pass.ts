@@ -49,6 +49,9 @@ export interface CompactionResult {
   readonly writtenBytes: number;
 }
 
+/** The disk has no space for what stays of a segment. */
+export class NoSpaceError extends Error {}
+
 /** The size of one read, small enough not to delay other work for long. */
 const CHUNK_BYTES = 256 * 1024;
 /**
@@ -114,8 +117,8 @@ export class CompactionPass {
   }
 
   /**
-   * Throws `CorruptError` or `FileError` if the log cannot be read. The segments that were swapped
-   * by then stay.
+   * Throws `CorruptError` or `FileError` if the log cannot be read, or `NoSpaceError`. The segments
+   * that were swapped by then stay.
    */
   async run({ firstDirtyOffset, endOffset: wantedEnd }: DirtyPart): Promise<CompactionResult> {
     const { maxMapBytes, seed } = this.#context;
@@ -216,8 +219,6 @@ export class CompactionPass {
           if (!(await this.#swapIn(full, cleaner))) return false;
         }
         if (isSkipped) continue;
-        // The old and the new segment need disk space at the same time.
-        if (this.#shared.space.take(source.sizeInBytes) !== null) return false;
         output ??= await this.#begin(source.baseOffset);
         if (output === null) return false;
         const { segment, sources } = output;
@@ -252,6 +253,8 @@ export class CompactionPass {
   /** Whether the next source fits into the output, so that small segments are merged. */
   #hasRoom({ segment }: Output, { sizeInBytes, endOffset }: Segment): boolean {
     const { segmentBytes, segmentIndexBytes } = this.#config;
+    // On a full disk each swap makes the space for the next segment.
+    if (this.#shared.space.isShort && segment.sizeInBytes > CHUNK_BYTES) return false;
     return (
       segment.sizeInBytes + sizeInBytes <= segmentBytes &&
       endOffset - segment.baseOffset <= MAX_INT32 &&
@@ -315,7 +318,13 @@ export class CompactionPass {
   }
 
   async #write(segment: CompactedSegment): Promise<void> {
-    const { health } = this.#shared;
+    const { health, space } = this.#shared;
+    // What stays of a segment needs disk space twice, until the swap.
+    const take = (): boolean => space.takeFromReserve(segment.unwrittenBytes, 'compaction');
+    if (space.take(segment.unwrittenBytes) !== null && !take()) {
+      await space.look();
+      if (!take()) throw new NoSpaceError();
+    }
     this.#writtenBytes += await health.guard(() => segment.write());
   }
 

@@ -6,7 +6,7 @@ import { LogCorruptError, StorageError } from '../disk/disk-health.ts';
 import type { LogConfig } from '../log-config.ts';
 import type { LogReporter } from '../log-reporter.ts';
 import { hasClockJumped } from '../write/retention.ts';
-import type { CleaningContext, CompactionResult } from './compaction-pass.ts';
+import { type CleaningContext, type CompactionResult, NoSpaceError } from './compaction-pass.ts';
 import type { DirtyPart } from './dirty-part.ts';
 
 /** A log that the cleaner compacts. */
@@ -25,6 +25,8 @@ export interface CleanerPorts {
 
 /** The cleaner skips a log for this long after its compaction has failed. */
 const FAILED_MS = 10 * 60_000;
+/** The same if the disk had no space for it. Other logs may make that space meanwhile. */
+const NO_SPACE_MS = 60_000;
 /**
  * This many checks take a few milliseconds. The check of a log that is not compacted never yields
  * by itself.
@@ -168,12 +170,20 @@ export class LogCleaner<Log extends Cleanable> {
     try {
       await work();
     } catch (err) {
+      const partition = partitionName(log.topicPartition);
+      if (err instanceof NoSpaceError) {
+        this.#failedUntil.set(log, this.#now().monotonicMs + NO_SPACE_MS);
+        this.#reporter.warn(
+          { partition },
+          'the disk has no space to compact a log; what was erased or deleted stays until it has',
+        );
+        return;
+      }
       const isKnown = err instanceof CorruptError || err instanceof LogCorruptError;
       // The data directory is out of service, which was reported.
       if (err instanceof StorageError) return;
       if (!isKnown && !(err instanceof FileError)) throw err;
       this.#failedUntil.set(log, this.#now().monotonicMs + FAILED_MS);
-      const partition = partitionName(log.topicPartition);
       this.#reporter.error({ partition, err }, 'a log cannot be compacted, all of it stays');
     }
   }

@@ -34,6 +34,16 @@ const LOOK_MS = 1_000;
 /** The same when space is short. */
 const SHORT_LOOK_MS = 50;
 
+/** What a write is for. All but `records` lead to free space, so they may use the reserve. */
+export type DiskUse = 'records' | 'dead letters' | 'tombstones' | 'coordination' | 'compaction';
+
+/**
+ * The tenths of the reserve, or of its last GiB, that each use leaves to those below it. A follower
+ * leaves one less, so that it takes what a leader with an equal disk has taken. The last tenth is
+ * for the metadata, checkpoints and indexes.
+ */
+const TENTHS_LEFT = { 'dead letters': 7, tombstones: 5, coordination: 3, compaction: 1 } as const;
+
 /**
  * Keeps a reserve of the disk free for the metadata and other writes that must not fail: a failed
  * write takes the whole data directory out of service. Each check of the free space allows a number
@@ -45,6 +55,8 @@ export class DiskSpace {
   #freeBytes = Number.POSITIVE_INFINITY;
   #totalBytes = Number.POSITIVE_INFINITY;
   #reserveBytes = 0;
+  /** What had yet to be written at the last check. */
+  #owedBytes = 0;
   /** The bytes that the last check allowed. */
   #allowedBytes = Number.POSITIVE_INFINITY;
   /** The bytes appended since the last check began. */
@@ -52,7 +64,7 @@ export class DiskSpace {
   /** The largest append since the last check for which the disk was too full. */
   #refusedBytes = 0;
   #lookedMs = Number.NEGATIVE_INFINITY;
-  #isLooking = false;
+  #looking: Promise<void> | undefined;
   #isShort = false;
 
   constructor(settings: DiskSpaceSettings, parts: DiskSpaceParts) {
@@ -90,6 +102,17 @@ export class DiskSpace {
     return `the disk of the broker has ${this.#freeBytes} bytes free, and ${this.#reserveBytes} are kept free (log.disk.free.min.bytes); nothing was stored`;
   }
 
+  /** Like `take`, but within the reserve, too. Returns false if this use has no space. */
+  takeFromReserve(bytes: number, use: DiskUse, isFollower = false): boolean {
+    if (use === 'records' && !isFollower) return false;
+    const tenth = Math.min(this.#reserveBytes, GIB) / 10;
+    const left = use === 'records' ? this.#reserveBytes : TENTHS_LEFT[use] * tenth;
+    const room = this.#freeBytes - this.#owedBytes - left + (isFollower ? tenth : 0);
+    const isThere = this.#takenBytes + bytes <= room * SHARE_PER_LOOK;
+    if (isThere) this.#takenBytes += bytes;
+    return isThere;
+  }
+
   /**
    * Reports an append that `take` has refused. Returns true if the disk is too full for it, and
    * false if other appends have only used up what the last check allowed.
@@ -101,9 +124,14 @@ export class DiskSpace {
   }
 
   /** Updates the free space. Never rejects. */
-  async look(): Promise<void> {
-    if (this.#isLooking) return;
-    this.#isLooking = true;
+  look(): Promise<void> {
+    this.#looking ??= this.#look().finally(() => {
+      this.#looking = undefined;
+    });
+    return this.#looking;
+  }
+
+  async #look(): Promise<void> {
     const { files, clock, reporter } = this.#parts;
     const { directory } = this.#settings;
     const owedBytes = this.#parts.owedBytes();
@@ -118,7 +146,6 @@ export class DiskSpace {
       this.#allowedBytes = Number.POSITIVE_INFINITY;
     }
     this.#takenBytes -= takenBefore;
-    this.#isLooking = false;
   }
 
   #found(freeBytes: number, totalBytes: number, owedBytes: number): void {
@@ -130,6 +157,7 @@ export class DiskSpace {
       room * SHARE_PER_LOOK < this.#refusedBytes;
     this.#refusedBytes = 0;
     this.#freeBytes = freeBytes;
+    this.#owedBytes = owedBytes;
     this.#totalBytes = totalBytes;
     this.#reserveBytes = Math.floor(reserve);
     this.#allowedBytes = isShort ? 0 : room * SHARE_PER_LOOK;

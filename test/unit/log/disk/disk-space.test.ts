@@ -108,3 +108,21 @@ test('a disk that does not tell is written to', async () => {
   expect(space.take(GIB)).toBe(null);
   expect(disk.told).toEqual(['it is not known how much space the disk has']);
 });
+
+test.each([
+  ['records', true, 900],
+  ['dead letters', false, 700],
+  ['tombstones', false, 500],
+  ['coordination', false, 300],
+  ['coordination', true, 200],
+  ['compaction', false, 100],
+])('%s (follower: %s) use a reserve of 1000 bytes down to %i', async (use, isFollower, floor) => {
+  disk = { ...disk, free: 1_000, total: 10_000 };
+  const space = spaceOf(1_000);
+  for (let looks = 0; looks < 100; looks++) {
+    await space.look();
+    expect(space.takeFromReserve(1, 'records')).toBe(false);
+    while (space.takeFromReserve(1, use, isFollower)) disk.free--;
+  }
+  expect(disk.free).toBe(floor + 3);
+});

@@ -59,7 +59,18 @@ export class SimulatedFiles implements FileSystem {
   }
 
   rename(from: string, to: string): Promise<void> {
-    return this.#change('rename', from, () => this.#disk.tree.rename(from, to));
+    const { faults, tree } = this.#disk;
+    return this.#change('rename', from, () => {
+      let replaced: ReturnType<typeof tree.find>;
+      try {
+        if (from !== to) replaced = tree.find(to, 'rename');
+      } catch {
+        // The rename says what is wrong with the path.
+      }
+      const change = tree.rename(from, to);
+      if (replaced?.kind === 'file') faults.take(-replaced.content.size);
+      return change;
+    });
   }
 
   removeFile(path: string): Promise<void> {

@@ -117,9 +117,7 @@ describe.each([1, 3])('on %i full disks', (nodes) => {
     await send('one-key');
     await fill();
     await run(
-      admin.alterConfigs(
-        names.map((name) => ({ name, set: { 'cleanup.policy': 'compact' } })),
-      ),
+      admin.alterConfigs(names.map((name) => ({ name, set: { 'cleanup.policy': 'compact' } }))),
     );
     await pass(10_000);
     for (const { machine, log, fatal } of ids.map((id) => servers.node(id))) {

@@ -48,7 +48,9 @@ test.each(Object.keys(ways))('a marker in %s needs Read, and is audited', async 
   const { world, grant, as } = await accessWorld();
   if (way === 'a restore') {
     const topic = { name: 's', partitionCount: 1, replicationFactor: 1, configs: STORE };
-    await world.run(world.useCases.beginRestore({ ...topic, source: 'backup', origins: [], leaderEpoch: 1 }));
+    await world.run(
+      world.useCases.beginRestore({ ...topic, source: 'backup', origins: [], leaderEpoch: 1 }),
+    );
     await grant({ user: 'feeder', cluster: true, operation: 'Alter' });
   } else await world.createTopic('s', 1, STORE);
   await grant({ user: 'feeder', producer: 's' });

@@ -26,6 +26,8 @@ const TOPIC_ID_TAG = 0;
 const TOPIC_ID_BYTES = 16;
 /** Varve's own tag. Kafka stores this time in version 1, which has no field for the topic id. */
 const EXPIRES_TAG = 10_000;
+/** Varve's own tag, without bytes. */
+const OF_KAFKA_TAG = 10_001;
 const INT64_BYTES = 8;
 
 /** Writes records in the formats of Kafka's `__consumer_offsets`, so that its tools can read them. */
@@ -72,14 +74,19 @@ export function decodeGroupRecord(bytes: KeyedBytes): GroupRecord | undefined {
   });
 }
 
-function encodeOffset({ topicId: id, expiresMs, ...committed }: CommittedOffset): Uint8Array {
+function encodeOffset({
+  topicId: id,
+  expiresMs,
+  isOfKafka,
+  ...committed
+}: CommittedOffset): Uint8Array {
   const out = new ByteWriter(64);
   out.int16(OFFSET_VERSION);
   out.int64(committed.offset);
   out.int32(committed.leaderEpoch);
   writeCompactString(out, committed.metadata);
   out.int64(committed.committedMs);
-  out.uvarint((id === null ? 0 : 1) + (expiresMs === undefined ? 0 : 1));
+  out.uvarint((id === null ? 0 : 1) + (expiresMs === undefined ? 0 : 1) + (isOfKafka ? 1 : 0));
   if (id !== null) {
     out.uvarint(TOPIC_ID_TAG);
     out.uvarint(TOPIC_ID_BYTES);
@@ -89,6 +96,10 @@ function encodeOffset({ topicId: id, expiresMs, ...committed }: CommittedOffset)
     out.uvarint(EXPIRES_TAG);
     out.uvarint(INT64_BYTES);
     out.int64(expiresMs);
+  }
+  if (isOfKafka) {
+    out.uvarint(OF_KAFKA_TAG);
+    out.uvarint(0);
   }
   return out.toBytes();
 }
@@ -102,12 +113,14 @@ function decodeOffset(value: Uint8Array): CommittedOffset {
   const metadata = isFlexible ? readCompactString(reader) : readString(reader);
   const committedMs = reader.int64();
   let id: TopicId | null = null;
+  let isOfKafka: true | undefined;
   let expiresMs = version === 1 ? reader.int64() : -1;
   for (let left = isFlexible ? reader.uvarint() : 0; left > 0; left--) {
     const tag = reader.uvarint();
     const bytes = reader.view(reader.uvarint());
     if (tag === TOPIC_ID_TAG && bytes.length === TOPIC_ID_BYTES) id = topicIdOf(bytes);
     else if (tag === EXPIRES_TAG) expiresMs = new ByteReader(bytes).int64();
+    else if (tag === OF_KAFKA_TAG) isOfKafka = true;
   }
   return {
     offset,
@@ -115,6 +128,7 @@ function decodeOffset(value: Uint8Array): CommittedOffset {
     metadata,
     committedMs,
     expiresMs: expiresMs < 0 ? undefined : expiresMs,
+    isOfKafka,
     topicId: id,
   };
 }

@@ -14,6 +14,8 @@ export interface CommittedOffset {
   readonly committedMs: number;
   /** When it expires, if the commit asked for a retention time of its own. */
   readonly expiresMs?: number | undefined;
+  /** A Kafka client has committed it, so by default it expires as in Kafka. */
+  readonly isOfKafka?: true | undefined;
   /** The id of the topic that was read: a recreated topic has no offsets. Null if unknown. */
   readonly topicId: TopicId | null;
 }

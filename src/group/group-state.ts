@@ -87,7 +87,7 @@ function withOffset(
 /** Names each field: a spread makes a larger object, and a coordinator may hold millions. */
 const partitionOffset = (
   partition: TopicPartition,
-  { offset, leaderEpoch, metadata, committedMs, expiresMs, topicId }: CommittedOffset,
+  { offset, leaderEpoch, metadata, committedMs, expiresMs, isOfKafka, topicId }: CommittedOffset,
 ): PartitionOffset => ({
   partition,
   offset,
@@ -95,6 +95,7 @@ const partitionOffset = (
   metadata,
   committedMs,
   expiresMs,
+  isOfKafka,
   topicId,
 });
 

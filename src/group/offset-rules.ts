@@ -1,4 +1,4 @@
-import { type MetadataImage, topicByName } from '../metadata/image.ts';
+import { hasLifeCycle, type MetadataImage, topicByName } from '../metadata/image.ts';
 import { Errors, type ProtocolError } from '../model/errors.ts';
 import type { TopicPartition } from '../model/ids.ts';
 import { CONSUMER_PROTOCOL, subscribedTopics } from './consumer-protocol.ts';
@@ -17,6 +17,8 @@ export interface OffsetToCommit {
   readonly metadata: string;
   /** How long it is kept after the commit; missing for `offsets.retention.minutes`. */
   readonly retentionMs?: number | undefined;
+  /** See `CommittedOffset`. */
+  readonly isOfKafka?: true;
   /** Missing for whatever topic has the name. */
   readonly topicId?: string | undefined;
 }
@@ -31,7 +33,7 @@ export function commitOffsets(
 ): { readonly records: GroupRecord[]; readonly errors: ProtocolError[] } {
   const records: GroupRecord[] = [];
   const errors = offsets.map(
-    ({ partition, offset, leaderEpoch, metadata, retentionMs, topicId: read }) => {
+    ({ partition, offset, leaderEpoch, metadata, retentionMs, isOfKafka, topicId: read }) => {
       const topic = topicByName(image, partition.topic);
       if (
         topic?.partitions[partition.partition] === undefined ||
@@ -45,7 +47,15 @@ export function commitOffsets(
         retentionMs === undefined
           ? undefined
           : Math.min(committedMs + Math.max(0, retentionMs), Number.MAX_SAFE_INTEGER);
-      const committed = { offset, leaderEpoch, metadata, committedMs, expiresMs, topicId };
+      const committed = {
+        offset,
+        leaderEpoch,
+        metadata,
+        committedMs,
+        expiresMs,
+        topicId,
+        isOfKafka: hasLifeCycle(image) ? isOfKafka : undefined,
+      };
       records.push({ type: 'offset', groupId, partition, committed });
       return Errors.NONE;
     },
@@ -82,50 +92,81 @@ export function withoutGroup(state: GroupState, groupId: string): GroupRecord[] 
   return modern === undefined ? records : [...records, ...deleteGroup(modern)];
 }
 
+/** When the offsets expire that a group no longer uses. */
+export interface OffsetRetention {
+  readonly retentionMs: number;
+  /** All other offsets then stay while their topic exists. */
+  readonly isOnlyForKafka: boolean;
+}
+
 /**
- * Deletes the expired offsets of a group (KIP-211). Retention counts from when the group became
- * empty or stopped reading the topic; a retention time given with the commit counts from the
- * commit. A group without members and offsets is deleted. Nothing expires while an offset is pending, and
- * the offsets of a deleted topic stay until it is purged.
+ * Deletes the expired offsets of a group, and those of purged topics. A group without members and
+ * offsets is deleted.
  */
 export function expireGroup(
   state: GroupState,
   groupId: string,
   image: MetadataImage,
-  retentionMs: number,
+  retention: OffsetRetention,
   nowMs: number,
 ): GroupRecord[] {
   if (state.pending.has(groupId)) return [];
   const offsets = offsetsOf(state, groupId);
-  const kept = keptOffsets(state, groupId, image, retentionMs, nowMs);
-  if (kept.size === 0 && !hasMembers(state, groupId)) return withoutGroup(state, groupId);
-  return [...offsets.values()]
-    .filter((each) => !kept.has(each))
-    .map(({ partition }) => withoutOffset(groupId, partition));
+  const gone = [
+    ...[...offsets.values()].filter((each) => topicOf(image, each.partition, each) === undefined),
+    ...expiredOffsets(state, groupId, image, retention, nowMs),
+  ];
+  if (gone.length === offsets.size && !hasMembers(state, groupId))
+    return withoutGroup(state, groupId);
+  return gone.map(({ partition }) => withoutOffset(groupId, partition));
 }
 
-function keptOffsets(
+/**
+ * Retention counts from when the group became empty or stopped reading the topic (KIP-211). A
+ * retention time given with the commit counts from the commit. Nothing expires while an offset is
+ * pending, and the offsets of a deleted topic stay until it is purged.
+ */
+export function expiredOffsets(
   state: GroupState,
   groupId: string,
   image: MetadataImage,
-  retentionMs: number,
+  { retentionMs, isOnlyForKafka }: OffsetRetention,
   nowMs: number,
-): ReadonlySet<PartitionOffset> {
+): PartitionOffset[] {
+  if (state.pending.has(groupId)) return [];
   const isRead = readsTopic(state, groupId);
   const emptyMs = hasMembers(state, groupId)
     ? 0
     : Math.max(
         ...[state.classic, state.modern].map((groups) => groups.get(groupId)?.changedMs ?? 0),
       );
-  return new Set(
-    [...offsetsOf(state, groupId).values()].filter((each) => {
-      const topic = topicOf(image, each.partition, each);
-      if (topic === undefined) return false;
-      const expiresMs = each.expiresMs ?? Math.max(emptyMs, each.committedMs) + retentionMs;
-      return topic.deletion !== undefined || isRead(topic.name) || nowMs < expiresMs;
-    }),
-  );
+  return [...offsetsOf(state, groupId).values()].filter((each) => {
+    if (isOnlyForKafka && !each.isOfKafka && each.expiresMs === undefined) return false;
+    if (nowMs < (each.expiresMs ?? Math.max(emptyMs, each.committedMs) + retentionMs)) return false;
+    const topic = topicOf(image, each.partition, each);
+    return topic !== undefined && topic.deletion === undefined && !isRead(topic.name);
+  });
 }
+
+/** A group that keeps offsets beyond their retention, with the newest of those. */
+export interface IdleGroup {
+  readonly groupId: string;
+  readonly newest: PartitionOffset;
+}
+
+/**
+ * The groups beyond a limit: the oldest ones of the topics that have the most. So throwaway groups
+ * on one topic cost no group on another its offsets.
+ */
+export const groupsBeyond = (limit: number, groups: readonly IdleGroup[]): string[] =>
+  [...Map.groupBy(groups, ({ newest }) => newest.partition.topic).values()]
+    .flatMap((ofTopic) => ofTopic.sort(newestFirst).map((group, rank) => ({ ...group, rank })))
+    .sort((a, b) => a.rank - b.rank || newestFirst(a, b))
+    .slice(limit)
+    .map(({ groupId }) => groupId);
+
+const newestFirst = (a: IdleGroup, b: IdleGroup): number =>
+  b.newest.committedMs - a.newest.committedMs;
 
 /** Whether members of a group read a topic. True if a subscription cannot be decoded. */
 export function readsTopic(

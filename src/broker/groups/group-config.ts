@@ -13,7 +13,9 @@ export interface GroupConfig {
   readonly offsetsSegmentBytes: number;
   readonly maxMetadataBytes: number;
   readonly commitTimeoutMs: number;
+  /** 0 if the operator has set none. */
   readonly retentionMinutes: number;
+  readonly maxIdleGroups: number;
   readonly retentionCheckMs: number;
   readonly lagIntervalMs: number;
   readonly lagMaxSeries: number;
@@ -111,9 +113,13 @@ export const groupSettings: SettingGroup<GroupConfig> = {
   }),
   retentionMinutes: setting.int({
     key: 'offsets.retention.minutes',
-    default: 10_080,
-    min: 1,
-    doc: 'How long the offsets of a consumer group stay after its last member has gone, or it no longer reads the topic.',
+    default: 0,
+    doc: 'How long the offsets of a consumer group stay after its last member has gone, or it no longer reads the topic. 0: those that a Kafka client has committed stay for 7 days, and all others while their topic exists.',
+  }),
+  maxIdleGroups: setting.int({
+    key: 'offsets.idle.groups.max',
+    default: 1_000,
+    doc: 'How many groups in each partition of `__consumer_offsets` keep offsets that they have not used for 7 days. Beyond it the oldest groups of the topic with the most lose them, a day after a warning.',
   }),
   retentionCheckMs: setting.ms({
     key: 'offsets.retention.check.interval.ms',

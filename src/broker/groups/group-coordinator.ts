@@ -33,6 +33,7 @@ import type { NodeId, TopicPartition } from '../../model/ids.ts';
 import type { Refusal } from '../../model/refusal.ts';
 import type { Partition } from '../../replication/partition.ts';
 import type { Background } from '../../telemetry/background.ts';
+import type { Logger } from '../../telemetry/logger.ts';
 import type { GroupConfig } from './group-config.ts';
 import { type GroupLagParts, largestLags } from './group-lag.ts';
 import { GroupMember, type MemberSink, type Membership } from './group-member.ts';
@@ -48,6 +49,7 @@ const MAX_NAME = 200;
 
 export interface GroupCoordinatorParts extends Pick<GroupLagParts, 'endOffsets'> {
   readonly meters: GroupMeters;
+  readonly logger: Logger;
   readonly access: GroupShardParts['access'];
   readonly clock: Clock;
   readonly timers: Timers;

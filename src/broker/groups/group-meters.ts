@@ -1,14 +1,21 @@
-import type { Family, Gauge, Histogram, Metrics } from '../../telemetry/metrics.ts';
+import type { Counter, Family, Gauge, Histogram, Metrics } from '../../telemetry/metrics.ts';
 import type { GroupLag } from './group-lag.ts';
 
 /** There may be very many groups, so only the lag has their names as labels, and its series are limited. */
 export class GroupMeters {
+  readonly expiredOffsets: Counter;
   readonly #commitSeconds: Histogram;
   readonly #rebalanceSeconds: Histogram;
   readonly #lag: Family<Gauge>;
   #lags: readonly GroupLag[] = [];
 
   constructor(metrics: Metrics) {
+    this.expiredOffsets = metrics
+      .counter(
+        'varve_group_expired_offsets_total',
+        'Committed offsets that expired while their topic existed.',
+      )
+      .labels();
     this.#lag = metrics.gauge(
       'varve_group_lag',
       'Records after the committed offset, without markers and records of aborted or open transactions, for the groups that this broker coordinates. Only the largest `group.lag.max.series` are shown.',

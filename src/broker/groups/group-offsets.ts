@@ -34,6 +34,7 @@ import type { ProducerEpoch } from '../../transaction/transaction-state.ts';
 import type { ClassicMembers } from './classic-members.ts';
 import type { GroupConfig } from './group-config.ts';
 import type { GroupRuntime, GroupShardParts } from './group-runtime.ts';
+import { OffsetExpiry } from './offset-expiry.ts';
 
 /** A commit of offsets by a member, or by a tool: then the claim is empty and the generation -1. */
 export interface CommitRequest extends MemberClaim {
@@ -63,6 +64,7 @@ export class GroupOffsets {
   readonly #runtime: GroupRuntime;
   readonly #parts: GroupShardParts;
   readonly #classic: ClassicMembers;
+  readonly #expiry: OffsetExpiry;
   #isEnded = false;
 
   constructor(
@@ -75,6 +77,7 @@ export class GroupOffsets {
     this.#runtime = runtime;
     this.#parts = parts;
     this.#classic = classic;
+    this.#expiry = new OffsetExpiry(config, runtime, parts);
   }
 
   end(): void {
@@ -253,17 +256,18 @@ export class GroupOffsets {
    * @param nextTurn is awaited between groups, so that they do not block the event loop
    */
   async expire(nextTurn: () => Promise<void>): Promise<void> {
-    const retentionMs = this.#config.retentionMinutes * 60_000;
+    const retentionOf = await this.#expiry.plan(groupIds(this.#runtime.latest), nextTurn);
     for (const groupId of groupIds(this.#runtime.latest)) {
       await nextTurn();
       if (this.#isEnded) return;
       // A member is about to join it.
       if (this.#classic.active(groupId)?.isEmpty) continue;
       this.#followRenames(groupId);
-      await this.#delete((state) => {
-        const { clock, image } = this.#parts;
-        return expireGroup(state, groupId, image(), retentionMs, clock.wallMs());
-      });
+      const { clock, image } = this.#parts;
+      const [retention, nowMs] = [retentionOf(groupId), clock.wallMs()];
+      // The line comes first, as a deletion may count although its write fails.
+      this.#expiry.report(groupId, retention);
+      await this.#delete((state) => expireGroup(state, groupId, image(), retention, nowMs));
     }
   }
 

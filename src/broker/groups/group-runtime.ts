@@ -6,6 +6,7 @@ import { decodeGroupRecord, encodeGroupRecord } from '../../group/group-record-c
 import type { GroupRecord } from '../../group/group-records.ts';
 import { emptyGroupState, type GroupState, replayGroupRecord } from '../../group/group-state.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
+import type { Logger } from '../../telemetry/logger.ts';
 import type { AccessControl } from '../access/access-control.ts';
 import type { GroupMeters } from './group-meters.ts';
 
@@ -23,6 +24,7 @@ export interface GroupShardParts {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly meters: GroupMeters;
+  readonly logger: Logger;
   readonly access: Pick<AccessControl, 'mode' | 'shows'>;
   image(): MetadataImage;
 }

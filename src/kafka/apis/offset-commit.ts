@@ -49,6 +49,7 @@ export const offsetsIn = (
       leaderEpoch: each.committedLeaderEpoch,
       metadata: each.committedMetadata ?? '',
       retentionMs,
+      isOfKafka: true,
     })),
   );
 

@@ -43,7 +43,7 @@ function world() {
     ]);
   return {
     ...{ cluster, commit, group, write },
-    expire: (nowMs) => write(expireGroup(state, 'g', cluster.image, DAY, nowMs)),
+    expire: (nowMs) => write(expireGroup(state, 'g', cluster.image, { retentionMs: DAY }, nowMs)),
     get left() {
       const offsets = [...offsetsOf(state, 'g').keys()].sort();
       return state.classic.has('g') ? [...offsets, 'the group'] : offsets;

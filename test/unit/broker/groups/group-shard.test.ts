@@ -196,3 +196,32 @@ test('the empty group id keeps offsets, until it is deleted', async () => {
   expect(await world.run(groups.delete(''))).toBe(Errors.NONE);
   expect(await world.run(groups.offsets(''))).toEqual([]);
 });
+
+test('beyond the limit of idle groups, the oldest on the topic with the most expires a day after a warning', async () => {
+  const { world, groups } = await coordinated({
+    'offsets.idle.groups.max': '2',
+    'group.lag.max.series': '0',
+  });
+  await world.createTopic('busy');
+  for (const [group, topic] of [
+    ['billing', 't'],
+    ['first', 'busy'],
+    ['second', 'busy'],
+  ]) {
+    const offsets = [
+      { partition: { topic, partition: 0 }, offset: 5, leaderEpoch: 0, metadata: '' },
+    ];
+    await world.run(groups.commit(group, { ...outside, offsets }));
+    await world.pass(1_000);
+  }
+  const left = async () => (await world.run(groups.list())).map(({ groupId }) => groupId).sort();
+  const told = () =>
+    world.lines.filter(({ message }) => message.includes('idle group')).map(({ fields }) => fields);
+  world.machine.env.clock.jumpWall(7 * DAY);
+  await world.pass(DAY / 24);
+  expect(await left()).toEqual(['billing', 'first', 'second']);
+  expect(told()).toMatchObject([{ groupId: 'first', setting: 'offsets.idle.groups.max' }]);
+  await world.pass(DAY);
+  expect(await left()).toEqual(['billing', 'second']);
+  expect(told().slice(1)).toMatchObject([{ groupId: 'first', offsets: { 'busy-0': 5 } }]);
+});

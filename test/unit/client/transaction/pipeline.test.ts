@@ -387,3 +387,31 @@ test('a transaction cannot move the offsets of a group with members', async () =
   );
   expect(await failure(moved)).toMatchObject({ code: 'NON_EMPTY_GROUP' });
 });
+
+test.each(['stopped', 'idle'])(
+  'a pipeline that was %s for a month goes on where it was, though its ids have expired',
+  async (state) => {
+    const settings = {
+      'log.retention.ms': '-1',
+      'log.retention.check.interval.ms': '10s',
+      'offsets.retention.check.interval.ms': '10s',
+      'transactional.id.expiration.ms': '20s',
+    };
+    const { start, send, pass, run, values, cluster, client } = await pipelineWorld(1, {
+      settings,
+    });
+    const options = { transactionalId: 'billing' };
+    await send([1, 2]);
+    let pipeline = start(options);
+    await pass(2_000);
+    if (state === 'stopped') await run(pipeline.close());
+    cluster.servers.node(1).machine.env.clock.jumpWall(30 * 86_400_000);
+    await pass(120_000);
+    expect((await run(client.admin().listTransactions())).transactions).toEqual([]);
+    if (state === 'stopped') pipeline = start(options);
+    await send([3]);
+    await pass(5_000);
+    await run(pipeline.close());
+    expect(await values()).toEqual([1, 2, 3]);
+  },
+);

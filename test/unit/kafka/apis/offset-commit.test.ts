@@ -68,3 +68,24 @@ test('a retention time of the commit counts instead of that of the broker, short
   expect(await keptAfter(80_000)).toEqual([1]);
   expect(await keptAfter(20_000)).toEqual([]);
 });
+
+test('by default the offsets of a Kafka client expire after a week, with a warning before and after', async () => {
+  const { world: connection, commit } = await opened({
+    'group.lag.max.series': '0',
+    'offsets.topic.num.partitions': '1',
+  });
+  const { world } = connection;
+  await commit([['t', 0, '']]);
+  await world.crashAndStart();
+  const after = async (days: number) => {
+    world.machine.env.clock.jumpWall(days * 86_400_000);
+    await world.pass(1_800_000);
+    const told = world.lines.filter(({ message }) => message.includes('idle group'));
+    return [(await world.run(world.useCases.fetchOffsets('g'))).length, told.length];
+  };
+  expect([await after(5.5), await after(1), await after(1)]).toEqual([
+    [1, 0],
+    [1, 1],
+    [0, 2],
+  ]);
+});

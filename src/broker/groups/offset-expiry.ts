@@ -1,0 +1,92 @@
+import type { PartitionOffset } from '../../group/group-state.ts';
+import {
+  expiredOffsets,
+  groupsBeyond,
+  type IdleGroup,
+  type OffsetRetention,
+} from '../../group/offset-rules.ts';
+import { partitionName } from '../../model/ids.ts';
+import type { GroupConfig } from './group-config.ts';
+import type { GroupRuntime, GroupShardParts } from './group-runtime.ts';
+
+const DAY_MS = 86_400_000;
+const KAFKA_RETENTION_MS = 7 * DAY_MS;
+const MAX_LOGGED_OFFSETS = 100;
+
+/** Chooses the retention of each group in a shard, and tells the operator before and after an expiry. */
+export class OffsetExpiry {
+  readonly #config: GroupConfig;
+  readonly #runtime: GroupRuntime;
+  readonly #parts: GroupShardParts;
+  readonly #usual: OffsetRetention;
+  readonly #forAll: OffsetRetention;
+  /** When the log announced the expiry of each group, by the monotonic clock. */
+  #warnedMs = new Map<string, number>();
+
+  constructor(config: GroupConfig, runtime: GroupRuntime, parts: GroupShardParts) {
+    this.#config = config;
+    this.#runtime = runtime;
+    this.#parts = parts;
+    const retentionMs = config.retentionMinutes * 60_000 || KAFKA_RETENTION_MS;
+    this.#usual = { retentionMs, isOnlyForKafka: config.retentionMinutes === 0 };
+    this.#forAll = { retentionMs, isOnlyForKafka: false };
+  }
+
+  /** Looks at all groups, warns of what expires soon, and returns the retention for each. */
+  async plan(
+    groupIds: Iterable<string>,
+    nextTurn: () => Promise<void>,
+  ): Promise<(groupId: string) => OffsetRetention> {
+    const { clock, logger } = this.#parts;
+    const warnedMs = new Map<string, number>();
+    const warn = (groupId: string, setting: string): void => {
+      warnedMs.set(groupId, this.#warnedMs.get(groupId) ?? clock.monotonicMs());
+      if (this.#warnedMs.has(groupId)) return;
+      logger.warn(
+        { groupId, setting },
+        'the offsets of an idle group expire soon; to keep them, run it or raise the setting',
+      );
+    };
+    const noticeMs = Math.min(DAY_MS, this.#usual.retentionMs / 2);
+    const idle: IdleGroup[] = [];
+    for (const groupId of groupIds) {
+      await nextTurn();
+      if (this.#expired(groupId, this.#usual, noticeMs).length > 0) {
+        warn(groupId, 'offsets.retention.minutes');
+        continue;
+      }
+      const [newest] = this.#expired(groupId, this.#forAll).sort(
+        (a, b) => b.committedMs - a.committedMs,
+      );
+      if (newest !== undefined) idle.push({ groupId, newest });
+    }
+    const due = new Set<string>();
+    for (const groupId of groupsBeyond(this.#config.maxIdleGroups, idle)) {
+      warn(groupId, 'offsets.idle.groups.max');
+      if (clock.monotonicMs() - warnedMs.get(groupId)! >= noticeMs) due.add(groupId);
+    }
+    this.#warnedMs = warnedMs;
+    return (groupId) => (due.has(groupId) ? this.#forAll : this.#usual);
+  }
+
+  #expired(groupId: string, retention: OffsetRetention, inMs = 0): PartitionOffset[] {
+    const { clock, image } = this.#parts;
+    return expiredOffsets(this.#runtime.latest, groupId, image(), retention, clock.wallMs() + inMs);
+  }
+
+  /** The line has the offsets, so that an operator can set them again. */
+  report(groupId: string, retention: OffsetRetention): void {
+    const expired = this.#expired(groupId, retention);
+    if (expired.length === 0) return;
+    const offsets = Object.fromEntries(
+      expired
+        .slice(0, MAX_LOGGED_OFFSETS)
+        .map(({ partition, offset }) => [partitionName(partition), offset]),
+    );
+    this.#parts.meters.expiredOffsets.add(expired.length);
+    this.#parts.logger.warn(
+      { groupId, count: expired.length, offsets },
+      'the offsets of an idle group have expired, so it begins as a new one; `varve group reset` sets them again',
+    );
+  }
+}

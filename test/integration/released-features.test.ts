@@ -1,0 +1,143 @@
+import { execFileSync } from 'node:child_process';
+import { cpSync, readFileSync } from 'node:fs';
+import { afterEach, expect, test, vi } from 'vitest';
+import { connect } from '../../src/client/main.ts';
+import { ClusterProcesses, LONG_SESSIONS, until } from '../support/cluster-processes.ts';
+import {
+  ANN,
+  changeReminders,
+  checkEveryFeature,
+  FEW_SHARDS,
+  finishEveryFeature,
+  REMINDER_DELAY_MS,
+  snapshotOf,
+  useEveryFeature,
+  valuesOf,
+} from '../support/every-feature.ts';
+import { releasedClient, releasedProgram } from '../support/released-program.ts';
+import { archiveOf } from './directory-content.ts';
+
+const OPTIONS = [...FEW_SHARDS, ...LONG_SESSIONS];
+const realNow = Date.now;
+
+afterEach(() => {
+  Date.now = realNow;
+  vi.unstubAllEnvs();
+});
+
+/** Sets the wall clock of this process, and of those that it starts. */
+function setClock(nowMs: number): void {
+  const aheadMs = nowMs - realNow();
+  Date.now = () => realNow() + aheadMs;
+  const code = `const { now } = Date; Date.now = () => now() + ${aheadMs};`;
+  vi.stubEnv('NODE_OPTIONS', `--import data:text/javascript,${encodeURIComponent(code)}`);
+}
+
+/** Goes back to the time of the fixture, when its schedules and its deleted topic still wait. */
+function unpack({ folder: { path } }: ClusterProcesses): string {
+  execFileSync('tar', ['-xzf', archiveOf('every-feature-v5'), '-C', path]);
+  setClock(JSON.parse(readFileSync(`${path}/fixture.json`, 'utf8')).madeMs + 60_000);
+  return path;
+}
+
+async function expectOnlyKeptReminders(cluster: ClusterProcesses): Promise<void> {
+  await Promise.all([...cluster.nodes.values()].map((node) => node.kill()));
+  setClock(Date.now() + 2 * REMINDER_DELAY_MS);
+  await cluster.start(...cluster.nodes.keys());
+  await using client = await cluster.connect();
+  // Each shard delivers these after all that was due before.
+  const lasts = Array.from({ length: 16 }, (_, n) => ({
+    topic: 'reminders',
+    id: `${n}`,
+    value: 'last',
+    delayMs: 1,
+  }));
+  const producer = client.producer();
+  await Promise.all(lasts.map((last) => producer.schedule(last)));
+  const arrived = async (isLast: boolean) =>
+    (await valuesOf(client, 'reminders')).filter((value) => (value === 'last') === isLast);
+  await until('all have arrived', async () => (await arrived(true)).length === lasts.length);
+  expect(await arrived(false)).toEqual(['new early', 'new', 'kept']);
+}
+
+test.each(['killed', 'cluster'])(
+  'the data of release ef47f196 (%s) is whole before and after the upgrade',
+  async (name) => {
+    await using cluster =
+      name === 'killed'
+        ? ClusterProcesses.alone(...OPTIONS)
+        : await ClusterProcesses.prepared([1, 2, 3], ...OPTIONS);
+    const folder = unpack(cluster);
+    cpSync(`${folder}/${name}`, folder, { recursive: true });
+    await cluster.start(...cluster.nodes.keys());
+    await using client = await connect({ brokers: [cluster.node(1).address], auth: ANN });
+    const admin = client.admin();
+    expect((await admin.describeCaller()).principal).toBe('User:ann');
+    await checkEveryFeature(client);
+    await changeReminders(client, ' early');
+    expect(await cluster.ask(1, 'cluster', 'upgrade')).toMatch(/5.*6/s);
+    await checkEveryFeature(client);
+    expect([await snapshotOf(client, 'ann'), await snapshotOf(client, 'erased')]).toEqual([70, 0]);
+    await until(
+      'no transaction is open',
+      async () => (await admin.listOpenTransactions()).transactions.length === 0,
+    );
+    await finishEveryFeature(client);
+    await admin.undeleteTopic('deleted');
+    expect(await valuesOf(client, 'deleted')).toEqual(['comes back']);
+    await client.close();
+    await expectOnlyKeptReminders(cluster);
+  },
+);
+
+test('a backup of release ef47f196 is restored whole', async () => {
+  await using cluster = ClusterProcesses.alone(...OPTIONS);
+  const folder = unpack(cluster);
+  await cluster.start(1);
+  await cluster.ask(1, 'backup', 'restore', `${folder}/backup`);
+  await using client = await cluster.connect();
+  await checkEveryFeature(client);
+  await changeReminders(client, ' early');
+  await finishEveryFeature(client);
+  await client.close();
+  await expectOnlyKeptReminders(cluster);
+});
+
+test('a node of release ef47f196 works beside new ones, and goes on with all that they wrote', async () => {
+  await using cluster = await ClusterProcesses.prepared([1, 2, 3], ...OPTIONS);
+  const released = releasedProgram(cluster.folder.path, 'ef47f196');
+  const restart = async (ids: number[], program?: string): Promise<void> => {
+    await Promise.all(ids.map((id) => cluster.node(id).kill()));
+    for (const id of ids) cluster.node(id).program = program;
+    await cluster.start(...ids);
+  };
+  await restart([1, 2, 3], released);
+  await restart([1, 2]);
+  {
+    await using client = await cluster.connect();
+    await until('a new node is the controller', async () => {
+      await cluster.try(1, 'quorum', 'transfer', '1');
+      return (await client.admin().describeQuorum()).leaderId === 1;
+    });
+    await useEveryFeature(client);
+    await checkEveryFeature(client);
+    await changeReminders(client, ' early');
+    expect((await cluster.try(1, 'cluster', 'upgrade')).code).not.toBe(0);
+    expect((await client.admin().describeTopic('wallets')).partitions[0].isrIds).toContain(3);
+  }
+  await restart([1, 2], released);
+  await using client = await cluster.connect();
+  await checkEveryFeature(client);
+  await finishEveryFeature(client);
+});
+
+test('the client of release ef47f196 uses every feature of a new node', async () => {
+  await using cluster = ClusterProcesses.alone(...OPTIONS);
+  releasedProgram(cluster.folder.path, 'ef47f196');
+  await cluster.start(1);
+  const released = releasedClient(cluster.folder.path);
+  await using client = await released.connect({ brokers: [cluster.node(1).address] });
+  await useEveryFeature(client);
+  await checkEveryFeature(client);
+  await finishEveryFeature(client);
+});

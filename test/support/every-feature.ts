@@ -48,9 +48,9 @@ async function bill(client: Client, order: string): Promise<void> {
 async function drain(client: Client, rejects: readonly string[] = []): Promise<string[]> {
   const queue = client.queue('mailers', strings);
   const seen = new Set<string>();
-  const ended = queue.run((job) => {
+  const ended = queue.run(async (job) => {
     seen.add(`${job.topic}: ${job.value}`);
-    if (rejects.includes(job.value!)) job.reject('no such address');
+    if (rejects.includes(job.value!)) await job.reject('no such address');
   });
   await until('the queue is empty', async () => {
     const { waiting, running, retrying } = await client.admin().describeQueue('mailers');

@@ -48,7 +48,7 @@ export const brokerSettings: SettingGroup<BrokerConfig> = {
     key: 'delete.topic.partitions.max',
     default: 5_000,
     min: 1,
-    doc: 'The most partitions that all deleted topics of the cluster may have together. Beyond it the oldest are purged, but never those of the latest request.',
+    doc: 'The most partitions that all deleted topics of the cluster may have together. Beyond it topics of the user who has deleted the most are purged, but never those of the latest request.',
   }),
   heartbeatIntervalMs: setting.ms({
     key: 'broker.heartbeat.interval.ms',

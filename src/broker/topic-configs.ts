@@ -23,7 +23,8 @@ export function describeConfigs(
 ): ConfigEntry[] {
   const isWanted = ({ key }: Setting<unknown>): boolean => keys.length === 0 || keys.includes(key);
   const names = Object.keys(topicLogDefaultSettings) as (keyof TopicDefaults)[];
-  const withoutDefault = [topicLogSettings.keyIndex, ...Object.values(inertTopicSettings)]
+  const { keyIndex, deletionProtection } = topicLogSettings;
+  const withoutDefault = [keyIndex, deletionProtection, ...Object.values(inertTopicSettings)]
     .filter(isWanted)
     .map((setting) => describe(setting, topic, []));
   return names

@@ -64,15 +64,22 @@ export class TopicPurges {
         await this.#purge(expired, 'delete.topic.retention.ms has passed');
         const all = deleted();
         const excess = all.reduce((sum, topic) => sum + partitionsOf(topic), -partitionsMax);
-        // One wrong request may name many topics.
+        const isEmpty = (topic: DeletedTopicImage) =>
+          this.#sizesOf(topic).every((size) => size === 0);
+        const emptyFirst =
+          excess > 0 ? [...all.filter(isEmpty), ...all.filter((topic) => !isEmpty(topic))] : [];
+        // One wrong request may name many topics. They stay, and no others go in their place.
         const lastMs = all.at(-1)?.deletion.deletedAtMs;
-        const earlier = all.filter(({ deletion }) => deletion.deletedAtMs !== lastMs);
-        const surplus = oldest(earlier, excess, partitionsOf);
+        const surplus = ofLargestUsers(emptyFirst, excess, partitionsOf).filter(
+          ({ deletion }) => deletion.deletedAtMs !== lastMs,
+        );
         await this.#purge(surplus, 'deleted topics exceed delete.topic.partitions.max');
       }
       if (this.#isStopped) return;
       const missingBytes = await logs.missingBytes();
-      const large = oldest(deleted(), missingBytes, (topic) => this.#bytesOf(topic));
+      const large = ofLargestUsers(deleted(), missingBytes, (topic) =>
+        this.#sizesOf(topic).reduce<number>((sum, size = 0) => sum + size, 0),
+      );
       await this.#purge(large, 'the disk of this broker runs short', 'warn');
     } catch (error) {
       // There is no controller now. The next check asks again.
@@ -83,11 +90,10 @@ export class TopicPurges {
     }
   }
 
-  #bytesOf({ name: topic, partitions }: DeletedTopicImage): number {
-    const { logs } = this.#parts;
-    return partitions.reduce(
-      (sum, _, partition) => sum + (logs.log({ topic, partition })?.sizeInBytes ?? 0),
-      0,
+  /** Undefined for a partition of which this broker has no replica. */
+  #sizesOf({ name: topic, partitions }: DeletedTopicImage): (number | undefined)[] {
+    return partitions.map(
+      (_, partition) => this.#parts.logs.log({ topic, partition })?.sizeInBytes,
     );
   }
 
@@ -102,25 +108,38 @@ export class TopicPurges {
         .slice(at, at + PURGED_AT_A_TIME)
         .map(({ topicId, deletion: { name, deletedAtMs } }) => ({ name, topicId, deletedAtMs }));
       const purged = await controller.purgeTopics({ topics }, nodeCaller);
-      for (const { name, topicIds } of purged.topics)
+      for (const { name, topicIds, snapshots } of purged.topics)
         for (const topicId of topicIds)
-          logger[level]({ topic: name, topicId, reason }, 'a deleted topic was purged');
+          logger[level]({ topic: name, topicId, snapshots, reason }, 'a deleted topic was purged');
     }
   }
 }
 
 const partitionsOf = ({ partitions }: DeletedTopicImage): number => partitions.length;
 
-/** The first topics that together free `needed`. It leaves out those that free nothing. */
-function oldest(
+/**
+ * Topics that together free `needed`. Each is the first of the principal whose deleted topics then
+ * use the most. It leaves out those that free nothing.
+ */
+function ofLargestUsers(
   topics: readonly DeletedTopicImage[],
   needed: number,
   freedBy: (topic: DeletedTopicImage) => number,
 ): DeletedTopicImage[] {
-  let left = needed;
-  return topics.filter((topic) => {
-    const freed = left > 0 ? freedBy(topic) : 0;
-    left -= freed;
-    return freed > 0;
+  if (needed <= 0) return [];
+  const usage = new Map<string | undefined, number>();
+  // A topic's turn comes when its principal has only this topic and the later ones left.
+  const turns = topics.toReversed().map((topic) => {
+    const freed = freedBy(topic);
+    const used = (usage.get(topic.deletion.deletedBy) ?? 0) + freed;
+    usage.set(topic.deletion.deletedBy, used);
+    return { topic, freed, used };
   });
+  const chosen: DeletedTopicImage[] = [];
+  let left = needed;
+  for (const { topic, freed } of turns.reverse().sort((a, b) => b.used - a.used)) {
+    if (left > 0 && freed > 0) chosen.push(topic);
+    left -= freed;
+  }
+  return chosen;
 }

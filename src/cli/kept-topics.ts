@@ -1,8 +1,6 @@
 import { type Admin, VarveError } from '../client/main.ts';
+import { utcText } from '../model/quantities.ts';
 import type { CommandContext } from './command-context.ts';
-
-/** A time to the second, with its zone. */
-export const utcText = (ms: number): string => new Date(ms).toISOString().replace(/\.\d+Z$/, 'Z');
 
 /** Chooses among the deleted topics by a name, and by `--id` if it is given. */
 export const isMeant =

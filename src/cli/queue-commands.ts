@@ -60,6 +60,7 @@ export function addQueue(program: Command, context: CommandContext): void {
     .command('delete')
     .description('delete a queue; its topics and dead letters stay')
     .argument('<NAME>')
+    .option('--yes', 'do not wait after a warning')
     .option('--json', 'print JSON');
   addConnection(remove).action(async (name: string, options: QueueCommandOptions) => {
     const { deleteQueue } = await import('./commands/queue.ts');

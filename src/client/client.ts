@@ -120,6 +120,7 @@ export class Client {
       this.#leaders,
       new QueueAdmin(limits.requestTimeoutMs, env, parts.channels, this),
       this.#unknown,
+      parts.logger,
     );
   }
 

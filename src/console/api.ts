@@ -131,9 +131,16 @@ export interface ContactView {
   readonly isStale: boolean;
   /** Names the brokers that are not fenced and do not answer; empty if there are none. */
   readonly silence: string;
+  /** Warnings of deleted stores and tables whose names are in use again. */
+  readonly histories: readonly string[];
 }
 
 export interface ClusterView extends Usage {
+  /** All counts and the health cover only the topics that the visitor may describe. */
+  readonly isPartial: boolean;
+  readonly metadataVersion: number | null;
+  /** What is left to do of an upgrade; empty if nothing is. */
+  readonly upgrade: string;
   readonly clusterId: string;
   readonly controllerId: number;
   readonly brokers: readonly BrokerRow[];
@@ -167,12 +174,19 @@ export interface BrokerRow {
   readonly rack: string;
   readonly isInService: boolean;
   readonly state: BrokerState;
+  readonly version: string | null;
+  /** The highest metadata.version that it knows. */
+  readonly maxLevel: number | null;
   readonly leaders: number;
   readonly replicas: number;
   readonly outOfSync: number;
 }
 
 export interface BrokerView extends BrokerRow {
+  /** As in `ClusterView`. */
+  readonly isPartial: boolean;
+  /** The visitor may not see its disk and traffic. */
+  readonly isDenied: boolean;
   /** Why its own figures are missing; empty if they are there. */
   readonly warning: string;
   readonly disk: DiskView | null;

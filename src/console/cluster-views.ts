@@ -1,10 +1,13 @@
-import { BRIEFLY } from '../client/admin/briefly.ts';
+import { BRIEFLY, orNothing } from '../client/admin/briefly.ts';
 import type { ClusterSurvey, SurveyedBroker } from '../client/admin/cluster-survey.ts';
 import { measureCopies, sumOfProgress } from '../client/admin/copy-progress.ts';
+import { describesAll } from '../client/admin/describes-all.ts';
 import { silenceText, stateOf, withFewCopies } from '../client/admin/observed.ts';
 import { isMoving, listPartitions } from '../client/admin/partitions.ts';
+import { replacedHistories } from '../client/admin/replaced-histories.ts';
 import { errorText } from '../client/error-text.ts';
 import { VarveError } from '../client/errors.ts';
+import { unfinishedUpgrade } from '../metadata/features.ts';
 import { partitionName } from '../model/ids.ts';
 import { nameList } from '../model/name-list.ts';
 import { formatAddress } from '../rpc/address.ts';
@@ -20,7 +23,7 @@ import type {
 } from './api.ts';
 import { ALL_TOPICS } from './monitor.ts';
 import { type ObservedState, statesOf, troubledOf, worstOf } from './partition-states.ts';
-import { Refusal } from './refusal.ts';
+import { isDenial, Refusal } from './refusal.ts';
 import type { Session } from './session.ts';
 import { topicPages } from './topic-pages.ts';
 import { totalOf } from './usage.ts';
@@ -30,7 +33,9 @@ const REPLICAS_MAX = 1_000;
 
 export async function contactView(session: Session): Promise<ContactView> {
   const survey = await session.surveyCluster();
-  return { isStale: survey.isStale, silence: silenceText(survey) };
+  const deleted = (await orNothing(session.polling.listDeletedTopics(BRIEFLY))) ?? [];
+  const histories = replacedHistories(deleted.filter(({ isNameTaken }) => isNameTaken));
+  return { isStale: survey.isStale, silence: silenceText(survey), histories };
 }
 
 export async function clusterView(session: Session): Promise<ClusterView> {
@@ -51,9 +56,12 @@ export async function clusterView(session: Session): Promise<ClusterView> {
   }
   const troubled = troubledOf(partitions);
   return {
+    isPartial: !(await describesAll(admin, 'topic')),
+    metadataVersion: survey.metadataVersion ?? null,
+    upgrade: unfinishedUpgrade(survey.metadataVersion, survey.brokers) ?? '',
     clusterId: survey.clusterId,
     controllerId: survey.controllerId,
-    brokers: await withDeleted(
+    brokers: await withHidden(
       session,
       survey.brokers.map((broker) => brokerRow(survey, broker, partitions)),
     ),
@@ -90,15 +98,17 @@ export async function brokerView(session: Session, nodeId: number): Promise<Brok
     const states = topics.flatMap((topic) => statesOf(survey, topic));
     held.push(...states.filter(({ replicaIds }) => replicaIds.includes(nodeId)));
   }
-  const { own, warning = '' } = await askBroker(session, broker);
+  const { own, warning = '', isDenied = false } = await askBroker(session, broker);
   const sizes = new Map(own?.replicas.map((each) => [partitionName(each), each.sizeBytes]));
   const rows = held
     .map((each) => ({ ...each, bytes: sizes.get(partitionName(each)) ?? null }))
     .sort((a, b) => (b.bytes ?? 0) - (a.bytes ?? 0) || Number(a.isInternal) - Number(b.isInternal));
-  const [row] = await withDeleted(session, [brokerRow(survey, broker, held)]);
+  const [row] = await withHidden(session, [brokerRow(survey, broker, held)]);
   const known = (bytes: number): number | null => (bytes < 0 ? null : bytes);
   return {
     ...row!,
+    isPartial: !(await describesAll(session.polling, 'topic')),
+    isDenied,
     warning,
     disk:
       own === undefined
@@ -121,7 +131,11 @@ export async function brokerView(session: Session, nodeId: number): Promise<Brok
 async function askBroker(
   session: Session,
   { nodeId, isInService, isSilent }: SurveyedBroker,
-): Promise<{ readonly own?: DescribeBrokerResponse; readonly warning?: string }> {
+): Promise<{
+  readonly own?: DescribeBrokerResponse;
+  readonly warning?: string;
+  readonly isDenied?: true;
+}> {
   const unknown = 'Its disk and its present traffic cannot be shown';
   if (!isInService || isSilent)
     return { warning: `${unknown}: it ${isSilent ? 'does not answer' : 'is down'}.` };
@@ -130,14 +144,17 @@ async function askBroker(
     return { own: await admin.describeBroker(nodeId, { ...BRIEFLY, withReplicas: true }) };
   } catch (error) {
     if (!VarveError.is(error)) throw error;
+    if (isDenial(error)) return { isDenied: true };
     return { warning: `${unknown}: ${errorText(error)}` };
   }
 }
 
-/** A broker is not drained while it holds a replica of a deleted topic. Only the list of all partitions has those. */
-async function withDeleted({ polling }: Session, rows: BrokerRow[]): Promise<BrokerRow[]> {
+/**
+ * A broker is not drained while it holds a replica of a deleted topic, or of one that the visitor
+ * may not describe. Only the list of all partitions has those.
+ */
+async function withHidden({ polling }: Session, rows: BrokerRow[]): Promise<BrokerRow[]> {
   if (!rows.some(({ state }) => state === 'drained')) return rows;
-  if ((await polling.listDeletedTopics()).length === 0) return rows;
   const stored = await listPartitions(polling, { withHidden: true });
   const holders = new Set(stored.flatMap(({ replicaIds }) => replicaIds));
   return rows.map((row) =>
@@ -150,13 +167,15 @@ function brokerRow(
   broker: SurveyedBroker,
   partitions: readonly PartitionState[],
 ): BrokerRow {
-  const { nodeId, rack, isInService } = broker;
+  const { nodeId, rack, isInService, version = null, maxLevel = null } = broker;
   const held = partitions.filter(({ replicaIds }) => replicaIds.includes(nodeId));
   return {
     nodeId,
     address: formatAddress(broker),
     rack,
     isInService,
+    version,
+    maxLevel,
     state: stateOf(survey, broker, held.length),
     leaders: held.filter(({ leaderId }) => leaderId === nodeId).length,
     replicas: held.length,

@@ -1,7 +1,13 @@
 import * as v from 'valibot';
-import type { Admin, DeletedTopicListing } from '../client/admin/admin.ts';
+import type { Admin, DeletedTopicListing, Dependants } from '../client/admin/admin.ts';
 import { harmsOfUndeleting } from '../client/admin/harm.ts';
-import { topicSettingHarms } from '../client/admin/harm-survey.ts';
+import {
+  deletionHarms,
+  isNeverKept,
+  protectedOf,
+  topicSettingHarms,
+  whyNoneIsKept,
+} from '../client/admin/harm-survey.ts';
 import { measureLogs } from '../client/admin/measure-logs.ts';
 import { partitionName } from '../model/ids.ts';
 import { counted, sizeText } from '../model/quantities.ts';
@@ -32,6 +38,9 @@ async function findDeleted(admin: Admin, name: string, id: string): Promise<Dele
   );
 }
 
+const doneText = (done: string, { snapshots, warning }: Dependants): string =>
+  `${done}${snapshots ? `, with ${snapshots}` : ''}.${warning ? ` Warning: ${warning}.` : ''}`;
+
 export const topicChanges: Readonly<Record<TopicChange, Change>> = {
   createTopic: change(
     {
@@ -55,8 +64,18 @@ export const topicChanges: Readonly<Record<TopicChange, Change>> = {
     },
   ),
 
-  deleteTopic: change({ topic }, async ({ topic }, { admin, polling }) => {
-    const { topicId, partitions } = await admin.describeTopic(topic);
+  deleteTopic: change({ topic }, async ({ topic }, { admin, polling, asking }) => {
+    const described = await admin.describeTopic(topic);
+    const { topicId, partitions } = described;
+    if ((await protectedOf(asking, [described])).length > 0)
+      throw new Refusal(
+        409,
+        `${topic} has deletion.protection=true; to delete anyway, first change that setting`,
+      );
+    const isFinal = isNeverKept(described) || (await whyNoneIsKept(asking));
+    const undo = isFinal
+      ? 'This cannot be undone.'
+      : 'While the cluster keeps it, by default for a day, you can undelete it on the page of all topics.';
     const places = partitions.map((each) => ({ topic, ...each }));
     const logs = await measureLogs(polling, places);
     const { records, bytes, missing } = totalOf(
@@ -67,14 +86,15 @@ export const topicChanges: Readonly<Record<TopicChange, Change>> = {
         ? ''
         : ` (${missing > 0 ? 'at least ' : ''}${counted(records, 'message')}, ${sizeText(bytes!)})`;
     return {
-      summary: `Deletes ${topic} and all messages in its ${counted(partitions.length, 'partition')}${held}. Its name is free at once. While the cluster keeps it, by default for a day, you can undelete it on the page of all topics.`,
+      summary: `Deletes ${topic} and all messages in its ${counted(partitions.length, 'partition')}${held}. Its name is free at once. ${undo}`,
+      ...warningsOf(await deletionHarms(asking, [topic], false), topic),
       typed: topic,
       async apply() {
         if ((await admin.describeTopic(topic)).topicId !== topicId) {
           throw new Refusal(409, `${topic} was made anew since the preview; review it again`);
         }
-        await admin.deleteTopic(topic);
-        return `Deleted ${topic}.`;
+        const [deleted] = succeeded(await admin.deleteTopics([topic]));
+        return doneText(`Deleted ${topic}`, deleted!);
       },
     };
   }),
@@ -89,17 +109,18 @@ export const topicChanges: Readonly<Record<TopicChange, Change>> = {
         summary: `Brings ${topic} back${as}, with the messages in its ${counted(partitionCount, 'partition')} and the offsets of its groups.`,
         ...warningsOf(harmsOfUndeleting(deleted, asking.nowMs), topic),
         async apply() {
-          await admin.undeleteTopic(topic, { topicId, newName });
-          return `Undeleted ${topic}${as}.`;
+          const undeleted = await admin.undeleteTopic(topic, { topicId, newName });
+          return doneText(`Undeleted ${topic}${as}`, undeleted);
         },
       };
     },
   ),
 
   purgeTopic: change({ topic, topicId }, async ({ topic, topicId }, { admin }) => {
-    const { partitionCount } = await findDeleted(admin, topic, topicId);
+    const { partitionCount, snapshots, purgeWarning } = await findDeleted(admin, topic, topicId);
     return {
-      summary: `Removes the deleted topic ${topic} and all messages in its ${counted(partitionCount, 'partition')}. This cannot be undone.`,
+      summary: `Removes the deleted topic ${topic} and all messages in its ${counted(partitionCount, 'partition')}${snapshots ? `, with ${snapshots}` : ''}. This cannot be undone.`,
+      warnings: purgeWarning ? [`Warning: ${purgeWarning}.`] : [],
       typed: topic,
       async apply() {
         await admin.purgeTopic(topic, { topicId });

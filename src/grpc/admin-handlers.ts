@@ -5,6 +5,7 @@ import type { BrokerView, ClusterView } from '../broker/use-cases/cluster.ts';
 import type { TopicView } from '../broker/use-cases/topics.ts';
 import { toQuorumDescription } from '../controller/api/controller-codecs.ts';
 import { mapLimited } from '../env/serial-lane.ts';
+import { METADATA_VERSION, supportedLevelOf } from '../metadata/features.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import type { Refusal } from '../model/refusal.ts';
 import { adminMethods } from '../rpc/api/services.ts';
@@ -22,8 +23,16 @@ const KEYS_MAX = 100;
 /** The calls of `varve.v1.AdminService`. */
 export const adminCalls: readonly UnaryCall[] = unaryCalls(adminMethods, {
   getCapabilities(_, broker, facts) {
-    const { clusterId, nodeId } = broker.describeCluster();
-    return { ...facts, clusterId, nodeId, features: ['plain_records'] };
+    const { clusterId, nodeId, brokers, features, deletedRetentionMs } = broker.describeCluster();
+    const level = new Map(features).get(METADATA_VERSION) ?? 0;
+    return {
+      ...facts,
+      clusterId,
+      nodeId,
+      features: ['plain_records'],
+      deletedRetentionMs,
+      metadataVersions: { level, brokers: brokers.map(supportedLevelOf) },
+    };
   },
   async describeCluster({ confirmed }, broker) {
     const confirmation = confirmed ? await broker.confirmMetadata() : undefined;
@@ -97,10 +106,12 @@ export const adminCalls: readonly UnaryCall[] = unaryCalls(adminMethods, {
       purge,
     );
     return {
-      topics: deleted.map(({ name, error, purgeAtMs }) => ({
+      topics: deleted.map(({ name, error, purgeAtMs, snapshots, warning }) => ({
         name,
         error: errorOf(error),
         purgeAtMs,
+        snapshots,
+        warning,
       })),
     };
   },

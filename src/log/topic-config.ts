@@ -42,6 +42,8 @@ export interface TopicLogConfig {
   readonly maxCompactionLagMs: number;
   /** Only a topic has it: there is no default for all topics. */
   readonly keyIndex?: KeyIndexKind;
+  /** Likewise. */
+  readonly deletionProtection?: boolean;
 }
 
 export type KeyIndexKind = 'none' | 'events' | 'table' | 'lookup';
@@ -51,7 +53,7 @@ export const hasVersions = ({ keyIndex }: TopicLogConfig): boolean =>
   keyIndex === 'events' || keyIndex === 'table';
 
 /** The settings that have a default for all topics. */
-export type TopicDefaults = Omit<TopicLogConfig, 'keyIndex'>;
+export type TopicDefaults = Omit<TopicLogConfig, 'keyIndex' | 'deletionProtection'>;
 
 /** Whether a topic is compacted. */
 export const isCompacted = ({ cleanupPolicy }: Pick<TopicLogConfig, 'cleanupPolicy'>): boolean =>
@@ -233,6 +235,11 @@ const brokerUnitKeys: UnitKeys = {
 /** The settings of a topic, with Kafka's topic keys (`retention.ms`). */
 export const topicLogSettings: SettingGroup<Required<TopicLogConfig>> = {
   ...declare((key) => key),
+  deletionProtection: setting.boolean({
+    key: 'deletion.protection',
+    default: false,
+    doc: 'Refuses every request to delete the topic or its records, and to delete the snapshots of an event store. Retention, compaction, erasures and redrives go on. It needs `metadata.version` 6.',
+  }),
   keyIndex: setting.oneOf({
     key: 'key.index',
     default: 'none',

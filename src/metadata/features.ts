@@ -1,3 +1,4 @@
+import { nameList } from '../model/name-list.ts';
 import type { FeatureRange } from './metadata-records.ts';
 
 /**
@@ -16,9 +17,11 @@ import type { FeatureRange } from './metadata-records.ts';
  */
 export const METADATA_VERSION = 'metadata.version';
 
+export const NEWEST_LEVEL = 6;
+
 /** The levels that this version of the program knows. */
 export const supportedFeatures: readonly FeatureRange[] = [
-  { name: METADATA_VERSION, min: 2, max: 6 },
+  { name: METADATA_VERSION, min: 2, max: NEWEST_LEVEL },
 ];
 
 /** From this level on, partitions can have several replicas. */
@@ -61,3 +64,34 @@ export const rangeOf = (
 
 export const includesLevel = (range: FeatureRange | undefined, level: number): boolean =>
   range !== undefined && level >= range.min && level <= range.max;
+
+export interface SupportedLevel {
+  readonly nodeId: number;
+  /** Undefined if it is not known. */
+  readonly maxLevel: number | undefined;
+}
+
+export const supportedLevelOf = (broker: {
+  readonly nodeId: number;
+  readonly features: readonly FeatureRange[];
+}): { readonly nodeId: number; readonly maxLevel: number } => ({
+  nodeId: broker.nodeId,
+  maxLevel: rangeOf(broker.features, METADATA_VERSION)?.max ?? 0,
+});
+
+/** What is left to do, if a broker knows a higher level than the cluster uses. */
+export function unfinishedUpgrade(
+  level: number | undefined,
+  brokers: readonly SupportedLevel[],
+): string | undefined {
+  const newest = Math.max(...brokers.map(({ maxLevel = 0 }) => maxLevel));
+  if (level === undefined || newest <= level) return undefined;
+  const older = brokers
+    .filter(({ maxLevel = newest }) => maxLevel < newest)
+    .map(({ nodeId }) => `${nodeId}`);
+  const first =
+    older.length === 0
+      ? ''
+      : `update ${older.length === 1 ? 'node' : 'nodes'} ${nameList(older)}, then `;
+  return `the upgrade from ${METADATA_VERSION} ${level} to ${newest} is not finished; ${first}run "varve cluster upgrade"`;
+}

@@ -43,6 +43,7 @@ import type {
 } from './metadata-records.ts';
 import { QUEUE_STATE_TOPIC, type QueueImage } from './queues.ts';
 import { RemovedTopics } from './removed-topics.ts';
+import { type SnapshotTableRecord, withSnapshotTable } from './snapshot-tables.ts';
 
 /** The last registration of a broker, with its current state. */
 export type BrokerImage = Omit<RegisterBrokerRecord, 'type'>;
@@ -104,6 +105,8 @@ export interface MetadataImage {
   /** By `collisionKey` of the topic name, which is unique. Use `topicByName` to find a topic. Lacks the deleted ones. */
   readonly topicIds: PersistentMap<string, TopicId>;
   readonly removedTopics: RemovedTopics;
+  /** The latest tables that have shared the fate of their stores, the oldest first. */
+  readonly snapshotTables: readonly SnapshotTableRecord[];
   /** Defaults for topics without the setting. They replace those in the nodes' settings. */
   readonly topicDefaults: ReadonlyMap<string, string>;
   /** Dynamic settings by node; under null those for all brokers. */
@@ -135,6 +138,7 @@ export const emptyImage: MetadataImage = {
   topics: new PersistentMap(),
   topicIds: new PersistentMap(),
   removedTopics: new RemovedTopics(),
+  snapshotTables: [],
   topicDefaults: new Map(),
   brokerConfigs: new Map(),
   groupConfigs: new PersistentMap(),
@@ -317,6 +321,7 @@ export function* imageRecords(image: MetadataImage): Generator<MetadataRecord> {
   for (const queue of image.queues.values()) yield { type: 'queue', ...queue };
   yield* accessRecords(image.access);
   if (image.backupMs !== undefined) yield { type: 'backup', timeMs: image.backupMs };
+  yield* image.snapshotTables;
   for (const topicId of image.removedTopics) yield { type: 'remove-topic', topicId };
   for (const topic of image.topics.values()) {
     const { topicId, name, formerNames, namedFrom = [], partitions, configs, restore } = topic;
@@ -373,6 +378,8 @@ function changes(
       const { type: _, topicId, ...restore } = record;
       return changedTopic(image, { ...knownTopic(image, topicId), restore });
     }
+    case 'snapshot-table':
+      return { snapshotTables: withSnapshotTable(image.snapshotTables, record) };
     case 'backup':
       return { backupMs: record.timeMs };
     case 'remove-queue':

@@ -25,6 +25,7 @@ import {
   DYNAMIC_SETTINGS_LEVEL,
   includesLevel,
   KAFKA_SETTINGS_LEVEL,
+  LIFE_CYCLE_LEVEL,
   REPLICATION_LEVEL,
   rangeOf,
   supportedFeatures,
@@ -92,6 +93,7 @@ const typeNumbers: { readonly [T in MetadataRecord['type']]: number } = {
   'rename-topic': 23,
   'topic-restore': 26,
   backup: 27,
+  'snapshot-table': 28,
 };
 
 /**
@@ -123,7 +125,9 @@ function versionOf(record: MetadataRecord): number {
  */
 export const levelOf = (record: MetadataRecord): number => {
   const { type } = record;
-  if (type === 'rename-topic') return UNDELETE_LEVEL;
+  if (type === 'snapshot-table') return LIFE_CYCLE_LEVEL;
+  if (type === 'rename-topic')
+    return record.deletion?.deletedBy === undefined ? UNDELETE_LEVEL : LIFE_CYCLE_LEVEL;
   if (typeNumbers[type] >= typeNumbers.acl) return ACCESS_LEVEL;
   if (type === 'broker-config') return DYNAMIC_SETTINGS_LEVEL;
   if (type === 'group-config' || type === 'queue' || type === 'remove-queue')
@@ -191,10 +195,12 @@ let shared = new ByteWriter(SHARED_BYTES);
  *     22 access-file      revision int32
  *     23 rename-topic     topic id | name text | former names count int32, and of each text |
  *                         named from count int32, and of each leader epoch int32 |
- *                         0 int8, or 1 int8 and deleted name text | deleted at int64 | purge at int64
+ *                         0 int8, or 1 int8 and deleted name text | deleted at int64 | purge at int64,
+ *                         or 2 int8 and the same and deleted by text
  *     26 topic-restore    topic id | source text | is running int8 | origins count int32, and of each topic id |
  *                         ends count int32, and of each int64
  *     27 backup           time int64
+ *     28 snapshot-table   topic id | name text
  *
  *     topic id: 22 characters of base64url    text: length int32 | UTF-8    nodes: count int32 | int32 each
  *     state: 0 fenced, 1 unfenced, 2 shutting down
@@ -280,6 +286,10 @@ export function encodeMetadataRecord(record: MetadataRecord): Uint8Array {
     case 'rename-topic':
       writeRenameTopic(out, record);
       break;
+    case 'snapshot-table':
+      out.utf8(record.topicId);
+      writeText(out, record.name);
+      break;
     case 'remove-topic':
       out.utf8(record.topicId);
       break;
@@ -330,6 +340,10 @@ const readers = new Map<number, (reader: ByteReader, version: number) => Metadat
   [typeNumbers['partition-change'], readPartitionChange],
   [typeNumbers['topic-config'], readTopicConfig],
   [typeNumbers['rename-topic'], readRenameTopic],
+  [
+    typeNumbers['snapshot-table'],
+    (reader) => ({ type: 'snapshot-table', topicId: readTopicId(reader), name: readText(reader) }),
+  ],
   [typeNumbers['remove-topic'], readRemoveTopic],
   [typeNumbers['producer-ids'], readProducerIds],
   [typeNumbers['broker-change'], readBrokerChange],

@@ -1,6 +1,7 @@
 import type { BrokerEpoch, LeaderEpoch, NodeId, ProducerId, TopicId } from '../model/ids.ts';
 import type { AccessRecord } from './access.ts';
 import type { BackupRecord, TopicRestoreRecord } from './backups.ts';
+import type { SnapshotTableRecord } from './snapshot-tables.ts';
 
 /** The newest metadata format that this program reads and writes. */
 export const METADATA_FORMAT = 1;
@@ -229,6 +230,8 @@ export interface TopicDeletion {
   readonly deletedAtMs: number;
   /** Until then it can be undeleted. */
   readonly purgeAtMs: number;
+  /** The principal against which it counts. Missing below metadata.version 6. */
+  readonly deletedBy?: string | undefined;
 }
 
 /** Deletes a topic so that it can be undeleted, or undeletes it. It begins a new leader epoch in each partition. */
@@ -274,6 +277,7 @@ export type MetadataRecord =
   | QueueRecord
   | RemoveQueueRecord
   | AccessRecord
+  | SnapshotTableRecord
   | RenameTopicRecord
   | TopicRestoreRecord
   | BackupRecord

@@ -12,11 +12,12 @@ export function writeRenameTopic(out: ByteWriter, record: RenameTopicRecord): vo
   for (const former of formerNames) writeText(out, former);
   out.int32(namedFrom.length);
   for (const epoch of namedFrom) out.int32(epoch);
-  out.int8(deletion === undefined ? 0 : 1);
+  out.int8(deletion === undefined ? 0 : deletion.deletedBy === undefined ? 1 : 2);
   if (deletion === undefined) return;
   writeText(out, deletion.name);
   out.int64(deletion.deletedAtMs);
   out.int64(deletion.purgeAtMs);
+  if (deletion.deletedBy !== undefined) writeText(out, deletion.deletedBy);
 }
 
 export function readRenameTopic(reader: ByteReader): RenameTopicRecord {
@@ -27,9 +28,14 @@ export function readRenameTopic(reader: ByteReader): RenameTopicRecord {
   const record = { type: 'rename-topic', topicId, name, formerNames, namedFrom } as const;
   const flag = reader.int8();
   if (flag === 0) return record;
-  if (flag !== 1) throw new CorruptError(`a renamed topic has the flag ${flag}`);
+  if (flag !== 1 && flag !== 2) throw new CorruptError(`a renamed topic has the flag ${flag}`);
   return {
     ...record,
-    deletion: { name: readText(reader), deletedAtMs: reader.int64(), purgeAtMs: reader.int64() },
+    deletion: {
+      name: readText(reader),
+      deletedAtMs: reader.int64(),
+      purgeAtMs: reader.int64(),
+      ...(flag === 2 && { deletedBy: readText(reader) }),
+    },
   };
 }

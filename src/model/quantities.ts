@@ -23,3 +23,6 @@ export function spanText(ms: number): string {
   const [unit, factor] = SPANS.find(([, each]) => ms >= each) ?? SPANS[4];
   return counted(Number((ms / factor).toFixed(1)), unit);
 }
+
+/** A time to the second, with its zone. */
+export const utcText = (ms: number): string => new Date(ms).toISOString().replace(/\.\d+Z$/, 'Z');

@@ -273,3 +273,19 @@ test("another user's preview token is worth nothing", async () => {
   expect(await node.admin.listAcls({ principal: 'ann' })).toEqual([]);
   expect((await root.call('confirm', { token })).status).toBe(200);
 });
+
+test('says when counts cover only the topics of a team, and offers no undelete that cannot be', async () => {
+  await using own = await consoleNode({ 'delete.topic.retention.ms': '0' });
+  await own.admin.createTopics([{ name: 'mine' }, { name: 'theirs' }]);
+  await own.admin.grant({ user: 'ann', operation: 'All', topic: 'mine' });
+  const [team, operator] = [await own.browser().logIn('ann'), await own.browser().logIn('root')];
+  expect((await team.call('cluster')).body).toMatchObject({ isPartial: true, topicCount: 1 });
+  expect((await operator.call('cluster')).body).toMatchObject({ isPartial: false, topicCount: 2 });
+  expect((await team.call('broker', { nodeId: 1 })).body).toMatchObject({
+    isPartial: true,
+    isDenied: true,
+    warning: '',
+  });
+  const { body } = await team.call('preview', { change: 'deleteTopic', input: { topic: 'mine' } });
+  expect(body.summary).toMatch(/This cannot be undone.$/);
+});

@@ -87,6 +87,22 @@ test('a released node and client work beside new nodes, and get no setting that 
     expect(altered.error).toBeUndefined();
     await near.admin().createPartitions([{ name, totalCount: 2 }]);
     expect((await near.admin().describeTopic(name)).partitions).toHaveLength(2);
-    await near.admin().deleteTopic(name);
+    const { stderr } = await cluster.try(asked, 'topic', 'delete', name);
+    expect(stderr).toContain(`nobody can undelete ${name}, as a cluster below metadata.version 5`);
+    expect(stderr).toContain(`has kept nothing of ${name}`);
+  }
+
+  // The controller is the released node now, and takes its level for the newest.
+  const unfinished = 'from metadata.version 4 to 6 is not finished; update node 3, then';
+  await expect(admin.upgradeCluster()).rejects.toThrow(unfinished);
+  for (const asked of [1, 3]) {
+    const { code, stderr } = await cluster.try(asked, 'cluster', 'upgrade');
+    expect([code === 0, stderr]).toEqual([false, expect.stringContaining(unfinished)]);
+    expect((await cluster.try(asked, 'broker', 'list')).stdout).toMatch(
+      /4 of 6\n.*4 of 6\n.*4 of 4\n/,
+    );
+    const health = await cluster.try(asked, 'cluster', 'health');
+    expect(health.stderr).toContain(unfinished);
+    expect(health.stderr).toMatch(/node 3: [\d.]+, up to level 4/);
   }
 });

@@ -5,7 +5,9 @@ import type {
   ReassignmentRequest,
 } from '../../controller/partitions/reassign-partitions.ts';
 import type { FeatureUpdate, UpgradedCluster } from '../../controller/settings/feature-levels.ts';
-import { type BrokerImage, sortedBrokers } from '../../metadata/image.ts';
+import { supportedLevelOf, unfinishedUpgrade } from '../../metadata/features.ts';
+import { type BrokerImage, canUndelete, sortedBrokers } from '../../metadata/image.ts';
+import { ApiError, Errors } from '../../model/errors.ts';
 import type { NodeId } from '../../model/ids.ts';
 import type { Refusal } from '../../model/refusal.ts';
 import type {
@@ -20,7 +22,7 @@ import type { UseCaseTable } from './use-case.ts';
 
 export type BrokerView = Pick<
   BrokerImage,
-  'nodeId' | 'host' | 'port' | 'rack' | 'state' | 'listeners' | 'peerAddress'
+  'nodeId' | 'host' | 'port' | 'rack' | 'state' | 'listeners' | 'peerAddress' | 'features'
 >;
 
 /** What every client may know, as it cannot connect without it. */
@@ -36,6 +38,8 @@ export interface ClusterView {
   readonly departedIds: readonly NodeId[];
   /** The level of each feature. */
   readonly features: Iterable<readonly [string, number]>;
+  /** How long a topic that this broker deletes can be undeleted. */
+  readonly deletedRetentionMs: number;
   /** Rises with every change of the metadata. */
   readonly position: number;
 }
@@ -73,13 +77,14 @@ export const clusterUseCases: UseCaseTable<ClusterUseCases> = {
   describeCluster: {
     isSync: true,
     needs: () => [],
-    run: ({ replicas: { image }, nodeId, metadata, departures }) => ({
+    run: ({ replicas: { image }, nodeId, metadata, departures, config }) => ({
       clusterId: image.cluster?.clusterId ?? '',
       nodeId,
       controllerId: metadata.leaderId ?? -1,
       brokers: sortedBrokers(image),
       departedIds: departures.recent,
       features: image.features,
+      deletedRetentionMs: canUndelete(image) ? config.deletedRetentionMs : 0,
       position: image.position,
     }),
   },
@@ -119,8 +124,15 @@ export const clusterUseCases: UseCaseTable<ClusterUseCases> = {
   upgradeCluster: {
     needs: alter,
     changes: ({ validateOnly }) => (validateOnly ? [] : [{}]),
-    run: ({ controller, caller }, { validateOnly }) =>
-      controller.upgradeCluster(validateOnly, undefined, caller),
+    async run({ controller, metadata, caller }, { validateOnly }) {
+      const upgraded = await controller.upgradeCluster(validateOnly, undefined, caller);
+      if (upgraded.previousVersion !== upgraded.metadataVersion) return upgraded;
+      // An older controller takes its own level for the newest.
+      const brokers = sortedBrokers(metadata.image).map(supportedLevelOf);
+      const unfinished = unfinishedUpgrade(upgraded.metadataVersion, brokers);
+      if (unfinished === undefined) return upgraded;
+      throw new ApiError(Errors.INVALID_UPDATE_VERSION, unfinished);
+    },
   },
   updateFeatures: {
     needs: alter,

@@ -1,4 +1,7 @@
-import { deletedTopics } from '../../metadata/image.ts';
+import { topicToUndelete } from '../../controller/topics/deleted-topics.ts';
+import { deletedTopics, hasLifeCycle, topicByName } from '../../metadata/image.ts';
+import { snapshotTableOf } from '../../metadata/snapshot-tables.ts';
+import type { TopicId } from '../../model/ids.ts';
 import { logConfigOf } from '../../replication/dynamic-settings.ts';
 import { toErrorMessage } from '../../rpc/error-message.ts';
 import type {
@@ -8,9 +11,10 @@ import type {
   UndeleteTopicRequest,
   UndeleteTopicResponse,
 } from '../../rpc/generated/varve/v1/admin.ts';
-import { onTopic, toCreate } from './rights.ts';
-import { DELETION_DISABLED } from './topics.ts';
-import { allowedItems, EACH_ITEM, refusalOf, type UseCaseTable } from './use-case.ts';
+import { RemainingCopies } from './remaining-copies.ts';
+import { type Need, onTopic, toCreate } from './rights.ts';
+import { changedSnapshots, DELETION_DISABLED, mayDeleteSnapshots } from './topics.ts';
+import { allowedItems, type Context, EACH_ITEM, refusalOf, type UseCaseTable } from './use-case.ts';
 
 /** The rights on a deleted topic are those on the name under which it was deleted. */
 export interface DeletedTopicUseCases {
@@ -25,29 +29,65 @@ export const deletedTopicUseCases: UseCaseTable<DeletedTopicUseCases> = {
     isSync: true,
     needs: () => [],
     shows: ({ name }) => onTopic('Describe', name),
-    run: ({ replicas: { image }, topicDefaults }) =>
-      deletedTopics(image).map(({ topicId, partitions, configs, deletion }) => {
-        const { cleanupPolicy, retentionMs } = logConfigOf(image, configs, topicDefaults).config;
+    run(context) {
+      const { image } = context.replicas;
+      const copies = new RemainingCopies(context);
+      return deletedTopics(image).map((topic) => {
+        const { topicId, partitions, configs } = topic;
+        const { name, deletedAtMs, purgeAtMs } = topic.deletion;
+        const { cleanupPolicy, retentionMs } = logConfigOf(
+          image,
+          configs,
+          context.topicDefaults,
+        ).config;
+        const table = hasLifeCycle(image) ? copies.tableDeletedWith(topic) : undefined;
+        const withSnapshots = table !== undefined && mayDeleteSnapshots(context, name);
         return {
-          ...{ ...deletion, topicId, partitionCount: partitions.length },
+          name,
+          topicId,
+          deletedAtMs,
+          purgeAtMs,
+          partitionCount: partitions.length,
           retentionMs: cleanupPolicy.includes('delete') ? retentionMs : -1,
+          keyIndex: configs.get('key.index') ?? 'none',
+          isNameTaken: topicByName(image, name) !== undefined,
+          snapshots: withSnapshots ? table.deletion.name : undefined,
+          purgeWarning: copies.ofPurge(topic, withSnapshots),
         };
-      }),
+      });
+    },
   },
   undeleteTopic: {
-    needs: ({ name, newName, configs }) => [
-      onTopic('Delete', name),
-      toCreate(newName || name),
-      // Other rights apply under another name, so this is as good as copying the records.
-      ...((newName || name) === name ? [] : [onTopic('Read', name), onTopic('Write', newName)]),
-      ...(Object.keys(configs).length === 0 ? [] : [onTopic('AlterConfigs', newName || name)]),
-    ],
+    needs(request) {
+      const newName = request.newName || request.name;
+      return [
+        ...toUndelete(request.name, newName),
+        ...(Object.keys(request.configs).length === 0 ? [] : [onTopic('AlterConfigs', newName)]),
+        (image) => {
+          // A table that has come back with its store has the rights of its present name.
+          const topic = topicToUndelete(image, request);
+          return !topic || topic.deletion || topic.name === newName
+            ? []
+            : toUndelete(topic.name, newName);
+        },
+      ];
+    },
     changes: ({ name, configs: settings, ...choice }) => [{ topic: name, ...choice, settings }],
-    run: ({ controller, caller }, request) => controller.undeleteTopic(request, caller),
+    consequences: (result) => changedSnapshots([result]),
+    run({ controller, access, caller }, request) {
+      const { name, newName } = request;
+      const needs = toUndelete(snapshotTableOf(name), snapshotTableOf(newName || name));
+      const isAllowed = needs.every((need) => access.shows(caller, need));
+      return controller.undeleteTopic(
+        isAllowed ? request : { ...request, withoutSnapshots: true },
+        caller,
+      );
+    },
   },
   purgeDeletedTopics: {
     needs: EACH_ITEM,
     changes: (topics) => topics.map(({ name, topicId }) => ({ topic: name, topicId })),
+    consequences: changedSnapshots,
     run: (context, topics) =>
       allowedItems(
         topics,
@@ -55,11 +95,33 @@ export const deletedTopicUseCases: UseCaseTable<DeletedTopicUseCases> = {
           refusalOf(context, [onTopic('Delete', name)]) ??
           (context.config.deleteTopicEnabled ? undefined : DELETION_DISABLED),
         ({ error, detail }, { name }): PurgedTopic => ({
-          ...{ name, topicIds: [] },
+          name,
+          topicIds: [],
           error: toErrorMessage(error, detail),
         }),
-        async (allowed) =>
-          (await context.controller.purgeTopics({ topics: allowed }, context.caller)).topics,
+        (allowed) => purge(context, allowed),
       ),
   },
 };
+
+const toUndelete = (name: string, newName: string): Need[] => [
+  onTopic('Delete', name),
+  toCreate(newName),
+  // Other rights apply under another name, so this is as good as copying the records.
+  ...(newName === name ? [] : [onTopic('Read', name), onTopic('Write', newName)]),
+];
+
+async function purge(context: Context, choices: readonly TopicToPurge[]): Promise<PurgedTopic[]> {
+  const before = context.metadata.image;
+  const topics = choices.map((choice) =>
+    mayDeleteSnapshots(context, choice.name) ? choice : { ...choice, withoutSnapshots: true },
+  );
+  const purged = await context.controller.purgeTopics({ topics }, context.caller);
+  const copies = new RemainingCopies(context);
+  return purged.topics.map((outcome) => {
+    const warnings = outcome.topicIds
+      .flatMap((id) => before.topics.get(id as TopicId) ?? [])
+      .flatMap((topic) => copies.ofPurge(topic, outcome.snapshots !== undefined) ?? []);
+    return { ...outcome, warning: [...new Set(warnings)].join('; ') || undefined };
+  });
+}

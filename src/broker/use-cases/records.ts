@@ -1,4 +1,5 @@
 import { producerCommand } from '../../access/wording.ts';
+import { checkRecordProtection } from '../../controller/topics/deletion-protection.ts';
 import { GROUPS_TOPIC, TRANSACTIONS_TOPIC } from '../../metadata/image.ts';
 import { QUEUE_STATE_TOPIC } from '../../metadata/queues.ts';
 import { Errors } from '../../model/errors.ts';
@@ -173,12 +174,19 @@ export const recordUseCases: UseCaseTable<RecordUseCases> = {
     needs: (topic) => [onTopic('Delete', topic)],
     refused: ({ error, detail }) => refusedOffset(error, detail),
     changes: (topic, partition, before) => [{ topic, partition, before }],
-    run({ clock, groups, queues, transactions, lookup, logger }, topic, partition, before) {
+    run(
+      { clock, groups, queues, transactions, lookup, logger, metadata },
+      topic,
+      partition,
+      before,
+    ) {
       const deadlineMs = clock.monotonicMs() + DELETE_TIMEOUT_MS;
       const isRepair =
         (topic === GROUPS_TOPIC && groups.hasFailed(partition)) ||
         (topic === TRANSACTIONS_TOPIC && transactions.hasFailed(partition)) ||
         (topic === QUEUE_STATE_TOPIC && queues.coordinator.hasFailed(partition));
+      const refusal = checkRecordProtection(metadata.image, topic);
+      if (refusal !== null) return Promise.resolve(refusedOffset(refusal.error, refusal.detail));
       const deleted = deleteRecords(lookup, topic, partition, before, deadlineMs, isRepair);
       return orRefused(logger, 'delete records', deleted);
     },

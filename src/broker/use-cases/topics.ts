@@ -5,6 +5,7 @@ import type {
   TopicChoice,
 } from '../../controller/topics/change-topics.ts';
 import type { CreatedTopic, NewTopic } from '../../controller/topics/create-topics.ts';
+import { rememberedTable, tableOfStore } from '../../controller/topics/snapshot-tables.ts';
 import {
   isInternalTopic,
   liveTopic,
@@ -15,10 +16,13 @@ import {
   topicsByName,
 } from '../../metadata/image.ts';
 import { isMoving, type ReplicaStates, replicaStates } from '../../metadata/partition-health.ts';
+import { snapshotTableOf } from '../../metadata/snapshot-tables.ts';
 import { minInSyncOf } from '../../metadata/topic-safety.ts';
 import type { TopicId } from '../../model/ids.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
+import type { Change } from '../access/changes.ts';
 import { type MutationQuota, mutationQuota } from '../access/mutation-quota.ts';
+import { RemainingCopies } from './remaining-copies.ts';
 import { onCluster, onTopic, onTopicWithId, toCreate } from './rights.ts';
 import { allowedItems, type Context, EACH_ITEM, refusalOf, type UseCaseTable } from './use-case.ts';
 
@@ -50,7 +54,10 @@ export interface TopicUseCases {
   findTopicById(topicId: TopicId): TopicView | undefined;
   createTopics(topics: readonly NewTopic[], validateOnly: boolean): Promise<CreatedTopic[]>;
   /** @param purge removes them for good; otherwise they can be undeleted for a while */
-  deleteTopics(choices: readonly TopicChoice[], purge?: boolean): Promise<DeletedTopic[]>;
+  deleteTopics(
+    choices: readonly TopicChoice[],
+    purge?: boolean,
+  ): Promise<(DeletedTopic & { readonly warning?: string })[]>;
   createPartitions(
     topics: readonly NewPartitions[],
     validateOnly: boolean,
@@ -129,22 +136,44 @@ export const topicUseCases: UseCaseTable<TopicUseCases> = {
         ...('name' in choice ? { topic: choice.name } : choice),
         ...(purge && { purge }),
       })),
-    run(context, choices, purge) {
+    consequences: changedSnapshots,
+    async run(context, choices, purge) {
       const { deletedRetentionMs: keptMs } = context.config;
       const deletedAtMs = Math.floor(context.clock.wallMs());
       const kept =
-        purge || keptMs === 0 ? undefined : { deletedAtMs, purgeAtMs: deletedAtMs + keptMs };
+        purge || keptMs === 0
+          ? undefined
+          : { deletedAtMs, purgeAtMs: deletedAtMs + keptMs, deletedBy: context.caller.principal };
       const quota = mutationQuota(context, false);
       const { image } = context.metadata;
+      const withinRights = (choice: TopicChoice): TopicChoice => {
+        const name = 'name' in choice ? choice.name : liveTopic(image, choice.topicId)?.name;
+        return mayDeleteSnapshots(context, name ?? '')
+          ? choice
+          : { ...choice, withoutSnapshots: true };
+      };
       const deleted = allowedItems(
         choices,
         (choice) => checkDeletion(context, choice, quota),
         (error, choice): DeletedTopic => ({ name: '', ...choice, error }),
-        (allowed) => context.controller.deleteTopics(allowed, kept, context.caller),
+        (allowed) =>
+          context.controller.deleteTopics(allowed.map(withinRights), kept, context.caller),
       );
-      return quota.settle(deleted, (results) =>
+      const outcomes = await quota.settle(deleted, (results) =>
         sumOfDone(results, (at) => topicByName(image, results[at]!.name)?.partitions.length ?? 0),
       );
+      const copies = new RemainingCopies(context);
+      return outcomes.map((outcome) => {
+        const topic = outcome.error ? undefined : image.topics.get(outcome.topicId!);
+        if (topic === undefined) return outcome;
+        const table = tableOfStore(context.metadata.image, topic);
+        const warning =
+          outcome.purgeAtMs === undefined
+            ? copies.ofPurge(topic, outcome.snapshots !== undefined)
+            : table &&
+              `the snapshots of ${topic.name} are not deleted; "varve topic delete ${table.name}" does that, or says why it cannot`;
+        return warning === undefined ? outcome : { ...outcome, warning };
+      });
     },
   },
   createPartitions: {
@@ -174,6 +203,18 @@ export const DELETION_DISABLED: Refusal = refuse(
   'delete.topic.enable is false on this broker',
 );
 
+/** Without that right only the store goes, as it did in earlier versions. So this is no denial. */
+export const mayDeleteSnapshots = ({ access, caller }: Context, store: string): boolean =>
+  access.shows(caller, onTopic('Delete', snapshotTableOf(store)));
+
+export function changedSnapshots(
+  results: readonly { readonly name: string; readonly snapshots?: string | undefined }[],
+): Change[] {
+  return results.flatMap(({ name, snapshots }) =>
+    snapshots ? { topic: snapshots, store: name } : [],
+  );
+}
+
 const sumOfDone = (
   results: readonly ChangedTopic[],
   partitionsAt: (at: number) => number,
@@ -197,8 +238,11 @@ function checkDeletion(
   if (refusal !== undefined) return refusal;
   if (!config.deleteTopicEnabled) return DELETION_DISABLED;
   // The controller may know the id, but without its name this broker cannot check the right.
-  if (!isByName && topic === undefined && access.mode === 'enforce')
-    return refuse('UNKNOWN_TOPIC_ID', `there is no topic of id ${choice.topicId}`);
+  if (!isByName && topic === undefined && access.mode === 'enforce') {
+    const table = rememberedTable(image, choice);
+    if (table === undefined || !access.has(context.caller, onTopic('Delete', table.name)))
+      return refuse('UNKNOWN_TOPIC_ID', `there is no topic of id ${choice.topicId}`);
+  }
   return quota.take(topic?.partitions.length ?? 0);
 }
 

@@ -23,6 +23,8 @@ export interface UseCase<Args extends readonly unknown[], Result> {
   shows?(item: Awaited<Result> extends readonly (infer Item)[] ? Item : never): Need;
   /** For the audit log: what the call changes, item by item. It must hold no secret. */
   changes?(...args: Args): readonly Change[];
+  /** For the audit log: what the call has changed beyond its request. */
+  consequences?(result: Awaited<Result>): readonly Change[];
   /** Programs repeat such a change all the time, so the audit log only counts the repeats. */
   readonly isRoutine?: true;
   run(context: Context, ...args: Args): Result;
@@ -97,15 +99,16 @@ async function carryOutChange(
   const { audit, caller, metadata } = context;
   const wasAudited = isAudited(context);
   const rules = metadata.image.access;
-  const record = (result: unknown): void => {
+  const record = (result: unknown, consequences: readonly Change[] = []): void => {
     // While access control is off, the log of the node tells only what changes access control itself.
     if (!wasAudited && !isAudited(context) && rules === metadata.image.access) return;
     const kind = { action: name, isRoutine: useCase.isRoutine ?? false };
     recordChanges(audit, caller, kind, useCase.changes!(...args), result);
+    recordChanges(audit, caller, kind, consequences, undefined);
   };
   try {
     const result = await carryOut(useCase, context, args);
-    record(result);
+    record(result, useCase.consequences?.(result));
     return result;
   } catch (error) {
     record(error);

@@ -1,5 +1,6 @@
 import { observer, STALE, stateOf } from '../../client/admin/observed.ts';
 import { listPartitions } from '../../client/admin/partitions.ts';
+import { unfinishedUpgrade } from '../../metadata/features.ts';
 import { formatAddress } from '../../rpc/address.ts';
 import { formatColumns } from '../columns.ts';
 import type { CommandContext } from '../command-context.ts';
@@ -21,25 +22,45 @@ export async function listBrokers(
     const known = await listPartitions(admin, { signal, withHidden: true });
     const partitions = known.map(observer(survey));
     const rows = survey.brokers.map((broker) => {
-      const { nodeId, rack, isInService, isSilent } = broker;
+      const { nodeId, rack, isInService, isSilent, version = null, maxLevel = null } = broker;
       const replicas = partitions.filter(({ replicaIds }) => replicaIds.includes(nodeId)).length;
       const leads = partitions.filter(({ leaderId }) => leaderId === nodeId).length;
       // A controller would have fenced a silent broker, unless it still hears it.
       const inService = isInService && !(survey.isStale && isSilent);
       return {
-        ...{ nodeId, address: formatAddress(broker), rack, inService, replicas, leads },
-        ...{ state: stateOf(survey, broker, replicas), stale: survey.isStale },
+        nodeId,
+        address: formatAddress(broker),
+        rack,
+        inService,
+        replicas,
+        leads,
+        state: stateOf(survey, broker, replicas),
+        stale: survey.isStale,
+        version,
+        maxLevel,
+        metadataVersion: survey.metadataVersion ?? null,
       };
     });
     if (survey.isStale) errors.tell(`warning: ${STALE}; see varve cluster health\n`);
+    const unfinished = unfinishedUpgrade(survey.metadataVersion, survey.brokers);
+    if (unfinished !== undefined) errors.tell(`warning: ${unfinished}\n`);
     if (options.json) {
       await output.writeJson(rows);
       return;
     }
-    const cells = rows.map(({ nodeId, address, rack, state, replicas, leads }) => [
-      ...[nodeId, address, state, replicas, leads, rack],
-    ]);
-    const head = ['BROKER', 'ADDRESS', 'STATE', 'REPLICAS', 'LEADS', 'RACK'];
+    const cells = rows.map(
+      ({ nodeId, address, rack, state, replicas, leads, version, maxLevel }) => [
+        nodeId,
+        address,
+        state,
+        replicas,
+        leads,
+        rack || '-',
+        version ?? '-',
+        maxLevel === null ? '-' : `${survey.metadataVersion} of ${maxLevel}`,
+      ],
+    );
+    const head = ['BROKER', 'ADDRESS', 'STATE', 'REPLICAS', 'LEADS', 'RACK', 'VERSION', 'LEVEL'];
     await output.write(formatColumns(head, cells));
   });
 }

@@ -1,3 +1,4 @@
+import { BRIEFLY, orNothing } from '../../client/admin/briefly.ts';
 import { describesAll } from '../../client/admin/describes-all.ts';
 import {
   copiesOf,
@@ -5,8 +6,10 @@ import {
   STALE,
   silenceText,
   silentIdsOf,
+  versionsText,
   withFewCopies,
 } from '../../client/admin/observed.ts';
+import { replacedHistories } from '../../client/admin/replaced-histories.ts';
 import {
   type OldestTransaction,
   oldestOf,
@@ -14,6 +17,7 @@ import {
 } from '../../client/admin/transaction-survey.ts';
 import { errorText } from '../../client/error-text.ts';
 import { type Admin, type QueueDescription, VarveError } from '../../client/main.ts';
+import { unfinishedUpgrade } from '../../metadata/features.ts';
 import { usersFirst } from '../../metadata/image.ts';
 import { type Ailment, ailments, problemsOf } from '../../metadata/partition-health.ts';
 import { QUEUE_STATE_TOPIC, redriveTopicOf } from '../../metadata/queues.ts';
@@ -83,6 +87,12 @@ export async function checkHealth(
       errors.tell(
         `warning: no client can use ${nameList(closed)} until "varve backup restore" has ended; if it was interrupted, run it again\n`,
       );
+    const deleted = (await orNothing(admin.listDeletedTopics({ ...BRIEFLY, signal }))) ?? [];
+    const unfinished = unfinishedUpgrade(survey.metadataVersion, survey.brokers);
+    const warnings = replacedHistories(deleted.filter(({ isNameTaken }) => isNameTaken)).concat(
+      unfinished ?? [],
+    );
+    for (const text of warnings) errors.tell(`warning: ${text}\n`);
     // Offline partitions would explain the obstacles, and delay the answer. Older brokers know no queues.
     const asksQueues = isHealthy && topics.some(({ name }) => isOfQueues(name));
     const queues = asksQueues ? await heldUpQueues(admin, signal) : [];
@@ -106,6 +116,13 @@ export async function checkHealth(
         partitions: ailing,
         queues,
         oldestTransaction,
+        warnings,
+        metadataVersion: survey.metadataVersion ?? null,
+        nodes: survey.brokers.map(({ nodeId, version = null, maxLevel = null }) => ({
+          nodeId,
+          version,
+          maxLevel,
+        })),
         ...{ stale: isStale, silentBrokers: silentIdsOf(survey), blockedCount, fewCopies },
       });
     } else if (isHealthy) {
@@ -119,6 +136,9 @@ export async function checkHealth(
     } else if (ailing.length > 0) {
       await output.write(formatColumns(HEAD, ailing.map(row)));
     }
+    // Scripts read the standard output, and take any other for a sign of trouble.
+    if (!options.json && (errors.isTerminal || unfinished !== undefined))
+      errors.tell(`${printable(versionsText(survey))}\n`);
     if (isHealthy) return;
     const found = ailments.map((each) => `${count(each)} ${each}`).join(', ');
     const detail = `of ${all.length} partitions are ${found}`;

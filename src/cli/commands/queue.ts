@@ -1,3 +1,4 @@
+import { queueDeletionHarms } from '../../client/admin/harm-survey.ts';
 import { formatColumns } from '../columns.ts';
 import type { CommandContext } from '../command-context.ts';
 import { type ConnectionOptions, withClient } from '../connection.ts';
@@ -5,6 +6,7 @@ import type { PartitionChoice } from '../option-values.ts';
 import { formatCount } from '../progress.ts';
 import { backoffText, durationText, settingsText } from '../queue-settings.ts';
 import { clientPosition, type StartPosition } from '../start-position.ts';
+import { askingOf, type HarmOptions, warnOfHarm } from '../warn-of-harm.ts';
 import { withQueue } from '../with-queue.ts';
 
 export interface QueueCommandOptions extends ConnectionOptions {
@@ -118,13 +120,15 @@ export async function redriveQueue(
 
 export async function deleteQueue(
   name: string,
-  options: QueueCommandOptions,
+  options: QueueCommandOptions & HarmOptions,
   context: CommandContext,
 ): Promise<void> {
   const { output, signal } = context;
   await withQueue(name, context, options, async (admin) => {
+    const harms = await queueDeletionHarms(askingOf(admin, context), name);
+    const warned = await warnOfHarm(harms, options, context);
     await admin.deleteQueue(name, { signal });
-    if (options.json) await output.writeJson({ name });
+    if (options.json) await output.writeJson({ name, ...warned });
     else await output.write(`deleted ${name}\n`);
   });
 }

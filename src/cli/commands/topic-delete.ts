@@ -1,11 +1,12 @@
-import { purgeHarms } from '../../client/admin/harm-survey.ts';
+import { deletionHarms } from '../../client/admin/harm-survey.ts';
 import { GROUPS_TOPIC, SCHEDULED_TOPIC, TRANSACTIONS_TOPIC } from '../../metadata/image.ts';
 import { QUEUE_STATE_TOPIC, redriveTopicOf } from '../../metadata/queues.ts';
 import { printable } from '../../model/printable.ts';
+import { utcText } from '../../model/quantities.ts';
 import type { CommandContext } from '../command-context.ts';
 import { type ConnectionOptions, withClient } from '../connection.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { noteKept, utcText } from '../kept-topics.ts';
+import { noteKept } from '../kept-topics.ts';
 import { successes, throwIfAnyFailed } from '../outcomes.ts';
 import { askingOf, warnOfHarm } from '../warn-of-harm.ts';
 
@@ -29,24 +30,26 @@ export async function deleteTopics(
   }
   await withClient(context, options, async (client) => {
     const { purge = false } = options;
-    if (purge)
-      await warnOfHarm(
-        await purgeHarms(askingOf(client.admin(), context), names),
-        options,
-        context,
-      );
+    const harms = await deletionHarms(askingOf(client.admin(), context), names, purge);
+    await warnOfHarm(harms, options, context);
     const topics = await client.admin().deleteTopics(names, { signal, purge });
     const deleted = successes(topics);
-    const shown = deleted.map(({ name }) => name).join(', ');
+    const shown = [
+      ...new Set(deleted.flatMap(({ name, snapshots }) => [name, snapshots ?? name])),
+    ].join(', ');
     if (options.json) await output.writeJson(deleted);
     else if (deleted.length > 0) await output.write(`deleted ${shown}\n`);
     const kept = deleted.filter(({ purgeAtMs }) => purgeAtMs !== undefined);
     if (kept.length > 0 && errors.isTerminal) {
-      const name = deleted.length === 1 ? shown : 'NAME';
+      const name = deleted.length === 1 ? deleted[0]!.name : 'NAME';
       errors.tell(
         `the records stay on disk until ${utcText(kept[0]!.purgeAtMs!)}: "varve topic undelete ${name}" brings them back, and "varve topic purge ${name}" removes them now\n`,
       );
     }
+    const gone = deleted.filter(({ purgeAtMs }) => purgeAtMs === undefined).map(({ name }) => name);
+    // An older broker cannot say so beforehand.
+    if (!purge && gone.length > 0)
+      errors.tell(`the cluster has kept nothing of ${gone.join(', ')}\n`);
     if (purge) await noteKept(client.admin(), names, context);
     throwIfAnyFailed(topics, errors);
   });

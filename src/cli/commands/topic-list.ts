@@ -1,9 +1,9 @@
 import { type Client, VarveError } from '../../client/main.ts';
 import { nameList } from '../../model/name-list.ts';
+import { utcText } from '../../model/quantities.ts';
 import { formatColumns } from '../columns.ts';
 import type { CommandContext } from '../command-context.ts';
 import { type ConnectionOptions, withClient } from '../connection.ts';
-import { utcText } from '../kept-topics.ts';
 import { offsetsOf } from '../topic-offsets.ts';
 
 export interface TopicListOptions extends ConnectionOptions {

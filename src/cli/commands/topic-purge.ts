@@ -1,6 +1,6 @@
-import { counted } from '../../model/quantities.ts';
+import { counted, utcText } from '../../model/quantities.ts';
 import type { CommandContext } from '../command-context.ts';
-import { isMeant, utcText } from '../kept-topics.ts';
+import { isMeant } from '../kept-topics.ts';
 import { type HarmOptions, warnOfHarm } from '../warn-of-harm.ts';
 import { type AdminOptions, withAdmin } from '../with-admin.ts';
 
@@ -16,8 +16,8 @@ export const purgeTopic = (
   withAdmin(context, options, async (admin, call) => {
     const harms = (await admin.listDeletedTopics(call))
       .filter(isMeant(name, id))
-      .map(({ partitionCount, deletedAtMs }) => ({
-        text: `the ${name} that was deleted at ${utcText(deletedAtMs)} loses all records of its ${counted(partitionCount, 'partition')} for good`,
+      .map(({ partitionCount, deletedAtMs, snapshots }) => ({
+        text: `the ${name} that was deleted at ${utcText(deletedAtMs)} loses all records of its ${counted(partitionCount, 'partition')} for good${snapshots ? `, and ${snapshots} goes with it` : ''}`,
         deletes: true,
       }));
     await warnOfHarm(harms, options, context);

@@ -45,7 +45,11 @@ export async function undeleteTopic(
         if (!VarveError.is(error) || error.code !== 'TOPIC_ALREADY_EXISTS') throw error;
         throw new CommandError(ExitCode.refused, `${errorText(error)}, with --as NAME`);
       });
+    const along = topic.snapshots === undefined ? '' : `, with ${topic.snapshots}`;
     if (json) await output.writeJson({ ...topic, ...warned });
-    else await output.write(`undeleted ${name}${topic.name === name ? '' : ` as ${topic.name}`}\n`);
+    else
+      await output.write(
+        `undeleted ${name}${topic.name === name ? '' : ` as ${topic.name}`}${along}\n`,
+      );
   });
 }

@@ -1,4 +1,6 @@
 import { delay } from '../../env/abortable.ts';
+import { NEWEST_LEVEL, unfinishedUpgrade } from '../../metadata/features.ts';
+import { snapshotTableOf } from '../../metadata/snapshot-tables.ts';
 import type { ErrorName } from '../../model/errors.ts';
 import type { TopicPartition } from '../../model/ids.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
@@ -9,12 +11,14 @@ import type {
   ConfigEntry as ConfigEntryMessage,
   DeletedTopicListing,
   DescribeBrokerResponse,
+  MetadataVersions,
   OffsetAnswer,
   PartitionReplicas,
   TopicListing,
 } from '../../rpc/generated/varve/v1/admin.ts';
 import type { Error as ErrorMessage } from '../../rpc/generated/varve/v1/error.ts';
 import type { Method } from '../../rpc/method.ts';
+import { type Logger, silentLogger } from '../../telemetry/logger.ts';
 import { retryMs } from '../backoff.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';
@@ -23,7 +27,6 @@ import type { LeaderCalls, Waited } from '../cluster/leader-calls.ts';
 import { chosenOf, type TopicChoice } from '../consumer/consumer-options.ts';
 import { MarkerWait } from '../consumer/marker-wait.ts';
 import { argumentError, errorOfMessage, VarveError, varveErrorOf } from '../errors.ts';
-import { snapshotTableOf } from '../keys/snapshots.ts';
 import { onlyKnown, topicName, type UnknownOptions, wholeNumber } from '../options.ts';
 import { AccessAdmin } from './access-admin.ts';
 import type {
@@ -37,6 +40,7 @@ import type {
   TopicDescription,
   ValidateOption,
 } from './admin-calls.ts';
+import { BRIEFLY, orNothing } from './briefly.ts';
 import { type ClusterSurvey, surveyCluster } from './cluster-survey.ts';
 import {
   GroupAdmin,
@@ -49,6 +53,7 @@ import type { QueueAdmin, QueueDescription, QueueReset, RedriveOptions } from '.
 import type { QueueSettings, QueueSpec } from './queue-spec.ts';
 import { beginRebalance, cancelMoves, planRebalance } from './rebalance.ts';
 import type { RebalancePlan } from './rebalance-plan.ts';
+import { replacedHistories } from './replaced-histories.ts';
 import {
   type OpenTransactionList,
   type PartitionTransaction,
@@ -93,6 +98,14 @@ export interface CreatedTopic {
   readonly topicId: string;
   readonly partitionCount: number;
   readonly replicationFactor: number;
+}
+
+/** What a deletion, an undelete or a purge has done to the topics that depend on its topic. */
+export interface Dependants {
+  /** The table of snapshots that has shared the fate of this event store. */
+  readonly snapshots?: string | undefined;
+  /** Names what was left as it is. The client's logger gets it, too. */
+  readonly warning?: string | undefined;
 }
 
 export interface ConfigEntry {
@@ -184,6 +197,10 @@ export interface Capabilities {
   readonly nodeId: number;
   readonly maxMessageBytes: number;
   readonly features: readonly string[];
+  /** Older brokers tell neither this nor the next. */
+  readonly metadataVersions?: MetadataVersions | undefined;
+  /** How long a deleted topic can be undeleted; 0 if not at all. */
+  readonly deletedRetentionMs?: number | undefined;
 }
 
 /**
@@ -199,6 +216,7 @@ export class Admin extends AccessAdmin {
   readonly #groups: GroupAdmin;
   readonly #transactions: TransactionAdmin;
   readonly #queues: QueueAdmin;
+  readonly #logger: Logger;
   readonly #unknown: UnknownOptions | undefined;
 
   /** @param timeoutMs for calls that give none */
@@ -209,9 +227,11 @@ export class Admin extends AccessAdmin {
     leaders: LeaderCalls,
     queues: QueueAdmin,
     unknown?: UnknownOptions,
+    logger: Logger = silentLogger,
   ) {
     super(env, (method, request, options) => this.#call(method, request, options));
     this.#unknown = unknown;
+    this.#logger = logger;
     this.#timeoutMs = timeoutMs;
     this.#env = env;
     this.#channels = channels;
@@ -254,6 +274,7 @@ export class Admin extends AccessAdmin {
     onlyKnown('`createEventStore`', options, { ...keyedNames, snapshots: true });
     const { snapshots = false, ...ofEvents } = options;
     const { topic, configs, isNew } = await this.#createKeyed(name, 'events', ofEvents);
+    await this.#warnAtStart(name, isNew, options);
     if (!snapshots) return topic;
     // A snapshot has the data of its events, so an erasure must reach it as soon.
     const { signal, timeoutMs } = ofEvents;
@@ -273,7 +294,29 @@ export class Admin extends AccessAdmin {
   /** Creates a topic for `client.table`, unless it exists. */
   async createTable(name: string, options: KeyedTopicOptions = {}): Promise<CreatedTopic> {
     onlyKnown('`createTable`', options, keyedNames);
-    return (await this.#createKeyed(name, 'table', options)).topic;
+    const { topic, isNew } = await this.#createKeyed(name, 'table', options);
+    await this.#warnAtStart(name, isNew, options);
+    return topic;
+  }
+
+  /** A service that creates its topic at each start cannot tell what it has got. */
+  async #warnAtStart(
+    name: string,
+    isNew: boolean,
+    { configs, signal }: KeyedTopicOptions,
+  ): Promise<void> {
+    const limits = { ...BRIEFLY, ...(signal && { signal }) };
+    const deleted = (await orNothing(this.listDeletedTopics(limits))) ?? [];
+    for (const text of replacedHistories(deleted.filter((each) => each.name === name)))
+      this.#logger.warn({}, text);
+    const key = 'deletion.protection';
+    if (isNew || `${configs?.[key]}` !== 'true') return;
+    const [found] =
+      (await orNothing(this.describeConfigs([name], { ...limits, keys: [key] }))) ?? [];
+    if (found === undefined || found.error !== undefined) return;
+    if (found.entries.some((entry) => entry.name === key && entry.value === 'true')) return;
+    const text = `${name} exists without ${key}, and keeps its settings; run "varve topic alter ${name} --config ${key}=true"`;
+    this.#logger.warn({}, text);
   }
 
   /** Every instance of a service may call this at its start, so a topic of the right kind is no error. */
@@ -311,18 +354,21 @@ export class Admin extends AccessAdmin {
 
   /**
    * Deletes topics. Their names are free at once. Each can be undeleted until its `purgeAtMs`, which is missing if it is
-   * gone for good.
+   * gone for good. An event store takes its table of snapshots along, also when it is undeleted or purged.
    */
   async deleteTopics(
     names: readonly string[],
     options: CallOptions & PurgeOption = {},
-  ): Promise<Outcome<{ readonly name: string; readonly purgeAtMs?: number | undefined }>[]> {
+  ): Promise<
+    Outcome<{ readonly name: string; readonly purgeAtMs?: number | undefined } & Dependants>[]
+  > {
     this.#check('deleteTopics', options, 'purge');
     const { purge = false } = options;
     if (typeof purge !== 'boolean') throw argumentError('`purge` must be true or false');
     const call = (some: readonly string[], limits: CallOptions) =>
       this.#call(adminMethods.deleteTopics, { names: some, purge }, limits);
-    return (await this.#withinQuota(names.map(topicName), call, options)).map(topicOutcome);
+    const topics = await this.#withinQuota(names.map(topicName), call, options);
+    return topics.map((topic) => topicOutcome(this.#warned(topic)));
   }
 
   async deleteTopic(name: string, options: CallOptions & PurgeOption = {}): Promise<void> {
@@ -346,7 +392,7 @@ export class Admin extends AccessAdmin {
         TopicSpec,
         'configs'
       > = {},
-  ): Promise<TopicListing> {
+  ): Promise<TopicListing & Dependants> {
     onlyKnown('`undeleteTopic`', options, {
       signal: true,
       timeoutMs: true,
@@ -360,11 +406,8 @@ export class Admin extends AccessAdmin {
     const { timeoutMs = this.#timeoutMs, signal } = options;
     // The controller answers, so no broker's metadata can be behind.
     const final = 'UNKNOWN_TOPIC_OR_PARTITION';
-    return await this.#channels.callAny(adminMethods.undeleteTopic, request, {
-      timeoutMs,
-      signal,
-      final,
-    });
+    const limits = { timeoutMs, signal, final } as const;
+    return this.#warned(await this.#channels.callAny(adminMethods.undeleteTopic, request, limits));
   }
 
   /**
@@ -379,7 +422,7 @@ export class Admin extends AccessAdmin {
     onlyKnown('`purgeTopic`', options, { signal: true, timeoutMs: true, topicId: true });
     const request = { topics: [{ name: topicName(name), topicId: chosenId(options) }] };
     const { topics } = await this.#call(adminMethods.purgeTopics, request, options);
-    return only(topics.map(topicOutcome)).topicIds;
+    return this.#warned(only(topics.map(topicOutcome))).topicIds;
   }
 
   /** All topics, sorted by name. */
@@ -653,7 +696,14 @@ export class Admin extends AccessAdmin {
   ): Promise<UpgradedCluster> {
     this.#check('upgradeCluster', options, 'validateOnly');
     const request = { validateOnly: options.validateOnly ?? false };
-    return await this.#call(adminMethods.upgradeCluster, request, options);
+    const upgraded = await this.#call(adminMethods.upgradeCluster, request, options);
+    const { previousVersion, metadataVersion } = upgraded;
+    if (previousVersion !== metadataVersion || metadataVersion >= NEWEST_LEVEL) return upgraded;
+    // An older broker with an older controller takes their level for the newest.
+    const { validateOnly: _, ...call } = options;
+    const unfinished = unfinishedUpgrade(metadataVersion, (await this.surveyCluster(call)).brokers);
+    if (unfinished === undefined) return upgraded;
+    throw new VarveError('INVALID_UPDATE_VERSION', unfinished);
   }
 
   /**
@@ -909,6 +959,11 @@ export class Admin extends AccessAdmin {
   capabilities(options: CallOptions = {}): Promise<Capabilities> {
     this.#check('capabilities', options);
     return this.#call(adminMethods.getCapabilities, {}, options);
+  }
+
+  #warned<Answer extends Dependants>(answer: Answer): Answer {
+    if (answer.warning !== undefined) this.#logger.warn({}, answer.warning);
+    return answer;
   }
 
   #check(call: string, options: CallOptions, ...more: string[]): void {

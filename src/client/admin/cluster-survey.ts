@@ -1,5 +1,9 @@
 import { adminMethods } from '../../rpc/api/services.ts';
-import type { Broker, DescribeClusterResponse } from '../../rpc/generated/varve/v1/admin.ts';
+import type {
+  Broker,
+  DescribeClusterResponse,
+  MetadataVersions,
+} from '../../rpc/generated/varve/v1/admin.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';
 import { VarveError } from '../errors.ts';
 
@@ -13,6 +17,8 @@ export interface ClusterSurvey {
   readonly controllerId: number;
   /** No controller has confirmed the metadata. Leaders, in-sync replicas and `isInService` are then the last known ones. */
   readonly isStale: boolean;
+  /** The level that the cluster uses. Undefined if only older brokers answer. */
+  readonly metadataVersion: number | undefined;
   /** Sorted by node id. */
   readonly brokers: readonly SurveyedBroker[];
 }
@@ -24,6 +30,10 @@ export interface SurveyedBroker extends Broker {
   readonly isSilent: boolean;
   /** It gets no new replicas, as after a drain. False without Describe on the cluster. */
   readonly isCordoned: boolean;
+  /** Of its program. Undefined if it does not answer. */
+  readonly version: string | undefined;
+  /** The highest metadata.version that it knows. Undefined if only older brokers answer. */
+  readonly maxLevel: number | undefined;
 }
 
 /** @param describe asks any broker */
@@ -35,11 +45,18 @@ export async function surveyCluster(
   const known = await describe(false);
   channels.learn(known.brokers);
   const silent = new Set<number>();
+  const versions = new Map<number, string>();
+  const told: MetadataVersions[] = [];
   const probe = async ({ nodeId }: Broker): Promise<void> => {
     try {
       const limits = { timeoutMs: PROBE_MS, signal };
       const found = await channels.callNode(nodeId, adminMethods.getCapabilities, {}, limits);
-      if (found.nodeId !== nodeId || found.clusterId !== known.clusterId) silent.add(nodeId);
+      if (found.nodeId !== nodeId || found.clusterId !== known.clusterId) {
+        silent.add(nodeId);
+        return;
+      }
+      versions.set(nodeId, found.serverVersion);
+      if (found.metadataVersions !== undefined) told.push(found.metadataVersions);
     } catch (error) {
       if (!VarveError.is(error) || signal?.aborted) throw error;
       // A refusal is an answer.
@@ -49,14 +66,21 @@ export async function surveyCluster(
   await Promise.all(known.brokers.map(probe));
   // The confirmation comes last, so it covers what has happened during the probes.
   const { clusterId, controllerId, brokers, fencedBrokers, confirmation } = await describe(true);
+  // A broker may lag, and the level never falls.
+  const [levels] = told.sort((a, b) => b.level - a.level);
   const surveyed = (broker: Broker, isInService: boolean): SurveyedBroker => ({
     ...broker,
     isInService,
     isSilent: isInService && silent.has(broker.nodeId),
     isCordoned: confirmation?.cordonedIds.includes(broker.nodeId) ?? false,
+    version: versions.get(broker.nodeId),
+    maxLevel: levels?.brokers.find(({ nodeId }) => nodeId === broker.nodeId)?.maxLevel,
   });
   return {
-    ...{ clusterId, controllerId, isStale: controllerId < 0 },
+    clusterId,
+    controllerId,
+    isStale: controllerId < 0,
+    metadataVersion: levels?.level,
     brokers: [
       ...brokers.map((broker) => surveyed(broker, true)),
       ...fencedBrokers.map((broker) => surveyed(broker, false)),

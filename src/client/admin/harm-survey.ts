@@ -1,6 +1,7 @@
 import { logSettings } from '../../log/log-config.ts';
 import { topicLogDefaultSettings, topicLogSettings } from '../../log/topic-config.ts';
-import { usersFirst } from '../../metadata/image.ts';
+import { UNDELETE_LEVEL } from '../../metadata/features.ts';
+import { COORDINATOR_TOPICS, usersFirst } from '../../metadata/image.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import { errorText } from '../error-text.ts';
 import { VarveError } from '../errors.ts';
@@ -10,6 +11,8 @@ import { BRIEFLY, orNothing } from './briefly.ts';
 import { describesAll } from './describes-all.ts';
 import {
   type Harm,
+  harmsOfDeletingQueue,
+  harmsOfDeletingStore,
   harmsOfMode,
   harmsOfMoves,
   harmsOfPurge,
@@ -120,18 +123,72 @@ export const moveHarms = (
   });
 
 /** Of topics that are in use. */
-export const purgeHarms = (asking: Asking, names: readonly string[]): Promise<Harm[]> =>
+export const deletionHarms = (
+  asking: Asking,
+  names: readonly string[],
+  purge: boolean,
+): Promise<Harm[]> =>
   orWarning(async () => {
-    const topics = await describe(asking, names);
-    const places = [...topics.values()].flatMap(({ name: topic, partitions }) =>
-      partitions.map(({ partition, leaderId }) => ({ topic, partition, leaderId })),
-    );
-    const logs = await measure(asking, places);
-    return harmsOfPurge(
-      [...topics.keys()],
-      places.map((each) => logs.get(partitionName(each))),
-    );
+    const reason = purge ? undefined : await whyNoneIsKept(asking);
+    const isFinal = purge || reason !== undefined;
+    const described = [...(await describe(asking, names)).values()];
+    const atRisk = described.filter(({ keyIndex }) => isFinal || keyIndex === 'events');
+    const safe = await protectedOf(asking, atRisk);
+    const topics = atRisk.filter(({ name }) => !safe.includes(name));
+    const placesOf = ({ name: topic, partitions }: TopicDescription) =>
+      partitions.map(({ partition, leaderId }) => ({ topic, partition, leaderId }));
+    const logs = await measure(asking, topics.flatMap(placesOf));
+    const logsOf = (topic: TopicDescription) =>
+      placesOf(topic).map((each) => logs.get(partitionName(each)));
+    return isFinal
+      ? harmsOfPurge(
+          topics.map(({ name }) => name),
+          topics.flatMap(logsOf),
+          reason,
+        )
+      : topics.flatMap((topic) => harmsOfDeletingStore(topic.name, logsOf(topic)));
   });
+
+/** The names of those that are known to refuse their deletion. */
+export async function protectedOf(
+  asking: Asking,
+  topics: readonly TopicDescription[],
+): Promise<string[]> {
+  const { key } = topicLogSettings.deletionProtection;
+  const names = topics.filter(({ restore }) => !restore?.isRunning).map(({ name }) => name);
+  return (await settingsOf(asking, names, [key]))
+    .filter(({ entries }) => entries.some(({ name, value }) => name === key && value === 'true'))
+    .map(({ name }) => name);
+}
+
+export const isNeverKept = ({ name, restore }: TopicDescription): boolean =>
+  COORDINATOR_TOPICS.has(name) || restore?.isRunning === true;
+
+/** Why every deletion is final. Undefined if the cluster keeps deleted topics, or cannot tell. */
+export async function whyNoneIsKept(asking: Asking): Promise<string | undefined> {
+  const { admin } = asking;
+  const tooEarly = `a cluster below metadata.version ${UNDELETE_LEVEL} keeps no deleted topic`;
+  const { metadataVersions, deletedRetentionMs } = await admin.capabilities(limitsOf(asking));
+  if (metadataVersions !== undefined) {
+    if (metadataVersions.level < UNDELETE_LEVEL) return tooEarly;
+    return deletedRetentionMs === 0 ? 'delete.topic.retention.ms is 0' : undefined;
+  }
+  try {
+    await admin.listDeletedTopics(limitsOf(asking));
+    return undefined;
+  } catch (error) {
+    if (VarveError.is(error) && error.code === 'UNSUPPORTED_VERSION') return tooEarly;
+    throw error;
+  }
+}
+
+export const queueDeletionHarms = (asking: Asking, name: string): Promise<Harm[]> =>
+  orWarning(() =>
+    asking.admin.describeQueue(name, limitsOf(asking)).then(harmsOfDeletingQueue, (error) => {
+      if (VarveError.is(error) && error.code === 'UNKNOWN_QUEUE') return [];
+      throw error;
+    }),
+  );
 
 interface Changed {
   readonly before: Settings;
@@ -231,10 +288,8 @@ async function describe(
   return new Map(topics.filter(({ error }) => !error).map((topic) => [topic.name, topic]));
 }
 
-const settingsOf = (asking: Asking, topics: readonly string[]) =>
-  inParts(topics, (some) =>
-    asking.admin.describeConfigs(some, { ...limitsOf(asking), keys: WATCHED_KEYS }),
-  );
+const settingsOf = (asking: Asking, topics: readonly string[], keys = WATCHED_KEYS) =>
+  inParts(topics, (some) => asking.admin.describeConfigs(some, { ...limitsOf(asking), keys }));
 
 async function inParts<T>(
   names: readonly string[],

@@ -3,6 +3,7 @@ import { topicLogSettings as settings } from '../../log/topic-config.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import { nameList } from '../../model/name-list.ts';
 import { counted, sizeText, spanText } from '../../model/quantities.ts';
+import type { QueueDescription } from './queue-admin.ts';
 
 // What a change will delete or weaken, in the words of both the command line and the console. Pure.
 
@@ -230,11 +231,43 @@ export function weakeningOf({ before, after }: Pick<Move, 'before' | 'after'>): 
   );
 }
 
-/** @param logs as in `TopicChange`, for all these topics */
-export function harmsOfPurge(names: readonly string[], logs: TopicChange['logs']): Harm[] {
+/**
+ * @param logs as in `TopicChange`, for all these topics
+ * @param reason why a deletion is a purge, although nobody has asked for one
+ */
+export function harmsOfPurge(
+  names: readonly string[],
+  logs: TopicChange['logs'],
+  reason?: string,
+): Harm[] {
   if (names.length === 0) return [];
-  const loss = lossOf(logs, ({ records }) => records, 'The purge');
-  return [{ ...loss, text: `nobody can undelete ${nameList(names)}. ${loss.text}` }];
+  const loss = lossOf(logs, ({ records }) => records, reason ? 'This' : 'The purge');
+  const why = reason ? `, as ${reason}` : '';
+  return [{ ...loss, text: `nobody can undelete ${nameList(names)}${why}. ${loss.text}` }];
+}
+
+/** @param logs as in `TopicChange` */
+export function harmsOfDeletingStore(name: string, logs: TopicChange['logs']): Harm[] {
+  const count = logs.reduce((sum, log) => sum + (log?.records ?? 0), 0);
+  const isCounted = !logs.includes(undefined);
+  if (count === 0 && isCounted) return [];
+  const events = isCounted
+    ? `up to ${counted(count, 'event')}`
+    : 'events that could not be counted';
+  const text = `${name} is an event store with ${events}. A service that creates it again starts without that history, and may do again what it has done`;
+  return [{ text, deletes: true }];
+}
+
+export function harmsOfDeletingQueue(queue: QueueDescription): Harm[] {
+  const count = queue.waiting + queue.running + queue.retrying;
+  const isCounted = queue.obstacles.length + queue.deniedTopics.length === 0;
+  if (count === 0 && isCounted) return [];
+  const jobs =
+    count === 0
+      ? 'may have unfinished jobs'
+      : `has ${isCounted ? '' : 'at least '}${counted(count, 'unfinished job')}`;
+  const text = `queue ${queue.name} ${jobs}. Nobody can undelete a queue: it forgets which jobs are finished, and loses its redriven jobs for good`;
+  return [{ text, deletes: true }];
 }
 
 /** Nobody could read a deleted topic, but its records have aged. A short pause costs a reader that keeps up nothing. */

@@ -72,3 +72,15 @@ export function withFewCopies<Partition extends PartitionDescription>(
   const usual = partitions.reduce((most, each) => Math.max(most, copiesOf(each)), 2);
   return partitions.filter((each) => copiesOf(each) < Math.min(usual, brokerCount));
 }
+
+/** `metadata.version 5; node 1: 0.2.0, up to level 6; nodes 2, 3: …` */
+export function versionsText({ metadataVersion, brokers }: ClusterSurvey): string {
+  const programs = Map.groupBy(brokers, ({ version = 'no answer', maxLevel }) =>
+    maxLevel === undefined ? version : `${version}, up to level ${maxLevel}`,
+  );
+  const nodes = [...programs].map(([program, alike]) => {
+    const ids = nameList(alike.map(({ nodeId }) => `${nodeId}`));
+    return `${alike.length === 1 ? 'node' : 'nodes'} ${ids}: ${program}`;
+  });
+  return [`metadata.version ${metadataVersion ?? 'unknown'}`, ...nodes].join('; ');
+}

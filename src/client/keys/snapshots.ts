@@ -1,3 +1,4 @@
+import { snapshotTableOf } from '../../metadata/snapshot-tables.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
 import type { CallOptions } from '../admin/admin-calls.ts';
 import { argumentError, errorOfMessage, VarveError } from '../errors.ts';
@@ -105,8 +106,6 @@ const SETUP_ERRORS: ReadonlySet<unknown> = new Set([
   'UNKNOWN_TOPIC_OR_PARTITION',
   'INVALID_ARGUMENT',
 ]);
-
-export const snapshotTableOf = (store: string): string => `${store}.snapshots`;
 
 const tableOf = ({ name, client }: KeyedTopic): KeyedTopic =>
   new KeyedTopic(snapshotTableOf(name), 'table', { key: 'bytes' }, client);

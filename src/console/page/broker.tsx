@@ -7,7 +7,7 @@ import { partitionColumns, partitionMenu, topicColumn } from './columns.tsx';
 import { Show, useCall } from './data.tsx';
 import { byteRate, count, size, UNKNOWN } from './format.ts';
 import { type Action, direct, editBrokerSetting } from './forms.tsx';
-import { Badge, Card, Notice, Stats, Tabs, Title } from './parts.tsx';
+import { Badge, Card, Notice, Scope, Stats, Tabs, Title } from './parts.tsx';
 import type { Params } from './route.ts';
 import { SettingList } from './settings.tsx';
 import { type Column, numbers, Table, wide } from './table.tsx';
@@ -53,7 +53,10 @@ export function BrokerPage({
         badge={data && !error && <BrokerBadge {...data} />}
       >
         <code class="note wide">
-          {data && [data.address, data.rack].filter(Boolean).join(' · ')}
+          {data &&
+            [data.address, data.rack, data.version && `v${data.version}`]
+              .filter(Boolean)
+              .join(' · ')}
         </code>
         {data && <ActionMenu of="the broker" actions={brokerActions(data)} />}
       </Title>
@@ -82,20 +85,25 @@ function Overview({ warning, disk, incoming, outgoing, partitions, ...broker }: 
   return (
     <>
       {warning !== '' && <Notice tone="warn">{warning}</Notice>}
+      <Scope isPartial={broker.isPartial} denied={broker.isDenied && 'Disk and traffic'} />
       <Stats
         of={{
           Leaders: count(broker.leaders),
           Replicas: count(broker.replicas),
           'Out of sync': count(broker.outOfSync),
-          'Size of replicas': size(replicaBytes),
-          'Disk free': size(freeBytes),
-          'Disk used': used === null ? UNKNOWN : `${Math.round(used * 100)} %`,
+          ...(!broker.isDenied && {
+            'Size of replicas': size(replicaBytes),
+            'Disk free': size(freeBytes),
+            'Disk used': used === null ? UNKNOWN : `${Math.round(used * 100)} %`,
+          }),
         }}
       />
-      <div class="pair">
-        <Chart title="From producers" series={incoming} format={byteRate} empty={empty} />
-        <Chart title="To readers" series={outgoing} format={byteRate} empty={empty} />
-      </div>
+      {!broker.isDenied && (
+        <div class="pair">
+          <Chart title="From producers" series={incoming} format={byteRate} empty={empty} />
+          <Chart title="To readers" series={outgoing} format={byteRate} empty={empty} />
+        </div>
+      )}
       <Card
         title="Partitions"
         note={

@@ -8,10 +8,10 @@ import { Chart } from './chart.tsx';
 import { partitionColumns, partitionMenu, topicColumn, usageStats } from './columns.tsx';
 import { Show, useCall } from './data.tsx';
 import { Events } from './events.tsx';
-import { age, count, rate, UNKNOWN } from './format.ts';
+import { age, capital, count, rate, UNKNOWN } from './format.ts';
 import { direct } from './forms.tsx';
 import { Moves, rebalance } from './moves.tsx';
-import { Badge, Card, Health, Missing, Notice, Stats, Title } from './parts.tsx';
+import { Badge, Card, Health, Missing, Notice, Scope, Stats, Title } from './parts.tsx';
 import { href } from './route.ts';
 import { type Column, numbers, Table, wide } from './table.tsx';
 
@@ -58,18 +58,25 @@ export function ClusterPage(): VNode {
                 A single copy, or fewer than the rest of the topic: {cluster.fewCopies}.
               </Notice>
             )}
+            {cluster.upgrade !== '' && <Notice tone="warn">{capital(cluster.upgrade)}.</Notice>}
+            <Scope
+              isPartial={cluster.isPartial}
+              denied={quorum.isDenied && 'Events and the quorum'}
+            />
             <Missing count={cluster.missing} />
             <Stats
               of={{
                 Brokers: `${cluster.brokers.filter(isUp).length} of ${cluster.brokers.length}`,
-                Topics: count(cluster.topicCount),
-                Partitions: count(cluster.partitionCount),
+                [cluster.isPartial ? 'Your topics' : 'Topics']: count(cluster.topicCount),
+                [cluster.isPartial ? 'Your partitions' : 'Partitions']: count(
+                  cluster.partitionCount,
+                ),
                 ...usageStats(cluster),
                 ...(oldest && { 'Oldest transaction': age(oldest.ageMs) }),
               }}
             />
             <Chart title="Incoming messages" series={cluster.rates} format={rate} />
-            <Card title="Brokers">
+            <Card title="Brokers" note={`Metadata version ${cluster.metadataVersion ?? UNKNOWN}`}>
               <Table rows={cluster.brokers} columns={brokerColumns} id={(row) => row.nodeId} />
             </Card>
             {cluster.moves.count > 0 && <Moves {...cluster.moves} />}
@@ -87,12 +94,8 @@ export function ClusterPage(): VNode {
               </Card>
             )}
             <Events isStale={cluster.controllerId < 0} />
-            {quorum.isDenied ? (
-              <Card title="Quorum">
-                <p class="empty">{quorum.error}</p>
-              </Card>
-            ) : (
-              !loaded.error && <Show loaded={quorum}>{(known) => <Quorum {...known} />}</Show>
+            {!quorum.isDenied && !loaded.error && (
+              <Show loaded={quorum}>{(known) => <Quorum {...known} />}</Show>
             )}
           </>
         )}
@@ -107,11 +110,14 @@ function Verdict({
   partitionCount,
   brokers,
   isHeldBack,
+  isPartial,
 }: ClusterView & { isHeldBack: boolean }): VNode {
   if (controllerId < 0) return <Badge tone="bad">No controller</Badge>;
   const isShort = problem === null && !brokers.every(isUp);
   if (problem === null && !isShort && isHeldBack)
     return <Badge tone="warn">Transaction overdue</Badge>;
+  if (problem === null && !isShort && isPartial)
+    return <Badge tone="good">Your topics are healthy</Badge>;
   return isShort ? (
     <Badge tone="warn">Broker down</Badge>
   ) : (
@@ -131,6 +137,8 @@ const brokerColumns: readonly Column<BrokerRow>[] = [
   },
   wide({ name: 'Address', cell: (row) => <code>{row.address}</code> }),
   wide({ name: 'Rack', value: (row) => row.rack || UNKNOWN }),
+  wide({ name: 'Version', value: (row) => row.version ?? UNKNOWN }),
+  wide(numbers('Highest level', (row) => row.maxLevel)),
   numbers('Leaders', (row) => row.leaders),
   wide(numbers('Replicas', (row) => row.replicas)),
   numbers('Out of sync', (row) => row.outOfSync),

@@ -23,8 +23,9 @@ const columns: readonly Column<ClusterEvent>[] = [
   { name: 'Reason', kind: 'name', cell: (row) => capital(row.reason) },
 ];
 
-export function Events({ isStale }: { isStale: boolean }): VNode {
+export function Events({ isStale }: { isStale: boolean }): VNode | false {
   const loaded = useCall('events', {});
+  if (loaded.isDenied) return false;
   return (
     <Card title="Latest events" note={isStale && 'They end where the controller was lost'}>
       {loaded.data === undefined && loaded.error !== undefined ? (

@@ -1,6 +1,6 @@
 import { options, render, type VNode } from 'preact';
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import type { InsideView, VisitorView } from '../api.ts';
+import type { ContactView, InsideView, VisitorView } from '../api.ts';
 import { AccessPage } from './access.tsx';
 import { BeginAction, ChangeDialog } from './actions.tsx';
 import { BrokerPage } from './broker.tsx';
@@ -19,6 +19,7 @@ import { TopicPage, TopicsPage } from './topics.tsx';
 import { TransactionsPage } from './transactions.tsx';
 
 const TOAST_MS = 6_000;
+const HISTORIES_MAX = 3;
 const THEME_KEY = 'varve-theme';
 
 type Page = (props: { name: string; params: Params; mode: InsideView['mode'] }) => VNode;
@@ -135,10 +136,27 @@ function Frame({
   );
 }
 
-/** Stands above every page, as each would otherwise pass stale metadata off as true. */
+/** Stands above every page, as each would otherwise pass stale metadata or an empty store off as true. */
 function Contact(): VNode | false {
-  const { data: { isStale = false, silence = '' } = {}, error } = useCall('contact', {});
-  if (error !== undefined) return false;
+  const { data, error } = useCall('contact', {});
+  if (data === undefined || error !== undefined) return false;
+  const more = data.histories.length - HISTORIES_MAX;
+  return (
+    <>
+      <Staleness {...data} />
+      {data.histories.slice(-HISTORIES_MAX).map((text) => (
+        <Notice key={text} tone="bad">
+          {capital(text)}. <a href={href('topics')}>Show deleted topics</a>
+        </Notice>
+      ))}
+      {more > 0 && (
+        <Notice tone="bad">The same holds for {more} more of the deleted topics.</Notice>
+      )}
+    </>
+  );
+}
+
+function Staleness({ isStale, silence }: ContactView): VNode | false {
   if (!isStale)
     return (
       silence !== '' && (

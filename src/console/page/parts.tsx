@@ -28,6 +28,21 @@ export const Warnings = ({ of }: { of: readonly string[] }): VNode => (
   </>
 );
 
+/** Says what the visitor's rights leave out. That is no fault, so it is no alert. */
+export const Scope = ({
+  isPartial,
+  denied,
+}: {
+  isPartial: boolean;
+  denied: string | false | undefined;
+}): VNode | false =>
+  Boolean(isPartial || denied) && (
+    <p class="note">
+      {isPartial && 'Counts and health cover only the topics that you may see. '}
+      {denied && `${denied} need the right Describe on the cluster.`}
+    </p>
+  );
+
 /** Says that totals are partial. */
 export const Missing = ({
   count,

@@ -73,13 +73,15 @@ export const fromCreatedTopic = (topic: messages.CreatedTopic): CreatedTopic => 
 });
 
 /** Keeps both the name and the id if the message has both. The controller refuses that. */
-export function fromTopicChoice({ name, topicId: id }: messages.TopicChoice): TopicChoice {
+export function fromTopicChoice(choice: messages.TopicChoice): TopicChoice {
+  const { name, topicId: id, withoutSnapshots } = choice;
+  const rest = withoutSnapshots ? { withoutSnapshots } : {};
   if (id === undefined) {
     if (name === undefined) throw new CorruptError('a topic has neither name nor id');
-    return { name };
+    return { name, ...rest };
   }
   const topicId = topicIdOf(id);
-  return name === undefined ? { topicId } : { name, topicId };
+  return name === undefined ? { topicId, ...rest } : { name, topicId, ...rest };
 }
 
 export const toDeletedTopic = ({ error, ...topic }: DeletedTopic): messages.DeletedTopic => ({
@@ -92,6 +94,7 @@ export const fromDeletedTopic = (topic: messages.DeletedTopic): DeletedTopic => 
   ...errorOf(topic),
   ...topicIdIn(topic),
   ...(topic.purgeAtMs === undefined ? {} : { purgeAtMs: topic.purgeAtMs }),
+  ...(topic.snapshots === undefined ? {} : { snapshots: topic.snapshots }),
 });
 
 export const toChangedTopic = ({ name, error }: ChangedTopic): messages.ChangedTopic => ({

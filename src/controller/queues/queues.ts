@@ -14,6 +14,7 @@ import type {
 } from '../../rpc/generated/varve/v1/admin.ts';
 import type { ChangePlan, DecisionContext } from '../change-plan.ts';
 import { createTopics } from '../topics/create-topics.ts';
+import { checkProtection } from '../topics/deletion-protection.ts';
 import { hasVersions } from '../topics/keyed-topics.ts';
 
 const MAX_QUEUES = 10_000;
@@ -129,6 +130,7 @@ export function deleteQueue(plan: ChangePlan, name: string): DeleteQueueResponse
   if (!plan.image.queues.has(name)) throw unknownQueue(name);
   const records: MetadataRecord[] = [{ type: 'remove-queue', name }];
   const redrive = topicByName(plan.image, redriveTopicOf(name));
+  orThrow(redrive && checkProtection(plan.image, redrive));
   if (redrive !== undefined) records.push({ type: 'remove-topic', topicId: redrive.topicId });
   orThrow(plan.add(records));
   return {};

@@ -1,6 +1,7 @@
 import {
   includesLevel,
   METADATA_VERSION,
+  NEWEST_LEVEL,
   rangeOf,
   supportedFeatures,
 } from '../../metadata/features.ts';
@@ -78,10 +79,7 @@ export interface UpgradedCluster {
  *
  * @throws ApiError INVALID_UPDATE_VERSION while a broker is registered that does not know it
  */
-export function upgradeCluster(
-  plan: ChangePlan,
-  level: number = rangeOf(supportedFeatures, METADATA_VERSION)!.max,
-): UpgradedCluster {
+export function upgradeCluster(plan: ChangePlan, level: number = NEWEST_LEVEL): UpgradedCluster {
   const previousVersion = plan.image.features.get(METADATA_VERSION) ?? 0;
   const [updated] = updateFeatures(plan, [{ name: METADATA_VERSION, level }]);
   if (updated?.error !== undefined) throw new ApiError(updated.error.error, updated.error.detail);

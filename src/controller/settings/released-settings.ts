@@ -1,5 +1,10 @@
 import { hasNoEffect } from '../../log/inert-settings.ts';
-import { canCompact, hasKafkaSettings, type MetadataImage } from '../../metadata/image.ts';
+import {
+  canCompact,
+  hasKafkaSettings,
+  hasLifeCycle,
+  type MetadataImage,
+} from '../../metadata/image.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
 
 /**
@@ -16,6 +21,9 @@ export function checkOlderNodes(
     if (value === null) continue;
     if (key === 'cleanup.policy' && value.includes('compact') && !canCompact(image)) {
       return tooEarly(`${key}: compaction needs metadata.version 4`);
+    }
+    if (key === 'deletion.protection' && !hasLifeCycle(image)) {
+      return tooEarly(`${key} needs metadata.version 6`);
     }
     if (!hasKafkaSettings(image) && needsLevel5(key, value)) {
       return tooEarly(`${key}: this value needs metadata.version 5`);

@@ -1,5 +1,6 @@
 import {
   COORDINATOR_TOPICS,
+  hasLifeCycle,
   liveTopic,
   type MetadataImage,
   type TopicImage,
@@ -12,10 +13,12 @@ import { type ChangePlan, type DecisionContext, newPartitions } from '../change-
 import { type ConfigChanges, wantedConfigs } from '../settings/config-changes.ts';
 import { checkOlderNodes } from '../settings/released-settings.ts';
 import { checkPartitionCount } from './create-topics.ts';
+import { checkProtection } from './deletion-protection.ts';
 import { canBeKept, hideTopic, type KeptPeriod } from './hide-topic.ts';
 import { checkKeyedConfigs, hasVersions } from './keyed-topics.ts';
 import { checkReplicas } from './manual-assignment.ts';
 import { checkPlaces, placePartitions } from './replication-factor.ts';
+import { remember, rememberedTable, tableOfStore } from './snapshot-tables.ts';
 import type { TopicConfigRules } from './topic-configs.ts';
 import { followMinimum } from './topic-defaults.ts';
 
@@ -25,7 +28,10 @@ export interface ChangedTopic {
 }
 
 /** A topic by name or by id. An id never means a newer topic of the same name. */
-export type TopicChoice = { readonly name: string } | { readonly topicId: TopicId };
+export type TopicChoice = ({ readonly name: string } | { readonly topicId: TopicId }) & {
+  /** Leaves the table of snapshots of a store as it is. */
+  readonly withoutSnapshots?: boolean;
+};
 
 export interface DeletedTopic extends ChangedTopic {
   /** Empty if the request gave an unknown id. */
@@ -34,6 +40,8 @@ export interface DeletedTopic extends ChangedTopic {
   readonly topicId?: TopicId;
   /** Until when it can be undeleted; missing if it is gone for good. */
   readonly purgeAtMs?: number;
+  /** The table of snapshots that was deleted with it. */
+  readonly snapshots?: string;
 }
 
 export interface NewPartitions {
@@ -45,7 +53,8 @@ export interface NewPartitions {
 }
 
 /**
- * Deletes topics. Their ids stay in the metadata, so that brokers can delete the folders.
+ * Deletes topics, and each store's table of snapshots. Their ids stay in the metadata, so that
+ * brokers can delete the folders.
  *
  * @param kept missing if they are to be purged at once
  */
@@ -58,15 +67,48 @@ export function deleteTopics(
   // A name and an id of the same topic count as a repetition.
   const items = choices.map((choice) => ({ choice, name: chosenKey(before, choice) }));
   const repeated = repeatedNames(items);
-  return items.map(({ choice, name: key }) => {
-    const topic = chooseTopic(plan.image, choice, repeated.has(key));
-    if ('error' in topic) return { name: '', ...choice, error: topic };
+  return items.map(({ choice: { withoutSnapshots, ...choice }, name: key }) => {
+    const { image } = plan;
+    const topic = chooseTopic(image, choice, repeated.has(key));
+    if ('error' in topic) {
+      const isUnknown = topic.error.name !== 'INVALID_REQUEST';
+      return (
+        (isUnknown && deleteAgain(plan, choice, kept)) || { name: '', ...choice, error: topic }
+      );
+    }
     const { topicId, name } = topic;
-    const isKept = kept !== undefined && canBeKept(plan.image, topic);
-    const error = plan.add([isKept ? hideTopic(topic, kept) : { type: 'remove-topic', topicId }]);
-    if (error !== null) return { name, error };
-    return isKept ? { name, topicId, purgeAtMs: kept.purgeAtMs } : { name, topicId };
+    const table = withoutSnapshots || !hasLifeCycle(image) ? undefined : tableOfStore(image, topic);
+    const isTaken = table !== undefined && checkProtection(image, table) === null;
+    const deletionOf = (each: TopicImage): MetadataRecord =>
+      kept !== undefined && canBeKept(image, each)
+        ? hideTopic(image, each, kept)
+        : { type: 'remove-topic', topicId: each.topicId };
+    const error =
+      checkProtection(image, topic) ??
+      plan.add([deletionOf(topic), ...(isTaken ? [deletionOf(table), remember(table)] : [])]);
+    if (error !== null) return { name, ...choice, error };
+    return { ...outcomeOf(plan.image, name, topicId), ...(isTaken && { snapshots: table.name }) };
   });
+}
+
+/** Answers a request for a table that was deleted with its store. Undefined for any other. */
+function deleteAgain(
+  plan: ChangePlan,
+  choice: TopicChoice,
+  kept: KeptPeriod | undefined,
+): DeletedTopic | undefined {
+  const known = rememberedTable(plan.image, choice);
+  if (known === undefined) return undefined;
+  const { name, topicId } = known;
+  const table = plan.image.topics.get(topicId);
+  if (table !== undefined && table.deletion?.name !== name) return undefined;
+  const error = table && kept === undefined ? plan.add([{ type: 'remove-topic', topicId }]) : null;
+  return error === null ? outcomeOf(plan.image, name, topicId) : { name, error };
+}
+
+function outcomeOf({ topics }: MetadataImage, name: string, topicId: TopicId): DeletedTopic {
+  const deletion = topics.get(topicId)?.deletion;
+  return { name, topicId, ...(deletion && { purgeAtMs: deletion.purgeAtMs }) };
 }
 
 /** Adds partitions to topics. Their replicas continue the order of the existing partitions. */

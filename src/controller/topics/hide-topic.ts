@@ -1,6 +1,7 @@
 import {
   COORDINATOR_TOPICS,
   canUndelete,
+  hasLifeCycle,
   type MetadataImage,
   type TopicImage,
 } from '../../metadata/image.ts';
@@ -18,10 +19,19 @@ export const canBeKept = (image: MetadataImage, { name, restore }: TopicImage): 
 
 /** Frees the name of a topic and hides it from clients. Its replicas stay, and so do the sets of those that may lead. */
 export const hideTopic = (
+  image: MetadataImage,
   { topicId, name, formerNames = [], namedFrom = [] }: TopicImage,
-  { deletedAtMs, purgeAtMs }: KeptPeriod,
+  { deletedAtMs, purgeAtMs, deletedBy }: KeptPeriod,
 ): RenameTopicRecord => ({
-  ...{ type: 'rename-topic', topicId, name: hiddenName(name, topicId), namedFrom },
+  type: 'rename-topic',
+  topicId,
+  name: hiddenName(name, topicId),
+  namedFrom,
   formerNames: [...formerNames, name],
-  deletion: { name, deletedAtMs, purgeAtMs },
+  deletion: {
+    name,
+    deletedAtMs,
+    purgeAtMs,
+    ...(deletedBy && hasLifeCycle(image) && { deletedBy }),
+  },
 });

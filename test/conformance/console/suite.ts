@@ -447,8 +447,8 @@ export const consoleSuite: Suite<Scenes> = {
       secured.visit('cluster', async (page) => {
         await logIn(page, 'ann');
         for (const [place, text] of Object.entries({
-          cluster: 'User:ann lacks the right Describe on the cluster',
-          'broker?name=2': /cannot be shown: .*User:ann lacks the right Describe on the cluster/,
+          cluster: /only the topics that you may see. Events and the quorum need the right/,
+          'broker?name=2': /only the topics that you may see. Disk and traffic need the right/,
           'broker?name=2&tab=settings': 'User:ann lacks the right DescribeConfigs on the cluster',
           topics: 'shop-orders',
           groups: 'shop-orders',

@@ -13,8 +13,8 @@ const json = async (...args) => {
 test('brokers are listed with what they hold', async () => {
   const { stdout } = await run(['broker', 'list']);
   const [head, row] = stdout.trimEnd().split('\n');
-  expect(head).toMatch(/^BROKER +ADDRESS +STATE +REPLICAS +LEADS +RACK$/);
-  expect(row).toMatch(/^ +1 +\S+ +in service +2 +2 *$/);
+  expect(head).toMatch(/^BROKER +ADDRESS +STATE +REPLICAS +LEADS +RACK +VERSION +LEVEL$/);
+  expect(row).toMatch(/^ +1 +\S+ +in service +2 +2 +- +[\d.]+ +6 of 6$/);
   expect(await json('broker', 'list')).toMatchObject([
     { nodeId: 1, address: broker.address, inService: true, replicas: 2, leads: 2 },
   ]);

@@ -17,6 +17,8 @@ async function world() {
   // A command is loaded when it first runs, and the scheduler does not wait for that.
   for (const name of [
     'topic-alter',
+    'topic-delete',
+    'queue',
     'config-alter',
     'partition-reassign',
     'cluster-health',
@@ -39,7 +41,7 @@ async function world() {
     (await cluster.run(admin.describeConfigs(['t'], { keys: ['retention.ms'] })))[0].entries.map(
       ({ value }) => Number(value) / DAY_MS,
     );
-  return { cluster, admin, run, retention };
+  return { cluster, client, admin, run, retention };
 }
 
 const terminal = () => Object.assign(new Captured(), { isTTY: true });
@@ -145,4 +147,30 @@ test('an unclean election is announced', async () => {
     /^warning: .* lost for good\ngoing on in 5 s/,
   );
   expect((await run('partition elect t 0', { stderr: terminal() })).stderr).toBe('');
+});
+
+test('deleting a store with events warns, and so does health once its name is taken', async () => {
+  const { cluster, client, admin, run } = await world();
+  for (const name of ['empty', 's'])
+    await cluster.run(admin.createEventStore(name, { snapshots: true }));
+  await cluster.run(client.producer().send({ topic: 's', key: 'k', value: 'v' }));
+  expect((await run('topic delete t empty')).stderr).toBe('');
+  expect(await run('topic delete s')).toMatchObject({
+    stdout: 'deleted s, s.snapshots\n',
+    stderr: expect.stringMatching(/^warning: s is an event store with up to 1 event\./),
+  });
+  expect((await run('cluster health')).stderr).toBe('');
+  await cluster.run(admin.createEventStore('s', { snapshots: true }));
+  expect(await run('cluster health')).toMatchObject({
+    code: 0,
+    stderr: expect.stringMatching(/^warning: a history waits to be undeleted: the s in use .*\n$/),
+  });
+});
+
+test('deleting a queue warns of its unfinished jobs', async () => {
+  const { cluster, admin, run } = await world();
+  await cluster.run(admin.createQueue('busy', { topics: ['t'] }));
+  await cluster.run(admin.createQueue('idle', { topics: ['t'], from: 'latest' }));
+  expect((await run('queue delete busy')).stderr).toContain('queue busy has 150 unfinished jobs');
+  expect((await run('queue delete idle')).stderr).toBe('');
 });

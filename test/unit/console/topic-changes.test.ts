@@ -71,3 +71,27 @@ test('a preview says what a change deletes or weakens, and a deletion needs the 
   expect(warnings).toEqual([expect.stringContaining('will have 1 copy instead of 3')]);
   expect(table[1]).toEqual(['t-0', expect.stringMatching(/^\d$/)]);
 });
+
+test('tells what becomes of a store, its snapshots and its dead letters', async () => {
+  const { cluster, context, call, preview, make } = await consoleWorld();
+  const { admin } = context.session;
+  const create = () =>
+    cluster.run(
+      admin.createEventStore('s', { snapshots: true, configs: { 'deletion.protection': true } }),
+    );
+  const { topicId } = await create();
+  await cluster.run(admin.createQueue('q', { topics: ['s'], deadLetters: 'dead' }));
+  await make('produce', { topic: 's', key: 'k', value: 'v' });
+  await expect(preview('deleteTopic', { topic: 's' })).rejects.toThrow('deletion.protection');
+  await make('setTopicSetting', { topic: 's', name: 'deletion.protection' });
+  expect(`${(await preview('deleteTopic', { topic: 's' })).warnings}`).toContain(
+    'is an event store',
+  );
+  expect(await make('deleteTopic', { topic: 's' })).toBe('Deleted s, with s.snapshots.');
+  await create();
+  expect((await call('contact', {})).histories).toEqual([expect.stringContaining(topicId)]);
+  expect(await preview('purgeTopic', { topic: 's', topicId })).toMatchObject({
+    summary: expect.stringContaining('with s.snapshots'),
+    warnings: [expect.stringContaining('dead (dead letters)')],
+  });
+});

@@ -25,6 +25,7 @@ test('without a majority the views count silent brokers as down, and say what th
   // Neither leaves a closed port that would give it away.
   for (const id of [2, 3]) cluster.node(id).machine.crash('power');
   expect(await call('contact', {})).toEqual({
+    histories: [],
     isStale: true,
     silence: 'brokers 2, 3 do not answer',
   });

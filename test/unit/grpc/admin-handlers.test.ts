@@ -27,6 +27,8 @@ test('the capabilities say who this is and what it takes', async () => {
     nodeId: 1,
     maxMessageBytes: 16 * MIB,
     features: ['plain_records'],
+    deletedRetentionMs: 86_400_000,
+    metadataVersions: { level: 6, brokers: [{ nodeId: 1, maxLevel: 6 }] },
   });
   expect(capabilities.clusterId).not.toBe('');
 });

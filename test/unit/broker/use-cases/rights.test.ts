@@ -77,7 +77,7 @@ test('each Kafka API asks for the rights that Kafka asks for', async () => {
     SaslHandshake: -
     ApiVersions: -
     CreateTopics: Create topic t
-    DeleteTopics: Delete topic t
+    DeleteTopics: Delete topic t, Delete topic t.snapshots
     DeleteRecords: Delete topic t
     InitProducerId: Write topic
     OffsetForLeaderEpoch: Describe topic t

@@ -20,6 +20,9 @@ test('a cluster that lacks nothing is told so', async () => {
     partitions: [],
     queues: [],
     oldestTransaction: null,
+    warnings: [],
+    metadataVersion: 6,
+    nodes: [{ nodeId: 1, version: expect.any(String), maxLevel: 6 }],
     ...{ stale: false, silentBrokers: [], blockedCount: 0, fewCopies: [] },
   });
 });

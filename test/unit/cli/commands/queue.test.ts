@@ -34,7 +34,10 @@ test('each option reaches the queue, and a second create sets the defaults again
   expect((await queue('create all --topic mail --topic post')).stdout).toBe(
     'queue all is ready (topics: mail,post, attempts: 5, back-off: 1s-10m, lock: 30s, dead letters: morgue, holds retention: yes)\n',
   );
-  expect(await json('delete all')).toEqual({ name: 'all' });
+  expect(await json('delete all')).toEqual({
+    name: 'all',
+    warnings: [expect.stringContaining('6 unfinished jobs')],
+  });
   expect(await json('list')).toEqual([]);
 });
 

@@ -1,8 +1,15 @@
 import { expect, test } from 'vitest';
 import { ChangePlan } from '../../../../src/controller/change-plan.ts';
+import { checkOlderNodes } from '../../../../src/controller/settings/released-settings.ts';
 import { deleteTopics } from '../../../../src/controller/topics/change-topics.ts';
+import type { KeptPeriod } from '../../../../src/controller/topics/hide-topic.ts';
 import { METADATA_VERSION } from '../../../../src/metadata/features.ts';
-import { emptyImage, imageRecords, replayAll } from '../../../../src/metadata/image.ts';
+import {
+  deletedTopics,
+  emptyImage,
+  imageRecords,
+  replayAll,
+} from '../../../../src/metadata/image.ts';
 import {
   decodeMetadataRecord,
   encodeMetadataRecord,
@@ -63,4 +70,35 @@ test('a late purge does not hit a topic that was undeleted, or deleted again', a
   expect(await purge(1_000)).toEqual([]);
   await controller.deleteTopics([{ topicId }], { deletedAtMs: 1_500, purgeAtMs: 2_500 });
   expect([await purge(1_000), await purge(1_500)]).toEqual([[], [topicId]]);
+});
+
+test('only level 6 takes snapshots along and stores who deletes, and a later controller knows both', async () => {
+  const { controller } = await started();
+  const made = await controller.createTopics([newTopic('s'), newTopic('s.snapshots')]);
+  const kinds = ['events', 'table'].map(
+    (value, at) =>
+      ({ type: 'topic-config', topicId: made[at]!.topicId!, key: 'key.index', value }) as const,
+  );
+  const imageAfter = (level: number, period?: KeptPeriod) => {
+    const { image } = controller;
+    const features = image.features.set(METADATA_VERSION, level);
+    const plan = new ChangePlan({ ...image, features }, image.position);
+    plan.add(kinds);
+    deleteTopics(plan, [{ name: 's' }], period);
+    const records = [...imageRecords(plan.image)]
+      .map(encodeMetadataRecord)
+      .map(decodeMetadataRecord);
+    return replayAll(emptyImage, records, image.position);
+  };
+  const deletersAt = (level: number) =>
+    deletedTopics(imageAfter(level, { ...kept, deletedBy: 'User:a' })).map(
+      ({ deletion }) => deletion.deletedBy,
+    );
+  expect([deletersAt(5), deletersAt(6)]).toEqual([[undefined], ['User:a', 'User:a']]);
+  const purged = imageAfter(6);
+  const [again] = deleteTopics(new ChangePlan(purged, purged.position), [{ name: 's.snapshots' }]);
+  expect([purged.topics.size, again!.error]).toEqual([0, undefined]);
+  expect(
+    checkOlderNodes(new Map([['deletion.protection', 'true']]), imageAfter(5))?.detail,
+  ).toContain('metadata.version 6');
 });

@@ -53,6 +53,18 @@ export interface GetCapabilitiesResponse {
   readonly nodeId: number;
   readonly maxMessageBytes: number;
   readonly features: readonly string[];
+  readonly metadataVersions?: MetadataVersions | undefined;
+  readonly deletedRetentionMs?: number | undefined;
+}
+
+export interface MetadataVersions {
+  readonly level: number;
+  readonly brokers: readonly SupportedLevel[];
+}
+
+export interface SupportedLevel {
+  readonly nodeId: number;
+  readonly maxLevel: number;
 }
 
 export interface DescribeClusterRequest {
@@ -222,6 +234,8 @@ export interface DeletedTopic {
   readonly name: string;
   readonly error?: Error | undefined;
   readonly purgeAtMs?: number | undefined;
+  readonly snapshots?: string | undefined;
+  readonly warning?: string | undefined;
 }
 
 export interface ListDeletedTopicsRequest {
@@ -238,6 +252,10 @@ export interface DeletedTopicListing {
   readonly deletedAtMs: number;
   readonly purgeAtMs: number;
   readonly retentionMs: number;
+  readonly keyIndex?: string | undefined;
+  readonly isNameTaken?: boolean | undefined;
+  readonly snapshots?: string | undefined;
+  readonly purgeWarning?: string | undefined;
 }
 
 export interface UndeleteTopicRequest {
@@ -245,6 +263,7 @@ export interface UndeleteTopicRequest {
   readonly topicId: string;
   readonly newName: string;
   readonly configs: { [key: string]: string };
+  readonly withoutSnapshots?: boolean | undefined;
 }
 
 export interface UndeleteTopicRequest_ConfigsEntry {
@@ -256,6 +275,8 @@ export interface UndeleteTopicResponse {
   readonly name: string;
   readonly topicId: string;
   readonly partitionCount: number;
+  readonly snapshots?: string | undefined;
+  readonly warning?: string | undefined;
 }
 
 export interface PurgeTopicsRequest {
@@ -266,6 +287,7 @@ export interface TopicToPurge {
   readonly name: string;
   readonly topicId: string;
   readonly deletedAtMs?: number | undefined;
+  readonly withoutSnapshots?: boolean | undefined;
 }
 
 export interface PurgeTopicsResponse {
@@ -276,6 +298,8 @@ export interface PurgedTopic {
   readonly name: string;
   readonly error?: Error | undefined;
   readonly topicIds: readonly string[];
+  readonly snapshots?: string | undefined;
+  readonly warning?: string | undefined;
 }
 
 export interface CreatePartitionsRequest {

@@ -72,11 +72,13 @@ export interface DeleteTopicsRequest {
 export interface KeptPeriod {
   readonly deletedAtMs: number;
   readonly purgeAtMs: number;
+  readonly deletedBy?: string | undefined;
 }
 
 export interface TopicChoice {
   readonly name?: string | undefined;
   readonly topicId?: string | undefined;
+  readonly withoutSnapshots?: boolean | undefined;
 }
 
 export interface DeleteTopicsResponse {
@@ -88,6 +90,7 @@ export interface DeletedTopic {
   readonly error?: Error | undefined;
   readonly topicId?: string | undefined;
   readonly purgeAtMs?: number | undefined;
+  readonly snapshots?: string | undefined;
 }
 
 export interface CreatePartitionsRequest {

@@ -1,0 +1,22 @@
+import { snapshotTableOf } from '../../metadata/snapshot-tables.ts';
+import { utcText } from '../../model/quantities.ts';
+import type { DeletedTopicListing } from '../../rpc/generated/varve/v1/admin.ts';
+
+/**
+ * A warning for the last deleted event store or table of each name. Programs decide by the topic
+ * that has its name now, so they may do again what they have done.
+ *
+ * @param replaced deleted topics whose names are taken
+ */
+export function replacedHistories(replaced: readonly DeletedTopicListing[]): string[] {
+  const stores = replaced.filter(({ keyIndex }) => keyIndex === 'events');
+  const snapshots = new Set(stores.map(({ name }) => snapshotTableOf(name)));
+  // An older broker does not tell the kind.
+  const keyed = replaced.filter(
+    ({ name, keyIndex }) => keyIndex !== 'none' && keyIndex !== 'lookup' && !snapshots.has(name),
+  );
+  return [...new Map(keyed.map((topic) => [topic.name, topic])).values()].map(
+    ({ name, topicId, deletedAtMs, purgeAtMs }) =>
+      `a history waits to be undeleted: the ${name} in use lacks the records of the ${name} that was deleted at ${utcText(deletedAtMs)}, which is kept until ${utcText(purgeAtMs)}. To get it back, stop its programs, and run "varve topic delete ${name}" and "varve topic undelete ${name} --id ${topicId}". If the deletion was meant, run "varve topic purge ${name} --id ${topicId}"`,
+  );
+}

@@ -1,0 +1,23 @@
+import type { TopicId } from '../model/ids.ts';
+
+/** The table in which the entities of an event store keep their snapshots. */
+export const snapshotTableOf = (store: string): string => `${store}.snapshots`;
+
+/**
+ * The controller has deleted, undeleted or purged this table with its store. A program may go on to
+ * ask the same for the table, and that must succeed under any later controller.
+ */
+export interface SnapshotTableRecord {
+  readonly type: 'snapshot-table';
+  readonly topicId: TopicId;
+  /** The name under which it was deleted. */
+  readonly name: string;
+}
+
+const REMEMBERED_MAX = 1_000;
+
+export const withSnapshotTable = (
+  known: readonly SnapshotTableRecord[],
+  record: SnapshotTableRecord,
+): SnapshotTableRecord[] =>
+  [...known.filter(({ topicId }) => topicId !== record.topicId), record].slice(-REMEMBERED_MAX);

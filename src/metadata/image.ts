@@ -11,9 +11,6 @@ import { PersistentMap } from '../model/persistent-map.ts';
 import { type AccessImage, accessRecords, noAccess, replayAccess } from './access.ts';
 import type { TopicRestore } from './backups.ts';
 import {
-  ACCESS_LEVEL,
-  BACKUP_LEVEL,
-  COMPACTION_LEVEL,
   DYNAMIC_SETTINGS_LEVEL,
   KAFKA_SETTINGS_LEVEL,
   LIFE_CYCLE_LEVEL,
@@ -151,10 +148,6 @@ export const emptyImage: MetadataImage = {
 export const canReplicate = ({ features }: MetadataImage): boolean =>
   (features.get(METADATA_VERSION) ?? 0) >= REPLICATION_LEVEL;
 
-/** Whether topics can be compacted, and brokers keep consumer groups. */
-export const canCompact = ({ features }: MetadataImage): boolean =>
-  (features.get(METADATA_VERSION) ?? 0) >= COMPACTION_LEVEL;
-
 export const hasDynamicSettings = ({ features }: MetadataImage): boolean =>
   (features.get(METADATA_VERSION) ?? 0) >= DYNAMIC_SETTINGS_LEVEL;
 
@@ -166,12 +159,6 @@ export const canSchedule = ({ features }: MetadataImage): boolean =>
 
 export const canTransact = ({ features }: MetadataImage): boolean =>
   (features.get(METADATA_VERSION) ?? 0) >= TRANSACTIONS_LEVEL;
-
-export const canBackUp = ({ features }: MetadataImage): boolean =>
-  (features.get(METADATA_VERSION) ?? 0) >= BACKUP_LEVEL;
-
-export const canControlAccess = ({ features }: MetadataImage): boolean =>
-  (features.get(METADATA_VERSION) ?? 0) >= ACCESS_LEVEL;
 
 export const canUndelete = ({ features }: MetadataImage): boolean =>
   (features.get(METADATA_VERSION) ?? 0) >= UNDELETE_LEVEL;

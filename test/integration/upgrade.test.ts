@@ -56,7 +56,7 @@ test('nodes are updated one after the other while the cluster is used, then the 
     }
     return seen.toSorted();
   };
-  await expect(work()).rejects.toThrow('run `varve cluster upgrade` when all nodes are updated');
+  await expect(work()).rejects.toThrow('consumer groups need metadata.version 4');
   const before = await admin.describeTopics(['old']);
   expect(before[0].partitions.map(({ replicaIds }) => replicaIds.length)).toEqual([1, 1, 1]);
   expect(await cluster.ask(2, 'cluster', 'upgrade')).toBe(

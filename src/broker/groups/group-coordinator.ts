@@ -20,13 +20,14 @@ import { JOIN_EPOCH } from '../../group/modern-group.ts';
 import type { HeartbeatResponse } from '../../group/modern-heartbeat.ts';
 import type { DescribedModernGroup } from '../../group/modern-queries.ts';
 import type { HeartbeatRequest } from '../../group/modern-request.ts';
+import { COMPACTION_LEVEL } from '../../metadata/features.ts';
 import {
-  canCompact,
   GROUPS_TOPIC,
   type MetadataImage,
   TRANSACTIONS_TOPIC,
   topicByName,
 } from '../../metadata/image.ts';
+import { requireFeature } from '../../metadata/require-feature.ts';
 import { nodeCaller } from '../../model/caller.ts';
 import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
 import type { NodeId, TopicPartition } from '../../model/ids.ts';
@@ -276,11 +277,7 @@ export class GroupCoordinator {
 
   async #createTopic(topic: NewTopic): Promise<Refusal | undefined> {
     const { controller, image } = this.#parts;
-    if (!canCompact(image())) {
-      const detail =
-        'consumer groups need metadata.version 4; run `varve cluster upgrade` when all nodes are updated';
-      throw new ApiError(Errors.UNSUPPORTED_VERSION, detail);
-    }
+    requireFeature(image(), COMPACTION_LEVEL, 'consumer groups need', 'UNSUPPORTED_VERSION');
     const [created] = await controller.createTopics([topic], false, nodeCaller);
     return created?.error;
   }

@@ -5,7 +5,9 @@ import { ShardTopic } from '../../coordinator/shard-topic.ts';
 import type { Timer } from '../../env/ports.ts';
 import { SerialLane } from '../../env/serial-lane.ts';
 import { TimeSlices } from '../../env/time-slices.ts';
+import { SCHEDULES_LEVEL } from '../../metadata/features.ts';
 import { canSchedule, SCHEDULED_TOPIC, topicByName } from '../../metadata/image.ts';
+import { requireFeature } from '../../metadata/require-feature.ts';
 import { nodeCaller } from '../../model/caller.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { NodeId } from '../../model/ids.ts';
@@ -138,11 +140,12 @@ export class Schedules {
   /** @throws ApiError */
   async schedule(request: ScheduleRequest): Promise<ScheduleResponse> {
     const { metadata, memory } = this.#parts;
-    if (!canSchedule(metadata.image)) {
-      const detail =
-        'scheduled records need metadata.version 5; update all nodes, then run "varve cluster upgrade"';
-      throw new ApiError(Errors.UNSUPPORTED_VERSION, detail);
-    }
+    requireFeature(
+      metadata.image,
+      SCHEDULES_LEVEL,
+      'scheduled records need',
+      'UNSUPPORTED_VERSION',
+    );
     checkRequest(request);
     let bytes = 0;
     for (const entry of request.entries) bytes += scheduleEntryBytes(entry) + ITEM_OVERHEAD_BYTES;

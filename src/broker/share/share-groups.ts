@@ -11,14 +11,15 @@ import {
   type ShareHeartbeat,
   type ShareMember,
 } from '../../group/share-members.ts';
+import { KAFKA_SETTINGS_LEVEL } from '../../metadata/features.ts';
 import {
   GROUPS_TOPIC,
-  hasKafkaSettings,
   listedBrokers,
   type MetadataImage,
   topicByName,
 } from '../../metadata/image.ts';
 import { jobTopicsOf, type QueueImage, redriveTopicOf } from '../../metadata/queues.ts';
+import { requireFeature } from '../../metadata/require-feature.ts';
 import type { Caller } from '../../model/caller.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { NodeId, TopicPartition } from '../../model/ids.ts';
@@ -231,12 +232,8 @@ export class ShareGroups {
   }
 
   #checkName(groupId: string): void {
-    if (!hasKafkaSettings(this.#parts.image())) {
-      // With UNSUPPORTED_VERSION Kafka's Java client would show a text of its own.
-      const detail =
-        'share groups need metadata.version 5; update all nodes, then run "varve cluster upgrade"';
-      throw new ApiError(Errors.INVALID_REQUEST, detail);
-    }
+    // With UNSUPPORTED_VERSION Kafka's Java client would show a text of its own.
+    requireFeature(this.#parts.image(), KAFKA_SETTINGS_LEVEL, 'share groups need');
     checkQueueName(groupId);
   }
 

@@ -2,12 +2,14 @@ import { ExpressionError, linearExpression } from '../../codec/linear-expression
 import type { ControllerApi } from '../../controller/api/controller-api.ts';
 import { ShardHost } from '../../coordinator/shard-host.ts';
 import type { Clock, Timers } from '../../env/ports.ts';
+import { TRANSACTIONS_LEVEL } from '../../metadata/features.ts';
 import {
   canTransact,
   GROUPS_TOPIC,
   TRANSACTIONS_TOPIC,
   topicByName,
 } from '../../metadata/image.ts';
+import { requireFeature } from '../../metadata/require-feature.ts';
 import { nodeCaller } from '../../model/caller.ts';
 import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
 import type { NodeId, ProducerId, TopicPartition } from '../../model/ids.ts';
@@ -279,13 +281,11 @@ export class Transactions {
       const detail = `a transactional id has from 1 to ${MAX_ID_LENGTH} characters, not ${length}`;
       throw new ApiError(Errors.INVALID_REQUEST, detail);
     }
-    if (canTransact(this.#parts.replicas.image)) return transactionalId;
-    const { outOfService } = this.#parts.replicas;
-    if (outOfService !== null)
+    const { image, outOfService } = this.#parts.replicas;
+    if (outOfService !== null && !canTransact(image))
       throw new ApiError(Errors.COORDINATOR_NOT_AVAILABLE, outOfService.message);
-    const detail =
-      'transactions need metadata.version 5; run `varve cluster upgrade` when all nodes are updated';
-    throw new ApiError(Errors.UNSUPPORTED_VERSION, detail);
+    requireFeature(image, TRANSACTIONS_LEVEL, 'transactions need', 'UNSUPPORTED_VERSION');
+    return transactionalId;
   }
 }
 

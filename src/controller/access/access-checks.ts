@@ -1,5 +1,6 @@
-import { canControlAccess, type MetadataImage } from '../../metadata/image.ts';
-import { ApiError, Errors } from '../../model/errors.ts';
+import { ACCESS_LEVEL } from '../../metadata/features.ts';
+import type { MetadataImage } from '../../metadata/image.ts';
+import { requireFeature } from '../../metadata/require-feature.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
 import { toErrorMessage } from '../../rpc/error-message.ts';
 import type { ItemResult } from '../../rpc/generated/varve/v1/access.ts';
@@ -9,10 +10,7 @@ const MAX_TEXT = 1_024;
 
 /** @throws ApiError INVALID_REQUEST */
 export function checkAccessLevel(image: MetadataImage): void {
-  if (canControlAccess(image)) return;
-  const detail =
-    'users, ACLs and quotas need metadata.version 5; update all nodes, then run "varve cluster upgrade"';
-  throw new ApiError(Errors.INVALID_REQUEST, detail);
+  requireFeature(image, ACCESS_LEVEL, 'users, ACLs and quotas need');
 }
 
 export function checkText(what: string, text: string): Refusal | null {

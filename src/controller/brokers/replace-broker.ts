@@ -1,6 +1,8 @@
 import type { WriteResult } from '../../coordinator/coordinator-runtime.ts';
-import { canReplicate, type MetadataImage } from '../../metadata/image.ts';
+import { REPLICATION_LEVEL } from '../../metadata/features.ts';
+import type { MetadataImage } from '../../metadata/image.ts';
 import type { MetadataRecord } from '../../metadata/metadata-records.ts';
+import { requireFeature } from '../../metadata/require-feature.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { isHiddenName } from '../../model/hidden-name.ts';
 import {
@@ -39,10 +41,7 @@ export function replaceBroker(
     const detail = `broker ${nodeId} is in service, so its data directory is not lost; stop it first, and wait until its session has ended`;
     throw new ApiError(Errors.INVALID_REQUEST, detail);
   }
-  if (!canReplicate(image)) {
-    const detail = `the metadata of this cluster cannot say yet that a data directory is lost; run "varve cluster upgrade" first`;
-    throw new ApiError(Errors.INVALID_UPDATE_VERSION, detail);
-  }
+  requireFeature(image, REPLICATION_LEVEL, 'replacing a broker needs', 'INVALID_UPDATE_VERSION');
   const records = giveUpReplicas(image, nodeId, replicasOf(image, nodeId));
   const epoch = brokerEpoch(position);
   return {

@@ -1,5 +1,5 @@
+import { REPLICATION_LEVEL } from '../../metadata/features.ts';
 import {
-  canReplicate,
   isActive,
   type MetadataImage,
   type PartitionImage,
@@ -8,6 +8,7 @@ import {
 } from '../../metadata/image.ts';
 import type { ReplicaAssignment } from '../../metadata/metadata-records.ts';
 import { isMoving } from '../../metadata/partition-health.ts';
+import { checkFeature } from '../../metadata/require-feature.ts';
 import { minInSyncOf } from '../../metadata/topic-safety.ts';
 import { isHiddenName, topicIdIn } from '../../model/hidden-name.ts';
 import { type NodeId, partitionName, type TopicPartition } from '../../model/ids.ts';
@@ -239,9 +240,8 @@ function move(
  * Refuses moves until the cluster is upgraded. Older nodes stop when they read a record of a move.
  */
 export function checkCanMove(image: MetadataImage, partition: TopicPartition): Refusal | null {
-  if (canReplicate(image)) return null;
-  const detail = `${partitionName(partition)} cannot move yet: update all nodes, then run "varve cluster upgrade"`;
-  return refuse('INVALID_UPDATE_VERSION', detail);
+  const needs = `${partitionName(partition)} cannot move yet: a move needs`;
+  return checkFeature(image, REPLICATION_LEVEL, needs, 'INVALID_UPDATE_VERSION');
 }
 
 /** The number of replicas on each broker that takes new ones. */

@@ -1,7 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
-import { hasKafkaSettings, type MetadataImage, topicByName } from '../../metadata/image.ts';
+import { KAFKA_SETTINGS_LEVEL } from '../../metadata/features.ts';
+import { type MetadataImage, topicByName } from '../../metadata/image.ts';
 import type { MetadataRecord, QueueFilter, QueueStart } from '../../metadata/metadata-records.ts';
 import { jobTopicsOf, type QueueImage, redriveTopicOf } from '../../metadata/queues.ts';
+import { requireFeature } from '../../metadata/require-feature.ts';
 import { ApiError, type ErrorName, Errors } from '../../model/errors.ts';
 import { orThrow } from '../../model/refusal.ts';
 import { MAX_DELAY_MS } from '../../rpc/api/queue-service.ts';
@@ -76,10 +78,7 @@ export function putQueue(
 }
 
 function checkVersion(image: MetadataImage): void {
-  if (hasKafkaSettings(image)) return;
-  const detail =
-    'queues need metadata.version 5; update all nodes, then run "varve cluster upgrade"';
-  throw refused('INVALID_REQUEST', detail);
+  requireFeature(image, KAFKA_SETTINGS_LEVEL, 'queues need');
 }
 
 /** @throws ApiError INVALID_REQUEST */

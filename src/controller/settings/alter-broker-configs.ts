@@ -1,8 +1,9 @@
 import { accessSettings } from '../../access/access-config.ts';
 import { type AnySettingGroup, hintFor } from '../../config/parse-settings.ts';
 import { type Setting, setting } from '../../config/setting.ts';
-import { hasDynamicSettings } from '../../metadata/image.ts';
+import { DYNAMIC_SETTINGS_LEVEL } from '../../metadata/features.ts';
 import type { MetadataRecord } from '../../metadata/metadata-records.ts';
+import { checkFeature } from '../../metadata/require-feature.ts';
 import type { NodeId } from '../../model/ids.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
 import {
@@ -82,7 +83,8 @@ function alter(plan: ChangePlan, change: ConfigChanges): Refusal | null {
   const records: MetadataRecord[] = [];
   for (const [key, value] of wanted) {
     if ((configs.get(key) ?? null) === value) continue;
-    if (!hasDynamicSettings(plan.image)) return NOT_UPGRADED;
+    const tooEarly = checkFeature(plan.image, DYNAMIC_SETTINGS_LEVEL, 'dynamic settings need');
+    if (tooEarly !== null) return tooEarly;
     if (nodeId === null && key === cordonSetting.key) {
       return refuse(
         'INVALID_CONFIG',
@@ -97,8 +99,3 @@ function alter(plan: ChangePlan, change: ConfigChanges): Refusal | null {
   }
   return checkOlderNodes(wanted, plan.image) ?? plan.add(records);
 }
-
-const NOT_UPGRADED = refuse(
-  'INVALID_REQUEST',
-  'older nodes cannot change their settings while they run; update all nodes, then run "varve cluster upgrade"',
-);

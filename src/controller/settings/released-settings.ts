@@ -1,11 +1,12 @@
 import { hasNoEffect } from '../../log/inert-settings.ts';
 import {
-  canCompact,
-  hasKafkaSettings,
-  hasLifeCycle,
-  type MetadataImage,
-} from '../../metadata/image.ts';
-import { type Refusal, refuse } from '../../model/refusal.ts';
+  COMPACTION_LEVEL,
+  KAFKA_SETTINGS_LEVEL,
+  LIFE_CYCLE_LEVEL,
+} from '../../metadata/features.ts';
+import type { MetadataImage } from '../../metadata/image.ts';
+import { checkFeature } from '../../metadata/require-feature.ts';
+import type { Refusal } from '../../model/refusal.ts';
 
 /**
  * Refuses settings that older nodes of the cluster would misread. Nodes below metadata.version 4 would
@@ -19,17 +20,21 @@ export function checkOlderNodes(
 ): Refusal | null {
   for (const [key, value] of configs) {
     if (value === null) continue;
-    if (key === 'cleanup.policy' && value.includes('compact') && !canCompact(image)) {
-      return tooEarly(`${key}: compaction needs metadata.version 4`);
-    }
-    if (key === 'deletion.protection' && !hasLifeCycle(image)) {
-      return tooEarly(`${key} needs metadata.version 6`);
-    }
-    if (!hasKafkaSettings(image) && needsLevel5(key, value)) {
-      return tooEarly(`${key}: this value needs metadata.version 5`);
-    }
+    const refusal = checkFeature(
+      image,
+      levelOf(key, value),
+      `${key}: this value needs`,
+      'INVALID_CONFIG',
+    );
+    if (refusal !== null) return refusal;
   }
   return null;
+}
+
+function levelOf(key: string, value: string): number {
+  if (key === 'deletion.protection') return LIFE_CYCLE_LEVEL;
+  if (needsLevel5(key, value)) return KAFKA_SETTINGS_LEVEL;
+  return key === 'cleanup.policy' && value.includes('compact') ? COMPACTION_LEVEL : 0;
 }
 
 function needsLevel5(key: string, value: string): boolean {
@@ -51,6 +56,3 @@ function needsLevel5(key: string, value: string): boolean {
       return hasNoEffect(key, value);
   }
 }
-
-const tooEarly = (problem: string): Refusal =>
-  refuse('INVALID_CONFIG', `${problem}; update all nodes, then run "varve cluster upgrade"`);

@@ -1,4 +1,6 @@
+import { REPLICATION_LEVEL } from '../../metadata/features.ts';
 import { canReplicate, isActive, type MetadataImage } from '../../metadata/image.ts';
+import { checkFeature } from '../../metadata/require-feature.ts';
 import type { NodeId } from '../../model/ids.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
 import { isCordoned } from '../brokers/cordon.ts';
@@ -77,9 +79,9 @@ export function checkReplicationFactor(
     const detail = `${cannot}: give from 1 to ${MAX_REPLICATION_FACTOR}`;
     return refuse('INVALID_REPLICATION_FACTOR', detail);
   }
-  if (factor === 1 || canReplicate(image)) return null;
-  const detail = `${cannot}: replication needs metadata.version 3; update all nodes, then run "varve cluster upgrade"`;
-  return refuse('INVALID_REPLICATION_FACTOR', detail);
+  if (factor === 1) return null;
+  const needs = `${cannot}: replication needs`;
+  return checkFeature(image, REPLICATION_LEVEL, needs, 'INVALID_REPLICATION_FACTOR');
 }
 
 /** Checks that there is a node for every replica, and a broker in service to lead. */

@@ -1,9 +1,11 @@
 import { CorruptError } from '../../codec/reader.ts';
 import { entityKey, hasAcl } from '../../metadata/access.ts';
-import { canBackUp, type MetadataImage, topicByName } from '../../metadata/image.ts';
+import { BACKUP_LEVEL } from '../../metadata/features.ts';
+import { type MetadataImage, topicByName } from '../../metadata/image.ts';
 import { decodeMetadataRecord, NewerFormatError } from '../../metadata/metadata-record-codec.ts';
 import type { MetadataRecord } from '../../metadata/metadata-records.ts';
 import { EPOCH_GAP } from '../../metadata/recovery-gaps.ts';
+import { requireFeature } from '../../metadata/require-feature.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { leaderEpoch, type TopicId } from '../../model/ids.ts';
 import { orThrow } from '../../model/refusal.ts';
@@ -16,10 +18,7 @@ const MAX_ORIGINAL_EPOCH = 2 ** 31 - 3 * EPOCH_GAP;
 
 /** @throws ApiError here and in all functions below */
 export function checkBackupLevel(image: MetadataImage): void {
-  if (canBackUp(image)) return;
-  const detail =
-    'backups need metadata.version 5; update all nodes, then run "varve cluster upgrade"';
-  throw new ApiError(Errors.UNSUPPORTED_VERSION, detail);
+  requireFeature(image, BACKUP_LEVEL, 'backups need', 'UNSUPPORTED_VERSION');
 }
 
 export function noteBackup(plan: ChangePlan, timeMs: number): void {

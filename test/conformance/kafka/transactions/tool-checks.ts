@@ -136,9 +136,6 @@ export async function oldClusterRefuses(): Promise<void> {
   for (const client of [javaClients, confluentKafka]) {
     using producer = await producerAt(node.kafkaAddress, 'early', client);
     // After a time-out their errors have no such text.
-    await rejects(
-      producer.ask('begin'),
-      /transactions need metadata.version 5; run `varve cluster upgrade`/,
-    );
+    await rejects(producer.ask('begin'), /transactions need metadata.version 5; update all nodes/);
   }
 }

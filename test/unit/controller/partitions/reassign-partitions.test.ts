@@ -139,7 +139,7 @@ test('nothing moves while released nodes may be there that cannot read of moves'
     Array(3).fill('INVALID_UPDATE_VERSION'),
   );
   expect(moved[0].error.detail).toBe(
-    't-0 cannot move yet: update all nodes, then run "varve cluster upgrade"',
+    't-0 cannot move yet: a move needs metadata.version 3; update all nodes, then run "varve cluster upgrade"',
   );
   expect(made.image).toBe(image);
 });

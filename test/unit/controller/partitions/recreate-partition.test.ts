@@ -52,7 +52,7 @@ test('nothing is recreated elsewhere while released nodes may be there that cann
   cluster.fence(4);
   const features = cluster.image.features.set(METADATA_VERSION, 2);
   cluster.image = { ...cluster.image, features };
-  expect(() => begin(0)).toThrow('t-0 cannot move yet: update all nodes');
+  expect(() => begin(0)).toThrow('t-0 cannot move yet: a move needs');
 });
 
 test('a broker in service whose only copy is damaged gives the partition away', () => {

@@ -170,7 +170,7 @@ test('topics are compacted only when all nodes know how, and the refusal says wh
     return told(alterTopicConfigs(plan, changes, rules));
   };
   expect(alter('delete,compact')).toEqual([
-    't INVALID_CONFIG: cleanup.policy: compaction needs metadata.version 4; update all nodes, then run "varve cluster upgrade"',
+    't INVALID_CONFIG: cleanup.policy: this value needs metadata.version 4; update all nodes, then run "varve cluster upgrade"',
   ]);
   expect(alter('delete')).toEqual(['t ok']);
   cluster.write([{ type: 'feature-level', name: METADATA_VERSION, level: 4 }]);

@@ -361,6 +361,7 @@ export class ReplicationRun {
         nodeId: nodeId(id),
         topicDefaults: logs.topicConfig,
         lagMaxMs: 1_000,
+        sessionTimeoutMs: 1_000,
         copyBytesPerSecond,
         servesNearby: true,
       },
@@ -368,7 +369,11 @@ export class ReplicationRun {
         ...{ ...env, logger: silentLogger, logs: logs.directory },
         background: makeBackground(silentLogger, noMetrics),
         connect: (to) => transport.connect(`${to}:1`, roomyListener),
-        ...{ controllerHeardMs: () => Infinity, onLed: () => {}, catchUp: async () => {} },
+        // A fenced broker is one that has lost the controller.
+        controllerHeardMs: () =>
+          this.#metadata.broker(id).state === 'fenced' ? -Infinity : Infinity,
+        onLed: () => {},
+        catchUp: async () => {},
         logEnds: async (other, questions) => {
           await this.#late(20);
           return this.#nodes.get(other)!.manager?.logEnds(questions) ?? [];

@@ -140,7 +140,7 @@ export class QueueLoad implements ClusterLoad {
       configs: CONFIGS,
     };
     await answered(this.#scene, (options) => admin.createTopic(topic, options)).catch((error) => {
-      if (!VarveError.is(error, 'TOPIC_ALREADY_EXISTS')) throw error;
+      if (!VarveError.is(error) || error.code !== 'TOPIC_ALREADY_EXISTS') throw error;
     });
     const spec = { topics: [TOPIC], ...this.#history.rules };
     await answered(this.#scene, (options) => admin.createQueue(QUEUE, spec, options));

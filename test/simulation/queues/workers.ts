@@ -129,7 +129,8 @@ export class WorkerMachine {
   /** A program may wait for the confirmation of an outcome, or go on. */
   async #told(confirmation: Promise<void>): Promise<void> {
     const settled = confirmation.catch((error: unknown) => {
-      if (VarveError.is(error, 'JOB_LOST')) this.#history.count('outcomes with JOB_LOST');
+      if (VarveError.is(error) && error.code === 'JOB_LOST')
+        this.#history.count('outcomes with JOB_LOST');
       else this.#life.reject(error);
     });
     if (this.#random.chance(0.3)) await settled;

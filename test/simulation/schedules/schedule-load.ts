@@ -66,7 +66,7 @@ export class ScheduleLoad implements ClusterLoad {
     const topic = { name: TOPIC, partitionCount: PARTITIONS, replicationFactor: 3 };
     await answered(scene, (options) => this.#client.admin().createTopic(topic, options)).catch(
       (error) => {
-        if (!VarveError.is(error, 'TOPIC_ALREADY_EXISTS')) throw error;
+        if (!VarveError.is(error) || error.code !== 'TOPIC_ALREADY_EXISTS') throw error;
       },
     );
     this.#read().catch((error) => this.#isRead || this.#world.cluster.errors.push(error));

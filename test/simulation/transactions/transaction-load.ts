@@ -90,7 +90,7 @@ export class TransactionLoad implements ClusterLoad {
   }
 
   async run(): Promise<void> {
-    this.#client = await connected(this.#scene, { rack: '2' });
+    this.#client = await connected(this.#scene);
     await this.#until('making the topics', this.#makeTopics());
     this.#copying = Promise.all(
       ['copier-1', 'copier-2'].map((host) => copyLedger(this.#stage, host, () => this.#isCopied)),
@@ -147,7 +147,7 @@ export class TransactionLoad implements ClusterLoad {
       await answered(this.#scene, (options) =>
         admin.createTopic({ ...topic, replicationFactor: 3 }, options),
       ).catch((error) => {
-        if (!VarveError.is(error, 'TOPIC_ALREADY_EXISTS')) throw error;
+        if (!VarveError.is(error) || error.code !== 'TOPIC_ALREADY_EXISTS') throw error;
       });
     }
     await this.#sure('any', (api) =>
@@ -218,6 +218,8 @@ export class TransactionLoad implements ClusterLoad {
     const readings = PARTITIONS.map((partition) => this.#reading('the consumer', partition, 0));
     const consumer = this.#client.consumer({
       topics: [LEDGER],
+      // Each node is a rack, so node 2 may serve this reader as a follower.
+      rack: '2',
       from: 'earliest',
       isolation: 'read_committed',
       value: 'string',

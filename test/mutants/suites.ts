@@ -104,6 +104,14 @@ const scheduleClusters: Suite = {
   command: simulation('schedules'),
 };
 
+/** The same clusters, used by two teams with all features, and by an operator. */
+const whole: Suite = {
+  ...keyClusters,
+  name: 'whole',
+  huntedSeeds: 40,
+  command: simulation('whole'),
+};
+
 /** The same clusters, used by transactions. */
 const transactionClusters: Suite = {
   ...keyClusters,
@@ -182,6 +190,7 @@ const all: readonly Suite[] = [
   vitest('undelete', ['test/unit/broker/undelete.test.ts', 'test/unit/log/renamed-log.test.ts']),
   accessClusters,
   transactionClusters,
+  whole,
   moves,
   vitest('rebalance', ['test/property/rebalance', 'test/unit/cli/commands/cluster-rebalance']),
   vitest('transaction-rules', ['test/unit/transaction']),

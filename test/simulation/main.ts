@@ -14,6 +14,7 @@ import { schedulesSuite } from './schedules/schedules-suite.ts';
 import { runSuite, SUITE_USAGE } from './seed-suite.ts';
 import { addTo, describeTotals, noTotals, voidReason } from './totals.ts';
 import { transactionsSuite } from './transactions/transactions-suite.ts';
+import { wholeSuite } from './whole/whole-suite.ts';
 
 /** Seeds for one site, if not said otherwise. */
 const SEEDS_PER_SITE = 120;
@@ -105,10 +106,11 @@ try {
   else if (suite === 'queues') process.exitCode = await runSuite(queuesSuite, args);
   else if (suite === 'access') process.exitCode = await runSuite(accessSuite, args);
   else if (suite === 'schedules') process.exitCode = await runSuite(schedulesSuite, args);
+  else if (suite === 'whole') process.exitCode = await runSuite(wholeSuite, args);
   else if (suite === 'scale') process.exitCode = await runScale(args);
   else
     throw new Error(
-      `there is no suite ${suite}, but raft, cluster, moves, client, keys, queues, schedules, transactions, access and scale`,
+      `there is no suite ${suite}, but raft, cluster, moves, client, keys, queues, schedules, transactions, access, whole and scale`,
     );
 } catch (error) {
   console.error(error instanceof Error ? error.message : error);

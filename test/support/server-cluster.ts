@@ -1,3 +1,4 @@
+import type { FileSystem } from '../../src/env/ports.ts';
 import { nodeId } from '../../src/model/ids.ts';
 import { adminMethods } from '../../src/rpc/api/services.ts';
 import { call, type Method } from '../../src/rpc/method.ts';
@@ -32,6 +33,11 @@ export const DATA_DIR = '/data';
 
 type Settings = Readonly<Record<string, string>>;
 
+interface Login {
+  readonly username: string;
+  readonly password: string;
+}
+
 const MAX_MESSAGE = { maxMessageBytes: 16 * 1024 * 1024 };
 
 /** Whole servers on simulated machines, with wires between them, under one seed. */
@@ -44,6 +50,8 @@ export class ServerCluster {
   onLogged: (id: number, line: LogLine) => void = () => {};
   /** Asked at each start of a node. */
   metricsOf: (id: number) => Metrics = () => noMetrics;
+  /** If set, nodes enforce rights, and the calls of this class log in as this super user. */
+  admin: Login | undefined;
   readonly #seed: number;
   #machines = 0;
   readonly wires: Wires;
@@ -101,10 +109,11 @@ export class ServerCluster {
     const { env, incarnation } = node.machine;
     const transport = this.wires.endOf(hostOf(id), incarnation, env.timers);
     const logger = recordingLogger(node.log, (line) => this.onLogged(id, line));
+    const access = this.admin && (await enforceRights(env.files, this.admin));
     const server = await Server.start(
       {
         dataDir: DATA_DIR,
-        settings: new Map(Object.entries({ ...this.#own(id), ...settings })),
+        settings: new Map(Object.entries({ ...this.#own(id), ...access, ...settings })),
         ...(signal === undefined ? {} : { signal }),
       },
       {
@@ -149,7 +158,7 @@ export class ServerCluster {
     request: Request,
     timeoutMs = 10_000,
   ): Promise<Response> {
-    const channel = this.transport.connect(`${hostOf(id)}:9095`, MAX_MESSAGE);
+    const channel = this.#connect(id);
     try {
       return await this.run(call(channel, method, request, { timeoutMs }));
     } finally {
@@ -159,7 +168,7 @@ export class ServerCluster {
 
   /** Says by way of a node that the disk of another one is lost; false if that is refused. Lets no time pass. */
   async replaceBroker(id: number, lostId: number): Promise<boolean> {
-    const channel = this.transport.connect(`${hostOf(id)}:9095`, MAX_MESSAGE);
+    const channel = this.#connect(id);
     try {
       await call(channel, adminMethods.replaceBroker, { nodeId: lostId }, { timeoutMs: 10_000 });
       return true;
@@ -204,6 +213,14 @@ export class ServerCluster {
     await this.scheduler.run(this.scheduler.nowMs + ms);
   }
 
+  #connect(id: number) {
+    const { admin } = this;
+    const login = admin && {
+      headers: () => ({ authorization: `Basic ${btoa(`${admin.username}:${admin.password}`)}` }),
+    };
+    return this.transport.connect(`${hostOf(id)}:9095`, { ...MAX_MESSAGE, ...login });
+  }
+
   #own(id: number): Settings {
     const host = hostOf(id);
     return {
@@ -212,6 +229,15 @@ export class ServerCluster {
       ...{ 'kafka.listeners': '', 'http.listener': '', 'log.scrub.bytes.per.second': '0' },
     };
   }
+}
+
+/** Writes an access file, and returns the settings that go with it. */
+async function enforceRights(files: FileSystem, { username, password }: Login): Promise<Settings> {
+  const path = '/access.json';
+  const file = await files.open(path, 'create');
+  await file.write(0, [Buffer.from(JSON.stringify({ users: { [username]: password } }))]);
+  await file.close();
+  return { 'access.mode': 'enforce', 'access.file': path, 'super.users': `User:${username}` };
 }
 
 /** One of its own for each node, on the loopback. */

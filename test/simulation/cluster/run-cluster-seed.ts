@@ -121,7 +121,8 @@ async function play(
   running.catch(() => {});
   faults.schedule(plan.faults);
   await cluster.pass(plan.shape.stormMs);
-  const least = Math.min(LEAST.faults, plan.faults.length);
+  // A move that has drawn the voter which stays never takes place.
+  const least = Math.min(LEAST.faults, plan.faults.filter(({ kind }) => kind !== 'move').length);
   while (faults.count < least) await cluster.pass(STEP_MS);
   faults.heal();
   world.note(() => 'ALL IS HEALED');

@@ -26,6 +26,8 @@ const PATIENCE_MS = 3_600_000;
  * determines.
  */
 export class Scheduler {
+  /** Time that all clocks count and no timer does. With it weeks pass at no cost. */
+  skippedMs = 0;
   readonly #random: SimulatedRandom;
   /** A binary heap: no entry comes before its parent. */
   readonly #heap: Entry[] = [];

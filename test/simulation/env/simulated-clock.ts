@@ -17,7 +17,7 @@ export class SimulatedClock implements Clock {
   }
 
   monotonicMs(): number {
-    return this.#scheduler.nowMs * this.rate;
+    return (this.#scheduler.nowMs + this.#scheduler.skippedMs) * this.rate;
   }
 
   wallMs(): number {

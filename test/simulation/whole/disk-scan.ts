@@ -1,0 +1,53 @@
+import type { FolderNode } from '../../../src/env/file-tree.ts';
+import type { Violation } from '../checkers/all.ts';
+import type { Company } from './company.ts';
+import { describeEntry, type Entry, PRICES } from './model.ts';
+
+/** The first that fits the path of a file names it. */
+const PLACES = [
+  ['dead letters', /\.dead-letters-/],
+  ['redriven jobs', /\/__redrive\./],
+  ['schedules', /\/__scheduled-/],
+  ['snapshots', /\.snapshots-/],
+  ['journal', /commit-journal/],
+  ['logs', /./],
+] as const;
+
+type Place = (typeof PLACES)[number][0];
+
+/** Finds the erased and purged values in all files of all nodes. Their time must have passed. */
+export function scanDisks({ world, model }: Company): Violation[] {
+  const found: Violation[] = [];
+  for (const { id, machine } of world.cluster.nodes.values())
+    for (const [path, text] of filesOf(machine.disk.tree.root, '')) {
+      const [place] = PLACES.find(([, pattern]) => pattern.test(path))!;
+      for (const entry of new Set(model.entriesIn(text))) {
+        const reason = whyForbidden(entry, place);
+        if (reason === undefined) continue;
+        const problem = `node ${id} has ${describeEntry(entry)} in ${path}`;
+        found.push({ checker: `${reason} bytes leave the ${place}`, problem });
+      }
+    }
+  return found;
+}
+
+function whyForbidden({ state, topic }: Entry, place: Place): string | undefined {
+  // These may be the only copy of unfinished work, so a purge keeps them.
+  if (place === 'dead letters' || place === 'redriven jobs')
+    return state === 'erased' ? state : undefined;
+  if (topic.state === 'purged') return 'purged';
+  // Compaction rests while a topic is deleted.
+  if (topic.state === 'deleted') return undefined;
+  return state === 'erased' || (state === 'replaced' && topic.name === PRICES) ? state : undefined;
+}
+
+function* filesOf(folder: FolderNode, path: string): Iterable<[path: string, text: string]> {
+  for (const [name, node] of folder.entries) {
+    if (node.kind === 'directory') yield* filesOf(node, `${path}/${name}`);
+    else
+      yield [
+        `${path}/${name}`,
+        Buffer.from(node.content.read(0, node.content.size)).toString('latin1'),
+      ];
+  }
+}

@@ -1,0 +1,251 @@
+import type { Client } from '../../../src/client/client.ts';
+import type { Violation } from '../checkers/all.ts';
+import { type Company, passing, readTopic, STRINGS, type User, violationsFor } from './company.ts';
+import {
+  CUSTOMERS,
+  describeEntry,
+  type Entry,
+  INVOICES,
+  isMarker,
+  type Name,
+  type Progress,
+  type QueueProgress,
+  SHARED,
+} from './model.ts';
+
+export const GROUP = 'bank.audit';
+const MEMBER = {
+  topics: SHARED,
+  from: 'earliest',
+  onOutOfRange: 'earliest',
+  sessionTimeoutMs: 3_000,
+  ...STRINGS,
+} as const;
+/** A program may end with these when its topic is deleted or replaced. */
+const endsProgram = passing('INCONSISTENT_TOPIC_ID', 'OUTCOME_UNKNOWN');
+
+/** One run of a reader that keeps its position in the cluster. */
+export interface Program {
+  readonly user: User;
+  start(client: Client): { readonly done: Promise<unknown>; close(): Promise<void> };
+  /** A member of a group ends when one of its topics is missing. */
+  readonly needs: readonly Name[];
+  /** What it has yet to do. */
+  lacks(client: Client): Promise<Violation[]>;
+}
+
+/** Runs a program during an event, and then until it has caught up. It restarts after a failure. */
+export function runProgram(
+  company: Company,
+  program: Program,
+  event?: Promise<unknown>,
+): Promise<void> {
+  return company.as(program.user, async (client) => {
+    let running: ReturnType<Program['start']> | undefined;
+    const start = (): void => {
+      running = program.start(client);
+      running.done
+        .catch(async (error) => {
+          company.note(`a program of the ${program.user} ends: ${error}`);
+          endsProgram(error);
+          await running?.close().catch(endsProgram);
+          running = undefined;
+        })
+        .catch((error) => company.report([{ checker: 'programs go on', problem: `${error}` }]));
+    };
+    start();
+    await event;
+    await company.eventually(() => {
+      if (!program.needs.every((name) => company.model.live(name))) return [];
+      if (running === undefined) start();
+      return program.lacks(client);
+    });
+    await running?.close().catch(endsProgram);
+  });
+}
+
+/** Returns a check of each record that a run gets. What ends during the run may be under way. */
+function deliveryCheck(company: Company, reader: string, { finished }: Progress) {
+  const before = new Set(finished);
+  const absent = company.model.topics.filter(({ state }) => state !== 'live');
+  return (entry: Entry): void => {
+    if (before.has(entry))
+      company.report(violationsFor(`a ${reader} repeats no finished work`, [entry]));
+    if (absent.includes(entry.topic) && entry.topic.state !== 'live')
+      company.report(violationsFor(`a ${reader} reads no deleted topic`, [entry]));
+  };
+}
+
+export function worker(company: Company, queue: QueueProgress): Program {
+  const { model } = company;
+  const check = deliveryCheck(company, 'queue', queue);
+  const erased = new Set(model.entries.filter((one) => one.erasedBy && !isMarker(one)));
+  /** A worker may get a marker before `erase` has returned its offset. */
+  const markers = new Set<string>();
+  const noteMarkers = (): void => {
+    for (const entry of model.live(CUSTOMERS)?.entries ?? []) {
+      if (!markers.has(`${entry.key}@${entry.markerOffset}`)) continue;
+      queue.delivered.add(entry);
+      queue.handled.add(entry);
+    }
+  };
+  const outcomeOf = (entry: Entry): 'accept' | 'retry' | 'reject' => {
+    noteMarkers();
+    if (erased.has(entry) && queue.delivered.has(entry.erasedBy!))
+      company.report(violationsFor('no worker gets an event after its marker', [entry]));
+    if (!queue.takes(entry)) company.report(violationsFor('a filter holds', [entry]));
+    if (queue.cured.has(entry)) return 'accept';
+    check(entry);
+    return entry.trouble === 'retry' && queue.delivered.has(entry)
+      ? 'accept'
+      : (entry.trouble ?? 'accept');
+  };
+  return {
+    user: queue.team,
+    needs: [],
+    start(client) {
+      const jobs = client.queue(queue.name, STRINGS);
+      const done = jobs.run(async (job) => {
+        const [entry] = model.entriesIn(job.value);
+        if (entry === undefined) return void markers.add(`${job.key}@${job.offset}`);
+        const outcome = outcomeOf(entry);
+        company.note(`${queue.name}: ${outcome} ${describeEntry(entry)}`);
+        queue.delivered.add(entry);
+        try {
+          if (outcome === 'retry') return await job.retry({ delayMs: 50 });
+          if (outcome === 'reject') return await job.reject('it is wrong');
+          queue.handled.add(entry);
+          queue.redriven.delete(entry);
+          await job.accept();
+          queue.finished.add(entry);
+        } catch (error) {
+          passing('JOB_LOST')(error);
+        }
+      });
+      return { done, close: () => jobs.close() };
+    },
+    async lacks(client) {
+      const { waiting, running, retrying, obstacles, partitions } = await client
+        .admin()
+        .describeQueue(queue.name);
+      if (waiting + running + retrying > 0 || partitions.some(({ startOffset }) => startOffset < 0))
+        return [
+          {
+            checker: 'a queue drains',
+            problem: `${queue.name}: ${JSON.stringify({ waiting, running, retrying, obstacles })}`,
+          },
+        ];
+      const lost = await readDeadLetters(company, client, queue);
+      noteMarkers();
+      const owed = model
+        .owed(queue.topics)
+        .filter((one) => queue.takes(one) && !queue.handled.has(one));
+      return [
+        ...lost,
+        ...violationsFor('every queue gets the marker', owed.filter(isMarker)),
+        ...violationsFor(
+          'a queue drops no job',
+          owed.filter((one) => !isMarker(one)),
+        ),
+        ...violationsFor(
+          'redriven jobs stay',
+          [...queue.redriven].filter(({ state }) => state !== 'erased'),
+        ),
+      ];
+    },
+  };
+}
+
+/** Notes new dead letters. Only an erasure or a redrive may take the known ones. */
+export async function readDeadLetters(
+  { model }: Company,
+  client: Client,
+  queue: QueueProgress,
+): Promise<Violation[]> {
+  const records = await readTopic(client, `${queue.name}.dead-letters`);
+  const letters = new Set(records.flatMap(({ value }) => model.entriesIn(value)));
+  for (const entry of letters) {
+    if (queue.cured.has(entry)) continue;
+    queue.deadLetters.add(entry);
+    queue.handled.add(entry);
+  }
+  const lost = [...queue.deadLetters].filter((one) => !letters.has(one) && one.state !== 'erased');
+  return violationsFor('dead letters stay', lost);
+}
+
+/** Retention waits for no group, and the queue may give up an old record at any moment. */
+const unfinished = ({ model }: Company, { finished }: Progress): Entry[] =>
+  model.owed(SHARED).filter((one) => !isMarker(one) && !model.isOld(one) && !finished.has(one));
+
+export function groupMember(company: Company): Program {
+  const { model } = company;
+  const check = deliveryCheck(company, 'group', model.group);
+  return {
+    user: 'bank',
+    needs: SHARED,
+    start(client) {
+      const member = client.consumer({ ...MEMBER, group: GROUP, commitIntervalMs: 100 });
+      const done = member.run(({ value, partition, offset }) => {
+        for (const entry of model.entriesIn(value)) {
+          company.note(`the group gets ${describeEntry(entry)}`);
+          check(entry);
+          entry.place = { partition, offset };
+          model.group.handled.add(entry);
+        }
+      });
+      return { done, close: () => member.close() };
+    },
+    async lacks(client) {
+      const unread = unfinished(company, model.group).filter(
+        (one) => !model.group.handled.has(one),
+      );
+      if (unread.length > 0) return violationsFor('a group skips nothing', unread);
+      const group = await client.admin().describeGroup(GROUP).catch(passing('GROUP_ID_NOT_FOUND'));
+      for (const { topic, partition, offset } of group?.partitions ?? [])
+        for (const entry of model.live(topic)?.entries ?? [])
+          if (entry.place?.partition === partition && entry.place.offset < offset)
+            model.group.finished.add(entry);
+      const lacking = violationsFor('a group can commit', unfinished(company, model.group));
+      return group?.members.length ? lacking : [{ checker: 'a member can join', problem: GROUP }];
+    },
+  };
+}
+
+/** An invoice has only the serial of its record: Varve does not erase what a program derives. */
+export function pipeline(company: Company): Program {
+  const { model } = company;
+  const check = deliveryCheck(company, 'pipeline', model.pipeline);
+  return {
+    user: 'bank',
+    needs: SHARED,
+    start(client) {
+      const options = { ...MEMBER, group: 'bank.billing', transactionalId: 'bank.billing' };
+      const done = client.pipeline(options, ({ value }, out) => {
+        for (const entry of model.entriesIn(value)) {
+          company.note(`the pipeline gets ${describeEntry(entry)}`);
+          check(entry);
+          out.send({ topic: INVOICES, value: `${entry.serial}` });
+        }
+      });
+      return { done, close: () => done.close() };
+    },
+    async lacks(client) {
+      const invoices = await readTopic(client, INVOICES);
+      const billed = invoices.map(({ value }) => model.entries[Number(value)]!);
+      for (const entry of billed) model.pipeline.finished.add(entry);
+      const twice = billed.filter((entry, at) => billed.indexOf(entry) < at);
+      company.report(violationsFor('a pipeline bills once', twice));
+      return violationsFor('a pipeline skips nothing', unfinished(company, model.pipeline));
+    },
+  };
+}
+
+/** The programs that have their rights now. */
+export function allPrograms(company: Company, withPipeline = true): Program[] {
+  const { queues, bank } = company.model;
+  return [
+    ...queues.map((queue) => worker(company, queue)),
+    groupMember(company),
+    ...(withPipeline ? [pipeline(company)] : []),
+  ].filter(({ user }) => user !== 'bank' || bank === 'reader');
+}

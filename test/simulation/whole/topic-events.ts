@@ -1,0 +1,156 @@
+import { Archive } from '../../../src/backup/archive.ts';
+import { Cluster } from '../../../src/backup/cluster.ts';
+import { createBackup } from '../../../src/backup/create.ts';
+import { restoreBackup } from '../../../src/backup/restore.ts';
+import { Transfer } from '../../../src/backup/transfer.ts';
+import type { Client } from '../../../src/client/client.ts';
+import { topicByName } from '../../../src/metadata/image.ts';
+import type { TopicId } from '../../../src/model/ids.ts';
+import { MemoryStore } from '../../unit/backup/backup-world.ts';
+import { allDone, type Company, WRITE_MS } from './company.ts';
+import {
+  CUSTOMERS,
+  DAY_MS,
+  KEYS,
+  LIMITS,
+  type Name,
+  ORDERS,
+  PRICES,
+  RETENTION_MS,
+  type Topic,
+} from './model.ts';
+
+export const EXISTS = 'TOPIC_ALREADY_EXISTS';
+export const UNKNOWN = ['UNKNOWN_TOPIC_OR_PARTITION', 'UNKNOWN_TOPIC_ID'];
+
+const CONFIGS = {
+  [ORDERS]: { 'retention.ms': RETENTION_MS, 'segment.ms': DAY_MS / 2 },
+  [LIMITS]: { 'cleanup.policy': 'compact', 'key.index': 'lookup', 'max.compaction.lag.ms': DAY_MS },
+};
+
+const idOf = ({ image }: Company, name: string): TopicId => topicByName(image, name)!.topicId;
+
+/** What a service of the shop does at its start. */
+function ensure(company: Company, name: Name): Promise<void> {
+  const create = (client: Client) => {
+    const admin = client.admin();
+    const partitionCount = company.storePartitions;
+    if (name === CUSTOMERS)
+      return admin.createEventStore(name, { snapshots: true, partitionCount });
+    if (name === PRICES) return admin.createTable(name);
+    return admin.createTopic({ name, configs: CONFIGS[name] });
+  };
+  return company.change('shop', create, EXISTS);
+}
+
+const deleteName = (company: Company, name: Name, purge: boolean): Promise<void> =>
+  company.change('shop', (client) => client.admin().deleteTopic(name, { purge }), ...UNKNOWN);
+
+const undeleteId = (company: Company, { name, id: topicId }: Topic): Promise<void> =>
+  company.change(
+    'shop',
+    (client) => client.admin().undeleteTopic(name, { topicId }),
+    EXISTS,
+    ...UNKNOWN,
+  );
+
+const purgeId = (company: Company, { name, id: topicId }: Topic): Promise<void> =>
+  company.change('shop', (client) => client.admin().purgeTopic(name, { topicId }), ...UNKNOWN);
+
+export async function create(company: Company, name: Name): Promise<void> {
+  const { topics } = company.model;
+  company.reach('recreate', topics.findLast((topic) => topic.name === name)?.entries ?? []);
+  await ensure(company, name);
+  topics.push({ name, id: idOf(company, name), state: 'live', entries: [] });
+}
+
+export async function remove(company: Company, topic: Topic): Promise<void> {
+  company.reach('delete', topic.entries);
+  await deleteName(company, topic.name, false);
+  company.model.age();
+  topic.state = 'deleted';
+  topic.deletedMs = company.model.nowMs();
+}
+
+/** A topic that has taken the name is deleted first. */
+export async function undelete(company: Company, topic: Topic): Promise<void> {
+  const other = company.model.live(topic.name);
+  if (other !== undefined) await remove(company, other);
+  company.reach('undelete', topic.entries);
+  topic.state = 'live';
+  await undeleteId(company, topic);
+}
+
+export async function purge(company: Company, topic: Topic): Promise<void> {
+  company.reach('purge', topic.entries);
+  await (topic.state === 'live' ? deleteName(company, topic.name, true) : purgeId(company, topic));
+  topic.state = 'purged';
+}
+
+export async function addPartition(company: Company, { id, name, entries }: Topic): Promise<void> {
+  company.reach('more partitions', entries);
+  const totalCount = company.image.topics.get(id)!.partitions.length + 1;
+  await company.change(
+    'shop',
+    (client) => client.admin().createPartitions([{ name, totalCount }]).then(allDone),
+    'INVALID_PARTITIONS',
+  );
+}
+
+export async function erase(company: Company, topic: Topic): Promise<void> {
+  const key = company.random.pick(KEYS);
+  const events = topic.entries.filter((entry) => entry.key === key && entry.state === 'stored');
+  company.reach('erase', events);
+  await company.as('shop', (client) =>
+    company.insist(async () => {
+      const { version } = await client.eventStore(CUSTOMERS).erase(key, { timeoutMs: WRITE_MS });
+      company.note(`${key} is erased at offset ${version}`);
+      const marker = company.model.add(topic, key, { markerOffset: version });
+      for (const entry of events) {
+        entry.state = 'erased';
+        entry.erasedBy = marker;
+      }
+    }),
+  );
+}
+
+/**
+ * Backs up the cluster, deletes a topic, and restores it under its name. Then the operator keeps
+ * either the copy or the original. Nobody writes meanwhile, so both have the same entries.
+ */
+export async function restore(company: Company, topic: Topic): Promise<void> {
+  const { env } = company.world.scene;
+  const { name, entries } = topic;
+  const archive = new Archive(new MemoryStore());
+  const warn = (text: string): void => company.note(text);
+  const partsOf = (client: Client) => ({
+    archive,
+    warn,
+    transfer: new Transfer(env),
+    cluster: new Cluster(client, env, undefined, warn),
+  });
+  await company.change('operator', (client) => createBackup(partsOf(client)));
+  await deleteName(company, name, false);
+  await company.change(
+    'operator',
+    (client) => restoreBackup(partsOf(client), { topic: name }),
+    EXISTS,
+  );
+  if (company.random.chance(0.4)) {
+    company.note('the operator goes back to the original');
+    company.reach('undelete after a restore', entries);
+    await deleteName(company, name, true);
+    return await undeleteId(company, topic);
+  }
+  company.reach('restore', entries);
+  await purgeId(company, topic);
+  await ensure(company, name);
+  topic.id = idOf(company, name);
+  for (const entry of entries) {
+    entry.isInSnapshot = false;
+    // The restore, and not the cleaner, has left it out.
+    if (entry.state === 'erased') entry.isGone = true;
+    // A restored queue may repeat jobs.
+    for (const { finished } of company.model.queues) finished.delete(entry);
+  }
+}

@@ -1,0 +1,85 @@
+import { allDone, type Company, passing } from './company.ts';
+import { scanDisks } from './disk-scan.ts';
+import { CUSTOMERS, DAY_MS, REMINDERS } from './model.ts';
+import { allPrograms, runProgram } from './programs.ts';
+import { checkRetention } from './read-checks.ts';
+import { erase, purge } from './topic-events.ts';
+
+export const RESERVE_BYTES = 256 * 1024 * 1024;
+/** How long a deleted topic can be undeleted. */
+export const DELETED_MS = 29.5 * DAY_MS;
+
+/** Lets days pass. Then the erased and purged values must leave all disks. */
+export async function passDays(company: Company, days: number): Promise<void> {
+  const { model, world } = company;
+  const { scheduler } = world.cluster;
+  if (days >= 14)
+    company.reach(
+      'weeks pass',
+      model.entries.filter(({ topic }) => topic.state !== 'purged'),
+    );
+  // In a real day the brokers would have many turns to begin their duties.
+  await company.pause(1_200);
+  scheduler.skippedMs += days * DAY_MS;
+  model.age();
+  await company.eventually(() => scanDisks(company));
+  for (const topic of model.deleted) {
+    if (model.nowMs() - topic.deletedMs! < DELETED_MS) continue;
+    company.reach('purge', topic.entries);
+    await company.until('deleted topics expire', () => !company.image.topics.has(topic.id));
+    topic.state = 'purged';
+  }
+  await checkRetention(company);
+}
+
+/** All disks fall below their reserve. Whatever frees space must go on. */
+export async function fillDisks(company: Company): Promise<void> {
+  const { model, world, random } = company;
+  const setSpace = (bytes: number): void => {
+    for (const { machine } of world.cluster.nodes.values()) machine.disk.faults.spaceLeft = bytes;
+  };
+  const whileFull = async (): Promise<void> => {
+    const store = model.live(CUSTOMERS);
+    if (store !== undefined && random.chance(0.5)) await erase(company, store);
+    await Promise.all(allPrograms(company, false).map((one) => runProgram(company, one)));
+    const change = { name: REMINDERS, set: { 'retention.bytes': random.between(1e6, 1e7) } };
+    await company.change('operator', (client) =>
+      client.admin().alterConfigs([change]).then(allDone),
+    );
+    // The brokers may have done so already.
+    for (const topic of model.deleted) await purge(company, topic);
+  };
+  company.isDiskFull = true;
+  // A crash gives a disk its space back.
+  const filling = (async () => {
+    for (; company.isDiskFull; await company.pause(20)) setSpace(RESERVE_BYTES / 2);
+    setSpace(Number.POSITIVE_INFINITY);
+  })();
+  try {
+    await untilDisks(company, true);
+    company.reach(
+      'full disk',
+      model.entries.filter(({ topic }) => topic.state !== 'purged'),
+    );
+    await whileFull();
+  } finally {
+    company.isDiskFull = false;
+    await filling;
+  }
+  await untilDisks(company, false);
+}
+
+/** Writes until the cluster refuses records for want of space, or takes them again. */
+function untilDisks(company: Company, areFull: boolean): Promise<void> {
+  return company.as('operator', (client) =>
+    company.eventually(async () => {
+      await using producer = client.producer({ value: 'string', deliveryTimeoutMs: 300 });
+      const problem = await producer.send({ topic: REMINDERS, value: 'filler' }).then(
+        () => 'a record is stored',
+        (error) => passing('DISK_FULL', 'OUTCOME_UNKNOWN')(error) ?? `${error}`,
+      );
+      const isSo = problem.includes(areFull ? 'log.disk.free.min.bytes' : 'a record is stored');
+      return isSo ? [] : [{ checker: 'only a full disk refuses records', problem }];
+    }),
+  );
+}

@@ -1,0 +1,106 @@
+import type { Client } from '../../../src/client/client.ts';
+import { type Company, STRINGS, WRITE_MS } from './company.ts';
+import {
+  CUSTOMERS,
+  DAY_MS,
+  describeEntry,
+  type Entry,
+  KEYS,
+  LIMITS,
+  type Name,
+  ORDERS,
+  PRICES,
+  type Topic,
+  valueFor,
+} from './model.ts';
+
+type Writer = (company: Company, client: Client, topic: Topic, key: string) => Promise<void>;
+
+const TROUBLES = [undefined, undefined, 'retry', 'reject', 'reject'] as const;
+
+/** A state is all events of its key, so a snapshot has their bytes. */
+export const customersOf = (client: Client) =>
+  client.eventStore(CUSTOMERS, STRINGS).entity({
+    initial: '',
+    apply: (state, event) => state + event,
+    snapshots: { every: 1, schema: 1 },
+  });
+
+const appendEvent: Writer = async (company, client, topic, key) => {
+  const { model, random } = company;
+  const entry = model.add(topic, key, {
+    isUrgent: random.chance(0.6),
+    trouble: random.pick(TROUBLES),
+  });
+  const headers = { urgent: `${entry.isUrgent}` };
+  const options = { id: `event ${entry.serial}`, headers, timeoutMs: WRITE_MS };
+  await company.insist(() => customersOf(client).handle(key, () => [valueFor(entry)], options));
+};
+
+const sendOrder: Writer = async (company, client, topic, key) => {
+  const { model, random } = company;
+  if (random.chance(0.35)) return await scheduleOrder(company, client, topic, key);
+  await using producer = client.producer({ ...STRINGS, deliveryTimeoutMs: WRITE_MS });
+  const entry = model.add(topic, key, { trouble: random.pick(TROUBLES) });
+  await producer.send({ topic: ORDERS, key, value: valueFor(entry) });
+};
+
+/** The key is the id. So a record replaces another of its topic, but none of an older topic. */
+export const scheduleOrder: Writer = async ({ model, random }, client, topic, key) => {
+  await using producer = client.producer({ ...STRINGS, deliveryTimeoutMs: WRITE_MS });
+  for (const old of topic.entries)
+    if (old.key === key && old.state === 'scheduled') old.state = 'cancelled';
+  const at = model.nowMs() + random.pick([0.5, 10.5, 10.5, 300.5]) * DAY_MS;
+  const entry = model.add(topic, key, { state: 'scheduled', timeMs: at, wasScheduled: true });
+  await producer.schedule({ topic: ORDERS, id: key, key, value: valueFor(entry), at });
+};
+
+function replace({ model }: Company, topic: Topic, key: string): Entry {
+  for (const old of model.valuesOf(topic, key)) old.state = 'replaced';
+  return model.add(topic, key);
+}
+
+const putPrice: Writer = async (company, client, topic, key) => {
+  const entry = replace(company, topic, key);
+  const options = { id: `price ${entry.serial}`, timeoutMs: WRITE_MS };
+  await company.insist(() => client.table(PRICES, STRINGS).put(key, valueFor(entry), options));
+};
+
+const setLimit: Writer = async (company, client, topic, key) => {
+  const abort = company.random.chance(0.4) ? new Error('the shop aborts') : undefined;
+  const entry = abort
+    ? company.model.add(topic, key, { state: 'aborted' })
+    : replace(company, topic, key);
+  await using producer = client.producer({
+    ...STRINGS,
+    transactionalId: LIMITS,
+    deliveryTimeoutMs: WRITE_MS,
+  });
+  await producer
+    .transaction(async (transaction) => {
+      await transaction.send({ topic: LIMITS, key, value: valueFor(entry) });
+      if (abort) throw abort;
+    })
+    .catch((error) => {
+      if (error !== abort) throw error;
+    });
+};
+
+const WRITERS: Record<Name, Writer> = {
+  [CUSTOMERS]: appendEvent,
+  [ORDERS]: sendOrder,
+  [PRICES]: putPrice,
+  [LIMITS]: setLimit,
+};
+
+/** The shop writes a few records to each of these topics. */
+export async function write(company: Company, topics: readonly Topic[]): Promise<void> {
+  const { random } = company;
+  const writeTo = async (client: Client, topic: Topic): Promise<void> => {
+    for (let left = random.between(2, 4); left > 0; left--) {
+      await WRITERS[topic.name](company, client, topic, random.pick(KEYS));
+      company.note(`written: ${describeEntry(topic.entries.at(-1)!)}`);
+    }
+  };
+  await company.as('shop', (client) => Promise.all(topics.map((one) => writeTo(client, one))));
+}

@@ -27,7 +27,7 @@ import {
   setUp,
 } from './team-events.ts';
 import { addPartition, create, erase, purge, remove, restore, undelete } from './topic-events.ts';
-import { fillDisks, passDays } from './world-events.ts';
+import { crashSoon, fillDisks, passDays } from './world-events.ts';
 import { write } from './writers.ts';
 
 export const STEPS = 14;
@@ -124,7 +124,8 @@ export class WholeLoad implements ClusterLoad {
           company,
           this.#live.filter(() => random.chance(0.25)),
         );
-        await this.#take(random.pick(possibleSteps(company)), 0.25);
+        if (random.chance(0.15)) void crashSoon(company);
+await this.#take(random.pick(possibleSteps(company)), 0.25);
       }
       // Whatever the last steps have broken shows only when time passes, and all programs run.
       const end = async (): Promise<void> => {

@@ -40,7 +40,7 @@ const SETTINGS = {
 
 /** A step needs many leaders at once. So faults are fewer and further apart, and steps go on. */
 function drawWholePlan(seed: number): ClusterPlan {
-  const { shape, faults } = stretched(drawPlan(seed), 1.5);
+  const { shape, faults } = stretched(drawPlan(seed), 1.75);
   return {
     seed,
     shape: { ...shape, rottingId: null, settings: { ...shape.settings, ...SETTINGS } },

@@ -9,6 +9,18 @@ export const RESERVE_BYTES = 256 * 1024 * 1024;
 /** How long a deleted topic can be undeleted. */
 export const DELETED_MS = 29.5 * DAY_MS;
 
+/** A step takes milliseconds, so the planned faults seldom fall into one. This crash does. */
+export async function crashSoon(company: Company): Promise<void> {
+const { world, random } = company;
+await company.pause(random.below(100));
+const id = random.pick(world.ids);
+if (world.isHealed || !world.isAlive(id)) return;
+company.count('crashes aimed at a step');
+world.crash(id, random.pick(['process', 'power']));
+await company.pause(random.between(20, 1_500));
+if (!world.isAlive(id)) world.start(id);
+}
+
 /** Lets days pass. Then the erased and purged values must leave all disks. */
 export async function passDays(company: Company, days: number): Promise<void> {
   const { model, world } = company;
@@ -52,7 +64,7 @@ export async function fillDisks(company: Company): Promise<void> {
   company.isDiskFull = true;
   // A crash gives a disk its space back.
   const filling = (async () => {
-    for (; company.isDiskFull; await company.pause(20)) setSpace(RESERVE_BYTES / 2);
+    for (; company.isDiskFull; await company.pause(20)) setSpace(RESERVE_BYTES - 1024);
     setSpace(Number.POSITIVE_INFINITY);
   })();
   try {

@@ -14,6 +14,7 @@ import {
 } from './model.ts';
 
 export const GROUP = 'bank.audit';
+export const PIPELINE = 'bank.billing';
 const MEMBER = {
   topics: SHARED,
   from: 'earliest',
@@ -219,7 +220,7 @@ export function pipeline(company: Company): Program {
     user: 'bank',
     needs: SHARED,
     start(client) {
-      const options = { ...MEMBER, group: 'bank.billing', transactionalId: 'bank.billing' };
+      const options = { ...MEMBER, group: PIPELINE, transactionalId: PIPELINE };
       const done = client.pipeline(options, ({ value }, out) => {
         for (const entry of model.entriesIn(value)) {
           company.note(`the pipeline gets ${describeEntry(entry)}`);

@@ -20,6 +20,8 @@ import {
   type Topic,
 } from './model.ts';
 
+import { GROUP, PIPELINE } from './programs.ts';
+
 export const EXISTS = 'TOPIC_ALREADY_EXISTS';
 export const UNKNOWN = ['UNKNOWN_TOPIC_OR_PARTITION', 'UNKNOWN_TOPIC_ID'];
 
@@ -129,6 +131,7 @@ export async function restore(company: Company, topic: Topic): Promise<void> {
     transfer: new Transfer(env),
     cluster: new Cluster(client, env, undefined, warn),
   });
+  await untilGroupsAreEmpty(company);
   await company.change('operator', (client) => createBackup(partsOf(client)));
   await deleteName(company, name, false);
   await company.change(
@@ -153,4 +156,20 @@ export async function restore(company: Company, topic: Topic): Promise<void> {
     // A restored queue may repeat jobs.
     for (const { finished } of company.model.queues) finished.delete(entry);
   }
+}
+
+/** A member that could not say goodbye stays until its session ends, and a restore refuses that. */
+async function untilGroupsAreEmpty(company: Company): Promise<void> {
+  await company.as('operator', async (client) => {
+    for (const name of [GROUP, PIPELINE])
+      await company.eventually(async () => {
+        const group = await client
+          .admin()
+          .describeGroup(name)
+          .catch((error) => {
+            if (error.code !== 'GROUP_ID_NOT_FOUND') throw error;
+          });
+        return group?.members.length ? [{ checker: 'closed members leave', problem: name }] : [];
+      });
+  });
 }

@@ -125,7 +125,7 @@ export class WholeLoad implements ClusterLoad {
           this.#live.filter(() => random.chance(0.25)),
         );
         if (random.chance(0.15)) void crashSoon(company);
-await this.#take(random.pick(possibleSteps(company)), 0.25);
+        await this.#take(random.pick(possibleSteps(company)), 0.25);
       }
       // Whatever the last steps have broken shows only when time passes, and all programs run.
       const end = async (): Promise<void> => {

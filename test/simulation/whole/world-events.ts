@@ -11,14 +11,14 @@ export const DELETED_MS = 29.5 * DAY_MS;
 
 /** A step takes milliseconds, so the planned faults seldom fall into one. This crash does. */
 export async function crashSoon(company: Company): Promise<void> {
-const { world, random } = company;
-await company.pause(random.below(100));
-const id = random.pick(world.ids);
-if (world.isHealed || !world.isAlive(id)) return;
-company.count('crashes aimed at a step');
-world.crash(id, random.pick(['process', 'power']));
-await company.pause(random.between(20, 1_500));
-if (!world.isAlive(id)) world.start(id);
+  const { world, random } = company;
+  await company.pause(random.below(100));
+  const id = random.pick(world.ids);
+  if (world.isHealed || !world.isAlive(id)) return;
+  company.count('crashes aimed at a step');
+  world.crash(id, random.pick(['process', 'power']));
+  await company.pause(random.between(20, 1_500));
+  if (!world.isAlive(id)) world.start(id);
 }
 
 /** Lets days pass. Then the erased and purged values must leave all disks. */

@@ -31,11 +31,13 @@ export function scanDisks({ world, model }: Company): Violation[] {
   return found;
 }
 
-function whyForbidden({ state, topic }: Entry, place: Place): string | undefined {
+function whyForbidden({ state, topic, trouble }: Entry, place: Place): string | undefined {
   // These may be the only copy of unfinished work, so a purge keeps them.
   if (place === 'dead letters' || place === 'redriven jobs')
     return state === 'erased' ? state : undefined;
-  if (topic.state === 'purged') return 'purged';
+  // All logs share the journal, so a value there may be that of a dead letter.
+  const mayBeLetter = place === 'journal' && trouble === 'reject' && state !== 'erased';
+  if (topic.state === 'purged') return mayBeLetter ? undefined : 'purged';
   // Compaction rests while a topic is deleted.
   if (topic.state === 'deleted') return undefined;
   return state === 'erased' || (state === 'replaced' && topic.name === PRICES) ? state : undefined;

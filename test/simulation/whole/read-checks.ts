@@ -1,5 +1,4 @@
 import type { Client } from '../../../src/client/client.ts';
-import { snapshotTableOf } from '../../../src/client/keys/snapshots.ts';
 import { topicByName } from '../../../src/metadata/image.ts';
 import type { Violation } from '../checkers/all.ts';
 import { type Company, readTopic, STRINGS, violationsFor } from './company.ts';
@@ -16,7 +15,7 @@ import {
 } from './model.ts';
 import { customersOf } from './writers.ts';
 
-const SNAPSHOTS = snapshotTableOf(CUSTOMERS);
+const SNAPSHOTS = `${CUSTOMERS}.snapshots`;
 
 /** Reads these topics in every way, and holds the answers against the model. */
 export async function checkReads(company: Company, topics: readonly Topic[]): Promise<void> {

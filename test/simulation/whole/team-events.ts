@@ -16,8 +16,8 @@ import { GROUP, readDeadLetters } from './programs.ts';
 import { create, EXISTS, UNKNOWN } from './topic-events.ts';
 import { scheduleOrder } from './writers.ts';
 
-/** More than the deleted topics of the shop ever have. */
-export const DELETED_PARTITIONS_MAX = 13;
+/** More than twice what the deleted topics of the shop have. */
+export const DELETED_PARTITIONS_MAX = 17;
 const TO_READ = { user: 'bank', consumer: SHARED };
 
 async function admit(company: Company, user: 'shop' | 'bank'): Promise<void> {
@@ -167,13 +167,15 @@ export async function crowdSchedules(company: Company, orders: Topic): Promise<v
 
 /** The bank deletes more empty partitions than the cluster keeps. Those of the shop must stay. */
 export async function crowdDeleted(company: Company): Promise<void> {
-  const partitionCount = (DELETED_PARTITIONS_MAX + 1) / 2;
-  const names = ['bank.trial-1', 'bank.trial-2'];
+  const large = ['bank.trial-1', 'bank.trial-2'];
+  // The topics of the latest request may exceed the limit.
+  const names = [...large, 'bank.trial-3'];
   company.reach(
     'too many deleted topics',
     company.model.deleted.flatMap(({ entries }) => entries),
   );
   for (const name of names) {
+    const partitionCount = large.includes(name) ? (DELETED_PARTITIONS_MAX + 1) / 2 : 1;
     await company.change(
       'bank',
       (client) => client.admin().createTopic({ name, partitionCount }),
@@ -184,7 +186,7 @@ export async function crowdDeleted(company: Company): Promise<void> {
   await company.until(
     'deleted topics have a limit',
     () =>
-      deletedTopics(company.image).filter(({ deletion }) => names.includes(deletion.name)).length <
+      deletedTopics(company.image).filter(({ deletion }) => large.includes(deletion.name)).length <
       2,
   );
   for (const name of names)

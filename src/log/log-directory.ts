@@ -173,7 +173,7 @@ export class LogDirectory {
       health,
       reporter,
       flusher: new Flusher(flushing, timers, health, (ms) => owner.onFlushStall(ms)),
-      journal: new CommitJournal(journaling, { files, timers }, health, {
+      journal: new CommitJournal(journaling, { files, timers, clock }, health, {
         onCommit: () => this.#checkpointFile.changed(),
         savePoint: () => this.#checkpointFile.save(),
         onStall: (ms) => owner.onFlushStall(ms),

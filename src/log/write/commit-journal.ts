@@ -1,6 +1,6 @@
 import { ByteWriter } from '../../codec/writer.ts';
 import { nextTurn } from '../../env/abortable.ts';
-import type { File, FileSystem, Timer, Timers } from '../../env/ports.ts';
+import type { Clock, File, FileSystem, Timer, Timers } from '../../env/ports.ts';
 import { forEachLimited } from '../../env/serial-lane.ts';
 import type { DiskHealth } from '../disk/disk-health.ts';
 import { StallWatch } from '../disk/stall-watch.ts';
@@ -61,6 +61,8 @@ interface Part {
   chain: number;
   /** From its first frame until its logs have its bytes in their own files. */
   isNeeded: boolean;
+  /** It counts as full. */
+  isOld?: boolean;
 }
 
 /** A larger commit takes its time for its bytes, so it gains little by zeros or by the journal. */
@@ -71,6 +73,8 @@ const ZEROS_BYTES = 256 * 1024;
 const PART_BYTES_PER_LOG = 2 * 1024 * 1024;
 /** A part that has had no commit for this long is removed, if no log needs it. */
 const IDLE_MS = 5_000;
+/** An older part is removed in any case: it may have records that their logs have deleted since. */
+const OLDEST_MS = 5 * 60_000;
 /** A frame of this size takes no more entries. They are small, so few frames exceed it by much. */
 const FRAME_BYTES = 4 * 1024 * 1024;
 /** How many logs write their files at a time. Their fsyncs compete with the journal's. */
@@ -92,6 +96,7 @@ export class CommitJournal {
   readonly #settings: CommitJournalSettings;
   readonly #files: FileSystem;
   readonly #timers: Timers;
+  readonly #clock: Clock;
   readonly #health: DiskHealth;
   readonly #events: JournalEvents;
   readonly #stalls: StallWatch;
@@ -110,13 +115,14 @@ export class CommitJournal {
 
   constructor(
     settings: CommitJournalSettings,
-    ports: { readonly files: FileSystem; readonly timers: Timers },
+    ports: { readonly files: FileSystem; readonly timers: Timers; readonly clock: Clock },
     health: DiskHealth,
     events: JournalEvents,
   ) {
     this.#settings = settings;
     this.#files = ports.files;
     this.#timers = ports.timers;
+    this.#clock = ports.clock;
     this.#health = health;
     this.#events = events;
     this.#stalls = new StallWatch(ports.timers, settings.stallMs, (ms) => events.onStall(ms));
@@ -269,16 +275,19 @@ export class CommitJournal {
     const chain = chainOfHeader(header);
     const empty = { owners: new Set<JournalUser>(), position: 0, size: 0, isNeeded: false };
     this.#part = { number, path, file, header, chain, ...empty };
-    this.#removeWhenIdle(this.#part);
+    this.#removeWhenIdleOrOld(this.#part, this.#clock.monotonicMs());
     return this.#part;
   }
 
-  #removeWhenIdle(part: Part): void {
+  #removeWhenIdleOrOld(part: Part, bornMs: number): void {
     const { position } = part;
     this.#idleTimer = this.#timers.after(IDLE_MS, () => {
       const isIdle = part.position === position && this.#waitingBytes === 0;
       if (isIdle && [...part.owners].every((owner) => owner.isSettled)) this.#settleIfFull(part);
-      if (part === this.#part) this.#removeWhenIdle(part);
+      part.isOld = this.#clock.monotonicMs() - bornMs >= OLDEST_MS;
+      // A frame that is under way does this at its end.
+      if (part.isOld && this.#waitingBytes === 0) this.#settleIfFull();
+      if (part === this.#part) this.#removeWhenIdleOrOld(part, bornMs);
     });
   }
 
@@ -287,7 +296,7 @@ export class CommitJournal {
     const part = this.#part;
     if (part === null || this.#settling !== null) return;
     const fullBytes = Math.min(this.#partBytes, part.owners.size * PART_BYTES_PER_LOG);
-    if (part !== due && part.position < fullBytes) return;
+    if (part !== due && !part.isOld && part.position < fullBytes) return;
     this.#idleTimer?.cancel();
     this.#part = null;
     this.#settling = part;

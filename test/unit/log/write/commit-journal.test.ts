@@ -193,3 +193,28 @@ describe('the commit journal', () => {
     await expect(run(journal.append(new User(), entry(1, 10)))).rejects.toThrow('EIO');
   });
 });
+
+// A redrive deleted dead letters, and the journal of the quiet broker kept their erased events.
+it.each([0, 1_000])(
+  'removes an old part that a log still needs (a commit every %i ms)',
+  async (everyMs) => {
+    const { machine, journal, run, parts } = world();
+    const { scheduler } = machine;
+    const user = new User();
+    user.settle();
+    await run(journal.append(user, entry(0, 10)));
+    const [first] = await parts();
+    const passTo = async (ms: number): Promise<void> => {
+      while (everyMs > 0 && scheduler.nowMs < ms) {
+        await run(journal.append(user, entry(0, 10)));
+        await scheduler.run(scheduler.nowMs + everyMs);
+      }
+      await scheduler.run(ms);
+    };
+    await passTo(4 * 60_000);
+    expect([user.isAsked, await parts()]).toEqual([false, [first]]);
+    await passTo(6 * 60_000);
+    expect(user.isAsked).toBe(true);
+    expect(await parts()).not.toContain(first);
+  },
+);

@@ -286,6 +286,17 @@ test('says when counts cover only the topics of a team, and offers no undelete t
     isDenied: true,
     warning: '',
   });
+  expect((await team.call('users')).body.error).toMatch(/^User:ann lacks the right/);
   const { body } = await team.call('preview', { change: 'deleteTopic', input: { topic: 'mine' } });
   expect(body.summary).toMatch(/This cannot be undone.$/);
+});
+
+test('the audit log has the snapshots that go with a store', async () => {
+  await using own = await consoleNode();
+  await own.admin.createEventStore('s', { snapshots: true });
+  await (await own.browser().logIn('root')).make('deleteTopic', { topic: 's' });
+  expect(own.audit('change').at(-1)).toMatchObject({
+    action: 'deleteTopics',
+    subject: { topic: 's.snapshots', store: 's' },
+  });
 });

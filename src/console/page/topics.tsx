@@ -74,7 +74,7 @@ export function TopicsPage(): VNode {
           <>
             <Missing count={topics.reduce((sum, { missing }) => sum + missing, 0)} />
             <FilteredTable
-              title="All topics"
+              title="Topics that you may see"
               rows={topics.toSorted((a, b) => Number(a.isInternal) - Number(b.isInternal))}
               columns={topicColumns}
               id={(row) => row.name}

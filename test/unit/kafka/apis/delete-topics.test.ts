@@ -69,3 +69,24 @@ test('where topics cannot be deleted each is refused by name', async () => {
     { name: 'b', errorCode: 73 },
   ]);
 });
+
+test('a protected topic stays, and a store takes its snapshots along, also by id', async () => {
+  const world = await ConnectionWorld.open({}, async (broker) => {
+    await broker.createTopic('safe', 1, { 'deletion.protection': 'true' });
+    await broker.createTopic('s', 1, { 'key.index': 'events' });
+    await broker.createTopic('s.snapshots', 1, { 'key.index': 'table' });
+  });
+  const { image } = world.world.broker;
+  for (const [name, errorCode, left] of [
+    ['safe', 44, 3],
+    ['s', 0, 1],
+    ['s.snapshots', 0, 1],
+  ] as const) {
+    const topicId = new Uint8Array(Buffer.from(topicByName(image, name)!.topicId, 'base64url'));
+    const request = { topics: [{ name: null, topicId }], topicNames: [], timeoutMs: 1000 };
+    expect((await world.ask('DeleteTopics', 6, request))['responses']).toMatchObject([
+      { name, errorCode },
+    ]);
+    expect(world.world.broker.image.topicIds.size).toBe(left);
+  }
+});

@@ -11,6 +11,7 @@ import {
   bodyBytesIn,
   decodeOutbox,
   dueOf,
+  idPrefix,
   isOutboxKey,
   type Outbox,
   placeOf,
@@ -98,8 +99,9 @@ function waitingEntry(
   const name = Buffer.from(key).toString();
   const body = readBody(new ByteReader(value.subarray(value.length - bodyBytesIn(value))));
   // An entry from before its topic was undeleted under another name may share its id with a later one.
-  const id = name.startsWith(`${topic}/`)
-    ? name.slice(topic.length + 1)
+  const prefix = name.slice(0, name.indexOf('/'));
+  const id = [topic, idPrefix(placeOf(targetIn(value)).topicId)].includes(prefix)
+    ? name.slice(prefix.length + 1)
     : `varve-restored-${hash('sha256', key)}`;
   return { id, atMs: dueOf(value), partition, ...body };
 }

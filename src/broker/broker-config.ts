@@ -101,6 +101,6 @@ export const brokerSettings: SettingGroup<BrokerConfig> = {
     key: 'schedule.partition.max.bytes',
     default: 1024 * 1024 * 1024,
     min: 1024,
-    doc: 'How much may wait in one partition of `__scheduled`, where a record counts at least 512 bytes. Beyond it `schedule` fails with SCHEDULES_FULL. It bounds the time that a new leader needs before it delivers.',
+    doc: 'How much may wait in one partition of `__scheduled`, where a record counts at least 512 bytes. Beyond it `schedule` fails with SCHEDULES_FULL, except for topics that have little of it: they share half as much again. It bounds the time that a new leader needs before it delivers.',
   }),
 };

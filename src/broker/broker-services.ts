@@ -24,7 +24,10 @@ import { CommitHold } from './backup/commit-hold.ts';
 import type { BrokerConfig } from './broker-config.ts';
 import { BrokerMeters } from './broker-meters.ts';
 import { Departures } from './departures.ts';
+import { Dependants } from './dependants/dependants.ts';
 import { askLogEnds, clusterEndOffsets, offsetRangesOf } from './end-offsets.ts';
+import { DeadLetterEraser } from './erasures/dead-letter-eraser.ts';
+import { Erasures } from './erasures/erasures.ts';
 import type { GroupConfig } from './groups/group-config.ts';
 import { GroupCoordinator } from './groups/group-coordinator.ts';
 import { GroupMeters } from './groups/group-meters.ts';
@@ -107,6 +110,8 @@ export interface BrokerServices extends BrokerParts, BrokerSettings {
   readonly queues: Queues;
   readonly schedules: Schedules;
   readonly transactions: Transactions;
+  readonly erasures: Erasures;
+  readonly dependants: Dependants;
   readonly commitHold: CommitHold;
   readonly shareGroups: ShareGroups;
   readonly shareSessions: ShareSessions;
@@ -148,14 +153,7 @@ export function makeServices(
       handOver: (handOvers) => controller.handOver(nodeId, handOvers),
       catchUp,
       controllerHeardMs: life.controllerHeardMs,
-      onLed: () => {
-        groups.follow();
-        transactions.follow();
-      },
-      onLeaderEpoch: () => {
-        queues.followSoon();
-        schedules.followSoon();
-      },
+      onLeaderEpoch: () => dependants.leadershipBegan(),
     },
   );
   const image = () => replicas.image;
@@ -206,7 +204,14 @@ export function makeServices(
     partitionCount,
     gate,
   });
-  const queues: Queues = new Queues({ ...parts, nodeId, replicas, produce });
+  const erasures: Erasures = new Erasures({
+    ...parts,
+    nodeId,
+    replicas,
+    eraseDeadLetters: () => deadLetterEraser.eraseNow(),
+  });
+  const deadLetterEraser = new DeadLetterEraser({ ...parts, ...settings, replicas, erasures });
+  const queues: Queues = new Queues({ ...parts, nodeId, replicas, produce, erasures });
   const schedules: Schedules = new Schedules({
     ...parts,
     ...settings,
@@ -216,6 +221,10 @@ export function makeServices(
     producerIds,
     memory,
   });
+  const dependants: Dependants = new Dependants(
+    [groups, queues, deadLetterEraser, schedules, transactions],
+    parts.timers,
+  );
   const isActive = () => metadata.leaderId === nodeId;
   return {
     ...parts,
@@ -231,6 +240,8 @@ export function makeServices(
     queues,
     schedules,
     transactions,
+    erasures,
+    dependants,
     commitHold,
     shareGroups: new ShareGroups({ ...parts, nodeId, groups, queues, image }),
     shareSessions: new ShareSessions({ ...parts, replicas, queues }),
@@ -241,6 +252,7 @@ export function makeServices(
     uncleanElections: new UncleanElections({ ...parts, image, isActive, logEnds }),
     topicPurges: new TopicPurges({
       ...parts,
+      dependants,
       partitionsMax: config.deletedPartitionsMax,
       image,
       isActive,

@@ -76,18 +76,12 @@ export class Broker {
       if (this.#isReplaced(image)) return;
       this.services.departures.follow(before, image);
       this.services.replicas.follow(image);
-      this.services.groups.follow();
-      this.services.queues.follow();
-      this.services.schedules.follow();
-      this.services.transactions.follow();
+      this.services.dependants.follow(image);
       this.services.topicPurges.follow();
     });
     this.services.replicas.start(brokerEpoch, metadata.image);
     this.services.uncleanElections.start();
-    this.services.groups.follow();
-    this.services.queues.follow();
-    this.services.schedules.follow();
-    this.services.transactions.follow();
+    this.services.dependants.follow(metadata.image);
     this.services.topicPurges.follow();
     if (registration.isFenced && !signal.aborted) await this.#live(brokerEpoch);
     logger.info({ brokerEpoch, leaders: this.leaderCount }, 'broker registered');
@@ -106,7 +100,7 @@ export class Broker {
     const { topic, partition } = log.topicPartition;
     const replica = this.services.replicas.partition(topic, partition);
     if (replica?.log !== log || !replica.isLed) return log.logStartOffset;
-    const end = Math.min(replica.lastStableOffset, this.services.queues.retainedFrom(replica));
+    const end = this.services.dependants.retainedFrom(replica);
     return Math.max(end, log.logStartOffset) as Offset;
   }
 
@@ -159,10 +153,7 @@ export class Broker {
     this.services.uncleanElections.stop();
     this.services.topicPurges.stop();
     this.#unfollow?.();
-    this.services.groups.stop();
-    this.services.queues.stop();
-    this.services.schedules.stop();
-    this.services.transactions.stop();
+    this.services.dependants.stop();
     this.services.replicas.stop(error);
     this.services.access.stop();
   }

@@ -9,14 +9,14 @@ const SAMPLE_BYTES = 16 * 1024;
 /**
  * How many records a reader of committed records would get from an offset on. Markers, aborted records and all behind
  * an open transaction do not count. It reads the first `EXACT_BYTES`, and estimates the rest from samples.
- * Without transactions, or if the log cannot be read, it counts offsets. Rejects only for an unexpected error.
+ * Without transactions or dead letters, of which some may be erased, or if the log cannot be read, it counts offsets. Rejects only for an unexpected error.
  */
 export async function countRecords(partition: Partition, offset: number): Promise<number> {
   const { log, lastStableOffset: end } = partition;
   const from = Math.max(offset, log.logStartOffset);
   if (from >= end) return 0;
   // After a restart a log has forgotten the producers that had expired, but a marker may still be its last batch.
-  if (!log.hasTransactions && end - from > 1) return end - from;
+  if (!log.hasTransactions && !log.config.hasDeadLetters && end - from > 1) return end - from;
   const exact = await countSome(partition, from, end, EXACT_BYTES);
   const rest = end - exact.end;
   let count = exact.count;

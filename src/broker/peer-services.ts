@@ -1,6 +1,8 @@
+import type { TopicImage } from '../metadata/image.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import type { NodeId } from '../model/ids.ts';
 import { errorOfRpcStatus } from '../rpc/error-message.ts';
+import type { ErasureService } from '../rpc/generated/varve/internal/v1/erasure.ts';
 import type { QueueStateService } from '../rpc/generated/varve/internal/v1/queue_state.ts';
 import type { SchedulerService } from '../rpc/generated/varve/internal/v1/scheduler.ts';
 import type { TransactionPeerService } from '../rpc/generated/varve/internal/v1/transaction_peer.ts';
@@ -38,6 +40,12 @@ export const schedulePeerMethods: MethodsOf<SchedulerService> = reflectedMethods
 export const transactionPeerMethods: MethodsOf<TransactionPeerService> = reflectedMethods(
   'varve/internal/v1/transaction_peer.proto',
   { ...budgetOf(16, 32), maxFields: 2 * MAX_PARTITIONS },
+);
+
+/** The largest request has a key of the largest size. Each key is a field. */
+export const erasurePeerMethods: MethodsOf<ErasureService> = reflectedMethods(
+  'varve/internal/v1/erasure.proto',
+  { ...budgetOf(32, 16), maxFields: 4_096 },
 );
 
 type Calls = Record<string, (request: unknown) => Promise<unknown>>;
@@ -86,6 +94,13 @@ export class Peers<Service> {
     for (const [name, method] of entriesOf(this.#methods))
       calls[name] = (request) => this.#call(nodeId, method, request);
     return calls as Service;
+  }
+
+  /** @throws ApiError LEADER_NOT_AVAILABLE */
+  atLeader({ name, partitions }: TopicImage, partition: number): Service {
+    const leader = partitions[partition]?.leader ?? null;
+    if (leader !== null) return this.at(leader);
+    throw new ApiError(Errors.LEADER_NOT_AVAILABLE, `${name}-${partition} has no leader`);
   }
 
   close(): void {

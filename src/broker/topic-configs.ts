@@ -1,6 +1,7 @@
 import { readSetting, type Setting } from '../config/setting.ts';
 import { inertTopicSettings } from '../log/inert-settings.ts';
 import {
+  settingsWithoutDefault,
   type TopicDefaults,
   topicLogDefaultSettings,
   topicLogSettings,
@@ -23,8 +24,7 @@ export function describeConfigs(
 ): ConfigEntry[] {
   const isWanted = ({ key }: Setting<unknown>): boolean => keys.length === 0 || keys.includes(key);
   const names = Object.keys(topicLogDefaultSettings) as (keyof TopicDefaults)[];
-  const { keyIndex, deletionProtection } = topicLogSettings;
-  const withoutDefault = [keyIndex, deletionProtection, ...Object.values(inertTopicSettings)]
+  const withoutDefault = [...settingsWithoutDefault, ...Object.values(inertTopicSettings)]
     .filter(isWanted)
     .map((setting) => describe(setting, topic, []));
   return names

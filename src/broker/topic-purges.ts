@@ -11,6 +11,7 @@ import { nodeCaller } from '../model/caller.ts';
 import { ApiError } from '../model/errors.ts';
 import type { Background } from '../telemetry/background.ts';
 import type { Logger } from '../telemetry/logger.ts';
+import type { Dependants } from './dependants/dependants.ts';
 
 const CHECK_MS = 1_000;
 /** Nodes carry out an entry of the metadata in one turn. */
@@ -23,6 +24,7 @@ export interface TopicPurgesParts {
   readonly background: Background;
   readonly controller: Pick<ControllerApi, 'purgeTopics'>;
   readonly logs: Pick<LogDirectory, 'log' | 'missingBytes'>;
+  readonly dependants: Pick<Dependants, 'beforePurge'>;
   readonly partitionsMax: number;
   image(): MetadataImage;
   /** Whether this node is the active controller. */
@@ -102,7 +104,8 @@ export class TopicPurges {
     reason: string,
     level: 'info' | 'warn' = 'info',
   ): Promise<void> {
-    const { controller, logger } = this.#parts;
+    const { controller, dependants, logger } = this.#parts;
+    await dependants.beforePurge(due);
     for (let at = 0; at < due.length && !this.#isStopped; at += PURGED_AT_A_TIME) {
       const topics = due
         .slice(at, at + PURGED_AT_A_TIME)

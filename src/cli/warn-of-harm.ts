@@ -1,3 +1,4 @@
+import { endOfHoldText, type RevokeOptions } from '../client/admin/access-admin.ts';
 import type { Harm } from '../client/admin/harm.ts';
 import type { Asking } from '../client/admin/harm-survey.ts';
 import type { Admin } from '../client/main.ts';
@@ -34,6 +35,17 @@ export async function warnOfHarm(
   await pauseForCtrlC(options, context);
   return { warnings };
 }
+
+/** The options of a call that takes rights away. */
+export const revokeOptions = (options: HarmOptions, context: CommandContext): RevokeOptions => ({
+  signal: context.signal,
+  onHoldsEnd: (holds) =>
+    warnOfHarm(
+      holds.map((hold) => ({ text: endOfHoldText(hold), deletes: true })),
+      options,
+      context,
+    ),
+});
 
 export async function pauseForCtrlC(
   { yes, dryRun }: HarmOptions,

@@ -4,6 +4,7 @@ import '../env/supported-node.ts';
 
 export type { Acl, AclFilter, Operation } from '../model/acl.ts';
 export type { Grant } from '../model/grants.ts';
+export type { AccessChange, RetentionHold } from '../rpc/generated/varve/v1/admin.ts';
 export type {
   AccessExplanation,
   AccessMode,
@@ -12,6 +13,8 @@ export type {
   Quota,
   QuotaEntity,
   QuotaRates,
+  RetentionHoldOptions,
+  RevokeOptions,
   UserDescription,
 } from './admin/access-admin.ts';
 export type {

@@ -1,5 +1,7 @@
 import * as v from 'valibot';
+import { endOfHoldText, type RetentionHoldOptions } from '../client/admin/access-admin.ts';
 import type { Admin } from '../client/admin/admin.ts';
+import { orNothing } from '../client/admin/briefly.ts';
 import {
   type Acl,
   aclText,
@@ -12,7 +14,7 @@ import { ApiError } from '../model/errors.ts';
 import { aclsOf, type Grant } from '../model/grants.ts';
 import { counted } from '../model/quantities.ts';
 import type { AccessChange, Preview } from './api.ts';
-import { type Change, change } from './change.ts';
+import { type Change, change, warningsOf } from './change.ts';
 import { aclName, list, oneOf, text, user } from './inputs.ts';
 import { Refusal } from './refusal.ts';
 
@@ -62,18 +64,20 @@ export const accessChanges: Readonly<Record<AccessChange, Change>> = {
       : '';
     return {
       summary: `Deletes the user ${user}, and ends its connections and logins. Its ACLs stay.${warning}`,
+      ...(await endedHolds(admin, { deletedUsers: [user] })),
       typed: user,
       apply: () => admin.deleteUser(user).then(() => `Deleted ${user}.`),
     };
   }),
 
-  grant: change(grant, (wanted, { admin }) => {
+  grant: change(grant, async (wanted, { admin }) => {
     const acls = aclsIn(wanted);
     const count = counted(acls.length, 'ACL');
     const whom = wanted.user === '*' ? 'everybody' : principalOf(wanted.user);
     return {
       summary: `Creates ${count} for ${whom}.${wanted.deny ? ' A denial wins over every grant.' : ''}`,
       table: tableOf(acls),
+      ...(await endedHolds(admin, { createdAcls: acls })),
       apply: () => admin.grant(wanted).then(() => `Created ${count}.`),
     };
   }),
@@ -89,6 +93,7 @@ export const accessChanges: Readonly<Record<AccessChange, Change>> = {
       if (acl === undefined) throw new Refusal(404, 'there is no such ACL');
       return {
         summary: `Deletes this ACL: ${aclText(acl)}. Open connections follow at once.`,
+        ...(await endedHolds(admin, { deletedAcls: [acl] })),
         apply: async () => `Deleted ${counted((await admin.deleteAcls(acl)).length, 'ACL')}.`,
       };
     },
@@ -164,3 +169,12 @@ const tableOf = (acls: readonly Acl[]): NonNullable<Preview['table']> => [
     acl.host === '*' ? 'anywhere' : acl.host,
   ]),
 ];
+
+async function endedHolds(
+  admin: Admin,
+  endedBy: Required<RetentionHoldOptions>['endedBy'],
+): Promise<Pick<Preview, 'warnings' | 'typed'>> {
+  const holds = (await orNothing(admin.listRetentionHolds({ endedBy }))) ?? [];
+  const harms = holds.map((hold) => ({ text: endOfHoldText(hold), deletes: true }));
+  return holds.length === 0 ? {} : warningsOf(harms, holds[0]!.queue);
+}

@@ -242,6 +242,8 @@ export interface Retention {
 }
 
 export interface TopicView extends TopicSummary {
+  /** The queues for whose unfinished jobs retention waits. */
+  readonly heldBy: readonly string[];
   readonly partitions: readonly PartitionRow[];
   readonly rates: Series;
 }

@@ -1,6 +1,6 @@
 import type { Admin } from '../client/admin/admin.ts';
 import type { TopicDescription } from '../client/admin/admin-calls.ts';
-import { BRIEFLY } from '../client/admin/briefly.ts';
+import { BRIEFLY, orNothing } from '../client/admin/briefly.ts';
 import { promisesOf } from '../client/admin/harm.ts';
 import { measureLogs } from '../client/admin/measure-logs.ts';
 import { oldestOf } from '../client/admin/transaction-survey.ts';
@@ -61,7 +61,9 @@ export async function topicView(session: Session, name: string): Promise<TopicVi
       endOffset: log?.logEndOffset ?? null,
     };
   });
-  return { ...summaryOf(topic, partitions), partitions, rates: monitor.rates.of(name) };
+  const holds = await orNothing(admin.listRetentionHolds({ ...BRIEFLY, topics: [name] }));
+  const heldBy = holds?.map(({ queue }) => queue) ?? [];
+  return { ...summaryOf(topic, partitions), heldBy, partitions, rates: monitor.rates.of(name) };
 }
 
 export async function groupsView({

@@ -1,3 +1,4 @@
+import type { AccessConfig } from '../access/access-config.ts';
 import { type SettingGroup, setting } from '../config/setting.ts';
 
 export interface ControllerConfig {
@@ -8,9 +9,13 @@ export interface ControllerConfig {
   readonly balanceIntervalMs: number;
   /** Detected, not configured. Topics are folders, so names must then differ in more than case. */
   readonly diskIgnoresCase?: boolean;
+  /** Missing if the controller works on a stopped node. */
+  readonly access?: AccessConfig;
 }
 
-export const controllerSettings: SettingGroup<Omit<ControllerConfig, 'diskIgnoresCase'>> = {
+export const controllerSettings: SettingGroup<
+  Omit<ControllerConfig, 'diskIgnoresCase' | 'access'>
+> = {
   defaultPartitions: setting.int({
     key: 'num.partitions',
     default: 1,

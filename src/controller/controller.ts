@@ -24,6 +24,8 @@ import { eventsOf } from './events/events-of.ts';
 import { type ClusterIdentity, MetadataReplica } from './metadata-replica.ts';
 import { electPreferred } from './partitions/elect-leaders.ts';
 import { LeaderBalancer } from './partitions/leader-balancer.ts';
+import { markDeadLetterTopics } from './queues/dead-letter-topics.ts';
+import { followReaders } from './queues/retention-holds.ts';
 import { type AdoptedLogs, adoptLogs } from './topics/adopt-logs.ts';
 import { TopicConfigRules } from './topics/topic-configs.ts';
 import { keepTopicDefaults } from './topics/topic-defaults.ts';
@@ -259,6 +261,10 @@ export class Controller {
     return this.write((image, position) => {
       const plan = new ChangePlan(image, position);
       const response = decide(plan, this.#context);
+      if (!validateOnly && plan.records.length > 0) {
+        markDeadLetterTopics(plan, image);
+        followReaders(plan, image, this.#context.config.access);
+      }
       return { records: validateOnly ? [] : plan.records, response };
     }, reason);
   }

@@ -108,7 +108,7 @@ export class LogDirectory {
   readonly #journalReleases = new SerialLane();
   readonly #retired: RetiredFolders;
   readonly #scrubber: Scrubber;
-  readonly #cleaner: LogCleaner<Log>;
+  readonly cleaner: LogCleaner<Log>;
   readonly #retention: RetentionChecks;
   #isClosed = false;
   #lossyTopics: readonly TopicId[] = [];
@@ -200,7 +200,7 @@ export class LogDirectory {
       ...{ clock, timers, reporter },
       check: (nowMs) => this.#applyRetention(nowMs),
     });
-    this.#cleaner = new LogCleaner(config, ports, reporter, () =>
+    this.cleaner = new LogCleaner(config, ports, reporter, () =>
       health.failure === null ? this.liveLogs() : [],
     );
     const gauge = readGauge.bind(null, ports.metrics);
@@ -434,7 +434,7 @@ export class LogDirectory {
     this.#isClosed = true;
     this.#retention.stop();
     await this.#scrubber.stop();
-    await this.#cleaner.stop();
+    await this.cleaner.stop();
     await this.#checkpointFile.stop();
     // Running deletions would otherwise change the folder after another process has taken it over.
     await Promise.allSettled([...this.#renamed.values()].map((each) => each.settled()));
@@ -479,7 +479,7 @@ export class LogDirectory {
     await this.#shared.space.look();
     this.#retention.start();
     if (config.scrubBytesPerSecond > 0) this.#scrubber.start();
-    this.#cleaner.start();
+    this.cleaner.start();
     const damaged = this.#damagedCount();
     this.#reporter.info(
       {

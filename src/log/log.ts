@@ -17,7 +17,12 @@ import {
   CompactionPass,
   type CompactionResult,
 } from './compaction/compaction-pass.ts';
-import { type DirtyPart, findDirtyPart, isActiveSegmentDue } from './compaction/dirty-part.ts';
+import {
+  type DirtyPart,
+  findDirtyPart,
+  isActiveSegmentDue,
+  isReplaceable,
+} from './compaction/dirty-part.ts';
 import { DerivedKeys } from './derived/keys/derived-keys.ts';
 import type { KeyIndex } from './derived/keys/key-index.ts';
 import type { ProducerState } from './derived/producers/producer-states.ts';
@@ -392,6 +397,43 @@ export class Log {
    * the log cannot be read.
    */
   async compact(dirty: DirtyPart, context: CleaningContext): Promise<CompactionResult> {
+    const result = await this.#newPass(context).run(dirty);
+    // What must leave within a known time must be in no file, and the journal of an idle broker may
+    // stay for ever.
+    if (hasVersions(this.config) || this.config.maxCompactionLagMs < Number.MAX_SAFE_INTEGER)
+      await this.#shared.journal.release(this.writer);
+    return result;
+  }
+
+  /**
+   * Removes the records at the offsets that `find` gives from all files, and those before the log
+   * start. Returns false if some may be left, and throws as `compact` does.
+   */
+  async removeRecords(
+    find: () => Promise<ReadonlySet<number>>,
+    context: CleaningContext,
+  ): Promise<boolean> {
+    // It is made first, so that a truncation during the search ends it.
+    const pass = this.#newPass(context);
+    const offsets = await find();
+    const state = this.#state;
+    const { logStartOffset } = state;
+    let end: number = logStartOffset;
+    for (const at of offsets) end = Math.max(end, at + 1);
+    if (this.#refusal(Errors.KAFKA_STORAGE_ERROR) !== null || this.isDamaged) return false;
+    if (end === 0) return true;
+    if (state.active !== undefined && state.active.baseOffset < end) {
+      this.roll();
+      await this.writer.run(() => this.writer.flushDurably());
+    }
+    if (state.segments.some((each) => each.baseOffset < end && !isReplaceable(each, state)))
+      return false;
+    const isDone = await pass.remove((at) => at < logStartOffset || offsets.has(at), offset(end));
+    await this.#shared.journal.release(this.writer);
+    return isDone;
+  }
+
+  #newPass(context: CleaningContext): CompactionPass {
     const lane = {
       run: (work: () => Promise<void>) => this.writer.run(work),
       settle: async () => {
@@ -402,10 +444,7 @@ export class Log {
       mayDropTombstones: (endOffset: Offset) => this.mayDropTombstones(endOffset),
     };
     const log = { folder: this.#folder, shared: this.#shared, state: this.#state, lane };
-    const result = await new CompactionPass(log, this.#state.config, context).run(dirty);
-    // What was erased must be in no file, and the journal of an idle broker may stay for ever.
-    if (hasVersions(this.#state.config)) await this.#shared.journal.release(this.writer);
-    return result;
+    return new CompactionPass(log, this.#state.config, context);
   }
 
   /**

@@ -1,4 +1,4 @@
-import { SettingError, type SettingGroup, setting } from '../config/setting.ts';
+import { type Setting, SettingError, type SettingGroup, setting } from '../config/setting.ts';
 
 /**
  * When a broker acknowledges a record. `durable`: after an fsync. `replicated`: when it is in the
@@ -40,10 +40,11 @@ export interface TopicLogConfig {
   readonly deleteRetentionMs: number;
   readonly minCompactionLagMs: number;
   readonly maxCompactionLagMs: number;
-  /** Only a topic has it: there is no default for all topics. */
+  // Only a topic has these: there is no default for all topics.
   readonly keyIndex?: KeyIndexKind;
-  /** Likewise. */
   readonly deletionProtection?: boolean;
+  readonly hasDeadLetters?: boolean;
+  readonly retentionIgnoredQueues?: readonly string[];
 }
 
 export type KeyIndexKind = 'none' | 'events' | 'table' | 'lookup';
@@ -53,7 +54,9 @@ export const hasVersions = ({ keyIndex }: TopicLogConfig): boolean =>
   keyIndex === 'events' || keyIndex === 'table';
 
 /** The settings that have a default for all topics. */
-export type TopicDefaults = Omit<TopicLogConfig, 'keyIndex' | 'deletionProtection'>;
+export type TopicDefaults = Omit<TopicLogConfig, OwnSetting>;
+
+type OwnSetting = 'keyIndex' | 'deletionProtection' | 'hasDeadLetters' | 'retentionIgnoredQueues';
 
 /** Whether a topic is compacted. */
 export const isCompacted = ({ cleanupPolicy }: Pick<TopicLogConfig, 'cleanupPolicy'>): boolean =>
@@ -232,9 +235,18 @@ const brokerUnitKeys: UnitKeys = {
   'segment.ms': { 'log.roll.hours': 'h' },
 };
 
-/** The settings of a topic, with Kafka's topic keys (`retention.ms`). */
-export const topicLogSettings: SettingGroup<Required<TopicLogConfig>> = {
-  ...declare((key) => key),
+/** The settings that have no default for all topics. */
+const ownTopicSettings: SettingGroup<Required<Pick<TopicLogConfig, OwnSetting>>> = {
+  hasDeadLetters: setting.boolean({
+    key: 'errors.deadletterqueue.group.enable',
+    default: false,
+    doc: 'The topic has dead letters, so brokers remove erased events from it. A queue sets this on its own topics. It needs `metadata.version` 6.',
+  }),
+  retentionIgnoredQueues: setting.list({
+    key: 'retention.ignored.queues',
+    default: [],
+    doc: 'Retention does not wait for the unfinished jobs of these queues, and they are lost with their records. `*` stands for all queues. It needs `metadata.version` 6.',
+  }),
   deletionProtection: setting.boolean({
     key: 'deletion.protection',
     default: false,
@@ -246,6 +258,14 @@ export const topicLogSettings: SettingGroup<Required<TopicLogConfig>> = {
     values: ['none', 'events', 'table', 'lookup'],
     doc: 'Brokers index the records by key. `events` keeps all records of each key, and `table` the newest. Both allow appends with an expected version, and are chosen when the topic is created. `lookup` only finds the records of a key, and can be switched on and off for any other topic.',
   }),
+};
+
+export const settingsWithoutDefault: readonly Setting<unknown>[] = Object.values(ownTopicSettings);
+
+/** The settings of a topic, with Kafka's topic keys (`retention.ms`). */
+export const topicLogSettings: SettingGroup<Required<TopicLogConfig>> = {
+  ...declare((key) => key),
+  ...ownTopicSettings,
 };
 
 /** The defaults for topics, with the broker's keys (`log.retention.ms`). */

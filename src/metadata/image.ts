@@ -61,6 +61,8 @@ export interface TopicImage {
   readonly configs: ReadonlyMap<string, string>;
   /** Set if a restore has made the topic. */
   readonly restore?: TopicRestore;
+  /** Its name at the upgrade to metadata.version 6, if scheduled records may be stored under that. */
+  readonly schedulePrefix?: string;
 }
 
 export interface PartitionImage {
@@ -323,6 +325,8 @@ export function* imageRecords(image: MetadataImage): Generator<MetadataRecord> {
     }
     for (const [key, value] of configs) yield { type: 'topic-config', topicId, key, value };
     if (restore !== undefined) yield { type: 'topic-restore', topicId, ...restore };
+    if (topic.schedulePrefix !== undefined)
+      yield { type: 'schedule-prefix', topicId, prefix: topic.schedulePrefix };
   }
 }
 
@@ -367,6 +371,11 @@ function changes(
     }
     case 'snapshot-table':
       return { snapshotTables: withSnapshotTable(image.snapshotTables, record) };
+    case 'schedule-prefix':
+      return changedTopic(image, {
+        ...knownTopic(image, record.topicId),
+        schedulePrefix: record.prefix,
+      });
     case 'backup':
       return { backupMs: record.timeMs };
     case 'remove-queue':
@@ -457,12 +466,17 @@ function withFeatureLevel(
 ): Partial<MetadataImage> {
   assert(level > (image.features.get(name) ?? 0), 'levels of features rise');
   const features = image.features.set(name, level);
-  if (canTransact(image) || !canTransact({ ...image, features })) return { features };
+  const gains = (has: (image: MetadataImage) => boolean): boolean =>
+    !has(image) && has({ ...image, features });
+  const marksEpochs = gains(canTransact);
+  const keepsNames = gains(hasLifeCycle) && topicByName(image, SCHEDULED_TOPIC) !== undefined;
+  if (!marksEpochs && !keepsNames) return { features };
   let { topics } = image;
   for (const topic of image.topics.values())
     topics = topics.set(topic.topicId, {
       ...topic,
-      partitions: topic.partitions.map(withTransactions),
+      ...(marksEpochs && { partitions: topic.partitions.map(withTransactions) }),
+      ...(keepsNames && { schedulePrefix: topic.deletion?.name ?? topic.name }),
     });
   return { features, topics };
 }

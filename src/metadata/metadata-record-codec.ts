@@ -94,6 +94,7 @@ const typeNumbers: { readonly [T in MetadataRecord['type']]: number } = {
   'topic-restore': 26,
   backup: 27,
   'snapshot-table': 28,
+  'schedule-prefix': 29,
 };
 
 /**
@@ -103,6 +104,7 @@ const typeNumbers: { readonly [T in MetadataRecord['type']]: number } = {
 const releasedVersions: ReadonlyMap<number, readonly [oldest: number, newest: number]> = new Map([
   [typeNumbers['register-broker'], [2, 3]],
   [typeNumbers.partition, [1, 3]],
+  [typeNumbers.queue, [1, 2]],
   [typeNumbers['partition-change'], [1, 2]],
 ]);
 
@@ -114,6 +116,8 @@ function versionOf(record: MetadataRecord): number {
       return partitionVersion(record);
     case 'partition-change':
       return partitionChangeVersion(record);
+    case 'queue':
+      return record.holds === undefined ? 1 : 2;
     default:
       return 1;
   }
@@ -125,7 +129,8 @@ function versionOf(record: MetadataRecord): number {
  */
 export const levelOf = (record: MetadataRecord): number => {
   const { type } = record;
-  if (type === 'snapshot-table') return LIFE_CYCLE_LEVEL;
+  if (typeNumbers[type] >= typeNumbers['snapshot-table']) return LIFE_CYCLE_LEVEL;
+  if (type === 'queue' && record.holds !== undefined) return LIFE_CYCLE_LEVEL;
   if (type === 'rename-topic')
     return record.deletion?.deletedBy === undefined ? UNDELETE_LEVEL : LIFE_CYCLE_LEVEL;
   if (typeNumbers[type] >= typeNumbers.acl) return ACCESS_LEVEL;
@@ -183,7 +188,9 @@ let shared = new ByteWriter(SHARED_BYTES);
  *                         holds retention int8 | orders keys int8 | has fixed topics int8 |
  *                         key patterns count int32, and of each text |
  *                         headers count int32, and of each name text | values count int32, and of each text |
- *                         starts count int32, and of each topic id | partition int32 | offset int64 | epoch int64
+ *                         starts count int32, and of each topic id | partition int32 | offset int64 | epoch int64;
+ *                         in version 2 also, for holds by an admin, ended holds and deleted readers:
+ *                         count int32, and of each text
  *     16 remove-queue     name text
  *     17 acl              principal text | host text | name text | resource int8 | pattern int8 (0 literal,
  *                         1 prefixed) | operation int8 | permission int8 (0 allow, 1 deny)
@@ -201,6 +208,7 @@ let shared = new ByteWriter(SHARED_BYTES);
  *                         ends count int32, and of each int64
  *     27 backup           time int64
  *     28 snapshot-table   topic id | name text
+ *     29 schedule-prefix  topic id | prefix text
  *
  *     topic id: 22 characters of base64url    text: length int32 | UTF-8    nodes: count int32 | int32 each
  *     state: 0 fenced, 1 unfenced, 2 shutting down
@@ -290,6 +298,10 @@ export function encodeMetadataRecord(record: MetadataRecord): Uint8Array {
       out.utf8(record.topicId);
       writeText(out, record.name);
       break;
+    case 'schedule-prefix':
+      out.utf8(record.topicId);
+      writeText(out, record.prefix);
+      break;
     case 'remove-topic':
       out.utf8(record.topicId);
       break;
@@ -343,6 +355,14 @@ const readers = new Map<number, (reader: ByteReader, version: number) => Metadat
   [
     typeNumbers['snapshot-table'],
     (reader) => ({ type: 'snapshot-table', topicId: readTopicId(reader), name: readText(reader) }),
+  ],
+  [
+    typeNumbers['schedule-prefix'],
+    (reader) => ({
+      type: 'schedule-prefix',
+      topicId: readTopicId(reader),
+      prefix: readText(reader),
+    }),
   ],
   [typeNumbers['remove-topic'], readRemoveTopic],
   [typeNumbers['producer-ids'], readProducerIds],

@@ -193,6 +193,25 @@ export interface QueueRecord {
   readonly filter: QueueFilter;
   /** A partition that has none begins at its first record. */
   readonly starts: readonly QueueStart[];
+  /** Missing if all its lists are empty. */
+  readonly holds?: QueueHolds;
+}
+
+/** What rights have done to a queue's hold on the retention of its topics. */
+export interface QueueHolds {
+  /** The topics for which an admin has asked for the hold. No revocation ends it. */
+  readonly byAdmin: readonly string[];
+  /** The topics that have lost the last principal who may work on their jobs. */
+  readonly ended: readonly string[];
+  /** Deleted users whose ACLs have stayed. Any other unknown principal may have a certificate. */
+  readonly deletedReaders: readonly string[];
+}
+
+/** Only in snapshots. See `TopicImage.schedulePrefix`. */
+export interface SchedulePrefixRecord {
+  readonly type: 'schedule-prefix';
+  readonly topicId: TopicId;
+  readonly prefix: string;
 }
 
 export interface QueueFilter {
@@ -280,6 +299,7 @@ export type MetadataRecord =
   | SnapshotTableRecord
   | RenameTopicRecord
   | TopicRestoreRecord
+  | SchedulePrefixRecord
   | BackupRecord
   | RemoveTopicRecord
   | ProducerIdsRecord;

@@ -16,6 +16,11 @@ export type QueueImage = Omit<QueueRecord, 'type'>;
 /** The topic in which the coordinators of queues store which jobs are unfinished. */
 export const QUEUE_STATE_TOPIC = '__queue_state';
 
+interface NamedTopic {
+  readonly name: string;
+  readonly configs: ReadonlyMap<string, string>;
+}
+
 const REDRIVE = '__redrive.';
 
 /** The topic through which dead letters return to their queue alone. */
@@ -24,11 +29,31 @@ export const redriveTopicOf = (queue: string): string => REDRIVE + queue;
 export const queueOfRedriveTopic = (topic: string): string | undefined =>
   topic.startsWith(REDRIVE) ? topic.slice(REDRIVE.length) : undefined;
 
+/** Kafka's setting for topics of dead letters. It outlives their queue, and a backup keeps it. */
+export const DEAD_LETTERS_SETTING = 'errors.deadletterqueue.group.enable';
+
+/** Whether a topic has dead letters, or redriven ones. None has before metadata.version 6. */
+export const hasDeadLetters = (topic: NamedTopic): boolean =>
+  topic.configs.get(DEAD_LETTERS_SETTING) === 'true';
+
 /** All topics whose records are jobs of a queue. */
 export const jobTopicsOf = ({ name, topics }: QueueImage): string[] => [
   ...topics,
   redriveTopicOf(name),
 ];
+
+/** Whether retention in one of its topics stops at the oldest unfinished job of a queue. */
+export function holdsRetentionOf(queue: QueueImage, { name, configs }: NamedTopic): boolean {
+  // Redriven jobs are the only copy of their work.
+  if (name === redriveTopicOf(queue.name)) return true;
+  const ignored = configs.get('retention.ignored.queues')?.split(',') ?? [];
+  const isIgnored = ignored.includes('*') || ignored.includes(queue.name);
+  return queue.holdRetention && !isIgnored && !queue.holds?.ended.includes(name);
+}
+
+/** The topics whose holds have ended with a change of the queue. */
+export const newlyEnded = (before: QueueImage, after: QueueImage): string[] =>
+  after.holds?.ended.filter((topic) => !before.holds?.ended.includes(topic)) ?? [];
 
 /** Each change of the metadata looks up the start of each partition of each queue. */
 const startIndexes = new WeakMap<readonly QueueStart[], Map<string, QueueStart>>();
@@ -70,6 +95,9 @@ export function writeQueue(out: ByteWriter, queue: QueueRecord): void {
     out.int64(offset);
     out.int64(epoch);
   }
+  if (queue.holds === undefined) return;
+  const { byAdmin, ended, deletedReaders } = queue.holds;
+  for (const texts of [byAdmin, ended, deletedReaders]) writeTexts(out, texts);
 }
 
 function writeTexts(out: ByteWriter, texts: readonly string[]): void {
@@ -77,7 +105,7 @@ function writeTexts(out: ByteWriter, texts: readonly string[]): void {
   for (const text of texts) writeText(out, text);
 }
 
-export const readQueue = (reader: ByteReader): QueueRecord => ({
+export const readQueue = (reader: ByteReader, version: number): QueueRecord => ({
   type: 'queue',
   name: readText(reader),
   queueId: readLong(reader),
@@ -100,6 +128,13 @@ export const readQueue = (reader: ByteReader): QueueRecord => ({
     offset: readLong(reader),
     epoch: readLong(reader),
   })),
+  ...(version > 1 && {
+    holds: {
+      byAdmin: readTexts(reader),
+      ended: readTexts(reader),
+      deletedReaders: readTexts(reader),
+    },
+  }),
 });
 
 const readTexts = (reader: ByteReader): string[] => readList(reader, 4, () => readText(reader));

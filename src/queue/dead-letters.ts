@@ -2,6 +2,7 @@ import { DeadLetterHeader, isDeadLetterHeader } from '../records/dead-letter-hea
 import type { NewRecord } from '../records/record.ts';
 import type { PlainRecord } from '../rpc/api/log-messages.ts';
 import type { Job } from './job-chunks.ts';
+import { jobPlaceOf, type Origin, originText } from './origin.ts';
 
 /** A record with the place to which its producer has sent it. */
 export interface SentRecord {
@@ -22,6 +23,7 @@ export function deadLetterOf(
   queue: string,
   { topic, partition, record }: SentRecord,
   job: Job,
+  origin: Origin,
   timestampMs: number,
 ): NewRecord {
   const own = record.headers.filter(({ key }) => !isDeadLetterHeader(key));
@@ -32,6 +34,7 @@ export function deadLetterOf(
     [DeadLetterHeader.queue]: queue,
     [DeadLetterHeader.attempts]: job.failures,
     [DeadLetterHeader.error]: job.fatalError,
+    [DeadLetterHeader.origin]: originText(origin),
   };
   const headers = [
     ...own.map(({ key, value = null }) => ({ key, value })),
@@ -43,13 +46,10 @@ export function deadLetterOf(
 /** Turns a redriven dead letter into the record that it was. Any other record stays as it is. */
 export function revived(sent: SentRecord): SentRecord {
   const { headers } = sent.record;
-  const textOf = (name: string): string =>
-    `${Buffer.from(headers.findLast(({ key }) => key === name)?.value ?? [])}`;
-  const topic = textOf(DeadLetterHeader.topic);
-  const partition = textOf(DeadLetterHeader.partition);
-  const offset = textOf(DeadLetterHeader.offset);
-  if (topic === '' || !/^\d{1,9}$/.test(partition) || !/^\d{1,15}$/.test(offset)) return sent;
+  const place = jobPlaceOf(headers);
+  if (place === undefined) return sent;
+  const { topic, partition, offset } = place;
   const own = headers.filter(({ key }) => !isDeadLetterHeader(key));
-  const record = { ...sent.record, offset: Number(offset), headers: own };
-  return { topic, partition: Number(partition), record };
+  const record = { ...sent.record, offset, headers: own };
+  return { topic, partition, record };
 }

@@ -7,7 +7,8 @@ export interface Routed {
   readonly headers: readonly RecordHeader[];
 }
 
-export type Matcher = (record: Routed) => boolean;
+/** An erase marker lacks the headers of the events that it erases, so only its key counts. */
+export type Matcher = (record: Routed, isMarker?: boolean) => boolean;
 
 /** Undefined for a filter that takes every record. */
 export function matcherOf({ keys, headers }: QueueFilter): Matcher | undefined {
@@ -27,9 +28,9 @@ export function matcherOf({ keys, headers }: QueueFilter): Matcher | undefined {
           values.some((each) => each.length === value.length && hasAt(value, each, 0)),
       ),
     );
-  return (record) =>
+  return (record, isMarker) =>
     (patterns.length === 0 || hasKey(record.key)) &&
-    (wanted.length === 0 || hasHeaders(record.headers));
+    (wanted.length === 0 || isMarker || hasHeaders(record.headers));
 }
 
 /** The texts between the wildcards of a pattern. A backslash makes a `*` or a backslash stand for itself. */

@@ -1,8 +1,15 @@
 const PREFIX = '__dlq.errors.';
 
-/** The headers that say where a dead letter came from. They are Kafka's (KIP-1191), and their values are texts. */
+/** The headers that say where a dead letter came from. Their values are texts. */
 export const DeadLetterHeader: {
-  readonly [name in 'topic' | 'partition' | 'offset' | 'queue' | 'attempts' | 'error']: string;
+  readonly [name in
+    | 'topic'
+    | 'partition'
+    | 'offset'
+    | 'queue'
+    | 'attempts'
+    | 'error'
+    | 'origin']: string;
 } = {
   topic: `${PREFIX}topic`,
   partition: `${PREFIX}partition`,
@@ -10,6 +17,8 @@ export const DeadLetterHeader: {
   queue: `${PREFIX}group`,
   attempts: `${PREFIX}delivery.count`,
   error: `${PREFIX}message`,
+  // All others are Kafka's (KIP-1191).
+  origin: `${PREFIX}origin`,
 };
 
 export const isDeadLetterHeader = (name: string): boolean => name.startsWith(PREFIX);

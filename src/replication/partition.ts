@@ -243,6 +243,13 @@ export class Partition {
     return this.#leader.inSync.sets.replicas.length === 1 || this.#confirm(this);
   }
 
+  /** Whether this broker leads, and no other has committed a record before the call. */
+  async isConfirmedLeader(): Promise<boolean> {
+    const leader = this.#leader;
+    // A follower can be current, too, so the role must be the same afterwards.
+    return leader !== null && (await this.isCurrent()) && this.#leader === leader;
+  }
+
   /**
    * Settles `waiter` when all below its offset is as safe as `acks` asks. It fails at once if this broker does not
    * lead, as nothing would ever settle it. A duplicate batch waits here for its original.

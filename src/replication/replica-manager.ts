@@ -91,8 +91,6 @@ export interface ReplicaManagerParts
   readonly controller: IsrController;
   /** When the controller last answered a heartbeat, in monotonic ms. */
   controllerHeardMs(): number;
-  /** Called when a replica begins to lead some time after the metadata elected it. */
-  onLed(): void;
   /** Called inside each change in which a replica begins to lead in a new epoch. */
   readonly onLeaderEpoch?: () => void;
   /** Opens a separate connection to a node; undefined while its address is unknown. */
@@ -159,7 +157,6 @@ export class ReplicaManager implements LookupState {
       image: () => this.#image,
       passed: ({ topicId, topicPartition }) => {
         this.#changeTopic(this.#image.topics.get(topicId)!, [topicPartition.partition]);
-        parts.onLed();
       },
     });
     this.#isrChanges = new IsrChanges({

@@ -31,11 +31,14 @@ import {
   targetOf,
   writeEntry,
 } from './stored-records.ts';
+import { weightOf } from './totals.ts';
 
 /** A topic to which records are scheduled. */
 export interface TargetTopic {
   readonly name: string;
   readonly topicId: TopicId;
+  /** See `prefixOf`. */
+  readonly prefix: string;
   readonly partitionCount: number;
   readonly config: TopicLogConfig;
 }
@@ -44,8 +47,10 @@ export interface TargetTopic {
 export interface Circumstances {
   readonly topic: TargetTopic | undefined;
   readonly now: Now;
-  /** Set if the shard takes no more records. */
-  readonly full: Refusal | null;
+  /** The weight that the topic may add to the shard. One record may exceed it. */
+  readonly room: number;
+  /** The answer beyond that. */
+  readonly full: Refusal;
   /** A random number, which chooses the partition of records without a key. */
   readonly spread: number;
 }
@@ -101,9 +106,10 @@ export function admit(
   known: Circumstances,
 ): StoredRecord[] | ScheduleResponse {
   const { topic, now, full, spread } = known;
-  const stale = staleness(request, topic);
+  const stale = checkTopic(request, topic) ?? checkPartitions(request, topic!);
   if (stale !== null) return { error: toErrorMessage(stale.error, stale.detail), refusals: [] };
-  const { name, topicId, partitionCount } = topic!;
+  const { prefix, topicId, partitionCount } = topic!;
+  let { room } = known;
   const records: StoredRecord[] = [];
   const refusals: ScheduleRefusal[] = [];
   const targets: Target[] = [];
@@ -112,6 +118,7 @@ export function admit(
   );
   for (const [index, entry] of request.entries.entries()) {
     let refusal = checkEntry(entry, now.latestMs);
+    const name = Buffer.from(entryName(prefix, entry.id));
     let value: Uint8Array | null = null;
     if (refusal === null && !entry.cancel) {
       const { key, atMs, delayMs } = entry;
@@ -121,26 +128,35 @@ export function admit(
       // The clock is rounded down, so up to a millisecond of it has passed already.
       const dueMs = Math.max(atMs, delayMs === 0 ? now.earliestMs : now.latestMs + delayMs + 1);
       value = writeEntry(writer, dueMs, targets[partition], entry);
-      refusal = refusalOf(topic!, bodyBytesIn(value), key !== undefined) ?? full;
+      refusal =
+        refusalOf(topic!, bodyBytesIn(value), key !== undefined) ?? (room > 0 ? null : full);
+      if (refusal === null) room -= weightOf(name.length, bodyBytesIn(value));
     }
-    if (refusal === null) records.push({ key: Buffer.from(entryName(name, entry.id)), value });
+    if (refusal === null) records.push({ key: name, value });
     else refusals.push({ index, error: toErrorMessage(refusal.error, refusal.detail) });
   }
   return refusals.length === 0 ? records : { error: undefined, refusals };
 }
 
 /** The client or this broker may not have heard of a change of the topic yet. */
-function staleness(request: ScheduleRequest, topic: TargetTopic | undefined): Refusal | null {
+export function checkTopic(
+  request: ScheduleRequest,
+  topic: Pick<TargetTopic, 'topicId'> | undefined,
+): Refusal | null {
   if (topic === undefined) {
     const detail = `there is no topic ${JSON.stringify(request.topic.slice(0, 300))}`;
     return refuse('UNKNOWN_TOPIC_OR_PARTITION', detail);
   }
-  const { name, topicId, partitionCount } = topic;
-  if (request.topicId.length > 0 && Buffer.from(request.topicId).toString('base64url') !== topicId)
-    return refuse(
-      'INCONSISTENT_TOPIC_ID',
-      `topic ${name} was deleted and made anew; ask for its id again`,
-    );
+  const wantedId = Buffer.from(request.topicId).toString('base64url');
+  if (wantedId === '' || wantedId === topic.topicId) return null;
+  const detail = `topic ${request.topic} was deleted and made anew; ask for its id again`;
+  return refuse('INCONSISTENT_TOPIC_ID', detail);
+}
+
+function checkPartitions(
+  request: ScheduleRequest,
+  { name, partitionCount }: TargetTopic,
+): Refusal | null {
   const astray = request.entries.find(
     ({ cancel, partition = 0 }) => !cancel && (partition < 0 || partition >= partitionCount),
   );

@@ -1,6 +1,6 @@
 import { type HashSeed, keyHash } from '../log/format/key-hash.ts';
 import { bodyBytesIn, isOutboxKey, isReadable } from './stored-records.ts';
-import { type Totals, weightOf } from './window.ts';
+import { Totals, weightOf } from './totals.ts';
 
 /** Each table grows by itself, so no growth takes long. */
 const TABLES = 64;
@@ -18,7 +18,7 @@ const FIRST_HIGH = 2;
  */
 export class LiveRecords {
   /** Of the entries. */
-  readonly totals: Totals = { count: 0, weight: 0 };
+  readonly totals: Totals = new Totals();
   /** The records that this version cannot read. */
   unreadable = 0;
   readonly #seed: HashSeed;
@@ -47,8 +47,7 @@ export class LiveRecords {
       table.used++;
     }
     const weight = isLive && !isOutboxKey(key) ? weightOf(key.length, bodyBytesIn(value)) : 0;
-    this.totals.count += Math.sign(weight) - Math.sign(words[at + WEIGHT]!);
-    this.totals.weight += weight - words[at + WEIGHT]!;
+    this.totals.change(key, words[at + WEIGHT]!, weight);
     words[at + WEIGHT] = weight;
     words[at + LOW] = offset;
     words[at + HIGH] = isLive ? highOf(offset) : DELETED;

@@ -41,7 +41,11 @@ export interface Round {
   readonly unread: Map<Target, Entry[]>;
   /** The targets whose topic this broker does not know. It may be new, or deleted. */
   readonly unknown: Target[];
-  readonly postponed: { readonly entry: Entry; readonly refusal: Refusal }[];
+  readonly postponed: {
+    readonly topic: string;
+    readonly entry: Entry;
+    readonly refusal: Refusal;
+  }[];
   /** The entries of deleted topics. */
   dropped: number;
 }
@@ -100,7 +104,7 @@ function pack(
     // The settings of the topic may have changed since the record was scheduled.
     const refusal = refusalOf(topic, body.length, hasKey(body));
     if (refusal === null) bodies.push(body);
-    else round.postponed.push({ entry, refusal });
+    else round.postponed.push({ topic: topic.name, entry, refusal });
     const value = refusal && writeEntry(new ByteWriter(), nowMs + POSTPONE_MS, target, body);
     round.records.push({ key: bytesOf(key), value });
   }

@@ -1,12 +1,13 @@
 import { ByteReader, CorruptError } from '../codec/reader.ts';
 import { ByteWriter, varintBytes } from '../codec/writer.ts';
+import { hasLifeCycle, type MetadataImage, type TopicImage } from '../metadata/image.ts';
 import type { TopicId } from '../model/ids.ts';
 import type { ScheduleEntry } from '../rpc/generated/varve/v1/schedule.ts';
 
 /**
  * The records of `__scheduled`. Numbers are big-endian.
  *
- *     entry     key `TOPIC/ID`     value: version i8 = 0, due time i64, target, body
+ *     entry     key `PREFIX/ID`    value: version i8 = 0, due time i64, target, body
  *     outbox    key `/` target     value: version i8 = 0, earliest due time i64, producer id i64, serial i16,
  *                                         count i32, the records of a batch
  *
@@ -50,8 +51,29 @@ export const textOf = (bytes: Uint8Array, from = 0, to: number = bytes.length): 
 
 export const bytesOf = (text: string): Uint8Array => Buffer.from(text, 'latin1');
 
+/** No name of a topic begins with a tilde. */
+export const idPrefix = (topicId: string): string => `~${topicId}`;
+
+/**
+ * What stands for a topic in the keys of its entries. Before metadata.version 6 that was its name. A
+ * topic from that time keeps the name that it had at the upgrade, so no entry has to move.
+ */
+export const prefixOf = (image: MetadataImage, topic: TopicImage): string =>
+  hasLifeCycle(image)
+    ? (topic.schedulePrefix ?? idPrefix(topic.topicId))
+    : (topic.deletion?.name ?? topic.name);
+
 /** The shard of an entry follows from this text, too. */
-export const entryName = (topic: string, id: string): string => `${topic}/${id}`;
+export const entryName = (prefix: string, id: string): string => `${prefix}/${id}`;
+
+export const prefixIn = (key: Uint8Array): string =>
+  textOf(key, 0, Math.max(0, key.indexOf(SLASH)));
+
+/** The same as `prefixIn(key) === prefix`, without a new string. Hot path of a scan. */
+export function hasPrefix(key: Uint8Array, prefix: string): boolean {
+  for (let at = 0; at < prefix.length; at++) if (key[at] !== prefix.charCodeAt(at)) return false;
+  return key[prefix.length] === SLASH;
+}
 
 export const outboxKey = (target: Target): Uint8Array => bytesOf(`/${target}`);
 
@@ -86,6 +108,13 @@ export function dueOf(value: Uint8Array): number {
 }
 
 export const targetIn = (entry: Uint8Array): Target => textOf(entry, TARGET_AT, BODY_AT);
+
+/** The first 48 bits of its topic id. Hot path of a scan. */
+export function shortTopicIdIn(entry: Uint8Array): number {
+  let bits = 0;
+  for (let at = TARGET_AT; at < TARGET_AT + 6; at++) bits = bits * 256 + entry[at]!;
+  return bits;
+}
 
 export const bodyIn = (entry: Uint8Array): string => textOf(entry, BODY_AT);
 

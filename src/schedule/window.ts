@@ -5,10 +5,12 @@ import {
   dueOf,
   isOutboxKey,
   isReadable,
+  shortTopicIdIn,
   type Target,
   targetIn,
   textOf,
 } from './stored-records.ts';
+import { Totals, weightOf } from './totals.ts';
 
 /** Entries leave in the order of these two numbers. */
 export interface Position {
@@ -27,13 +29,6 @@ export interface Entry extends Position {
   isLive: boolean;
 }
 
-/** How much waits in a shard. */
-export interface Totals {
-  count: number;
-  /** The sum of `weightOf`. */
-  weight: number;
-}
-
 export interface WindowLimits {
   /** The memory that the entries may take. */
   budgetBytes(): number;
@@ -42,7 +37,7 @@ export interface WindowLimits {
   isHeld(target: Target): boolean;
   /** Whether the entries of a target are not to leave for now, however late they are. It must be held, too. */
   readonly isSuspended?: (target: Target) => boolean;
-  /** If it is given, the entries of deleted topics are due at once. It doubles the cost of a scan. */
+  /** Whether its topic is purged. Its entries are then due at once, and a round drops them. */
   readonly isRemoved?: ((target: Target) => boolean) | undefined;
 }
 
@@ -63,10 +58,6 @@ const LOOKAHEAD_MS = 600_000;
 const SAMPLE = 2_000;
 const NOWHERE: Position = { dueMs: Number.POSITIVE_INFINITY, offset: 0 };
 
-/** What an entry counts against the limit of a shard. The minimum also limits the number of entries. */
-export const weightOf = (keyBytes: number, bodyBytes: number): number =>
-  Math.max(512, keyBytes + bodyBytes);
-
 const compare = (a: Position, b: Position): number => a.dueMs - b.dueMs || a.offset - b.offset;
 const isBefore = (a: Position, b: Position): boolean => compare(a, b) < 0;
 const memoryOf = ({ key, bodyBytes }: Entry): number =>
@@ -80,13 +71,14 @@ const memoryOf = ({ key, bodyBytes }: Entry): number =>
 export class Window {
   readonly outboxes: Map<Target, Position> = new Map();
   /** Counts an entry outside the window even after it was replaced or cancelled. */
-  totals: Totals = { count: 0, weight: 0 };
+  totals: Totals = new Totals();
   /** False if `totals` may be too high. */
   isCounted = true;
   readonly #limits: WindowLimits;
   readonly #entries = new Map<string, Entry>();
   readonly #lanes = new Map<Target, Lane>();
-  readonly #removed = new Map<Target, boolean>();
+  /** The short ids of the topics that were not purged when the window first met them. */
+  readonly #kept = new Set<number>();
   /** Each with the time of its first entry, which may have been cancelled since. */
   readonly #parked = new Map<Target, number>();
   /** The first entry that did not fit. */
@@ -118,11 +110,12 @@ export class Window {
 
   /** When an entry leaves. */
   dueOf(value: Uint8Array): number {
-    const { isRemoved } = this.#limits;
-    if (isRemoved === undefined) return dueOf(value);
-    const target = targetIn(value);
-    if (!this.#removed.has(target)) this.#removed.set(target, isRemoved(target));
-    return this.#removed.get(target) ? 0 : dueOf(value);
+    const topic = shortTopicIdIn(value);
+    if (!this.#kept.has(topic)) {
+      if (this.#limits.isRemoved?.(targetIn(value))) return 0;
+      this.#kept.add(topic);
+    }
+    return dueOf(value);
   }
 
   /** Takes in the next record of the log. It keeps no view of the bytes. */
@@ -138,13 +131,13 @@ export class Window {
     const old = this.#entries.get(key);
     if (old !== undefined) {
       this.#remove(old);
-      this.#count(-1, key.length, old.bodyBytes);
+      this.totals.change(keyBytes, weightOf(key.length, old.bodyBytes), 0);
     } else if (this.#horizon !== NOWHERE || this.#parked.size > 0) {
       this.isCounted = false;
     }
     if (!isLive) return;
     const bodyBytes = bodyBytesIn(value);
-    this.#count(1, key.length, bodyBytes);
+    this.totals.change(keyBytes, 0, weightOf(key.length, bodyBytes));
     const dueMs = this.dueOf(value);
     if (!isBefore({ dueMs, offset }, this.#horizon)) return;
     const target = targetIn(value);
@@ -192,11 +185,6 @@ export class Window {
 
   #park(target: Target, dueMs: number): void {
     this.#parked.set(target, Math.min(dueMs, this.#parked.get(target) ?? dueMs));
-  }
-
-  #count(sign: number, keyBytes: number, bodyBytes: number): void {
-    this.totals.count += sign;
-    this.totals.weight += sign * weightOf(keyBytes, bodyBytes);
   }
 
   #remove(entry: Entry): void {

@@ -1,3 +1,4 @@
+import { accessSettings } from '../access/access-config.ts';
 import { Broker } from '../broker/broker.ts';
 import { brokerSettings } from '../broker/broker-config.ts';
 import { groupSettings } from '../broker/groups/group-config.ts';
@@ -418,7 +419,10 @@ export class Server {
     const topicDefaults = parseSettings(topicLogDefaultSettings, settings);
     this.#metadata = new MetadataNode(
       this.#data!,
-      { config, topicDefaults },
+      {
+        config: { ...config, access: parseSettings(accessSettings, settings) },
+        topicDefaults,
+      },
       env,
       logger,
       this.#peers,

@@ -171,9 +171,7 @@ export class KeyedPartition {
       }
       await this.committed(offsetAfter(leader.epochStartOffset, -1));
     }
-    // A follower can be current, too, so the role must be the same afterwards.
-    if (leader !== null && (await this.partition.isCurrent()) && this.partition.leader === leader)
-      return;
+    if (this.partition.leader === leader && (await this.partition.isConfirmedLeader())) return;
     throw new ApiError(
       Errors.NOT_LEADER_OR_FOLLOWER,
       `the broker cannot confirm that it still leads ${this.name}`,

@@ -82,6 +82,13 @@ export class Dispatcher implements LeadEvents {
     return this.#leads.get(partition)?.startOffset ?? 0;
   }
 
+  /** See `ErasureGate.recall`. A partition that is still loading has no job at hand. */
+  recall(partition: Partition, keyHashes: readonly number[]): number[] {
+    return (
+      this.#partitions.find(({ source }) => source === partition)?.gate.recall(keyHashes) ?? []
+    );
+  }
+
   /** It may read a batch of each partition, so it takes one after the other. */
   async describe(): Promise<Description[]> {
     const described: Description[] = [];

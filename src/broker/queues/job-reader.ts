@@ -7,9 +7,12 @@ import type { PartitionJobs } from '../../queue/partition-jobs.ts';
 import type { RecordCursor } from '../../records/record-cursor.ts';
 import type { Partition } from '../../replication/partition.ts';
 import { MAX_HEADERS } from '../../rpc/api/plain-record-codec.ts';
-import { type FoundJobs, JobRecords, type Offer, type RecordWalk } from './job-records.ts';
+import { type ErasureCheck, type ErasureGate, UNCHECKED } from './erasure-gate.ts';
+import { type FoundJobs, JobRecords, type Offer } from './job-records.ts';
 import type { PartitionOwner, QueueParts } from './queue-parts.ts';
+import type { RecordWalk } from './record-walk.ts';
 import { Retrier } from './retrier.ts';
+import type { SavedJobs } from './saved-jobs.ts';
 
 /** With this many jobs that run, wait for a retry or are dying, a partition hands out no new record. */
 const MAX_UNFINISHED = 100_000;
@@ -26,6 +29,13 @@ export interface ReaderEvents {
   changed(): void;
   /** The log no longer has the records of these jobs, and of so many that were no jobs yet. */
   deleted(jobs: readonly Job[], count: number): void;
+  /** The same for erased events. */
+  erased(jobs: readonly Job[], count: number): void;
+}
+
+interface CheckedOffer {
+  readonly offer: Offer;
+  readonly check: ErasureCheck;
 }
 
 /** Keeps the next jobs of a partition at hand, with their records. */
@@ -36,11 +46,15 @@ export class JobReader {
   readonly #owner: PartitionOwner;
   readonly #events: ReaderEvents;
   readonly #retrier: Retrier;
+  readonly #gate: ErasureGate;
+  /** The gaps that compaction has left before this offset are counted, or were never jobs. */
+  #countedTo: number;
   #fresh: RecordWalk | undefined;
+  #freshCheck = UNCHECKED;
   #scan: RecordWalk | undefined;
   /** Read and not handed out yet, the next one last. */
-  #retries: Offer[] = [];
-  #suspects: Offer[] = [];
+  #retries: CheckedOffer[] = [];
+  #suspects: CheckedOffer[] = [];
   #filter: QueueFilter | undefined;
   #matcher: Matcher | undefined;
   #passed = 0;
@@ -48,13 +62,16 @@ export class JobReader {
 
   constructor(
     partition: Partition,
-    jobs: PartitionJobs,
+    { jobs, isNew }: SavedJobs,
+    gate: ErasureGate,
     owner: PartitionOwner,
     events: ReaderEvents,
     parts: QueueParts,
   ) {
     this.#partition = partition;
     this.#jobs = jobs;
+    this.#gate = gate;
+    this.#countedTo = isNew ? partition.log.compactedTo : 0;
     this.#records = new JobRecords(owner.queue.name, partition);
     this.#owner = owner;
     this.#events = events;
@@ -81,9 +98,11 @@ export class JobReader {
   }
 
   take(maySuspect: boolean): Offer | undefined {
-    return (
-      (maySuspect ? this.#suspects.pop() : undefined) ?? this.#retries.pop() ?? this.#takeFresh()
-    );
+    for (;;) {
+      const next = (maySuspect ? this.#suspects.pop() : undefined) ?? this.#retries.pop();
+      if (next === undefined) return this.#takeFresh();
+      if (this.#gate.admit(next.offer, next.check)) return next.offer;
+    }
   }
 
   /** Begins to read records that `take` lacks, if there are any. Call it once in a turn. */
@@ -124,7 +143,8 @@ export class JobReader {
         const cursor = walk.seek(this.#jobs.nextOffset);
         if (cursor === undefined) return this.#endWalk(walk);
         const job = this.#begin(cursor);
-        if (job !== undefined) return this.#records.offerOf(job, cursor);
+        const offer = job && this.#records.offerOf(job, cursor);
+        if (offer !== undefined && this.#gate.admit(offer, this.#freshCheck)) return offer;
       }
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
@@ -146,7 +166,12 @@ export class JobReader {
     const jobs = this.#jobs;
     const { offset } = cursor;
     if (!this.#isJob(cursor)) return void jobs.skipTo(offset + 1);
-    const { ordersKeys } = this.#owner.queue;
+    if (this.#freshCheck.erased.has(offset)) {
+      this.#events.erased([], 1);
+      return void jobs.skipTo(offset + 1);
+    }
+    // A worker deletes what it has of a key at its marker, so later events must not overtake that.
+    const ordersKeys = this.#owner.queue.ordersKeys || this.#records.isMarker(cursor);
     // Keys that are busy stay in order, also if the queue no longer asks for that.
     const key = ordersKeys || jobs.hasBusyKeys ? cursor.key : null;
     if (key === null) return jobs.begin(offset);
@@ -160,7 +185,8 @@ export class JobReader {
     if (filter !== this.#filter) [this.#filter, this.#matcher] = [filter, matcherOf(filter)];
     if (this.#matcher === undefined || this.#records.isRedrive) return true;
     // So many headers are not decoded. The record becomes a dead letter, which loses less than passing it.
-    return (filter.headers.length > 0 && cursor.headerCount > MAX_HEADERS) || this.#matcher(cursor);
+    if (filter.headers.length > 0 && cursor.headerCount > MAX_HEADERS) return true;
+    return this.#matcher(cursor, this.#records.isMarker(cursor));
   }
 
   /** The offsets up to there have no records. */
@@ -173,9 +199,10 @@ export class JobReader {
     let taken = wanted;
     try {
       const found = await this.#records.find(wanted);
+      const check = await this.#gate.checkOffers(found.offers);
       if (this.#isEnded) return;
       taken = [];
-      this.#takeIn(found);
+      this.#takeIn(found, check);
       if (wantsFresh) await this.#readFresh();
       if (this.#mayScan && !this.#isEnded) await this.#scanFurther();
       this.#retrier.succeeded();
@@ -188,9 +215,11 @@ export class JobReader {
     this.#owner.wake();
   }
 
-  #takeIn({ offers, gone, unread }: FoundJobs): void {
-    for (const offer of offers.toReversed())
-      (isSuspect(offer.job) ? this.#suspects : this.#retries).push(offer);
+  #takeIn({ offers, gone, unread }: FoundJobs, check: ErasureCheck): void {
+    for (const offer of offers.toReversed()) {
+      if (check.erased.has(offer.job.offset)) this.#events.erased([offer.job], 0);
+      else (isSuspect(offer.job) ? this.#suspects : this.#retries).push({ offer, check });
+    }
     for (const job of unread) this.#jobs.release(job);
     this.#events.deleted(gone, 0);
   }
@@ -202,9 +231,18 @@ export class JobReader {
     this.#skipTo(logStartOffset);
     const from = this.#jobs.nextOffset;
     const walk = await this.#records.walk(from);
+    this.#freshCheck = await this.#gate.checkWalk(walk, from);
     if (this.#isEnded) return;
+    if (walk.bytes > 0) this.#countCompacted(walk, from);
     if (walk.seek(from) !== undefined) this.#fresh = walk;
     else if (walk.bytes > 0) this.#skipTo(walk.nextOffset);
+  }
+
+  #countCompacted(walk: RecordWalk, from: number): void {
+    const { compactedTo, compactingTo } = this.#partition.log;
+    const count = walk.gaps(Math.max(from, this.#countedTo), Math.max(compactedTo, compactingTo));
+    this.#countedTo = Math.max(this.#countedTo, walk.nextOffset);
+    this.#events.deleted([], count);
   }
 
   /** Searches the next records for those that an earlier leader has blocked. */

@@ -1,15 +1,15 @@
-import { CorruptError } from '../../codec/reader.ts';
 import { redriveTopicOf } from '../../metadata/queues.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { Offset } from '../../model/ids.ts';
 import { revived, type SentRecord } from '../../queue/dead-letters.ts';
 import type { Job } from '../../queue/job-chunks.ts';
-import { RecordCursor } from '../../records/record-cursor.ts';
-import { MAX_DECOMPRESSED_BYTES } from '../../records/record-times.ts';
-import { splitBatches } from '../../records/validate-batch.ts';
+import type { Origin } from '../../queue/origin.ts';
+import { isEraseMarker } from '../../records/erase-marker.ts';
+import type { RecordCursor } from '../../records/record-cursor.ts';
 import type { Partition } from '../../replication/partition.ts';
 import type { PlainRecord } from '../../rpc/api/log-messages.ts';
 import { MAX_HEADERS } from '../../rpc/api/plain-record-codec.ts';
+import { originAt, RecordWalk } from './record-walk.ts';
 
 const READ_BYTES = 64 * 1024;
 /** A read of scattered jobs ends after this much of their records, or of the log. */
@@ -22,6 +22,10 @@ export interface Offer extends SentRecord {
   readonly job: Job;
   /** The record lacks its headers if there are more than `MAX_HEADERS`. */
   readonly headerCount: number;
+  /** Set if the record is a dead letter, or a redriven one. */
+  readonly origin: Origin | undefined;
+  /** Whether it is an erase marker in its store. */
+  readonly isMarker: boolean;
 }
 
 export interface FoundJobs {
@@ -30,50 +34,6 @@ export interface FoundJobs {
   readonly gone: Job[];
   /** The read has ended before them. */
   readonly unread: Job[];
-}
-
-/** The committed records of one read, in order. A record is decoded only when it is asked for. */
-export class RecordWalk {
-  /** Where the next read begins. */
-  readonly nextOffset: number;
-  readonly bytes: number;
-  readonly #cursors: Iterator<RecordCursor, undefined>;
-  #cursor: RecordCursor | undefined;
-  #isAtRecord = false;
-
-  constructor(batches: readonly Uint8Array[], bytes: number, nextOffset: number) {
-    this.nextOffset = nextOffset;
-    this.bytes = bytes;
-    this.#cursors = cursorsOf(batches);
-  }
-
-  /**
-   * Moves to the first record from an offset on. Undefined if there is none.
-   *
-   * @throws ApiError CORRUPT_MESSAGE
-   */
-  seek(from: number): RecordCursor | undefined {
-    try {
-      while (!this.#isAtRecord || this.#cursor!.offset < from) {
-        this.#isAtRecord = this.#cursor?.advance() ?? false;
-        if (this.#isAtRecord) continue;
-        this.#cursor = this.#cursors.next().value;
-        if (this.#cursor === undefined) return undefined;
-      }
-      return this.#cursor;
-    } catch (cause) {
-      if (!(cause instanceof CorruptError)) throw cause;
-      const detail = `a batch after offset ${from} cannot be read (${cause.message}); to go on without it, delete the records up to its end`;
-      throw new ApiError(Errors.CORRUPT_MESSAGE, detail, { cause });
-    }
-  }
-}
-
-function* cursorsOf(batches: readonly Uint8Array[]): Generator<RecordCursor, undefined> {
-  for (const batch of batches.flatMap(splitBatches)) {
-    if (batch.isControl) continue;
-    yield new RecordCursor(batch, { maxDecompressedBytes: MAX_DECOMPRESSED_BYTES });
-  }
 }
 
 /** Reads the records of one partition for one queue. Its methods throw `ApiError`. */
@@ -115,6 +75,10 @@ export class JobRecords {
     return undefined;
   }
 
+  isMarker(cursor: RecordCursor): boolean {
+    return this.#partition.log.config.keyIndex === 'events' && isEraseMarker(cursor);
+  }
+
   /** The record at which the cursor stands, as views of its batch unless `take` copies them. */
   offerOf(
     job: Job,
@@ -132,7 +96,17 @@ export class JobRecords {
       offset: cursor.offset,
     };
     job.timestampMs = record.timestampMs;
-    const offer = { job, headerCount, topic, partition, record };
+    const isCopy = this.isRedrive || this.#partition.log.config.hasDeadLetters;
+    const origin = isCopy ? originAt(cursor) : undefined;
+    const offer = {
+      job,
+      headerCount,
+      topic,
+      partition,
+      record,
+      origin,
+      isMarker: this.isMarker(cursor),
+    };
     return this.isRedrive ? { ...offer, ...revived(offer) } : offer;
   }
 

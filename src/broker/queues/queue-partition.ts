@@ -10,6 +10,7 @@ import { MAX_HEADERS } from '../../rpc/api/plain-record-codec.ts';
 import { type Acknowledgement, AcknowledgeType } from '../../rpc/api/queue-service.ts';
 import type { QueuePartition as Description } from '../../rpc/generated/varve/v1/admin.ts';
 import { countRecords } from '../count-records.ts';
+import { ErasureGate } from './erasure-gate.ts';
 import { JobReader } from './job-reader.ts';
 import { JobRecords, type Offer } from './job-records.ts';
 import type { PartitionOwner, QueueParts } from './queue-parts.ts';
@@ -23,6 +24,7 @@ const DEAD_LETTERS_AT_A_TIME = 1_000;
 
 /** One partition of a queue at its leader. It hands out jobs, saves what becomes of them, and writes dead letters. */
 export class QueuePartition {
+  readonly gate: ErasureGate;
   readonly #partition: Partition;
   readonly #saved: SavedJobs;
   readonly #jobs: PartitionJobs;
@@ -53,8 +55,13 @@ export class QueuePartition {
       save: new Retrier('its state cannot be saved', parts, owner.signal),
       copy: new Retrier('its dead letters cannot be stored', parts, owner.signal),
     };
-    const events = { changed: () => this.#changed(), deleted: this.#drop.bind(this) };
-    this.#reader = new JobReader(partition, saved.jobs, owner, events, parts);
+    const events = {
+      changed: () => this.#changed(),
+      deleted: this.#drop.bind(this),
+      erased: this.#erase.bind(this),
+    };
+    this.gate = new ErasureGate(partition, saved.jobs, owner, parts);
+    this.#reader = new JobReader(partition, saved, this.gate, owner, events, parts);
     if (this.#jobs.hasDying) this.#changed();
   }
 
@@ -92,7 +99,7 @@ export class QueuePartition {
       startOffset: this.startOffset,
       oldestMs,
       holdsRetention: oldestMs !== undefined && this.#exceedsRetention(oldestMs),
-      obstacle: save.obstacle || copy.obstacle || this.#reader.obstacle,
+      obstacle: save.obstacle || copy.obstacle || this.#reader.obstacle || this.gate.obstacle,
     };
     // Last, so that all numbers are of one moment.
     const unread = await countRecords(this.#partition, nextOffset);
@@ -154,6 +161,7 @@ export class QueuePartition {
 
   #count(job: Job, running: 1 | -1): void {
     this.#running += running;
+    if (running < 0) this.gate.returned(job);
     if (job.failures > 0) this.#runningAgain += running;
   }
 
@@ -178,7 +186,11 @@ export class QueuePartition {
   #exceedsRetention(oldestMs: number): boolean {
     const { config, sizeInBytes, logStartOffset, logEndOffset } = this.#partition.log;
     const { cleanupPolicy, retentionMs, retentionBytes } = config;
-    if (!this.#owner.queue.holdRetention || !cleanupPolicy.includes('delete')) return false;
+    const isHeld = this.#parts.holdsRetention(
+      this.#owner.queue.name,
+      this.#partition.topicPartition.topic,
+    );
+    if (!isHeld || !cleanupPolicy.includes('delete')) return false;
     // An estimate, which is good once retention has come close to the oldest job.
     const share = (logEndOffset - this.#jobs.startOffset) / (logEndOffset - logStartOffset);
     return (
@@ -190,15 +202,30 @@ export class QueuePartition {
   /** No worker could decode the job. Its save wakes the queue for the next one. */
   #refuse({ job, headerCount }: Offer): undefined {
     const error = `the record has ${headerCount} headers, and a job at most ${MAX_HEADERS}; its dead letter lacks them`;
+    this.gate.returned(job);
     this.#jobs.reject(job, error);
     this.#changed();
   }
 
+  #erase(jobs: readonly Job[], others = 0): void {
+    for (const job of jobs) {
+      this.#jobs.finish(job);
+      this.#changed();
+    }
+    this.#parts.meters.outcomes.erased.add(jobs.length + others);
+  }
+
   /** @param others the number of deleted records that were no jobs yet */
   #drop(gone: readonly Job[], others = 0): void {
-    let count = gone.length + others;
+    const { logStartOffset } = this.#partition.log;
+    let count = others;
     for (const job of gone) {
-      count += this.#jobs.dropBlocked(job, this.#partition.log.logStartOffset);
+      // Only an erasure takes a record from the middle of such a log.
+      if (this.gate.applies && job.offset >= logStartOffset) {
+        this.#erase([job]);
+        continue;
+      }
+      count += 1 + this.#jobs.dropBlocked(job, logStartOffset);
       this.#jobs.finish(job);
       this.#changed();
     }
@@ -247,11 +274,14 @@ export class QueuePartition {
       const jobs = this.#dying.splice(0, limit);
       try {
         const { offers, gone, unread } = await this.#records.find(jobs);
-        if (offers.length > 0 && !this.#isEnded) await this.#appendDeadLetters(offers);
+        const { erased } = await this.gate.checkOffers(offers);
+        const dead = offers.filter(({ job }) => !erased.has(job.offset));
+        if (dead.length > 0 && !this.#isEnded) await this.#appendDeadLetters(dead);
         if (this.#isEnded) return;
         this.#dying.unshift(...unread);
         this.#drop(gone);
-        for (const { job } of offers) this.#jobs.finish(job);
+        this.#erase(jobs.filter(({ offset }) => erased.has(offset)));
+        for (const { job } of dead) this.#jobs.finish(job);
         this.#changed();
         this.#retriers.copy.succeeded();
       } catch (error) {
@@ -268,8 +298,12 @@ export class QueuePartition {
     const { name, deadLetters } = this.#owner.queue;
     const builder = new BatchBuilder({ compression: Compression.none });
     const nowMs = this.#parts.clock.wallMs();
-    for (const offer of offers) builder.append(deadLetterOf(name, offer, offer.job, nowMs));
-    const { partition } = this.#partition.topicPartition;
+    const { topicId } = this.#partition;
+    const { topic, partition } = this.#partition.topicPartition;
+    for (const offer of offers) {
+      const { job, origin = { topic, topicId, partition, offset: job.offset } } = offer;
+      builder.append(deadLetterOf(name, offer, job, origin, nowMs));
+    }
     await this.#parts.appendDeadLetters(deadLetters, partition, builder.build());
     this.#parts.meters.outcomes.dead.add(offers.length);
   }

@@ -3,6 +3,7 @@ import type { QueueImage } from '../../metadata/queues.ts';
 import type { QueueStateService } from '../../rpc/generated/varve/internal/v1/queue_state.ts';
 import type { Background } from '../../telemetry/background.ts';
 import type { Logger } from '../../telemetry/logger.ts';
+import type { Erasures } from '../erasures/erasures.ts';
 import type { QueueMeters } from './queue-meters.ts';
 
 /** What a partition needs of the queue that it belongs to. */
@@ -24,6 +25,10 @@ export interface QueueParts {
   readonly logger: Logger;
   readonly background: Background;
   readonly meters: QueueMeters;
+  readonly erasures: Pick<Erasures, 'ofCopies' | 'ofEvents'>;
+  holdsRetention(queue: string, topic: string): boolean;
+  /** Calls `ErasureGate.recall` wherever the queue reads dead letters. Rejects with `ApiError`. */
+  recallCopies(queue: QueueImage, keyHashes: readonly number[]): Promise<number[]>;
   /** The broker that stores the state of a queue. Rejects with `ApiError`. */
   coordinatorOf(queueId: number): Promise<QueueStateService>;
   /** Appends a batch to the partition that `spread` chooses, and waits for its replicas. Rejects with `ApiError`. */

@@ -3,10 +3,12 @@ import { unknownQueue } from '../../controller/queues/queues.ts';
 import { delay, nextTurn } from '../../env/abortable.ts';
 import { type MetadataImage, topicByName } from '../../metadata/image.ts';
 import {
+  hasDeadLetters,
+  holdsRetentionOf,
   jobTopicsOf,
+  newlyEnded,
   QUEUE_STATE_TOPIC,
   type QueueImage,
-  redriveTopicOf,
 } from '../../metadata/queues.ts';
 import { nodeCaller } from '../../model/caller.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
@@ -16,10 +18,13 @@ import type { ReplicaManager } from '../../replication/replica-manager.ts';
 import type {
   AppendDeadLettersRequest,
   QueueStateService,
+  RecallJobsRequest,
+  RecallJobsResponse,
 } from '../../rpc/generated/varve/internal/v1/queue_state.ts';
 import type { QueuePartition } from '../../rpc/generated/varve/v1/admin.ts';
 import type { Channel } from '../../rpc/transport.ts';
 import type { Metrics } from '../../telemetry/metrics.ts';
+import type { Answers, Dependant } from '../dependants/dependant.ts';
 import type { GroupConfig } from '../groups/group-config.ts';
 import { Peers, queuePeerMethods } from '../peer-services.ts';
 import type { Produce } from '../produce.ts';
@@ -35,7 +40,7 @@ const DEAD_LETTER_OPTIONS = { acks: 'all', timeoutMs: 4_000 } as const;
 const BETWEEN_MEASUREMENTS_MS = 5_000;
 
 export interface QueuesParts
-  extends Pick<QueueParts, 'clock' | 'timers' | 'random' | 'logger' | 'background'> {
+  extends Pick<QueueParts, 'clock' | 'timers' | 'random' | 'logger' | 'background' | 'erasures'> {
   readonly nodeId: NodeId;
   readonly metrics: Metrics;
   readonly groupConfig: GroupConfig;
@@ -46,7 +51,21 @@ export interface QueuesParts
 }
 
 /** The queues of a broker. It hands out the jobs of the partitions that it leads, and stores the states of some queues. */
-export class Queues {
+export class Queues implements Dependant {
+  readonly answers: Answers = {
+    created: 'A queue reads topics by name, and its state names topic ids. So it begins anew.',
+    deleted: '`follow` ends its leads. Their stored state stays.',
+    undeleted: '`follow` loads that state again.',
+    beforePurge: 'The command warns of unfinished jobs.',
+    purged: '`QueueCoordinator` sweeps the states of topics that are gone.',
+    restored: '`follow` leads its partitions once the restore has ended.',
+    partitionsAdded: '`follow` leads them from their first record.',
+    retention: (partition) => this.#retainedFrom(partition),
+    erasure: '`ErasureGate` keeps erased events from the workers.',
+    compaction: '`JobReader` counts the jobs that compaction has taken.',
+    revocation: 'The controller ends a hold on retention that has lost its last reader.',
+    fullDisk: 'Saves and dead letters may use the reserve.',
+  };
   readonly coordinator: QueueCoordinator;
   /** What this broker does for the partitions of queues, its own and those of others. */
   readonly service: QueueStateService;
@@ -57,7 +76,6 @@ export class Queues {
   readonly #dispatchers = new Map<string, Dispatcher>();
   /** By topic, the queues whose unfinished jobs retention must keep. */
   #holders = new Map<string, Dispatcher[]>();
-  #isFollowDue = false;
   #isMeasuring = false;
   readonly #stopping = new AbortController();
 
@@ -81,6 +99,7 @@ export class Queues {
         ),
         partitions: await this.describe(name),
       }),
+      recallJobs: (request) => this.#recallHere(request),
       findQueueStarts: async (request) => ({ starts: await findLedStarts(replicas, request) }),
     };
     this.#peers = new Peers(queuePeerMethods, this.service, parts);
@@ -88,11 +107,13 @@ export class Queues {
     this.#queueParts = {
       ...parts,
       coordinatorOf: async (queueId) => this.#peers.at(await this.coordinator.find(queueId)),
+      holdsRetention: (queue, topic) =>
+        this.#holders.get(topic)?.some((each) => each.queue.name === queue) === true,
+      recallCopies: (queue, keyHashes) => this.#recallCopies(queue, keyHashes),
       appendDeadLetters: (topic, spread, records) => this.#appendAnywhere(topic, spread, records),
     };
   }
 
-  /** Carries out the metadata, and the leaderships that have begun or ended. */
   follow(): void {
     if (this.#stopping.signal.aborted) return;
     const { image } = this.#parts.replicas;
@@ -104,29 +125,27 @@ export class Queues {
     }
     this.#holders = new Map();
     for (const queue of image.queues.values()) {
-      const { name, holdRetention } = queue;
+      const { name } = queue;
       const dispatcher =
         this.#dispatchers.get(name) ??
         new Dispatcher(queue, { ...this.#queueParts, meters: this.#metersOf(name) });
       this.#dispatchers.set(name, dispatcher);
+      const ended = newlyEnded(dispatcher.queue, queue);
+      if (ended.length > 0)
+        this.#parts.logger.warn(
+          { queue: name, topics: ended },
+          'nobody may work on these jobs any more, so retention no longer waits for them',
+        );
       dispatcher.follow(queue, this.#ledOf(queue, image));
-      for (const topic of holdRetention ? jobTopicsOf(queue) : [redriveTopicOf(name)]) {
+      for (const topic of jobTopicsOf(queue)) {
+        const known = topicByName(image, topic);
+        if (known === undefined || !holdsRetentionOf(queue, known)) continue;
         if (!this.#holders.has(topic)) this.#holders.set(topic, []);
         this.#holders.get(topic)!.push(dispatcher);
       }
     }
     if (!this.#isMeasuring && this.#dispatchers.size > 0)
       this.#parts.background('measure the queues', this.#measure());
-  }
-
-  /** A leadership can begin long after the metadata has granted it, and thousands can begin in one turn. */
-  followSoon(): void {
-    if (this.#isFollowDue || this.#dispatchers.size === 0) return;
-    this.#isFollowDue = true;
-    this.#parts.timers.nextTurn(() => {
-      this.#isFollowDue = false;
-      this.follow();
-    });
   }
 
   stop(): void {
@@ -137,8 +156,7 @@ export class Queues {
     this.#peers.close();
   }
 
-  /** The offset from which retention must keep a partition that this broker leads. */
-  retainedFrom(partition: Partition): number {
+  #retainedFrom(partition: Partition): number {
     const holders = this.#holders.get(partition.topicPartition.topic) ?? [];
     return Math.min(...holders.map((dispatcher) => dispatcher.startOffsetOf(partition)));
   }
@@ -204,17 +222,38 @@ export class Queues {
     return led;
   }
 
+  async #recallCopies(queue: QueueImage, keyHashes: readonly number[]): Promise<number[]> {
+    const { image } = this.#parts.replicas;
+    const running: number[] = [];
+    for (const name of jobTopicsOf(queue)) {
+      const topic = topicByName(image, name);
+      if (topic === undefined || !hasDeadLetters(topic)) continue;
+      for (const partition of topic.partitions.keys()) {
+        const request = { queue: queue.name, topic: name, partition, keyHashes };
+        const answer = await this.#peers.atLeader(topic, partition).recallJobs(request);
+        running.push(...answer.runningKeyHashes);
+      }
+    }
+    return running;
+  }
+
+  async #recallHere(request: RecallJobsRequest): Promise<RecallJobsResponse> {
+    const partition = this.#parts.replicas.partition(request.topic, request.partition);
+    if (partition === undefined || !(await partition.isConfirmedLeader()))
+      throw new ApiError(Errors.NOT_LEADER_OR_FOLLOWER, `the leader of ${request.topic} changes`);
+    return {
+      runningKeyHashes: this.#dispatcherOf(request.queue).recall(partition, request.keyHashes),
+    };
+  }
+
   async #appendAnywhere(topic: string, spread: number, records: Uint8Array): Promise<void> {
-    const partitions = topicByName(this.#parts.replicas.image, topic)?.partitions;
-    if (partitions === undefined) {
+    const known = topicByName(this.#parts.replicas.image, topic);
+    if (known === undefined) {
       const detail = `topic ${topic} does not exist; create the queue again, which creates it`;
       throw new ApiError(Errors.UNKNOWN_TOPIC_OR_PARTITION, detail);
     }
-    const partition = spread % partitions.length;
-    const { leader } = partitions[partition]!;
-    if (leader === null)
-      throw new ApiError(Errors.LEADER_NOT_AVAILABLE, `${topic}-${partition} has no leader`);
-    await this.#peers.at(leader).appendDeadLetters({ topic, partition, records });
+    const partition = spread % known.partitions.length;
+    await this.#peers.atLeader(known, partition).appendDeadLetters({ topic, partition, records });
   }
 
   async #appendHere({ topic, partition, records }: AppendDeadLettersRequest): Promise<void> {

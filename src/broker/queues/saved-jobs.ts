@@ -33,6 +33,11 @@ export class SavedJobs {
     this.#parts = parts;
   }
 
+  /** Whether no leader has loaded this state before. */
+  get isNew(): boolean {
+    return this.#stateEpoch === 1;
+  }
+
   /** Fences every earlier writer. */
   static async load(
     queueId: number,

@@ -3,14 +3,20 @@ import { type Backoff, backoffMs } from '../../env/backoff.ts';
 import type { Timer } from '../../env/ports.ts';
 import type { SerialLane } from '../../env/serial-lane.ts';
 import type { TimeSlices } from '../../env/time-slices.ts';
+import type { TopicImage } from '../../metadata/image.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { type Offset, partitionName, producerId } from '../../model/ids.ts';
-import { type Refusal, refuse } from '../../model/refusal.ts';
+import { refuse } from '../../model/refusal.ts';
 import type { BatchProducer } from '../../records/seal-batch.ts';
 import type { Partition } from '../../replication/partition.ts';
 import { MAX_SERIAL } from '../../rpc/api/schedule-service.ts';
 import type { ScheduleRequest, ScheduleResponse } from '../../rpc/generated/varve/v1/schedule.ts';
-import { admit, storedProducerId } from '../../schedule/admission.ts';
+import {
+  admit,
+  type Circumstances,
+  storedProducerId,
+  type TargetTopic,
+} from '../../schedule/admission.ts';
 import { planRound, type Round } from '../../schedule/round.ts';
 import type { Now } from '../../schedule/steady-clock.ts';
 import {
@@ -18,6 +24,7 @@ import {
   bytesOf,
   decodeOutbox,
   dueOf,
+  idPrefix,
   type Outbox,
   type StoredRecord,
   type Target,
@@ -37,7 +44,7 @@ const IDLE_MS = 1_000;
 /** A target that takes longer for a batch is held. */
 const HELD_MS = 1_000;
 const COMMIT_TIMEOUT_MS = 4_000;
-/** When totals that may be too high are counted again. A full shard also looks for the records of deleted topics then. */
+/** When totals that may be too high are counted again. */
 const RECOUNT_MS = { usual: 300_000, full: 10_000 };
 const BETWEEN_ATTEMPTS: Backoff = { firstMs: 10, mostMs: 500 };
 /** So many failures in a row take some seconds, which is longer than a failover. */
@@ -71,6 +78,8 @@ export class ScheduleShard {
   #window: Window | null = null;
   /** When the last scan ended; null while one runs. */
   #scannedMs: number | null = null;
+  /** A topic with entries may have been purged since the last scan began. */
+  #hasPurged = false;
   #producer: { readonly id: number; serial: number } | null = null;
   /** The targets for which work is under way, and since when. */
   readonly #busy = new Map<Target, number>();
@@ -124,6 +133,12 @@ export class ScheduleShard {
     this.#window = null;
   }
 
+  /** Only a scan finds the entries that are not in the window. */
+  purged({ topicId, name, formerNames = [] }: TopicImage): void {
+    const prefixes = [idPrefix(topicId), name, ...formerNames];
+    this.#hasPurged ||= prefixes.some((prefix) => this.#window?.totals.weightUnder(prefix) !== 0);
+  }
+
   /** It need not wait for the first scan, which reads on to the end of the log. */
   async store(request: ScheduleRequest): Promise<ScheduleResponse> {
     const { random, targets } = this.#parts;
@@ -141,7 +156,12 @@ export class ScheduleShard {
     if (!isRepeat) {
       const topic = targets.byName(request.topic);
       const now = this.#parts.now();
-      const records = admit(request, { topic, now, full: this.#full(), spread: random.uint32() });
+      const records = admit(request, {
+        topic,
+        now,
+        ...this.#roomFor(topic),
+        spread: random.uint32(),
+      });
       if (!Array.isArray(records)) return records;
       if (records.length > 0) this.#append(records, producer);
       let dueMs = Number.POSITIVE_INFINITY;
@@ -156,11 +176,15 @@ export class ScheduleShard {
     return partitionName(this.#partition.topicPartition);
   }
 
-  #full(): Refusal | null {
+  get #isFull(): boolean {
+    return (this.#window?.totals.weight ?? 0) >= this.#parts.maxWeight;
+  }
+
+  #roomFor(topic: TargetTopic | undefined): Pick<Circumstances, 'room' | 'full'> {
     const { maxWeight } = this.#parts;
-    if ((this.#window?.totals.weight ?? 0) < maxWeight) return null;
-    const detail = `${this.waiting} records wait in ${this.#name}, which may hold ${maxWeight} bytes; wait until some are due, cancel some, or raise schedule.partition.max.bytes`;
-    return refuse('SCHEDULES_FULL', detail);
+    const detail = `${this.#name} may hold ${maxWeight} bytes, and topic ${topic?.name} has used its share; wait until some of its records are due, cancel some, or raise schedule.partition.max.bytes`;
+    const room = this.#window?.totals.roomFor(topic?.prefix ?? '', maxWeight) ?? maxWeight;
+    return { room, full: refuse('SCHEDULES_FULL', detail) };
   }
 
   #append(records: readonly StoredRecord[], producer?: BatchProducer): void {
@@ -243,8 +267,8 @@ export class ScheduleShard {
     meters.dropped.add(dropped);
     meters.postponed.add(postponed.length);
     if (postponed.length === 0) return;
-    const { entry, refusal } = postponed[0]!;
-    const record = Buffer.from(bytesOf(entry.key)).toString();
+    const { topic, entry, refusal } = postponed[0]!;
+    const record = topic + Buffer.from(bytesOf(entry.key.slice(entry.key.indexOf('/')))).toString();
     this.#warn(
       { record, reason: refusal.detail },
       'a topic refuses a scheduled record, which waits on',
@@ -279,9 +303,10 @@ export class ScheduleShard {
   #needsScan(window: Window): boolean {
     if (this.#scannedMs === null) return false;
     const ageMs = this.#parts.clock.monotonicMs() - this.#scannedMs;
-    const isOld = this.#full()
-      ? ageMs > RECOUNT_MS.full
-      : !window.isCounted && ageMs > RECOUNT_MS.usual;
+    const isOld =
+      this.#isFull || this.#hasPurged
+        ? ageMs > RECOUNT_MS.full
+        : !window.isCounted && ageMs > RECOUNT_MS.usual;
     return isOld || window.needsScan();
   }
 
@@ -296,8 +321,9 @@ export class ScheduleShard {
       targets.isRestoring(target) ||
       (this.#busy.get(target) ?? Number.POSITIVE_INFINITY) < clock.monotonicMs() - HELD_MS;
     this.#scannedMs = null;
+    this.#hasPurged = false;
     const scan = async (): Promise<void> => {
-      const isRemoved = this.#full() ? (target: Target) => targets.isRemoved(target) : undefined;
+      const isRemoved = (target: Target): boolean => targets.isRemoved(target);
       const window = new Window(
         { budgetBytes, isHeld, isSuspended, isRemoved, nowMs: () => now().earliestMs },
         this.#window,

@@ -10,18 +10,20 @@ import { canSchedule, SCHEDULED_TOPIC, topicByName } from '../../metadata/image.
 import { requireFeature } from '../../metadata/require-feature.ts';
 import { nodeCaller } from '../../model/caller.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
-import type { NodeId } from '../../model/ids.ts';
+import type { NodeId, TopicId } from '../../model/ids.ts';
 import type { ReplicaManager } from '../../replication/replica-manager.ts';
 import { scheduleEntryBytes, scheduleMethod } from '../../rpc/api/schedule-service.ts';
+import { toErrorMessage } from '../../rpc/error-message.ts';
 import type { SchedulerService } from '../../rpc/generated/varve/internal/v1/scheduler.ts';
 import type { ScheduleRequest, ScheduleResponse } from '../../rpc/generated/varve/v1/schedule.ts';
 import { malformedRequest } from '../../rpc/method.ts';
 import type { Channel } from '../../rpc/transport.ts';
-import { checkRequest } from '../../schedule/admission.ts';
+import { checkRequest, checkTopic } from '../../schedule/admission.ts';
 import { type Now, SteadyClock } from '../../schedule/steady-clock.ts';
-import { entryName } from '../../schedule/stored-records.ts';
+import { entryName, prefixOf } from '../../schedule/stored-records.ts';
 import type { Metrics } from '../../telemetry/metrics.ts';
 import type { BrokerConfig } from '../broker-config.ts';
+import type { Answers, Dependant } from '../dependants/dependant.ts';
 import type { GroupConfig } from '../groups/group-config.ts';
 import type { MemoryBudget } from '../memory-budget.ts';
 import { Peers, schedulePeerMethods } from '../peer-services.ts';
@@ -59,7 +61,23 @@ export interface SchedulesParts
 }
 
 /** The scheduled records of a broker. It brings each entry to the leader of its shard, and hosts the shards that it leads. */
-export class Schedules {
+export class Schedules implements Dependant {
+  readonly answers: Answers = {
+    created: 'Entries name the topic id, so a new topic gets none of an old one.',
+    deleted: 'Its targets count as suspended, and their entries wait.',
+    undeleted: 'The next round finds its targets free again.',
+    beforePurge: 'Entries need no record.',
+    purged: (topic) => {
+      for (const shard of this.#shards.values()) shard.purged(topic);
+    },
+    restored: 'The restore schedules the entries of its backup, which wait for its end.',
+    partitionsAdded: 'An entry keeps the partition that was chosen for it.',
+    retention: 'The age of a record counts from its delivery.',
+    erasure: 'Event stores take no scheduled records.',
+    compaction: 'A round postpones a record without a key if its topic has become compacted.',
+    revocation: 'What was accepted is delivered.',
+    fullDisk: 'Cancellations may use the reserve. Deliveries wait.',
+  };
   /** What this broker does for others. */
   readonly service: SchedulerService;
   readonly #parts: SchedulesParts;
@@ -68,7 +86,6 @@ export class Schedules {
   readonly #peers: Peers<SchedulerService>;
   readonly #shards = new Map<number, ScheduleShard>();
   #clockTimer: Timer | undefined;
-  #isFollowDue = false;
   #isStopped = false;
 
   constructor(parts: SchedulesParts) {
@@ -114,20 +131,9 @@ export class Schedules {
     };
   }
 
-  /** Carries out the leaderships that have begun or ended. */
   follow(): void {
     const topic = topicByName(this.#parts.replicas.image, SCHEDULED_TOPIC);
     for (const index of topic?.partitions.keys() ?? []) this.#shardAt(index);
-  }
-
-  /** A leadership can begin long after the metadata has granted it, and thousands can begin in one turn. */
-  followSoon(): void {
-    if (this.#isFollowDue || !topicByName(this.#parts.replicas.image, SCHEDULED_TOPIC)) return;
-    this.#isFollowDue = true;
-    this.#parts.timers.nextTurn(() => {
-      this.#isFollowDue = false;
-      this.follow();
-    });
   }
 
   stop(): void {
@@ -159,16 +165,25 @@ export class Schedules {
   }
 
   async #distribute(request: ScheduleRequest): Promise<ScheduleResponse> {
-    const { topic, entries } = request;
+    const { entries } = request;
     // The first call creates the topic.
     if (!topicByName(this.#parts.replicas.image, SCHEDULED_TOPIC))
       await this.#topic.coordinatorOf('');
-    const nameAt = (index: number): string => entryName(topic, entries[index]!.id);
+    const { image } = this.#parts.metadata;
+    const wantedId = Buffer.from(request.topicId).toString('base64url') as TopicId;
+    // A repeat must reach the shards of its first attempt, also if the topic was deleted since.
+    const topic = image.topics.get(wantedId) ?? topicByName(image, request.topic);
+    const stale = checkTopic(request, topic);
+    if (stale !== null) return { error: toErrorMessage(stale.error, stale.detail), refusals: [] };
+    // A shard that knows another topic of this name refuses, as that topic has other shards.
+    const topicId = Buffer.from(topic!.topicId, 'base64url');
+    const prefix = prefixOf(image, topic!);
+    const nameAt = (index: number): string => entryName(prefix, entries[index]!.id);
     const byShard = Map.groupBy(entries.keys(), (index) => this.#topic.partitionOf(nameAt(index)));
     const answers = await Promise.all(
       Array.from(byShard, async ([shard, indexes]) => {
         const leader = await this.#topic.coordinatorOf(nameAt(indexes[0]!));
-        const part = { ...request, entries: indexes.map((index) => entries[index]!) };
+        const part = { ...request, topicId, entries: indexes.map((index) => entries[index]!) };
         const { error, refusals } = await this.#storeAt(leader, shard, part);
         return {
           error,

@@ -19,7 +19,7 @@ import type {
   SchedulerService,
 } from '../../rpc/generated/varve/internal/v1/scheduler.ts';
 import type { TargetTopic } from '../../schedule/admission.ts';
-import { type Outbox, placeOf, type Target } from '../../schedule/stored-records.ts';
+import { type Outbox, placeOf, prefixOf, type Target } from '../../schedule/stored-records.ts';
 import type { CommitHold } from '../backup/commit-hold.ts';
 import type { Peers } from '../peer-services.ts';
 import type { Produce } from '../produce.ts';
@@ -107,11 +107,8 @@ export class Targets {
     const topic = this.#parts.metadata.image.topics.get(topicId);
     if (topic === undefined) return 'dropped';
     if (topic.deletion !== undefined) return 'suspended';
-    const leader = topic.partitions[partition]?.leader ?? null;
-    if (leader === null)
-      throw new ApiError(Errors.LEADER_NOT_AVAILABLE, `${topic.name}-${partition} has no leader`);
     const place = { topic: topic.name, topicId: Buffer.from(topicId, 'base64url'), partition };
-    await this.#peers.at(leader).deliverScheduled({ ...outbox, ...place });
+    await this.#peers.atLeader(topic, partition).deliverScheduled({ ...outbox, ...place });
     return 'delivered';
   }
 
@@ -131,14 +128,21 @@ export class Targets {
     if (error !== Errors.NONE) throw new ApiError(error, `${topic}-${partition}: ${detail}`);
   }
 
-  #describe({ name, topicId, partitions, configs }: TopicImage): TargetTopic {
+  #describe(topic: TopicImage): TargetTopic {
+    const { name, topicId, partitions, configs } = topic;
     const { metadata, topicDefaults } = this.#parts;
     const { image } = metadata;
     if (this.#cache?.image !== image) this.#cache = { image, topics: new Map() };
     const { topics } = this.#cache;
     if (!topics.has(topicId)) {
       const { config } = logConfigOf(image, configs, topicDefaults);
-      topics.set(topicId, { name, topicId, partitionCount: partitions.length, config });
+      topics.set(topicId, {
+        name,
+        topicId,
+        prefix: prefixOf(image, topic),
+        partitionCount: partitions.length,
+        config,
+      });
     }
     return topics.get(topicId)!;
   }

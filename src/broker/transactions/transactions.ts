@@ -37,6 +37,7 @@ import {
 } from '../../transaction/transaction-state.ts';
 import type { CommitHold } from '../backup/commit-hold.ts';
 import type { BrokerConfig } from '../broker-config.ts';
+import type { Answers, Dependant } from '../dependants/dependant.ts';
 import type { GroupConfig } from '../groups/group-config.ts';
 import type { GroupCoordinator } from '../groups/group-coordinator.ts';
 import type { CommitRequest } from '../groups/group-offsets.ts';
@@ -86,7 +87,21 @@ export interface TransactionParts extends PeerParts {
  * A broker's part in transactions. It coordinates the ids of the partitions of `__transaction_state` that it leads,
  * and guards and ends transactions in all partitions that it leads. Its methods throw `ApiError`.
  */
-export class Transactions {
+export class Transactions implements Dependant {
+  readonly answers: Answers = {
+    created: 'A transaction names topic ids, so a new topic gets no marker of an old one.',
+    deleted: 'A deleted topic still takes markers.',
+    undeleted: 'Its transactions have ended meanwhile as in all other topics.',
+    beforePurge: 'Markers need no record.',
+    purged: '`MarkerSender` gives up the markers of topics that are gone.',
+    restored: 'A restore leaves no transaction open.',
+    partitionsAdded: 'A partition joins a transaction with its first batch.',
+    retention: (partition) => partition.lastStableOffset,
+    erasure: 'Event stores take no transactions.',
+    compaction: 'The cleaner stops at the oldest open transaction.',
+    revocation: 'An open transaction is aborted at its time-out.',
+    fullDisk: 'Decisions and markers may use the reserve.',
+  };
   readonly gate: TransactionGate;
   /** For other brokers, and for this one. */
   readonly service: TransactionPeerService;

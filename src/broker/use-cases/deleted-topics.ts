@@ -116,6 +116,10 @@ async function purge(context: Context, choices: readonly TopicToPurge[]): Promis
   const topics = choices.map((choice) =>
     mayDeleteSnapshots(context, choice.name) ? choice : { ...choice, withoutSnapshots: true },
   );
+  const names = new Set(choices.map(({ name }) => name));
+  await context.dependants.beforePurge(
+    deletedTopics(before).filter(({ deletion }) => names.has(deletion.name)),
+  );
   const purged = await context.controller.purgeTopics({ topics }, context.caller);
   const copies = new RemainingCopies(context);
   return purged.topics.map((outcome) => {

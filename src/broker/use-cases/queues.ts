@@ -7,12 +7,15 @@ import type {
   DeleteQueueResponse,
   DescribeQueueRequest,
   DescribeQueueResponse,
+  ListRetentionHoldsRequest,
+  ListRetentionHoldsResponse,
   Queue,
   ResetQueueRequest,
   ResetQueueResponse,
 } from '../../rpc/generated/varve/v1/admin.ts';
 import { mutationQuota, TOPICS_OF_A_QUEUE } from '../access/mutation-quota.ts';
 import type { OpenWorker, WorkerSink } from '../queues/worker-session.ts';
+import { listRetentionHolds } from './retention-holds.ts';
 import { type Needs, onDeadLetters, onGroup, onTopic, onTopicsOfQueue } from './rights.ts';
 import { type UseCaseTable, watchRights } from './use-case.ts';
 
@@ -24,6 +27,7 @@ export interface QueueUseCases {
   /** All queues if no name is given. */
   findQueues(names: readonly string[]): Queue[];
   describeQueue(request: DescribeQueueRequest): Promise<DescribeQueueResponse>;
+  listRetentionHolds(request: ListRetentionHoldsRequest): ListRetentionHoldsResponse;
   openWorker(queue: string, sink: WorkerSink): OpenWorker;
 }
 
@@ -79,6 +83,11 @@ export const queueUseCases: UseCaseTable<QueueUseCases> = {
   describeQueue: {
     needs: ({ name }) => [onGroup('Describe', name)],
     run: async ({ queues }, { name }) => ({ partitions: await queues.describe(name) }),
+  },
+  listRetentionHolds: {
+    isSync: true,
+    needs: () => [],
+    run: (context, request) => ({ holds: listRetentionHolds(context, request) }),
   },
   openWorker: {
     isSync: true,

@@ -156,8 +156,22 @@ export const topicUseCases: UseCaseTable<TopicUseCases> = {
         choices,
         (choice) => checkDeletion(context, choice, quota),
         (error, choice): DeletedTopic => ({ name: '', ...choice, error }),
-        (allowed) =>
-          context.controller.deleteTopics(allowed.map(withinRights), kept, context.caller),
+        async (allowed) => {
+          if (kept === undefined)
+            await context.dependants.beforePurge(
+              allowed.flatMap(
+                (choice) =>
+                  ('name' in choice
+                    ? topicByName(image, choice.name)
+                    : liveTopic(image, choice.topicId)) ?? [],
+              ),
+            );
+          return await context.controller.deleteTopics(
+            allowed.map(withinRights),
+            kept,
+            context.caller,
+          );
+        },
       );
       const outcomes = await quota.settle(deleted, (results) =>
         sumOfDone(results, (at) => topicByName(image, results[at]!.name)?.partitions.length ?? 0),

@@ -6,9 +6,10 @@ import { printable } from '../../model/printable.ts';
 import { formatColumns } from '../columns.ts';
 import type { CommandContext } from '../command-context.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
+import { type HarmOptions, revokeOptions } from '../warn-of-harm.ts';
 import { type AdminOptions, withAdmin } from '../with-admin.ts';
 
-type GrantOptions = AdminOptions & Omit<Grant, 'user'>;
+type GrantOptions = AdminOptions & HarmOptions & Omit<Grant, 'user'>;
 
 const RESOURCES = ['topic', 'group', 'transactionalId', 'cluster'] as const;
 const GRANT_FIELDS = [
@@ -62,7 +63,10 @@ export const grant = (
 ): Promise<void> =>
   withAdmin(context, options, async (admin, limits) => {
     const { mode } = await admin.describeCaller(limits);
-    const acls = await admin.grant({ user, ...pick(options, GRANT_FIELDS) }, limits);
+    const acls = await admin.grant(
+      { user, ...pick(options, GRANT_FIELDS) },
+      revokeOptions(options, context),
+    );
     for (const doubt of new Set(acls.map(doubtAbout)))
       if (doubt !== undefined) context.errors.tell(`warning: ${printable(doubt)}\n`);
     if (mode !== 'enforce')
@@ -82,7 +86,8 @@ export async function revoke(
   const fields = pick(options, GRANT_FIELDS);
   if (options.all && Object.keys(fields).length > 0)
     throw new CommandError(ExitCode.usage, '--all goes with no other option that names a right');
-  await withAdmin(context, options, async (admin, limits) => {
+  await withAdmin(context, options, async (admin) => {
+    const limits = revokeOptions(options, context);
     const acls = options.all
       ? await admin.deleteAcls({ principal: user }, limits)
       : await admin.revoke({ user, ...fields }, limits);

@@ -55,6 +55,7 @@ function queueText(queue: QueueDescription): string {
     queue.oldestMs === null ? '' : `oldest job: ${timeText(queue.oldestMs)}\n`,
     queue.blocked === 0 ? '' : `waiting for their keys: ${formatCount(queue.blocked)}\n`,
     queue.heldTopics.length === 0 ? '' : `holds back the retention of: ${queue.heldTopics}\n`,
+    queue.unheldTopics ? `retention does not wait for its jobs in: ${queue.unheldTopics}\n` : '',
     formatColumns(HEAD, rows),
     ...queue.deniedTopics.map(({ message }) => `not counted: ${printable(message)}\n`),
     ...queue.obstacles.map((obstacle) => `obstacle: ${printable(obstacle)}\n`),

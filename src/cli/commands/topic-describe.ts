@@ -1,3 +1,4 @@
+import { orNothing } from '../../client/admin/briefly.ts';
 import type { Admin, ConfigEntry, TopicDescription } from '../../client/main.ts';
 import { hasNoEffect } from '../../log/inert-settings.ts';
 import { formatColumns } from '../columns.ts';
@@ -36,7 +37,14 @@ export async function describeTopics(
       readable.length === 0 ? [] : await admin.describeConfigs(readable, { signal }),
     );
     const entriesOf = new Map(configs.map(({ name, entries }) => [name, entries]));
-    const described = found.map((topic) => ({ topic, entries: entriesOf.get(topic.name) ?? [] }));
+    // An older broker does not know this call.
+    const holds = await orNothing(admin.listRetentionHolds({ topics: readable, signal }));
+    const holdsOf = Map.groupBy(holds ?? [], ({ topic }) => topic);
+    const described = found.map((topic) => ({
+      topic,
+      entries: entriesOf.get(topic.name) ?? [],
+      heldBy: holdsOf.get(topic.name)?.map(({ queue }) => queue),
+    }));
     if (options.json) await output.writeJson(described.map(topicJson));
     else await output.write(described.map(topicText).join('\n'));
     throwIfAnyFailed(topics, errors);
@@ -63,13 +71,16 @@ async function withReadableSettings(
 interface Described {
   readonly topic: TopicDescription;
   readonly entries: readonly ConfigEntry[];
+  /** The queues for whose jobs retention waits. */
+  readonly heldBy: readonly string[] | undefined;
 }
 
-const topicJson = ({ topic, entries }: Described) => ({
+const topicJson = ({ topic, entries, heldBy }: Described) => ({
   name: topic.name,
   topicId: topic.topicId,
   internal: topic.internal,
   restore: topic.restore,
+  heldBy,
   partitions: topic.partitions.map(
     ({ partition, leaderId, leaderEpoch, replicaIds, isrIds, offlineIds }) => ({
       ...{ partition, leaderId, leaderEpoch, replicaIds, isrIds, offlineIds },
@@ -83,7 +94,7 @@ const topicJson = ({ topic, entries }: Described) => ({
   })),
 });
 
-function topicText({ topic, entries }: Described): string {
+function topicText({ topic, entries, heldBy }: Described): string {
   const settings = entries
     .filter(({ source }) => source !== 'default')
     .map(({ name, value, source }) => [
@@ -105,6 +116,9 @@ function topicText({ topic, entries }: Described): string {
     `${topic.name} (${topic.topicId})\n`,
     topic.restore?.isRunning
       ? 'it is being restored from a backup, and serves no client yet\n'
+      : '',
+    heldBy
+      ? `retention waits for the unfinished jobs of queue ${heldBy.join(', ')}; the setting retention.ignored.queues lifts that\n`
       : '',
     formatColumns(['PARTITION', 'LEADER', 'EPOCH', 'REPLICAS', 'IN-SYNC', 'OFFLINE'], partitions),
     settings.length === 0 ? '' : formatColumns(['SETTING', 'VALUE', 'SOURCE'], settings),

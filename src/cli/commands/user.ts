@@ -4,6 +4,7 @@ import { formatColumns } from '../columns.ts';
 import type { CommandContext } from '../command-context.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { readChunks } from '../input.ts';
+import { revokeOptions } from '../warn-of-harm.ts';
 import { type AdminOptions, withAdmin } from '../with-admin.ts';
 
 interface PasswordOptions extends AdminOptions {
@@ -70,7 +71,7 @@ export const deleteUser = (
       );
     // First, as people may delete the user that they are logged in as.
     const { length } = await admin.listAcls({ principal: principalOf(name) }, limits);
-    await admin.deleteUser(name, limits);
+    await admin.deleteUser(name, revokeOptions(options, context));
     const left = `; its ACLs stay for a user of that name, until "varve acl revoke --all" deletes them`;
     return { json: { name }, text: `deleted user ${printable(name)}${length > 0 ? left : ''}\n` };
   });

@@ -11,11 +11,14 @@ import { aclsOf, type Grant, operationOf } from '../../model/grants.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
 import { fromErrorMessage } from '../../rpc/error-message.ts';
 import type * as messages from '../../rpc/generated/varve/v1/access.ts';
+import type { AccessChange, RetentionHold } from '../../rpc/generated/varve/v1/admin.ts';
 import type { Method } from '../../rpc/method.ts';
+import type { Logger } from '../../telemetry/logger.ts';
 import type { ClientEnv } from '../client-env.ts';
 import { argumentError, varveErrorOf } from '../errors.ts';
-import { onlyKnown, text, wholeNumber } from '../options.ts';
+import { onlyKnown, text, topicName, wholeNumber } from '../options.ts';
 import type { CallOptions } from './admin-calls.ts';
+import { BRIEFLY, orNothing } from './briefly.ts';
 
 export type AccessMode = 'off' | 'audit' | 'enforce';
 
@@ -72,6 +75,24 @@ export interface QuotaRates<Rate = number> {
 
 export interface Quota extends QuotaEntity, QuotaRates {}
 
+export interface RevokeOptions extends CallOptions {
+  /**
+   * Is called first if queues will lose their last reader, and with it their hold on retention. If
+   * it throws, nothing changes. By default the client logs a warning.
+   */
+  readonly onHoldsEnd?: (holds: readonly RetentionHold[]) => unknown;
+}
+
+export interface RetentionHoldOptions extends CallOptions {
+  /** All by default. */
+  readonly topics?: readonly string[];
+  /** Lists only the holds that this change would end. */
+  readonly endedBy?: Partial<AccessChange>;
+}
+
+export const endOfHoldText = ({ queue, topic }: RetentionHold): string =>
+  `queue ${queue} loses the last user who may work on ${topic}, so retention may delete its unfinished jobs there`;
+
 export type AdminCall = <Request, Response>(
   method: Method<Request, Response>,
   request: Request,
@@ -93,8 +114,10 @@ const REQUEST_CHARACTERS = 300_000;
 export class AccessAdmin {
   readonly #random: ClientEnv['random'];
   readonly #send: AdminCall;
+  readonly #logger: Logger;
 
-  constructor(env: ClientEnv, send: AdminCall) {
+  constructor(env: ClientEnv, send: AdminCall, logger: Logger) {
+    this.#logger = logger;
     this.#random = env.random;
     this.#send = send;
   }
@@ -115,7 +138,8 @@ export class AccessAdmin {
   }
 
   /** Deletes a user, and closes its connections. Its ACLs stay, as in Kafka. */
-  async deleteUser(name: string, options: CallOptions = {}): Promise<void> {
+  async deleteUser(name: string, { onHoldsEnd, ...options }: RevokeOptions = {}): Promise<void> {
+    await this.#warnOfHolds({ deletedUsers: [userName(name)] }, onHoldsEnd, options);
     await this.#alterUser(name, { exists: true }, options);
   }
 
@@ -124,18 +148,28 @@ export class AccessAdmin {
   }
 
   /** Creates the ACLs that the grants stand for, and returns them. To repeat it does no harm. */
-  async grant(grants: Grant | readonly Grant[], options: CallOptions = {}): Promise<Acl[]> {
+  async grant(
+    grants: Grant | readonly Grant[],
+    { onHoldsEnd, ...options }: RevokeOptions = {},
+  ): Promise<Acl[]> {
     const all = aclsIn(grants);
+    if (all.some(({ permission }) => permission === 'deny'))
+      await this.#warnOfHolds({ createdAcls: all }, onHoldsEnd, options);
     for (const acls of portionsOf(beginningWith('deny', all)))
       orThrow(await this.#call(adminMethods.createAcls, { acls }, options));
     return all;
   }
 
   /** Deletes exactly the ACLs that `grant` would create, and returns those that there were. */
-  async revoke(grants: Grant | readonly Grant[], options: CallOptions = {}): Promise<Acl[]> {
+  async revoke(
+    grants: Grant | readonly Grant[],
+    { onHoldsEnd, ...options }: RevokeOptions = {},
+  ): Promise<Acl[]> {
     const deleted: Acl[][] = [];
-    for (const filters of portionsOf(beginningWith('allow', aclsIn(grants))))
+    for (const filters of portionsOf(beginningWith('allow', aclsIn(grants)))) {
+      await this.#warnOfHolds({ deletedAcls: filters }, onHoldsEnd, options);
       deleted.push(await this.#delete(filters, options));
+    }
     return deleted.flat();
   }
 
@@ -161,14 +195,42 @@ export class AccessAdmin {
   }
 
   /** Deletes the ACLs that the filter selects, and returns them. */
-  async deleteAcls(filter: AclFilter, options: CallOptions = {}): Promise<Acl[]> {
+  async deleteAcls(
+    filter: AclFilter,
+    { onHoldsEnd, ...options }: RevokeOptions = {},
+  ): Promise<Acl[]> {
     // A value that is undefined by mistake must not widen the filter.
     const values = Object.values(checked(filter));
     if (values.length === 0 || values.some((value) => value === undefined))
       throw argumentError(
         'the filter of `deleteAcls` needs at least one field, and a value for each that it has',
       );
+    await this.#warnOfHolds({ deletedAcls: [checked(filter)] }, onHoldsEnd, options);
     return sorted(await this.#delete([checked(filter)], options));
+  }
+
+  /** The queues for whose unfinished jobs retention waits, in topics whose settings you may read. */
+  async listRetentionHolds({
+    topics = [],
+    endedBy,
+    ...options
+  }: RetentionHoldOptions = {}): Promise<readonly RetentionHold[]> {
+    if (!Array.isArray(topics)) throw argumentError('`topics` must be a list of names');
+    onlyKnown('`endedBy`', endedBy ?? {}, {
+      createdAcls: true,
+      deletedAcls: true,
+      deletedUsers: true,
+    });
+    const { createdAcls = [], deletedAcls = [], deletedUsers = [] } = endedBy ?? {};
+    const request = {
+      topics: topics.map(topicName),
+      endedBy: endedBy && {
+        createdAcls,
+        deletedAcls: deletedAcls.map(checked),
+        deletedUsers: deletedUsers.map(userName),
+      },
+    };
+    return (await this.#call(adminMethods.listRetentionHolds, request, options)).holds;
   }
 
   /** Says whether a user has a right, and why. Everybody may ask about their own rights. */
@@ -239,6 +301,19 @@ export class AccessAdmin {
     }));
   }
 
+  /** A revocation may be urgent, so it goes on without an answer. An older broker has none. */
+  async #warnOfHolds(
+    endedBy: Partial<AccessChange>,
+    onHoldsEnd: RevokeOptions['onHoldsEnd'],
+    options: CallOptions,
+  ): Promise<void> {
+    const timeoutMs = Math.min(options.timeoutMs ?? BRIEFLY.timeoutMs, BRIEFLY.timeoutMs);
+    const holds = await orNothing(this.listRetentionHolds({ ...options, timeoutMs, endedBy }));
+    if (!holds?.length) return;
+    if (onHoldsEnd !== undefined) await onHoldsEnd(holds);
+    else for (const hold of holds) this.#logger.warn({ ...hold }, endOfHoldText(hold));
+  }
+
   #salted(password: string): messages.SaltedPassword[] {
     // The value stays out of the message. PLAIN ends a password at NUL.
     if (typeof password !== 'string' || !/^[^\0]{1,1024}$/.test(password))
@@ -251,7 +326,7 @@ export class AccessAdmin {
     change: Partial<messages.UserChange>,
     options: CallOptions,
   ): Promise<void> {
-    const base = { name: text('the name of a user', name).replace(/^User:/, ''), removeAll: true };
+    const base = { name: userName(name), removeAll: true };
     const changes = [{ ...base, passwords: [], removedMechanisms: [], ...change }];
     orThrow(await this.#call(adminMethods.alterUsers, { changes }, options));
   }
@@ -271,6 +346,8 @@ export class AccessAdmin {
     return this.#send(method, request, options);
   }
 }
+
+const userName = (name: string): string => text('the name of a user', name).replace(/^User:/, '');
 
 const aclsIn = (grants: Grant | readonly Grant[]): Acl[] =>
   asArgument(() => [grants].flat().flatMap(aclsOf));

@@ -229,7 +229,7 @@ export class Admin extends AccessAdmin {
     unknown?: UnknownOptions,
     logger: Logger = silentLogger,
   ) {
-    super(env, (method, request, options) => this.#call(method, request, options));
+    super(env, (method, request, options) => this.#call(method, request, options), logger);
     this.#unknown = unknown;
     this.#logger = logger;
     this.#timeoutMs = timeoutMs;

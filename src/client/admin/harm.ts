@@ -38,6 +38,7 @@ export const WATCHED_KEYS: readonly string[] = [
   ...[settings.cleanupPolicy, settings.retentionMs, settings.retentionBytes],
   ...[settings.minCompactionLagMs, settings.deleteRetentionMs, settings.minInsyncReplicas],
   ...[settings.durability, settings.uncleanLeaderElection],
+  settings.retentionIgnoredQueues,
 ].map(({ key }) => key);
 
 const NO_LIMIT = Number.POSITIVE_INFINITY;
@@ -53,6 +54,7 @@ export function promisesOf(texts: Settings): Promises {
   return {
     keptMs: limit(read(settings.retentionMs)),
     keptBytes: limit(read(settings.retentionBytes)),
+    ignoredQueues: read(settings.retentionIgnoredQueues),
     isCompacted: policy.includes('compact'),
     replacedMs: read(settings.minCompactionLagMs),
     tombstonesMs: read(settings.deleteRetentionMs),
@@ -65,6 +67,7 @@ export function promisesOf(texts: Settings): Promises {
 interface Promises {
   readonly keptMs: number;
   readonly keptBytes: number;
+  readonly ignoredQueues: readonly string[];
   readonly isCompacted: boolean;
   readonly replacedMs: number;
   readonly tombstonesMs: number;
@@ -82,6 +85,13 @@ interface Rule {
 }
 
 const RULES: readonly Rule[] = [
+  {
+    worse({ ignoredQueues: was }, { ignoredQueues }) {
+      const added = ignoredQueues.filter((queue) => !was.includes(queue) && !was.includes('*'));
+      const whose = added.includes('*') ? 'any queue' : `queue ${added.join(', ')}`;
+      return added.length > 0 && `will let retention delete the unfinished jobs of ${whose}`;
+    },
+  },
   {
     worse: ({ keptMs: was }, { keptMs }) =>
       keptMs < was &&

@@ -35,6 +35,8 @@ export interface QueueDescription extends QueueSettings {
   readonly oldestMs: number | null;
   /** The topics that exceed their retention for the sake of this queue. */
   readonly heldTopics: readonly string[];
+  /** The topics whose retention does not wait for this queue in spite of `holdRetention`, if there are any. */
+  readonly unheldTopics?: readonly string[];
   /** Why partitions make no progress. The counts may lack the jobs of such a partition. */
   readonly obstacles: readonly string[];
   /** Its topics that the caller may not describe. The counts lack their jobs or dead letters, but no job waits for that. */
@@ -220,6 +222,7 @@ export class QueueAdmin {
         dead,
         oldestMs,
         heldTopics,
+        ...(queue.unheldTopics.length > 0 && { unheldTopics: queue.unheldTopics }),
         obstacles,
         deniedTopics: denied.map(({ name: topic, error }) => ({ topic, message: error!.message })),
         partitions,

@@ -138,7 +138,12 @@ function Queue(queue: QueueDescription): VNode {
   );
 }
 
-function warningsOf({ obstacles, deniedTopics, heldTopics }: QueueDescription): string[] {
+function warningsOf({
+  obstacles,
+  deniedTopics,
+  heldTopics,
+  unheldTopics,
+}: QueueDescription): string[] {
   const more = obstacles.length - OBSTACLES_MAX;
   return [
     ...deniedTopics.slice(0, OBSTACLES_MAX).map(({ message }) => message),
@@ -147,6 +152,7 @@ function warningsOf({ obstacles, deniedTopics, heldTopics }: QueueDescription): 
     ...(heldTopics.length > 0
       ? [`Unfinished jobs hold back the retention of ${someOf(heldTopics)}.`]
       : []),
+    ...(unheldTopics ? [`Retention does not wait for the jobs in ${someOf(unheldTopics)}.`] : []),
   ];
 }
 

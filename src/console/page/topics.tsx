@@ -23,7 +23,7 @@ import {
 } from './forms.tsx';
 import { GroupList } from './groups.tsx';
 import { Messages } from './messages.tsx';
-import { Badge, Card, Health, Missing, Stats, Tabs, Title, TopicLink } from './parts.tsx';
+import { Badge, Card, Health, Missing, Stats, Tabs, Title, TopicLink, Warnings } from './parts.tsx';
 import type { Params } from './route.ts';
 import { SettingList } from './settings.tsx';
 import { type Column, FilteredTable, numbers, Table, wide } from './table.tsx';
@@ -116,6 +116,9 @@ function DeletedTopics(): VNode | null {
 
 const TABS = { '': 'Messages', partitions: 'Partitions', groups: 'Groups', settings: 'Settings' };
 
+const holdText = (queue: string): string =>
+  `Retention waits for the unfinished jobs of queue ${queue}. The setting retention.ignored.queues lifts that.`;
+
 export function TopicPage({ name, params }: { name: string; params: Params }): VNode {
   const loaded = useCall('topic', { topic: name });
   const { data, error } = loaded;
@@ -141,6 +144,7 @@ export function TopicPage({ name, params }: { name: string; params: Params }): V
             {tab === '' && <Messages topic={topic} params={params} />}
             {tab === 'partitions' && <Partitions {...topic} />}
             {tab === 'groups' && <GroupList topic={name} />}
+            {tab === 'settings' && <Warnings of={topic.heldBy.map(holdText)} />}
             {tab === 'settings' && <Settings topic={name} />}
           </>
         )}

@@ -387,7 +387,7 @@ export const operations: {
       controller.plan(
         request.validateOnly,
         (plan, context) => ({
-          queue: createQueue(plan, request, context),
+          queue: createQueue(plan, request, context, caller),
         }),
         askedBy(caller, 'a queue'),
       ),

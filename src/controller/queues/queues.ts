@@ -1,8 +1,14 @@
 import { isDeepStrictEqual } from 'node:util';
+import type { Subject } from '../../access/decision.ts';
 import { KAFKA_SETTINGS_LEVEL } from '../../metadata/features.ts';
 import { type MetadataImage, topicByName } from '../../metadata/image.ts';
 import type { MetadataRecord, QueueFilter, QueueStart } from '../../metadata/metadata-records.ts';
-import { jobTopicsOf, type QueueImage, redriveTopicOf } from '../../metadata/queues.ts';
+import {
+  holdsRetentionOf,
+  jobTopicsOf,
+  type QueueImage,
+  redriveTopicOf,
+} from '../../metadata/queues.ts';
 import { requireFeature } from '../../metadata/require-feature.ts';
 import { ApiError, type ErrorName, Errors } from '../../model/errors.ts';
 import { orThrow } from '../../model/refusal.ts';
@@ -18,6 +24,7 @@ import type { ChangePlan, DecisionContext } from '../change-plan.ts';
 import { createTopics } from '../topics/create-topics.ts';
 import { checkProtection } from '../topics/deletion-protection.ts';
 import { hasVersions } from '../topics/keyed-topics.ts';
+import { askForHolds } from './retention-holds.ts';
 
 const MAX_QUEUES = 10_000;
 const MAX_TOPICS = 100;
@@ -40,13 +47,15 @@ export function createQueue(
   plan: ChangePlan,
   request: CreateQueueRequest,
   context: DecisionContext,
+  caller: Subject,
 ): Queue {
   checkVersion(plan.image);
   const known = plan.image.queues.get(request.name);
   const settings = settingsOf(request, known);
   checkNamedTopics(plan.image, settings, known);
-  const queue = putQueue(plan, settings, request.starts, context);
-  return describeQueue(plan.image, queue);
+  putQueue(plan, settings, request.starts, context);
+  askForHolds(plan, request.name, caller, context.config.access);
+  return describeQueue(plan.image, plan.image.queues.get(request.name)!);
 }
 
 /**
@@ -60,7 +69,7 @@ export function putQueue(
   settings: QueueSettings,
   wanted: CreateQueueRequest['starts'],
   context: DecisionContext,
-): QueueImage {
+): void {
   const { image } = plan;
   checkVersion(image);
   checkQueueName(settings.name);
@@ -70,11 +79,10 @@ export function putQueue(
   checkTopics(image, settings);
   const ofNewTopics = wanted.filter(({ topic }) => !known?.topics.includes(topic));
   const starts = startsOf(plan, { ...settings, starts: known?.starts ?? [] }, ofNewTopics);
-  const queue = { ...settings, queueId: known?.queueId ?? plan.position, starts };
+  const queue = { ...known, ...settings, queueId: known?.queueId ?? plan.position, starts };
   ensureTopic(plan, queue.deadLetters, FOR_EVER, context);
   ensureTopic(plan, redriveTopicOf(queue.name), {}, context);
   if (!isDeepStrictEqual(queue, known)) orThrow(plan.add([{ type: 'queue', ...queue }]));
-  return queue;
 }
 
 function checkVersion(image: MetadataImage): void {
@@ -136,12 +144,16 @@ export function deleteQueue(plan: ChangePlan, name: string): DeleteQueueResponse
 }
 
 export function describeQueue(image: MetadataImage, queue: QueueImage): Queue {
-  const { queueId: _, starts: __, hasFixedTopics: ___, ...settings } = queue;
+  const { queueId: _, starts: __, hasFixedTopics: ___, holds: ____, ...settings } = queue;
   const partitions = jobTopicsOf(queue).flatMap(
     (topic) => topicByName(image, topic)?.partitions ?? [],
   );
   const leaderIds = [...new Set(partitions.flatMap(({ leader }) => leader ?? []))];
-  return { ...settings, redriveTopic: redriveTopicOf(queue.name), leaderIds };
+  const unheldTopics = queue.topics.filter((name) => {
+    const topic = topicByName(image, name);
+    return queue.holdRetention && topic !== undefined && !holdsRetentionOf(queue, topic);
+  });
+  return { ...settings, redriveTopic: redriveTopicOf(queue.name), leaderIds, unheldTopics };
 }
 
 export const unknownQueue = (name: string): ApiError =>

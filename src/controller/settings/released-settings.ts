@@ -8,6 +8,12 @@ import type { MetadataImage } from '../../metadata/image.ts';
 import { checkFeature } from '../../metadata/require-feature.ts';
 import type { Refusal } from '../../model/refusal.ts';
 
+const KEYS_OF_LEVEL_6 = [
+  'deletion.protection',
+  'errors.deadletterqueue.group.enable',
+  'retention.ignored.queues',
+];
+
 /**
  * Refuses settings that older nodes of the cluster would misread. Nodes below metadata.version 4 would
  * delete the old segments of a compacted topic. Nodes below 5 end at a value that they cannot parse.
@@ -32,7 +38,7 @@ export function checkOlderNodes(
 }
 
 function levelOf(key: string, value: string): number {
-  if (key === 'deletion.protection') return LIFE_CYCLE_LEVEL;
+  if (KEYS_OF_LEVEL_6.includes(key)) return LIFE_CYCLE_LEVEL;
   if (needsLevel5(key, value)) return KAFKA_SETTINGS_LEVEL;
   return key === 'cleanup.policy' && value.includes('compact') ? COMPACTION_LEVEL : 0;
 }

@@ -25,6 +25,8 @@ export interface CleaningRules {
   /** The last offsets of the batches whose headers must stay; see `DerivedState.pinnedBatches`. */
   readonly pinnedBatches: ReadonlySet<number>;
   isAborted(batch: BatchView): boolean;
+  /** Names records that go, whatever their keys. */
+  isRemoved?(offset: number): boolean;
 }
 
 /** What takes the place of a batch. */
@@ -102,8 +104,9 @@ export class BatchCleaner {
     return { bytes, latestMs };
   }
 
-  /** Whether a newer record supersedes one of this batch. Throws `CorruptError`. */
+  /** Whether the batch loses a record. Throws `CorruptError`. */
   removesFrom(batch: BatchView): boolean {
+    if (batch.isControl) return false;
     const cursor = new RecordCursor(batch, { maxDecompressedBytes: MAX_DECOMPRESSED_BYTES });
     while (cursor.advance()) if (!this.#stays(cursor, false)) return true;
     return false;
@@ -112,6 +115,7 @@ export class BatchCleaner {
   #stays(cursor: RecordCursor, isOverdue: boolean): boolean {
     const { newestOffsets, endOffset } = this.#rules;
     const { offset, key } = cursor;
+    if (this.#rules.isRemoved?.(offset)) return false;
     if (offset >= endOffset || key === null) return true;
     if (newestOffsets.newest(key) > offset) return false;
     return cursor.hasValue || this.#tombstoneStays(offset, isOverdue);

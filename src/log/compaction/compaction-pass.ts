@@ -144,13 +144,34 @@ export class CompactionPass {
       isAborted: (batch) => this.#aborted.has(batch),
     });
     const isIdle = this.#isErasing && newestOffsets.size === 0;
-    const isDone = isIdle ? !this.#isOver : await this.#rewrite(cleaner, endOffset);
+    const isDone = isIdle
+      ? !this.#isOver
+      : await this.#rewrite(cleaner, endOffset, this.#isErasing);
     if (isDone) {
       state.firstDirtyOffset = endOffset;
       if (!this.#isErasing) state.forgetAborts(endOffset, cleaner.keptMarkers);
       this.#lane.checkpointed();
     }
     return { isDone, readBytes: this.#readBytes, writtenBytes: this.#writtenBytes };
+  }
+
+  /**
+   * Removes the chosen records before `endOffset`, and no others. They must lie in segments that may
+   * be replaced. Returns false if it ended early, and throws as `run` does.
+   */
+  remove(isRemoved: (offset: number) => boolean, endOffset: Offset): Promise<boolean> {
+    const cleaner = new BatchCleaner({
+      newestOffsets: { newest: () => -1 },
+      firstDirtyOffset: this.#state.firstDirtyOffset,
+      endOffset: offset(0),
+      nowMs: -1,
+      deleteHorizonMs: -1,
+      lastOffset: -1,
+      pinnedBatches: this.#state.derived.pinnedBatches(),
+      isAborted: () => false,
+      isRemoved,
+    });
+    return this.#rewrite(cleaner, endOffset, true);
   }
 
   get #isErasing(): boolean {
@@ -205,13 +226,17 @@ export class CompactionPass {
     this.#turnBeganMs = clock.monotonicMs();
   }
 
-  /** Returns whether all segments up to `endOffset` are compacted. */
-  async #rewrite(cleaner: BatchCleaner, endOffset: Offset): Promise<boolean> {
+  /**
+   * Returns whether all segments up to `endOffset` are compacted.
+   *
+   * @param isSparse few records go, so it writes only the segments that lose some
+   */
+  async #rewrite(cleaner: BatchCleaner, endOffset: Offset, isSparse: boolean): Promise<boolean> {
     let output: Output | null = null;
     try {
       for (const source of [...this.#state.segments]) {
         if (source.baseOffset >= endOffset) break;
-        const isSkipped = this.#isErasing && !(await this.#losesRecords(source, cleaner));
+        const isSkipped = isSparse && !(await this.#losesRecords(source, cleaner));
         if (this.#isOver) return false;
         if (output !== null && (isSkipped || !this.#hasRoom(output, source))) {
           const full: Output = output;

@@ -37,6 +37,10 @@ export function isActiveSegmentDue(
   return bytesOf(dirty) / bytesOf(segments) > config.minCleanableDirtyRatio;
 }
 
+/** A segment may be replaced only after the checkpoint has moved past it, and its records are stable. */
+export const isReplaceable = ({ isFinished, endOffset }: Segment, state: LogState): boolean =>
+  isFinished && endOffset <= Math.min(state.durable?.segmentBase ?? 0, state.lastStableOffset);
+
 const bytesOf = (segments: readonly Segment[]): number =>
   segments.reduce((sum, { sizeInBytes }) => sum + sizeInBytes, 0);
 
@@ -50,16 +54,14 @@ export async function findDirtyPart(
   nowMs: number,
   readers: SegmentReaders,
 ): Promise<DirtyPart | null> {
-  const { firstDirtyOffset, durable, lastStableOffset } = state;
+  const { firstDirtyOffset } = state;
   const { minCompactionLagMs, maxCompactionLagMs, indexIntervalBytes } = config;
   let firstDirty: Segment | undefined;
   let endOffset = firstDirtyOffset;
   let cleanBytes = 0;
   let dirtyBytes = 0;
   for (const segment of [...state.segments]) {
-    // A segment may be replaced only after the checkpoint has moved past it.
-    const isClosed = segment.isFinished && segment.endOffset <= (durable?.segmentBase ?? 0);
-    if (!isClosed || segment.endOffset > lastStableOffset) break;
+    if (!isReplaceable(segment, state)) break;
     if (segment.endOffset <= firstDirtyOffset) {
       cleanBytes += segment.sizeInBytes;
       continue;

@@ -1,5 +1,6 @@
 import { CorruptError } from '../../codec/reader.ts';
-import { type Clock, FileError, type Random, type Timer, type Timers } from '../../env/ports.ts';
+import { delay } from '../../env/abortable.ts';
+import { type Clock, FileError, type Random, type Timers } from '../../env/ports.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import type { Counter, Metrics } from '../../telemetry/metrics.ts';
 import { LogCorruptError, StorageError } from '../disk/disk-health.ts';
@@ -14,6 +15,10 @@ export interface Cleanable {
   readonly topicPartition: TopicPartition;
   dirtyPart(nowMs: number): Promise<DirtyPart | null>;
   compact(dirty: DirtyPart, context: CleaningContext): Promise<CompactionResult>;
+  removeRecords(
+    find: () => Promise<ReadonlySet<number>>,
+    context: CleaningContext,
+  ): Promise<boolean>;
 }
 
 export interface CleanerPorts {
@@ -55,9 +60,9 @@ export class LogCleaner<Log extends Cleanable> {
   #maxDirtyRatio = 0;
   #lastLook: { readonly wallMs: number; readonly monotonicMs: number };
   #running: Promise<void> = Promise.resolve();
-  #isStopped = false;
-  #timer: Timer | null = null;
-  #wake: () => void = () => {};
+  readonly #stopping = new AbortController();
+  /** The passes under way. A log has one at a time. */
+  readonly #underWay = new Map<Log, Promise<void>>();
 
   /** @param logs returns the logs that exist; none while the data directory is out of service */
   constructor(
@@ -94,10 +99,48 @@ export class LogCleaner<Log extends Cleanable> {
 
   /** Resolves when no log is being compacted any more. */
   async stop(): Promise<void> {
-    this.#isStopped = true;
-    this.#timer?.cancel();
-    this.#wake();
+    this.#stopping.abort();
     await this.#running;
+    await Promise.allSettled(this.#underWay.values());
+  }
+
+  /** How long the cleaner rests when it has found nothing to do. */
+  get backoffMs(): number {
+    return this.#settings.cleanerBackoffMs;
+  }
+
+  /** See `Log.removeRecords`. It runs beside the compaction of another log, which may take hours. */
+  async removeRecords(log: Log, find: () => Promise<ReadonlySet<number>>): Promise<boolean> {
+    let isDone = false;
+    await this.#pass(log, -1, async (context) => {
+      isDone = await log.removeRecords(find, context);
+    });
+    return isDone;
+  }
+
+  get #isStopped(): boolean {
+    return this.#stopping.signal.aborted;
+  }
+
+  /** Does nothing while the log has another pass. */
+  async #pass(
+    log: Log,
+    nowMs: number,
+    work: (context: CleaningContext) => Promise<void>,
+  ): Promise<void> {
+    if (this.#isStopped || this.#underWay.has(log)) return;
+    const { cleanerDedupeBufferBytes: maxMapBytes, cleanerBytesPerSecond } = this.#settings;
+    const { random } = this.#ports;
+    const context: CleaningContext = {
+      nowMs,
+      maxMapBytes,
+      seed: [random.uint32(), random.uint32()],
+      isStopped: () => this.#isStopped,
+      pace: (bytes) => this.#pause((bytes * 1000) / cleanerBytesPerSecond),
+    };
+    const pass = this.#attempt(log, () => work(context));
+    this.#underWay.set(log, pass);
+    await pass.finally(() => this.#underWay.delete(log));
   }
 
   async #run(): Promise<void> {
@@ -119,18 +162,10 @@ export class LogCleaner<Log extends Cleanable> {
     const found = await this.#findDirtiest(now.wallMs);
     if (found === null || this.#isStopped) return false;
     const { log, dirty } = found;
-    const { cleanerDedupeBufferBytes: maxMapBytes, cleanerBytesPerSecond } = this.#settings;
-    const { random } = this.#ports;
     const partition = partitionName(log.topicPartition);
     let isDone = false;
-    await this.#attempt(log, async () => {
-      const result = await log.compact(dirty, {
-        nowMs: hasClockJumped(elapsed) ? -1 : now.wallMs,
-        maxMapBytes,
-        seed: [random.uint32(), random.uint32()],
-        isStopped: () => this.#isStopped,
-        pace: (bytes) => this.#pause((bytes * 1000) / cleanerBytesPerSecond),
-      });
+    await this.#pass(log, hasClockJumped(elapsed) ? -1 : now.wallMs, async (context) => {
+      const result = await log.compact(dirty, context);
       ({ isDone } = result);
       if (isDone) this.#passes.add(1);
       this.#readBytes.add(result.readBytes);
@@ -194,10 +229,6 @@ export class LogCleaner<Log extends Cleanable> {
   }
 
   async #pause(ms: number): Promise<void> {
-    if (this.#isStopped) return;
-    const { promise, resolve } = Promise.withResolvers<void>();
-    this.#wake = resolve;
-    this.#timer = this.#ports.timers.after(Math.ceil(ms), resolve);
-    await promise;
+    await delay(Math.ceil(ms), this.#ports.timers, this.#stopping.signal).catch(() => {});
   }
 }

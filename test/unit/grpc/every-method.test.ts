@@ -117,6 +117,7 @@ const rows: readonly Row[] = [
     }),
   ],
   [a.listQuotas, 'CLUSTER'],
+  [a.listRetentionHolds, 'open'],
   [groupMethods.findCoordinator, 'GROUP', (n) => ({ groupId: n.group })],
   [groupMethods.listGroups, 'open'],
   [groupMethods.describeGroup, 'GROUP', (n) => ({ groupId: n.group })],

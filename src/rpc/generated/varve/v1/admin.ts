@@ -3,6 +3,8 @@
 
 /* eslint-disable */
 import type {
+  Acl,
+  AclFilter,
   AlterQuotasRequest,
   AlterQuotasResponse,
   AlterUsersRequest,
@@ -660,6 +662,27 @@ export interface Queue {
   readonly leaderIds: readonly number[];
   readonly ordersKeys: boolean;
   readonly filter?: QueueFilter | undefined;
+  readonly unheldTopics: readonly string[];
+}
+
+export interface ListRetentionHoldsRequest {
+  readonly topics: readonly string[];
+  readonly endedBy?: AccessChange | undefined;
+}
+
+export interface AccessChange {
+  readonly createdAcls: readonly Acl[];
+  readonly deletedAcls: readonly AclFilter[];
+  readonly deletedUsers: readonly string[];
+}
+
+export interface ListRetentionHoldsResponse {
+  readonly holds: readonly RetentionHold[];
+}
+
+export interface RetentionHold {
+  readonly topic: string;
+  readonly queue: string;
 }
 
 export interface DeleteQueueRequest {
@@ -737,6 +760,7 @@ export interface AdminService {
   resetQueue(request: ResetQueueRequest): Promise<ResetQueueResponse>;
   listQueues(request: ListQueuesRequest): Promise<ListQueuesResponse>;
   describeQueue(request: DescribeQueueRequest): Promise<DescribeQueueResponse>;
+  listRetentionHolds(request: ListRetentionHoldsRequest): Promise<ListRetentionHoldsResponse>;
   describeCaller(request: DescribeCallerRequest): Promise<DescribeCallerResponse>;
   explainAccess(request: ExplainAccessRequest): Promise<ExplainAccessResponse>;
   createAcls(request: CreateAclsRequest): Promise<CreateAclsResponse>;

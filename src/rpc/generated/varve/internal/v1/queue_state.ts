@@ -75,10 +75,22 @@ export interface FindQueueStartsResponse {
   readonly starts: readonly QueueStart[];
 }
 
+export interface RecallJobsRequest {
+  readonly queue: string;
+  readonly topic: string;
+  readonly partition: number;
+  readonly keyHashes: readonly number[];
+}
+
+export interface RecallJobsResponse {
+  readonly runningKeyHashes: readonly number[];
+}
+
 export interface QueueStateService {
   loadQueueState(request: LoadQueueStateRequest): Promise<LoadQueueStateResponse>;
   saveQueueState(request: SaveQueueStateRequest): Promise<SaveQueueStateResponse>;
   appendDeadLetters(request: AppendDeadLettersRequest): Promise<AppendDeadLettersResponse>;
   describeLedQueue(request: DescribeLedQueueRequest): Promise<DescribeLedQueueResponse>;
   findQueueStarts(request: FindQueueStartsRequest): Promise<FindQueueStartsResponse>;
+  recallJobs(request: RecallJobsRequest): Promise<RecallJobsResponse>;
 }

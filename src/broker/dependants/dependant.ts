@@ -1,0 +1,31 @@
+import type { TopicImage } from '../../metadata/image.ts';
+import type { TopicEventKind } from '../../metadata/topic-events.ts';
+import type { Partition } from '../../replication/partition.ts';
+
+/** Says why a feature needs no call at an event, and where it meets the event instead. */
+type NoCall = string;
+
+/**
+ * The answer of a feature to each event in a topic's life. A broker that is down misses the calls,
+ * so a call may only hasten work that also follows from durable state.
+ */
+export interface Answers
+  extends Readonly<Record<TopicEventKind, ((topic: TopicImage) => void) | NoCall>> {
+  /** The broker that asks for a purge waits for this, as the records can still be read. */
+  readonly beforePurge: ((topics: readonly TopicImage[]) => Promise<void>) | NoCall;
+  /** The offset from which retention must keep a partition that this broker leads. */
+  readonly retention: ((partition: Partition) => number) | NoCall;
+  // These happen in a log or in a request, and a feature meets them there.
+  readonly erasure: NoCall;
+  readonly compaction: NoCall;
+  readonly revocation: NoCall;
+  readonly fullDisk: NoCall;
+}
+
+/** A feature of the broker that keeps state about topics. */
+export interface Dependant {
+  readonly answers: Answers;
+  /** Carries out the metadata, and the leaderships that have begun or ended. */
+  follow(): void;
+  stop(): void;
+}

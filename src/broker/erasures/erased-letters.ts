@@ -1,0 +1,108 @@
+import { nextTurn } from '../../env/abortable.ts';
+import type { Timers } from '../../env/ports.ts';
+import type { Log } from '../../log/log.ts';
+import { isActive, topicByName } from '../../metadata/image.ts';
+import { ApiError, Errors } from '../../model/errors.ts';
+import type { NodeId, TopicId } from '../../model/ids.ts';
+import type { Origin } from '../../queue/origin.ts';
+import type { ReplicaManager } from '../../replication/replica-manager.ts';
+import { originAt, walkLog } from '../queues/record-walk.ts';
+import type { Copy, Erasures } from './erasures.ts';
+
+/** It bounds the memory of a search. The next one finds the rest. */
+const MAX_FOUND = 1_000_000;
+
+interface SearchParts {
+  readonly nodeId: NodeId;
+  readonly timers: Timers;
+  readonly replicas: Pick<ReplicaManager, 'image'>;
+  readonly erasures: Erasures;
+}
+
+/** One search of a replica for the dead letters whose events are erased. */
+export class ErasedLetters {
+  /** Set if the search may have missed some. */
+  failure: ApiError | undefined;
+  readonly #log: Log;
+  readonly #parts: SearchParts;
+  readonly #signal: AbortSignal;
+  readonly #found = new Set<number>();
+  /** The partitions and brokers that have not answered. They must not hold up the others. */
+  readonly #silent = new Set<string | NodeId>();
+
+  constructor(log: Log, parts: SearchParts, signal: AbortSignal) {
+    this.#log = log;
+    this.#parts = parts;
+    this.#signal = signal;
+  }
+
+  /** Returns their offsets. */
+  async run(): Promise<ReadonlySet<number>> {
+    await this.#search().catch((error: unknown) => this.#failed(error));
+    return this.#found;
+  }
+
+  async #search(): Promise<void> {
+    const log = this.#log;
+    const end = log.logEndOffset;
+    for (let from = 0; Math.max(from, log.logStartOffset) < end; ) {
+      if (this.#signal.aborted) throw new ApiError(Errors.BROKER_STOPPING);
+      if (this.#found.size >= MAX_FOUND)
+        throw new ApiError(Errors.BROKER_OVERLOADED, 'there are too many for one pass');
+      const walk = await walkLog(log, Math.max(from, log.logStartOffset));
+      const copies: Copy[] = [];
+      for (const cursor of walk.records(from)) {
+        const { offset, key } = cursor;
+        const origin = originAt(cursor);
+        if (key !== null && origin !== undefined) copies.push({ offset, key, origin });
+      }
+      await this.#askStores(copies);
+      await this.#askReplicas(copies);
+      await nextTurn(this.#parts.timers);
+      from = walk.nextOffset;
+    }
+  }
+
+  async #askStores(copies: readonly Copy[]): Promise<void> {
+    const bySource = Map.groupBy(copies, ({ origin }) => `${origin.topic}/${origin.partition}`);
+    for (const [source, some] of bySource)
+      await this.#ask(source, () => this.#parts.erasures.ofCopies(some));
+  }
+
+  /** A purged store cannot tell, but the replicas that ran at its purge have asked it. */
+  async #askReplicas(copies: readonly Copy[]): Promise<void> {
+    const { nodeId, replicas, erasures } = this.#parts;
+    const { image } = replicas;
+    const { topics, brokers } = image;
+    const exists = ({ topic, topicId }: Origin): boolean =>
+      topicId === '' ? topicByName(image, topic) !== undefined : topics.has(topicId as TopicId);
+    const { topicId } = this.#log;
+    const { partition } = this.#log.topicPartition;
+    const offsets = copies.flatMap(({ offset, origin }) =>
+      exists(origin) || offset >= this.#log.highWatermark ? [] : offset,
+    );
+    if (offsets.length === 0) return;
+    const request = { topicId, partition, offsets };
+    for (const other of topics.get(topicId)?.partitions[partition]?.replicas ?? [])
+      if (other !== nodeId && isActive(brokers.get(other)))
+        await this.#ask(
+          other,
+          async () => (await erasures.peers.at(other).findRemoved(request)).offsets,
+        );
+  }
+
+  async #ask(whom: string | NodeId, question: () => Promise<readonly number[]>): Promise<void> {
+    if (this.#silent.has(whom)) return;
+    try {
+      for (const offset of await question()) this.#found.add(offset);
+    } catch (error) {
+      this.#failed(error);
+      this.#silent.add(whom);
+    }
+  }
+
+  #failed(error: unknown): void {
+    if (!(error instanceof ApiError)) throw error;
+    this.failure = error;
+  }
+}

@@ -1,0 +1,139 @@
+import { nextTurn } from '../../env/abortable.ts';
+import type { Timers } from '../../env/ports.ts';
+import { offsetOf, pointerTo } from '../../log/derived/keys/entries.ts';
+import { ApiError, Errors } from '../../model/errors.ts';
+import { partitionName, type TopicId } from '../../model/ids.ts';
+import { type Origin, sourcesOf } from '../../queue/origin.ts';
+import type { Partition } from '../../replication/partition.ts';
+import type { ReplicaManager } from '../../replication/replica-manager.ts';
+import type {
+  ErasureService,
+  FindMarkersRequest,
+  FindRemovedRequest,
+} from '../../rpc/generated/varve/internal/v1/erasure.ts';
+import { erasurePeerMethods, type PeerParts, Peers } from '../peer-services.ts';
+import { type RecordWalk, walkLog } from '../queues/record-walk.ts';
+
+const KEYS_AT_A_TIME = 1_000;
+
+export interface KeyedRecord {
+  readonly offset: number;
+  readonly key: Uint8Array;
+}
+
+/** A dead letter, or a redriven one. */
+export interface Copy extends KeyedRecord {
+  readonly origin: Origin;
+}
+
+export interface ErasuresParts extends PeerParts {
+  readonly timers: Timers;
+  readonly replicas: Pick<ReplicaManager, 'image' | 'partition'>;
+  eraseDeadLetters(): Promise<void>;
+}
+
+/**
+ * Tells which events and copies of events are erased. The markers in the stores are the only record
+ * of that. Its methods reject with `ApiError`.
+ */
+export class Erasures {
+  /** What this broker does for others. */
+  readonly service: ErasureService;
+  readonly peers: Peers<ErasureService>;
+  readonly #parts: ErasuresParts;
+
+  constructor(parts: ErasuresParts) {
+    this.#parts = parts;
+    this.service = {
+      findMarkers: async (request) => ({ offsets: await this.#findMarkers(request) }),
+      findRemoved: async (request) => ({ offsets: await this.#findRemoved(request) }),
+      eraseDeadLetters: () => parts.eraseDeadLetters().then(() => ({})),
+    };
+    this.peers = new Peers(erasurePeerMethods, this.service, parts);
+  }
+
+  /** The offsets of the erased ones among events of a store that this broker leads. */
+  async ofEvents(partition: Partition, events: readonly KeyedRecord[]): Promise<number[]> {
+    const markers = await this.#markersIn(
+      partition,
+      events.map(({ key }) => key),
+    );
+    return events.flatMap(({ offset }, at) => (offset < markers[at]! ? offset : []));
+  }
+
+  /** The offsets of the copies whose events were erased before the call. */
+  async ofCopies(copies: readonly Copy[]): Promise<number[]> {
+    const { image } = this.#parts.replicas;
+    const questions = Map.groupBy(
+      copies.flatMap((copy) => sourcesOf(image, copy.origin).map((source) => ({ copy, source }))),
+      ({ copy, source }) => `${source.store.topicId}/${copy.origin.partition}`,
+    );
+    const erased: number[] = [];
+    for (const left of questions.values()) {
+      const { store } = left[0]!.source;
+      const { partition } = left[0]!.copy.origin;
+      while (left.length > 0) {
+        const some = left.splice(0, KEYS_AT_A_TIME);
+        const request = {
+          topicId: store.topicId,
+          partition,
+          keys: some.map(({ copy }) => copy.key),
+        };
+        const { offsets } = await this.peers.atLeader(store, partition).findMarkers(request);
+        for (const [at, { copy, source }] of some.entries())
+          if (source.offset < offsets[at]!) erased.push(copy.offset);
+      }
+    }
+    return erased;
+  }
+
+  async #findMarkers(request: FindMarkersRequest): Promise<number[]> {
+    const partition = this.#replicaOf(request);
+    // A deposed leader would not know the newest markers.
+    if (!(await partition.isConfirmedLeader())) {
+      const detail = `the leader of ${partitionName(partition.topicPartition)} changes`;
+      throw new ApiError(Errors.NOT_LEADER_OR_FOLLOWER, detail);
+    }
+    return await this.#markersIn(partition, request.keys);
+  }
+
+  /** For each key, the offset of its newest committed marker, or -1. */
+  async #markersIn(partition: Partition, keys: readonly Uint8Array[]): Promise<number[]> {
+    const range = { from: 0, to: pointerTo(partition.highWatermark), isBackwards: true, limit: 1 };
+    const offsets: number[] = [];
+    for (const key of keys) {
+      const tables = partition.log.keyIndex?.current;
+      const found = await tables?.find(tables.hashOfMarker(tables.hashOfKey(key)), range);
+      if (found === undefined) {
+        const detail = `the key index of ${partitionName(partition.topicPartition)} is being loaded`;
+        throw new ApiError(Errors.KEY_INDEX_LOADING, detail);
+      }
+      offsets.push(found.length === 0 ? -1 : offsetOf(found[0]!));
+      if (offsets.length % KEYS_AT_A_TIME === 0) await nextTurn(this.#parts.timers);
+    }
+    return offsets;
+  }
+
+  async #findRemoved(request: FindRemovedRequest): Promise<number[]> {
+    const { log } = this.#replicaOf(request);
+    const removed: number[] = [];
+    let walk: RecordWalk | undefined;
+    for (const offset of request.offsets) {
+      if (offset < log.logStartOffset || offset >= log.highWatermark) continue;
+      if (walk === undefined || offset >= walk.nextOffset) walk = await walkLog(log, offset);
+      if (walk.seek(offset)?.offset !== offset) removed.push(offset);
+    }
+    return removed;
+  }
+
+  /** It also finds those of deleted topics. */
+  #replicaOf(place: { readonly topicId: string; readonly partition: number }): Partition {
+    const { replicas } = this.#parts;
+    const topic = replicas.image.topics.get(place.topicId as TopicId);
+    if (topic?.restore?.isRunning)
+      throw new ApiError(Errors.LEADER_NOT_AVAILABLE, `${topic.name} is being restored`);
+    const replica = topic && replicas.partition(topic.name, place.partition);
+    if (replica?.topicId !== place.topicId) throw new ApiError(Errors.NOT_LEADER_OR_FOLLOWER);
+    return replica;
+  }
+}

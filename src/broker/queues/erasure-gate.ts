@@ -1,0 +1,175 @@
+import { delay } from '../../env/abortable.ts';
+import { keyHashOf } from '../../queue/busy-key.ts';
+import type { Job } from '../../queue/job-chunks.ts';
+import type { Origin } from '../../queue/origin.ts';
+import type { PartitionJobs } from '../../queue/partition-jobs.ts';
+import type { Partition } from '../../replication/partition.ts';
+import type { Copy, KeyedRecord } from '../erasures/erasures.ts';
+import type { Offer } from './job-records.ts';
+import type { PartitionOwner, QueueParts } from './queue-parts.ts';
+import { originAt, type RecordWalk } from './record-walk.ts';
+import { Retrier } from './retrier.ts';
+
+const MARKERS_AT_A_TIME = 1_000;
+/** How often a marker asks whether the running jobs of its key have ended. */
+const POLL_MS = 50;
+/** Beyond so many recalled keys, all jobs at hand are checked again. */
+const MAX_RECALLED = 10_000;
+
+/** What was erased among some records when they were read. */
+export interface ErasureCheck {
+  /** Their offsets. */
+  readonly erased: ReadonlySet<number>;
+  /** The number of recalls before the check began. */
+  readonly recalls: number;
+}
+
+/** For records that cannot be erased. */
+export const UNCHECKED: ErasureCheck = { erased: new Set(), recalls: 0 };
+
+type Candidate = KeyedRecord & { readonly origin: Origin | undefined };
+
+/**
+ * Sees to it that no worker gets an event after the marker that erases it. Each read of a store or of
+ * dead letters is checked against the store's markers. A job may wait long after that check. So a
+ * marker first recalls its key in all such partitions of the queue, and waits for jobs that run.
+ */
+export class ErasureGate {
+  readonly #partition: Partition;
+  readonly #jobs: PartitionJobs;
+  readonly #owner: PartitionOwner;
+  readonly #parts: QueueParts;
+  readonly #retrier: Retrier;
+  /** With the hashes of their keys, here and below. */
+  readonly #running = new Map<Job, number>();
+  readonly #heldMarkers = new Map<Job, number>();
+  readonly #freedMarkers = new WeakSet<Job>();
+  /** By key hash, the number of its last recall. */
+  readonly #recalled = new Map<number, number>();
+  #recalls = 0;
+  /** `#recalled` has forgotten the recalls up to this number. */
+  #forgotten = 0;
+  #isFreeing = false;
+
+  constructor(partition: Partition, jobs: PartitionJobs, owner: PartitionOwner, parts: QueueParts) {
+    this.#partition = partition;
+    this.#jobs = jobs;
+    this.#owner = owner;
+    this.#parts = parts;
+    this.#retrier = new Retrier(
+      'its erase markers wait for the redriven jobs',
+      parts,
+      owner.signal,
+    );
+  }
+
+  /** Whether an erasure can reach the records of this partition. */
+  get applies(): boolean {
+    return this.#isStore || this.#partition.log.config.hasDeadLetters === true;
+  }
+
+  get obstacle(): string {
+    return this.#retrier.obstacle;
+  }
+
+  /** @throws ApiError here and below */
+  async checkWalk(walk: RecordWalk, from: number): Promise<ErasureCheck> {
+    const candidates: Candidate[] = [];
+    for (const cursor of this.applies ? walk.records(from) : []) {
+      const { offset, key } = cursor;
+      const origin = this.#isStore ? undefined : originAt(cursor);
+      if (key !== null) candidates.push({ offset, key, origin });
+    }
+    return await this.#check(candidates);
+  }
+
+  checkOffers(offers: readonly Offer[]): Promise<ErasureCheck> {
+    return this.#check(
+      (this.applies ? offers : []).flatMap(({ job: { offset }, record: { key }, origin }) =>
+        key === undefined ? [] : { offset, key, origin },
+      ),
+    );
+  }
+
+  /** Whether a worker may get the job now. If not, the job comes back with a later read. */
+  admit({ job, record: { key }, isMarker }: Offer, check: ErasureCheck): boolean {
+    if (key === undefined || !this.applies) return true;
+    const keyHash = keyHashOf(key);
+    if (isMarker && !this.#freedMarkers.has(job)) {
+      this.#heldMarkers.set(job, keyHash);
+      if (!this.#isFreeing) this.#owner.run(this.#freeMarkers());
+      return false;
+    }
+    if (!isMarker && (this.#recalled.get(keyHash) ?? this.#forgotten) > check.recalls) {
+      this.#jobs.release(job);
+      return false;
+    }
+    this.#running.set(job, keyHash);
+    return true;
+  }
+
+  /** No worker holds the admitted job any more. */
+  returned(job: Job): void {
+    if (this.#running.size > 0) this.#running.delete(job);
+  }
+
+  /** Voids all checks so far for these keys. Returns those of which workers hold jobs. */
+  recall(keyHashes: readonly number[]): number[] {
+    if (this.#recalled.size > MAX_RECALLED) {
+      this.#recalled.clear();
+      this.#forgotten = this.#recalls;
+    }
+    this.#recalls++;
+    for (const keyHash of keyHashes) this.#recalled.set(keyHash, this.#recalls);
+    const running = new Set(this.#running.values());
+    return keyHashes.filter((keyHash) => running.has(keyHash));
+  }
+
+  get #isStore(): boolean {
+    return this.#partition.log.config.keyIndex === 'events';
+  }
+
+  async #check(candidates: readonly Candidate[]): Promise<ErasureCheck> {
+    if (candidates.length === 0) return UNCHECKED;
+    const { erasures } = this.#parts;
+    const recalls = this.#recalls;
+    const erased = this.#isStore
+      ? await erasures.ofEvents(this.#partition, candidates)
+      : await erasures.ofCopies(
+          candidates.filter((each): each is Copy => each.origin !== undefined),
+        );
+    return { erased: new Set(erased), recalls };
+  }
+
+  async #freeMarkers(): Promise<void> {
+    const { signal } = this.#owner;
+    this.#isFreeing = true;
+    // The other markers of the same read join this round.
+    await undefined;
+    while (this.#heldMarkers.size > 0 && !signal.aborted) {
+      try {
+        for (const left = [...this.#heldMarkers]; left.length > 0; )
+          await this.#free(left.splice(0, MARKERS_AT_A_TIME));
+        this.#retrier.succeeded();
+      } catch (error) {
+        await this.#retrier.failed(error);
+      }
+      if (this.#heldMarkers.size > 0)
+        await delay(POLL_MS, this.#parts.timers, signal).catch(() => {});
+    }
+    this.#isFreeing = false;
+  }
+
+  async #free(markers: readonly (readonly [Job, number])[]): Promise<void> {
+    const keyHashes = markers.map(([, keyHash]) => keyHash);
+    const elsewhere = await this.#parts.recallCopies(this.#owner.queue, keyHashes);
+    const running = new Set([...elsewhere, ...this.recall(keyHashes)]);
+    for (const [job, keyHash] of markers) {
+      if (running.has(keyHash)) continue;
+      this.#heldMarkers.delete(job);
+      this.#freedMarkers.add(job);
+      this.#jobs.release(job);
+      this.#owner.wake();
+    }
+  }
+}

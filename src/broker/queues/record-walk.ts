@@ -1,0 +1,90 @@
+import { CorruptError } from '../../codec/reader.ts';
+import type { Log } from '../../log/log.ts';
+import { ApiError, Errors } from '../../model/errors.ts';
+import type { Offset } from '../../model/ids.ts';
+import { type Origin, originOf } from '../../queue/origin.ts';
+import { RecordCursor } from '../../records/record-cursor.ts';
+import { MAX_DECOMPRESSED_BYTES } from '../../records/record-times.ts';
+import { splitBatches } from '../../records/validate-batch.ts';
+import { MAX_HEADERS } from '../../rpc/api/plain-record-codec.ts';
+
+const LOG_READ_BYTES = 256 * 1024;
+
+/** The records of one read, in order. A record is decoded only when it is asked for. */
+export class RecordWalk {
+  /** Where the next read begins. */
+  readonly nextOffset: number;
+  readonly bytes: number;
+  readonly #batches: readonly Uint8Array[];
+  readonly #cursors: Iterator<RecordCursor, undefined>;
+  #cursor: RecordCursor | undefined;
+  #isAtRecord = false;
+
+  constructor(batches: readonly Uint8Array[], bytes: number, nextOffset: number) {
+    this.nextOffset = nextOffset;
+    this.bytes = bytes;
+    this.#batches = batches;
+    this.#cursors = cursorsOf(batches);
+  }
+
+  /** Goes through the records from an offset on, and leaves this walk where it is. */
+  *records(from: number): Generator<RecordCursor> {
+    const walk = new RecordWalk(this.#batches, this.bytes, this.nextOffset);
+    for (let at = walk.seek(from); at !== undefined; at = walk.seek(at.offset + 1)) yield at;
+  }
+
+  /** How many offsets of a range have lost their records. `to` is exclusive. */
+  gaps(from: number, to: number): number {
+    const end = Math.min(to, this.nextOffset);
+    if (from >= end) return 0;
+    let count = end - from;
+    for (const { offset } of this.records(from)) if (offset < end) count--;
+    for (const { isControl, baseOffset } of this.#batches.flatMap(splitBatches))
+      if (isControl && baseOffset >= from && baseOffset < end) count--;
+    return count;
+  }
+
+  /**
+   * Moves to the first record from an offset on. Undefined if there is none.
+   *
+   * @throws ApiError CORRUPT_MESSAGE
+   */
+  seek(from: number): RecordCursor | undefined {
+    try {
+      while (!this.#isAtRecord || this.#cursor!.offset < from) {
+        this.#isAtRecord = this.#cursor?.advance() ?? false;
+        if (this.#isAtRecord) continue;
+        this.#cursor = this.#cursors.next().value;
+        if (this.#cursor === undefined) return undefined;
+      }
+      return this.#cursor;
+    } catch (cause) {
+      if (!(cause instanceof CorruptError)) throw cause;
+      const detail = `a batch after offset ${from} cannot be read (${cause.message}); to go on without it, delete the records up to its end`;
+      throw new ApiError(Errors.CORRUPT_MESSAGE, detail, { cause });
+    }
+  }
+}
+
+function* cursorsOf(batches: readonly Uint8Array[]): Generator<RecordCursor, undefined> {
+  for (const batch of batches.flatMap(splitBatches)) {
+    if (batch.isControl) continue;
+    yield new RecordCursor(batch, { maxDecompressedBytes: MAX_DECOMPRESSED_BYTES });
+  }
+}
+
+/**
+ * Reads any replica, also beyond its high watermark. The walk covers `from`.
+ *
+ * @throws ApiError
+ */
+export async function walkLog(log: Log, from: number): Promise<RecordWalk> {
+  const read = await log.read(from as Offset, LOG_READ_BYTES, log.logEndOffset);
+  if (!read.ok) throw new ApiError(read.error, read.detail);
+  if (read.nextOffset > from) return new RecordWalk(read.batches, read.bytes, read.nextOffset);
+  throw new ApiError(Errors.OFFSET_NOT_AVAILABLE, `offset ${from} cannot be read yet`);
+}
+
+/** Undefined if the record is no dead letter. One has only a few headers more than its job. */
+export const originAt = (cursor: RecordCursor): Origin | undefined =>
+  cursor.headerCount > 2 * MAX_HEADERS ? undefined : originOf(cursor.headers);

@@ -1,0 +1,65 @@
+import { createAcls, deleteAcls } from '../../controller/access/acls.ts';
+import { alterUsers } from '../../controller/access/users.ts';
+import { ChangePlan } from '../../controller/change-plan.ts';
+import { followReaders } from '../../controller/queues/retention-holds.ts';
+import { hasLifeCycle, type MetadataImage, topicByName } from '../../metadata/image.ts';
+import { holdsRetentionOf, newlyEnded } from '../../metadata/queues.ts';
+import { logConfigOf } from '../../replication/dynamic-settings.ts';
+import type {
+  AccessChange,
+  ListRetentionHoldsRequest,
+  RetentionHold,
+} from '../../rpc/generated/varve/v1/admin.ts';
+import { onCluster, onTopic } from './rights.ts';
+import type { Context } from './use-case.ts';
+
+/** The owner of a topic sees the names of the queues that hold it, also those of other teams. */
+export function listRetentionHolds(
+  context: Context,
+  { topics, endedBy }: ListRetentionHoldsRequest,
+): RetentionHold[] {
+  const { access, caller, metadata, topicDefaults } = context;
+  const { image } = metadata;
+  const after = endedBy && imageAfter(context, endedBy);
+  const wanted = new Set(topics);
+  const holds: RetentionHold[] = [];
+  for (const name of [...image.queues.keys()].sort()) {
+    const queue = image.queues.get(name)!;
+    for (const topic of after ? newlyEnded(queue, after.queues.get(name)!) : queue.topics) {
+      const known = wanted.size === 0 || wanted.has(topic) ? topicByName(image, topic) : undefined;
+      if (known === undefined || !holdsRetentionOf(queue, known)) continue;
+      if (!after && !access.shows(caller, onTopic('DescribeConfigs', topic))) continue;
+      const { cleanupPolicy, retentionMs, retentionBytes } = logConfigOf(
+        image,
+        known.configs,
+        topicDefaults,
+      ).config;
+      if (cleanupPolicy.includes('delete') && Math.max(retentionMs, retentionBytes) >= 0)
+        holds.push({ topic, queue: name });
+    }
+  }
+  return holds;
+}
+
+/** Decides as the controller would. */
+function imageAfter(
+  { access, accessConfig, caller, metadata: { image } }: Context,
+  change: AccessChange,
+): MetadataImage {
+  const canEnd = access.mode === 'enforce' && hasLifeCycle(image) && image.queues.size > 0;
+  if (!canEnd || !access.has(caller, onCluster('Alter'))) return image;
+  const plan = new ChangePlan(image, image.position);
+  createAcls(plan, change.createdAcls);
+  deleteAcls(plan, change.deletedAcls);
+  alterUsers(
+    plan,
+    change.deletedUsers.map((name) => ({
+      name,
+      passwords: [],
+      removedMechanisms: [],
+      removeAll: true,
+    })),
+  );
+  followReaders(plan, image, accessConfig);
+  return plan.image;
+}

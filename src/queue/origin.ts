@@ -1,0 +1,79 @@
+import type { MetadataImage, TopicImage } from '../metadata/image.ts';
+import { DeadLetterHeader } from '../records/dead-letter-headers.ts';
+
+/** Where a producer has put the record of which a dead letter is a copy, or a copy of a copy. */
+export interface Origin {
+  readonly topic: string;
+  /** Empty for a dead letter of an earlier version. */
+  readonly topicId: string;
+  readonly partition: number;
+  readonly offset: number;
+}
+
+type Headers = readonly { readonly key: string; readonly value?: Uint8Array | null | undefined }[];
+
+export const originText = ({ topic, topicId, partition, offset }: Origin): string =>
+  `${topic}/${topicId}/${partition}/${offset}`;
+
+/** Undefined for a record that is no dead letter. */
+export const originOf = (headers: Headers): Origin | undefined =>
+  parseOrigin(textOf(headers, DeadLetterHeader.origin)) ?? jobPlaceOf(headers);
+
+/** Where the queue has read the job. It differs from the origin if that job was a dead letter. */
+export function jobPlaceOf(headers: Headers): Origin | undefined {
+  const { topic, partition, offset } = DeadLetterHeader;
+  return parseOrigin(
+    `${textOf(headers, topic)}//${textOf(headers, partition)}/${textOf(headers, offset)}`,
+  );
+}
+
+function parseOrigin(text: string): Origin | undefined {
+  const [, topic, topicId = '', partition, offset] =
+    /^([^/]+)\/([\w-]{22})?\/(\d{1,9})\/(\d{1,15})$/.exec(text) ?? [];
+  if (topic === undefined) return undefined;
+  return { topic, topicId, partition: Number(partition), offset: Number(offset) };
+}
+
+const textOf = (headers: Headers, name: string): string =>
+  `${Buffer.from(headers.findLast(({ key }) => key === name)?.value ?? [])}`;
+
+export const isEventStore = ({ configs }: TopicImage): boolean =>
+  configs.get('key.index') === 'events';
+
+/** A marker of the copy's key erases the copy if it lies behind this offset of the store. */
+export interface Source {
+  readonly store: TopicImage;
+  readonly offset: number;
+}
+
+/** The event stores whose erasures reach a copy: its own, and those restored from it in its name. */
+export function sourcesOf(image: MetadataImage, origin: Origin): Source[] {
+  const { topic, topicId, partition, offset } = origin;
+  const named = (storesByName(image).get(topic) ?? []).filter(
+    ({ partitions }) => partition < partitions.length,
+  );
+  if (topicId === '') {
+    const store = named.find(({ name }) => name === topic) ?? (named.length === 1 && named[0]);
+    return store ? [{ store, offset }] : [];
+  }
+  return named.flatMap((store) => {
+    if (store.topicId === topicId) return { store, offset };
+    const end = store.restore?.origins.find((each) => each.topicId === topicId)?.ends[partition];
+    // An event that the backup lacks is older than all that was appended after the restore.
+    return end === undefined ? [] : { store, offset: Math.min(offset, end - 1) };
+  });
+}
+
+const indexes = new WeakMap<MetadataImage['topics'], Map<string, TopicImage[]>>();
+
+/** The event stores, deleted ones too, under each name that they have had. */
+export function storesByName({ topics }: MetadataImage): ReadonlyMap<string, TopicImage[]> {
+  if (!indexes.has(topics)) {
+    const index = new Map<string, TopicImage[]>();
+    for (const store of [...topics.values()].filter(isEventStore))
+      for (const name of [store.name, ...(store.formerNames ?? [])])
+        index.set(name, [...(index.get(name) ?? []), store]);
+    indexes.set(topics, index);
+  }
+  return indexes.get(topics)!;
+}

@@ -1,0 +1,68 @@
+import { expect, test } from 'vitest';
+import { erasureWorld } from './erasure-world.ts';
+
+async function withDeadSecret(spec = {}, nodes = 1) {
+  const world = await erasureWorld(spec, nodes);
+  await world.append('b', 'other key');
+  await world.append('a', 'SECRET');
+  await world.rejectAll();
+  return world;
+}
+
+test('erased events leave the dead letters on all replicas, and nothing else does', async () => {
+  const world = await withDeadSecret({}, 3);
+  await world.send(['other topic'], { key: 'a' });
+  await world.erase('a');
+  await world.append('a', 'later');
+  await world.rejectAll();
+  await world.passDeadline();
+  for (const id of [1, 2, 3]) expect(await world.secretFiles(id)).toEqual([]);
+  expect(await world.letters()).toEqual(['later', null, 'other key', 'other topic']);
+  expect((await world.counts()).dead).toBe(4);
+  expect(await world.run(world.admin.redrive('q'))).toBe(4);
+});
+
+test('they leave the redriven jobs, and the part of the dead letters that the redrive has deleted', async () => {
+  const world = await withDeadSecret();
+  await world.run(world.admin.redrive('q'));
+  await world.erase('a');
+  await world.passDeadline();
+  expect(await world.secretFiles()).toEqual([]);
+  const { seen } = world.work();
+  await world.pass(1_000);
+  expect(seen.sort()).toEqual(['null#1', 'other key#1']);
+});
+
+test('they leave the dead letters of a deleted queue, and those of a queue that has read them', async () => {
+  const world = await withDeadSecret({ deadLetters: 'failed' });
+  await world.run(world.admin.createQueue('watch', { topics: ['failed'] }));
+  await world.rejectAll('watch');
+  await world.run(world.admin.deleteQueue('q'));
+  await world.run(world.admin.deleteTopic('failed'));
+  await world.erase('a');
+  await world.passDeadline();
+  expect(await world.secretFiles()).toEqual([]);
+  expect(await world.letters('watch')).toEqual(['other key']);
+});
+
+test('a purge right after the erasure keeps its promise, also on a replica that was down', async () => {
+  const world = await withDeadSecret({}, 3);
+  await world.cluster.killNode(3);
+  await world.pass(3_000);
+  await world.erase('a');
+  await world.run(world.admin.deleteTopic('s', { purge: true }));
+  expect(await world.letters()).toEqual(['other key']);
+  await world.cluster.startNode(3);
+  await world.passDeadline();
+  for (const id of [1, 2, 3]) expect(await world.secretFiles(id)).toEqual([]);
+});
+
+test('a new store of the same name erases no dead letter of the old one', async () => {
+  const world = await withDeadSecret();
+  await world.run(world.admin.deleteTopic('s'));
+  await world.run(world.admin.createEventStore('s'));
+  await world.append('a', '1', '2', '3');
+  await world.erase('a');
+  await world.passDeadline();
+  expect(await world.letters()).toEqual(['SECRET', 'other key']);
+});

@@ -1,0 +1,86 @@
+import { expect, test } from 'vitest';
+import { IDLE, upTo } from '../../../support/queue-world.ts';
+import { erasureWorld } from '../erasures/erasure-world.ts';
+
+test.each(['none', 'key'])(
+  'with order %s, a retry of an erased event reaches no worker',
+  async (order) => {
+    const world = await erasureWorld({ order, attempts: 5 });
+    await world.append('a', 'SECRET');
+    const { seen } = world.work((job) => job.value === 'SECRET' && job.retry({ delayMs: 3_000 }));
+    await world.pass(500);
+    await world.erase('a');
+    await world.append('a', 'later');
+    await world.pass(5_000);
+    expect(seen).toEqual(['SECRET#1', 'null#1', 'later#1']);
+    expect(await world.counts()).toEqual(IDLE);
+  },
+);
+
+test('a queue passes over events that were erased before it has read them', async () => {
+  const world = await erasureWorld();
+  await world.append('a', 'SECRET');
+  await world.append('b', 'kept');
+  await world.erase('a');
+  const { seen } = world.work();
+  await world.pass(500);
+  expect(seen).toEqual(['kept#1', 'null#1']);
+});
+
+test.each([1, 3])('a redrive on %d nodes brings no erased event back', async (nodes) => {
+  const world = await erasureWorld({}, nodes);
+  await world.append('a', 'SECRET');
+  await world.append('b', 'kept');
+  await world.rejectAll();
+  await world.erase('a');
+  await world.run(world.admin.redrive('q'));
+  const { seen } = world.work();
+  await world.pass(1_000);
+  expect(seen.sort()).toEqual(['kept#1', 'null#1']);
+  expect(await world.counts()).toEqual(IDLE);
+});
+
+test.each([false, true])(
+  'a marker waits for a running job of its key; redriven: %s',
+  async (isRedriven) => {
+    const world = await erasureWorld({}, 3);
+    await world.cluster.move('s', 0, 2);
+    await world.cluster.move('__redrive.q', 0, 3);
+    await world.append('a', 'SECRET');
+    if (isRedriven) await world.rejectAll().then(() => world.run(world.admin.redrive('q')));
+    const slow = Promise.withResolvers<void>();
+    const { seen } = world.work((job) => job.value === 'SECRET' && slow.promise);
+    await world.pass(500);
+    await world.erase('a');
+    await world.append('a', 'later');
+    await world.append('b', 'other');
+    await world.pass(500);
+    expect(seen).toEqual(['SECRET#1', 'other#1']);
+    slow.resolve();
+    await world.pass(500);
+    expect(seen.slice(2)).toEqual(['null#1', 'later#1']);
+  },
+);
+
+test('a redriven job that was read before the erasure does not follow the marker', async () => {
+  const world = await erasureWorld();
+  await world.append('b', ...upTo(30).map(String));
+  await world.append('a', 'SECRET');
+  await world.rejectAll();
+  await world.run(world.admin.redrive('q'));
+  const { seen } = world.work(() => world.sleep(200), { concurrency: 1 });
+  await world.pass(500);
+  await world.erase('a');
+  await world.pass(10_000);
+  expect(seen.filter((each) => !/^\d/.test(each))).toEqual(['null#1']);
+  expect(await world.counts()).toEqual(IDLE);
+});
+
+test('a marker passes a filter of headers, but not one of keys', async () => {
+  const world = await erasureWorld({ filter: { key: 'eu.*', headers: { type: 'paid' } } });
+  for (const key of ['eu.1', 'us.1']) await world.append(key, 'x').then(() => world.erase(key));
+  const keys = [];
+  world.work((job) => keys.push(job.key));
+  await world.pass(500);
+  expect(keys).toEqual(['eu.1']);
+});

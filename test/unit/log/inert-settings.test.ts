@@ -27,7 +27,12 @@ async function described(configs) {
 
 test('a topic takes all settings of Kafka, and has the same defaults but one', async () => {
   expect(Object.keys(KAFKA)).toHaveLength(33);
-  const all = { ...KAFKA, durability: 'durable', 'key.index': 'none' };
+  const all = {
+    ...KAFKA,
+    durability: 'durable',
+    'key.index': 'none',
+    'deletion.protection': 'false',
+  };
   expect((await described(KAFKA)).values).toEqual(all);
   expect((await described({})).values).toEqual({ ...all, 'min.insync.replicas': '2' });
 });

@@ -2,7 +2,6 @@ import type { Client } from '../../../src/client/client.ts';
 import type { Violation } from '../checkers/all.ts';
 import { type Company, passing, readTopic, STRINGS, type User, violationsFor } from './company.ts';
 import {
-  CUSTOMERS,
   describeEntry,
   type Entry,
   INVOICES,
@@ -82,10 +81,14 @@ export function worker(company: Company, queue: QueueProgress): Program {
   const check = deliveryCheck(company, 'queue', queue);
   const erased = new Set(model.entries.filter((one) => one.erasedBy && !isMarker(one)));
   /** A worker may get a marker before `erase` has returned its offset. */
-  const markers = new Set<string>();
+  const markers: { key: string | null; offset: number; timestampMs: number }[] = [];
   const noteMarkers = (): void => {
-    for (const entry of model.live(CUSTOMERS)?.entries ?? []) {
-      if (!markers.has(`${entry.key}@${entry.markerOffset}`)) continue;
+    for (const { key, offset, timestampMs } of markers) {
+      // The time tells the markers of several stores of one name apart.
+      const entry = model.entries.find(
+        (one) => one.key === key && one.markerOffset === offset && one.timeMs >= timestampMs,
+      );
+      if (entry === undefined) continue;
       queue.delivered.add(entry);
       queue.handled.add(entry);
     }
@@ -108,7 +111,11 @@ export function worker(company: Company, queue: QueueProgress): Program {
       const jobs = client.queue(queue.name, STRINGS);
       const done = jobs.run(async (job) => {
         const [entry] = model.entriesIn(job.value);
-        if (entry === undefined) return void markers.add(`${job.key}@${job.offset}`);
+        if (entry === undefined) {
+          company.note(`${queue.name}: the marker of ${job.key} at offset ${job.offset}`);
+          markers.push(job);
+          return;
+        }
         const outcome = outcomeOf(entry);
         company.note(`${queue.name}: ${outcome} ${describeEntry(entry)}`);
         queue.delivered.add(entry);

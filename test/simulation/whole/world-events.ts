@@ -1,10 +1,12 @@
-import { allDone, type Company, passing } from './company.ts';
+import { SCHEDULED_TOPIC, topicByName } from '../../../src/metadata/image.ts';
+import { allDone, type Company, passing, WRITE_MS } from './company.ts';
 import { scanDisks } from './disk-scan.ts';
 import { CUSTOMERS, DAY_MS, REMINDERS } from './model.ts';
 import { allPrograms, runProgram } from './programs.ts';
 import { checkRetention } from './read-checks.ts';
 import { erase, purge } from './topic-events.ts';
 
+const HOUR_MS = 3_600_000;
 export const RESERVE_BYTES = 256 * 1024 * 1024;
 /** How long a deleted topic can be undeleted. */
 export const DELETED_MS = 29.5 * DAY_MS;
@@ -30,10 +32,14 @@ export async function passDays(company: Company, days: number): Promise<void> {
       'weeks pass',
       model.entries.filter(({ topic }) => topic.state !== 'purged'),
     );
-  // In a real day the brokers would have many turns to begin their duties.
-  await company.pause(1_200);
-  scheduler.skippedMs += days * DAY_MS;
+  // A purged record gets its tombstone within minutes, and compaction counts its day from then.
+  scheduler.skippedMs += HOUR_MS;
+  if (scanDisks(company).some(({ checker }) => checker.endsWith('schedules')))
+    await letSchedulesWork(company);
+  scheduler.skippedMs += days * DAY_MS - HOUR_MS;
   model.age();
+  // Each regular check of the brokers gets a turn.
+  await company.pause(1_200);
   await company.eventually(() => scanDisks(company));
   for (const topic of model.deleted) {
     if (model.nowMs() - topic.deletedMs! < DELETED_MS) continue;
@@ -42,6 +48,24 @@ export async function passDays(company: Company, days: number): Promise<void> {
     topic.state = 'purged';
   }
   await checkRetention(company);
+}
+
+/** Waits until one leader of the schedules has been able to write for two seconds. */
+function letSchedulesWork(company: Company): Promise<void> {
+  const epoch = () => topicByName(company.image, SCHEDULED_TOPIC)!.partitions[0]!.leaderEpoch;
+  return company.as('operator', (client) =>
+    company.eventually(async () => {
+      await using producer = client.producer({ deliveryTimeoutMs: WRITE_MS });
+      const before = epoch();
+      for (let left = 5; left > 0; left--) {
+        await company.pause(500);
+        await producer.cancel({ topic: REMINDERS, id: 'none' });
+      }
+      return epoch() === before
+        ? []
+        : [{ checker: 'leaders come to rest', problem: SCHEDULED_TOPIC }];
+    }),
+  );
 }
 
 /** All disks fall below their reserve. Whatever frees space must go on. */

@@ -7,7 +7,7 @@ import { isMoving, listPartitions } from '../client/admin/partitions.ts';
 import { replacedHistories } from '../client/admin/replaced-histories.ts';
 import { errorText } from '../client/error-text.ts';
 import { VarveError } from '../client/errors.ts';
-import { unfinishedUpgrade } from '../metadata/features.ts';
+import { unfinishedUpgrade } from '../model/features.ts';
 import { partitionName } from '../model/ids.ts';
 import { nameList } from '../model/name-list.ts';
 import { formatAddress } from '../rpc/address.ts';

@@ -27,6 +27,7 @@ import { LeaderBalancer } from './partitions/leader-balancer.ts';
 import { markDeadLetterTopics } from './queues/dead-letter-topics.ts';
 import { followReaders } from './queues/retention-holds.ts';
 import { type AdoptedLogs, adoptLogs } from './topics/adopt-logs.ts';
+import { renewSnapshotTables } from './topics/renew-snapshot-tables.ts';
 import { TopicConfigRules } from './topics/topic-configs.ts';
 import { keepTopicDefaults } from './topics/topic-defaults.ts';
 
@@ -262,6 +263,7 @@ export class Controller {
       const plan = new ChangePlan(image, position);
       const response = decide(plan, this.#context);
       if (!validateOnly && plan.records.length > 0) {
+        renewSnapshotTables(plan, image, this.#context);
         markDeadLetterTopics(plan, image);
         followReaders(plan, image, this.#context.config.access);
       }

@@ -1,4 +1,4 @@
-import { METADATA_VERSION } from '../metadata/features.ts';
+import { METADATA_VERSION } from '../model/features.ts';
 
 /**
  * Kafka clients see the metadata version under Varve's own name, because its levels differ from

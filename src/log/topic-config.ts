@@ -245,6 +245,7 @@ const ownTopicSettings: SettingGroup<Required<Pick<TopicLogConfig, OwnSetting>>>
   retentionIgnoredQueues: setting.list({
     key: 'retention.ignored.queues',
     default: [],
+    shape: { pattern: /^(\*|[\w.-]{1,200})$/, name: 'QUEUE or *' },
     doc: 'Retention does not wait for the unfinished jobs of these queues, and they are lost with their records. `*` stands for all queues. It needs `metadata.version` 6.',
   }),
   deletionProtection: setting.boolean({

@@ -1,4 +1,4 @@
-import { supportedFeatures } from './features.ts';
+import { supportedFeatures } from '../model/features.ts';
 import { METADATA_FORMAT, type MetadataRecord } from './metadata-records.ts';
 
 /**

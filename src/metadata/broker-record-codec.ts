@@ -1,11 +1,11 @@
 import { type ByteReader, CorruptError } from '../codec/reader.ts';
 import type { ByteWriter } from '../codec/writer.ts';
+import type { FeatureRange } from '../model/features.ts';
 import { brokerEpoch, nodeId } from '../model/ids.ts';
 import type {
   BrokerChangeRecord,
   BrokerListener,
   BrokerState,
-  FeatureRange,
   RegisterBrokerRecord,
   UnregisterBrokerRecord,
 } from './metadata-records.ts';

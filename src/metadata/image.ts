@@ -1,5 +1,15 @@
 import { assert, unreachable } from '../model/assert.ts';
 import {
+  DYNAMIC_SETTINGS_LEVEL,
+  KAFKA_SETTINGS_LEVEL,
+  LIFE_CYCLE_LEVEL,
+  METADATA_VERSION,
+  REPLICATION_LEVEL,
+  SCHEDULES_LEVEL,
+  TRANSACTIONS_LEVEL,
+  UNDELETE_LEVEL,
+} from '../model/features.ts';
+import {
   type BrokerEpoch,
   type LeaderEpoch,
   type NodeId,
@@ -10,16 +20,6 @@ import {
 import { PersistentMap } from '../model/persistent-map.ts';
 import { type AccessImage, accessRecords, noAccess, replayAccess } from './access.ts';
 import type { TopicRestore } from './backups.ts';
-import {
-  DYNAMIC_SETTINGS_LEVEL,
-  KAFKA_SETTINGS_LEVEL,
-  LIFE_CYCLE_LEVEL,
-  METADATA_VERSION,
-  REPLICATION_LEVEL,
-  SCHEDULES_LEVEL,
-  TRANSACTIONS_LEVEL,
-  UNDELETE_LEVEL,
-} from './features.ts';
 import { levelOf } from './metadata-record-codec.ts';
 import type {
   BrokerChangeRecord,
@@ -227,6 +227,9 @@ export const COORDINATOR_TOPICS: ReadonlyMap<string, string> = new Map([
   [SCHEDULED_TOPIC, 'scheduled records'],
   [TRANSACTIONS_TOPIC, 'transactions'],
 ]);
+
+export const isEventStore = ({ configs }: TopicImage): boolean =>
+  configs.get('key.index') === 'events';
 
 /** Names of internal topics begin with two underscores, as in Kafka. */
 export const isInternalTopic = (name: string): boolean => name.startsWith('__');

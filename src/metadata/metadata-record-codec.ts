@@ -1,6 +1,18 @@
 import { ByteReader, CorruptError } from '../codec/reader.ts';
 import { ByteWriter } from '../codec/writer.ts';
 import { unreachable } from '../model/assert.ts';
+import {
+  ACCESS_LEVEL,
+  DYNAMIC_SETTINGS_LEVEL,
+  includesLevel,
+  KAFKA_SETTINGS_LEVEL,
+  LIFE_CYCLE_LEVEL,
+  REPLICATION_LEVEL,
+  rangeOf,
+  supportedFeatures,
+  TRANSACTIONS_LEVEL,
+  UNDELETE_LEVEL,
+} from '../model/features.ts';
 import { nodeId, producerId } from '../model/ids.ts';
 import {
   readAcl,
@@ -20,18 +32,6 @@ import {
   writeRegisterBroker,
   writeState,
 } from './broker-record-codec.ts';
-import {
-  ACCESS_LEVEL,
-  DYNAMIC_SETTINGS_LEVEL,
-  includesLevel,
-  KAFKA_SETTINGS_LEVEL,
-  LIFE_CYCLE_LEVEL,
-  REPLICATION_LEVEL,
-  rangeOf,
-  supportedFeatures,
-  TRANSACTIONS_LEVEL,
-  UNDELETE_LEVEL,
-} from './features.ts';
 import {
   type BrokerConfigRecord,
   type ClusterRecord,
@@ -54,7 +54,14 @@ import {
   writePartitionChange,
 } from './partition-record-codec.ts';
 import { readQueue, writeQueue } from './queues.ts';
-import { readCount, readLong, readText, readTopicId, writeText } from './record-fields.ts';
+import {
+  readCount,
+  readFlag,
+  readLong,
+  readText,
+  readTopicId,
+  writeText,
+} from './record-fields.ts';
 import { readRenameTopic, writeRenameTopic } from './rename-record-codec.ts';
 
 /** A newer version of the program has written the metadata. */
@@ -207,7 +214,7 @@ let shared = new ByteWriter(SHARED_BYTES);
  *     26 topic-restore    topic id | source text | is running int8 | origins count int32, and of each topic id |
  *                         ends count int32, and of each int64
  *     27 backup           time int64
- *     28 snapshot-table   topic id | name text
+ *     28 snapshot-table   topic id | name text | is expected int8
  *     29 schedule-prefix  topic id | prefix text
  *
  *     topic id: 22 characters of base64url    text: length int32 | UTF-8    nodes: count int32 | int32 each
@@ -297,6 +304,7 @@ export function encodeMetadataRecord(record: MetadataRecord): Uint8Array {
     case 'snapshot-table':
       out.utf8(record.topicId);
       writeText(out, record.name);
+      out.int8(Number(record.isExpected));
       break;
     case 'schedule-prefix':
       out.utf8(record.topicId);
@@ -354,7 +362,12 @@ const readers = new Map<number, (reader: ByteReader, version: number) => Metadat
   [typeNumbers['rename-topic'], readRenameTopic],
   [
     typeNumbers['snapshot-table'],
-    (reader) => ({ type: 'snapshot-table', topicId: readTopicId(reader), name: readText(reader) }),
+    (reader) => ({
+      type: 'snapshot-table',
+      topicId: readTopicId(reader),
+      name: readText(reader),
+      isExpected: readFlag(reader),
+    }),
   ],
   [
     typeNumbers['schedule-prefix'],

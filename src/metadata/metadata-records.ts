@@ -1,3 +1,4 @@
+import type { FeatureRange } from '../model/features.ts';
 import type { BrokerEpoch, LeaderEpoch, NodeId, ProducerId, TopicId } from '../model/ids.ts';
 import type { AccessRecord } from './access.ts';
 import type { BackupRecord, TopicRestoreRecord } from './backups.ts';
@@ -13,13 +14,6 @@ export interface ClusterRecord {
   readonly clusterId: string;
   /** The data directory of the controller that formed the cluster. */
   readonly directoryId: string;
-}
-
-/** The levels of a feature that a broker supports (KIP-584). */
-export interface FeatureRange {
-  readonly name: string;
-  readonly min: number;
-  readonly max: number;
 }
 
 /**

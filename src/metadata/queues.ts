@@ -1,9 +1,10 @@
-import { type ByteReader, CorruptError } from '../codec/reader.ts';
+import type { ByteReader } from '../codec/reader.ts';
 import type { ByteWriter } from '../codec/writer.ts';
 import type { TopicId } from '../model/ids.ts';
 import type { QueueRecord, QueueStart } from './metadata-records.ts';
 import {
   readCount,
+  readFlag,
   readList,
   readLong,
   readText,
@@ -138,9 +139,3 @@ export const readQueue = (reader: ByteReader, version: number): QueueRecord => (
 });
 
 const readTexts = (reader: ByteReader): string[] => readList(reader, 4, () => readText(reader));
-
-function readFlag(reader: ByteReader): boolean {
-  const flag = reader.int8();
-  if (flag !== 0 && flag !== 1) throw new CorruptError(`a queue has the flag ${flag}`);
-  return flag === 1;
-}

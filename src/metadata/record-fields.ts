@@ -93,3 +93,9 @@ export function writeText(out: ByteWriter, text: string): void {
 export function readText(reader: ByteReader): string {
   return reader.utf8(reader.count(reader.int32(), 1));
 }
+
+export function readFlag(reader: ByteReader): boolean {
+  const flag = reader.int8();
+  if (flag !== 0 && flag !== 1) throw new CorruptError(`a metadata record has the flag ${flag}`);
+  return flag === 1;
+}

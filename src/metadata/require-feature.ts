@@ -1,6 +1,6 @@
 import type { ErrorName } from '../model/errors.ts';
+import { METADATA_VERSION } from '../model/features.ts';
 import { orThrow, type Refusal, refuse } from '../model/refusal.ts';
-import { METADATA_VERSION } from './features.ts';
 import type { MetadataImage } from './image.ts';
 
 /**

@@ -1,8 +1,5 @@
 import type { TopicId } from '../model/ids.ts';
 
-/** The table in which the entities of an event store keep their snapshots. */
-export const snapshotTableOf = (store: string): string => `${store}.snapshots`;
-
 /**
  * The controller has deleted, undeleted or purged this table with its store. A program may go on to
  * ask the same for the table, and that must succeed under any later controller.
@@ -12,6 +9,8 @@ export interface SnapshotTableRecord {
   readonly topicId: TopicId;
   /** The name under which it was deleted. */
   readonly name: string;
+  /** Nobody has asked for the table itself to go, so the next store of that name gets a new one. */
+  readonly isExpected: boolean;
 }
 
 const REMEMBERED_MAX = 1_000;

@@ -1,4 +1,4 @@
-import type { MetadataImage, TopicImage } from '../metadata/image.ts';
+import { isEventStore, type MetadataImage, type TopicImage } from '../metadata/image.ts';
 import { DeadLetterHeader } from '../records/dead-letter-headers.ts';
 
 /** Where a producer has put the record of which a dead letter is a copy, or a copy of a copy. */
@@ -36,9 +36,6 @@ function parseOrigin(text: string): Origin | undefined {
 
 const textOf = (headers: Headers, name: string): string =>
   `${Buffer.from(headers.findLast(({ key }) => key === name)?.value ?? [])}`;
-
-export const isEventStore = ({ configs }: TopicImage): boolean =>
-  configs.get('key.index') === 'events';
 
 /** A marker of the copy's key erases the copy if it lies behind this offset of the store. */
 export interface Source {

@@ -1,8 +1,8 @@
 import type { Clock, Timer, Timers } from '../env/ports.ts';
 import type { LogDirectory } from '../log/log-directory.ts';
 import { idOf } from '../log/log-identity.ts';
-import { HAND_OVER_LEVEL, includesLevel, METADATA_VERSION, rangeOf } from '../metadata/features.ts';
 import { isActive, type MetadataImage, type PartitionImage } from '../metadata/image.ts';
+import { HAND_OVER_LEVEL, includesLevel, METADATA_VERSION, rangeOf } from '../model/features.ts';
 import {
   type BrokerEpoch,
   type LeaderEpoch,

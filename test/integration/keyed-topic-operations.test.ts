@@ -46,7 +46,6 @@ test('a lost partition of a store or table is not recreated, and nothing old mat
     expect((await run(`topic delete ${topic} --yes`)).code).toBe(0);
     expect((await run(`${kind} create ${topic} --replication-factor 2`)).code).toBe(0);
   }
-  await admin.undeleteTopic('e.snapshots');
   await open().append('k', ['new', 'new'], ANY);
   await client.table('t', { value: 'json' }).put('gone', 'new');
 

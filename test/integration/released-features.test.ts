@@ -141,3 +141,29 @@ test('the client of release ef47f196 uses every feature of a new node', async ()
   await checkEveryFeature(client);
   await finishEveryFeature(client);
 });
+
+test('the upgrade carries an erasure of release ef47f196 to the dead letters that it has left', async () => {
+  await using cluster = ClusterProcesses.alone(...OPTIONS, '--set', 'log.cleaner.backoff.ms=100');
+  const node = cluster.node(1);
+  node.program = releasedProgram(cluster.folder.path, 'ef47f196');
+  await cluster.start(1);
+  {
+    await using client = await cluster.connect();
+    const admin = client.admin();
+    await admin.createEventStore('s');
+    await admin.createQueue('q', { topics: ['s'] });
+    void client.queue('q').run((job) => job.value !== null && job.reject('no'));
+    const store = client.eventStore('s');
+    for (const key of ['erased', 'kept']) await store.append(key, [key], { expected: 'none' });
+    await until('both are dead', async () => (await admin.describeQueue('q')).dead === 2);
+    await store.erase('erased');
+  }
+  await node.kill();
+  node.program = undefined;
+  await cluster.start(1);
+  await cluster.ask(1, 'cluster', 'upgrade');
+  await using client = await cluster.connect();
+  const letters = async () => new Set(await valuesOf(client, 'q.dead-letters'));
+  await until('one is left', async () => (await letters()).size < 2);
+  expect(await letters()).toEqual(new Set(['kept']));
+});

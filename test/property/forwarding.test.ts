@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { supportedFeatures } from '../../src/metadata/features.ts';
 import { ApiError } from '../../src/model/errors.ts';
+import { supportedFeatures } from '../../src/model/features.ts';
 import { NO_BROKER_EPOCH, nodeId } from '../../src/model/ids.ts';
 import { ControllerCluster, type ControllerNode } from '../support/controller-cluster.ts';
 import { effort } from '../support/effort.ts';

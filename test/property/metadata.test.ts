@@ -3,7 +3,6 @@ import { expect, test } from 'vitest';
 import { CorruptError } from '../../src/codec/reader.ts';
 import { SCRAM, SCRAM_MECHANISMS } from '../../src/codec/scram.ts';
 import { QUOTA_KEYS } from '../../src/metadata/access.ts';
-import { supportedFeatures } from '../../src/metadata/features.ts';
 import { emptyImage, imageRecords, type MetadataImage, replay } from '../../src/metadata/image.ts';
 import { changedTopics } from '../../src/metadata/image-delta.ts';
 import {
@@ -13,6 +12,7 @@ import {
 } from '../../src/metadata/metadata-record-codec.ts';
 import type { MetadataRecord, RegisterBrokerRecord } from '../../src/metadata/metadata-records.ts';
 import { OPERATIONS, RESOURCES } from '../../src/model/acl.ts';
+import { supportedFeatures } from '../../src/model/features.ts';
 import {
   brokerEpoch,
   leaderEpoch,

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { HAND_OVER_LEVEL, METADATA_VERSION } from '../../src/metadata/features.ts';
+import { HAND_OVER_LEVEL, METADATA_VERSION } from '../../src/model/features.ts';
 import { TailChecks } from '../../src/replication/tail-checks.ts';
 import { silentLogger } from '../../src/telemetry/logger.ts';
 import { Scheduler } from '../simulation/env/scheduler.ts';

@@ -1,6 +1,6 @@
 import type { BrokerRegistration } from '../../src/controller/brokers/register-broker.ts';
-import { supportedFeatures } from '../../src/metadata/features.ts';
 import type { RegisterBrokerRecord } from '../../src/metadata/metadata-records.ts';
+import { supportedFeatures } from '../../src/model/features.ts';
 import { brokerEpoch, nodeId } from '../../src/model/ids.ts';
 
 /** Knows of every broker epoch that there can be. */

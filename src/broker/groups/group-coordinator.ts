@@ -20,7 +20,6 @@ import { JOIN_EPOCH } from '../../group/modern-group.ts';
 import type { HeartbeatResponse } from '../../group/modern-heartbeat.ts';
 import type { DescribedModernGroup } from '../../group/modern-queries.ts';
 import type { HeartbeatRequest } from '../../group/modern-request.ts';
-import { COMPACTION_LEVEL } from '../../metadata/features.ts';
 import {
   GROUPS_TOPIC,
   type MetadataImage,
@@ -30,6 +29,7 @@ import {
 import { requireFeature } from '../../metadata/require-feature.ts';
 import { nodeCaller } from '../../model/caller.ts';
 import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
+import { COMPACTION_LEVEL } from '../../model/features.ts';
 import type { NodeId, TopicPartition } from '../../model/ids.ts';
 import type { Refusal } from '../../model/refusal.ts';
 import type { Partition } from '../../replication/partition.ts';

@@ -11,7 +11,6 @@ import {
   type ShareHeartbeat,
   type ShareMember,
 } from '../../group/share-members.ts';
-import { KAFKA_SETTINGS_LEVEL } from '../../metadata/features.ts';
 import {
   GROUPS_TOPIC,
   listedBrokers,
@@ -22,6 +21,7 @@ import { jobTopicsOf, type QueueImage, redriveTopicOf } from '../../metadata/que
 import { requireFeature } from '../../metadata/require-feature.ts';
 import type { Caller } from '../../model/caller.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
+import { KAFKA_SETTINGS_LEVEL } from '../../model/features.ts';
 import type { NodeId, TopicPartition } from '../../model/ids.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
 import type { QueueStart } from '../../rpc/generated/varve/v1/admin.ts';

@@ -2,7 +2,6 @@ import { ExpressionError, linearExpression } from '../../codec/linear-expression
 import type { ControllerApi } from '../../controller/api/controller-api.ts';
 import { ShardHost } from '../../coordinator/shard-host.ts';
 import type { Clock, Timers } from '../../env/ports.ts';
-import { TRANSACTIONS_LEVEL } from '../../metadata/features.ts';
 import {
   canTransact,
   GROUPS_TOPIC,
@@ -12,6 +11,7 @@ import {
 import { requireFeature } from '../../metadata/require-feature.ts';
 import { nodeCaller } from '../../model/caller.ts';
 import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
+import { TRANSACTIONS_LEVEL } from '../../model/features.ts';
 import type { NodeId, ProducerId, TopicPartition } from '../../model/ids.ts';
 import type { PartitionLookup } from '../../replication/partition-lookup.ts';
 import type { ReplicaManager } from '../../replication/replica-manager.ts';

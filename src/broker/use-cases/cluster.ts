@@ -5,9 +5,9 @@ import type {
   ReassignmentRequest,
 } from '../../controller/partitions/reassign-partitions.ts';
 import type { FeatureUpdate, UpgradedCluster } from '../../controller/settings/feature-levels.ts';
-import { supportedLevelOf, unfinishedUpgrade } from '../../metadata/features.ts';
 import { type BrokerImage, canUndelete, sortedBrokers } from '../../metadata/image.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
+import { supportedLevelOf, unfinishedUpgrade } from '../../model/features.ts';
 import type { NodeId } from '../../model/ids.ts';
 import type { Refusal } from '../../model/refusal.ts';
 import type {

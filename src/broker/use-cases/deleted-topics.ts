@@ -1,7 +1,7 @@
 import { topicToUndelete } from '../../controller/topics/deleted-topics.ts';
 import { deletedTopics, hasLifeCycle, topicByName } from '../../metadata/image.ts';
-import { snapshotTableOf } from '../../metadata/snapshot-tables.ts';
 import type { TopicId } from '../../model/ids.ts';
+import { snapshotTableOf } from '../../model/snapshot-table.ts';
 import { logConfigOf } from '../../replication/dynamic-settings.ts';
 import { toErrorMessage } from '../../rpc/error-message.ts';
 import type {

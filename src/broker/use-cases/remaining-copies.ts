@@ -1,15 +1,16 @@
-import { isStore, isTable, wasDeletedWith } from '../../controller/topics/snapshot-tables.ts';
+import { isTable, wasDeletedWith } from '../../controller/topics/snapshot-tables.ts';
 import {
   type DeletedTopicImage,
   deletedTopics,
+  isEventStore,
   type MetadataImage,
   type TopicImage,
   topicByName,
 } from '../../metadata/image.ts';
 import { type QueueImage, redriveTopicOf } from '../../metadata/queues.ts';
-import { snapshotTableOf } from '../../metadata/snapshot-tables.ts';
 import { nameList } from '../../model/name-list.ts';
 import { counted } from '../../model/quantities.ts';
+import { snapshotTableOf } from '../../model/snapshot-table.ts';
 import { onTopic } from './rights.ts';
 import type { Context } from './use-case.ts';
 
@@ -50,7 +51,7 @@ export class RemainingCopies {
     const name = topic.deletion?.name ?? topic.name;
     const copies = new Map<string, string>();
     const table = snapshotTableOf(name);
-    if (!withSnapshots && isStore(topic) && this.#topicsNamed(table).some(isTable))
+    if (!withSnapshots && isEventStore(topic) && this.#topicsNamed(table).some(isTable))
       copies.set(table, 'snapshots');
     for (const known of [name, ...(topic.formerNames ?? [])])
       for (const { queue } of this.#readers.get(known) ?? []) {

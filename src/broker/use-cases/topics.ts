@@ -16,10 +16,10 @@ import {
   topicsByName,
 } from '../../metadata/image.ts';
 import { isMoving, type ReplicaStates, replicaStates } from '../../metadata/partition-health.ts';
-import { snapshotTableOf } from '../../metadata/snapshot-tables.ts';
 import { minInSyncOf } from '../../metadata/topic-safety.ts';
 import type { TopicId } from '../../model/ids.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
+import { snapshotTableOf } from '../../model/snapshot-table.ts';
 import type { Change } from '../access/changes.ts';
 import { type MutationQuota, mutationQuota } from '../access/mutation-quota.ts';
 import { RemainingCopies } from './remaining-copies.ts';

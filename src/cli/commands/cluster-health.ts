@@ -17,10 +17,10 @@ import {
 } from '../../client/admin/transaction-survey.ts';
 import { errorText } from '../../client/error-text.ts';
 import { type Admin, type QueueDescription, VarveError } from '../../client/main.ts';
-import { unfinishedUpgrade } from '../../metadata/features.ts';
 import { usersFirst } from '../../metadata/image.ts';
 import { type Ailment, ailments, problemsOf } from '../../metadata/partition-health.ts';
 import { QUEUE_STATE_TOPIC, redriveTopicOf } from '../../metadata/queues.ts';
+import { unfinishedUpgrade } from '../../model/features.ts';
 import { partitionName } from '../../model/ids.ts';
 import { nameList } from '../../model/name-list.ts';
 import { printable } from '../../model/printable.ts';

@@ -1,8 +1,8 @@
 import { delay } from '../../env/abortable.ts';
-import { NEWEST_LEVEL, unfinishedUpgrade } from '../../metadata/features.ts';
-import { snapshotTableOf } from '../../metadata/snapshot-tables.ts';
 import type { ErrorName } from '../../model/errors.ts';
+import { NEWEST_LEVEL, unfinishedUpgrade } from '../../model/features.ts';
 import type { TopicPartition } from '../../model/ids.ts';
+import { snapshotTableOf } from '../../model/snapshot-table.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
 import { fromErrorMessage } from '../../rpc/error-message.ts';
 import type {

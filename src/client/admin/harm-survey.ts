@@ -1,7 +1,7 @@
 import { logSettings } from '../../log/log-config.ts';
 import { topicLogDefaultSettings, topicLogSettings } from '../../log/topic-config.ts';
-import { UNDELETE_LEVEL } from '../../metadata/features.ts';
 import { COORDINATOR_TOPICS, usersFirst } from '../../metadata/image.ts';
+import { UNDELETE_LEVEL } from '../../model/features.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import { errorText } from '../error-text.ts';
 import { VarveError } from '../errors.ts';

@@ -1,5 +1,5 @@
-import { snapshotTableOf } from '../../metadata/snapshot-tables.ts';
 import { utcText } from '../../model/quantities.ts';
+import { snapshotTableOf } from '../../model/snapshot-table.ts';
 import type { DeletedTopicListing } from '../../rpc/generated/varve/v1/admin.ts';
 
 /**

@@ -1,4 +1,4 @@
-import { snapshotTableOf } from '../../metadata/snapshot-tables.ts';
+import { snapshotTableOf } from '../../model/snapshot-table.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
 import type { CallOptions } from '../admin/admin-calls.ts';
 import { argumentError, errorOfMessage, VarveError } from '../errors.ts';

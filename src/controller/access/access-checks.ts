@@ -1,6 +1,6 @@
-import { ACCESS_LEVEL } from '../../metadata/features.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
 import { requireFeature } from '../../metadata/require-feature.ts';
+import { ACCESS_LEVEL } from '../../model/features.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
 import { toErrorMessage } from '../../rpc/error-message.ts';
 import type { ItemResult } from '../../rpc/generated/varve/v1/access.ts';

@@ -1,9 +1,9 @@
 import type { WriteResult } from '../../coordinator/coordinator-runtime.ts';
-import { REPLICATION_LEVEL } from '../../metadata/features.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
 import type { MetadataRecord } from '../../metadata/metadata-records.ts';
 import { requireFeature } from '../../metadata/require-feature.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
+import { REPLICATION_LEVEL } from '../../model/features.ts';
 import { isHiddenName } from '../../model/hidden-name.ts';
 import {
   brokerEpoch,

@@ -1,4 +1,3 @@
-import { REPLICATION_LEVEL } from '../../metadata/features.ts';
 import {
   isActive,
   type MetadataImage,
@@ -10,6 +9,7 @@ import type { ReplicaAssignment } from '../../metadata/metadata-records.ts';
 import { isMoving } from '../../metadata/partition-health.ts';
 import { checkFeature } from '../../metadata/require-feature.ts';
 import { minInSyncOf } from '../../metadata/topic-safety.ts';
+import { REPLICATION_LEVEL } from '../../model/features.ts';
 import { isHiddenName, topicIdIn } from '../../model/hidden-name.ts';
 import { type NodeId, partitionName, type TopicPartition } from '../../model/ids.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';

@@ -1,6 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Subject } from '../../access/decision.ts';
-import { KAFKA_SETTINGS_LEVEL } from '../../metadata/features.ts';
 import { type MetadataImage, topicByName } from '../../metadata/image.ts';
 import type { MetadataRecord, QueueFilter, QueueStart } from '../../metadata/metadata-records.ts';
 import {
@@ -11,6 +10,7 @@ import {
 } from '../../metadata/queues.ts';
 import { requireFeature } from '../../metadata/require-feature.ts';
 import { ApiError, type ErrorName, Errors } from '../../model/errors.ts';
+import { KAFKA_SETTINGS_LEVEL } from '../../model/features.ts';
 import { orThrow } from '../../model/refusal.ts';
 import { MAX_DELAY_MS } from '../../rpc/api/queue-service.ts';
 import type {

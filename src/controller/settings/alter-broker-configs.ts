@@ -1,9 +1,9 @@
 import { accessSettings } from '../../access/access-config.ts';
 import { type AnySettingGroup, hintFor } from '../../config/parse-settings.ts';
 import { type Setting, setting } from '../../config/setting.ts';
-import { DYNAMIC_SETTINGS_LEVEL } from '../../metadata/features.ts';
 import type { MetadataRecord } from '../../metadata/metadata-records.ts';
 import { checkFeature } from '../../metadata/require-feature.ts';
+import { DYNAMIC_SETTINGS_LEVEL } from '../../model/features.ts';
 import type { NodeId } from '../../model/ids.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
 import {

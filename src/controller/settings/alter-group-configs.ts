@@ -1,10 +1,10 @@
 import { hintFor } from '../../config/parse-settings.ts';
 import { readSetting, type Setting, setting } from '../../config/setting.ts';
-import { KAFKA_SETTINGS_LEVEL } from '../../metadata/features.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
 import type { MetadataRecord } from '../../metadata/metadata-records.ts';
 import { checkFeature } from '../../metadata/require-feature.ts';
 import { ApiError } from '../../model/errors.ts';
+import { KAFKA_SETTINGS_LEVEL } from '../../model/features.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
 import type { ChangePlan, DecisionContext } from '../change-plan.ts';
 import { followGroupSettings } from '../queues/share-groups.ts';

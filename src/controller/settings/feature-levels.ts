@@ -1,13 +1,13 @@
+import type { MetadataImage } from '../../metadata/image.ts';
+import { ApiError, Errors } from '../../model/errors.ts';
+import type { FeatureRange } from '../../model/features.ts';
 import {
   includesLevel,
   METADATA_VERSION,
   NEWEST_LEVEL,
   rangeOf,
   supportedFeatures,
-} from '../../metadata/features.ts';
-import type { MetadataImage } from '../../metadata/image.ts';
-import type { FeatureRange } from '../../metadata/metadata-records.ts';
-import { ApiError, Errors } from '../../model/errors.ts';
+} from '../../model/features.ts';
 import type { NodeId } from '../../model/ids.ts';
 import { type Refusal, refuse, repeatedNames } from '../../model/refusal.ts';
 import type { ChangePlan } from '../change-plan.ts';

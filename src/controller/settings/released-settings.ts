@@ -1,11 +1,7 @@
 import { hasNoEffect } from '../../log/inert-settings.ts';
-import {
-  COMPACTION_LEVEL,
-  KAFKA_SETTINGS_LEVEL,
-  LIFE_CYCLE_LEVEL,
-} from '../../metadata/features.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
 import { checkFeature } from '../../metadata/require-feature.ts';
+import { COMPACTION_LEVEL, KAFKA_SETTINGS_LEVEL, LIFE_CYCLE_LEVEL } from '../../model/features.ts';
 import type { Refusal } from '../../model/refusal.ts';
 
 const KEYS_OF_LEVEL_6 = [

@@ -85,7 +85,7 @@ export function deleteTopics(
         : { type: 'remove-topic', topicId: each.topicId };
     const error =
       checkProtection(image, topic) ??
-      plan.add([deletionOf(topic), ...(isTaken ? [deletionOf(table), remember(table)] : [])]);
+      plan.add([deletionOf(topic), ...(isTaken ? [deletionOf(table), remember(table, true)] : [])]);
     if (error !== null) return { name, ...choice, error };
     return { ...outcomeOf(plan.image, name, topicId), ...(isTaken && { snapshots: table.name }) };
   });
@@ -102,7 +102,9 @@ function deleteAgain(
   const { name, topicId } = known;
   const table = plan.image.topics.get(topicId);
   if (table !== undefined && table.deletion?.name !== name) return undefined;
-  const error = table && kept === undefined ? plan.add([{ type: 'remove-topic', topicId }]) : null;
+  const records: MetadataRecord[] = known.isExpected ? [{ ...known, isExpected: false }] : [];
+  if (table !== undefined && kept === undefined) records.push({ type: 'remove-topic', topicId });
+  const error = plan.add(records);
   return error === null ? outcomeOf(plan.image, name, topicId) : { name, error };
 }
 

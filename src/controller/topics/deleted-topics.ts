@@ -4,15 +4,16 @@ import {
   type DeletedTopicImage,
   deletedTopics,
   hasLifeCycle,
+  isEventStore,
   liveTopic,
   type MetadataImage,
   type TopicImage,
 } from '../../metadata/image.ts';
 import type { MetadataRecord } from '../../metadata/metadata-records.ts';
-import { snapshotTableOf } from '../../metadata/snapshot-tables.ts';
 import { Errors } from '../../model/errors.ts';
 import { leaderEpoch } from '../../model/ids.ts';
 import { errorOf, orThrow, type Refusal, refuse } from '../../model/refusal.ts';
+import { snapshotTableOf } from '../../model/snapshot-table.ts';
 import { toErrorMessage } from '../../rpc/error-message.ts';
 import type {
   PurgeTopicsRequest,
@@ -24,7 +25,7 @@ import type {
 import { ChangePlan, type DecisionContext } from '../change-plan.ts';
 import { alterTopicConfigs } from './change-topics.ts';
 import { checkNewName } from './create-topics.ts';
-import { isStore, isTable, remember, rememberedTable, wasDeletedWith } from './snapshot-tables.ts';
+import { isTable, remember, rememberedTable, wasDeletedWith } from './snapshot-tables.ts';
 
 /**
  * Undeletes a topic, and the table of snapshots that was deleted with it.
@@ -57,7 +58,7 @@ export function undeleteTopic(
     hasLifeCycle(image) &&
     !request.withoutSnapshots &&
     rename(draft, table, snapshots, config) === null;
-  orThrow(plan.add([...draft.records, ...(isTaken ? [remember(table)] : [])]));
+  orThrow(plan.add([...draft.records, ...(isTaken ? [remember(table, false)] : [])]));
   const undeleted = { name, topicId, partitionCount: partitions.length };
   if (table === undefined) return undeleted;
   if (isTaken) return { ...undeleted, snapshots };
@@ -118,7 +119,8 @@ export function purgeTopics(plan: ChangePlan, { topics }: PurgeTopicsRequest): P
       const known = chosen.length === 0 ? rememberedTable(image, choice) : undefined;
       if (known !== undefined && !image.topics.has(known.topicId))
         return { name, error: undefined, topicIds: [known.topicId] };
-      const stores = choice.withoutSnapshots || !hasLifeCycle(image) ? [] : chosen.filter(isStore);
+      const stores =
+        choice.withoutSnapshots || !hasLifeCycle(image) ? [] : chosen.filter(isEventStore);
       const snapshots = snapshotTableOf(name);
       // Without an id all stores of the name go, so it does not matter whose a table was.
       const tables = keptAs(snapshots).filter((table) =>
@@ -126,10 +128,15 @@ export function purgeTopics(plan: ChangePlan, { topics }: PurgeTopicsRequest): P
           choice.topicId === '' ? isTable(table) : wasDeletedWith(store, table),
         ),
       );
+      const unknown = tables.filter(({ topicId }) => !rememberedTable(image, { topicId }));
       const refusal =
         chosen.length === 0
           ? notKept(image, choice)
-          : plan.add([...chosen.map(removal), ...tables.map(removal), ...tables.map(remember)]);
+          : plan.add([
+              ...chosen.map(removal),
+              ...tables.map(removal),
+              ...unknown.map((table) => remember(table, false)),
+            ]);
       if (refusal !== null)
         return { name, error: toErrorMessage(refusal.error, refusal.detail), topicIds: [] };
       const topicIds = chosen.map(({ topicId }) => topicId);

@@ -1,6 +1,6 @@
-import { REPLICATION_LEVEL } from '../../metadata/features.ts';
 import { canReplicate, isActive, type MetadataImage } from '../../metadata/image.ts';
 import { checkFeature } from '../../metadata/require-feature.ts';
+import { REPLICATION_LEVEL } from '../../model/features.ts';
 import type { NodeId } from '../../model/ids.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
 import { isCordoned } from '../brokers/cordon.ts';

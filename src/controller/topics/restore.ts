@@ -1,12 +1,12 @@
 import { CorruptError } from '../../codec/reader.ts';
 import { entityKey, hasAcl } from '../../metadata/access.ts';
-import { BACKUP_LEVEL } from '../../metadata/features.ts';
 import { type MetadataImage, topicByName } from '../../metadata/image.ts';
 import { decodeMetadataRecord, NewerFormatError } from '../../metadata/metadata-record-codec.ts';
 import type { MetadataRecord } from '../../metadata/metadata-records.ts';
 import { EPOCH_GAP } from '../../metadata/recovery-gaps.ts';
 import { requireFeature } from '../../metadata/require-feature.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
+import { BACKUP_LEVEL } from '../../model/features.ts';
 import { leaderEpoch, type TopicId } from '../../model/ids.ts';
 import { orThrow } from '../../model/refusal.ts';
 import type { BeginRestoreRequest } from '../../rpc/generated/varve/v1/backup.ts';

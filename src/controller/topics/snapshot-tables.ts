@@ -1,21 +1,21 @@
 import {
   type DeletedTopicImage,
+  isEventStore,
   type MetadataImage,
   type TopicImage,
   topicByName,
 } from '../../metadata/image.ts';
-import { type SnapshotTableRecord, snapshotTableOf } from '../../metadata/snapshot-tables.ts';
+import type { SnapshotTableRecord } from '../../metadata/snapshot-tables.ts';
+import { snapshotTableOf } from '../../model/snapshot-table.ts';
 
 // A table belongs to a store by its name and by the kinds of both, as it does for an erasure. So
 // the stores of earlier versions need no mark.
-
-export const isStore = ({ configs }: TopicImage): boolean => configs.get('key.index') === 'events';
 
 export const isTable = ({ configs }: TopicImage): boolean => configs.get('key.index') === 'table';
 
 /** The table of snapshots of a store that is in use. */
 export function tableOfStore(image: MetadataImage, store: TopicImage): TopicImage | undefined {
-  const table = isStore(store) ? topicByName(image, snapshotTableOf(store.name)) : undefined;
+  const table = isEventStore(store) ? topicByName(image, snapshotTableOf(store.name)) : undefined;
   return table !== undefined && isTable(table) ? table : undefined;
 }
 
@@ -28,13 +28,17 @@ export function storeOfTable(image: MetadataImage, table: TopicImage): TopicImag
 export const wasDeletedWith = (store: DeletedTopicImage, table: DeletedTopicImage): boolean =>
   table.deletion.deletedAtMs === store.deletion.deletedAtMs &&
   table.deletion.name === snapshotTableOf(store.deletion.name) &&
-  isStore(store) &&
+  isEventStore(store) &&
   isTable(table);
 
-export const remember = ({ topicId, name, deletion }: TopicImage): SnapshotTableRecord => ({
+export const remember = (
+  { topicId, name, deletion }: TopicImage,
+  isExpected: boolean,
+): SnapshotTableRecord => ({
   type: 'snapshot-table',
   topicId,
   name: deletion?.name ?? name,
+  isExpected,
 });
 
 /** The last such table that has shared the fate of its store. An empty id fits any. */

@@ -1,6 +1,6 @@
 import type { ClusterView } from '../../broker/use-cases/cluster.ts';
-import { supportedFeatures } from '../../metadata/features.ts';
 import { Errors } from '../../model/errors.ts';
+import { supportedFeatures } from '../../model/features.ts';
 import { type Api, api } from '../api.ts';
 import { FOLLOWING_FEATURES, followingLevelsOf, shownFeature } from '../features.ts';
 import { array, bool, int16, int32, int64, string } from '../fields.ts';

@@ -89,14 +89,16 @@ test('groups, queues and scheduled records go on where they were', async () => {
 test('a topic that was undeleted under another name comes back with all its state', async () => {
   const world = await backupWorld();
   const { run, admin, producer } = world;
-  const schedule = (topic: string) =>
-    run(producer.schedule({ topic, id: 'x', key: topic, value: '', delayMs: 20_000 }));
+  const schedule = (topic: string, id = 'x') =>
+    run(producer.schedule({ topic, id, key: topic, value: '', delayMs: 20_000 }));
   await world.cluster.addTopic('t');
   await world.send('t', ['a=1']);
   await run(admin.resetGroupOffsets('g', [{ topic: 't', to: 'latest' }]));
   await schedule('t');
+  await schedule('t', 'y');
   await run(admin.deleteTopic('t'));
   await run(admin.undeleteTopic('t', { newName: 'u' }));
+  // It replaces the record that has this id from the time under the old name.
   await schedule('u');
   await world.backUp();
   const other = await world.another();

@@ -32,6 +32,8 @@ test('a topic takes all settings of Kafka, and has the same defaults but one', a
     durability: 'durable',
     'key.index': 'none',
     'deletion.protection': 'false',
+    'errors.deadletterqueue.group.enable': 'false',
+    'retention.ignored.queues': '',
   };
   expect((await described(KAFKA)).values).toEqual(all);
   expect((await described({})).values).toEqual({ ...all, 'min.insync.replicas': '2' });

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { GroupCoordinator } from '../../../../src/broker/groups/group-coordinator.ts';
 import { partitionOfKey } from '../../../../src/coordinator/shard-topic.ts';
-import { METADATA_VERSION } from '../../../../src/metadata/features.ts';
+import { METADATA_VERSION } from '../../../../src/model/features.ts';
 import { BatchBuilder } from '../../../../src/records/batch-builder.ts';
 import { makeBatch } from '../../log/log-world.ts';
 import { BrokerWorld, item } from '../broker-world.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { METADATA_VERSION } from '../../../../src/metadata/features.ts';
+import { METADATA_VERSION } from '../../../../src/model/features.ts';
 import { clientWorld } from '../../../support/client-world.ts';
 import { lostAnswer, named, scheduleWorld } from '../../../support/schedule-world.ts';
 import { BrokerWorld } from '../broker-world.ts';

@@ -133,6 +133,7 @@ test('few use cases begin without a right', () => {
     'openFetch',
     'allocateProducerId',
     'lacksGroupCoordinator',
+    'listRetentionHolds',
     'describeCaller',
     'explainAccess',
     'allowedOperations',

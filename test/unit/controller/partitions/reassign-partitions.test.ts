@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { ChangePlan } from '../../../../src/controller/change-plan.ts';
 import { changeIsr } from '../../../../src/controller/partitions/change-isr.ts';
 import { reassignPartitions } from '../../../../src/controller/partitions/reassign-partitions.ts';
-import { METADATA_VERSION } from '../../../../src/metadata/features.ts';
+import { METADATA_VERSION } from '../../../../src/model/features.ts';
 import { nodeId } from '../../../../src/model/ids.ts';
 import { ClusterMetadata } from '../../../support/cluster-metadata.ts';
 

@@ -2,7 +2,7 @@ import { beforeEach, expect, test } from 'vitest';
 import { replaceBroker } from '../../../../src/controller/brokers/replace-broker.ts';
 import { ChangePlan } from '../../../../src/controller/change-plan.ts';
 import { recreatePartition } from '../../../../src/controller/partitions/recreate-partition.ts';
-import { METADATA_VERSION } from '../../../../src/metadata/features.ts';
+import { METADATA_VERSION } from '../../../../src/model/features.ts';
 import { nodeId } from '../../../../src/model/ids.ts';
 import { ClusterMetadata } from '../../../support/cluster-metadata.ts';
 

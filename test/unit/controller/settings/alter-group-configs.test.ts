@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { ChangePlan } from '../../../../src/controller/change-plan.ts';
 import { alterGroupConfigs } from '../../../../src/controller/settings/alter-group-configs.ts';
-import { METADATA_VERSION } from '../../../../src/metadata/features.ts';
+import { METADATA_VERSION } from '../../../../src/model/features.ts';
 import { ClusterMetadata } from '../../../support/cluster-metadata.ts';
 import { ConnectionWorld } from '../../kafka/connection-world.ts';
 import { told } from '../started-controller.ts';

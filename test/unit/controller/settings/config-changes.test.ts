@@ -9,8 +9,8 @@ import {
 } from '../../../../src/controller/settings/config-changes.ts';
 import { alterTopicConfigs } from '../../../../src/controller/topics/change-topics.ts';
 import { TopicConfigRules } from '../../../../src/controller/topics/topic-configs.ts';
-import { METADATA_VERSION } from '../../../../src/metadata/features.ts';
 import { topicByName } from '../../../../src/metadata/image.ts';
+import { METADATA_VERSION } from '../../../../src/model/features.ts';
 import type { Refusal } from '../../../../src/model/refusal.ts';
 import { ClusterMetadata } from '../../../support/cluster-metadata.ts';
 import { newTopic, started, told } from '../started-controller.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { checkOlderNodes } from '../../../../src/controller/settings/released-settings.ts';
-import { METADATA_VERSION } from '../../../../src/metadata/features.ts';
+import { METADATA_VERSION } from '../../../../src/model/features.ts';
 import { ClusterMetadata } from '../../../support/cluster-metadata.ts';
 
 const { image } = ClusterMetadata.formed();

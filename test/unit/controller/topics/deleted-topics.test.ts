@@ -3,7 +3,6 @@ import { ChangePlan } from '../../../../src/controller/change-plan.ts';
 import { checkOlderNodes } from '../../../../src/controller/settings/released-settings.ts';
 import { deleteTopics } from '../../../../src/controller/topics/change-topics.ts';
 import type { KeptPeriod } from '../../../../src/controller/topics/hide-topic.ts';
-import { METADATA_VERSION } from '../../../../src/metadata/features.ts';
 import {
   deletedTopics,
   emptyImage,
@@ -14,6 +13,7 @@ import {
   decodeMetadataRecord,
   encodeMetadataRecord,
 } from '../../../../src/metadata/metadata-record-codec.ts';
+import { METADATA_VERSION } from '../../../../src/model/features.ts';
 import { newTopic, started } from '../started-controller.ts';
 
 const kept = { deletedAtMs: 1_000, purgeAtMs: 2_000 };

@@ -6,7 +6,7 @@ import { alterTopicConfigs } from '../../../../src/controller/topics/change-topi
 import { TopicConfigRules } from '../../../../src/controller/topics/topic-configs.ts';
 import { keepTopicDefaults } from '../../../../src/controller/topics/topic-defaults.ts';
 import { topicLogSettings } from '../../../../src/log/topic-config.ts';
-import { METADATA_VERSION } from '../../../../src/metadata/features.ts';
+import { METADATA_VERSION } from '../../../../src/model/features.ts';
 import { nodeId } from '../../../../src/model/ids.ts';
 import { ClusterMetadata } from '../../../support/cluster-metadata.ts';
 

@@ -1,5 +1,11 @@
-import { nameList } from '../model/name-list.ts';
-import type { FeatureRange } from './metadata-records.ts';
+import { nameList } from './name-list.ts';
+
+/** The levels of a feature that a broker supports (KIP-584). */
+export interface FeatureRange {
+  readonly name: string;
+  readonly min: number;
+  readonly max: number;
+}
 
 /**
  * The feature whose level says which metadata records may be written. A new level counts from its

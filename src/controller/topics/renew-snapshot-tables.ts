@@ -1,0 +1,36 @@
+import { isEventStore, type MetadataImage } from '../../metadata/image.ts';
+import { topicEvents } from '../../metadata/topic-events.ts';
+import { snapshotTableOf } from '../../model/snapshot-table.ts';
+import type { ChangePlan, DecisionContext } from '../change-plan.ts';
+import { createTopics } from './create-topics.ts';
+import { rememberedTable } from './snapshot-tables.ts';
+
+const LAG = 'max.compaction.lag.ms';
+
+/**
+ * Gives a store that is created again or restored an empty table of snapshots, if the deletion of
+ * the store before it has taken one along. Its entities would fail without one.
+ */
+export function renewSnapshotTables(
+  plan: ChangePlan,
+  before: MetadataImage,
+  context: DecisionContext,
+): void {
+  if (before.snapshotTables.length === 0) return;
+  for (const { kind, topic } of topicEvents(before, plan.image)) {
+    // A restore may bring the table, too, so only its end counts.
+    if (kind !== (topic.restore === undefined ? 'created' : 'restored') || !isEventStore(topic))
+      continue;
+    const known = rememberedTable(plan.image, { name: snapshotTableOf(topic.name) });
+    if (!known?.isExpected) continue;
+    const table = {
+      name: known.name,
+      partitionCount: topic.partitions.length,
+      replicationFactor: topic.partitions[0]!.replicas.length,
+      configs: { 'key.index': 'table', [LAG]: topic.configs.get(LAG)! },
+    };
+    // It is refused if the same request has made the table, which is as good.
+    createTopics(plan, [table], context);
+    plan.addConsequences([{ ...known, isExpected: false }]);
+  }
+}

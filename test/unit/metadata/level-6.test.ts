@@ -1,0 +1,49 @@
+import { expect, test } from 'vitest';
+import { emptyImage, imageRecords, replayAll, topicByName } from '../../../src/metadata/image.ts';
+import {
+  decodeMetadataRecord,
+  encodeMetadataRecord,
+} from '../../../src/metadata/metadata-record-codec.ts';
+import { originOf, sourcesOf } from '../../../src/queue/origin.ts';
+import { prefixOf } from '../../../src/schedule/stored-records.ts';
+
+const idOf = (name: string) => name.padEnd(22, 'A');
+const topic = (name: string) => ({ type: 'topic', topicId: idOf(name), name });
+const level = (level: number) => ({ type: 'feature-level', name: 'metadata.version', level });
+
+const throughSnapshot = (image) =>
+  replayAll(
+    emptyImage,
+    Array.from(imageRecords(image), (record) => decodeMetadataRecord(encodeMetadataRecord(record))),
+    0,
+  );
+
+test('a topic keeps the prefix of its scheduled records through the upgrade, a rename and a snapshot', () => {
+  const renamed = {
+    ...topic('old'),
+    type: 'rename-topic',
+    name: 'other',
+    formerNames: ['old'],
+    namedFrom: [],
+  };
+  const records = [level(5), topic('__scheduled'), topic('old'), level(6), topic('new'), renamed];
+  const image = throughSnapshot(replayAll(emptyImage, records, 0));
+  const prefixes = ['other', 'new'].map((name) => prefixOf(image, topicByName(image, name)));
+  expect(prefixes).toEqual(['old', `~${idOf('new')}`]);
+});
+
+test('a dead letter of an earlier version finds its store by name', () => {
+  const topicId = idOf('s');
+  const sets = { replicas: [1], isr: [1], eligible: [], adding: [], removing: [], leader: 1 };
+  const records = [
+    topic('s'),
+    { type: 'partition', topicId, index: 0, ...sets, leaderEpoch: 0, partitionEpoch: 0 },
+    { type: 'topic-config', topicId, key: 'key.index', value: 'events' },
+  ];
+  const headers = Object.entries({ topic: 's', partition: '0', offset: '7' }).map(
+    ([name, text]) => ({ key: `__dlq.errors.${name}`, value: Buffer.from(text) }),
+  );
+  expect(sourcesOf(replayAll(emptyImage, records, 0), originOf(headers))).toMatchObject([
+    { store: { topicId }, offset: 7 },
+  ]);
+});

@@ -1,4 +1,5 @@
 import { isEventStore, type MetadataImage, type TopicImage } from '../metadata/image.ts';
+import type { TopicId } from '../model/ids.ts';
 import { DeadLetterHeader } from '../records/dead-letter-headers.ts';
 
 /** Where a producer has put the record of which a dead letter is a copy, or a copy of a copy. */
@@ -36,6 +37,22 @@ function parseOrigin(text: string): Origin | undefined {
 
 const textOf = (headers: Headers, name: string): string =>
   `${Buffer.from(headers.findLast(({ key }) => key === name)?.value ?? [])}`;
+
+/**
+ * The topic id for the origin of a record. A restored record names the topic of its backup, because
+ * an operator may go back to that one. The erasures of both topics then reach its dead letter.
+ */
+export function originIdOf(
+  { topics }: MetadataImage,
+  topicId: TopicId,
+  partition: number,
+  offset: number,
+): string {
+  const [original] = topics.get(topicId)?.restore?.origins ?? [];
+  return original !== undefined && offset < (original.ends[partition] ?? 0)
+    ? original.topicId
+    : topicId;
+}
 
 /** A marker of the copy's key erases the copy if it lies behind this offset of the store. */
 export interface Source {

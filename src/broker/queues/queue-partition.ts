@@ -3,6 +3,7 @@ import { backoffMs } from '../../env/backoff.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { deadLetterOf, storableError } from '../../queue/dead-letters.ts';
 import type { Job } from '../../queue/job-chunks.ts';
+import { originIdOf } from '../../queue/origin.ts';
 import type { PartitionJobs } from '../../queue/partition-jobs.ts';
 import { BatchBuilder } from '../../records/batch-builder.ts';
 import type { Partition } from '../../replication/partition.ts';
@@ -298,9 +299,14 @@ export class QueuePartition {
     const { name, deadLetters } = this.#owner.queue;
     const builder = new BatchBuilder({ compression: Compression.none });
     const nowMs = this.#parts.clock.wallMs();
-    const { topicId } = this.#partition;
     const { topic, partition } = this.#partition.topicPartition;
     for (const offer of offers) {
+      const topicId = originIdOf(
+        this.#parts.replicas.image,
+        this.#partition.topicId,
+        partition,
+        offer.job.offset,
+      );
       const { job, origin = { topic, topicId, partition, offset: job.offset } } = offer;
       builder.append(deadLetterOf(name, offer, job, origin, nowMs));
     }

@@ -1,5 +1,6 @@
 import type { Clock, Random, Timers } from '../../env/ports.ts';
 import type { QueueImage } from '../../metadata/queues.ts';
+import type { ReplicaManager } from '../../replication/replica-manager.ts';
 import type { QueueStateService } from '../../rpc/generated/varve/internal/v1/queue_state.ts';
 import type { Background } from '../../telemetry/background.ts';
 import type { Logger } from '../../telemetry/logger.ts';
@@ -25,6 +26,7 @@ export interface QueueParts {
   readonly logger: Logger;
   readonly background: Background;
   readonly meters: QueueMeters;
+  readonly replicas: Pick<ReplicaManager, 'image'>;
   readonly erasures: Pick<Erasures, 'ofCopies' | 'ofEvents'>;
   holdsRetention(queue: string, topic: string): boolean;
   /** Calls `ErasureGate.recall` wherever the queue reads dead letters. Rejects with `ApiError`. */

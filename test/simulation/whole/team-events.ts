@@ -144,9 +144,10 @@ export async function crowdSchedules(company: Company, orders: Topic): Promise<v
     const isRefused = (): Promise<boolean> => {
       const id = `${ids.length}`;
       ids.push(id);
-      return producer
-        .schedule({ topic: REMINDERS, id, value: id, delayMs: DAY_MS })
-        .then(() => false, isFull);
+      return producer.schedule({ topic: REMINDERS, id, value: id, delayMs: DAY_MS }).then(
+        () => false,
+        (error) => error.code === 'OUTCOME_UNKNOWN' || isFull(error),
+      );
     };
     await company.eventually(async () => {
       const refusals = await Promise.all(Array.from({ length: 16 }, isRefused));

@@ -1,4 +1,10 @@
 import { expect, test } from 'vitest';
+import { Archive } from '../../../../src/backup/archive.ts';
+import { Cluster } from '../../../../src/backup/cluster.ts';
+import { createBackup } from '../../../../src/backup/create.ts';
+import { restoreBackup } from '../../../../src/backup/restore.ts';
+import { Transfer } from '../../../../src/backup/transfer.ts';
+import { MemoryStore } from '../../backup/backup-world.ts';
 import { erasureWorld } from './erasure-world.ts';
 
 async function withDeadSecret(spec = {}, nodes = 1) {
@@ -66,3 +72,32 @@ test('a new store of the same name erases no dead letter of the old one', async 
   await world.passDeadline();
   expect(await world.letters()).toEqual(['SECRET', 'other key']);
 });
+
+// Seed 309 of the whole simulation.
+test.each(['copy', 'original'])(
+  'an erasure in the %s reaches the dead letter of a restored event',
+  async (kept) => {
+    const world = await erasureWorld();
+    const { run, admin, client, env } = world;
+    const warn = () => {};
+    const parts = {
+      warn,
+      archive: new Archive(new MemoryStore()),
+      transfer: new Transfer(env),
+      cluster: new Cluster(client, env, undefined, warn),
+    };
+    await world.append('a', 'SECRET');
+    await run(createBackup(parts));
+    await run(admin.deleteTopic('s', { purge: kept === 'copy' }));
+    await run(restoreBackup(parts, { topic: 's' }));
+    await world.rejectAll();
+    expect(await world.letters()).toEqual(['SECRET']);
+    if (kept === 'original') {
+      await run(admin.deleteTopic('s', { purge: true }));
+      await run(admin.undeleteTopic('s'));
+    }
+    await world.erase('a');
+    await world.passDeadline();
+    expect(await world.secretFiles()).toEqual([]);
+  },
+);

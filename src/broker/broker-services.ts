@@ -208,7 +208,7 @@ export function makeServices(
     ...parts,
     nodeId,
     replicas,
-    eraseDeadLetters: () => deadLetterEraser.eraseNow(),
+    checkErased: (request) => deadLetterEraser.checkErased(request),
   });
   const deadLetterEraser = new DeadLetterEraser({ ...parts, ...settings, replicas, erasures });
   const queues: Queues = new Queues({ ...parts, nodeId, replicas, produce, erasures });
@@ -223,7 +223,7 @@ export function makeServices(
   });
   const dependants: Dependants = new Dependants(
     [groups, queues, deadLetterEraser, schedules, transactions],
-    parts.timers,
+    parts,
   );
   const isActive = () => metadata.leaderId === nodeId;
   return {

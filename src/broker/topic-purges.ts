@@ -24,7 +24,7 @@ export interface TopicPurgesParts {
   readonly background: Background;
   readonly controller: Pick<ControllerApi, 'purgeTopics'>;
   readonly logs: Pick<LogDirectory, 'log' | 'missingBytes'>;
-  readonly dependants: Pick<Dependants, 'beforePurge'>;
+  readonly dependants: Pick<Dependants, 'stillNeeded' | 'stillNeededAfterWait'>;
   readonly partitionsMax: number;
   image(): MetadataImage;
   /** Whether this node is the active controller. */
@@ -63,7 +63,7 @@ export class TopicPurges {
     try {
       if (isActive()) {
         const expired = deleted().filter(({ deletion }) => deletion.purgeAtMs <= clock.wallMs());
-        await this.#purge(expired, 'delete.topic.retention.ms has passed');
+        await this.#purge(await this.#unneeded(expired), 'delete.topic.retention.ms has passed');
         const all = deleted();
         const excess = all.reduce((sum, topic) => sum + partitionsOf(topic), -partitionsMax);
         const isEmpty = (topic: DeletedTopicImage) =>
@@ -75,13 +75,19 @@ export class TopicPurges {
         const surplus = ofLargestUsers(emptyFirst, excess, partitionsOf).filter(
           ({ deletion }) => deletion.deletedAtMs !== lastMs,
         );
-        await this.#purge(surplus, 'deleted topics exceed delete.topic.partitions.max');
+        await this.#purge(
+          await this.#unneeded(surplus),
+          'deleted topics exceed delete.topic.partitions.max',
+        );
       }
       if (this.#isStopped) return;
       const missingBytes = await logs.missingBytes();
       const large = ofLargestUsers(deleted(), missingBytes, (topic) =>
         this.#sizesOf(topic).reduce<number>((sum, size = 0) => sum + size, 0),
       );
+      const { dependants, logger } = this.#parts;
+      for (const [topicId, reason] of await dependants.stillNeededAfterWait(large))
+        logger.warn({ topicId, reason }, 'the disk runs short, so a purge cannot wait');
       await this.#purge(large, 'the disk of this broker runs short', 'warn');
     } catch (error) {
       // There is no controller now. The next check asks again.
@@ -90,6 +96,11 @@ export class TopicPurges {
       this.#timer = undefined;
       this.follow();
     }
+  }
+
+  async #unneeded(topics: readonly DeletedTopicImage[]): Promise<DeletedTopicImage[]> {
+    const needed = await this.#parts.dependants.stillNeeded(topics);
+    return topics.filter(({ topicId }) => !needed.has(topicId));
   }
 
   /** Undefined for a partition of which this broker has no replica. */
@@ -104,8 +115,7 @@ export class TopicPurges {
     reason: string,
     level: 'info' | 'warn' = 'info',
   ): Promise<void> {
-    const { controller, dependants, logger } = this.#parts;
-    await dependants.beforePurge(due);
+    const { controller, logger } = this.#parts;
     for (let at = 0; at < due.length && !this.#isStopped; at += PURGED_AT_A_TIME) {
       const topics = due
         .slice(at, at + PURGED_AT_A_TIME)

@@ -16,6 +16,7 @@ import {
   type CleaningContext,
   CompactionPass,
   type CompactionResult,
+  type RecordSearch,
 } from './compaction/compaction-pass.ts';
 import {
   type DirtyPart,
@@ -409,13 +410,10 @@ export class Log {
    * Removes the records at the offsets that `find` gives from all files, and those before the log
    * start. Returns false if some may be left, and throws as `compact` does.
    */
-  async removeRecords(
-    find: () => Promise<ReadonlySet<number>>,
-    context: CleaningContext,
-  ): Promise<boolean> {
+  async removeRecords(find: RecordSearch, context: CleaningContext): Promise<boolean> {
     // It is made first, so that a truncation during the search ends it.
     const pass = this.#newPass(context);
-    const offsets = await find();
+    const offsets = await find(context.pace);
     const state = this.#state;
     const { logStartOffset } = state;
     let end: number = logStartOffset;

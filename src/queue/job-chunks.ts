@@ -11,7 +11,7 @@ export interface Job {
   /** Set once it is to become a dead letter: its last error. */
   fatalError: string | undefined;
   /** Set if later records of its key wait for it. */
-  readonly keyHash: number | undefined;
+  keyHash: number | undefined;
   /** Whether the log may have such records before the partition's next offset. They are not stored: the job is their cursor. */
   blocksOthers: boolean;
   /** That of its record, once it has been read. This is not stored. */

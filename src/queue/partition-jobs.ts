@@ -170,6 +170,27 @@ export class PartitionJobs {
     }
   }
 
+  /**
+   * A taken job no longer holds up its key. Up to `limit` of the records behind it become jobs without
+   * an order, until one that `keepsOrder`. The next one takes the key over.
+   */
+  unblock(job: Job, limit: number, keepsOrder: (offset: number) => boolean): void {
+    const key = this.#keys.get(job.keyHash!)!;
+    // During the search one stays, as the cursor of those that it has not found yet.
+    for (let left = limit; left > 0 && key.size > Number(key.isScanning); left--) {
+      if (keepsOrder(key.peek()!)) break;
+      const next = newJob(key.shift()!, undefined);
+      this.blockedCount--;
+      this.#add(next);
+      this.#touch(next);
+      this.#waiting.push(next);
+    }
+    job.keyHash = undefined;
+    job.blocksOthers = false;
+    this.#touch(job);
+    this.#free(key);
+  }
+
   /** Forgets records before an offset that a job blocks, and returns their number. */
   dropBlocked({ keyHash }: Job, before: number): number {
     const key = keyHash === undefined ? undefined : this.#keys.get(keyHash);

@@ -3,6 +3,7 @@ import type { DiskUse } from '../log/disk/disk-space.ts';
 import type { Log } from '../log/log.ts';
 import { isCompacted } from '../log/topic-config.ts';
 import { COORDINATOR_TOPICS, type MetadataImage, SCHEDULED_TOPIC } from '../metadata/image.ts';
+import { snapshotTableOf } from '../model/snapshot-table.ts';
 import type { BatchView } from '../records/batch-view.ts';
 import { DeadLetterHeader } from '../records/dead-letter-headers.ts';
 import { isEraseMarker } from '../records/erase-marker.ts';
@@ -21,7 +22,7 @@ export function diskUseOf(records: Uint8Array, log: Log, { queues }: MetadataIma
   const { config } = log;
   const { topic } = log.topicPartition;
   if (COORDINATOR_TOPICS.has(topic) && topic !== SCHEDULED_TOPIC) return 'coordination';
-  const isSnapshots = config.keyIndex === 'table' && topic.endsWith('.snapshots');
+  const isSnapshots = config.keyIndex === 'table' && topic.endsWith(snapshotTableOf(''));
   const removes = (record: RecordCursor): boolean => {
     if (config.keyIndex === 'events') return isEraseMarker(record);
     return record.hasValue

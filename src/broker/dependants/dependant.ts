@@ -11,8 +11,8 @@ type NoCall = string;
  */
 export interface Answers
   extends Readonly<Record<TopicEventKind, ((topic: TopicImage) => void) | NoCall>> {
-  /** The broker that asks for a purge waits for this, as the records can still be read. */
-  readonly beforePurge: ((topics: readonly TopicImage[]) => Promise<void>) | NoCall;
+  /** Says why the feature still needs the records of a topic. Its purge waits while it does. */
+  readonly beforePurge: ((topic: TopicImage) => Promise<string | undefined>) | NoCall;
   /** The offset from which retention must keep a partition that this broker leads. */
   readonly retention: ((partition: Partition) => number) | NoCall;
   // These happen in a log or in a request, and a feature meets them there.

@@ -1,20 +1,31 @@
-import type { Timers } from '../../env/ports.ts';
+import { delay } from '../../env/abortable.ts';
+import type { Clock, Timers } from '../../env/ports.ts';
+import { forEachLimited } from '../../env/serial-lane.ts';
 import type { MetadataImage, TopicImage } from '../../metadata/image.ts';
 import { topicEvents } from '../../metadata/topic-events.ts';
+import type { TopicId } from '../../model/ids.ts';
 import type { Partition } from '../../replication/partition.ts';
 import type { Dependant } from './dependant.ts';
+
+const ASKED_AT_A_TIME = 8;
+const PURGE_WAIT_MS = 8_000;
+
+interface DependantsParts {
+  readonly clock: Clock;
+  readonly timers: Timers;
+}
 
 /** Carries each event in the life of a topic to all features that depend on topics. */
 export class Dependants {
   readonly #all: readonly Dependant[];
-  readonly #timers: Timers;
+  readonly #parts: DependantsParts;
   /** Undefined before the broker's start and after its stop. */
   #image: MetadataImage | undefined;
   #isFollowDue = false;
 
-  constructor(all: readonly Dependant[], timers: Timers) {
+  constructor(all: readonly Dependant[], parts: DependantsParts) {
     this.#all = all;
-    this.#timers = timers;
+    this.#parts = parts;
   }
 
   /** Call it when the replicas have carried out the image. */
@@ -35,14 +46,37 @@ export class Dependants {
   leadershipBegan(): void {
     if (this.#isFollowDue) return;
     this.#isFollowDue = true;
-    this.#timers.nextTurn(() => {
+    this.#parts.timers.nextTurn(() => {
       if (this.#isFollowDue && this.#image !== undefined) this.follow(this.#image);
     });
   }
 
-  async beforePurge(topics: readonly TopicImage[]): Promise<void> {
-    for (const { answers } of this.#all)
-      if (typeof answers.beforePurge === 'function') await answers.beforePurge(topics);
+  /** For those of the topics that must not be purged yet, the reason. */
+  async stillNeeded(topics: readonly TopicImage[]): Promise<Map<TopicId, string>> {
+    const reasons = new Map<TopicId, string>();
+    for (const {
+      answers: { beforePurge },
+    } of this.#all) {
+      if (typeof beforePurge !== 'function') continue;
+      await forEachLimited(topics, ASKED_AT_A_TIME, async (topic) => {
+        const reason = await beforePurge(topic);
+        if (reason !== undefined) reasons.set(topic.topicId, reason);
+      });
+    }
+    return reasons;
+  }
+
+  /** The same for deleted topics, but it gives the features some seconds to finish. */
+  async stillNeededAfterWait(topics: readonly TopicImage[]): Promise<Map<TopicId, string>> {
+    const { clock, timers } = this.#parts;
+    const endMs = clock.monotonicMs() + PURGE_WAIT_MS;
+    let reasons = await this.stillNeeded(topics);
+    for (let ms = 5; reasons.size > 0 && clock.monotonicMs() < endMs; ms = Math.min(2 * ms, 500)) {
+      if (this.#image === undefined) break;
+      await delay(ms, timers);
+      reasons = await this.stillNeeded(topics.filter(({ topicId }) => reasons.has(topicId)));
+    }
+    return reasons;
   }
 
   /** The offset from which retention must keep a partition that this broker leads. */

@@ -1,15 +1,14 @@
-import { delay } from '../../env/abortable.ts';
 import type { Clock, Timer, Timers } from '../../env/ports.ts';
-import { SerialLane } from '../../env/serial-lane.ts';
 import type { Log } from '../../log/log.ts';
 import type { LogDirectory } from '../../log/log-directory.ts';
 import { type TopicLogConfig, topicLogConfig } from '../../log/topic-config.ts';
-import { isActive, isEventStore, type TopicImage } from '../../metadata/image.ts';
+import { isEventStore, type MetadataImage, type TopicImage } from '../../metadata/image.ts';
 import { hasDeadLetters } from '../../metadata/queues.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
-import { type NodeId, partitionName } from '../../model/ids.ts';
+import { type NodeId, partitionName, type TopicId } from '../../model/ids.ts';
 import { storesByName } from '../../queue/origin.ts';
 import type { ReplicaManager } from '../../replication/replica-manager.ts';
+import type { CheckErasedRequest } from '../../rpc/generated/varve/internal/v1/erasure.ts';
 import type { Background } from '../../telemetry/background.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { Answers, Dependant } from '../dependants/dependant.ts';
@@ -20,9 +19,17 @@ const LONGEST_PERIOD_MS = 12 * 3_600_000;
 /** A pass that has failed is repeated ever more rarely, but at least this often. */
 const LONGEST_RETRY_MS = 300_000;
 const WARN_AFTER_MS = 60_000;
-/** A purge frees space, so it does not wait for long. */
-const PURGE_TIMEOUT_MS = 8_000;
-const PURGE_RETRY_MS = 200;
+
+interface Pass {
+  /** As they were when it began. */
+  readonly topics: MetadataImage['topics'];
+  readonly search: ErasedLetters;
+}
+
+/** A success has its time by the wall clock, and a failure by the monotonic one. */
+type Attempt =
+  | { readonly beganMs: number }
+  | { readonly failingSinceMs: number; readonly retryMs: number };
 
 export interface DeadLetterEraserParts {
   readonly nodeId: NodeId;
@@ -46,7 +53,7 @@ export class DeadLetterEraser implements Dependant {
     created: 'A dead letter names the id of its topic, so a new store erases none of an old one.',
     deleted: (topic) => this.#hasten(topic),
     undeleted: 'A deleted store has answered all the while.',
-    beforePurge: (topics) => this.#eraseEverywhere(topics),
+    beforePurge: (topic) => this.#whyNeeded(topic),
     purged: 'Dead letters stay, as they may be the only copy of unfinished work.',
     restored: (topic) => this.#hasten(topic),
     partitionsAdded: 'A dead letter names the partition of its event.',
@@ -57,13 +64,12 @@ export class DeadLetterEraser implements Dependant {
     fullDisk: 'A pass takes space as compaction does.',
   };
   readonly #parts: DeadLetterEraserParts;
-  readonly #lane = new SerialLane();
   readonly #stopping = new AbortController();
-  /** When the last whole pass over a log began, by the wall clock. */
-  #passedMs = new WeakMap<Log, number>();
-  /** By the monotonic clock. */
-  readonly #failures = new WeakMap<Log, { readonly firstMs: number; readonly retryMs: number }>();
+  /** The last pass that has read and rewritten all of a log. */
+  readonly #passes = new WeakMap<Log, Pass>();
+  #attempts = new WeakMap<Log, Attempt>();
   #timer: Timer | undefined;
+  #isChecking = false;
 
   constructor(parts: DeadLetterEraserParts) {
     this.#parts = parts;
@@ -71,15 +77,11 @@ export class DeadLetterEraser implements Dependant {
 
   follow(): void {
     if (this.#timer !== undefined || this.#stopping.signal.aborted) return;
-    const { timers, background, logs } = this.#parts;
+    const { timers, logs } = this.#parts;
     this.#timer = timers.after(logs.cleaner.backoffMs, () => {
       this.#timer = undefined;
       this.follow();
-      if (!this.#lane.isBusy)
-        background(
-          'erase dead letters',
-          this.#lane.run(() => this.#check()),
-        );
+      this.#beginCheck();
     });
     this.#timer.unref();
   }
@@ -90,17 +92,24 @@ export class DeadLetterEraser implements Dependant {
     this.#parts.erasures.peers.close();
   }
 
-  /** @throws ApiError unless all that was erased before the call has left the files */
-  eraseNow(): Promise<void> {
-    return this.#lane.run(async () => {
-      let failure: ApiError | undefined;
-      for (const log of this.#logs()) failure = (await this.#pass(log)) ?? failure;
-      if (failure !== undefined) throw failure;
+  /** @throws ApiError unless each log has had a pass that the store has answered since its deletion */
+  checkErased({ topicId, deletedAtMs }: CheckErasedRequest): void {
+    const left = this.#logs().find((log) => {
+      const pass = this.#passes.get(log);
+      const store = pass?.topics.get(topicId as TopicId);
+      if (store?.deletion?.deletedAtMs !== deletedAtMs) return true;
+      return !store.formerNames!.every((name) => pass!.search.hasHeardFrom(name));
     });
+    if (left === undefined) return;
+    this.#beginCheck();
+    throw new ApiError(
+      Errors.REQUEST_TIMED_OUT,
+      `${partitionName(left.topicPartition)} is not done`,
+    );
   }
 
   #hasten(topic: TopicImage): void {
-    if (isEventStore(topic) || hasDeadLetters(topic)) this.#passedMs = new WeakMap();
+    if (isEventStore(topic) || hasDeadLetters(topic)) this.#attempts = new WeakMap();
   }
 
   #logs(): Log[] {
@@ -113,18 +122,29 @@ export class DeadLetterEraser implements Dependant {
     );
   }
 
+  #beginCheck(): void {
+    if (this.#isChecking) return;
+    this.#isChecking = true;
+    const checked = this.#check().finally(() => {
+      this.#isChecking = false;
+    });
+    this.#parts.background('erase dead letters', checked);
+  }
+
   async #check(): Promise<void> {
-    const { clock } = this.#parts;
     let periodMs: number | undefined;
     for (const log of this.#logs()) {
       periodMs ??= this.#periodMs();
-      // The clock may have jumped back.
-      const ageMs = Math.abs(
-        clock.wallMs() - (this.#passedMs.get(log) ?? Number.NEGATIVE_INFINITY),
-      );
-      const isResting = clock.monotonicMs() < (this.#failures.get(log)?.retryMs ?? 0);
-      if (ageMs >= periodMs && !isResting) await this.#pass(log);
+      if (this.#isDue(this.#attempts.get(log), periodMs)) await this.#pass(log);
     }
+  }
+
+  #isDue(last: Attempt | undefined, periodMs: number): boolean {
+    const { clock } = this.#parts;
+    if (last === undefined) return true;
+    if ('retryMs' in last) return clock.monotonicMs() >= last.retryMs;
+    // The clock may have jumped back.
+    return Math.abs(clock.wallMs() - last.beganMs) >= periodMs;
   }
 
   /** Half the shortest time within which a store promises to erase. */
@@ -136,75 +156,56 @@ export class DeadLetterEraser implements Dependant {
     }, LONGEST_PERIOD_MS);
   }
 
-  /** Removes what it can. Returns the reason if erased events may be left. */
-  async #pass(log: Log): Promise<ApiError | undefined> {
-    const { clock, logs } = this.#parts;
-    const [passedMs, beganMs] = [this.#passedMs, clock.wallMs()];
+  async #pass(log: Log): Promise<void> {
+    const { clock, logs, replicas, logger } = this.#parts;
+    // An event that comes during the pass replaces the map, and so makes the log due again.
+    const attempts = this.#attempts;
+    const beganMs = clock.wallMs();
+    const { topics } = replicas.image;
     const search = new ErasedLetters(log, this.#parts, this.#stopping.signal);
-    const isDone = await logs.cleaner.removeRecords(log, () => search.run());
-    const failure = search.failure ?? (isDone ? undefined : notRewritten());
-    if (failure !== undefined) return this.#failed(log, failure);
-    passedMs.set(log, beganMs);
-    this.#failures.delete(log);
-    return undefined;
-  }
-
-  #failed(log: Log, error: ApiError): ApiError {
-    const { clock, logger } = this.#parts;
+    const isDone = await logs.cleaner.removeRecords(log, (pace) => search.run(pace));
+    if (isDone && search.isComplete) this.#passes.set(log, { topics, search });
+    if (isDone && search.failure === undefined) return void attempts.set(log, { beganMs });
     const nowMs = clock.monotonicMs();
-    const firstMs = this.#failures.get(log)?.firstMs ?? nowMs;
-    const retryMs = nowMs + Math.min((nowMs - firstMs) / 4, LONGEST_RETRY_MS);
-    this.#failures.set(log, { firstMs, retryMs });
-    this.#passedMs.delete(log);
-    if (nowMs - firstMs > WARN_AFTER_MS)
-      logger.warn(
-        { partition: partitionName(log.topicPartition), reason: error.message },
-        'dead letters may still have erased events',
-      );
-    return error;
-  }
-
-  /** The markers go with their store. A broker that is down learns from the other replicas. */
-  async #eraseEverywhere(topics: readonly TopicImage[]): Promise<void> {
-    const { replicas, timers, logger } = this.#parts;
-    const stores = topics.filter(isEventStore).map(({ name, deletion }) => deletion?.name ?? name);
-    if (stores.length === 0) return;
-    const left = new Set(
-      [...replicas.image.topics.values()]
-        .filter(hasDeadLetters)
-        .flatMap(({ partitions }) => partitions.flatMap((each) => each.replicas)),
+    const last = attempts.get(log);
+    const failingSinceMs = last && 'retryMs' in last ? last.failingSinceMs : nowMs;
+    const retryMs = nowMs + Math.min((nowMs - failingSinceMs) / 4, LONGEST_RETRY_MS);
+    attempts.set(log, { failingSinceMs, retryMs });
+    if (nowMs - failingSinceMs < WARN_AFTER_MS) return;
+    const reason = search.failure?.message ?? 'the cleaner could not rewrite the log';
+    logger.warn(
+      { partition: partitionName(log.topicPartition), reason },
+      'dead letters may still have erased events',
     );
-    const over = new AbortController();
-    const signal = AbortSignal.any([over.signal, this.#stopping.signal]);
-    const erased = Array.from(left, async (nodeId) => {
-      if (await this.#eraseAt(nodeId, signal)) left.delete(nodeId);
-    });
-    await Promise.race([
-      Promise.all(erased),
-      delay(PURGE_TIMEOUT_MS, timers, signal).catch(() => {}),
-    ]);
-    over.abort();
-    if (left.size > 0)
-      logger.warn(
-        { stores, brokers: [...left] },
-        'stores are purged before these brokers have checked their dead letters for erased events',
-      );
   }
 
-  async #eraseAt(nodeId: NodeId, signal: AbortSignal): Promise<boolean> {
-    const { replicas, erasures, timers } = this.#parts;
-    while (!signal.aborted && isActive(replicas.image.brokers.get(nodeId))) {
-      try {
-        await erasures.peers.at(nodeId).eraseDeadLetters({});
-        return true;
-      } catch (error) {
-        if (!(error instanceof ApiError)) throw error;
-        await delay(PURGE_RETRY_MS, timers, signal).catch(() => {});
-      }
-    }
-    return false;
+  /**
+   * The markers go with their store. A replica that is down learns later from the others what they
+   * have removed. The reason names no topic, as it may be another team's.
+   */
+  async #whyNeeded(store: TopicImage): Promise<string | undefined> {
+    if (!isEventStore(store)) return undefined;
+    const { replicas, erasures } = this.#parts;
+    const { topics, brokers } = replicas.image;
+    const partitions = [...topics.values()]
+      .filter(hasDeadLetters)
+      .flatMap((topic) => topic.partitions);
+    // Another request may have purged it meanwhile.
+    if (partitions.length === 0 || !topics.has(store.topicId)) return undefined;
+    const unchecked = 'dead letters may still have its erased events';
+    if (store.deletion === undefined) return unchecked;
+    if (partitions.some(({ leader }) => leader === null))
+      return `${unchecked}, as one of their partitions has no leader`;
+    const request = { topicId: store.topicId, deletedAtMs: store.deletion.deletedAtMs };
+    const nodeIds = [...new Set(partitions.flatMap((each) => each.replicas))].filter(
+      (nodeId) => (brokers.get(nodeId)?.state ?? 'fenced') !== 'fenced',
+    );
+    const answers = await Promise.allSettled(
+      nodeIds.map((id) => erasures.peers.at(id).checkErased(request)),
+    );
+    const left = nodeIds.filter((_, at) => answers[at]!.status === 'rejected');
+    return left.length === 0
+      ? undefined
+      : `${unchecked}, until broker ${left.join(', ')} has checked them`;
   }
 }
-
-const notRewritten = (): ApiError =>
-  new ApiError(Errors.KAFKA_STORAGE_ERROR, 'the cleaner could not rewrite the log yet');

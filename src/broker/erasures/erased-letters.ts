@@ -1,5 +1,4 @@
-import { nextTurn } from '../../env/abortable.ts';
-import type { Timers } from '../../env/ports.ts';
+import type { Pace } from '../../log/compaction/compaction-pass.ts';
 import type { Log } from '../../log/log.ts';
 import { isActive, topicByName } from '../../metadata/image.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
@@ -14,7 +13,6 @@ const MAX_FOUND = 1_000_000;
 
 interface SearchParts {
   readonly nodeId: NodeId;
-  readonly timers: Timers;
   readonly replicas: Pick<ReplicaManager, 'image'>;
   readonly erasures: Erasures;
 }
@@ -23,10 +21,12 @@ interface SearchParts {
 export class ErasedLetters {
   /** Set if the search may have missed some. */
   failure: ApiError | undefined;
+  /** Whether it has read all records. */
+  isComplete = false;
   readonly #log: Log;
   readonly #parts: SearchParts;
   readonly #signal: AbortSignal;
-  readonly #found = new Set<number>();
+  #found = new Set<number>();
   /** The partitions and brokers that have not answered. They must not hold up the others. */
   readonly #silent = new Set<string | NodeId>();
 
@@ -36,13 +36,21 @@ export class ErasedLetters {
     this.#signal = signal;
   }
 
-  /** Returns their offsets. */
-  async run(): Promise<ReadonlySet<number>> {
-    await this.#search().catch((error: unknown) => this.#failed(error));
-    return this.#found;
+  /** Whether each question to the stores of this name has got its answer. */
+  hasHeardFrom(store: string): boolean {
+    return ![...this.#silent].some((whom) => `${whom}`.startsWith(`${store}/`));
   }
 
-  async #search(): Promise<void> {
+  /** Returns their offsets. */
+  async run(pace: Pace): Promise<ReadonlySet<number>> {
+    await this.#search(pace).catch((error: unknown) => this.#failed(error));
+    // This object outlives the search.
+    const found = this.#found;
+    this.#found = new Set();
+    return found;
+  }
+
+  async #search(pace: Pace): Promise<void> {
     const log = this.#log;
     const end = log.logEndOffset;
     for (let from = 0; Math.max(from, log.logStartOffset) < end; ) {
@@ -58,9 +66,10 @@ export class ErasedLetters {
       }
       await this.#askStores(copies);
       await this.#askReplicas(copies);
-      await nextTurn(this.#parts.timers);
+      await pace(walk.bytes);
       from = walk.nextOffset;
     }
+    this.isComplete = true;
   }
 
   async #askStores(copies: readonly Copy[]): Promise<void> {

@@ -7,6 +7,7 @@ import { type Origin, sourcesOf } from '../../queue/origin.ts';
 import type { Partition } from '../../replication/partition.ts';
 import type { ReplicaManager } from '../../replication/replica-manager.ts';
 import type {
+  CheckErasedRequest,
   ErasureService,
   FindMarkersRequest,
   FindRemovedRequest,
@@ -29,7 +30,8 @@ export interface Copy extends KeyedRecord {
 export interface ErasuresParts extends PeerParts {
   readonly timers: Timers;
   readonly replicas: Pick<ReplicaManager, 'image' | 'partition'>;
-  eraseDeadLetters(): Promise<void>;
+  /** @throws ApiError */
+  checkErased(request: CheckErasedRequest): void;
 }
 
 /**
@@ -47,7 +49,10 @@ export class Erasures {
     this.service = {
       findMarkers: async (request) => ({ offsets: await this.#findMarkers(request) }),
       findRemoved: async (request) => ({ offsets: await this.#findRemoved(request) }),
-      eraseDeadLetters: () => parts.eraseDeadLetters().then(() => ({})),
+      async checkErased(request) {
+        parts.checkErased(request);
+        return {};
+      },
     };
     this.peers = new Peers(erasurePeerMethods, this.service, parts);
   }

@@ -49,6 +49,8 @@ export class JobReader {
   readonly #gate: ErasureGate;
   /** The gaps that compaction has left before this offset are counted, or were never jobs. */
   #countedTo: number;
+  /** The offsets of the erase markers that wait for a job of their key. */
+  readonly #blockedMarkers = new Set<number>();
   #fresh: RecordWalk | undefined;
   #freshCheck = UNCHECKED;
   #scan: RecordWalk | undefined;
@@ -101,7 +103,9 @@ export class JobReader {
     for (;;) {
       const next = (maySuspect ? this.#suspects.pop() : undefined) ?? this.#retries.pop();
       if (next === undefined) return this.#takeFresh();
-      if (this.#gate.admit(next.offer, next.check)) return next.offer;
+      if (!this.#gate.admit(next.offer, next.check)) continue;
+      this.#endOrder(next.offer);
+      return next.offer;
     }
   }
 
@@ -176,8 +180,20 @@ export class JobReader {
     const key = ordersKeys || jobs.hasBusyKeys ? cursor.key : null;
     if (key === null) return jobs.begin(offset);
     const keyHash = keyHashOf(key);
-    if (jobs.block(offset, keyHash)) return undefined;
+    if (jobs.block(offset, keyHash)) return void this.#noteBlocked(cursor);
     return jobs.begin(offset, ordersKeys ? keyHash : undefined);
+  }
+
+  #noteBlocked(cursor: RecordCursor): void {
+    if (this.#records.isMarker(cursor)) this.#blockedMarkers.add(cursor.offset);
+  }
+
+  /** Events that have only waited for a marker must not wait for each other. */
+  #endOrder({ job, isMarker }: Offer): void {
+    if (job.keyHash === undefined || isMarker || this.#owner.queue.ordersKeys) return;
+    if (this.#partition.log.config.keyIndex !== 'events') return;
+    this.#jobs.unblock(job, RETRIES_AT_A_TIME, (offset) => this.#blockedMarkers.has(offset));
+    this.#events.changed();
   }
 
   #isJob(cursor: RecordCursor): boolean {
@@ -217,6 +233,7 @@ export class JobReader {
 
   #takeIn({ offers, gone, unread }: FoundJobs, check: ErasureCheck): void {
     for (const offer of offers.toReversed()) {
+      if (offer.isMarker) this.#blockedMarkers.delete(offer.job.offset);
       if (check.erased.has(offer.job.offset)) this.#events.erased([offer.job], 0);
       else (isSuspect(offer.job) ? this.#suspects : this.#retries).push({ offer, check });
     }
@@ -260,6 +277,7 @@ export class JobReader {
       }
       const key = this.#isJob(cursor) ? cursor.key : null;
       if (key !== null) jobs.found(cursor.offset, keyHashOf(key));
+      this.#noteBlocked(cursor);
       jobs.scanTo(cursor.offset + 1);
     }
     if (jobs.scanOffset === undefined) this.#scan = undefined;

@@ -1,6 +1,13 @@
-import { topicToUndelete } from '../../controller/topics/deleted-topics.ts';
-import { deletedTopics, hasLifeCycle, topicByName } from '../../metadata/image.ts';
+import { isChosen, topicToUndelete } from '../../controller/topics/deleted-topics.ts';
+import {
+  type DeletedTopicImage,
+  deletedTopics,
+  hasLifeCycle,
+  type MetadataImage,
+  topicByName,
+} from '../../metadata/image.ts';
 import type { TopicId } from '../../model/ids.ts';
+import { type Refusal, refuse } from '../../model/refusal.ts';
 import { snapshotTableOf } from '../../model/snapshot-table.ts';
 import { logConfigOf } from '../../replication/dynamic-settings.ts';
 import { toErrorMessage } from '../../rpc/error-message.ts';
@@ -94,11 +101,7 @@ export const deletedTopicUseCases: UseCaseTable<DeletedTopicUseCases> = {
         ({ name }) =>
           refusalOf(context, [onTopic('Delete', name)]) ??
           (context.config.deleteTopicEnabled ? undefined : DELETION_DISABLED),
-        ({ error, detail }, { name }): PurgedTopic => ({
-          name,
-          topicIds: [],
-          error: toErrorMessage(error, detail),
-        }),
+        refusedPurge,
         (allowed) => purge(context, allowed),
       ),
   },
@@ -111,21 +114,49 @@ const toUndelete = (name: string, newName: string): Need[] => [
   ...(newName === name ? [] : [onTopic('Read', name), onTopic('Write', newName)]),
 ];
 
+const refusedPurge = ({ error, detail }: Refusal, { name }: TopicToPurge): PurgedTopic => ({
+  name,
+  topicIds: [],
+  error: toErrorMessage(error, detail),
+});
+
 async function purge(context: Context, choices: readonly TopicToPurge[]): Promise<PurgedTopic[]> {
-  const before = context.metadata.image;
-  const topics = choices.map((choice) =>
-    mayDeleteSnapshots(context, choice.name) ? choice : { ...choice, withoutSnapshots: true },
+  const { metadata, dependants, controller, clock, caller } = context;
+  const before = metadata.image;
+  const earlier = chooserIn(before);
+  const needed = await dependants.stillNeededAfterWait([...new Set(choices.flatMap(earlier))]);
+  const later = chooserIn(metadata.image);
+  const outcomes = await allowedItems(
+    choices.map((choice) =>
+      mayDeleteSnapshots(context, choice.name) ? choice : { ...choice, withoutSnapshots: true },
+    ),
+    (choice) => {
+      const [reason] = later(choice).flatMap(({ topicId, deletion }) => {
+        if (before.topics.get(topicId)?.deletion?.deletedAtMs !== deletion.deletedAtMs)
+          return 'another topic of that name was deleted meanwhile';
+        // A partition may be lost for good, so an overdue topic goes on request.
+        return deletion.purgeAtMs > clock.wallMs() ? (needed.get(topicId) ?? []) : [];
+      });
+      return reason === undefined
+        ? undefined
+        : refuse('REQUEST_TIMED_OUT', `${choice.name} is not purged: ${reason}; try again`);
+    },
+    refusedPurge,
+    async (topics) => (await controller.purgeTopics({ topics }, caller)).topics,
   );
-  const names = new Set(choices.map(({ name }) => name));
-  await context.dependants.beforePurge(
-    deletedTopics(before).filter(({ deletion }) => names.has(deletion.name)),
-  );
-  const purged = await context.controller.purgeTopics({ topics }, context.caller);
   const copies = new RemainingCopies(context);
-  return purged.topics.map((outcome) => {
+  return outcomes.map((outcome) => {
     const warnings = outcome.topicIds
       .flatMap((id) => before.topics.get(id as TopicId) ?? [])
-      .flatMap((topic) => copies.ofPurge(topic, outcome.snapshots !== undefined) ?? []);
-    return { ...outcome, warning: [...new Set(warnings)].join('; ') || undefined };
+      .flatMap((topic) => [
+        copies.ofPurge(topic, outcome.snapshots !== undefined),
+        needed.has(topic.topicId) && 'dead letters may keep its erased events',
+      ]);
+    return { ...outcome, warning: [...new Set(warnings)].filter(Boolean).join('; ') || undefined };
   });
+}
+
+function chooserIn(image: MetadataImage): (choice: TopicToPurge) => DeletedTopicImage[] {
+  const byName = Map.groupBy(deletedTopics(image), ({ deletion }) => deletion.name);
+  return (choice) => (byName.get(choice.name) ?? []).filter((topic) => isChosen(topic, choice));
 }

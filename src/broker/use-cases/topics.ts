@@ -22,6 +22,7 @@ import { type Refusal, refuse } from '../../model/refusal.ts';
 import { snapshotTableOf } from '../../model/snapshot-table.ts';
 import type { Change } from '../access/changes.ts';
 import { type MutationQuota, mutationQuota } from '../access/mutation-quota.ts';
+import { purgeInUse } from './purge-in-use.ts';
 import { RemainingCopies } from './remaining-copies.ts';
 import { onCluster, onTopic, onTopicWithId, toCreate } from './rights.ts';
 import { allowedItems, type Context, EACH_ITEM, refusalOf, type UseCaseTable } from './use-case.ts';
@@ -156,22 +157,10 @@ export const topicUseCases: UseCaseTable<TopicUseCases> = {
         choices,
         (choice) => checkDeletion(context, choice, quota),
         (error, choice): DeletedTopic => ({ name: '', ...choice, error }),
-        async (allowed) => {
-          if (kept === undefined)
-            await context.dependants.beforePurge(
-              allowed.flatMap(
-                (choice) =>
-                  ('name' in choice
-                    ? topicByName(image, choice.name)
-                    : liveTopic(image, choice.topicId)) ?? [],
-              ),
-            );
-          return await context.controller.deleteTopics(
-            allowed.map(withinRights),
-            kept,
-            context.caller,
-          );
-        },
+        (allowed) =>
+          kept === undefined
+            ? purgeInUse(context, allowed.map(withinRights))
+            : context.controller.deleteTopics(allowed.map(withinRights), kept, context.caller),
       );
       const outcomes = await quota.settle(deleted, (results) =>
         sumOfDone(results, (at) => topicByName(image, results[at]!.name)?.partitions.length ?? 0),
@@ -179,7 +168,7 @@ export const topicUseCases: UseCaseTable<TopicUseCases> = {
       const copies = new RemainingCopies(context);
       return outcomes.map((outcome) => {
         const topic = outcome.error ? undefined : image.topics.get(outcome.topicId!);
-        if (topic === undefined) return outcome;
+        if (topic === undefined || 'warning' in outcome) return outcome;
         const table = tableOfStore(context.metadata.image, topic);
         const warning =
           outcome.purgeAtMs === undefined

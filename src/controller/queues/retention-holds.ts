@@ -6,12 +6,12 @@ import {
   principalsIn,
 } from '../../access/access-config.ts';
 import { isAllowed, type Subject } from '../../access/decision.ts';
-import type { AccessImage } from '../../metadata/access.ts';
 import { hasLifeCycle, type MetadataImage } from '../../metadata/image.ts';
 import type { QueueHolds } from '../../metadata/metadata-records.ts';
 import type { QueueImage } from '../../metadata/queues.ts';
 import { CLUSTER_NAME, EVERY_USER } from '../../model/acl.ts';
 import type { ChangePlan } from '../change-plan.ts';
+import { Readers } from './readers.ts';
 
 /** The settings of the deciding node. */
 export type AccessPolicy = Pick<AccessConfig, 'mode' | 'superUsers'>;
@@ -110,42 +110,3 @@ function putHolds(plan: ChangePlan, queue: QueueImage, holds: QueueHolds): void 
 
 const superUsersOf = ({ superUsers }: AccessPolicy): ReadonlySet<string> =>
   principalsIn(accessSettings.superUsers.key, superUsers);
-
-/** Who may work on queues under some ACLs. */
-class Readers {
-  readonly #access: AccessImage;
-  readonly #superUsers: ReadonlySet<string>;
-  readonly #hosts = new Map<string, string[]>();
-
-  constructor(access: AccessImage, superUsers: ReadonlySet<string>) {
-    this.#access = access;
-    this.#superUsers = superUsers;
-  }
-
-  /** Whether one of the principals is a reader. `User:*` stands for all. */
-  include(principals: ReadonlySet<string>, { name, holds }: QueueImage, topic: string): boolean {
-    for (const principal of principals.has(EVERY_USER) ? this.#access.acls.keys() : principals) {
-      const isDeleted = holds?.deletedReaders.includes(principal.slice('User:'.length));
-      if (!isDeleted && this.mayRead(principal, name, topic)) return true;
-    }
-    return false;
-  }
-
-  /** From any one host. */
-  mayRead(principal: string, queue: string, topic?: string): boolean {
-    if (this.#superUsers.has(principal)) return false;
-    return [...this.#hostsOf(principal), ...this.#hostsOf(EVERY_USER)].some((host) => {
-      const may = (resource: 'group' | 'topic', name: string): boolean =>
-        isAllowed(this.#access, { principal, host }, { operation: 'Read', resource, name });
-      return may('group', queue) && (topic === undefined || may('topic', topic));
-    });
-  }
-
-  #hostsOf(principal: string): string[] {
-    if (!this.#hosts.has(principal)) {
-      const acls = [...(this.#access.acls.get(principal)?.byPattern.values() ?? [])].flat();
-      this.#hosts.set(principal, [...new Set(acls.map(({ host }) => host))]);
-    }
-    return this.#hosts.get(principal)!;
-  }
-}

@@ -25,6 +25,7 @@ import type {
 import { ChangePlan, type DecisionContext } from '../change-plan.ts';
 import { alterTopicConfigs } from './change-topics.ts';
 import { checkNewName } from './create-topics.ts';
+import { checkProtection } from './deletion-protection.ts';
 import { isTable, remember, rememberedTable, wasDeletedWith } from './snapshot-tables.ts';
 
 /**
@@ -44,7 +45,9 @@ export function undeleteTopic(
   // One entry holds name and settings, so no broker checks retention with the old settings.
   const draft = new ChangePlan(image, plan.position);
   if (topic.deletion !== undefined || topic.name !== name)
-    orThrow(rename(draft, topic, name, config));
+    orThrow(
+      (topic.deletion ? null : checkProtection(image, topic)) ?? rename(draft, topic, name, config),
+    );
   orThrow(
     alterTopicConfigs(draft, [{ name, set: request.configs, unset: [] }], configRules)[0]!.error,
   );
@@ -147,7 +150,7 @@ export function purgeTopics(plan: ChangePlan, { topics }: PurgeTopicsRequest): P
 
 const removal = ({ topicId }: TopicImage): MetadataRecord => ({ type: 'remove-topic', topicId });
 
-const isChosen = ({ topicId, deletion }: DeletedTopicImage, choice: TopicToPurge): boolean =>
+export const isChosen = ({ topicId, deletion }: DeletedTopicImage, choice: TopicToPurge): boolean =>
   deletion.name === choice.name &&
   (choice.topicId === '' || choice.topicId === topicId) &&
   (choice.deletedAtMs ?? deletion.deletedAtMs) === deletion.deletedAtMs;

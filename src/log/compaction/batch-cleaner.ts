@@ -59,6 +59,11 @@ export class BatchCleaner {
     this.#rules = rules;
   }
 
+  /** A cleaner with the same rules, for a dry run. */
+  twin(): BatchCleaner {
+    return new BatchCleaner(this.#rules);
+  }
+
   /** Returns what stays of a batch; `null` if nothing does. Batches come in order. Throws `CorruptError`. */
   clean(batch: BatchView): CleanedBatch | null {
     if (batch.isControl) {

@@ -25,9 +25,14 @@ export interface CleaningContext {
   readonly maxMapBytes: number;
   readonly seed: HashSeed;
   readonly isStopped: () => boolean;
-  /** Throttles the pass. Call it with the bytes that were read and written, and wait for it. */
-  readonly pace: (bytes: number) => Promise<void>;
+  readonly pace: Pace;
 }
+
+/** Throttles a pass. Call it with the bytes that were read and written, and wait for it. */
+export type Pace = (bytes: number) => Promise<void>;
+
+/** Finds the offsets of records that are to be removed. */
+export type RecordSearch = (pace: Pace) => Promise<ReadonlySet<number>>;
 
 /** How a pass changes the files of its log. */
 export interface CompactionLane {
@@ -244,6 +249,7 @@ export class CompactionPass {
           if (!(await this.#swapIn(full, cleaner))) return false;
         }
         if (isSkipped) continue;
+        if (output === null) await this.#checkSpace(source, cleaner.twin());
         output ??= await this.#begin(source.baseOffset);
         if (output === null) return false;
         const { segment, sources } = output;
@@ -266,6 +272,19 @@ export class CompactionPass {
     }
   }
 
+  /** A pass that cannot end would fill the disk in vain, and deleted topics would be purged for it. */
+  async #checkSpace(source: Segment, cleaner: BatchCleaner): Promise<void> {
+    const { space } = this.#shared;
+    if (source.sizeInBytes <= space.roomToCompact) return;
+    await space.look();
+    let keptBytes = 0;
+    await this.#read(source, (batch) => {
+      keptBytes += cleaner.clean(batch)?.bytes.length ?? 0;
+      if (keptBytes > space.roomToCompact) throw new NoSpaceError();
+      return true;
+    });
+  }
+
   async #losesRecords(source: Segment, cleaner: BatchCleaner): Promise<boolean> {
     let losesSome = false;
     await this.#read(source, (batch) => {
@@ -279,7 +298,7 @@ export class CompactionPass {
   #hasRoom({ segment }: Output, { sizeInBytes, endOffset }: Segment): boolean {
     const { segmentBytes, segmentIndexBytes } = this.#config;
     // On a full disk each swap makes the space for the next segment.
-    if (this.#shared.space.isShort && segment.sizeInBytes > CHUNK_BYTES) return false;
+    if (segment.sizeInBytes + sizeInBytes > this.#shared.space.roomToCompact) return false;
     return (
       segment.sizeInBytes + sizeInBytes <= segmentBytes &&
       endOffset - segment.baseOffset <= MAX_INT32 &&

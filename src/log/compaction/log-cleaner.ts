@@ -7,7 +7,12 @@ import { LogCorruptError, StorageError } from '../disk/disk-health.ts';
 import type { LogConfig } from '../log-config.ts';
 import type { LogReporter } from '../log-reporter.ts';
 import { hasClockJumped } from '../write/retention.ts';
-import { type CleaningContext, type CompactionResult, NoSpaceError } from './compaction-pass.ts';
+import {
+  type CleaningContext,
+  type CompactionResult,
+  NoSpaceError,
+  type RecordSearch,
+} from './compaction-pass.ts';
 import type { DirtyPart } from './dirty-part.ts';
 
 /** A log that the cleaner compacts. */
@@ -15,10 +20,7 @@ export interface Cleanable {
   readonly topicPartition: TopicPartition;
   dirtyPart(nowMs: number): Promise<DirtyPart | null>;
   compact(dirty: DirtyPart, context: CleaningContext): Promise<CompactionResult>;
-  removeRecords(
-    find: () => Promise<ReadonlySet<number>>,
-    context: CleaningContext,
-  ): Promise<boolean>;
+  removeRecords(find: RecordSearch, context: CleaningContext): Promise<boolean>;
 }
 
 export interface CleanerPorts {
@@ -110,7 +112,7 @@ export class LogCleaner<Log extends Cleanable> {
   }
 
   /** See `Log.removeRecords`. It runs beside the compaction of another log, which may take hours. */
-  async removeRecords(log: Log, find: () => Promise<ReadonlySet<number>>): Promise<boolean> {
+  async removeRecords(log: Log, find: RecordSearch): Promise<boolean> {
     let isDone = false;
     await this.#pass(log, -1, async (context) => {
       isDone = await log.removeRecords(find, context);

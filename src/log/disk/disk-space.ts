@@ -105,12 +105,20 @@ export class DiskSpace {
   /** Like `take`, but within the reserve, too. Returns false if this use has no space. */
   takeFromReserve(bytes: number, use: DiskUse, isFollower = false): boolean {
     if (use === 'records' && !isFollower) return false;
-    const tenth = Math.min(this.#reserveBytes, GIB) / 10;
-    const left = use === 'records' ? this.#reserveBytes : TENTHS_LEFT[use] * tenth;
-    const room = this.#freeBytes - this.#owedBytes - left + (isFollower ? tenth : 0);
-    const isThere = this.#takenBytes + bytes <= room * SHARE_PER_LOOK;
+    const isThere = this.#takenBytes + bytes <= this.#roomFor(use, isFollower) * SHARE_PER_LOOK;
     if (isThere) this.#takenBytes += bytes;
     return isThere;
+  }
+
+  /** How large a new segment of the cleaner may get. It never brings a disk to refuse records. */
+  get roomToCompact(): number {
+    return this.#isShort ? this.#roomFor('compaction', false) : this.#allowedBytes;
+  }
+
+  #roomFor(use: DiskUse, isFollower: boolean): number {
+    const tenth = Math.min(this.#reserveBytes, GIB) / 10;
+    const left = use === 'records' ? this.#reserveBytes : TENTHS_LEFT[use] * tenth;
+    return this.#freeBytes - this.#owedBytes - left + (isFollower ? tenth : 0);
   }
 
   /**

@@ -101,3 +101,40 @@ test.each(['copy', 'original'])(
     expect(await world.secretFiles()).toEqual([]);
   },
 );
+
+async function withLettersOffline() {
+  const world = await withDeadSecret({}, 3);
+  await world.cluster.move('q.dead-letters', 0, 3);
+  await world.cluster.killNode(3);
+  await world.pass(3_000);
+  await world.erase('a');
+  return { ...world, deleted: () => world.run(world.admin.listDeletedTopics()) };
+}
+
+test('a purge that cannot reach the dead letters frees the name, and ends when they are back', async () => {
+  const world = await withLettersOffline();
+  const { run, admin } = world;
+  await run(admin.deleteTopic('s', { purge: true }));
+  expect(world.warnings().at(-1)).toMatch(/purges it as soon as it can: .* has no leader/);
+  await run(admin.createEventStore('s'));
+  expect(await world.deleted()).toHaveLength(1);
+  await world.cluster.startNode(3);
+  await world.pass(10_000);
+  expect(await world.deleted()).toEqual([]);
+  expect(await world.letters()).toEqual(['other key']);
+  expect((await run(admin.describeTopic('s'))).keyIndex).toBe('events');
+});
+
+test('the purge of such a deleted store is refused, until the store is past its time', async () => {
+  const world = await withLettersOffline();
+  const { run, admin } = world;
+  await run(admin.deleteTopic('s'));
+  expect((await world.failure(admin.purgeTopic('s'))).message).toMatch(
+    /s is not purged: dead letters/,
+  );
+  await world.passDeadline();
+  expect(await world.deleted()).toHaveLength(1);
+  await run(admin.purgeTopic('s'));
+  expect(world.warnings().at(-1)).toMatch(/dead letters may keep its erased events/);
+  expect(await world.deleted()).toEqual([]);
+});

@@ -84,3 +84,16 @@ test('a marker passes a filter of headers, but not one of keys', async () => {
   await world.pass(500);
   expect(keys).toEqual(['eu.1']);
 });
+
+test('without an order, the events behind a marker do not wait for each other', async () => {
+  const world = await erasureWorld({ attempts: 5 });
+  await world.append('a', 'SECRET');
+  await world.erase('a');
+  await world.append('a', 'fails', '1', '2');
+  const { seen } = world.work((job) => job.value === 'fails' && job.retry({ delayMs: 600_000 }));
+  await world.pass(500);
+  await world.cluster.killNode(1).then(() => world.cluster.startNode(1));
+  await world.append('a', '3');
+  await world.pass(3_000);
+  expect(seen).toEqual(['null#1', 'fails#1', '1#1', '2#1', '3#1']);
+});

@@ -23,14 +23,16 @@ export interface FindRemovedResponse {
   readonly offsets: readonly number[];
 }
 
-export interface EraseDeadLettersRequest {
+export interface CheckErasedRequest {
+  readonly topicId: string;
+  readonly deletedAtMs: number;
 }
 
-export interface EraseDeadLettersResponse {
+export interface CheckErasedResponse {
 }
 
 export interface ErasureService {
   findMarkers(request: FindMarkersRequest): Promise<FindMarkersResponse>;
   findRemoved(request: FindRemovedRequest): Promise<FindRemovedResponse>;
-  eraseDeadLetters(request: EraseDeadLettersRequest): Promise<EraseDeadLettersResponse>;
+  checkErased(request: CheckErasedRequest): Promise<CheckErasedResponse>;
 }

@@ -118,7 +118,7 @@ export class Client {
       env,
       parts.channels,
       this.#leaders,
-      new QueueAdmin(limits.requestTimeoutMs, env, parts.channels, this),
+      new QueueAdmin(limits.requestTimeoutMs, env, parts.channels, this, parts.logger),
       this.#unknown,
       parts.logger,
     );

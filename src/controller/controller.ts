@@ -18,16 +18,14 @@ import {
 } from './brokers/heartbeat.ts';
 import { SessionKeeper } from './brokers/session-keeper.ts';
 import { ChangePlan, type DecisionContext } from './change-plan.ts';
+import { planConsequences } from './consequences.ts';
 import type { ControllerConfig } from './controller-config.ts';
 import type { EventLog } from './events/event-log.ts';
 import { eventsOf } from './events/events-of.ts';
 import { type ClusterIdentity, MetadataReplica } from './metadata-replica.ts';
 import { electPreferred } from './partitions/elect-leaders.ts';
 import { LeaderBalancer } from './partitions/leader-balancer.ts';
-import { markDeadLetterTopics } from './queues/dead-letter-topics.ts';
-import { followReaders } from './queues/retention-holds.ts';
 import { type AdoptedLogs, adoptLogs } from './topics/adopt-logs.ts';
-import { renewSnapshotTables } from './topics/renew-snapshot-tables.ts';
 import { TopicConfigRules } from './topics/topic-configs.ts';
 import { keepTopicDefaults } from './topics/topic-defaults.ts';
 
@@ -262,11 +260,7 @@ export class Controller {
     return this.write((image, position) => {
       const plan = new ChangePlan(image, position);
       const response = decide(plan, this.#context);
-      if (!validateOnly && plan.records.length > 0) {
-        renewSnapshotTables(plan, image, this.#context);
-        markDeadLetterTopics(plan, image);
-        followReaders(plan, image, this.#context.config.access);
-      }
+      if (!validateOnly) planConsequences(plan, image, this.#context);
       return { records: validateOnly ? [] : plan.records, response };
     }, reason);
   }

@@ -61,8 +61,8 @@ export interface TopicImage {
   readonly configs: ReadonlyMap<string, string>;
   /** Set if a restore has made the topic. */
   readonly restore?: TopicRestore;
-  /** Its name at the upgrade to metadata.version 6, if scheduled records may be stored under that. */
-  readonly schedulePrefix?: string;
+  /** Its name at the upgrade to metadata.version 6. Older schedules and dead letters name it so. */
+  readonly nameAtUpgrade?: string;
 }
 
 export interface PartitionImage {
@@ -328,8 +328,8 @@ export function* imageRecords(image: MetadataImage): Generator<MetadataRecord> {
     }
     for (const [key, value] of configs) yield { type: 'topic-config', topicId, key, value };
     if (restore !== undefined) yield { type: 'topic-restore', topicId, ...restore };
-    if (topic.schedulePrefix !== undefined)
-      yield { type: 'schedule-prefix', topicId, prefix: topic.schedulePrefix };
+    if (topic.nameAtUpgrade !== undefined)
+      yield { type: 'name-at-upgrade', topicId, name: topic.nameAtUpgrade };
   }
 }
 
@@ -374,10 +374,10 @@ function changes(
     }
     case 'snapshot-table':
       return { snapshotTables: withSnapshotTable(image.snapshotTables, record) };
-    case 'schedule-prefix':
+    case 'name-at-upgrade':
       return changedTopic(image, {
         ...knownTopic(image, record.topicId),
-        schedulePrefix: record.prefix,
+        nameAtUpgrade: record.name,
       });
     case 'backup':
       return { backupMs: record.timeMs };
@@ -472,14 +472,16 @@ function withFeatureLevel(
   const gains = (has: (image: MetadataImage) => boolean): boolean =>
     !has(image) && has({ ...image, features });
   const marksEpochs = gains(canTransact);
-  const keepsNames = gains(hasLifeCycle) && topicByName(image, SCHEDULED_TOPIC) !== undefined;
+  const keepsNames =
+    gains(hasLifeCycle) &&
+    [SCHEDULED_TOPIC, QUEUE_STATE_TOPIC].some((name) => topicByName(image, name));
   if (!marksEpochs && !keepsNames) return { features };
   let { topics } = image;
   for (const topic of image.topics.values())
     topics = topics.set(topic.topicId, {
       ...topic,
       ...(marksEpochs && { partitions: topic.partitions.map(withTransactions) }),
-      ...(keepsNames && { schedulePrefix: topic.deletion?.name ?? topic.name }),
+      ...(keepsNames && { nameAtUpgrade: topic.deletion?.name ?? topic.name }),
     });
   return { features, topics };
 }

@@ -101,7 +101,7 @@ const typeNumbers: { readonly [T in MetadataRecord['type']]: number } = {
   'topic-restore': 26,
   backup: 27,
   'snapshot-table': 28,
-  'schedule-prefix': 29,
+  'name-at-upgrade': 29,
 };
 
 /**
@@ -215,7 +215,7 @@ let shared = new ByteWriter(SHARED_BYTES);
  *                         ends count int32, and of each int64
  *     27 backup           time int64
  *     28 snapshot-table   topic id | name text | is expected int8
- *     29 schedule-prefix  topic id | prefix text
+ *     29 name-at-upgrade  topic id | name text
  *
  *     topic id: 22 characters of base64url    text: length int32 | UTF-8    nodes: count int32 | int32 each
  *     state: 0 fenced, 1 unfenced, 2 shutting down
@@ -306,9 +306,9 @@ export function encodeMetadataRecord(record: MetadataRecord): Uint8Array {
       writeText(out, record.name);
       out.int8(Number(record.isExpected));
       break;
-    case 'schedule-prefix':
+    case 'name-at-upgrade':
       out.utf8(record.topicId);
-      writeText(out, record.prefix);
+      writeText(out, record.name);
       break;
     case 'remove-topic':
       out.utf8(record.topicId);
@@ -370,11 +370,11 @@ const readers = new Map<number, (reader: ByteReader, version: number) => Metadat
     }),
   ],
   [
-    typeNumbers['schedule-prefix'],
+    typeNumbers['name-at-upgrade'],
     (reader) => ({
-      type: 'schedule-prefix',
+      type: 'name-at-upgrade',
       topicId: readTopicId(reader),
-      prefix: readText(reader),
+      name: readText(reader),
     }),
   ],
   [typeNumbers['remove-topic'], readRemoveTopic],

@@ -201,11 +201,11 @@ export interface QueueHolds {
   readonly deletedReaders: readonly string[];
 }
 
-/** Only in snapshots. See `TopicImage.schedulePrefix`. */
-export interface SchedulePrefixRecord {
-  readonly type: 'schedule-prefix';
+/** Only in snapshots. See `TopicImage.nameAtUpgrade`. */
+export interface NameAtUpgradeRecord {
+  readonly type: 'name-at-upgrade';
   readonly topicId: TopicId;
-  readonly prefix: string;
+  readonly name: string;
 }
 
 export interface QueueFilter {
@@ -293,7 +293,7 @@ export type MetadataRecord =
   | SnapshotTableRecord
   | RenameTopicRecord
   | TopicRestoreRecord
-  | SchedulePrefixRecord
+  | NameAtUpgradeRecord
   | BackupRecord
   | RemoveTopicRecord
   | ProducerIdsRecord;

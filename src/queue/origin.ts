@@ -66,9 +66,11 @@ export function sourcesOf(image: MetadataImage, origin: Origin): Source[] {
   const named = (storesByName(image).get(topic) ?? []).filter(
     ({ partitions }) => partition < partitions.length,
   );
+  // A store that was created after the upgrade is younger than such a letter.
   if (topicId === '') {
-    const store = named.find(({ name }) => name === topic) ?? (named.length === 1 && named[0]);
-    return store ? [{ store, offset }] : [];
+    return named
+      .filter((store) => store.nameAtUpgrade === topic || store.restore !== undefined)
+      .map((store) => ({ store, offset }));
   }
   return named.flatMap((store) => {
     if (store.topicId === topicId) return { store, offset };

@@ -60,7 +60,7 @@ export const idPrefix = (topicId: string): string => `~${topicId}`;
  */
 export const prefixOf = (image: MetadataImage, topic: TopicImage): string =>
   hasLifeCycle(image)
-    ? (topic.schedulePrefix ?? idPrefix(topic.topicId))
+    ? (topic.nameAtUpgrade ?? idPrefix(topic.topicId))
     : (topic.deletion?.name ?? topic.name);
 
 /** The shard of an entry follows from this text, too. */

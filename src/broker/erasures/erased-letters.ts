@@ -84,7 +84,9 @@ export class ErasedLetters {
     const { image } = replicas;
     const { topics, brokers } = image;
     const exists = ({ topic, topicId }: Origin): boolean =>
-      topicId === '' ? topicByName(image, topic) !== undefined : topics.has(topicId as TopicId);
+      topicId === ''
+        ? topicByName(image, topic)?.nameAtUpgrade === topic
+        : topics.has(topicId as TopicId);
     const { topicId } = this.#log;
     const { partition } = this.#log.topicPartition;
     const offsets = copies.flatMap(({ offset, origin }) =>

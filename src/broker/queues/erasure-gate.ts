@@ -75,10 +75,12 @@ export class ErasureGate {
   /** @throws ApiError here and below */
   async checkWalk(walk: RecordWalk, from: number): Promise<ErasureCheck> {
     const candidates: Candidate[] = [];
-    for (const cursor of this.applies ? walk.records(from) : []) {
+    const tables = this.#isStore ? this.#partition.log.keyIndex?.current : undefined;
+    const mayBeErased = tables === undefined ? this.applies : tables.markersEnd > from;
+    for (const cursor of mayBeErased ? walk.records(from) : []) {
       const { offset, key } = cursor;
-      const origin = this.#isStore ? undefined : originAt(cursor);
-      if (key !== null) candidates.push({ offset, key, origin });
+      if (key === null || tables?.mayHaveMarker(key) === false) continue;
+      candidates.push({ offset, key, origin: this.#isStore ? undefined : originAt(cursor) });
     }
     return await this.#check(candidates);
   }
@@ -130,9 +132,9 @@ export class ErasureGate {
   }
 
   async #check(candidates: readonly Candidate[]): Promise<ErasureCheck> {
-    if (candidates.length === 0) return UNCHECKED;
     const { erasures } = this.#parts;
     const recalls = this.#recalls;
+    if (candidates.length === 0) return { ...UNCHECKED, recalls };
     const erased = this.#isStore
       ? await erasures.ofEvents(this.#partition, candidates)
       : await erasures.ofCopies(

@@ -2,6 +2,7 @@ import { delay } from '../../env/abortable.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
 import type { Queue, QueuePartition, QueueStart } from '../../rpc/generated/varve/v1/admin.ts';
+import type { Logger } from '../../telemetry/logger.ts';
 import { retryMs } from '../backoff.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { BrokerCallOptions, BrokerChannels } from '../cluster/broker-channels.ts';
@@ -69,8 +70,16 @@ export class QueueAdmin {
   readonly #env: ClientEnv;
   readonly #channels: BrokerChannels;
   readonly #client: QueueClient;
+  readonly #logger: Logger;
 
-  constructor(timeoutMs: number, env: ClientEnv, channels: BrokerChannels, client: QueueClient) {
+  constructor(
+    timeoutMs: number,
+    env: ClientEnv,
+    channels: BrokerChannels,
+    client: QueueClient,
+    logger: Logger,
+  ) {
+    this.#logger = logger;
     this.#timeoutMs = timeoutMs;
     this.#env = env;
     this.#channels = channels;
@@ -150,7 +159,13 @@ export class QueueAdmin {
     const { limit = Number.MAX_SAFE_INTEGER, ...call } = options;
     wholeNumber('limit', limit, { min: 1 });
     const { timeoutMs } = this.#limits(call);
-    return await redrive(this.#client, await this.#find(name, call), limit, { ...call, timeoutMs });
+    return await redrive(
+      this.#client,
+      await this.#find(name, call),
+      limit,
+      { ...call, timeoutMs },
+      this.#logger,
+    );
   }
 
   async #startsOf(positions: readonly Position[], options: CallOptions): Promise<QueueStart[]> {

@@ -1,6 +1,8 @@
 import type { TopicPartition } from '../../model/ids.ts';
 import { DeadLetterHeader } from '../../records/dead-letter-headers.ts';
+import { ERASE_HEADER } from '../../records/erase-marker.ts';
 import type { Queue } from '../../rpc/generated/varve/v1/admin.ts';
+import type { Logger } from '../../telemetry/logger.ts';
 import type { CallOptions, Outcome } from '../admin/admin-calls.ts';
 import type { Consumer } from '../consumer/consumer.ts';
 import type { ConsumerOptions } from '../consumer/consumer-options.ts';
@@ -8,6 +10,9 @@ import { headerText } from '../consumer/record-headers.ts';
 import { type FailedRecord, VarveError } from '../errors.ts';
 import type { Producer } from '../producer/producer.ts';
 import type { ProducerOptions } from '../producer/producer-options.ts';
+
+const LATE_MARKERS =
+  'the redrive returns erase markers, which may follow later events of their keys; a worker must delete only what came from offsets below that of the marker';
 
 /** The parts of a client that a redrive uses. */
 export interface RedriveClient {
@@ -27,6 +32,7 @@ export async function redrive(
   { name, deadLetters, redriveTopic }: Queue,
   limit: number,
   call: CallOptions & { readonly timeoutMs: number },
+  logger: Logger,
 ): Promise<number> {
   // The end is fixed, so jobs that die again meanwhile stay dead.
   const consumer = client.consumer({
@@ -36,12 +42,22 @@ export async function redrive(
   });
   const producer = client.producer({ deliveryTimeoutMs: call.timeoutMs });
   let count = 0;
+  let hasWarned = false;
   try {
     for await (const { topic, partition, records } of consumer.batches()) {
       call.signal?.throwIfAborted();
       const chosen = records.slice(0, limit - count);
       const foreign = chosen.find((record) => headerText(record, DeadLetterHeader.queue) !== name);
       if (foreign !== undefined) throw foreignRecord(name, foreign, count);
+      if (
+        !hasWarned &&
+        chosen.some(
+          ({ value, headers }) => value === null && headers.some(({ key }) => key === ERASE_HEADER),
+        )
+      ) {
+        hasWarned = true;
+        logger.warn({ queue: name }, LATE_MARKERS);
+      }
       await producer.sendBatch(
         chosen.map(({ key, value, headers }) => ({ topic: redriveTopic, key, value, headers })),
       );

@@ -1,5 +1,6 @@
-import { allows, decidingAcl, isAllowed } from '../../access/decision.ts';
-import { type AccessImage, allAcls, patternKey } from '../../metadata/access.ts';
+import { AclIndex } from '../../access/acl-index.ts';
+import { decidingAcl, isAllowed } from '../../access/decision.ts';
+import type { AccessImage } from '../../metadata/access.ts';
 import type { QueueImage } from '../../metadata/queues.ts';
 import { EVERY_USER, WILDCARD } from '../../model/acl.ts';
 
@@ -11,8 +12,7 @@ export class Readers {
   readonly #access: AccessImage;
   readonly #superUsers: ReadonlySet<string>;
   readonly #hosts = new Map<string, string[]>();
-  /** By `patternKey`, the principals that an ACL allows to read. */
-  #allowed: Map<string, Set<string>> | undefined;
+  #index: AclIndex | undefined;
 
   constructor(access: AccessImage, superUsers: ReadonlySet<string>) {
     this.#access = access;
@@ -62,19 +62,8 @@ export class Readers {
       'deny'
     )
       return [];
-    if (this.#allowed === undefined) {
-      this.#allowed = new Map();
-      for (const acl of allAcls(this.#access)) {
-        if (!allows(acl, 'Read')) continue;
-        const key = patternKey(acl.resource, acl.pattern, acl.name);
-        this.#allowed.set(key, (this.#allowed.get(key) ?? new Set<string>()).add(acl.principal));
-      }
-    }
-    const keys = [
-      ...[name, WILDCARD].map((literal) => patternKey(resource, 'literal', literal)),
-      ...Array.from(name, (_, at) => patternKey(resource, 'prefixed', name.slice(0, at + 1))),
-    ];
-    return keys.flatMap((key) => this.#allowed!.get(key) ?? []);
+    this.#index ??= new AclIndex(this.#access, 'Read');
+    return this.#index.on(resource, name);
   }
 
   #hostsOf(principal: string): string[] {

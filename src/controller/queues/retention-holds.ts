@@ -5,11 +5,12 @@ import {
   modeOf,
   principalsIn,
 } from '../../access/access-config.ts';
+import { AclIndex } from '../../access/acl-index.ts';
 import { isAllowed, type Subject } from '../../access/decision.ts';
 import { hasLifeCycle, type MetadataImage } from '../../metadata/image.ts';
 import type { QueueHolds } from '../../metadata/metadata-records.ts';
 import type { QueueImage } from '../../metadata/queues.ts';
-import { CLUSTER_NAME, EVERY_USER } from '../../model/acl.ts';
+import { CLUSTER_NAME, EVERY_USER, WILDCARD } from '../../model/acl.ts';
 import type { ChangePlan } from '../change-plan.ts';
 import { Readers } from './readers.ts';
 
@@ -32,16 +33,33 @@ export function askForHolds(
   if (!hasLifeCycle(image)) return;
   const queue = image.queues.get(name)!;
   const holds = queue.holds ?? NO_HOLDS;
-  const isAdmin =
-    superUsersOf(policy).has(caller.principal) ||
-    isAllowed(image.access, caller, {
-      operation: 'Alter',
-      resource: 'cluster',
-      name: CLUSTER_NAME,
-    });
   if (!queue.holdRetention) putHolds(plan, queue, NO_HOLDS);
-  else if (isAdmin) putHolds(plan, queue, { ...holds, byAdmin: queue.topics, ended: [] });
+  else if (isAdmin(image, caller, policy))
+    putHolds(plan, queue, { ...holds, byAdmin: queue.topics, ended: [] });
 }
+
+/** Earlier versions did not store who had asked. It was an admin if nobody else may create the queue. */
+export function adoptHolds(
+  plan: ChangePlan,
+  before: MetadataImage,
+  policy: AccessPolicy = NO_POLICY,
+): void {
+  const { image } = plan;
+  if (hasLifeCycle(before) || !hasLifeCycle(image)) return;
+  const creators = new AclIndex(image.access, 'AlterConfigs');
+  const isOrdinary = (principal: string): boolean =>
+    !isAdmin(image, { principal, host: WILDCARD }, policy);
+  for (const queue of image.queues.values())
+    if (
+      queue.holdRetention &&
+      !creators.on('group', queue.name).some((set) => [...set].some(isOrdinary))
+    )
+      putHolds(plan, queue, { ...NO_HOLDS, byAdmin: queue.topics });
+}
+
+const isAdmin = ({ access }: MetadataImage, subject: Subject, policy: AccessPolicy): boolean =>
+  superUsersOf(policy).has(subject.principal) ||
+  isAllowed(access, subject, { operation: 'Alter', resource: 'cluster', name: CLUSTER_NAME });
 
 /**
  * Ends the holds whose last reader the plan takes away, and begins ended ones again that get one. A

@@ -226,3 +226,10 @@ describe('a limit on deleted topics', () => {
     expect(await kept()).toEqual(['a']);
   });
 });
+
+test('an undelete cannot take the table away from a protected store', async () => {
+  const { run, admin } = await storeWorld();
+  await run(admin.deleteTopic('s'));
+  await run(admin.undeleteTopic('s', { newName: 'other', configs: PROTECTED }));
+  await expect(run(admin.undeleteTopic('s.snapshots'))).rejects.toThrow('deletion.protection');
+});

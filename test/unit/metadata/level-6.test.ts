@@ -32,13 +32,20 @@ test('a topic keeps the prefix of its scheduled records through the upgrade, a r
   expect(prefixes).toEqual(['old', `~${idOf('new')}`]);
 });
 
-test('a dead letter of an earlier version finds its store by name', () => {
-  const topicId = idOf('s');
+test('a dead letter of an earlier version finds the store that had its name at the upgrade', () => {
+  const [topicId, newId] = [idOf('s'), idOf('new')];
   const sets = { replicas: [1], isr: [1], eligible: [], adding: [], removing: [], leader: 1 };
   const records = [
+    level(5),
+    topic('__queue_state'),
     topic('s'),
     { type: 'partition', topicId, index: 0, ...sets, leaderEpoch: 0, partitionEpoch: 0 },
     { type: 'topic-config', topicId, key: 'key.index', value: 'events' },
+    level(6),
+    { type: 'rename-topic', topicId, name: 'old', formerNames: ['s'], namedFrom: [] },
+    { type: 'topic', topicId: newId, name: 's' },
+    { type: 'partition', topicId: newId, index: 0, ...sets, leaderEpoch: 0, partitionEpoch: 0 },
+    { type: 'topic-config', topicId: newId, key: 'key.index', value: 'events' },
   ];
   const headers = Object.entries({ topic: 's', partition: '0', offset: '7' }).map(
     ([name, text]) => ({ key: `__dlq.errors.${name}`, value: Buffer.from(text) }),

@@ -45,6 +45,8 @@ export class KeyTables {
   /** A new array after each change, so that a look-up can tell. */
   files: readonly KeyFile[];
   readonly sealed: Memtable[] = [];
+  /** No erase marker lies behind this offset. The files that were loaded may have one anywhere. */
+  markersEnd: number;
   #active: Memtable;
   #isRetired = false;
   readonly #settings: KeyTablesSettings;
@@ -58,6 +60,7 @@ export class KeyTables {
     this.files = files;
     this.#settings = settings;
     this.#active = new Memtable(files.at(-1)?.footer.endOffset ?? settings.baseOffset);
+    this.markersEnd = this.endOffset;
   }
 
   /** Exclusive. */
@@ -82,8 +85,16 @@ export class KeyTables {
   }
 
   /** The erase markers of a key have entries of their own, so that a read finds the newest at once. */
-  hashOfMarker(ofKey: Hash): Hash {
-    return Uint32Array.of(~ofKey[0]!, ~ofKey[1]!, ~ofKey[2]!, ~ofKey[3]!);
+  hashOfMarker(ofKey: Hash, into: Hash = new Uint32Array(4)): Hash {
+    for (let word = 0; word < 4; word++) into[word] = ~ofKey[word]!;
+    return into;
+  }
+
+  /** False if the key has no erase marker. It reads no file. */
+  // Hot path: a queue calls it for each event.
+  mayHaveMarker(key: Uint8Array): boolean {
+    const hash = this.hashOfMarker(this.hashOfKey(key, this.#keyHash), this.#keyHash);
+    return this.#newestInMemory(hash) >= 0 || this.#mayBeInFiles(hash);
   }
 
   /**
@@ -218,7 +229,10 @@ export class KeyTables {
     this.#active.add(hash, pointerTo(offset, cursor.hasValue ? 0 : TOMBSTONE));
     if (this.#watchers.size > 0)
       for (const watcher of this.#watchers.get(hash[0]!) ?? []) watcher();
-    if (isEraseMarker(cursor)) this.#active.add(this.hashOfMarker(hash), pointerTo(offset));
+    if (isEraseMarker(cursor)) {
+      this.#active.add(this.hashOfMarker(hash), pointerTo(offset));
+      this.markersEnd = offset;
+    }
     const id = headers.find((header) => header.key === ID_HEADER)?.value;
     if (id) this.#active.add(this.hashOfId(hash, id, this.#idHash), pointerTo(offset, APPEND_ID));
   }

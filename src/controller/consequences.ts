@@ -1,0 +1,18 @@
+import type { MetadataImage } from '../metadata/image.ts';
+import type { ChangePlan, DecisionContext } from './change-plan.ts';
+import { markDeadLetterTopics } from './queues/dead-letter-topics.ts';
+import { adoptHolds, followReaders } from './queues/retention-holds.ts';
+import { renewSnapshotTables } from './topics/renew-snapshot-tables.ts';
+
+/** Adds what must be in the same entry as a change, whichever request has brought that about. */
+export function planConsequences(
+  plan: ChangePlan,
+  before: MetadataImage,
+  context: DecisionContext,
+): void {
+  if (plan.records.length === 0) return;
+  renewSnapshotTables(plan, before, context);
+  markDeadLetterTopics(plan, before);
+  adoptHolds(plan, before, context.config.access);
+  followReaders(plan, before, context.config.access);
+}

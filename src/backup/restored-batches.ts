@@ -1,7 +1,7 @@
 import { crc32c } from '../codec/crc32c.ts';
-import { NO_LEADER_EPOCH, NO_PRODUCER_ID, offset } from '../model/ids.ts';
-import { BatchAttribute, BatchField, BatchView } from '../records/batch-view.ts';
-import { buildTransactionMarker } from '../records/control-batch.ts';
+import { NO_LEADER_EPOCH, offset } from '../model/ids.ts';
+import { BatchAttribute, BatchField, type BatchView } from '../records/batch-view.ts';
+import { blankMarker } from '../records/control-batch.ts';
 import { emptyBatch, rebuildBatch } from '../records/rebuild-batch.ts';
 import { RecordCursor, recordsOf } from '../records/record-cursor.ts';
 import { MAX_DECOMPRESSED_BYTES } from '../records/record-times.ts';
@@ -25,7 +25,7 @@ export const gap = (from: number, to: number): Uint8Array =>
 export function restoredBatch(batch: BatchView, limit: Limit, erasures: Erasures): Uint8Array {
   const { baseOffset, nextOffset, producerId, recordCount } = batch;
   const to = Math.min(nextOffset, limit.end);
-  if (batch.isControl && recordCount > 0) return blankMarker(batch);
+  if (batch.isControl && recordCount > 0) return blankMarker(batch, NO_LEADER_EPOCH);
   const isLeftOut =
     batch.isTransactional && baseOffset >= (limit.leftOut.get(producerId) ?? limit.end);
   if (recordCount === 0 || isLeftOut) return gap(baseOffset, to);
@@ -40,16 +40,6 @@ export function restoredBatch(batch: BatchView, limit: Limit, erasures: Erasures
   // Id, epoch and sequence are -1.
   bytes.fill(0xff, BatchField.producerId, BatchField.recordCount);
   view.setUint32(BatchField.crc, crc32c(bytes.subarray(BatchField.attributes)));
-  return bytes;
-}
-
-/** A marker that ends nothing. Some of Kafka's clients never get past an empty batch at the end of a log. */
-function blankMarker({ baseOffset, maxTimestamp }: BatchView): Uint8Array {
-  const bytes = buildTransactionMarker({
-    ...{ type: 'commit', producerId: NO_PRODUCER_ID, producerEpoch: -1, coordinatorEpoch: 0 },
-    timestampMs: maxTimestamp,
-  });
-  new BatchView(bytes, 0).assignOffset(baseOffset, NO_LEADER_EPOCH);
   return bytes;
 }
 

@@ -1,8 +1,8 @@
 import { Compression } from '../codec/compression.ts';
 import { ByteReader, CorruptError } from '../codec/reader.ts';
 import { ByteWriter } from '../codec/writer.ts';
-import type { ProducerId } from '../model/ids.ts';
-import { BATCH_HEADER_BYTES, type BatchView } from './batch-view.ts';
+import { type LeaderEpoch, NO_PRODUCER_ID, type ProducerId } from '../model/ids.ts';
+import { BATCH_HEADER_BYTES, BatchView } from './batch-view.ts';
 import { writeRecord } from './record.ts';
 import { RecordCursor } from './record-cursor.ts';
 import { sealBatch } from './seal-batch.ts';
@@ -66,6 +66,22 @@ export function buildTransactionMarker(marker: TransactionMarker): Uint8Array {
     maxTimestamp: timestampMs,
     producer: { id: marker.producerId, epoch: marker.producerEpoch, baseSequence: -1 },
   });
+  return bytes;
+}
+
+/**
+ * A marker that ends nothing, at the last offset of a batch. Some of Kafka's clients never get past
+ * an empty batch at the end of a log.
+ */
+export function blankMarker(batch: BatchView, epoch: LeaderEpoch): Uint8Array {
+  const bytes = buildTransactionMarker({
+    type: 'commit',
+    producerId: NO_PRODUCER_ID,
+    producerEpoch: -1,
+    coordinatorEpoch: 0,
+    timestampMs: Math.max(0, batch.maxTimestamp),
+  });
+  new BatchView(bytes, 0).assignOffset(batch.lastOffset, epoch);
   return bytes;
 }
 

@@ -1,7 +1,9 @@
 import type { FetchAnswer, FetchQuestion } from '../../broker/fetch-once.ts';
 import { Errors } from '../../model/errors.ts';
 import type { NodeId } from '../../model/ids.ts';
-import { withoutEmptyBatches } from '../../records/compacted-batches.ts';
+import { hasRecordFrom, withoutEmptyBatches } from '../../records/compacted-batches.ts';
+import { blankMarker } from '../../records/control-batch.ts';
+import { splitBatches } from '../../records/validate-batch.ts';
 import { type Api, api } from '../api.ts';
 import {
   array,
@@ -102,6 +104,8 @@ type PartitionAnswer = MessageOf<typeof response>['responses'][number]['partitio
 
 const IDS_SINCE = 13;
 const STORAGE_ERROR_SINCE = 6;
+/** The version of kafkajs. A client with an older one may take a marker for a record. */
+const BLANK_MARKER_SINCE = 11;
 const READ_COMMITTED = 1;
 const NO_ID = new Uint8Array(0);
 /**
@@ -150,8 +154,8 @@ export const fetch: Api = api(
     const responses = given.topics.map(({ topic, topicId, partitions }) => ({
       topic,
       topicId,
-      partitions: partitions.map(({ partition }) =>
-        answerOf(partition, answers[next++]!, context.version, isCommitted),
+      partitions: partitions.map((asked) =>
+        answerOf(asked, answers[next++]!, context.version, isCommitted),
       ),
     }));
     return {
@@ -197,14 +201,14 @@ function questionsOf(
 }
 
 function answerOf(
-  partitionIndex: number,
+  { partition, fetchOffset }: Request['topics'][number]['partitions'][number],
   { error, offsets, batches, aborts = [], leaderId, leaderEpoch, nearbyId }: FetchAnswer,
   version: number,
   isCommitted: boolean,
 ): PartitionAnswer {
   const isOld = error === Errors.KAFKA_STORAGE_ERROR && version < STORAGE_ERROR_SINCE;
   return {
-    partitionIndex,
+    partitionIndex: partition,
     errorCode: codeOf(isOld ? Errors.NOT_LEADER_OR_FOLLOWER : error),
     highWatermark: offsets?.highWatermark ?? -1,
     lastStableOffset: offsets?.lastStableOffset ?? -1,
@@ -214,6 +218,21 @@ function answerOf(
     snapshotId: null,
     abortedTransactions: isCommitted ? aborts : null,
     preferredReadReplica: nearbyId ?? -1,
-    records: withoutEmptyBatches(batches),
+    records: batchesToSend(batches, fetchOffset, version),
   };
+}
+
+/**
+ * An erasure may remove the last records of a log. kafkajs moves on only by records and markers, so
+ * it would ask for their offsets again and again.
+ */
+function batchesToSend(
+  batches: readonly Uint8Array[],
+  from: number,
+  version: number,
+): Uint8Array[] {
+  const kept = withoutEmptyBatches(batches);
+  if (kept.length === 0 || version < BLANK_MARKER_SINCE || hasRecordFrom(kept, from)) return kept;
+  const last = splitBatches(kept.at(-1)!).at(-1)!;
+  return [blankMarker(last, last.leaderEpoch)];
 }

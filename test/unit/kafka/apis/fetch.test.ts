@@ -189,3 +189,25 @@ test('what is read is lent until its answer is with the system', async () => {
   world.wire.take();
   expect(world.memory.usedBytes).toBe(0);
 });
+
+test.each([
+  ['whole batches', 1],
+  ['the end of a batch', 4],
+])('a marker takes a client past erased records at the end of a log: %s', async (_, from) => {
+  const kafka = await ConnectionWorld.open({ 'log.retention.ms': '-1' });
+  const { world } = kafka;
+  await world.createTopic('t');
+  for (const count of [1, 2, 3]) await world.produce([item('t', 0, makeBatch({ count }))]);
+  const { logs, replicas } = world.broker.services;
+  const erased = new Set([1, 2, 3, 4, 5].filter((at) => at >= from));
+  await world.run(logs.cleaner.removeRecords(replicas.partition('t', 0)!.log, async () => erased));
+  async function batchAt(fetchOffset: number, version: number): Promise<BatchView> {
+    const { records } = first(await fetch(kafka, version, requestOf([{ fetchOffset }])));
+    return new BatchView(Buffer.concat(records), 0);
+  }
+  const marker = await batchAt(from, 11);
+  expect(marker).toMatchObject({ isControl: true, baseOffset: 5, recordCount: 1, leaderEpoch: 0 });
+  expect(marker.isCrcValid()).toBe(true);
+  expect(await batchAt(from - 1, 11)).toMatchObject({ isControl: false, recordCount: 1 });
+  expect(await batchAt(from, 10)).toMatchObject({ isControl: false, lastOffset: 5 });
+});

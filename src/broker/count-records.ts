@@ -1,14 +1,30 @@
+import { CorruptError } from '../codec/reader.ts';
+import type { Log } from '../log/log.ts';
 import type { Offset } from '../model/ids.ts';
+import type { BatchView } from '../records/batch-view.ts';
+import { RecordCursor } from '../records/record-cursor.ts';
+import { MAX_DECOMPRESSED_BYTES } from '../records/record-times.ts';
 import { splitBatches } from '../records/validate-batch.ts';
 import type { Partition } from '../replication/partition.ts';
 
 const EXACT_BYTES = 128 * 1024;
 const SAMPLES = 4;
 const SAMPLE_BYTES = 16 * 1024;
+const RANGE_BYTES = 256 * 1024;
+const RANGES_PER_CALL = 32;
+
+interface Counted {
+  readonly count: number;
+  /** Exclusive. */
+  readonly end: number;
+}
+
+/** The ranges of dead letters that earlier calls have counted, by their first offsets. */
+const counted = new WeakMap<Log, { revision: number; ranges: Map<number, Counted> }>();
 
 /**
  * How many records a reader of committed records would get from an offset on. Markers, aborted records and all behind
- * an open transaction do not count. It reads the first `EXACT_BYTES`, and estimates the rest from samples.
+ * an open transaction do not count. It counts the first part, and estimates the rest from samples.
  * Without transactions or dead letters, of which some may be erased, or if the log cannot be read, it counts offsets. Rejects only for an unexpected error.
  */
 export async function countRecords(partition: Partition, offset: number): Promise<number> {
@@ -17,7 +33,9 @@ export async function countRecords(partition: Partition, offset: number): Promis
   if (from >= end) return 0;
   // After a restart a log has forgotten the producers that had expired, but a marker may still be its last batch.
   if (!log.hasTransactions && !log.config.hasDeadLetters && end - from > 1) return end - from;
-  const exact = await countSome(partition, from, end, EXACT_BYTES);
+  const exact = log.config.hasDeadLetters
+    ? await countLetters(partition, from, end)
+    : await countSome(partition, from, end, EXACT_BYTES);
   const rest = end - exact.end;
   let count = exact.count;
   for (let sample = 0; sample < SAMPLES; sample++) {
@@ -31,13 +49,38 @@ export async function countRecords(partition: Partition, offset: number): Promis
   return Math.max(rest > 0 ? 1 : 0, Math.round(count));
 }
 
-/** Counts by the headers of batches, from `from` up to the end that it returns. */
+/** Erasures leave gaps that samples miss. So each call goes on where the last one has stopped. */
+async function countLetters(partition: Partition, from: number, end: number): Promise<Counted> {
+  const { log } = partition;
+  const { revision } = log;
+  if (counted.get(log)?.revision !== revision) counted.set(log, { revision, ranges: new Map() });
+  const { ranges } = counted.get(log)!;
+  for (const first of ranges.keys()) if (first < log.logStartOffset) ranges.delete(first);
+  let [count, at, left] = [0, from, RANGES_PER_CALL];
+  while (at < end) {
+    let range = ranges.get(at);
+    if (range === undefined || range.end > end) {
+      if (left-- === 0) break;
+      let next = end;
+      for (const first of ranges.keys()) if (first > at && first < next) next = first;
+      range = await countSome(partition, at, next, RANGE_BYTES);
+      if (range.end === at) break;
+      // Short ranges are not kept, as each call might add one.
+      if (range.end < next) ranges.set(at, range);
+    }
+    count += range.count;
+    at = range.end;
+  }
+  return { count, end: at };
+}
+
+/** Counts from `from` up to the end that it returns. */
 async function countSome(
   partition: Partition,
   from: number,
   end: number,
   maxBytes: number,
-): Promise<{ readonly count: number; readonly end: number }> {
+): Promise<Counted> {
   let [count, at, left] = [0, from, maxBytes];
   while (at < end && left > 0) {
     const { abortedBatches } = partition.log;
@@ -47,8 +90,7 @@ async function countSome(
     if (!read.ok) break;
     for (const batch of read.batches.flatMap(splitBatches)) {
       if (batch.isControl || abortedBatches?.has(batch)) continue;
-      const offsets = Math.min(batch.nextOffset, end) - Math.max(batch.baseOffset, at);
-      count += Math.max(0, Math.min(batch.recordCount, offsets));
+      count += countIn(batch, at, end);
     }
     read.release?.();
     if (read.nextOffset <= at) break;
@@ -56,4 +98,21 @@ async function countSome(
     left -= read.bytes;
   }
   return { count, end: at };
+}
+
+/** The header tells it, unless the range cuts a batch with gaps. */
+function countIn(batch: BatchView, from: number, end: number): number {
+  const { baseOffset, nextOffset, recordCount } = batch;
+  const offsets = Math.max(0, Math.min(nextOffset, end) - Math.max(baseOffset, from));
+  const most = Math.min(recordCount, offsets);
+  if (most === 0 || Math.max(recordCount, offsets) === nextOffset - baseOffset) return most;
+  try {
+    const cursor = new RecordCursor(batch, { maxDecompressedBytes: MAX_DECOMPRESSED_BYTES });
+    let count = 0;
+    while (cursor.advance()) if (cursor.offset >= from && cursor.offset < end) count++;
+    return count;
+  } catch (error) {
+    if (!(error instanceof CorruptError)) throw error;
+    return most;
+  }
 }

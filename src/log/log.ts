@@ -80,6 +80,7 @@ export class Log {
   #isClosed = false;
   /** The log was closed cleanly, and everything is on disk. */
   #isClean = false;
+  #rewrites = 0;
 
   constructor(
     identity: LogIdentity,
@@ -225,6 +226,11 @@ export class Log {
   /** How often compaction has dropped tombstones since the log was opened. */
   get tombstoneDrops(): number {
     return this.#state.tombstoneDrops;
+  }
+
+  /** Rises when compaction, an erasure or a truncation may have removed records. */
+  get revision(): number {
+    return this.#state.generation + this.#rewrites;
   }
 
   /** Bytes of all segments. */
@@ -398,7 +404,9 @@ export class Log {
    * the log cannot be read.
    */
   async compact(dirty: DirtyPart, context: CleaningContext): Promise<CompactionResult> {
-    const result = await this.#newPass(context).run(dirty);
+    const result = await this.#newPass(context)
+      .run(dirty)
+      .finally(() => this.#rewrites++);
     // What must leave within a known time must be in no file, and the journal of an idle broker may
     // stay for ever.
     if (hasVersions(this.config) || this.config.maxCompactionLagMs < Number.MAX_SAFE_INTEGER)
@@ -426,7 +434,11 @@ export class Log {
     }
     if (state.segments.some((each) => each.baseOffset < end && !isReplaceable(each, state)))
       return false;
-    const isDone = await pass.remove((at) => at < logStartOffset || offsets.has(at), offset(end));
+    const isDone = await pass
+      .remove((at) => at < logStartOffset || offsets.has(at), offset(end))
+      .finally(() => {
+        if (offsets.size > 0) this.#rewrites++;
+      });
     await this.#shared.journal.release(this.writer);
     return isDone;
   }

@@ -1,6 +1,7 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { countRecords } from '../../../src/broker/count-records.ts';
 import { transactionWorld } from '../client/transaction/transaction-world.ts';
+import { erasureWorld } from './erasures/erasure-world.ts';
 
 async function countingWorld() {
   const world = await transactionWorld();
@@ -67,4 +68,36 @@ test('a restarted leader still knows that it has markers', async () => {
   await cluster.startNode(1);
   await pass(1_000);
   expect(await count(0)).toBe(2);
+});
+
+test('dead letters are counted exactly after an erasure, and most are read only once', async () => {
+  const { run, admin, cluster, ...w } = await erasureWorld();
+  for (let n = 0; n < 8; n++)
+    await w.append('ab'[n % 2]!, ...Array(n + 1).fill('x'.repeat(90_000)));
+  await w.rejectAll();
+  expect((await w.counts()).dead).toBe(36);
+  await w.erase('b');
+  await w.passDeadline();
+  expect((await w.counts()).dead).toBe(16);
+  const { replicas } = cluster.servers.node(1).server!.broker!.services;
+  const read = vi.spyOn(replicas.partition('q.dead-letters', 0)!, 'read');
+  expect((await w.counts()).dead).toBe(16);
+  expect(read.mock.calls.length).toBeLessThan(4);
+  expect(await run(admin.redrive('q'))).toBe(16);
+  expect((await w.counts()).dead).toBe(0);
+});
+
+test('a count that begins inside a batch leaves out its erased records', async () => {
+  const { run, client, cluster, ...w } = await erasureWorld();
+  for (const key of 'aabab') await w.append(key, key);
+  void client
+    .queue('q')
+    .run({ concurrency: 5 }, (job) => (job.value ? job.reject('no') : undefined));
+  await w.pass(1_000);
+  await w.erase('b');
+  await w.passDeadline();
+  const { replicas } = cluster.servers.node(1).server!.broker!.services;
+  const letters = replicas.partition('q.dead-letters', 0)!;
+  const counts = [0, 1, 2, 3, 4].map((from) => countRecords(letters, from));
+  expect(await run(Promise.all(counts))).toEqual([3, 2, 1, 1, 0]);
 });

@@ -1,3 +1,4 @@
+import { DEAD_LETTERS_SETTING } from '../../metadata/queues.ts';
 import { type Refusal, refuse, repeatedNames } from '../../model/refusal.ts';
 import { type ConfigTexts, shownKey, type TopicConfigRules } from '../topics/topic-configs.ts';
 
@@ -21,7 +22,7 @@ export interface ConfigText {
 /**
  * Changes to the settings of one topic, in one of three forms. `set` and `unset` set some and reset
  * others to the broker's default. `operations` change one setting each. `replacement` replaces all
- * settings.
+ * settings but the `SAFEGUARDS`.
  */
 export type ConfigChanges = { readonly name: string } & (
   | { readonly set: ConfigTexts; readonly unset: readonly string[] }
@@ -130,6 +131,9 @@ function afterOperation(
   return rules.normalizeOne(key, changed.join(','));
 }
 
+/** A replacement changes these only by name, as its sender may not know that they are set. */
+const SAFEGUARDS: ReadonlySet<string> = new Set(['deletion.protection', DEAD_LETTERS_SETTING]);
+
 function replaced(
   replacement: readonly ConfigText[],
   configs: ReadonlyMap<string, string>,
@@ -138,7 +142,7 @@ function replaced(
   const refusal = checkTexts(replacement, replacement);
   if (refusal !== null) return refusal;
   const wanted = new Map<string, string | null>();
-  for (const key of configs.keys()) wanted.set(key, null);
+  for (const key of configs.keys()) if (!SAFEGUARDS.has(key)) wanted.set(key, null);
   for (const { key, value } of replacement) {
     const result = rules.normalizeOne(key, value ?? '');
     if (typeof result !== 'string') return result;

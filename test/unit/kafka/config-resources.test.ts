@@ -61,3 +61,18 @@ test('more resources than one step takes are all answered, in order', async () =
   const { responses } = await world.ask('AlterConfigs', 2, { resources, validateOnly: false });
   expect(responses.map(({ errorCode }) => errorCode)).toEqual([...Array(1000).fill(3), 0]);
 });
+
+test.each(['deletion.protection', 'errors.deadletterqueue.group.enable'])(
+  '%s stays unless the request names it',
+  async (key) => {
+    const world = await open();
+    async function after(name: string, value: string) {
+      const resources = [{ resourceType: 2, resourceName: 'a', configs: [{ name, value }] }];
+      await world.ask('AlterConfigs', 2, { resources, validateOnly: false });
+      return Object.fromEntries(topicByName(world.world.broker.image, 'a')!.configs);
+    }
+    await after(key, 'true');
+    expect(await after('retention.ms', '1000')).toEqual({ [key]: 'true', 'retention.ms': '1000' });
+    expect(await after(key, 'false')).toEqual({ [key]: 'false' });
+  },
+);

@@ -49,6 +49,7 @@ export const deletedTopicUseCases: UseCaseTable<DeletedTopicUseCases> = {
         ).config;
         const table = hasLifeCycle(image) ? copies.tableDeletedWith(topic) : undefined;
         const withSnapshots = table !== undefined && mayDeleteSnapshots(context, name);
+        const inUse = topicByName(image, name);
         return {
           name,
           topicId,
@@ -57,7 +58,8 @@ export const deletedTopicUseCases: UseCaseTable<DeletedTopicUseCases> = {
           partitionCount: partitions.length,
           retentionMs: cleanupPolicy.includes('delete') ? retentionMs : -1,
           keyIndex: configs.get('key.index') ?? 'none',
-          isNameTaken: topicByName(image, name) !== undefined,
+          isNameTaken: inUse !== undefined,
+          isRestored: inUse?.restore?.origins.some((origin) => origin.topicId === topicId),
           snapshots: withSnapshots ? table.deletion.name : undefined,
           purgeWarning: copies.ofPurge(topic, withSnapshots),
         };

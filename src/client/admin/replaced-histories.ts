@@ -15,8 +15,15 @@ export function replacedHistories(replaced: readonly DeletedTopicListing[]): str
   const keyed = replaced.filter(
     ({ name, keyIndex }) => keyIndex !== 'none' && keyIndex !== 'lookup' && !snapshots.has(name),
   );
-  return [...new Map(keyed.map((topic) => [topic.name, topic])).values()].map(
-    ({ name, topicId, deletedAtMs, purgeAtMs }) =>
-      `a history waits to be undeleted: the ${name} in use lacks the records of the ${name} that was deleted at ${utcText(deletedAtMs)}, which is kept until ${utcText(purgeAtMs)}. To get it back, stop its programs, and run "varve topic delete ${name}" and "varve topic undelete ${name} --id ${topicId}". If the deletion was meant, run "varve topic purge ${name} --id ${topicId}"`,
-  );
+  return [...new Map(keyed.map((topic) => [topic.name, topic])).values()].map(warningOf);
+}
+
+function warningOf(topic: DeletedTopicListing): string {
+  const { name, topicId, deletedAtMs, purgeAtMs } = topic;
+  const deleted = `the ${name} that was deleted at ${utcText(deletedAtMs)}, which is kept until ${utcText(purgeAtMs)}`;
+  const undelete = `varve topic undelete ${name} --id ${topicId}`;
+  const purge = `varve topic purge ${name} --id ${topicId}`;
+  return topic.isRestored
+    ? `the ${name} in use was restored from a backup of ${deleted}. The deleted one may have later records. To read them, run "${undelete} --as ${name}-old". If you need none, run "${purge}"`
+    : `a history waits to be undeleted: the ${name} in use lacks the records of ${deleted}. To get it back, stop its programs, and run "varve topic delete ${name}" and "${undelete}". If the deletion was meant, run "${purge}"`;
 }

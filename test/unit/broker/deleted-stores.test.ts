@@ -1,7 +1,13 @@
 import { describe, expect, test } from 'vitest';
+import { Archive } from '../../../src/backup/archive.ts';
+import { Cluster } from '../../../src/backup/cluster.ts';
+import { createBackup } from '../../../src/backup/create.ts';
+import { restoreBackup } from '../../../src/backup/restore.ts';
+import { Transfer } from '../../../src/backup/transfer.ts';
 import { warningLogger } from '../../../src/client/warnings.ts';
 import { anotherClient, type ClusterOptions, clientWorld } from '../../support/client-world.ts';
 import { securedWorld } from '../../support/secured-world.ts';
+import { MemoryStore } from '../backup/backup-world.ts';
 
 const BOTH = ['s', 's.snapshots'];
 const PROTECTED = { 'deletion.protection': true };
@@ -148,6 +154,23 @@ test('each start of a service warns while a history waits to be undeleted', asyn
   await w.create();
   const advice = expect.stringContaining(`"varve topic undelete s --id ${topicId}"`);
   expect(w.warnings).toEqual([advice, advice]);
+});
+
+test('nobody is told to delete a store that was restored from the deleted one', async () => {
+  const { run, admin, client, env, ...w } = await storeWorld();
+  const warn = () => {};
+  const parts = {
+    warn,
+    archive: new Archive(new MemoryStore()),
+    transfer: new Transfer(env),
+    cluster: new Cluster(client, env, undefined, warn),
+  };
+  await run(createBackup(parts));
+  await run(admin.deleteTopic('s'));
+  await run(restoreBackup(parts, { topic: 's' }));
+  await w.create();
+  expect(w.warnings).toEqual([expect.stringContaining('the s in use was restored from a backup')]);
+  expect(w.warnings[0]).not.toContain('topic delete');
 });
 
 describe('deletion.protection', () => {

@@ -258,6 +258,7 @@ export interface DeletedTopicListing {
   readonly isNameTaken?: boolean | undefined;
   readonly snapshots?: string | undefined;
   readonly purgeWarning?: string | undefined;
+  readonly isRestored?: boolean | undefined;
 }
 
 export interface UndeleteTopicRequest {

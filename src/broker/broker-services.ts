@@ -28,6 +28,7 @@ import { Dependants } from './dependants/dependants.ts';
 import { askLogEnds, clusterEndOffsets, offsetRangesOf } from './end-offsets.ts';
 import { DeadLetterEraser } from './erasures/dead-letter-eraser.ts';
 import { Erasures } from './erasures/erasures.ts';
+import { SnapshotEraser } from './erasures/snapshot-eraser.ts';
 import type { GroupConfig } from './groups/group-config.ts';
 import { GroupCoordinator } from './groups/group-coordinator.ts';
 import { GroupMeters } from './groups/group-meters.ts';
@@ -211,6 +212,14 @@ export function makeServices(
     checkErased: (request) => deadLetterEraser.checkErased(request),
   });
   const deadLetterEraser = new DeadLetterEraser({ ...parts, ...settings, replicas, erasures });
+  const snapshotEraser = new SnapshotEraser({
+    ...parts,
+    ...settings,
+    replicas,
+    erasures,
+    memory,
+    partitionMeters: byPartition,
+  });
   const queues: Queues = new Queues({ ...parts, nodeId, replicas, produce, erasures });
   const schedules: Schedules = new Schedules({
     ...parts,
@@ -222,7 +231,7 @@ export function makeServices(
     memory,
   });
   const dependants: Dependants = new Dependants(
-    [groups, queues, deadLetterEraser, schedules, transactions],
+    [groups, queues, deadLetterEraser, snapshotEraser, schedules, transactions],
     parts,
   );
   const isActive = () => metadata.leaderId === nodeId;

@@ -1,2 +1,12 @@
 /** The table in which the entities of an event store keep their snapshots. */
 export const snapshotTableOf = (store: string): string => `${store}.snapshots`;
+
+/** It replaces an erased snapshot. A deletion would not do: a slow writer may expect no version. */
+export const EMPTY_SNAPSHOT = '{}';
+
+/** Reads the store and the version from the start of a snapshot. Undefined for any other value. */
+export function snapshotHead(value: Uint8Array): { topicId: string; version: number } | undefined {
+  const text = String.fromCharCode(...value.subarray(0, 100));
+  const match = /^\{"topicId":"([\w-]{22})","schema":\d+,"version":(\d+),/.exec(text);
+  return match === null ? undefined : { topicId: match[1]!, version: Number(match[2]) };
+}

@@ -1,24 +1,13 @@
-import type { Clock, Timer, Timers } from '../../env/ports.ts';
 import type { Log } from '../../log/log.ts';
-import type { LogDirectory } from '../../log/log-directory.ts';
-import { type TopicLogConfig, topicLogConfig } from '../../log/topic-config.ts';
 import { isEventStore, type MetadataImage, type TopicImage } from '../../metadata/image.ts';
 import { hasDeadLetters } from '../../metadata/queues.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { type NodeId, partitionName, type TopicId } from '../../model/ids.ts';
-import { storesByName } from '../../queue/origin.ts';
-import type { ReplicaManager } from '../../replication/replica-manager.ts';
 import type { CheckErasedRequest } from '../../rpc/generated/varve/internal/v1/erasure.ts';
-import type { Background } from '../../telemetry/background.ts';
-import type { Logger } from '../../telemetry/logger.ts';
 import type { Answers, Dependant } from '../dependants/dependant.ts';
 import { ErasedLetters } from './erased-letters.ts';
+import { ErasureSchedule, type ErasureScheduleParts } from './erasure-schedule.ts';
 import type { Erasures } from './erasures.ts';
-
-const LONGEST_PERIOD_MS = 12 * 3_600_000;
-/** A pass that has failed is repeated ever more rarely, but at least this often. */
-const LONGEST_RETRY_MS = 300_000;
-const WARN_AFTER_MS = 60_000;
 
 interface Pass {
   /** As they were when it began. */
@@ -26,20 +15,8 @@ interface Pass {
   readonly search: ErasedLetters;
 }
 
-/** A success has its time by the wall clock, and a failure by the monotonic one. */
-type Attempt =
-  | { readonly beganMs: number }
-  | { readonly failingSinceMs: number; readonly retryMs: number };
-
-export interface DeadLetterEraserParts {
+export interface DeadLetterEraserParts extends ErasureScheduleParts {
   readonly nodeId: NodeId;
-  readonly clock: Clock;
-  readonly timers: Timers;
-  readonly logger: Logger;
-  readonly background: Background;
-  readonly topicDefaults: TopicLogConfig;
-  readonly logs: Pick<LogDirectory, 'liveLogs' | 'cleaner'>;
-  readonly replicas: Pick<ReplicaManager, 'image'>;
   readonly erasures: Erasures;
 }
 
@@ -64,31 +41,25 @@ export class DeadLetterEraser implements Dependant {
     fullDisk: 'A pass takes space as compaction does.',
   };
   readonly #parts: DeadLetterEraserParts;
-  readonly #stopping = new AbortController();
+  readonly #schedule: ErasureSchedule;
   /** The last pass that has read and rewritten all of a log. */
   readonly #passes = new WeakMap<Log, Pass>();
-  #attempts = new WeakMap<Log, Attempt>();
-  #timer: Timer | undefined;
-  #isChecking = false;
 
   constructor(parts: DeadLetterEraserParts) {
     this.#parts = parts;
+    this.#schedule = new ErasureSchedule(parts, {
+      name: 'dead letters',
+      logs: () => this.#logs(),
+      pass: (log, signal) => this.#pass(log, signal),
+    });
   }
 
   follow(): void {
-    if (this.#timer !== undefined || this.#stopping.signal.aborted) return;
-    const { timers, logs } = this.#parts;
-    this.#timer = timers.after(logs.cleaner.backoffMs, () => {
-      this.#timer = undefined;
-      this.follow();
-      this.#beginCheck();
-    });
-    this.#timer.unref();
+    this.#schedule.start();
   }
 
   stop(): void {
-    this.#stopping.abort();
-    this.#timer?.cancel();
+    this.#schedule.stop();
     this.#parts.erasures.peers.close();
   }
 
@@ -101,7 +72,7 @@ export class DeadLetterEraser implements Dependant {
       return !store.formerNames!.every((name) => pass!.search.hasHeardFrom(name));
     });
     if (left === undefined) return;
-    this.#beginCheck();
+    this.#schedule.beginCheck();
     throw new ApiError(
       Errors.REQUEST_TIMED_OUT,
       `${partitionName(left.topicPartition)} is not done`,
@@ -109,7 +80,7 @@ export class DeadLetterEraser implements Dependant {
   }
 
   #hasten(topic: TopicImage): void {
-    if (isEventStore(topic) || hasDeadLetters(topic)) this.#attempts = new WeakMap();
+    if (isEventStore(topic) || hasDeadLetters(topic)) this.#schedule.hasten();
   }
 
   #logs(): Log[] {
@@ -122,60 +93,14 @@ export class DeadLetterEraser implements Dependant {
     );
   }
 
-  #beginCheck(): void {
-    if (this.#isChecking) return;
-    this.#isChecking = true;
-    const checked = this.#check().finally(() => {
-      this.#isChecking = false;
-    });
-    this.#parts.background('erase dead letters', checked);
-  }
-
-  async #check(): Promise<void> {
-    let periodMs: number | undefined;
-    for (const log of this.#logs()) {
-      periodMs ??= this.#periodMs();
-      if (this.#isDue(this.#attempts.get(log), periodMs)) await this.#pass(log);
-    }
-  }
-
-  #isDue(last: Attempt | undefined, periodMs: number): boolean {
-    const { clock } = this.#parts;
-    if (last === undefined) return true;
-    if ('retryMs' in last) return clock.monotonicMs() >= last.retryMs;
-    // The clock may have jumped back.
-    return Math.abs(clock.wallMs() - last.beganMs) >= periodMs;
-  }
-
-  /** Half the shortest time within which a store promises to erase. */
-  #periodMs(): number {
-    const { replicas, topicDefaults } = this.#parts;
-    return [...storesByName(replicas.image).values()].flat().reduce((ms, { configs }) => {
-      const config = topicLogConfig(topicDefaults, configs, () => {});
-      return Math.min(ms, (config.maxCompactionLagMs + config.minCompactionLagMs) / 2);
-    }, LONGEST_PERIOD_MS);
-  }
-
-  async #pass(log: Log): Promise<void> {
-    const { clock, logs, replicas, logger } = this.#parts;
-    // An event that comes during the pass replaces the map, and so makes the log due again.
-    const attempts = this.#attempts;
-    const beganMs = clock.wallMs();
+  async #pass(log: Log, signal: AbortSignal): Promise<string | undefined> {
+    const { logs, replicas } = this.#parts;
     const { topics } = replicas.image;
-    const search = new ErasedLetters(log, this.#parts, this.#stopping.signal);
+    const search = new ErasedLetters(log, this.#parts, signal);
     const isDone = await logs.cleaner.removeRecords(log, (pace) => search.run(pace));
     if (isDone && search.isComplete) this.#passes.set(log, { topics, search });
-    if (isDone && search.failure === undefined) return void attempts.set(log, { beganMs });
-    const nowMs = clock.monotonicMs();
-    const last = attempts.get(log);
-    const failingSinceMs = last && 'retryMs' in last ? last.failingSinceMs : nowMs;
-    const retryMs = nowMs + Math.min((nowMs - failingSinceMs) / 4, LONGEST_RETRY_MS);
-    attempts.set(log, { failingSinceMs, retryMs });
-    if (nowMs - failingSinceMs < WARN_AFTER_MS) return;
-    const reason = search.failure?.message ?? 'the cleaner could not rewrite the log';
-    logger.warn(
-      { partition: partitionName(log.topicPartition), reason },
-      'dead letters may still have erased events',
+    return (
+      search.failure?.message ?? (isDone ? undefined : 'the cleaner could not rewrite the log')
     );
   }
 

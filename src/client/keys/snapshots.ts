@@ -1,4 +1,4 @@
-import { snapshotTableOf } from '../../model/snapshot-table.ts';
+import { EMPTY_SNAPSHOT, snapshotTableOf } from '../../model/snapshot-table.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
 import type { CallOptions } from '../admin/admin-calls.ts';
 import { argumentError, errorOfMessage, VarveError } from '../errors.ts';
@@ -80,6 +80,7 @@ export class Snapshots {
       const writer = new StateWriter({ findsRepeats: true });
       const text = [...writer.chunks(state)].join('');
       if (writer.change !== undefined) throw new VarveError('SERIALIZATION_FAILED', writer.change);
+      // Brokers read these fields in this order: see `snapshotHead`.
       const head = { topicId, schema: this.#schema, version, tagged: writer.hasTags };
       const value = Buffer.from(`${JSON.stringify(head).slice(0, -1)},"state":${text}}`);
       const key = this.#table.codec.key(ofEvents.bytes);
@@ -110,7 +111,7 @@ const SETUP_ERRORS: ReadonlySet<unknown> = new Set([
 const tableOf = ({ name, client }: KeyedTopic): KeyedTopic =>
   new KeyedTopic(snapshotTableOf(name), 'table', { key: 'bytes' }, client);
 
-/** Replaces the snapshot of a key by an empty one. A deletion would not do: a slow writer may expect no version. */
+/** Replaces the snapshot of a key by an empty one. Brokers would do so only hours later. */
 export async function eraseSnapshot(
   events: KeyedTopic,
   { bytes }: Key,
@@ -121,7 +122,7 @@ export async function eraseSnapshot(
     if (!(await isTable(table, options))) return;
     await Append.run(
       table,
-      [{ key: table.codec.key(bytes), expected: 'any', values: [Buffer.from('{}')] }],
+      [{ key: table.codec.key(bytes), expected: 'any', values: [Buffer.from(EMPTY_SNAPSHOT)] }],
       options,
     );
   } catch (cause) {

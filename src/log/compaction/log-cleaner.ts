@@ -111,6 +111,11 @@ export class LogCleaner<Log extends Cleanable> {
     return this.#settings.cleanerBackoffMs;
   }
 
+  /** Waits for as long as this many bytes take at the cleaner's rate. */
+  pace(bytes: number): Promise<void> {
+    return this.#pause((bytes * 1000) / this.#settings.cleanerBytesPerSecond);
+  }
+
   /** See `Log.removeRecords`. It runs beside the compaction of another log, which may take hours. */
   async removeRecords(log: Log, find: RecordSearch): Promise<boolean> {
     let isDone = false;
@@ -131,14 +136,14 @@ export class LogCleaner<Log extends Cleanable> {
     work: (context: CleaningContext) => Promise<void>,
   ): Promise<void> {
     if (this.#isStopped || this.#underWay.has(log)) return;
-    const { cleanerDedupeBufferBytes: maxMapBytes, cleanerBytesPerSecond } = this.#settings;
+    const { cleanerDedupeBufferBytes: maxMapBytes } = this.#settings;
     const { random } = this.#ports;
     const context: CleaningContext = {
       nowMs,
       maxMapBytes,
       seed: [random.uint32(), random.uint32()],
       isStopped: () => this.#isStopped,
-      pace: (bytes) => this.#pause((bytes * 1000) / cleanerBytesPerSecond),
+      pace: (bytes) => this.pace(bytes),
     };
     const pass = this.#attempt(log, () => work(context));
     this.#underWay.set(log, pass);

@@ -1,0 +1,126 @@
+import type { Clock, Timer, Timers } from '../../env/ports.ts';
+import type { Log } from '../../log/log.ts';
+import type { LogDirectory } from '../../log/log-directory.ts';
+import { type TopicLogConfig, topicLogConfig } from '../../log/topic-config.ts';
+import { partitionName } from '../../model/ids.ts';
+import { storesByName } from '../../queue/origin.ts';
+import type { ReplicaManager } from '../../replication/replica-manager.ts';
+import type { Background } from '../../telemetry/background.ts';
+import type { Logger } from '../../telemetry/logger.ts';
+
+const LONGEST_PERIOD_MS = 12 * 3_600_000;
+/** A pass that has failed is repeated ever more rarely, but at least this often. */
+const LONGEST_RETRY_MS = 300_000;
+const WARN_AFTER_MS = 60_000;
+
+/** A success has its time by the wall clock, and a failure by the monotonic one. */
+type Attempt =
+  | { readonly beganMs: number }
+  | { readonly failingSinceMs: number; readonly retryMs: number };
+
+export interface ErasureScheduleParts {
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly logger: Logger;
+  readonly background: Background;
+  readonly topicDefaults: TopicLogConfig;
+  readonly logs: Pick<LogDirectory, 'liveLogs' | 'cleaner'>;
+  readonly replicas: Pick<ReplicaManager, 'image'>;
+}
+
+interface ErasureWork {
+  /** What the logs hold, for messages. */
+  readonly name: string;
+  logs(): Log[];
+  /** Says why, if something erased may be left. */
+  pass(log: Log, signal: AbortSignal): Promise<string | undefined>;
+}
+
+/** Gives each log a pass in every period, one log at a time, and repeats a pass that has failed. */
+export class ErasureSchedule {
+  readonly #parts: ErasureScheduleParts;
+  readonly #work: ErasureWork;
+  readonly #stopping = new AbortController();
+  #attempts = new WeakMap<Log, Attempt>();
+  #timer: Timer | undefined;
+  #isChecking = false;
+
+  constructor(parts: ErasureScheduleParts, work: ErasureWork) {
+    this.#parts = parts;
+    this.#work = work;
+  }
+
+  start(): void {
+    if (this.#timer !== undefined || this.#stopping.signal.aborted) return;
+    const { timers, logs } = this.#parts;
+    this.#timer = timers.after(logs.cleaner.backoffMs, () => {
+      this.#timer = undefined;
+      this.start();
+      this.beginCheck();
+    });
+    this.#timer.unref();
+  }
+
+  stop(): void {
+    this.#stopping.abort();
+    this.#timer?.cancel();
+  }
+
+  /** Makes all logs due. */
+  hasten(): void {
+    this.#attempts = new WeakMap();
+  }
+
+  beginCheck(): void {
+    if (this.#isChecking) return;
+    this.#isChecking = true;
+    const checked = this.#check().finally(() => {
+      this.#isChecking = false;
+    });
+    this.#parts.background(`erase ${this.#work.name}`, checked);
+  }
+
+  async #check(): Promise<void> {
+    let periodMs: number | undefined;
+    for (const log of this.#work.logs()) {
+      periodMs ??= this.#periodMs();
+      if (this.#isDue(this.#attempts.get(log), periodMs)) await this.#pass(log);
+    }
+  }
+
+  #isDue(last: Attempt | undefined, periodMs: number): boolean {
+    const { clock } = this.#parts;
+    if (last === undefined) return true;
+    if ('retryMs' in last) return clock.monotonicMs() >= last.retryMs;
+    // The clock may have jumped back.
+    return Math.abs(clock.wallMs() - last.beganMs) >= periodMs;
+  }
+
+  /** Half the shortest time within which a store promises to erase. */
+  #periodMs(): number {
+    const { replicas, topicDefaults } = this.#parts;
+    return [...storesByName(replicas.image).values()].flat().reduce((ms, { configs }) => {
+      const config = topicLogConfig(topicDefaults, configs, () => {});
+      return Math.min(ms, (config.maxCompactionLagMs + config.minCompactionLagMs) / 2);
+    }, LONGEST_PERIOD_MS);
+  }
+
+  async #pass(log: Log): Promise<void> {
+    const { clock, logger } = this.#parts;
+    // An event that comes during the pass replaces the map, and so makes the log due again.
+    const attempts = this.#attempts;
+    const beganMs = clock.wallMs();
+    const reason = await this.#work.pass(log, this.#stopping.signal);
+    if (reason === undefined) return void attempts.set(log, { beganMs });
+    const nowMs = clock.monotonicMs();
+    const last = attempts.get(log);
+    const failingSinceMs = last && 'retryMs' in last ? last.failingSinceMs : nowMs;
+    const retryMs = nowMs + Math.min((nowMs - failingSinceMs) / 4, LONGEST_RETRY_MS);
+    attempts.set(log, { failingSinceMs, retryMs });
+    if (nowMs - failingSinceMs < WARN_AFTER_MS) return;
+    logger.warn(
+      { partition: partitionName(log.topicPartition), reason },
+      `${this.#work.name} may still have erased events`,
+    );
+  }
+}

@@ -1,0 +1,136 @@
+import { partitionForKey } from '../../codec/murmur2.ts';
+import type { Log } from '../../log/log.ts';
+import { hasLifeCycle, type TopicImage } from '../../metadata/image.ts';
+import { ApiError, Errors } from '../../model/errors.ts';
+import { EMPTY_SNAPSHOT, snapshotHead, snapshotTableOf } from '../../model/snapshot-table.ts';
+import { storesByName } from '../../queue/origin.ts';
+import type { RecordCursor } from '../../records/record-cursor.ts';
+import type { ReplicaManager } from '../../replication/replica-manager.ts';
+import type { Answers, Dependant } from '../dependants/dependant.ts';
+import { type AppendParts, appendToKeys } from '../keys/append-to-keys.ts';
+import { walkLog } from '../queues/record-walk.ts';
+import { ErasureSchedule, type ErasureScheduleParts } from './erasure-schedule.ts';
+import type { Copy, Erasures, KeyedRecord } from './erasures.ts';
+
+const SUFFIX = snapshotTableOf('');
+const APPENDS_AT_A_TIME = 100;
+
+export interface SnapshotEraserParts extends ErasureScheduleParts, AppendParts {
+  readonly replicas: Pick<ReplicaManager, 'image' | 'find' | 'partition'>;
+  readonly erasures: Erasures;
+}
+
+/**
+ * Empties the snapshots of erased keys in the tables that this broker leads. The client's `erase`
+ * does so at once, but it may die before that, and any producer can write a marker.
+ */
+export class SnapshotEraser implements Dependant {
+  readonly answers: Answers = {
+    created: 'A new table is due at once.',
+    deleted: 'A deleted store still answers. A deleted table takes no writes until it is back.',
+    undeleted: 'A table that has missed a pass is due at once.',
+    beforePurge: 'The table goes with its store, or the user is told that it stays.',
+    purged: 'Nothing is stored about a topic.',
+    restored: 'A restored table is due at once.',
+    partitionsAdded: 'Stores and tables keep their number of partitions.',
+    retention: 'Stores and tables have none.',
+    erasure: 'The next pass finds the marker.',
+    compaction: 'It removes the replaced snapshot from the files.',
+    revocation: 'Brokers empty snapshots on their own authority.',
+    fullDisk: 'A pass whose write is refused is repeated.',
+  };
+  readonly #parts: SnapshotEraserParts;
+  readonly #schedule: ErasureSchedule;
+
+  constructor(parts: SnapshotEraserParts) {
+    this.#parts = parts;
+    this.#schedule = new ErasureSchedule(parts, {
+      name: 'snapshots',
+      logs: () => [...parts.logs.liveLogs()].filter((log) => this.#isToCheck(log)),
+      pass: (log, signal) => this.#pass(log, signal).catch(reasonOf),
+    });
+  }
+
+  follow(): void {
+    if (hasLifeCycle(this.#parts.replicas.image)) this.#schedule.start();
+  }
+
+  stop(): void {
+    this.#schedule.stop();
+  }
+
+  #isToCheck(log: Log): boolean {
+    if (log.config.keyIndex !== 'table' || this.#storesOf(log).length === 0) return false;
+    const { replicas } = this.#parts;
+    const { topic, partition } = log.topicPartition;
+    const isRestoring = replicas.image.topics.get(log.topicId)?.restore?.isRunning;
+    return !isRestoring && replicas.partition(topic, partition)?.refusal === null;
+  }
+
+  #storesOf({ topicPartition: { topic } }: Log): TopicImage[] {
+    if (!topic.endsWith(SUFFIX)) return [];
+    return storesByName(this.#parts.replicas.image).get(topic.slice(0, -SUFFIX.length)) ?? [];
+  }
+
+  async #pass(log: Log, signal: AbortSignal): Promise<string | undefined> {
+    const { erasures, logs } = this.#parts;
+    // A partition of a store that does not answer must not hold up the others.
+    const failures = new Map<string, string>();
+    for (let from: number = log.logStartOffset, end = log.logEndOffset; from < end; ) {
+      if (signal.aborted) throw new ApiError(Errors.BROKER_STOPPING);
+      const walk = await walkLog(log, from);
+      const copies: Copy[] = [];
+      for (const record of walk.records(from)) copies.push(...this.#copiesAt(log, record));
+      const bySource = Map.groupBy(copies, ({ origin }) => `${origin.topicId}/${origin.partition}`);
+      for (const [source, some] of bySource) {
+        if (failures.has(source)) continue;
+        try {
+          const erased = new Set(await erasures.ofCopies(some));
+          const left = some.filter(({ offset }) => erased.has(offset));
+          while (left.length > 0)
+            await Promise.all(left.splice(0, APPENDS_AT_A_TIME).map((at) => this.#empty(log, at)));
+        } catch (error) {
+          failures.set(source, reasonOf(error));
+        }
+      }
+      await logs.cleaner.pace(walk.bytes);
+      from = walk.nextOffset;
+    }
+    return [...failures.values()][0];
+  }
+
+  /**
+   * A snapshot counts as a copy of its last event. The store in use ignores one that a restore or a
+   * mirror has brought from another store, so any marker of its key erases that one.
+   */
+  #copiesAt(log: Log, { key, value, offset }: RecordCursor): Copy[] {
+    const head = value === null ? undefined : snapshotHead(value);
+    if (key === null || head === undefined) return [];
+    return this.#storesOf(log).flatMap(({ name, topicId, partitions }) => {
+      const isOwn = topicId === head.topicId;
+      if (!isOwn && snapshotTableOf(name) !== log.topicPartition.topic) return [];
+      const partition = partitionForKey(key, partitions.length);
+      const origin = { topic: name, topicId, partition, offset: isOwn ? head.version : -1 };
+      return { key, offset, origin };
+    });
+  }
+
+  /** It leaves a newer snapshot of the key alone. */
+  async #empty({ topicPartition, topicId }: Log, { key, offset }: KeyedRecord): Promise<void> {
+    const value = Buffer.from(EMPTY_SNAPSHOT);
+    await appendToKeys(this.#parts, {
+      ...topicPartition,
+      topicId,
+      records: [{ key, value, headers: [], offset: 0, timestampMs: 0 }],
+      conditions: [{ key, version: offset }],
+      id: '',
+      correlationId: 0,
+      timeoutMs: 0,
+    });
+  }
+}
+
+function reasonOf(error: unknown): string {
+  if (!(error instanceof ApiError)) throw error;
+  return error.message;
+}

@@ -2,7 +2,7 @@ import type { Log } from '../../log/log.ts';
 import { isEventStore, type MetadataImage, type TopicImage } from '../../metadata/image.ts';
 import { hasDeadLetters } from '../../metadata/queues.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
-import { type NodeId, partitionName, type TopicId } from '../../model/ids.ts';
+import type { NodeId, TopicId } from '../../model/ids.ts';
 import type { CheckErasedRequest } from '../../rpc/generated/varve/internal/v1/erasure.ts';
 import type { Answers, Dependant } from '../dependants/dependant.ts';
 import { ErasedLetters } from './erased-letters.ts';
@@ -64,19 +64,31 @@ export class DeadLetterEraser implements Dependant {
   }
 
   /** @throws ApiError unless each log has had a pass that the store has answered since its deletion */
-  checkErased({ topicId, deletedAtMs }: CheckErasedRequest): void {
-    const left = this.#logs().find((log) => {
-      const pass = this.#passes.get(log);
-      const store = pass?.topics.get(topicId as TopicId);
-      if (store?.deletion?.deletedAtMs !== deletedAtMs) return true;
-      return !store.formerNames!.every((name) => pass!.search.hasHeardFrom(name));
-    });
-    if (left === undefined) return;
-    this.#schedule.beginCheck();
-    throw new ApiError(
-      Errors.REQUEST_TIMED_OUT,
-      `${partitionName(left.topicPartition)} is not done`,
-    );
+  checkErased(request: CheckErasedRequest): void {
+    const { nodeId, logs, replicas } = this.#parts;
+    const { image } = replicas;
+    for (const { name: topic, partitions } of [...image.topics.values()].filter(hasDeadLetters))
+      for (const [partition, { replicas: nodeIds }] of partitions.entries()) {
+        if (!nodeIds.includes(nodeId)) continue;
+        const isOneDown = nodeIds.some((id) => isDown(image, id));
+        if (this.#isDone(logs.log({ topic, partition }), request, isOneDown)) continue;
+        this.#schedule.beginCheck();
+        throw new ApiError(Errors.REQUEST_TIMED_OUT, `${topic}-${partition} is not done`);
+      }
+  }
+
+  #isDone(
+    log: Log | undefined,
+    { topicId, deletedAtMs }: CheckErasedRequest,
+    isOneDown: boolean,
+  ): boolean {
+    if (log?.logEndOffset === 0) return true;
+    const pass = log && this.#passes.get(log);
+    const store = pass?.topics.get(topicId as TopicId);
+    if (pass === undefined || store?.deletion?.deletedAtMs !== deletedAtMs) return false;
+    // A replica that is down may have what this one has removed, and could lead before its first pass.
+    if (isOneDown && pass.search.hasGaps) return false;
+    return store.formerNames!.every((name) => pass.search.hasHeardFrom(name));
   }
 
   #hasten(topic: TopicImage): void {
@@ -85,7 +97,8 @@ export class DeadLetterEraser implements Dependant {
 
   #logs(): Log[] {
     const { logs, replicas } = this.#parts;
-    return [...logs.liveLogs()].filter(
+    // A deleted topic may come back when the store is gone.
+    return [...logs.logs()].filter(
       (log) =>
         log.config.hasDeadLetters &&
         log.logEndOffset > 0 &&
@@ -104,14 +117,12 @@ export class DeadLetterEraser implements Dependant {
     );
   }
 
-  /**
-   * The markers go with their store. A replica that is down learns later from the others what they
-   * have removed. The reason names no topic, as it may be another team's.
-   */
+  /** The markers go with their store. The reason names no topic, as it may be another team's. */
   async #whyNeeded(store: TopicImage): Promise<string | undefined> {
     if (!isEventStore(store)) return undefined;
     const { replicas, erasures } = this.#parts;
-    const { topics, brokers } = replicas.image;
+    const { image } = replicas;
+    const { topics } = image;
     const partitions = [...topics.values()]
       .filter(hasDeadLetters)
       .flatMap((topic) => topic.partitions);
@@ -122,15 +133,17 @@ export class DeadLetterEraser implements Dependant {
     if (partitions.some(({ leader }) => leader === null))
       return `${unchecked}, as one of their partitions has no leader`;
     const request = { topicId: store.topicId, deletedAtMs: store.deletion.deletedAtMs };
-    const nodeIds = [...new Set(partitions.flatMap((each) => each.replicas))].filter(
-      (nodeId) => (brokers.get(nodeId)?.state ?? 'fenced') !== 'fenced',
-    );
+    const all = [...new Set(partitions.flatMap((each) => each.replicas))];
+    const running = all.filter((id) => !isDown(image, id));
     const answers = await Promise.allSettled(
-      nodeIds.map((id) => erasures.peers.at(id).checkErased(request)),
+      running.map((id) => erasures.peers.at(id).checkErased(request)),
     );
-    const left = nodeIds.filter((_, at) => answers[at]!.status === 'rejected');
-    return left.length === 0
-      ? undefined
-      : `${unchecked}, until broker ${left.join(', ')} has checked them`;
+    const left = running.filter((_, at) => answers[at]!.status === 'rejected');
+    if (left.length === 0) return undefined;
+    const down = all.filter((id) => isDown(image, id));
+    return `${unchecked}, until broker ${(down.length > 0 ? down : left).join(', ')} has checked them`;
   }
 }
+
+const isDown = ({ brokers }: MetadataImage, nodeId: NodeId): boolean =>
+  (brokers.get(nodeId)?.state ?? 'fenced') === 'fenced';

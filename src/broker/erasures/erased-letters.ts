@@ -23,6 +23,8 @@ export class ErasedLetters {
   failure: ApiError | undefined;
   /** Whether it has read all records. */
   isComplete = false;
+  /** Whether the log has lost records from its middle, or is about to. */
+  hasGaps = false;
   readonly #log: Log;
   readonly #parts: SearchParts;
   readonly #signal: AbortSignal;
@@ -66,6 +68,8 @@ export class ErasedLetters {
       }
       await this.#askStores(copies);
       await this.#askReplicas(copies);
+      this.hasGaps ||=
+        this.#found.size > 0 || walk.gaps(Math.max(from, log.logStartOffset), end) > 0;
       await pace(walk.bytes);
       from = walk.nextOffset;
     }
@@ -78,7 +82,7 @@ export class ErasedLetters {
       await this.#ask(source, () => this.#parts.erasures.ofCopies(some));
   }
 
-  /** A purged store cannot tell, but the replicas that ran at its purge have asked it. */
+  /** A purge that could not wait has left this replica out, but the others have asked the store. */
   async #askReplicas(copies: readonly Copy[]): Promise<void> {
     const { nodeId, replicas, erasures } = this.#parts;
     const { image } = replicas;

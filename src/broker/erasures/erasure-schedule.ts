@@ -24,7 +24,7 @@ export interface ErasureScheduleParts {
   readonly logger: Logger;
   readonly background: Background;
   readonly topicDefaults: TopicLogConfig;
-  readonly logs: Pick<LogDirectory, 'liveLogs' | 'cleaner'>;
+  readonly logs: Pick<LogDirectory, 'log' | 'logs' | 'liveLogs' | 'cleaner'>;
   readonly replicas: Pick<ReplicaManager, 'image'>;
 }
 

@@ -89,6 +89,12 @@ export class Dispatcher implements LeadEvents {
     );
   }
 
+  /** Has all dead letters at hand checked for erasures again. */
+  recallCopies(): void {
+    for (const { source, gate } of this.#partitions)
+      if (source.log.config.hasDeadLetters) gate.recallAll();
+  }
+
   /** It may read a batch of each partition, so it takes one after the other. */
   async describe(): Promise<Description[]> {
     const described: Description[] = [];

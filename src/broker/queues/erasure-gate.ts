@@ -117,14 +117,16 @@ export class ErasureGate {
 
   /** Voids all checks so far for these keys. Returns those of which workers hold jobs. */
   recall(keyHashes: readonly number[]): number[] {
-    if (this.#recalled.size > MAX_RECALLED) {
-      this.#recalled.clear();
-      this.#forgotten = this.#recalls;
-    }
+    if (this.#recalled.size > MAX_RECALLED) this.recallAll();
     this.#recalls++;
     for (const keyHash of keyHashes) this.#recalled.set(keyHash, this.#recalls);
     const running = new Set(this.#running.values());
     return keyHashes.filter((keyHash) => running.has(keyHash));
+  }
+
+  recallAll(): void {
+    this.#recalled.clear();
+    this.#forgotten = ++this.#recalls;
   }
 
   get #isStore(): boolean {

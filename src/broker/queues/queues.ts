@@ -1,7 +1,7 @@
 import type { ControllerApi } from '../../controller/api/controller-api.ts';
 import { unknownQueue } from '../../controller/queues/queues.ts';
 import { delay, nextTurn } from '../../env/abortable.ts';
-import { type MetadataImage, topicByName } from '../../metadata/image.ts';
+import { isEventStore, type MetadataImage, topicByName } from '../../metadata/image.ts';
 import {
   hasDeadLetters,
   holdsRetentionOf,
@@ -54,7 +54,10 @@ export interface QueuesParts
 export class Queues implements Dependant {
   readonly answers: Answers = {
     created: 'A queue reads topics by name, and its state names topic ids. So it begins anew.',
-    deleted: '`follow` ends its leads. Their stored state stays.',
+    // `follow` ends its leads, and their stored state stays. So no marker will recall redriven jobs.
+    deleted: (topic) => {
+      if (isEventStore(topic)) for (const each of this.#dispatchers.values()) each.recallCopies();
+    },
     undeleted: '`follow` loads that state again.',
     beforePurge: 'The command warns of unfinished jobs.',
     purged: '`QueueCoordinator` sweeps the states of topics that are gone.',

@@ -15,7 +15,9 @@ export function replacedHistories(replaced: readonly DeletedTopicListing[]): str
   const keyed = replaced.filter(
     ({ name, keyIndex }) => keyIndex !== 'none' && keyIndex !== 'lookup' && !snapshots.has(name),
   );
-  return [...new Map(keyed.map((topic) => [topic.name, topic])).values()].map(warningOf);
+  // One without any time was purged on request, and only waits for its dead letters.
+  const kept = keyed.filter(({ deletedAtMs, purgeAtMs }) => purgeAtMs > deletedAtMs);
+  return [...new Map(kept.map((topic) => [topic.name, topic])).values()].map(warningOf);
 }
 
 function warningOf(topic: DeletedTopicListing): string {

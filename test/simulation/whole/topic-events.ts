@@ -45,8 +45,12 @@ function ensure(company: Company, name: Name): Promise<void> {
   return company.change('shop', create, EXISTS);
 }
 
-const deleteName = (company: Company, name: Name, purge: boolean): Promise<void> =>
-  company.change('shop', (client) => client.admin().deleteTopic(name, { purge }), ...UNKNOWN);
+async function deleteName(company: Company, name: Name, purge: boolean): Promise<void> {
+  const id = topicByName(company.image, name)?.topicId;
+  await company.change('shop', (client) => client.admin().deleteTopic(name, { purge }), ...UNKNOWN);
+  // The purge of a store waits for nodes that are down with its erased events.
+  if (purge) await company.until('a purge ends', () => !company.image.topics.has(id!));
+}
 
 const undeleteId = (company: Company, { name, id: topicId }: Topic): Promise<void> =>
   company.change(

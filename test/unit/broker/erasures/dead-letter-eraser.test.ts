@@ -45,23 +45,47 @@ test('they leave the dead letters of a deleted queue, and those of a queue that 
   await world.run(world.admin.createQueue('watch', { topics: ['failed'] }));
   await world.rejectAll('watch');
   await world.run(world.admin.deleteQueue('q'));
-  await world.run(world.admin.deleteTopic('failed'));
   await world.erase('a');
   await world.passDeadline();
   expect(await world.secretFiles()).toEqual([]);
   expect(await world.letters('watch')).toEqual(['other key']);
 });
 
-test('a purge right after the erasure keeps its promise, also on a replica that was down', async () => {
+test.each([false, true])(
+  'a purge waits for a replica that is down with erased events; forced: %s',
+  async (isForced) => {
+    const world = await withDeadSecret({}, 3);
+    const { run, admin } = world;
+    await world.cluster.killNode(3);
+    await world.pass(3_000);
+    await world.erase('a');
+    await run(admin.deleteTopic('s', { purge: true }));
+    expect(world.warnings().at(-1)).toContain('until broker 3 has checked them');
+    expect(await world.letters()).toEqual(['other key']);
+    if (isForced) await run(admin.purgeTopic('s'));
+    await world.cluster.startNode(3);
+    await world.passDeadline();
+    expect(await run(admin.listDeletedTopics())).toEqual([]);
+    for (const id of [1, 2, 3]) expect(await world.secretFiles(id)).toEqual([]);
+  },
+);
+
+test('without erased dead letters, a broker that is down holds up no purge', async () => {
   const world = await withDeadSecret({}, 3);
   await world.cluster.killNode(3);
   await world.pass(3_000);
-  await world.erase('a');
   await world.run(world.admin.deleteTopic('s', { purge: true }));
-  expect(await world.letters()).toEqual(['other key']);
-  await world.cluster.startNode(3);
-  await world.passDeadline();
-  for (const id of [1, 2, 3]) expect(await world.secretFiles(id)).toEqual([]);
+  expect(await world.run(world.admin.listDeletedTopics())).toEqual([]);
+});
+
+test('a purge also waits for the erasure of dead letters that are deleted', async () => {
+  const { run, admin, erase, letters } = await withDeadSecret();
+  await erase('a');
+  await run(admin.deleteTopic('q.dead-letters'));
+  await run(admin.deleteTopic('s', { purge: true }));
+  await run(admin.undeleteTopic('q.dead-letters'));
+  expect(await run(admin.listDeletedTopics())).toEqual([]);
+  expect(await letters()).toEqual(['other key']);
 });
 
 test('a new store of the same name erases no dead letter of the old one', async () => {
@@ -118,6 +142,7 @@ test('a purge that cannot reach the dead letters frees the name, and ends when t
   await run(admin.deleteTopic('s', { purge: true }));
   expect(world.warnings().at(-1)).toMatch(/purges it as soon as it can: .* has no leader/);
   await run(admin.createEventStore('s'));
+  expect(world.warnings().join()).not.toContain('undelete');
   expect(await world.deleted()).toHaveLength(1);
   await world.cluster.startNode(3);
   await world.pass(10_000);

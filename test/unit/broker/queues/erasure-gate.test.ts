@@ -62,19 +62,23 @@ test.each([false, true])(
   },
 );
 
-test('a redriven job that was read before the erasure does not follow the marker', async () => {
-  const world = await erasureWorld();
-  await world.append('b', ...upTo(30).map(String));
-  await world.append('a', 'SECRET');
-  await world.rejectAll();
-  await world.run(world.admin.redrive('q'));
-  const { seen } = world.work(() => world.sleep(200), { concurrency: 1 });
-  await world.pass(500);
-  await world.erase('a');
-  await world.pass(10_000);
-  expect(seen.filter((each) => !/^\d/.test(each))).toEqual(['null#1']);
-  expect(await world.counts()).toEqual(IDLE);
-});
+test.each(['marker', 'purge'])(
+  'a redriven job that was read before the erasure does not follow the %s',
+  async (end) => {
+    const world = await erasureWorld();
+    await world.append('b', ...upTo(30).map(String));
+    await world.append('a', 'SECRET');
+    await world.rejectAll();
+    await world.run(world.admin.redrive('q'));
+    const { seen } = world.work(() => world.sleep(200), { concurrency: 1 });
+    await world.pass(500);
+    await world.erase('a');
+    if (end === 'purge') await world.run(world.admin.deleteTopic('s', { purge: true }));
+    await world.pass(10_000);
+    expect(seen.filter((each) => !/^\d/.test(each))).toEqual(end === 'purge' ? [] : ['null#1']);
+    expect(await world.counts()).toEqual(IDLE);
+  },
+);
 
 test('a marker passes a filter of headers, but not one of keys', async () => {
   const world = await erasureWorld({ filter: { key: 'eu.*', headers: { type: 'paid' } } });

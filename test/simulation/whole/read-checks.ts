@@ -13,6 +13,7 @@ import {
   type Topic,
   valueFor,
 } from './model.ts';
+import { readDeadLetters } from './programs.ts';
 import { customersOf } from './writers.ts';
 
 const SNAPSHOTS = `${CUSTOMERS}.snapshots`;
@@ -33,7 +34,12 @@ export async function checkReads(company: Company, topics: readonly Topic[]): Pr
 async function checkConsumer(company: Company, client: Client, topic: Topic): Promise<Violation[]> {
   const { model } = company;
   const read = (await readTopic(client, topic.name)).flatMap(({ value }) => model.entriesIn(value));
-  const owed = model.owed([topic.name]).filter((one) => !isMarker(one) && !read.includes(one));
+  const missing = () =>
+    model.owed([topic.name]).filter((one) => !isMarker(one) && !read.includes(one));
+  // A job that has died holds retention no longer, and the model may not have seen its letter yet.
+  if (missing().some((one) => model.isOld(one)))
+    await company.as('operator', (operator) => readDeadLetters(company, operator, model.bankQueue));
+  const owed = missing();
   const isUnwritten = ({ state }: Entry) => ['scheduled', 'aborted', 'cancelled'].includes(state);
   company.report([
     ...violationsFor(

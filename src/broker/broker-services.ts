@@ -211,7 +211,13 @@ export function makeServices(
     replicas,
     checkErased: (request) => deadLetterEraser.checkErased(request),
   });
-  const deadLetterEraser = new DeadLetterEraser({ ...parts, ...settings, replicas, erasures });
+  const deadLetterEraser = new DeadLetterEraser({
+    ...parts,
+    ...settings,
+    replicas,
+    erasures,
+    onRemoved: () => queues.recheckCopies(),
+  });
   const snapshotEraser = new SnapshotEraser({
     ...parts,
     ...settings,

@@ -1,6 +1,6 @@
 import type { MetadataImage } from '../metadata/image.ts';
 import type { ChangePlan, DecisionContext } from './change-plan.ts';
-import { markDeadLetterTopics } from './queues/dead-letter-topics.ts';
+import { limitAgeOfQueueStates, markDeadLetterTopics } from './queues/dead-letter-topics.ts';
 import { adoptHolds, followReaders } from './queues/retention-holds.ts';
 import { renewSnapshotTables } from './topics/renew-snapshot-tables.ts';
 
@@ -13,6 +13,7 @@ export function planConsequences(
   if (plan.records.length === 0) return;
   renewSnapshotTables(plan, before, context);
   markDeadLetterTopics(plan, before);
+  limitAgeOfQueueStates(plan);
   adoptHolds(plan, before, context.config.access);
   followReaders(plan, before, context.config.access);
 }

@@ -9,12 +9,14 @@ export interface Origin {
   readonly topicId: string;
   readonly partition: number;
   readonly offset: number;
+  /** That of the record. After an unclean election, later records may have lower offsets. */
+  readonly leaderEpoch?: number | undefined;
 }
 
 type Headers = readonly { readonly key: string; readonly value?: Uint8Array | null | undefined }[];
 
-export const originText = ({ topic, topicId, partition, offset }: Origin): string =>
-  `${topic}/${topicId}/${partition}/${offset}`;
+export const originText = ({ topic, topicId, partition, offset, leaderEpoch }: Origin): string =>
+  `${topic}/${topicId}/${partition}/${offset}${leaderEpoch === undefined ? '' : `/${leaderEpoch}`}`;
 
 /** Undefined for a record that is no dead letter. */
 export const originOf = (headers: Headers): Origin | undefined =>
@@ -29,10 +31,11 @@ export function jobPlaceOf(headers: Headers): Origin | undefined {
 }
 
 function parseOrigin(text: string): Origin | undefined {
-  const [, topic, topicId = '', partition, offset] =
-    /^([^/]+)\/([\w-]{22})?\/(\d{1,9})\/(\d{1,15})$/.exec(text) ?? [];
+  const [, topic, topicId = '', partition, offset, epoch] =
+    /^([^/]+)\/([\w-]{22})?\/(\d{1,9})\/(\d{1,15})(?:\/(\d{1,10}))?$/.exec(text) ?? [];
   if (topic === undefined) return undefined;
-  return { topic, topicId, partition: Number(partition), offset: Number(offset) };
+  const leaderEpoch = epoch === undefined ? undefined : Number(epoch);
+  return { topic, topicId, partition: Number(partition), offset: Number(offset), leaderEpoch };
 }
 
 const textOf = (headers: Headers, name: string): string =>
@@ -54,10 +57,11 @@ export function originIdOf(
     : topicId;
 }
 
-/** A marker of the copy's key erases the copy if it lies behind this offset of the store. */
+/** A marker of the copy's key erases the copy if it lies behind this offset or leader epoch. */
 export interface Source {
   readonly store: TopicImage;
   readonly offset: number;
+  readonly leaderEpoch?: number | undefined;
 }
 
 /** The event stores whose erasures reach a copy: its own, and those restored from it in its name. */
@@ -72,8 +76,8 @@ export function sourcesOf(image: MetadataImage, origin: Origin): Source[] {
       .filter((store) => store.nameAtUpgrade === topic || store.restore !== undefined)
       .map((store) => ({ store, offset }));
   }
-  return named.flatMap((store) => {
-    if (store.topicId === topicId) return { store, offset };
+  return named.flatMap((store): Source | [] => {
+    if (store.topicId === topicId) return { store, offset, leaderEpoch: origin.leaderEpoch };
     const end = store.restore?.origins.find((each) => each.topicId === topicId)?.ends[partition];
     // An event that the backup lacks is older than all that was appended after the restore.
     return end === undefined ? [] : { store, offset: Math.min(offset, end - 1) };

@@ -18,6 +18,8 @@ interface Pass {
 export interface DeadLetterEraserParts extends ErasureScheduleParts {
   readonly nodeId: NodeId;
   readonly erasures: Erasures;
+  /** Queues may have read the removed letters ahead. */
+  onRemoved(): void;
 }
 
 /**
@@ -111,6 +113,7 @@ export class DeadLetterEraser implements Dependant {
     const { topics } = replicas.image;
     const search = new ErasedLetters(log, this.#parts, signal);
     const isDone = await logs.cleaner.removeRecords(log, (pace) => search.run(pace));
+    if (search.hasGaps) this.#parts.onRemoved();
     if (isDone && search.isComplete) this.#passes.set(log, { topics, search });
     return (
       search.failure?.message ?? (isDone ? undefined : 'the cleaner could not rewrite the log')
@@ -123,13 +126,14 @@ export class DeadLetterEraser implements Dependant {
     const { replicas, erasures } = this.#parts;
     const { image } = replicas;
     const { topics } = image;
-    const partitions = [...topics.values()]
-      .filter(hasDeadLetters)
-      .flatMap((topic) => topic.partitions);
+    const letters = [...topics.values()].filter(hasDeadLetters);
+    const partitions = letters.flatMap((topic) => topic.partitions);
     // Another request may have purged it meanwhile.
     if (partitions.length === 0 || !topics.has(store.topicId)) return undefined;
     const unchecked = 'dead letters may still have its erased events';
     if (store.deletion === undefined) return unchecked;
+    if (letters.some(({ restore }) => restore?.isRunning))
+      return `${unchecked}, as some are being restored; finish that restore, or delete its topic`;
     if (partitions.some(({ leader }) => leader === null))
       return `${unchecked}, as one of their partitions has no leader`;
     const request = { topicId: store.topicId, deletedAtMs: store.deletion.deletedAtMs };

@@ -77,7 +77,10 @@ export class ErasedLetters {
   }
 
   async #askStores(copies: readonly Copy[]): Promise<void> {
-    const bySource = Map.groupBy(copies, ({ origin }) => `${origin.topic}/${origin.partition}`);
+    const bySource = Map.groupBy(
+      copies,
+      ({ origin }) => `${origin.topic}/${origin.topicId}/${origin.partition}`,
+    );
     for (const [source, some] of bySource)
       await this.#ask(source, () => this.#parts.erasures.ofCopies(some));
   }

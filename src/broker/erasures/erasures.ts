@@ -2,7 +2,7 @@ import { nextTurn } from '../../env/abortable.ts';
 import type { Timers } from '../../env/ports.ts';
 import { offsetOf, pointerTo } from '../../log/derived/keys/entries.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
-import { partitionName, type TopicId } from '../../model/ids.ts';
+import { type Offset, partitionName, type TopicId } from '../../model/ids.ts';
 import { type Origin, sourcesOf } from '../../queue/origin.ts';
 import type { Partition } from '../../replication/partition.ts';
 import type { ReplicaManager } from '../../replication/replica-manager.ts';
@@ -10,6 +10,7 @@ import type {
   CheckErasedRequest,
   ErasureService,
   FindMarkersRequest,
+  FindMarkersResponse,
   FindRemovedRequest,
 } from '../../rpc/generated/varve/internal/v1/erasure.ts';
 import { erasurePeerMethods, type PeerParts, Peers } from '../peer-services.ts';
@@ -47,7 +48,7 @@ export class Erasures {
   constructor(parts: ErasuresParts) {
     this.#parts = parts;
     this.service = {
-      findMarkers: async (request) => ({ offsets: await this.#findMarkers(request) }),
+      findMarkers: (request) => this.#findMarkers(request),
       findRemoved: async (request) => ({ offsets: await this.#findRemoved(request) }),
       async checkErased(request) {
         parts.checkErased(request);
@@ -84,22 +85,30 @@ export class Erasures {
           partition,
           keys: some.map(({ copy }) => copy.key),
         };
-        const { offsets } = await this.peers.atLeader(store, partition).findMarkers(request);
-        for (const [at, { copy, source }] of some.entries())
-          if (source.offset < offsets[at]!) erased.push(copy.offset);
+        const { offsets, leaderEpochs } = await this.peers
+          .atLeader(store, partition)
+          .findMarkers(request);
+        for (const [at, { copy, source }] of some.entries()) {
+          const { offset, leaderEpoch = Number.POSITIVE_INFINITY } = source;
+          if (offset < offsets[at]! || leaderEpoch < leaderEpochs[at]!) erased.push(copy.offset);
+        }
       }
     }
     return erased;
   }
 
-  async #findMarkers(request: FindMarkersRequest): Promise<number[]> {
+  async #findMarkers(request: FindMarkersRequest): Promise<FindMarkersResponse> {
     const partition = this.#replicaOf(request);
     // A deposed leader would not know the newest markers.
     if (!(await partition.isConfirmedLeader())) {
       const detail = `the leader of ${partitionName(partition.topicPartition)} changes`;
       throw new ApiError(Errors.NOT_LEADER_OR_FOLLOWER, detail);
     }
-    return await this.#markersIn(partition, request.keys);
+    const offsets = await this.#markersIn(partition, request.keys);
+    const leaderEpochs = offsets.map((at) =>
+      at < 0 ? -1 : partition.log.leaderEpochs.epochAt(at as Offset),
+    );
+    return { offsets, leaderEpochs };
   }
 
   /** For each key, the offset of its newest committed marker, or -1. */

@@ -89,8 +89,7 @@ export class Dispatcher implements LeadEvents {
     );
   }
 
-  /** Has all dead letters at hand checked for erasures again. */
-  recallCopies(): void {
+  recheckCopies(): void {
     for (const { source, gate } of this.#partitions)
       if (source.log.config.hasDeadLetters) gate.recallAll();
   }

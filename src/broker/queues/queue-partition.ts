@@ -1,9 +1,10 @@
 import { Compression } from '../../codec/compression.ts';
 import { backoffMs } from '../../env/backoff.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
+import type { Offset } from '../../model/ids.ts';
 import { deadLetterOf, storableError } from '../../queue/dead-letters.ts';
 import type { Job } from '../../queue/job-chunks.ts';
-import { originIdOf } from '../../queue/origin.ts';
+import { type Origin, originIdOf } from '../../queue/origin.ts';
 import type { PartitionJobs } from '../../queue/partition-jobs.ts';
 import { BatchBuilder } from '../../records/batch-builder.ts';
 import type { Partition } from '../../replication/partition.ts';
@@ -295,19 +296,21 @@ export class QueuePartition {
     this.#isCopying = false;
   }
 
+  #originAt(offset: number): Origin {
+    const { topicId: ownId, topicPartition, log } = this.#partition;
+    const topicId = originIdOf(this.#parts.replicas.image, ownId, topicPartition.partition, offset);
+    const leaderEpoch = log.leaderEpochs.epochAt(offset as Offset);
+    const hasEpoch = topicId === ownId && leaderEpoch >= 0;
+    return { ...topicPartition, topicId, offset, leaderEpoch: hasEpoch ? leaderEpoch : undefined };
+  }
+
   async #appendDeadLetters(offers: readonly Offer[]): Promise<void> {
     const { name, deadLetters } = this.#owner.queue;
     const builder = new BatchBuilder({ compression: Compression.none });
     const nowMs = this.#parts.clock.wallMs();
-    const { topic, partition } = this.#partition.topicPartition;
+    const { partition } = this.#partition.topicPartition;
     for (const offer of offers) {
-      const topicId = originIdOf(
-        this.#parts.replicas.image,
-        this.#partition.topicId,
-        partition,
-        offer.job.offset,
-      );
-      const { job, origin = { topic, topicId, partition, offset: job.offset } } = offer;
+      const { job, origin = this.#originAt(job.offset) } = offer;
       builder.append(deadLetterOf(name, offer, job, origin, nowMs));
     }
     await this.#parts.appendDeadLetters(deadLetters, partition, builder.build());

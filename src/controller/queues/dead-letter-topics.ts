@@ -1,5 +1,10 @@
 import { hasLifeCycle, type MetadataImage, topicByName } from '../../metadata/image.ts';
-import { DEAD_LETTERS_SETTING, hasDeadLetters, redriveTopicOf } from '../../metadata/queues.ts';
+import {
+  DEAD_LETTERS_SETTING,
+  hasDeadLetters,
+  QUEUE_STATE_TOPIC,
+  redriveTopicOf,
+} from '../../metadata/queues.ts';
 import type { ChangePlan } from '../change-plan.ts';
 import { deadLettersOf } from './queues.ts';
 
@@ -24,4 +29,12 @@ export function markDeadLetterTopics(plan: ChangePlan, before: MetadataImage): v
         value: 'true',
       })),
   );
+}
+
+/** The stored error of a dying job may quote an event, so it must leave the files within a day. */
+export function limitAgeOfQueueStates(plan: ChangePlan): void {
+  const topic = topicByName(plan.image, QUEUE_STATE_TOPIC);
+  const key = 'max.compaction.lag.ms';
+  if (topic === undefined || topic.configs.has(key)) return;
+  plan.addConsequences([{ type: 'topic-config', topicId: topic.topicId, key, value: '86400000' }]);
 }

@@ -164,3 +164,51 @@ test('the purge of such a deleted store is refused, until the store is past its 
   expect(world.warnings().at(-1)).toMatch(/dead letters may keep its erased events/);
   expect(await world.deleted()).toEqual([]);
 });
+
+test('an erasure reaches the dead letter of an event that an unclean election has lost', async () => {
+  const world = await erasureWorld({}, 3);
+  const { run, pass, admin, cluster } = world;
+  await run(admin.alterConfigs([{ name: 's', set: { 'min.insync.replicas': '1' } }]));
+  await cluster.move('s', 0, 2, 3);
+  await cluster.killNode(3);
+  await pass(8_000);
+  await world.append('a', 'x', 'SECRET');
+  await world.rejectAll();
+  await cluster.killNode(2);
+  await cluster.startNode(3);
+  await pass(15_000);
+  await run(admin.electLeaders([{ topic: 's', partition: 0 }], { unclean: true }));
+  await pass(15_000);
+  expect(await world.letters()).toEqual(['SECRET', 'x']);
+  expect((await world.erase('a')).version).toBe(0);
+  await world.passDeadline();
+  expect(await world.letters()).toEqual([]);
+});
+
+test('a queue on dead letters forgets the erased ones that it has read ahead', async () => {
+  const world = await erasureWorld();
+  await world.append('a', ...Array(60).fill('SECRET'));
+  await world.append('b', 'kept');
+  await world.rejectAll();
+  await world.run(world.admin.createQueue('watch', { topics: ['q.dead-letters'] }));
+  const slow = world.client.queue('watch');
+  void slow.run({ concurrency: 1 }, () => world.sleep(200));
+  await world.pass(500);
+  await world.run(slow.close());
+  await world.erase('a');
+  await world.passDeadline();
+  const seen = [];
+  void world.client.queue('watch', { value: 'json' }).run(({ value }) => seen.push(value));
+  await world.pass(1_000);
+  expect(seen).toEqual(['kept']);
+});
+
+test('an error that quotes an erased event leaves the state of the queue', async () => {
+  const world = await erasureWorld();
+  await world.append('a', 'SECRET');
+  world.work((job) => job.reject(`cannot parse ${job.value}`));
+  await world.pass(1_000);
+  await world.erase('a');
+  await world.passDeadline();
+  expect(await world.secretFiles()).toEqual([]);
+});

@@ -11,6 +11,7 @@ export interface FindMarkersRequest {
 
 export interface FindMarkersResponse {
   readonly offsets: readonly number[];
+  readonly leaderEpochs: readonly number[];
 }
 
 export interface FindRemovedRequest {

@@ -11,8 +11,10 @@ import {
 } from '../metadata/image.ts';
 import { decodeMetadataRecord, encodeMetadataRecord } from '../metadata/metadata-record-codec.ts';
 import type { MetadataRecord } from '../metadata/metadata-records.ts';
+import { DEAD_LETTERS_SETTING } from '../metadata/queues.ts';
 import { PRODUCER_ID_GAP } from '../metadata/recovery-gaps.ts';
 import { producerId, type TopicId } from '../model/ids.ts';
+import { nameList } from '../model/name-list.ts';
 import { backupMethods } from '../rpc/api/services.ts';
 import type { Snapshot } from './cluster.ts';
 import type { BackupParts } from './create.ts';
@@ -93,6 +95,10 @@ export async function restoreBackup(
     // The alert fires if nobody backs up the new cluster.
     await cluster.callAny(backupMethods.noteBackup, { timeMs: manifest.timeMs });
   }
+  const hasLetters = ({ name, configs }: TopicBackup): boolean =>
+    configs[DEAD_LETTERS_SETTING] === 'true' ||
+    queues.some(({ deadLetters }) => deadLetters === name);
+  if (!isWhole && chosen.some(hasLetters)) warnOfErasedLetters(parts, manifest, before.image);
   const settled = await cluster.snapshot();
   const targets = await mapLimited(undone, AT_A_TIME, (topic) =>
     beginTopic(parts, { manifest, topic, source: sourceOf(topic) }, settled, options),
@@ -240,6 +246,24 @@ async function limitsOf(
       `${topic.name} was compacted beyond that time, so keys that changed later may lack their value; a backup from that time has them`,
     );
   return limits;
+}
+
+/** Brokers erase dead letters by the markers of the stores that they have. */
+function warnOfErasedLetters(
+  { warn }: BackupParts,
+  { topics }: Manifest,
+  image: MetadataImage,
+): void {
+  const isThere = ({ name, topicId }: TopicBackup): boolean =>
+    image.topics.has(topicId as TopicId) ||
+    topicByName(image, name)?.restore?.origins.some((each) => each.topicId === topicId) === true;
+  const missing = topics.filter(
+    (topic) => topic.configs['key.index'] === 'events' && !isThere(topic),
+  );
+  if (missing.length > 0)
+    warn(
+      `these dead letters may have erased events of ${nameList(missing.map(({ name }) => name))}, which the cluster lacks; restore each such store, too, before a redrive`,
+    );
 }
 
 function warnOfRetention(

@@ -45,3 +45,13 @@ test('dead letters with gaps are restored, and erasures in the new cluster reach
   expect(await lettersAfterErasing(other, 's', 'a')).toEqual([]);
   expect((await other.run(other.admin.describeQueue('q'))).dead).toBe(0);
 });
+
+test('a restore of dead letters warns if their store is gone, and with it what was erased', async () => {
+  const { world } = await withDeadLetters();
+  await world.backUp();
+  await world.restore({ topic: 'q.dead-letters', as: 'first' });
+  expect(world.warnings).toEqual([]);
+  await world.run(world.admin.deleteTopic('s', { purge: true }));
+  await world.restore({ topic: 'q.dead-letters', as: 'second' });
+  expect(world.warnings).toEqual([expect.stringContaining('may have erased events of s,')]);
+});

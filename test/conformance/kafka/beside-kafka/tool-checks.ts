@@ -69,8 +69,9 @@ const REASONS = [
   /Cannot update these configs dynamically: \S+\]/,
 ];
 
-/** The settings of a topic that only Varve has. */
-const OWN_SETTINGS = /^ {2}(durability|key\.index)=.*\n/gm;
+/** The settings of a topic that this version of Kafka does not show. */
+const OWN_SETTINGS =
+  /^ {2}(durability|key\.index|deletion\.protection|retention\.ignored\.queues|errors\.deadletterqueue\.group\.enable)=.*\n/gm;
 
 /** What must be equal: all that a tool prints, or the class and the reason of its error. */
 function essence({ code, output, complaints }: Finished): string {

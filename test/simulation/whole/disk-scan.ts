@@ -1,7 +1,7 @@
 import type { FolderNode } from '../../../src/env/file-tree.ts';
 import type { Violation } from '../checkers/all.ts';
 import type { Company } from './company.ts';
-import { describeEntry, type Entry, PRICES } from './model.ts';
+import { describeEntry, type Entry, ORDERS, PRICES } from './model.ts';
 
 /** The first that fits the path of a file names it. */
 const PLACES = [
@@ -30,6 +30,18 @@ export function scanDisks({ world, model }: Company): Violation[] {
     }
   return found;
 }
+
+/**
+ * The orders that share a segment with one that is not old yet. Retention deletes whole segments,
+ * and a follower that catches up may put the records of weeks into one.
+ */
+export const besideYoungOrders = ({ world, model }: Company): Entry[] =>
+  [...world.cluster.nodes.values()]
+    .flatMap(({ machine }) => [...filesOf(machine.disk.tree.root, '')])
+    .filter(([path]) => path.includes(`/${ORDERS}-`) && path.endsWith('.log'))
+    .map(([, text]) => model.entriesIn(text))
+    .filter((entries) => entries.some((entry) => !model.isOld(entry)))
+    .flat();
 
 function whyForbidden({ state, topic, trouble }: Entry, place: Place): string | undefined {
   // These may be the only copy of unfinished work, so a purge keeps them.

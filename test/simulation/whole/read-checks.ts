@@ -2,6 +2,7 @@ import type { Client } from '../../../src/client/client.ts';
 import { topicByName } from '../../../src/metadata/image.ts';
 import type { Violation } from '../checkers/all.ts';
 import { type Company, readTopic, STRINGS, violationsFor } from './company.ts';
+import { besideYoungOrders } from './disk-scan.ts';
 import {
   CUSTOMERS,
   type Entry,
@@ -134,9 +135,10 @@ export async function checkRetention(company: Company): Promise<void> {
   await company.as('shop', (client) =>
     company.eventually(async () => {
       const read = (await readTopic(client, ORDERS)).flatMap(({ value }) => model.entriesIn(value));
+      const kept = besideYoungOrders(company);
       return violationsFor(
         checker,
-        read.filter((entry) => old.includes(entry)),
+        read.filter((entry) => old.includes(entry) && !kept.includes(entry)),
       );
     }),
   );

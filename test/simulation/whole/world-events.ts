@@ -40,7 +40,15 @@ export async function passDays(company: Company, days: number): Promise<void> {
   model.age();
   // Each regular check of the brokers gets a turn.
   await company.pause(1_200);
-  await company.eventually(() => scanDisks(company));
+  // A pass that fails before and after the leap has failed for days, so it rests for five minutes.
+  let restEndsMs = world.nowMs + 30_000;
+  await company.eventually(() => {
+    if (world.isHealed && world.nowMs > restEndsMs) {
+      scheduler.skippedMs += 300_000;
+      restEndsMs = Number.POSITIVE_INFINITY;
+    }
+    return scanDisks(company);
+  });
   for (const topic of model.deleted) {
     if (model.nowMs() - topic.deletedMs! < DELETED_MS) continue;
     company.reach('purge', topic.entries);

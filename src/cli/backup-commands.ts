@@ -3,6 +3,7 @@ import { byteUnits, parseQuantity } from '../config/units.ts';
 import type { CommandContext } from './command-context.ts';
 import { addConnection, addGroup } from './command-groups.ts';
 import type * as backup from './commands/backup.ts';
+import type { RestoreOptions } from './commands/backup-restore.ts';
 import { addKeyValue, duration, someText, wholeNumber } from './option-values.ts';
 import { parseTime } from './start-position.ts';
 
@@ -118,7 +119,7 @@ export function addBackup(program: Command, context: CommandContext): void {
     .addOption(rateOption())
     .option('--json', 'print JSON')
     .addHelpText('after', RESTORE_HELP);
-  addConnection(restore).action(async (place: string, options: backup.RestoreOptions) =>
-    (await commands()).restore(place, options, context),
+  addConnection(restore).action(async (place: string, options: RestoreOptions) =>
+    (await import('./commands/backup-restore.ts')).restore(place, options, context),
   );
 }

@@ -2,9 +2,7 @@ import { Archive } from '../../backup/archive.ts';
 import { Cluster } from '../../backup/cluster.ts';
 import { type BackupParts, createBackup } from '../../backup/create.ts';
 import { FolderStore } from '../../backup/folder-store.ts';
-import { restoreBackup } from '../../backup/restore.ts';
 import { S3Store } from '../../backup/s3-store.ts';
-import { DamageError } from '../../backup/store.ts';
 import { Transfer } from '../../backup/transfer.ts';
 import {
   type Damage,
@@ -21,11 +19,10 @@ import { formatColumns } from '../columns.ts';
 import type { CommandContext } from '../command-context.ts';
 import { type ConnectionOptions, withClient } from '../connection.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import type { KeyValues } from '../option-values.ts';
 import { formatAge, formatBar, formatBytes, Progress } from '../progress.ts';
 import { type CommandResult, printResult } from '../with-admin.ts';
 
-interface Options {
+export interface Options {
   readonly json?: boolean;
   readonly rate?: number;
 }
@@ -48,17 +45,6 @@ export interface PruneOptions extends Options {
   readonly dryRun?: boolean;
 }
 
-export interface RestoreOptions extends Options, ConnectionOptions {
-  readonly backup?: string;
-  readonly topic?: string;
-  readonly as?: string;
-  readonly until?: number;
-  readonly config?: KeyValues;
-  readonly replicationFactor?: number;
-  readonly recordsOnly?: boolean;
-  readonly keepAccessMode?: boolean;
-}
-
 /** `varve backup create` */
 export function create(
   place: string,
@@ -73,45 +59,6 @@ export function create(
       text: `backup ${summary.id} is complete: ${counted(summary.topics.length, 'topic')}, ${formatBytes(summary.bytes)}; this run copied ${formatBytes(copiedBytes)}\n`,
     };
   });
-}
-
-const INTERRUPTED =
-  'the topics that this restore has begun refuse all clients; run the same command again to complete them';
-
-/** `varve backup restore` */
-export function restore(
-  place: string,
-  options: RestoreOptions,
-  context: CommandContext,
-): Promise<void> {
-  const { topic, as, until: untilMs, config: configs, keepAccessMode: keepsAccessMode } = options;
-  if (topic === undefined && (as ?? untilMs) !== undefined)
-    throw new CommandError(ExitCode.usage, '--as and --until need --topic');
-  return withCluster(place, options, context, async (parts) => {
-    const wanted = { ...options, untilMs, configs, keepsAccessMode };
-    const { manifest, topics } = await restoreBackup(parts, wanted).catch((error: unknown) => {
-      if (context.signal.aborted) parts.warn(INTERRUPTED);
-      return explainDamage(error);
-    });
-    const { id, timeMs } = manifest;
-    const copiedBytes = parts.transfer.doneBytes;
-    const what = topic === undefined ? 'the cluster' : `topic ${as ?? topic}`;
-    if (topic === undefined)
-      parts.warn(`this is a new cluster, so its backups need another destination than ${place}`);
-    const asOf = new Date(Math.min(timeMs, untilMs ?? timeMs)).toISOString();
-    return {
-      json: { id, timeMs, topics, copiedBytes },
-      text: `${what} is restored from backup ${id}, as of ${asOf}: ${counted(topics.length, 'topic')}; this run copied ${formatBytes(copiedBytes)}\n`,
-    };
-  });
-}
-
-function explainDamage(error: unknown): never {
-  if (!(error instanceof DamageError)) throw error;
-  throw new CommandError(
-    ExitCode.failure,
-    `${error.message}, so the restore has stopped, and has opened no topic; "varve backup verify" shows which backups are whole`,
-  );
 }
 
 /** `varve backup list` */
@@ -200,7 +147,7 @@ function open(place: string, { env, variables, signal }: CommandContext): Archiv
   throw new CommandError(ExitCode.usage, `${place} must be a folder or s3://BUCKET/PREFIX`);
 }
 
-async function withCluster(
+export async function withCluster(
   place: string,
   options: Options & ConnectionOptions,
   context: CommandContext,

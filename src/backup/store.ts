@@ -16,6 +16,8 @@ export interface StoredObject {
   readonly name: string;
   readonly bytes: number;
   readonly modifiedMs: number;
+  /** It cannot be read at once, as it is in an archive class of S3. */
+  readonly isArchived?: boolean;
 }
 
 /** A failure whose message tells the operator what is wrong and what to do. */

@@ -211,13 +211,7 @@ export function makeServices(
     replicas,
     checkErased: (request) => deadLetterEraser.checkErased(request),
   });
-  const deadLetterEraser = new DeadLetterEraser({
-    ...parts,
-    ...settings,
-    replicas,
-    erasures,
-    onRemoved: () => queues.recheckCopies(),
-  });
+  const deadLetterEraser = new DeadLetterEraser({ ...parts, ...settings, replicas, erasures });
   const snapshotEraser = new SnapshotEraser({
     ...parts,
     ...settings,

@@ -24,7 +24,7 @@ export function replicaStates(
   };
 }
 
-const isOnline = ({ brokers }: MetadataImage, node: NodeId): boolean =>
+export const isOnline = ({ brokers }: MetadataImage, node: NodeId): boolean =>
   (brokers.get(node)?.state ?? 'fenced') !== 'fenced';
 
 /** The possible problems of a partition, the worst first. */

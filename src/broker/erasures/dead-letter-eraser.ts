@@ -1,5 +1,6 @@
 import type { Log } from '../../log/log.ts';
 import { isEventStore, type MetadataImage, type TopicImage } from '../../metadata/image.ts';
+import { isOnline } from '../../metadata/partition-health.ts';
 import { hasDeadLetters } from '../../metadata/queues.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { NodeId, TopicId } from '../../model/ids.ts';
@@ -18,8 +19,6 @@ interface Pass {
 export interface DeadLetterEraserParts extends ErasureScheduleParts {
   readonly nodeId: NodeId;
   readonly erasures: Erasures;
-  /** Queues may have read the removed letters ahead. */
-  onRemoved(): void;
 }
 
 /**
@@ -72,7 +71,7 @@ export class DeadLetterEraser implements Dependant {
     for (const { name: topic, partitions } of [...image.topics.values()].filter(hasDeadLetters))
       for (const [partition, { replicas: nodeIds }] of partitions.entries()) {
         if (!nodeIds.includes(nodeId)) continue;
-        const isOneDown = nodeIds.some((id) => isDown(image, id));
+        const isOneDown = nodeIds.some((id) => !isOnline(image, id));
         if (this.#isDone(logs.log({ topic, partition }), request, isOneDown)) continue;
         this.#schedule.beginCheck();
         throw new ApiError(Errors.REQUEST_TIMED_OUT, `${topic}-${partition} is not done`);
@@ -113,7 +112,6 @@ export class DeadLetterEraser implements Dependant {
     const { topics } = replicas.image;
     const search = new ErasedLetters(log, this.#parts, signal);
     const isDone = await logs.cleaner.removeRecords(log, (pace) => search.run(pace));
-    if (search.hasGaps) this.#parts.onRemoved();
     if (isDone && search.isComplete) this.#passes.set(log, { topics, search });
     return (
       search.failure?.message ?? (isDone ? undefined : 'the cleaner could not rewrite the log')
@@ -138,16 +136,13 @@ export class DeadLetterEraser implements Dependant {
       return `${unchecked}, as one of their partitions has no leader`;
     const request = { topicId: store.topicId, deletedAtMs: store.deletion.deletedAtMs };
     const all = [...new Set(partitions.flatMap((each) => each.replicas))];
-    const running = all.filter((id) => !isDown(image, id));
+    const running = all.filter((id) => isOnline(image, id));
     const answers = await Promise.allSettled(
       running.map((id) => erasures.peers.at(id).checkErased(request)),
     );
     const left = running.filter((_, at) => answers[at]!.status === 'rejected');
     if (left.length === 0) return undefined;
-    const down = all.filter((id) => isDown(image, id));
+    const down = all.filter((id) => !isOnline(image, id));
     return `${unchecked}, until broker ${(down.length > 0 ? down : left).join(', ')} has checked them`;
   }
 }
-
-const isDown = ({ brokers }: MetadataImage, nodeId: NodeId): boolean =>
-  (brokers.get(nodeId)?.state ?? 'fenced') === 'fenced';

@@ -59,17 +59,21 @@ export class ErasedLetters {
       if (this.#signal.aborted) throw new ApiError(Errors.BROKER_STOPPING);
       if (this.#found.size >= MAX_FOUND)
         throw new ApiError(Errors.BROKER_OVERLOADED, 'there are too many for one pass');
-      const walk = await walkLog(log, Math.max(from, log.logStartOffset));
+      from = Math.max(from, log.logStartOffset);
+      const walk = await walkLog(log, from);
+      let count = 0;
       const copies: Copy[] = [];
       for (const cursor of walk.records(from)) {
         const { offset, key } = cursor;
+        count++;
         const origin = originAt(cursor);
         if (key !== null && origin !== undefined) copies.push({ offset, key, origin });
       }
       await this.#askStores(copies);
       await this.#askReplicas(copies);
-      this.hasGaps ||=
-        this.#found.size > 0 || walk.gaps(Math.max(from, log.logStartOffset), end) > 0;
+      // `gaps` decodes the read again, to tell removed records from the markers of transactions.
+      const isDense = count === walk.nextOffset - from;
+      this.hasGaps ||= this.#found.size > 0 || (!isDense && walk.gaps(from, end) > 0);
       await pace(walk.bytes);
       from = walk.nextOffset;
     }

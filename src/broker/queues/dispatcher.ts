@@ -89,6 +89,7 @@ export class Dispatcher implements LeadEvents {
     );
   }
 
+  /** Has all dead letters and redriven jobs at hand checked for erasures again. */
   recheckCopies(): void {
     for (const { source, gate } of this.#partitions)
       if (source.log.config.hasDeadLetters) gate.recallAll();

@@ -15,6 +15,8 @@ const MARKERS_AT_A_TIME = 1_000;
 const POLL_MS = 50;
 /** Beyond so many recalled keys, all jobs at hand are checked again. */
 const MAX_RECALLED = 10_000;
+/** Half the shortest time within which a store can promise to erase. */
+const CHECK_VALID_MS = 5 * 60_000;
 
 /** What was erased among some records when they were read. */
 export interface ErasureCheck {
@@ -22,10 +24,12 @@ export interface ErasureCheck {
   readonly erased: ReadonlySet<number>;
   /** The number of recalls before the check began. */
   readonly recalls: number;
+  /** By the wall clock. */
+  readonly beganMs: number;
 }
 
 /** For records that cannot be erased. */
-export const UNCHECKED: ErasureCheck = { erased: new Set(), recalls: 0 };
+export const UNCHECKED: ErasureCheck = { erased: new Set(), recalls: 0, beganMs: 0 };
 
 type Candidate = KeyedRecord & { readonly origin: Origin | undefined };
 
@@ -93,6 +97,11 @@ export class ErasureGate {
     );
   }
 
+  /** Records that were read ahead must not outlive their erasure from the files. */
+  hasExpired({ beganMs }: ErasureCheck): boolean {
+    return this.applies && Math.abs(this.#parts.clock.wallMs() - beganMs) > CHECK_VALID_MS;
+  }
+
   /** Whether a worker may get the job now. If not, the job comes back with a later read. */
   admit({ job, record: { key }, isMarker }: Offer, check: ErasureCheck): boolean {
     if (key === undefined || !this.applies) return true;
@@ -102,7 +111,8 @@ export class ErasureGate {
       if (!this.#isFreeing) this.#owner.run(this.#freeMarkers());
       return false;
     }
-    if (!isMarker && (this.#recalled.get(keyHash) ?? this.#forgotten) > check.recalls) {
+    const isRecalled = (this.#recalled.get(keyHash) ?? this.#forgotten) > check.recalls;
+    if (!isMarker && (isRecalled || this.hasExpired(check))) {
       this.#jobs.release(job);
       return false;
     }
@@ -134,15 +144,16 @@ export class ErasureGate {
   }
 
   async #check(candidates: readonly Candidate[]): Promise<ErasureCheck> {
-    const { erasures } = this.#parts;
+    const { erasures, clock } = this.#parts;
+    const beganMs = clock.wallMs();
     const recalls = this.#recalls;
-    if (candidates.length === 0) return { ...UNCHECKED, recalls };
+    if (candidates.length === 0) return { ...UNCHECKED, recalls, beganMs };
     const erased = this.#isStore
       ? await erasures.ofEvents(this.#partition, candidates)
       : await erasures.ofCopies(
           candidates.filter((each): each is Copy => each.origin !== undefined),
         );
-    return { erased: new Set(erased), recalls };
+    return { erased: new Set(erased), recalls, beganMs };
   }
 
   async #freeMarkers(): Promise<void> {

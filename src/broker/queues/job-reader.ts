@@ -139,6 +139,7 @@ export class JobReader {
   }
 
   #takeFresh(): Offer | undefined {
+    if (this.#gate.hasExpired(this.#freshCheck)) this.#fresh = undefined;
     const walk = this.#fresh;
     if (walk === undefined) return undefined;
     const passedBefore = this.#passed;

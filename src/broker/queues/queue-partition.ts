@@ -273,17 +273,20 @@ export class QueuePartition {
     this.#isCopying = true;
     let limit = DEAD_LETTERS_AT_A_TIME;
     while (this.#dying.length > 0 && !this.#isEnded) {
-      const jobs = this.#dying.splice(0, limit);
+      let jobs = this.#dying.splice(0, limit);
       try {
         const { offers, gone, unread } = await this.#records.find(jobs);
         const { erased } = await this.gate.checkOffers(offers);
         const dead = offers.filter(({ job }) => !erased.has(job.offset));
-        if (dead.length > 0 && !this.#isEnded) await this.#appendDeadLetters(dead);
         if (this.#isEnded) return;
+        // The stored errors of erased jobs must go, also while no dead letter can be written.
         this.#dying.unshift(...unread);
         this.#drop(gone);
         this.#erase(jobs.filter(({ offset }) => erased.has(offset)));
-        for (const { job } of dead) this.#jobs.finish(job);
+        jobs = dead.map(({ job }) => job);
+        if (dead.length > 0) await this.#appendDeadLetters(dead);
+        if (this.#isEnded) return;
+        for (const job of jobs) this.#jobs.finish(job);
         this.#changed();
         this.#retriers.copy.succeeded();
       } catch (error) {

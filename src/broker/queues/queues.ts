@@ -56,7 +56,7 @@ export class Queues implements Dependant {
     created: 'A queue reads topics by name, and its state names topic ids. So it begins anew.',
     // `follow` ends its leads, and their stored state stays. So no marker will recall redriven jobs.
     deleted: (topic) => {
-      if (isEventStore(topic)) this.recheckCopies();
+      if (isEventStore(topic)) for (const each of this.#dispatchers.values()) each.recheckCopies();
     },
     undeleted: '`follow` loads that state again.',
     beforePurge: 'The command warns of unfinished jobs.',
@@ -175,11 +175,6 @@ export class Queues implements Dependant {
     const worker = make(() => dispatcher.wake());
     dispatcher.add(worker);
     return worker;
-  }
-
-  /** Has all dead letters and redriven jobs at hand checked for erasures again. */
-  recheckCopies(): void {
-    for (const dispatcher of this.#dispatchers.values()) dispatcher.recheckCopies();
   }
 
   peerAt(nodeId: NodeId): QueueStateService {

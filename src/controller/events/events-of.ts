@@ -1,5 +1,6 @@
 import { isInternalTopic, type MetadataImage } from '../../metadata/image.ts';
 import type { MetadataRecord } from '../../metadata/metadata-records.ts';
+import { isOnline } from '../../metadata/partition-health.ts';
 import { type NodeId, partitionName } from '../../model/ids.ts';
 import type { EventChange } from '../../rpc/generated/varve/v1/admin.ts';
 
@@ -37,11 +38,11 @@ export const eventsOf = (
   ...leaderEvents(before, records),
 ];
 
-function brokerEvent({ brokers }: MetadataImage, record: MetadataRecord): Happening | undefined {
+function brokerEvent(image: MetadataImage, record: MetadataRecord): Happening | undefined {
   const of = (kind: EventKind, id: NodeId) => ({ kind, subject: `${id}`, count: 1, changes: [] });
   if (record.type === 'unregister-broker') return of('broker-removed', record.nodeId);
   if (record.type !== 'broker-change' && record.type !== 'register-broker') return undefined;
-  const wasFenced = (brokers.get(record.nodeId)?.state ?? 'fenced') === 'fenced';
+  const wasFenced = !isOnline(image, record.nodeId);
   if (wasFenced === (record.state === 'fenced')) return undefined;
   return of(wasFenced ? 'broker-unfenced' : 'broker-fenced', record.nodeId);
 }

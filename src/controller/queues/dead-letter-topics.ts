@@ -1,4 +1,9 @@
-import { hasLifeCycle, type MetadataImage, topicByName } from '../../metadata/image.ts';
+import {
+  hasLifeCycle,
+  isEventStore,
+  type MetadataImage,
+  topicByName,
+} from '../../metadata/image.ts';
 import {
   DEAD_LETTERS_SETTING,
   hasDeadLetters,
@@ -6,7 +11,11 @@ import {
   redriveTopicOf,
 } from '../../metadata/queues.ts';
 import type { ChangePlan } from '../change-plan.ts';
+import { MIN_COMPACTION_LAG_MS } from '../topics/keyed-topics.ts';
 import { deadLettersOf } from './queues.ts';
+
+const LAG = 'max.compaction.lag.ms';
+const DAY_MS = 86_400_000;
 
 /** Marks the topics in which queues keep copies of jobs, however those topics have come about. */
 export function markDeadLetterTopics(plan: ChangePlan, before: MetadataImage): void {
@@ -31,10 +40,22 @@ export function markDeadLetterTopics(plan: ChangePlan, before: MetadataImage): v
   );
 }
 
-/** The stored error of a dying job may quote an event, so it must leave the files within a day. */
+/** The stored error of a dying job may quote an event, so it must leave the files as soon. */
 export function limitAgeOfQueueStates(plan: ChangePlan): void {
   const topic = topicByName(plan.image, QUEUE_STATE_TOPIC);
-  const key = 'max.compaction.lag.ms';
-  if (topic === undefined || topic.configs.has(key)) return;
-  plan.addConsequences([{ type: 'topic-config', topicId: topic.topicId, key, value: '86400000' }]);
+  if (topic === undefined) return;
+  const current = topic.configs.get(LAG);
+  const setsLag = plan.records.some((each) => each.type === 'topic-config' && each.key === LAG);
+  if (current !== undefined && !setsLag) return;
+  const lagMs = [...plan.image.topics.values()]
+    .filter(isEventStore)
+    .reduce(
+      (ms, { configs }) =>
+        Math.min(ms, Math.max(Number(configs.get(LAG) ?? ms), MIN_COMPACTION_LAG_MS)),
+      Number(current ?? DAY_MS),
+    );
+  if (lagMs === Number(current)) return;
+  plan.addConsequences([
+    { type: 'topic-config', topicId: topic.topicId, key: LAG, value: `${lagMs}` },
+  ]);
 }

@@ -1,13 +1,14 @@
 import { hasNoEffect } from '../../log/inert-settings.ts';
+import { topicLogSettings } from '../../log/topic-config.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
 import { checkFeature } from '../../metadata/require-feature.ts';
 import { COMPACTION_LEVEL, KAFKA_SETTINGS_LEVEL, LIFE_CYCLE_LEVEL } from '../../model/features.ts';
 import type { Refusal } from '../../model/refusal.ts';
 
 const KEYS_OF_LEVEL_6 = [
-  'deletion.protection',
-  'errors.deadletterqueue.group.enable',
-  'retention.ignored.queues',
+  topicLogSettings.deletionProtection.key,
+  topicLogSettings.hasDeadLetters.key,
+  topicLogSettings.retentionIgnoredQueues.key,
 ];
 
 /**

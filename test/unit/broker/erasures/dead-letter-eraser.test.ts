@@ -212,3 +212,53 @@ test('an error that quotes an erased event leaves the state of the queue', async
   await world.passDeadline();
   expect(await world.secretFiles()).toEqual([]);
 });
+
+test('such an error also leaves while no dead letter can be written', async () => {
+  const world = await erasureWorld();
+  await world.run(world.admin.deleteTopic('q.dead-letters'));
+  await world.append('a', 'SECRET');
+  await world.append('b', 'kept');
+  world.work((job) => job.reject(`cannot parse ${job.value}`));
+  await world.pass(1_000);
+  await world.erase('a');
+  await world.pass(20_000);
+  await world.passDeadline();
+  expect(await world.secretFiles()).toEqual([]);
+  await world.run(world.admin.createTopic({ name: 'q.dead-letters' }));
+  await world.pass(20_000);
+  expect(await world.letters()).toEqual(['kept', null]);
+});
+
+test.each(['3600000', '1h'])('such an error leaves within a store time of %s', async (lag) => {
+  const world = await erasureWorld();
+  await world.run(world.admin.alterConfigs([{ name: 's', set: { 'max.compaction.lag.ms': lag } }]));
+  await world.append('a', 'SECRET');
+  world.work((job) => job.reject(`cannot parse ${job.value}`));
+  await world.pass(1_000);
+  await world.erase('a');
+  await world.passDeadline(3_600_000);
+  expect(await world.secretFiles()).toEqual([]);
+});
+
+test.each([
+  ['s', [null]],
+  ['q.dead-letters', []],
+])('what a queue has read ahead of %s does not outlive the files', async (topic, expected) => {
+  const world = await erasureWorld();
+  await world.append('a', ...Array(60).fill('SECRET'));
+  await world.rejectAll();
+  await world.run(world.admin.createQueue('watch', { topics: [topic] }));
+  const slow = world.client.queue('watch');
+  void slow.run({ concurrency: 1 }, () => world.sleep(200));
+  await world.pass(500);
+  await world.run(slow.close());
+  // So no pass finds a dead letter to remove.
+  await world.run(world.admin.redrive('q'));
+  await world.run(world.admin.deleteQueue('q'));
+  await world.erase('a');
+  await world.passDeadline();
+  const seen = [];
+  void world.client.queue('watch', { value: 'json' }).run(({ value }) => seen.push(value));
+  await world.pass(1_000);
+  expect(seen).toEqual(expected);
+});

@@ -25,8 +25,8 @@ export async function erasureWorld(spec = {}, nodes = 1) {
     },
 
     /** Lets the time pass that the manual states for erasing. */
-    async passDeadline() {
-      for (const ms of [86_400_000, 11 * 60_000]) {
+    async passDeadline(lagMs = 86_400_000) {
+      for (const ms of [lagMs, 11 * 60_000]) {
         for (const { machine } of cluster.servers.nodes.values()) machine.clock.jumpWall(ms);
         await pass(3_000);
       }

@@ -1,7 +1,7 @@
 import type { Log } from '../../log/log.ts';
 import { isEventStore, type MetadataImage, type TopicImage } from '../../metadata/image.ts';
 import { isOnline } from '../../metadata/partition-health.ts';
-import { hasDeadLetters } from '../../metadata/queues.ts';
+import { hasDeadLetters, queueOfRedriveTopic } from '../../metadata/queues.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { NodeId, TopicId } from '../../model/ids.ts';
 import type { CheckErasedRequest } from '../../rpc/generated/varve/internal/v1/erasure.ts';
@@ -13,6 +13,7 @@ import type { Erasures } from './erasures.ts';
 interface Pass {
   /** As they were when it began. */
   readonly topics: MetadataImage['topics'];
+  readonly endOffset: number;
   readonly search: ErasedLetters;
 }
 
@@ -72,10 +73,20 @@ export class DeadLetterEraser implements Dependant {
       for (const [partition, { replicas: nodeIds }] of partitions.entries()) {
         if (!nodeIds.includes(nodeId)) continue;
         const isOneDown = nodeIds.some((id) => !isOnline(image, id));
-        if (this.#isDone(logs.log({ topic, partition }), request, isOneDown)) continue;
+        const log = logs.log({ topic, partition });
+        if (log !== undefined && queueOfRedriveTopic(topic) !== undefined) this.#repeatIfGrown(log);
+        if (this.#isDone(log, request, isOneDown)) continue;
         this.#schedule.beginCheck();
         throw new ApiError(Errors.REQUEST_TIMED_OUT, `${topic}-${partition} is not done`);
       }
+  }
+
+  /** A redrive may return letters that it has read before their removal. */
+  #repeatIfGrown(log: Log): void {
+    const pass = this.#passes.get(log);
+    if (pass === undefined || pass.endOffset === log.logEndOffset) return;
+    this.#passes.delete(log);
+    this.#schedule.hasten();
   }
 
   #isDone(
@@ -110,9 +121,10 @@ export class DeadLetterEraser implements Dependant {
   async #pass(log: Log, signal: AbortSignal): Promise<string | undefined> {
     const { logs, replicas } = this.#parts;
     const { topics } = replicas.image;
+    const endOffset = log.logEndOffset;
     const search = new ErasedLetters(log, this.#parts, signal);
     const isDone = await logs.cleaner.removeRecords(log, (pace) => search.run(pace));
-    if (isDone && search.isComplete) this.#passes.set(log, { topics, search });
+    if (isDone && search.isComplete) this.#passes.set(log, { topics, endOffset, search });
     return (
       search.failure?.message ?? (isDone ? undefined : 'the cleaner could not rewrite the log')
     );

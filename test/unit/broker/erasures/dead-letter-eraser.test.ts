@@ -262,3 +262,25 @@ test.each([
   await world.pass(1_000);
   expect(seen).toEqual(expected);
 });
+
+test('a purge checks the jobs that a slow redrive has returned since the deletion', async () => {
+  const world = await withDeadSecret();
+  const { run, admin, client } = world;
+  const consumer = client.consumer({ topics: ['q.dead-letters'], from: 'earliest', until: 'end' });
+  const [other, secret] = (await run(Array.fromAsync(consumer))).map(({ key, value, headers }) => ({
+    topic: '__redrive.q',
+    key,
+    value,
+    headers,
+  }));
+  const producer = client.producer();
+  await run(producer.send(other));
+  await world.erase('a');
+  await run(admin.deleteTopic('s'));
+  await world.pass(3_000);
+  await run(producer.send(secret));
+  await run(admin.purgeTopic('s'));
+  const { seen } = world.work();
+  await world.pass(1_000);
+  expect(seen).toEqual(['other key#1']);
+});

@@ -17,6 +17,7 @@ inputs:
       - proto/varve/internal/v1/controller.proto
       - proto/varve/internal/v1/queue_state.proto
       - proto/varve/internal/v1/erasure.proto
+      - proto/varve/internal/v1/cut.proto
 plugins:
   - local: [node, node_modules/ts-proto/protoc-gen-ts_proto]
     out: src/rpc/generated

@@ -50,6 +50,10 @@ export async function createBackup(parts: BackupParts, isFull = false): Promise<
   });
   const afterLast = ids.length === 0 ? 0 : timeOf(ids.at(-1)!) + 1;
   const manifest = manifestOf(idOf(Math.max(cut.timeMs, afterLast)), cut, partitions);
+  if (cut.whyLoose !== undefined)
+    parts.warn(
+      `this backup may have a record without an earlier one of another partition, as the brokers could not fix one moment: ${cut.whyLoose}`,
+    );
   for (const { name, restore } of topicsByName(cut.image))
     if (restore?.isRunning) parts.warn(`topic ${name} is left out, as it is being restored`);
   await archive.checkSizes(filesOf(manifest.topics));
@@ -175,13 +179,14 @@ function bytesLeft(
 
 function manifestOf(
   id: string,
-  { image, timeMs, accessMode, topicDefaults }: Cut,
+  { image, timeMs, accessMode, topicDefaults, whyLoose }: Cut,
   copied: ReadonlyMap<string, PartitionBackup>,
 ): Manifest {
   const topics = topicsByName(image).filter(({ topicId }) => copied.has(folderOf(topicId, 0)));
   return {
     ...{ id, clusterId: image.cluster!.clusterId, timeMs, accessMode, topicDefaults },
     settings: Object.fromEntries(image.brokerConfigs.get(null) ?? []),
+    ...(whyLoose !== undefined && { isLoose: true }),
     nextProducerId: image.nextProducerId,
     metadata: [...imageRecords(image)]
       .filter(({ type }) => METADATA_TYPES.includes(type))

@@ -1,7 +1,11 @@
 import { partsOf } from '../client/cluster/leader-calls.ts';
+import { VarveError } from '../client/errors.ts';
+import { delay } from '../env/abortable.ts';
+import { backoffMs } from '../env/backoff.ts';
 import { randomId } from '../env/random-id.ts';
 import {
   COORDINATOR_TOPICS,
+  hasLifeCycle,
   type MetadataImage,
   SCHEDULED_TOPIC,
   type TopicImage,
@@ -10,11 +14,13 @@ import {
 } from '../metadata/image.ts';
 import { backupMethods } from '../rpc/api/services.ts';
 import type { LedPartition, PartitionEnd } from '../rpc/generated/varve/v1/backup.ts';
-import { type Cluster, type Snapshot, StaleError } from './cluster.ts';
+import { type Cluster, isPassing, type Snapshot, StaleError } from './cluster.ts';
 import { folderOf } from './manifest.ts';
 
 /** A hold is over by then. */
 const CALL_MS = 5_000;
+const MAX_VOID_CUTS = 5;
+const BETWEEN_CUTS = { firstMs: 250, mostMs: 2_000 };
 
 /** A partition and its leader. */
 export interface Place {
@@ -33,30 +39,80 @@ export interface Cut extends Snapshot {
   readonly timeMs: number;
   /** Those of groups, queues and schedules come first. */
   readonly partitions: readonly CutPartition[];
+  /** Set if the partitions end at different moments: why the brokers could not fix one. */
+  readonly whyLoose?: string;
 }
 
 /**
- * Notes where all partitions end, while the brokers hold back markers and scheduled records. Clients go on writing
- * meanwhile. The ends of the state come first, so no group or queue is ahead of its records.
+ * Notes where all partitions end. If the brokers cannot do that at one moment, the cut is loose:
+ * they hold back only markers and scheduled records. The ends of the state then come first, so no
+ * group or queue is ahead of its records.
  *
  * @param copiedTo where the copy of a partition ends so far
  * @throws an error that `isPassing` if the cluster has changed meanwhile
  */
 export async function takeCut(cluster: Cluster, copiedTo: (place: Place) => number): Promise<Cut> {
-  const places = placesOf((await cluster.snapshot()).image);
+  const { image } = await cluster.snapshot();
+  const places = placesOf(image);
   const copied = places.filter(({ topic }) => topic.name !== TRANSACTIONS_TOPIC);
   const state = copied.filter(({ topic }) => COORDINATOR_TOPICS.has(topic.name));
   const data = copied.filter(({ topic }) => !COORDINATOR_TOPICS.has(topic.name));
-  const findEnds = (some: readonly Place[]) => endsOf(cluster, some, copiedTo);
-  const cut = await whileHeld(cluster, places, async () => ({
-    timeMs: cluster.env.clock.wallMs(),
-    partitions: [...(await findEnds(state)), ...(await findEnds(data))],
-  }));
+  const findEnds = (some: readonly Place[], cutId = '') => endsOf(cluster, some, copiedTo, cutId);
+  const moment = hasLifeCycle(image)
+    ? await fixMoment(cluster, places)
+    : {
+        whyLoose:
+          'that needs metadata.version 6; update all nodes, then run "varve cluster upgrade"',
+      };
+  const cut =
+    'cutId' in moment
+      ? { timeMs: moment.timeMs, partitions: await findEnds([...state, ...data], moment.cutId) }
+      : await whileHeld(cluster, places, async () => ({
+          whyLoose: moment.whyLoose,
+          timeMs: cluster.env.clock.wallMs(),
+          partitions: [...(await findEnds(state)), ...(await findEnds(data))],
+        }));
   // A new coordinator has held nothing back, and a transaction may have written to a new partition.
   const snapshot = await cluster.snapshot();
-  if (outlineOf(placesOf(snapshot.image)) !== outlineOf(places))
+  if (outlineOf(placesOf(snapshot.image), isHeld) !== outlineOf(places, isHeld))
     throw new StaleError('topics or coordinators keep changing');
   return { ...snapshot, ...cut };
+}
+
+/** Lets a broker drive the cut, so that no producer waits for this command or its link. */
+async function fixMoment(
+  cluster: Cluster,
+  places: readonly Place[],
+): Promise<{ cutId: string; timeMs: number } | { whyLoose: string }> {
+  const { clock, random, timers } = cluster.env;
+  const brokers = Array.from(
+    Map.groupBy(places, ({ leader }) => leader),
+    ([nodeId, own]) => ({
+      nodeId,
+      partitions: own.filter(isHeld).map(({ led }) => led),
+    }),
+  );
+  for (let attempt = 1; ; attempt++) {
+    const [cutId, timeMs] = [randomId(random), clock.wallMs()];
+    // They take turns, as one may have a bad link to another.
+    const driver = brokers[attempt % brokers.length];
+    try {
+      if (driver !== undefined)
+        await cluster.call(driver.nodeId, backupMethods.takeCut, { cutId, brokers }, CALL_MS);
+      return { cutId, timeMs };
+    } catch (error) {
+      const code = VarveError.is(error) ? error.code : undefined;
+      // Commits that cannot be held would stop a loose cut, too.
+      if (code === 'CONCURRENT_TRANSACTIONS') throw error;
+      // The driver may not have heard of the upgrade yet.
+      if (!isPassing(error) && code !== 'UNSUPPORTED_VERSION') throw error;
+      if (attempt === MAX_VOID_CUTS) return { whyLoose: (error as Error).message };
+    }
+    await delay(backoffMs(BETWEEN_CUTS, attempt - 1, random), timers, cluster.signal);
+    // With other leaders the count begins anew, so a failover makes no backup loose.
+    if (outlineOf(placesOf((await cluster.snapshot()).image)) !== outlineOf(places))
+      throw new StaleError('topics or leaders keep changing');
+  }
 }
 
 const placesOf = (image: MetadataImage): Place[] =>
@@ -75,8 +131,8 @@ const placesOf = (image: MetadataImage): Place[] =>
 const isHeld = ({ topic }: Place): boolean =>
   topic.name === TRANSACTIONS_TOPIC || topic.name === SCHEDULED_TOPIC;
 
-const outlineOf = (places: readonly Place[]): string =>
-  places.map((place) => place.folder + (isHeld(place) ? place.led.leaderEpoch : '')).join();
+const outlineOf = (places: readonly Place[], hasEpoch = (_: Place) => true): string =>
+  places.map((place) => place.folder + (hasEpoch(place) ? place.led.leaderEpoch : '')).join();
 
 async function whileHeld<T>(
   cluster: Cluster,
@@ -106,6 +162,7 @@ async function endsOf(
   cluster: Cluster,
   places: readonly Place[],
   copiedTo: (place: Place) => number,
+  cutId: string,
 ): Promise<CutPartition[]> {
   const ends = new Map<Place, PartitionEnd>();
   const parts = [...Map.groupBy(places, ({ leader }) => leader).values()].flatMap(partsOf);
@@ -113,7 +170,12 @@ async function endsOf(
     parts.map(async (part) => {
       const partitions = part.map((place) => ({ place: place.led, copiedTo: copiedTo(place) }));
       const { leader } = part[0]!;
-      const answer = await cluster.call(leader, backupMethods.findEnds, { partitions }, CALL_MS);
+      const answer = await cluster.call(
+        leader,
+        backupMethods.findEnds,
+        { partitions, cutId },
+        CALL_MS,
+      );
       for (const [at, place] of part.entries()) ends.set(place, answer.partitions[at]!);
     }),
   );

@@ -61,6 +61,8 @@ export interface Manifest {
   readonly clusterId: string;
   /** The moment that it shows. */
   readonly timeMs: number;
+  /** Set if its partitions end at different moments, so it may have an effect without its cause. */
+  readonly isLoose?: true;
   /** The `access.mode` that held. */
   readonly accessMode: string;
   /** The dynamic settings for all brokers. */

@@ -21,6 +21,7 @@ import type { Logger } from '../telemetry/logger.ts';
 import { type Metrics, readGauge } from '../telemetry/metrics.ts';
 import { AccessControl } from './access/access-control.ts';
 import { CommitHold } from './backup/commit-hold.ts';
+import { Cuts } from './backup/cuts.ts';
 import type { BrokerConfig } from './broker-config.ts';
 import { BrokerMeters } from './broker-meters.ts';
 import { Departures } from './departures.ts';
@@ -114,6 +115,7 @@ export interface BrokerServices extends BrokerParts, BrokerSettings {
   readonly erasures: Erasures;
   readonly dependants: Dependants;
   readonly commitHold: CommitHold;
+  readonly cuts: Cuts;
   readonly shareGroups: ShareGroups;
   readonly shareSessions: ShareSessions;
   readonly uncleanElections: UncleanElections;
@@ -252,6 +254,7 @@ export function makeServices(
     erasures,
     dependants,
     commitHold,
+    cuts: new Cuts({ ...parts, nodeId, replicas, commitHold, transactions }),
     shareGroups: new ShareGroups({ ...parts, nodeId, groups, queues, image }),
     shareSessions: new ShareSessions({ ...parts, replicas, queues }),
     partitionMeters: byPartition,

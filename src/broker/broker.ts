@@ -155,6 +155,7 @@ export class Broker {
     this.#unfollow?.();
     this.services.dependants.stop();
     this.services.replicas.stop(error);
+    this.services.cuts.close();
     this.services.access.stop();
   }
 

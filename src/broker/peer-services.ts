@@ -2,6 +2,7 @@ import type { TopicImage } from '../metadata/image.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import type { NodeId } from '../model/ids.ts';
 import { errorOfRpcStatus } from '../rpc/error-message.ts';
+import type { CutService } from '../rpc/generated/varve/internal/v1/cut.ts';
 import type { ErasureService } from '../rpc/generated/varve/internal/v1/erasure.ts';
 import type { QueueStateService } from '../rpc/generated/varve/internal/v1/queue_state.ts';
 import type { SchedulerService } from '../rpc/generated/varve/internal/v1/scheduler.ts';
@@ -46,6 +47,10 @@ export const transactionPeerMethods: MethodsOf<TransactionPeerService> = reflect
 export const erasurePeerMethods: MethodsOf<ErasureService> = reflectedMethods(
   'varve/internal/v1/erasure.proto',
   { ...budgetOf(32, 16), maxFields: 4_096 },
+);
+
+export const cutPeerMethods: MethodsOf<CutService> = reflectedMethods(
+  'varve/internal/v1/cut.proto',
 );
 
 type Calls = Record<string, (request: unknown) => Promise<unknown>>;

@@ -42,6 +42,7 @@ export class LeaderRole {
   readonly #waiters: PartitionWaiters;
   /** For each follower that began with an empty log, the log's `tombstoneDrops` at that time. */
   readonly #refills = new Map<NodeId, number>();
+  #isHeld = false;
 
   constructor(self: NodeId, leadership: Leadership, log: Log, waiters: PartitionWaiters) {
     this.leaderEpoch = leadership.leaderEpoch;
@@ -130,6 +131,7 @@ export class LeaderRole {
     if (waiters.logStart.size > 0) {
       waiters.logStart.release(this.inSync.lowestLogStart(log.logStartOffset));
     }
+    if (this.#isHeld) return;
     const before = log.highWatermark;
     const highWatermark = this.inSync.highWatermark(before, log.flushedOffset);
     if (highWatermark === before) return;
@@ -138,11 +140,24 @@ export class LeaderRole {
     this.offsetsMoved();
   }
 
+  /** Until the release no further record becomes safe or readable. Appends and replication go on. */
+  holdHighWatermark(): void {
+    this.#isHeld = true;
+  }
+
+  releaseHighWatermark(): void {
+    if (!this.#isHeld) return;
+    this.#isHeld = false;
+    if (this.#log.flushedOffset > this.#log.highWatermark) this.advance();
+  }
+
   offsetsMoved(): void {
     for (const subscription of this.subscriptions) subscription.offsetsMoved();
   }
 
   end(error: ProtocolError): void {
+    // A later release must not move the high watermark of a log that has another role by then.
+    this.#isHeld = false;
     for (const subscription of this.subscriptions) subscription.ended(error);
   }
 

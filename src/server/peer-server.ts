@@ -2,6 +2,7 @@ import type { Broker } from '../broker/broker.ts';
 import { serveEndOffsets } from '../broker/end-offsets.ts';
 import { MemoryBudget } from '../broker/memory-budget.ts';
 import {
+  cutPeerMethods,
   erasurePeerMethods,
   queuePeerMethods,
   schedulePeerMethods,
@@ -191,6 +192,7 @@ export class PeerServer {
     serveReplicas(table, () => broker()?.services.replicas.network);
     serveEndOffsets(table, () => broker()?.services.replicas);
     servePeers(table, queuePeerMethods, () => broker()?.services.queues.service);
+    servePeers(table, cutPeerMethods, () => broker()?.services.cuts.service);
     servePeers(table, erasurePeerMethods, () => broker()?.services.erasures.service);
     servePeers(table, schedulePeerMethods, () => broker()?.services.schedules.service);
     servePeers(table, transactionPeerMethods, () => broker()?.services.transactions.service);

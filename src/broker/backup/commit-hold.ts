@@ -23,6 +23,11 @@ export class CommitHold {
     this.#timers = timers;
   }
 
+  /** Names the hold; undefined if there is none. */
+  get id(): string | undefined {
+    return this.#hold?.id;
+  }
+
   /** Resolves at the end of the hold; undefined if there is none. */
   get over(): Promise<void> | undefined {
     return this.#hold?.over.promise;

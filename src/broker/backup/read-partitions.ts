@@ -1,3 +1,4 @@
+import type { Log } from '../../log/log.ts';
 import { isCompacted } from '../../log/topic-config.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { NO_LEADER_EPOCH, type Offset, offset, partitionName } from '../../model/ids.ts';
@@ -5,6 +6,7 @@ import { errorOf } from '../../model/refusal.ts';
 import type { BatchView } from '../../records/batch-view.ts';
 import { emptyBatch } from '../../records/rebuild-batch.ts';
 import { splitBatches } from '../../records/validate-batch.ts';
+import type { LeaderRole } from '../../replication/leader-role.ts';
 import type { Partition } from '../../replication/partition.ts';
 import type { ReplicaManager } from '../../replication/replica-manager.ts';
 import type {
@@ -31,30 +33,51 @@ export function ledPartition(replicas: Replicas, place: LedPartition | undefined
   return found.partition;
 }
 
-/** A leader that was deposed without knowing would give an end that lacks acknowledged records. */
-export async function findEnd(
-  replicas: Replicas,
-  { place, copiedTo }: EndQuery,
-): Promise<PartitionEnd> {
-  const isCurrent = await ledPartition(replicas, place).isCurrent();
-  const { log, topicPartition } = ledPartition(replicas, place);
-  if (!isCurrent) {
-    const detail = `the broker cannot confirm that it still leads ${partitionName(topicPartition)}`;
-    throw new ApiError(Errors.OFFSET_NOT_AVAILABLE, detail);
-  }
-  const { logStartOffset, highWatermark, tombstonesFrom, compactedTo, uncheckedBefore } = log;
-  const hasCopied = copiedTo > logStartOffset && copiedTo <= highWatermark;
+export type NotedEnd = Omit<PartitionEnd, 'copiedEpoch' | 'sizeBytes'>;
+
+/** By role, so that a note is void when its leadership ends. */
+export type NotedEnds = WeakMap<LeaderRole, NotedEnd>;
+
+export function noteEnd(log: Log): NotedEnd {
+  const { logStartOffset } = log;
   return {
     startOffset: logStartOffset,
     stableOffset: Math.max(logStartOffset, log.lastStableOffset),
-    endOffset: Math.max(logStartOffset, highWatermark),
+    endOffset: Math.max(logStartOffset, log.highWatermark),
     open: Array.from(log.openTransactions, ({ producerId, firstOffset }) => ({
       producerId,
       firstOffset,
     })),
-    copiedEpoch: hasCopied ? log.leaderEpochs.epochAt(offset(copiedTo - 1)) : NO_LEADER_EPOCH,
     compacted: isCompacted(log.config),
-    ...{ tombstonesFrom, compactedTo, uncheckedBefore },
+    tombstonesFrom: log.tombstonesFrom,
+    compactedTo: log.compactedTo,
+    uncheckedBefore: log.uncheckedBefore,
+  };
+}
+
+/**
+ * The end at a cut, or else the present one. A leader that was deposed without knowing would give
+ * an end that lacks acknowledged records. One that is confirmed now also led at the cut.
+ */
+export async function findEnd(
+  replicas: Replicas,
+  { place, copiedTo }: EndQuery,
+  cut: NotedEnds | undefined,
+): Promise<PartitionEnd> {
+  const isCurrent = await ledPartition(replicas, place).isCurrent();
+  const { log, leader, topicPartition } = ledPartition(replicas, place);
+  const notNow = (problem: string): ApiError =>
+    new ApiError(Errors.OFFSET_NOT_AVAILABLE, `${problem} ${partitionName(topicPartition)}`);
+  if (!isCurrent) throw notNow('the broker cannot confirm that it still leads');
+  const end = cut === undefined ? noteEnd(log) : cut.get(leader!);
+  if (end === undefined) throw notNow('at the cut the broker did not yet lead');
+  const hasCopied = copiedTo > end.startOffset && copiedTo <= end.endOffset;
+  // The log has forgotten that epoch, and the copy would seem to have diverged.
+  if (hasCopied && copiedTo <= log.logStartOffset)
+    throw notNow('since the cut the broker has deleted records of');
+  return {
+    ...end,
+    copiedEpoch: hasCopied ? log.leaderEpochs.epochAt(offset(copiedTo - 1)) : NO_LEADER_EPOCH,
     sizeBytes: log.sizeInBytes,
   };
 }

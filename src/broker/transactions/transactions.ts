@@ -196,7 +196,11 @@ export class Transactions implements Dependant {
 
   /** Resolves when the outcome is final, with the epoch of the next transaction. */
   async end(transactionalId: string, request: EndRequest): Promise<ProducerEpoch> {
-    return await (await this.#shardOf(transactionalId)).endTransaction(transactionalId, request);
+    const shard = await this.#shardOf(transactionalId);
+    const next = await shard.endTransaction(transactionalId, request);
+    // A backup that holds the markers lacks this transaction, so it must lack what the answer causes.
+    await this.#parts.commitHold.over;
+    return next;
   }
 
   /** Aborts as a time-out does. Returns false if the id has no ongoing transaction. */

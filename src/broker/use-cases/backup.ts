@@ -1,12 +1,14 @@
 import { checkBackupLevel } from '../../controller/topics/restore.ts';
-import { imageRecords, listedBrokers, TRANSACTIONS_TOPIC } from '../../metadata/image.ts';
+import { imageRecords, listedBrokers } from '../../metadata/image.ts';
 import { encodeMetadataRecord } from '../../metadata/metadata-record-codec.ts';
+import { requireFeature } from '../../metadata/require-feature.ts';
+import { LIFE_CYCLE_LEVEL } from '../../model/features.ts';
 import type { TopicId } from '../../model/ids.ts';
 import { errorOf } from '../../model/refusal.ts';
 import { logConfigOf } from '../../replication/dynamic-settings.ts';
 import type { BackupService } from '../../rpc/generated/varve/v1/backup.ts';
 import { restoreBatches, restoreJobs } from '../backup/fill-partitions.ts';
-import { findEnd, ledPartition, readBatches } from '../backup/read-partitions.ts';
+import { findEnd, readBatches } from '../backup/read-partitions.ts';
 import { erasureOfBatches } from '../keys/erasure.ts';
 import { Erasing } from './erasing.ts';
 import { type Need, onCluster } from './rights.ts';
@@ -45,14 +47,9 @@ export const backupUseCases: UseCaseTable<BackupUseCases> = {
   },
   holdCommits: {
     needs: toBackUp,
-    async run({ replicas, transactions, commitHold }, { holdId, partitions }) {
+    async run({ replicas, cuts }, { holdId, partitions }) {
       checkBackupLevel(replicas.image);
-      // A coordinator that loads goes on with the markers of the one before it, and the hold must wait for those.
-      for (const place of partitions) {
-        const { topic, partition } = ledPartition(replicas, place).topicPartition;
-        if (topic === TRANSACTIONS_TOPIC) await transactions.loaded(partition);
-      }
-      await commitHold.begin(holdId);
+      await cuts.holdCommits(holdId, partitions);
       return {};
     },
   },
@@ -60,11 +57,22 @@ export const backupUseCases: UseCaseTable<BackupUseCases> = {
     needs: toBackUp,
     run: async ({ commitHold }, { holdId }) => ({ wasHeld: commitHold.release(holdId) }),
   },
+  takeCut: {
+    needs: toBackUp,
+    async run({ metadata, cuts }, request) {
+      requireFeature(metadata.image, LIFE_CYCLE_LEVEL, 'a cut needs', 'UNSUPPORTED_VERSION');
+      await cuts.take(request);
+      return {};
+    },
+  },
   findEnds: {
     needs: toBackUp,
-    run: async ({ replicas }, { partitions }) => ({
-      partitions: await Promise.all(partitions.map((query) => findEnd(replicas, query))),
-    }),
+    async run({ replicas, cuts }, { partitions, cutId }) {
+      const cut = cutId === '' ? undefined : cuts.endsOf(cutId);
+      return {
+        partitions: await Promise.all(partitions.map((query) => findEnd(replicas, query, cut))),
+      };
+    },
   },
   readBatches: { needs: toBackUp, run: ({ replicas }, request) => readBatches(replicas, request) },
   noteBackup: {

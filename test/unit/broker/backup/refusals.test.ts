@@ -67,6 +67,10 @@ test('wrong requests are refused by name', async () => {
     ['readBatches', { place, endOffset: 1 }, 'is being restored'],
     ['readBatches', { place: live, endOffset: 1 }, 'are not within t-0'],
     ['findEnds', { partitions: [{ copiedTo: 0 }] }, 'names no partition'],
+    ['findEnds', { cutId: 'unknown' }, 'has restarted since the cut'],
+    ['takeCut', { cutId: 'x'.repeat(65) }, '1 to 64 characters'],
+    ['takeCut', { cutId: 'x', brokers: [{ nodeId: 1 }, { nodeId: 1 }] }, 'only once'],
+    ['takeCut', { cutId: 'x', brokers: [{ nodeId: 9 }] }, 'broker 9 is not known'],
     ['noteBackup', { timeMs: -1 }, 'cannot be of the time'],
   ] as const)
     await expect(call(name, fields)).rejects.toThrow(text);

@@ -43,8 +43,22 @@ export interface ReleaseCommitsResponse {
   readonly wasHeld: boolean;
 }
 
+export interface TakeCutRequest {
+  readonly cutId: string;
+  readonly brokers: readonly CutBroker[];
+}
+
+export interface CutBroker {
+  readonly nodeId: number;
+  readonly partitions: readonly LedPartition[];
+}
+
+export interface TakeCutResponse {
+}
+
 export interface FindEndsRequest {
   readonly partitions: readonly EndQuery[];
+  readonly cutId: string;
 }
 
 export interface EndQuery {
@@ -158,6 +172,7 @@ export interface BackupService {
   dumpMetadata(request: DumpMetadataRequest): Promise<DumpMetadataResponse>;
   holdCommits(request: HoldCommitsRequest): Promise<HoldCommitsResponse>;
   releaseCommits(request: ReleaseCommitsRequest): Promise<ReleaseCommitsResponse>;
+  takeCut(request: TakeCutRequest): Promise<TakeCutResponse>;
   findEnds(request: FindEndsRequest): Promise<FindEndsResponse>;
   readBatches(request: ReadBatchesRequest): Promise<ReadBatchesResponse>;
   noteBackup(request: NoteBackupRequest): Promise<NoteBackupResponse>;

@@ -7,6 +7,9 @@ process.env['NODE_COMPILE_CACHE'] ??= fileURLToPath(
   new URL('../node_modules/.cache/varve/compiled', import.meta.url),
 );
 
+// No test, and no program that it starts, may ask the machine for its credentials.
+process.env['AWS_EC2_METADATA_DISABLED'] = 'true';
+
 /**
  * One project a kind of test. Within a kind, what takes seconds has the tag `slow`: `npm run ok`
  * leaves that out. `support/effort.ts` says what `.ci/run` adds to `npm test`.

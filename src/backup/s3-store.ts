@@ -1,12 +1,24 @@
+import { hash } from 'node:crypto';
 import { createRequire } from 'node:module';
 import { delay } from '../env/abortable.ts';
 import { backoffMs } from '../env/backoff.ts';
 import type { Http, HttpAnswer } from '../env/http-request.ts';
 import type { Random, Timers } from '../env/ports.ts';
+import { mapLimited } from '../env/serial-lane.ts';
+import { type CredentialSource, credentialSource } from './s3-credentials.ts';
 import { BackupError, type Store, type StoredObject } from './store.ts';
 
 const ATTEMPTS = 8;
 const BETWEEN_ATTEMPTS = { firstMs: 100, mostMs: 10_000 };
+/** A request that was slow, or was damaged on its way. */
+const PASSING_CODES = ['RequestTimeout', 'BadDigest'];
+const EXPIRED_CODES = ['ExpiredToken', 'TokenRefreshRequired'];
+/** GLACIER_IR is not among them, as it is read at once. */
+const ARCHIVE_CLASSES = ['GLACIER', 'DEEP_ARCHIVE'];
+const DAY_MS = 86_400_000;
+/** Intelligent-Tiering archives no object that is younger. */
+const TIERING_MS = 90 * DAY_MS;
+const HEADS_AT_A_TIME = 16;
 
 export interface S3Parts {
   readonly http: Http;
@@ -32,31 +44,32 @@ export class S3Store implements Store {
   /** The address of the bucket, with a `/` at its end. */
   readonly #bucket: string;
   readonly #prefix: string;
-  readonly #credentials: object;
+  readonly #region: string;
+  readonly #credentials: CredentialSource;
+  /** Which old objects of Intelligent-Tiering are archived. A continuous backup asks once a day. */
+  #tiers = { day: 0, isArchived: new Map<string, boolean>() };
 
   /** @param location `s3://BUCKET/PREFIX` */
   constructor(location: string, parts: S3Parts) {
-    const [, bucket, path = ''] = /^s3:\/\/([a-z0-9][a-z0-9.-]+)(?:\/(.*))?$/.exec(location) ?? [];
+    const [, bucket, path = ''] = /^s3:\/\/([a-zA-Z0-9][\w.-]+)(?:\/(.*))?$/.exec(location) ?? [];
     const folders = path.split('/').filter((each) => each !== '');
     if (bucket === undefined || folders.some((each) => /^\.\.?$/.test(each)))
       throw new BackupError(`${location} must be s3://BUCKET or s3://BUCKET/PREFIX`);
     const variable = (name: string): string | undefined => parts.variables[name] || undefined;
-    const accessKeyId = variable('AWS_ACCESS_KEY_ID');
-    const secretAccessKey = variable('AWS_SECRET_ACCESS_KEY');
-    if (accessKeyId === undefined || secretAccessKey === undefined)
-      throw new BackupError(`${location} needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY`);
     const region = variable('AWS_REGION') ?? variable('AWS_DEFAULT_REGION') ?? 'us-east-1';
     const endpoint = variable('AWS_ENDPOINT_URL_S3') ?? variable('AWS_ENDPOINT_URL');
     if (endpoint !== undefined && !(/^https?:\/\//.test(endpoint) && URL.canParse(endpoint)))
       throw new BackupError(
         `AWS_ENDPOINT_URL must begin with https:// or http://, not ${endpoint}`,
       );
+    if (endpoint === undefined && !/^[a-z0-9-]+$/.test(region))
+      throw new BackupError(`AWS_REGION must be a name such as eu-west-1, not ${region}`);
     this.location = location;
     this.#parts = parts;
     this.#prefix = folders.map((each) => `${each}/`).join('');
     this.#bucket = addressOf(bucket, region, endpoint);
-    const sessionToken = variable('AWS_SESSION_TOKEN');
-    this.#credentials = { accessKeyId, secretAccessKey, sessionToken, region, service: 's3' };
+    this.#region = region;
+    this.#credentials = credentialSource(location, region, variable);
   }
 
   async put(name: string, bytes: Uint8Array): Promise<void> {
@@ -71,17 +84,14 @@ export class S3Store implements Store {
   async *list(folder: string): AsyncIterable<StoredObject> {
     const query = `?list-type=2&prefix=${encodeURIComponent(this.#prefix + folder)}`;
     for (let more: string | undefined = ''; more !== undefined; ) {
-      const page = textOf(this.#check(await this.#send('GET', query + more), 'list', folder));
+      const answer = await this.#send('GET', query + more);
+      const page = textOf(this.#check(answer, 'list', folder));
       // Any web server answers with 200, and an empty list would say that there is no backup.
       if (!page.includes('<ListBucketResult'))
         throw new BackupError(`cannot list ${this.location}: ${this.#bucket} is no bucket of S3`);
-      for (const [entry] of page.matchAll(/<Contents>.*?<\/Contents>/gs)) {
-        yield {
-          name: field(entry, 'Key')!.slice(this.#prefix.length),
-          bytes: Number(field(entry, 'Size')),
-          modifiedMs: Date.parse(field(entry, 'LastModified')!),
-        };
-      }
+      const nowMs = Date.parse(answer.headers.date ?? '');
+      const entries: string[] = page.match(/<Contents>.*?<\/Contents>/gs) ?? [];
+      yield* await mapLimited(entries, HEADS_AT_A_TIME, (entry) => this.#objectOf(entry, nowMs));
       const token = field(page, 'NextContinuationToken');
       more = token ? `&continuation-token=${encodeURIComponent(token)}` : undefined;
     }
@@ -92,6 +102,35 @@ export class S3Store implements Store {
     if (!isMissing(answer)) this.#check(answer, 'remove', name);
   }
 
+  /** An object that was restored from an archive still counts as archived: its copy expires. */
+  async #objectOf(entry: string, nowMs: number): Promise<StoredObject> {
+    const name = field(entry, 'Key')!.slice(this.#prefix.length);
+    const modifiedMs = Date.parse(field(entry, 'LastModified')!);
+    const storageClass = field(entry, 'StorageClass') ?? '';
+    const isArchived =
+      storageClass === 'INTELLIGENT_TIERING' && nowMs - modifiedMs >= TIERING_MS
+        ? await this.#isInArchiveTier(name, Math.floor(nowMs / DAY_MS))
+        : ARCHIVE_CLASSES.includes(storageClass);
+    return {
+      name,
+      bytes: Number(field(entry, 'Size')),
+      modifiedMs,
+      ...(isArchived && { isArchived }),
+    };
+  }
+
+  /** A list does not tell the tier. */
+  async #isInArchiveTier(name: string, day: number): Promise<boolean> {
+    if (this.#tiers.day !== day) this.#tiers = { day, isArchived: new Map() };
+    const { isArchived } = this.#tiers;
+    if (!isArchived.has(name)) {
+      const answer = await this.#send('HEAD', this.#pathOf(name));
+      if (answer.status !== 404) this.#check(answer, 'read', name);
+      isArchived.set(name, 'x-amz-archive-status' in answer.headers);
+    }
+    return isArchived.get(name)!;
+  }
+
   #pathOf(name: string): string {
     return (this.#prefix + name).split('/').map(encodeURIComponent).join('/');
   }
@@ -99,10 +138,22 @@ export class S3Store implements Store {
   /** Every request may be repeated: it writes or removes a whole object, or only reads. */
   async #send(method: string, path: string, body?: Uint8Array): Promise<HttpAnswer> {
     const { http, timers, random, signal } = this.#parts;
+    // Object Lock demands a checksum. Unlike the newer ones, this one is known to all other stores.
+    const checksum = body === undefined ? {} : { 'content-md5': hash('md5', body, 'base64') };
+    const request = {
+      method,
+      url: this.#bucket + path,
+      headers: checksum,
+      region: this.#region,
+      service: 's3',
+    };
     for (let attempt = 1; ; attempt++) {
-      const request = { ...this.#credentials, method, url: this.#bucket + path };
-      const { url, headers } = await new this.#library.AwsV4Signer(request).sign();
+      let obstacle = `cannot get credentials for ${this.location}`;
       try {
+        const credentials = await this.#credentials.get();
+        const signer = new this.#library.AwsV4Signer({ ...credentials, ...request });
+        const { url, headers } = await signer.sign();
+        obstacle = `${url.origin} does not answer`;
         const answer = await http({
           method,
           url,
@@ -110,14 +161,18 @@ export class S3Store implements Store {
           body,
           signal,
         });
+        const code = codeOf(answer) ?? '';
+        const renews = EXPIRED_CODES.includes(code) && this.#credentials.forget !== undefined;
+        if (renews) this.#credentials.forget?.();
         const isPassing =
-          answer.status >= 500 || answer.status === 429 || codeOf(answer) === 'RequestTimeout';
+          renews || answer.status >= 500 || answer.status === 429 || PASSING_CODES.includes(code);
         if (!isPassing || attempt === ATTEMPTS) return answer;
       } catch (cause) {
         signal?.throwIfAborted();
+        if (cause instanceof BackupError) throw cause;
         const { message, code } = cause as Error & { code?: string };
         if (attempt === ATTEMPTS)
-          throw new BackupError(`${url.origin} does not answer: ${message || code}`, { cause });
+          throw new BackupError(`${obstacle}: ${message || code}`, { cause });
       }
       await delay(backoffMs(BETWEEN_ATTEMPTS, attempt - 1, random), timers, signal);
     }
@@ -126,17 +181,34 @@ export class S3Store implements Store {
   #check(answer: HttpAnswer, action: string, name: string): Uint8Array {
     if (answer.status < 300) return answer.body;
     const message = field(textOf(answer.body), 'Message') ?? '';
-    const advice = answer.status === 301 ? '; set AWS_REGION to the region of the bucket' : '';
     const reason = `${codeOf(answer) ?? `status ${answer.status}`} ${message}`.trim();
-    throw new BackupError(`cannot ${action} ${name} in ${this.location}: ${reason}${advice}`);
+    throw new BackupError(
+      `cannot ${action} ${name} in ${this.location}: ${reason}${adviceOn(answer)}`,
+    );
   }
 }
 
-/** Amazon's certificate does not cover a bucket with a dot as a part of the host name. */
+function adviceOn(answer: HttpAnswer): string {
+  const code = codeOf(answer) ?? '';
+  if (answer.status === 301 || code === 'AuthorizationHeaderMalformed')
+    return '; set AWS_REGION to the region of the bucket';
+  if (code === 'InvalidObjectState')
+    return '; the object is archived, so restore it in S3 first (aws s3api restore-object)';
+  return EXPIRED_CODES.includes(code)
+    ? '; give new keys, or a role or profile, which is renewed'
+    : '';
+}
+
+function domainOf(region: string): string {
+  if (region.startsWith('cn-')) return 'amazonaws.com.cn';
+  return region.startsWith('eusc-') ? 'amazonaws.eu' : 'amazonaws.com';
+}
+
+/** Amazon's certificate does not cover a bucket with a dot, and a host name has no `_` or capitals. */
 function addressOf(bucket: string, region: string, endpoint: string | undefined): string {
   if (endpoint !== undefined) return `${endpoint.replace(/\/+$/, '')}/${bucket}/`;
-  const host = `s3.${region}.amazonaws.com`;
-  return bucket.includes('.') ? `https://${host}/${bucket}/` : `https://${bucket}.${host}/`;
+  const host = `s3.${region}.${domainOf(region)}`;
+  return /[._A-Z]/.test(bucket) ? `https://${host}/${bucket}/` : `https://${bucket}.${host}/`;
 }
 
 const textOf = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);

@@ -1,4 +1,4 @@
-import { request as plainRequest } from 'node:http';
+import { type IncomingHttpHeaders, request as plainRequest } from 'node:http';
 import { request as secureRequest } from 'node:https';
 
 export interface HttpRequest {
@@ -11,6 +11,7 @@ export interface HttpRequest {
 
 export interface HttpAnswer {
   readonly status: number;
+  readonly headers: IncomingHttpHeaders;
   readonly body: Uint8Array;
 }
 
@@ -27,7 +28,11 @@ export const nodeHttp: Http = ({ method, url, headers, body, signal }) =>
       response.on('data', (piece: Buffer) => pieces.push(piece));
       response.on('error', reject);
       response.on('end', () =>
-        resolve({ status: response.statusCode!, body: Buffer.concat(pieces) }),
+        resolve({
+          status: response.statusCode!,
+          headers: response.headers,
+          body: Buffer.concat(pieces),
+        }),
       );
     });
     request.on('timeout', () => request.destroy(new Error(`it was silent for ${SILENCE_MS} ms`)));

@@ -1,5 +1,7 @@
 import { deepStrictEqual, rejects, strictEqual } from 'node:assert/strict';
+import { hash } from 'node:crypto';
 import { mkdirSync } from 'node:fs';
+import { AwsClient } from 'aws4fetch';
 import { S3Store } from '../../src/backup/s3-store.ts';
 import { nodeHttp } from '../../src/env/http-request.ts';
 import { NodeRandom } from '../../src/env/node-random.ts';
@@ -44,6 +46,7 @@ async function prepare(folder: string): Promise<Minio> {
     ]),
   );
   await minio.ready(() => get(`http://${address}/minio/health/cluster`));
+  await makeLockedBucket(`http://${address}/locked`);
   return owning(stack, {
     destination(location: string, more = {}) {
       const variables = {
@@ -56,13 +59,31 @@ async function prepare(folder: string): Promise<Minio> {
   });
 }
 
+/** Nobody can remove a version of an object from it for a day. */
+async function makeLockedBucket(url: string): Promise<void> {
+  const client = new AwsClient({
+    accessKeyId: USER,
+    secretAccessKey: PASSWORD,
+    service: 's3',
+    region: 'us-east-1',
+  });
+  const put = async (query: string, headers: Record<string, string>, body = '') => {
+    const answer = await client.fetch(url + query, { method: 'PUT', headers, body });
+    strictEqual(answer.status, 200, await answer.text());
+  };
+  const rule =
+    '<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention><Mode>COMPLIANCE</Mode><Days>1</Days></DefaultRetention></Rule></ObjectLockConfiguration>';
+  await put('', { 'x-amz-bucket-object-lock-enabled': 'true' });
+  await put('?object-lock', { 'content-md5': hash('md5', rule, 'base64') }, rule);
+}
+
 /** Backups in a real server of S3's protocol, on the loopback. */
 export const backupSuite: Suite<Minio> = {
   name: 'backup in S3',
   prepare,
   checks: {
-    'a cluster under load comes back, through kills; damage is named': (minio) =>
-      backupDrill(minio.destination('s3://backups/drill')),
+    'a cluster under load comes back from a bucket with Object Lock, through kills; damage is named':
+      (minio) => backupDrill(minio.destination('s3://locked/drill')),
     'more objects than a page holds are listed, under a prefix with odd characters': async (
       minio,
     ) => {
@@ -76,6 +97,19 @@ export const backupSuite: Suite<Minio> = {
       await store.remove('data/0');
       await store.remove('data/0');
       strictEqual(await store.get('data/0'), undefined);
+    },
+    'an upload that is damaged on its way is refused, and sent again': async (minio) => {
+      const { variables } = minio.destination('s3://locked');
+      let uploads = 0;
+      const store = new S3Store('s3://locked', {
+        timers: new NodeTimers({ keepProcess: true }),
+        random: new NodeRandom(),
+        variables,
+        http: (request) =>
+          nodeHttp(uploads++ === 0 ? { ...request, body: Buffer.from('wrong') } : request),
+      });
+      await store.put('x', Buffer.from('right'));
+      strictEqual(`${await store.get('x')}`, 'right');
     },
     'a wrong key and a missing bucket are named': async (minio) => {
       const wrong = minio.destination('s3://backups', { AWS_SECRET_ACCESS_KEY: 'wrong' });

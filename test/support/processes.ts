@@ -36,7 +36,7 @@ export function varveWith(
   const [file, ...rest] = [...prefix, process.execPath, program, ...args];
   return spawn(file!, rest, {
     stdio: ['pipe', 'pipe', 'pipe'],
-    env: { ...own, ...variables },
+    env: { ...own, ...variables, AWS_EC2_METADATA_DISABLED: 'true' },
   });
 }
 

@@ -65,6 +65,7 @@ export const packageModules: ReadonlyMap<string, string> = new Map([
   ['rolldown', 'console'],
   ['commander', 'cli'],
   ['jose', 'login'],
+  ['@aws-sdk/credential-provider-node', 'backup'],
   ['aws4fetch', 'backup'],
   ['openid-client', 'console'],
 ]);

@@ -1,9 +1,14 @@
-import { expect, test } from 'vitest';
+import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { S3Store } from '../../../src/backup/s3-store.ts';
 import type { HttpRequest } from '../../../src/env/http-request.ts';
 import { NodeRandom } from '../../../src/env/node-random.ts';
+import { TemporaryFolder } from '../../support/processes.ts';
 
-/** Conformance has a real server. These answers are those that it does not give on demand. No request leaves the process. */
+/** Conformance has a real server. These answers are those that it does not give on demand. No request leaves the loopback. */
 
 const KEYS = { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'secret' };
 const timers = {
@@ -14,7 +19,7 @@ const timers = {
   nextTurn() {},
 };
 
-type Answer = readonly [status: number, body?: string] | Error;
+type Answer = readonly [status: number, body?: string, headers?: Record<string, string>] | Error;
 
 function storeAt(location: string, answers: Answer[], variables: Record<string, string> = KEYS) {
   const requests: HttpRequest[] = [];
@@ -22,7 +27,7 @@ function storeAt(location: string, answers: Answer[], variables: Record<string, 
     requests.push(request);
     const answer = answers.length > 1 ? answers.shift()! : answers[0]!;
     if (answer instanceof Error) throw answer;
-    return { status: answer[0], body: Buffer.from(answer[1] ?? '') };
+    return { status: answer[0], headers: answer[2] ?? {}, body: Buffer.from(answer[1] ?? '') };
   };
   const store = new S3Store(location, { http, timers, random: new NodeRandom(), variables });
   return { store, requests };
@@ -37,6 +42,9 @@ test.for([
   ['s3://bucket/a b/', {}, 'https://bucket.s3.us-east-1.amazonaws.com/a%20b/x'],
   ['s3://a.b', { AWS_REGION: 'eu-west-1' }, 'https://s3.eu-west-1.amazonaws.com/a.b/x'],
   ['s3://bucket/p', { AWS_ENDPOINT_URL: 'http://127.0.0.1:1/' }, 'http://127.0.0.1:1/bucket/p/x'],
+  ['s3://bucket', { AWS_REGION: 'cn-north-1' }, 'https://bucket.s3.cn-north-1.amazonaws.com.cn/x'],
+  ['s3://a_b', { AWS_ENDPOINT_URL: 'http://127.0.0.1:1' }, 'http://127.0.0.1:1/a_b/x'],
+  ['s3://a_b', {}, 'https://s3.us-east-1.amazonaws.com/a_b/x'],
 ] as const)('%s has its address, and a request is signed', async ([location, variables, url]) => {
   const { store, requests } = storeAt(location, [[200]], {
     ...KEYS,
@@ -48,6 +56,7 @@ test.for([
   expect(requests[0]!.headers).toMatchObject({
     authorization: expect.stringMatching(/^AWS4-HMAC-SHA256 Credential=id\//),
     'x-amz-security-token': 't',
+    'content-md5': 'k7iFrf4NoInN9jSQT9WfcQ==',
   });
 });
 
@@ -60,6 +69,8 @@ test('failures that pass are repeated, and others are explained', async () => {
     "cannot read x in s3://bucket: NoSuchBucket it's so",
   );
   await expect(get(error(301, 'PermanentRedirect'))).rejects.toThrow('set AWS_REGION');
+  await expect(get(error(403, 'InvalidObjectState'))).rejects.toThrow('restore it in S3 first');
+  await expect(get(error(400, 'ExpiredToken'), [200])).rejects.toThrow('give new keys');
   await expect(get(reset)).rejects.toThrow('does not answer: reset');
 });
 
@@ -80,7 +91,106 @@ test('a list goes on over pages, and another web server is no empty bucket', asy
   await expect(Array.fromAsync(store.list('data/'))).rejects.toThrow('is no bucket');
 });
 
+test('a list tells which objects are archived, and asks for an old tier once a day', async () => {
+  const entry = (name: string, storageClass = name, year = 2020) =>
+    `<Contents><Key>${name}</Key><LastModified>${year}-01-01T00:00:00Z</LastModified><Size>1</Size><StorageClass>${storageClass}</StorageClass></Contents>`;
+  const entries = [
+    ...['STANDARD', 'GLACIER_IR', 'GLACIER', 'DEEP_ARCHIVE'].map((name) => entry(name)),
+    entry('old', 'INTELLIGENT_TIERING'),
+    entry('young', 'INTELLIGENT_TIERING', 2021),
+  ];
+  const page = (day: number): Answer => [
+    200,
+    `<ListBucketResult>${entries.join('')}`,
+    { date: `${day} Jan 2021 12:00:00 GMT` },
+  ];
+  const inArchive: Answer = [200, '', { 'x-amz-archive-status': 'ARCHIVE_ACCESS' }];
+  const { store, requests } = storeAt('s3://bucket', [page(1), [200], page(1), page(2), inArchive]);
+  for (const more of [[], [], ['old']]) {
+    const archived = (await Array.fromAsync(store.list(''))).filter((each) => each.isArchived);
+    expect(archived.map(({ name }) => name)).toEqual(['GLACIER', 'DEEP_ARCHIVE', ...more]);
+  }
+  expect(requests.map(({ method }) => method)).toEqual(['GET', 'HEAD', 'GET', 'GET', 'HEAD']);
+});
+
+/** Amazon's provider reads the variables of the process. They lead it to this mock and nowhere else. */
+async function mockRole(kind: string) {
+  const role = { issued: 0, isDown: false };
+  const server = createServer((_, response) => {
+    if (role.isDown) return void response.writeHead(403).end();
+    const Expiration = new Date(Date.now() + 3_600_000).toISOString();
+    const keys = { AccessKeyId: 'id', SecretAccessKey: 'secret', Expiration };
+    const token = `${++role.issued}`;
+    if (kind === 'container') return void response.end(JSON.stringify({ ...keys, Token: token }));
+    const element = (name: string, text: string) => `<${name}>${text}</${name}>`;
+    const fields = Object.entries({ ...keys, SessionToken: token }).map((each) => element(...each));
+    const result = element(
+      'AssumeRoleWithWebIdentityResult',
+      element('Credentials', fields.join('')),
+    );
+    response.end(element('AssumeRoleWithWebIdentityResponse', result));
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const folder = new TemporaryFolder();
+  writeFileSync(`${folder.path}/token`, 'token');
+  const variables: Record<string, string> = {
+    AWS_EC2_METADATA_DISABLED: 'true',
+    AWS_EC2_METADATA_SERVICE_ENDPOINT: url,
+    AWS_ENDPOINT_URL: url,
+    AWS_CONFIG_FILE: `${folder.path}/none`,
+    AWS_SHARED_CREDENTIALS_FILE: `${folder.path}/none`,
+    ...(kind === 'container'
+      ? { AWS_CONTAINER_CREDENTIALS_FULL_URI: url }
+      : {
+          AWS_WEB_IDENTITY_TOKEN_FILE: `${folder.path}/token`,
+          AWS_ROLE_ARN: 'arn:aws:iam::1:role/r',
+        }),
+  };
+  for (const name in process.env) if (name.startsWith('AWS_')) vi.stubEnv(name, undefined);
+  for (const [name, value] of Object.entries(variables)) vi.stubEnv(name, value);
+  onTestFinished(() => {
+    vi.useRealTimers().unstubAllEnvs();
+    server.close().closeAllConnections();
+    folder[Symbol.dispose]();
+  });
+  return { role, variables };
+}
+
+test.for(['container', 'web identity'])(
+  'credentials of a %s are kept, and renewed when they expire or S3 says so',
+  async (kind) => {
+    const { variables } = await mockRole(kind);
+    const { store, requests } = storeAt(
+      's3://bucket',
+      [[200], error(400, 'ExpiredToken'), [200]],
+      variables,
+    );
+    await store.get('x');
+    await store.get('x');
+    vi.setSystemTime(Date.now() + 7_200_000);
+    await store.get('x');
+    expect(requests.map(({ headers }) => headers['x-amz-security-token'])).toEqual([
+      '1',
+      '1',
+      '2',
+      '3',
+    ]);
+  },
+);
+
+test('a source of credentials that fails is named, and is asked again later', async () => {
+  const { role, variables } = await mockRole('web identity');
+  const { store } = storeAt('s3://bucket', [[200, 'bytes']], variables);
+  role.isDown = true;
+  await expect(store.get('x')).rejects.toThrow('cannot get credentials for s3://bucket');
+  role.isDown = false;
+  expect(`${await store.get('x')}`).toBe('bytes');
+});
+
 test('a wrong location, endpoint or missing credentials are refused by name', () => {
+  expect(() => storeAt('s3://bucket', [], { AWS_ACCESS_KEY_ID: 'id' })).toThrow('only one is set');
+  expect(() => storeAt('s3://bucket', [], { ...KEYS, AWS_REGION: 'a/b' })).toThrow('AWS_REGION');
   expect(() => storeAt('s3://', [])).toThrow('must be s3://BUCKET');
   expect(() => storeAt('s3://bucket/../other', [])).toThrow('must be s3://BUCKET');
   expect(() => storeAt('s3://bucket', [], {})).toThrow('needs AWS_ACCESS_KEY_ID');

@@ -14,7 +14,7 @@ const PARTITIONS = 6;
 const RECORD_BYTES = 1024;
 
 /** Backs up one node and restores it, beside a plain copy of its segments. Every source is read from the disk. */
-export async function runBackup(folder: string, gib: number): Promise<number> {
+export async function runBackup(folder: string, gib: number): Promise<void> {
   const [data, backups] = [join(folder, 'original'), join(folder, 'backups')];
   await using original = await startNode(data);
   await fill(original.address, Math.ceil((gib * 1024 ** 3) / RECORD_BYTES));
@@ -43,7 +43,6 @@ export async function runBackup(folder: string, gib: number): Promise<number> {
   console.log(
     `a second backup: ${second.bytes} bytes of records in ${second.seconds.toFixed(1)} s`,
   );
-  return 0;
 }
 
 async function startNode(dataDir: string): Promise<BrokerProcess> {

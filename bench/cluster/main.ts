@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { runAccess } from './access.ts';
 import { runBackup } from './backup.ts';
+import { runCuts } from './cuts.ts';
 import { failover } from './failover.ts';
 import { runKeyIndex } from './key-index.ts';
 import { runManyGroups } from './many-groups.ts';
@@ -17,7 +18,7 @@ import { rollingRestart } from './rolling.ts';
 import { runSchedules } from './schedules.ts';
 import { loopback, NamespaceWires } from './wires.ts';
 
-const USAGE = `npm run bench:cluster -- failover [--rounds 50] | records [--rounds 50] | rolling [--rounds 2] | topics [--topics 10000 --partitions 10] | refill [--gib 2] | backup [--gib 2] | groups [--groups 10000 --rounds 4] | keys [--keys 1000000 --rounds 9] | schedules [--records 1000000] | access [PART… --rounds 9] | pauses [LOAD… --compare COMMIT]
+const USAGE = `npm run bench:cluster -- failover [--rounds 50] | records [--rounds 50] | rolling [--rounds 2] | topics [--topics 10000 --partitions 10] | refill [--gib 2] | backup [--gib 2 --rounds 10] | groups [--groups 10000 --rounds 4] | keys [--keys 1000000 --rounds 9] | schedules [--records 1000000] | access [PART… --rounds 9] | pauses [LOAD… --compare COMMIT]
   three nodes in processes of their own, the built package with its defaults
   failover  kills, freezes and cuts off (as root) the active controller; how soon topics are made again, and are any lost
   records   kills, freezes, cuts off and restarts each node in turn, and kills all at once, each --rounds times; how long partitions take no record, and are any lost
@@ -29,7 +30,7 @@ const USAGE = `npm run bench:cluster -- failover [--rounds 50] | records [--roun
   access    with 100,000 ACLs: throughput, the time of a revocation, how exact quotas are, and floods of logins
             parts: revocation, logins, quotas, throughput
   refill    gives a node an empty disk; how fast it is filled again, and what a steady producer notices
-  backup    backs up one node and restores it; speed beside a plain copy, and memory
+  backup    backs up one node and restores it; speed beside a plain copy, and memory; then how long a cut holds producers, which --gib 0 measures alone
   pauses    how long large work stops the event loop of a node; --compare measures the nodes of that commit instead
             loads: ${Object.keys(pauseLoads).join(', ')}`;
 
@@ -75,12 +76,13 @@ async function main(): Promise<number> {
   const nodes = new ClusterNodes(folder, ids, wires);
   try {
     if (what === 'pauses') return await runPauses(folder, loads, values.compare);
-    if (what === 'backup') return await runBackup(folder, Number(values.gib));
+    if (what === 'backup' && values.gib !== '0') await runBackup(folder, Number(values.gib));
     if (what === 'schedules') return await runSchedules(folder, Number(values.records));
     if (what === 'access') return await runAccess(folder, loads, Number(values.rounds ?? 9));
     if (what === 'keys')
       return await runKeyIndex(folder, Number(values.keys), Number(values.rounds ?? 9));
     await Promise.all(ids.map((id) => nodes.start(id)));
+    if (what === 'backup') return await runCuts(nodes, Number(values.rounds ?? 10));
     if (what === 'failover')
       return await runFailover(nodes, wires, canCut, Number(values.rounds ?? 50));
     if (what === 'records') {

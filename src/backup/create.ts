@@ -191,7 +191,8 @@ function manifestOf(
     metadata: [...imageRecords(image)]
       .filter(({ type }) => METADATA_TYPES.includes(type))
       .map((record) => Buffer.from(encodeMetadataRecord(record)).toString('base64')),
-    topics: topics.map(({ name, topicId, configs, restore, partitions }) => ({
+    topics: topics.map(({ name, topicId, nameAtUpgrade, configs, restore, partitions }) => ({
+      nameAtUpgrade,
       ...{ name, topicId, configs: Object.fromEntries(configs), origins: restore?.origins ?? [] },
       replicationFactor: Math.max(
         ...partitions.map(({ replicas, removing }) => replicas.length - removing.length),

@@ -48,6 +48,8 @@ export interface PartitionBackup extends PartitionCopy {
 export interface TopicBackup {
   readonly name: string;
   readonly topicId: TopicId;
+  /** The prefix of its scheduled records, if it is from before metadata.version 6. */
+  readonly nameAtUpgrade?: string | undefined;
   readonly replicationFactor: number;
   /** Its own settings. */
   readonly configs: Readonly<Record<string, string>>;

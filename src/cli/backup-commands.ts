@@ -13,6 +13,7 @@ and if needed AWS_SESSION_TOKEN, AWS_REGION and AWS_ENDPOINT_URL.
 A backup is not encrypted. It has all records, and the hashes of passwords.`;
 
 const RESTORE_HELP = `
+The command prints its plan, and warns of each loss and repeat, before it changes anything.
 Topics refuse all clients until they are whole. After an interruption, run the same command again.
 A topic that keeps its name gets back its groups' offsets, its queues' progress and its scheduled records.
 
@@ -103,18 +104,17 @@ export function addBackup(program: Command, context: CommandContext): void {
     .option('--backup <ID>', 'which backup (default: the newest)', someText)
     .option('--topic <TOPIC>', 'only this topic; the cluster may be in use', oneTopic)
     .option('--as <NAME>', 'with --topic: its new name', someText)
-    .option(
-      '--until <TIME>',
-      'with --topic: end each partition before its first later record',
-      time,
-    )
+    .option('--until <TIME>', 'with --topic: as it was at this time', time)
+    .option('--strict', 'with --until: end each partition before its first later timestamp')
+    .option('--keep-progress', 'with --topic: groups and queues stay as far as they are now')
     .option('--config <KEY=VALUE>', 'a setting for the restored topics; repeatable', addKeyValue)
     .option(
       '--replication-factor <N>',
       'copies of each partition (default: as before)',
       wholeNumber(1),
     )
-    .option('--records-only', 'no offsets of groups, progress of queues or scheduled records')
+    .option('--records-only', 'no offsets of groups, and no scheduled records')
+    .option('--dry-run', 'only print the plan')
     .option('--keep-access-mode', 'do not switch on the access control that the original had')
     .addOption(rateOption())
     .option('--json', 'print JSON')

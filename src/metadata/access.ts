@@ -41,7 +41,13 @@ export type AccessRecord =
   /** Replaces all rates of the entity. */
   | ({ readonly type: 'quota' } & Quota)
   /** The cluster has applied the access file of this revision. */
-  | { readonly type: 'access-file'; readonly revision: number };
+  | { readonly type: 'access-file'; readonly revision: number }
+  /** All users and ACLs that the cluster has from access files. A restore may replace those. */
+  | {
+      readonly type: 'access-seeds';
+      readonly users: readonly string[];
+      readonly acls: readonly Acl[];
+    };
 
 /** The ACLs of one principal, arranged so that a check takes a few look-ups however many there are. */
 export interface PrincipalAcls {
@@ -60,6 +66,10 @@ export interface AccessImage {
   readonly quotas: PersistentMap<string, Quota>;
   /** 0 if no access file was applied. */
   readonly fileRevision: number;
+  /** The users whose password is still that of an access file. */
+  readonly seededUsers: readonly string[];
+  /** The ACLs of access files. Some may have been removed since. */
+  readonly seededAcls: readonly Acl[];
 }
 
 export const noAccess: AccessImage = {
@@ -68,6 +78,8 @@ export const noAccess: AccessImage = {
   users: new PersistentMap(),
   quotas: new PersistentMap(),
   fileRevision: 0,
+  seededUsers: [],
+  seededAcls: [],
 };
 
 const NO_ACLS: PrincipalAcls = { byPattern: new PersistentMap(), prefixLengths: new Map() };
@@ -105,10 +117,10 @@ export function replayAccess(access: AccessImage, record: AccessRecord): AccessI
     }
     case 'user': {
       const { type: _, ...user } = record;
-      return { ...access, users: users.set(user.name, user) };
+      return { ...unseeded(access, user.name), users: users.set(user.name, user) };
     }
     case 'remove-user':
-      return { ...access, users: users.delete(record.name) };
+      return { ...unseeded(access, record.name), users: users.delete(record.name) };
     case 'quota': {
       const { entity, rates } = record;
       const key = entityKey(entity);
@@ -120,8 +132,15 @@ export function replayAccess(access: AccessImage, record: AccessRecord): AccessI
     }
     case 'access-file':
       return { ...access, fileRevision: record.revision };
+    case 'access-seeds':
+      return { ...access, seededUsers: record.users, seededAcls: record.acls };
   }
 }
+
+const unseeded = (access: AccessImage, user: string): AccessImage =>
+  access.seededUsers.includes(user)
+    ? { ...access, seededUsers: access.seededUsers.filter((name) => name !== user) }
+    : access;
 
 function withAcl(access: AccessImage, acl: Acl, isThere: boolean): AccessImage {
   const before = siblingsOf(access, acl);
@@ -156,4 +175,6 @@ export function* accessRecords(access: AccessImage): Generator<AccessRecord> {
   for (const acl of allAcls(access)) yield { type: 'acl', ...acl };
   for (const quota of access.quotas.values()) yield { type: 'quota', ...quota };
   if (access.fileRevision > 0) yield { type: 'access-file', revision: access.fileRevision };
+  const { seededUsers: users, seededAcls: acls } = access;
+  if (users.length + acls.length > 0) yield { type: 'access-seeds', users, acls };
 }

@@ -389,6 +389,7 @@ function changes(
     case 'remove-user':
     case 'quota':
     case 'access-file':
+    case 'access-seeds':
       return { access: replayAccess(image.access, record) };
     case 'rename-topic':
       return withTopicName(image, record);

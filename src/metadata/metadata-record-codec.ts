@@ -57,6 +57,7 @@ import { readQueue, writeQueue } from './queues.ts';
 import {
   readCount,
   readFlag,
+  readList,
   readLong,
   readText,
   readTopicId,
@@ -102,6 +103,7 @@ const typeNumbers: { readonly [T in MetadataRecord['type']]: number } = {
   backup: 27,
   'snapshot-table': 28,
   'name-at-upgrade': 29,
+  'access-seeds': 30,
 };
 
 /**
@@ -216,6 +218,7 @@ let shared = new ByteWriter(SHARED_BYTES);
  *     27 backup           time int64
  *     28 snapshot-table   topic id | name text | is expected int8
  *     29 name-at-upgrade  topic id | name text
+ *     30 access-seeds     users count int32, and of each text | acls count int32, and each as in 17
  *
  *     topic id: 22 characters of base64url    text: length int32 | UTF-8    nodes: count int32 | int32 each
  *     state: 0 fenced, 1 unfenced, 2 shutting down
@@ -287,6 +290,12 @@ export function encodeMetadataRecord(record: MetadataRecord): Uint8Array {
       break;
     case 'access-file':
       out.int32(record.revision);
+      break;
+    case 'access-seeds':
+      out.int32(record.users.length);
+      for (const name of record.users) writeText(out, name);
+      out.int32(record.acls.length);
+      for (const acl of record.acls) writeAcl(out, acl);
       break;
     case 'topic-restore':
       writeTopicRestore(out, record);
@@ -395,6 +404,14 @@ const readers = new Map<number, (reader: ByteReader, version: number) => Metadat
   [typeNumbers['remove-user'], (reader) => ({ type: 'remove-user', name: readText(reader) })],
   [typeNumbers.quota, (reader) => ({ type: 'quota', ...readQuota(reader) })],
   [typeNumbers['access-file'], (reader) => ({ type: 'access-file', revision: readCount(reader) })],
+  [
+    typeNumbers['access-seeds'],
+    (reader) => ({
+      type: 'access-seeds',
+      users: readList(reader, 4, () => readText(reader)),
+      acls: readList(reader, 16, () => readAcl(reader)),
+    }),
+  ],
 ]);
 
 function readCluster(reader: ByteReader): ClusterRecord {

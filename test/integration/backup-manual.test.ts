@@ -32,13 +32,13 @@ test('the commands of the manual work as they stand there', async () => {
   ).toMatch(
     /^backup (\S+) is complete: 1 topic.*\nBACKUP.*\n\1 .*\nall is whole.*\nremoved 0 backups/,
   );
-  await enter(example('src/backup/README.md', 'Restore one topic'), original.address);
+  await enter(example('src/backup/restore/README.md', 'Restore one topic'), original.address);
   expect(await enter('varve consume orders-old --until-end', original.address)).toBe(
     'first\nsecond\n',
   );
 
   await using fresh = await startBroker();
-  await enter(example('src/backup/README.md', 'Restore a cluster'), fresh.address);
+  await enter(example('src/backup/restore/README.md', 'Restore a cluster'), fresh.address);
   expect(await enter('varve consume orders --group billing --max-records 1', fresh.address)).toBe(
     'second\n',
   );
@@ -52,6 +52,8 @@ test('the commands of the manual work as they stand there', async () => {
 test.for([
   ['restore somewhere --as other', 2, '--as and --until need --topic'],
   ['restore somewhere --topic t --until yesterday', 2, 'a time with its zone'],
+  ['restore somewhere --topic t --strict', 2, '--strict needs --until'],
+  ['restore somewhere --keep-progress', 2, '--keep-progress needs --topic'],
   ['prune somewhere', 2, 'say what stays'],
   ['create somewhere --rate 5MB', 2, 'such as 50MiB'],
   ['list gs://bucket', 2, 'must be a folder or s3://BUCKET/PREFIX'],

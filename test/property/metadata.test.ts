@@ -242,6 +242,7 @@ const anyRecord: fc.Arbitrary<MetadataRecord> = fc.oneof(
     ),
   }),
   fc.record({ type: fc.constant('access-file'), revision: int32 }),
+  fc.record({ type: fc.constant('access-seeds'), users: fc.array(text), acls: fc.constant([]) }),
   fc.record({ type: fc.constant('topic-default' as const), key: text, value: text }),
   fc.record({
     type: fc.constant('topic-config' as const),

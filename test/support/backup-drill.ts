@@ -31,9 +31,12 @@ export async function backupDrill({ store, variables }: Destination): Promise<vo
     varveWith(variables, ['backup', verb, store.location, ...args]);
   const json = async (verb: string, ...args: readonly string[]) => {
     const { code, stdout, stderr } = withoutWaits(await finished(start(verb, ...args, '--json')));
-    const advice = `warning: this is a new cluster, so its backups need another destination than ${store.location}\n`;
-    assert.deepEqual({ code, stderr }, { code: 0, stderr: verb === 'restore' ? advice : '' });
-    return JSON.parse(stdout);
+    assert.equal(code, 0, stderr);
+    const result = JSON.parse(stdout);
+    const advice = `this is a new cluster, so its backups need another destination than ${store.location}`;
+    const warnings = verb === 'restore' ? [...result.plan.warnings, advice] : [];
+    assert.equal(stderr, warnings.map((text) => `warning: ${text}\n`).join(''));
+    return result;
   };
   const killWhen = async (verb: string, brokers: string[], isHalfway: () => Promise<boolean>) => {
     const child = start(verb, '--brokers', brokers.join(), '--rate', '512KiB');
@@ -43,7 +46,9 @@ export async function backupDrill({ store, variables }: Destination): Promise<vo
     } finally {
       child.kill('SIGKILL');
     }
-    assert.deepEqual(withoutWaits(await ended), { code: null, stdout: '', stderr: '' });
+    const { code, stdout, stderr } = await ended;
+    assert.equal(code, null, stderr);
+    assert.match(stdout, verb === 'restore' ? /^plan: / : /^$/);
   };
 
   const original = await backUpUnderLoad(async (brokers) => {

@@ -1,3 +1,5 @@
+import { hasAcl } from '../../metadata/access.ts';
+import { hasLifeCycle } from '../../metadata/image.ts';
 import { fromErrorMessage } from '../../rpc/error-message.ts';
 import type { ApplyAccessFileRequest } from '../../rpc/generated/varve/internal/v1/controller.ts';
 import type { ChangePlan } from '../change-plan.ts';
@@ -14,9 +16,22 @@ export function applyAccessFile(
   plan: ChangePlan,
   { revision, users, acls }: ApplyAccessFileRequest,
 ): boolean {
-  if (revision <= plan.image.access.fileRevision) return false;
+  const before = plan.image.access;
+  if (revision <= before.fileRevision) return false;
   const failed = [...alterUsers(plan, users), ...createAcls(plan, acls)].find(({ error }) => error);
   if (failed !== undefined) throw fromErrorMessage(failed.error!);
   plan.addConsequences([{ type: 'access-file', revision }]);
+  if (!hasLifeCycle(plan.image)) return true;
+  const added = plan.records.filter((record) => record.type === 'acl');
+  plan.addConsequences([
+    {
+      type: 'access-seeds',
+      users: [...plan.image.access.seededUsers, ...users.map(({ name }) => name)],
+      acls: [
+        ...before.seededAcls.filter((acl) => hasAcl(before, acl)),
+        ...added.map(({ type: _, ...acl }) => acl),
+      ],
+    },
+  ]);
   return true;
 }

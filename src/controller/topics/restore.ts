@@ -70,7 +70,7 @@ export function finishRestore(plan: ChangePlan, topicIds: readonly string[]): vo
   }
 }
 
-/** Adds what the cluster lacks. So a repeat does no harm, and the user who restores keeps the password. */
+/** Adds what the cluster lacks, and removes what an access file has seeded. A repeat does no harm. */
 export function restoreMetadata(plan: ChangePlan, encoded: readonly Uint8Array[]): void {
   checkBackupLevel(plan.image);
   const records = encoded.map(decoded);
@@ -92,6 +92,10 @@ function lacking(
       return access.users.has(record.name) ? undefined : { ...record, userId: position };
     case 'acl':
       return hasAcl(access, record) ? undefined : record;
+    case 'remove-user':
+      return access.seededUsers.includes(record.name) ? record : undefined;
+    case 'remove-acl':
+      return hasAcl(access, record) ? record : undefined;
     case 'quota':
       return access.quotas.has(entityKey(record.entity)) ? undefined : record;
     case 'access-file':

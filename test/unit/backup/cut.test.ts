@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { createBackup } from '../../../src/backup/create.ts';
 import { takeCut } from '../../../src/backup/cut.ts';
-import { shardsOf, visitShard } from '../../../src/backup/restore-state.ts';
+import { inBackup } from '../../../src/backup/restore/progress.ts';
 import { delay } from '../../../src/env/abortable.ts';
 import { decodeGroupRecord } from '../../../src/group/group-record-codec.ts';
 import { backupMethods } from '../../../src/rpc/api/services.ts';
@@ -256,11 +256,9 @@ test('a void cut is taken again, and no producer waits for the link of the comma
 
 async function storedOffset({ archive }: BackupWorld, id: string): Promise<number> {
   let offset = 0;
-  for (const shard of shardsOf(await archive.manifest(id), '__consumer_offsets')) {
-    await visitShard(archive, shard, (bytes) => {
-      const record = decodeGroupRecord(bytes);
-      if (record?.type === 'offset') offset = Math.max(offset, record.committed!.offset);
-    });
-  }
+  await inBackup(archive, await archive.manifest(id))('__consumer_offsets', (bytes) => {
+    const record = decodeGroupRecord(bytes);
+    if (record?.type === 'offset') offset = Math.max(offset, record.committed!.offset);
+  });
   return offset;
 }

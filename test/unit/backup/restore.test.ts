@@ -4,24 +4,8 @@ import { delay } from '../../../src/env/abortable.ts';
 import { COORDINATOR_TOPICS, topicByName } from '../../../src/metadata/image.ts';
 import { anotherClient } from '../../support/client-world.ts';
 import { passwordOf } from '../../support/secured-world.ts';
-import { type BackupWorld, backupWorld, large, strings } from './backup-world.ts';
-
-async function offsetsOf({ run, admin }: BackupWorld, group: string): Promise<number[]> {
-  return (await run(admin.describeGroup(group))).partitions.map(({ offset }) => offset);
-}
-
-/** Works off a queue, and returns the values with their attempts. */
-async function drain(world: BackupWorld, name: string, fails = (_: string) => false) {
-  const seen: string[] = [];
-  const queue = world.client.queue(name, strings);
-  const running = queue.run(({ value, attempt }) => {
-    seen.push(`${value}#${attempt}`);
-    if (fails(value!)) throw new Error('not now');
-  });
-  await world.pass(3_000);
-  await world.run(Promise.all([queue.close(), running]));
-  return seen.sort();
-}
+import { backupWorld, large, strings } from './backup-world.ts';
+import { drain, offsetsOf } from './restore/readers.ts';
 
 test('records keep offsets and times, and the topic its settings and its start', async () => {
   const world = await backupWorld({ settings: { 'log.retention.ms': '-1' } });
@@ -232,6 +216,7 @@ test('a restore overwrites nothing, and names what stands in its way', async () 
   const running = member.run(() => {});
   await world.pass(1_000);
   await expect(world.restore({ topic: 't' })).rejects.toThrow('group g has members');
+  await expect(world.read('t')).rejects.toMatchObject({ code: 'UNKNOWN_TOPIC_OR_PARTITION' });
   await world.run(Promise.all([member.close(), running]));
   await world.restore({ topic: 't' });
   expect((await offsetsOf(world, 'g'))[0]).toBe(1);

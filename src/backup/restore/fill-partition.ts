@@ -1,26 +1,20 @@
-import { topicByName } from '../metadata/image.ts';
-import type { TopicId } from '../model/ids.ts';
-import { splitBatches } from '../records/validate-batch.ts';
-import { backupMethods } from '../rpc/api/services.ts';
-import { type Cluster, StaleError } from './cluster.ts';
-import type { BackupParts } from './create.ts';
-import { findErasures } from './erasures.ts';
-import { bytesOf, chunksOf, folderOf, type TopicBackup } from './manifest.ts';
-import { gap, restoredBatch } from './restored-batches.ts';
-import { BackupError } from './store.ts';
-import type { Limit } from './time-limit.ts';
+import { topicByName } from '../../metadata/image.ts';
+import type { TopicId } from '../../model/ids.ts';
+import { backupMethods } from '../../rpc/api/services.ts';
+import { type Cluster, StaleError } from '../cluster.ts';
+import type { BackupParts } from '../create.ts';
+import { findErasures } from '../erasures.ts';
+import { bytesOf, chunksOf } from '../manifest.ts';
+import { BackupError } from '../store.ts';
+import { batchesOf, chunksWithin } from './history.ts';
+import { restoredBatch } from './restored-batches.ts';
+import type { SelectedTopic } from './selection.ts';
 
-/** An empty batch covers fewer than 2^31 offsets. */
-const GAP_OFFSETS = 2 ** 30;
 const NOTHING = new Uint8Array(0);
 
 /** A topic of a backup, and the new topic that gets its records. */
-export interface Target {
-  readonly backup: TopicBackup;
-  readonly name: string;
+export interface Target extends SelectedTopic {
   readonly topicId: TopicId;
-  /** By partition. */
-  readonly limits: readonly Limit[];
 }
 
 /** Batches for one request. */
@@ -30,9 +24,9 @@ interface Piece {
   readonly unchecked: boolean;
 }
 
-/** The bytes of the files that a partition is restored from. */
-export const bytesToRestore = ({ backup, limits }: Target, index: number): number =>
-  bytesOf(chunksOf(backup.partitions[index]!).filter(({ from }) => from < limits[index]!.end));
+/** The bytes of the files that a topic is restored from. */
+export const bytesToRestore = ({ histories, limits }: SelectedTopic): number =>
+  bytesOf(histories.flatMap((history, at) => chunksWithin(history, 0, limits[at]!.end)));
 
 /**
  * Fills a partition from wherever its log ends, and then deletes what lies before the start of the original. The same
@@ -46,7 +40,7 @@ export async function restorePartition(
 ): Promise<void> {
   const { cluster, transfer } = parts;
   const { end } = target.limits[index]!;
-  const start = Math.min(target.backup.partitions[index]!.start, end);
+  const start = Math.min(target.histories[index]!.start, end);
   const send = (piece: Omit<Piece, 'to'>, startOffset = 0) =>
     append(cluster, target, index, { ...piece, startOffset });
   const findEnd = () => send({ batches: NOTHING, unchecked: false }, start);
@@ -78,33 +72,23 @@ function append(
 
 async function* piecesFrom(
   { archive }: BackupParts,
-  { backup, name, limits }: Target,
+  { histories, name, limits }: Target,
   index: number,
   first: number,
   pieceBytes: number,
 ): AsyncIterable<Piece> {
-  const partition = backup.partitions[index]!;
+  const history = histories[index]!;
   const limit = limits[index]!;
-  const folder = folderOf(backup.topicId, index);
-  const all = chunksOf(partition);
   let to = first;
-  // Offsets begin at 0, and the original has deleted these.
-  for (const deletedTo = all[0]?.from ?? limit.end; to < deletedTo; ) {
-    const from = to;
-    to = Math.min(deletedTo, from + GAP_OFFSETS);
-    yield { batches: gap(from, to), to, unchecked: false };
-  }
   // Also the markers behind the end: what was erased must not come back.
-  const erasures = await findErasures(archive, folder, all);
-  const chunks = all.filter((chunk) => chunk.to > first && chunk.from < limit.end);
-  for await (const bytes of archive.readChunks(folder, chunks)) {
+  const erasures = await findErasures(archive, history.folder, chunksOf(history));
+  for await (const batches of batchesOf(archive, history, first, limit.end)) {
     let pending: Uint8Array[] = [];
     let size = 0;
     let unchecked = false;
-    for (const batch of splitBatches(bytes)) {
+    for (const batch of batches) {
       const { baseOffset, nextOffset } = batch;
-      if (baseOffset < to || baseOffset >= limit.end) continue;
-      if (baseOffset > to) break;
+      if (baseOffset !== to) break;
       const restored = restoredBatch(batch, limit, erasures);
       if (size > 0 && size + restored.length > pieceBytes) {
         yield { batches: joined(pending), to, unchecked };
@@ -112,7 +96,7 @@ async function* piecesFrom(
       }
       pending.push(restored);
       size += restored.length;
-      unchecked ||= baseOffset < partition.uncheckedBefore;
+      unchecked ||= baseOffset < history.uncheckedBefore;
       to = Math.min(nextOffset, limit.end);
     }
     if (size > 0) yield { batches: joined(pending), to, unchecked };

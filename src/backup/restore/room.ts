@@ -1,14 +1,38 @@
-import { VarveError } from '../client/errors.ts';
-import { COORDINATOR_TOPICS, type MetadataImage, topicsByName } from '../metadata/image.ts';
-import { BackupError } from './store.ts';
+import { VarveError } from '../../client/errors.ts';
+import {
+  COORDINATOR_TOPICS,
+  type MetadataImage,
+  topicByName,
+  topicsByName,
+} from '../../metadata/image.ts';
+import { BackupError } from '../store.ts';
+import { flagsIn, type RestoreOptions, sourceText } from './options.ts';
+import type { SelectedTopic, Selection } from './selection.ts';
 
 // A restore overwrites nothing. These checks name what stands in its way.
+
+/** The selected topics that no earlier run has completed. */
+export function topicsLeft(
+  image: MetadataImage,
+  { manifest, topics }: Selection,
+  options: RestoreOptions,
+): SelectedTopic[] {
+  const sources = topics.map(
+    ({ name, backup }) => [name, sourceText(manifest.id, backup.topicId, options)] as const,
+  );
+  checkRoom(image, new Map(sources), options.topic);
+  const left = topics.filter(({ name }) => topicByName(image, name)?.restore?.isRunning !== false);
+  // The topics may have lost their records since, so this is no success.
+  if (topics.length > 0 && left.length === 0)
+    throw restoredAlready(manifest.id, options.as ?? options.topic);
+  return left;
+}
 
 /**
  * @param wanted the source of each topic, by name
  * @param topic undefined for a whole cluster
  */
-export function checkRoom(
+function checkRoom(
   image: MetadataImage,
   wanted: ReadonlyMap<string, string>,
   topic: string | undefined,
@@ -19,17 +43,15 @@ export function checkRoom(
       (restore === undefined || restore.source !== wanted.get(name)),
   );
   if (other === undefined) return;
-  const [id, , untilMs] = other.restore?.isRunning ? other.restore.source.split('/') : [];
-  const until = untilMs ? ` --until ${new Date(Number(untilMs)).toISOString()}` : '';
   const plain =
     topic === undefined
       ? `the cluster is not empty: it has topic ${other.name}; restore into a new cluster, or one topic with --topic`
       : `topic ${other.name} exists; delete it, or restore under another name with --as`;
   throw new VarveError(
     'TOPIC_ALREADY_EXISTS',
-    id === undefined
-      ? plain
-      : `another restore has begun topic ${other.name}; go on with --backup ${id}${until}, or delete the topic`,
+    other.restore?.isRunning
+      ? `another restore has begun topic ${other.name}; go on with ${flagsIn(other.restore.source)}, or delete the topic`
+      : plain,
   );
 }
 
@@ -46,7 +68,7 @@ export function checkQueues(
     );
 }
 
-export function restoredAlready(id: string, as: string | undefined): VarveError {
+function restoredAlready(id: string, as: string | undefined): VarveError {
   const [what, advice] =
     as === undefined
       ? ['the cluster', 'use a new cluster, or --topic']

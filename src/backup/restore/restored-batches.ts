@@ -1,20 +1,13 @@
-import { crc32c } from '../codec/crc32c.ts';
-import { NO_LEADER_EPOCH, offset } from '../model/ids.ts';
-import { BatchAttribute, BatchField, type BatchView } from '../records/batch-view.ts';
-import { blankMarker } from '../records/control-batch.ts';
-import { emptyBatch, rebuildBatch } from '../records/rebuild-batch.ts';
-import { RecordCursor, recordsOf } from '../records/record-cursor.ts';
-import { MAX_DECOMPRESSED_BYTES } from '../records/record-times.ts';
-import { type Erasures, isErased } from './erasures.ts';
-import type { Limit } from './time-limit.ts';
-
-/** An empty batch for the offsets from `from` to before `to`. */
-export const gap = (from: number, to: number): Uint8Array =>
-  emptyBatch({
-    baseOffset: offset(from),
-    lastOffset: offset(to - 1),
-    leaderEpoch: NO_LEADER_EPOCH,
-  });
+import { crc32c } from '../../codec/crc32c.ts';
+import { NO_LEADER_EPOCH } from '../../model/ids.ts';
+import { BatchAttribute, BatchField, type BatchView } from '../../records/batch-view.ts';
+import { blankMarker } from '../../records/control-batch.ts';
+import { rebuildBatch } from '../../records/rebuild-batch.ts';
+import { RecordCursor, recordsOf } from '../../records/record-cursor.ts';
+import { MAX_DECOMPRESSED_BYTES } from '../../records/record-times.ts';
+import { type Erasures, isErased } from '../erasures.ts';
+import { gap } from './history.ts';
+import type { Limit } from './limits.ts';
 
 /**
  * What a restore stores for a batch before the end. It may change the bytes of `batch`.

@@ -1,0 +1,134 @@
+import { partsOf } from '../../client/cluster/leader-calls.ts';
+import { VarveError } from '../../client/errors.ts';
+import { forEachLimited, mapLimited } from '../../env/serial-lane.ts';
+import { encodeMetadataRecord } from '../../metadata/metadata-record-codec.ts';
+import type { MetadataRecord } from '../../metadata/metadata-records.ts';
+import { PRODUCER_ID_GAP } from '../../metadata/recovery-gaps.ts';
+import { producerId, type TopicId } from '../../model/ids.ts';
+import { backupMethods } from '../../rpc/api/services.ts';
+import type { Cluster } from '../cluster.ts';
+import type { BackupParts } from '../create.ts';
+import { BackupError } from '../store.ts';
+import { AT_A_TIME } from '../transfer.ts';
+import { bytesToRestore, restorePartition, type Target } from './fill-partition.ts';
+import { sourceText } from './options.ts';
+import type { Decision } from './plan.ts';
+import type { TopicPlan } from './plan-topics.ts';
+import { WaitingRecords } from './schedules.ts';
+import type { SelectedTopic } from './selection.ts';
+import type { Facts } from './survey.ts';
+import { changesOf } from './validate.ts';
+import { writeJobs, writeOffsets } from './write-progress.ts';
+import { writeSchedules } from './write-schedules.ts';
+
+const PIECE_BYTES = 4 * 1024 * 1024;
+/** A topic that is restored again and again remembers so many of its forebears. */
+const MAX_ORIGINS = 4;
+
+/** Topics stay closed to clients until the last step, and every step before it can be repeated. */
+export async function carryOut(
+  parts: BackupParts,
+  facts: Facts,
+  decision: Decision,
+): Promise<void> {
+  const { cluster } = parts;
+  const { selection, options, metadata } = facts;
+  const { plan } = decision;
+  const isWhole = options.topic === undefined;
+  if (isWhole) await prepareCluster(cluster, facts, decision);
+  const targets = await mapLimited([...selection.topics.entries()], AT_A_TIME, ([at, topic]) => {
+    const source = sourceText(plan.backup, topic.backup.topicId, options);
+    return beginTopic(cluster, topic, plan.topics[at]!, source);
+  });
+  for (const record of isWhole ? metadata : [])
+    if (record.type === 'queue') await addMetadata(cluster, [record]);
+  await cluster.snapshot();
+  // The state comes first, as it is quick, and may need the operator.
+  const byName = new Map(targets.map((target) => [target.name, target]));
+  await writeOffsets(cluster, plan.groups, byName);
+  await writeJobs(cluster, decision.queues, byName);
+  if (plan.schedules.length > 0)
+    await new WaitingRecords(parts, selection, options.untilMs).visit(({ name }, entries) =>
+      writeSchedules(parts, byName.get(name)!, entries),
+    );
+  await writeRecords(parts, targets);
+  for (const some of partsOf(targets))
+    await cluster.callAny(backupMethods.finishRestore, {
+      topicIds: some.map(({ topicId }) => topicId),
+    });
+}
+
+/** Rights hold before the first record is there, or a restore would open a secured cluster to everybody. */
+async function prepareCluster(
+  cluster: Cluster,
+  { selection: { manifest }, metadata }: Facts,
+  { plan: { settings }, access }: Decision,
+): Promise<void> {
+  await addMetadata(cluster, access.records);
+  const call = cluster.signal === undefined ? {} : { signal: cluster.signal };
+  if (Object.keys(settings).length > 0)
+    await cluster.client.admin().alterBrokerConfigs({ set: settings }, call).catch(explainMode);
+  // Producers of the original may still run, with ids from after the backup.
+  const nextProducerId = producerId(manifest.nextProducerId + PRODUCER_ID_GAP);
+  const others = metadata.filter(({ type }) => type === 'quota' || type === 'group-config');
+  await addMetadata(cluster, [{ type: 'producer-ids', nextProducerId }, ...others]);
+  // The alert fires if nobody backs up the new cluster.
+  await cluster.callAny(backupMethods.noteBackup, { timeMs: manifest.timeMs });
+}
+
+function explainMode(error: unknown): never {
+  if (!VarveError.is(error) || error.code !== 'POLICY_VIOLATION') throw error;
+  throw new BackupError(
+    `the original enforced rights, and this cluster cannot yet: ${(error.cause as Error).message}. Its users and ACLs are restored, so run the command again as one of its admins, or add --keep-access-mode`,
+  );
+}
+
+async function addMetadata(cluster: Cluster, all: readonly MetadataRecord[]): Promise<void> {
+  for (const some of partsOf(all))
+    await cluster.callAny(backupMethods.restoreMetadata, {
+      records: some.map(encodeMetadataRecord),
+    });
+}
+
+async function beginTopic(
+  cluster: Cluster,
+  topic: SelectedTopic,
+  plan: TopicPlan,
+  source: string,
+): Promise<Target> {
+  const { backup, limits } = topic;
+  const { name, replicationFactor, configs, changedConfigs = [] } = plan;
+  const wholeTo = limits.map((limit) => limit.wholeTo);
+  const origins = [{ topicId: backup.topicId, ends: wholeTo }, ...backup.origins]
+    .slice(0, MAX_ORIGINS)
+    .map(({ topicId, ends }) => ({
+      topicId,
+      ends: ends.map((end, at) => Math.min(end, wholeTo[at]!)),
+    }));
+  const { topicId } = await cluster.callAny(backupMethods.beginRestore, {
+    name,
+    source,
+    partitionCount: limits.length,
+    replicationFactor,
+    configs,
+    origins,
+    leaderEpoch: Math.max(...backup.partitions.map(({ leaderEpoch }) => leaderEpoch)),
+  });
+  if (changedConfigs.length > 0) {
+    const [outcome] = await cluster.client.admin().alterConfigs([changesOf(plan)]);
+    if (outcome!.error !== undefined) throw outcome!.error;
+  }
+  return { ...topic, topicId: topicId as TopicId };
+}
+
+async function writeRecords(parts: BackupParts, targets: readonly Target[]): Promise<void> {
+  const { maxMessageBytes } = await parts.cluster.client.admin().capabilities();
+  const pieceBytes = Math.min(PIECE_BYTES, maxMessageBytes / 2, parts.transfer.bytesPerSecond);
+  const places = targets.flatMap((target) => target.limits.map((_, index) => ({ target, index })));
+  for (const target of targets) parts.transfer.totalBytes += bytesToRestore(target);
+  // The second pass finds all partitions whole, unless a topic without fsync has lost records meanwhile.
+  for (let pass = 0; pass < 2; pass++)
+    await forEachLimited(places, AT_A_TIME, ({ target, index }) =>
+      restorePartition(parts, target, index, pieceBytes),
+    );
+}

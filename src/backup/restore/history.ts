@@ -1,0 +1,110 @@
+import { NO_LEADER_EPOCH, offset } from '../../model/ids.ts';
+import { BatchView } from '../../records/batch-view.ts';
+import { emptyBatch } from '../../records/rebuild-batch.ts';
+import { splitBatches } from '../../records/validate-batch.ts';
+import type { Archive } from '../archive.ts';
+import {
+  type Chunk,
+  chunksOf,
+  folderOf,
+  type PartitionBackup,
+  type TopicBackup,
+} from '../manifest.ts';
+
+/** An empty batch covers fewer than 2^31 offsets. */
+const GAP_OFFSETS = 2 ** 30;
+
+/** A partition as one backup has it, or as several have it together. Then chunks may overlap. */
+export interface History extends PartitionBackup {
+  readonly folder: string;
+  /** Offsets that were written and deleted between two backups. */
+  readonly hole?: { readonly from: number; readonly to: number };
+}
+
+export function historyOf(topic: TopicBackup | undefined, index: number): History | undefined {
+  const partition = topic?.partitions[index];
+  return partition && { ...partition, folder: folderOf(topic!.topicId, index) };
+}
+
+export const historiesOf = (topic: TopicBackup | undefined): History[] =>
+  topic?.partitions.map((_, index) => historyOf(topic, index)!) ?? [];
+
+const firstOffset = (history: History): number => chunksOf(history)[0]?.from ?? history.end;
+
+/** The records of an older backup, and behind them those of a newer one. */
+export function join(older: History, newer: History): History {
+  const to = firstOffset(newer);
+  // The tail lacks the transactions that were open.
+  const [head, from] =
+    to > older.stable ? [chunksOf(older), older.end] : [older.chunks, older.stable];
+  return {
+    ...newer,
+    start: older.start,
+    chunks: [...head, ...newer.chunks.filter((chunk) => chunk.to > from)],
+    uncheckedBefore: Math.max(older.uncheckedBefore, newer.uncheckedBefore),
+    ...(to > from && { hole: { from, to } }),
+  };
+}
+
+/** Whether the log has lost records of the older backup, and has given their offsets to others. */
+export async function hasDiverged(
+  archive: Archive,
+  older: History,
+  newer: History,
+): Promise<boolean> {
+  const last = older.chunks.at(-1);
+  if (newer.stable < older.stable) return true;
+  if (last === undefined) return false;
+  const there = newer.chunks.filter(({ from, to }) => from < last.to && to >= last.to);
+  for await (const bytes of archive.readChunks(newer.folder, there.slice(0, 1)))
+    return (
+      splitBatches(bytes).find((batch) => batch.nextOffset >= last.to)!.leaderEpoch !==
+      last.lastEpoch
+    );
+  return false;
+}
+
+/** An empty batch for the offsets from `from` to before `to`. */
+export const gap = (from: number, to: number): Uint8Array =>
+  emptyBatch({
+    baseOffset: offset(from),
+    lastOffset: offset(to - 1),
+    leaderEpoch: NO_LEADER_EPOCH,
+  });
+
+function gaps(from: number, to: number): BatchView[] {
+  const batches: BatchView[] = [];
+  for (let at = from; at < to; at += GAP_OFFSETS)
+    batches.push(new BatchView(gap(at, Math.min(to, at + GAP_OFFSETS)), 0));
+  return batches;
+}
+
+export const chunksWithin = (history: History, from: number, end: number): Chunk[] =>
+  chunksOf(history).filter((chunk) => chunk.to > from && chunk.from < end);
+
+/**
+ * The batches from `from` to `end`, a chunk at a time, with empty ones for the offsets that no chunk
+ * has. The first and the last may reach beyond.
+ */
+export async function* batchesOf(
+  archive: Archive,
+  history: History,
+  from = 0,
+  end: number = history.end,
+): AsyncIterable<BatchView[]> {
+  let to = from;
+  for await (const bytes of archive.readChunks(history.folder, chunksWithin(history, from, end))) {
+    const batches: BatchView[] = [];
+    for (const batch of splitBatches(bytes)) {
+      const { baseOffset, nextOffset } = batch;
+      if (nextOffset <= to || baseOffset >= end) continue;
+      if (baseOffset > to) batches.push(...gaps(to, baseOffset));
+      // Compaction joins empty batches, also across the end of an older backup.
+      if (baseOffset < to && batch.recordCount === 0) batches.push(...gaps(to, nextOffset));
+      else batches.push(batch);
+      to = nextOffset;
+    }
+    yield batches;
+  }
+  yield gaps(to, end);
+}

@@ -1,0 +1,52 @@
+export interface RestoreOptions {
+  /** Reads only this backup. */
+  readonly backup?: string | undefined;
+  /** Restores only this topic, into a cluster that may be in use. */
+  readonly topic?: string | undefined;
+  /** With `topic`: its new name. */
+  readonly as?: string | undefined;
+  /** With `topic`: restores it as it was at this time. */
+  readonly untilMs?: number | undefined;
+  /** With `untilMs`: each partition ends before its first later record, whatever follows that. */
+  readonly isStrict?: boolean | undefined;
+  /** Settings for the restored topics, in place of those that they had. */
+  readonly configs?: Readonly<Record<string, string>> | undefined;
+  readonly replicationFactor?: number | undefined;
+  /** Leaves out the offsets of groups and scheduled records, and the progress of new queues. */
+  readonly recordsOnly?: boolean | undefined;
+  /** With `topic`: groups and queues stay as far as they have come in the deleted topic. */
+  readonly keepsProgress?: boolean | undefined;
+  /** Leaves `access.mode` as the cluster has it. */
+  readonly keepsAccessMode?: boolean | undefined;
+  /** Ends after the plan. */
+  readonly isDryRun?: boolean | undefined;
+}
+
+export const keepsName = ({ topic, as = topic }: RestoreOptions): boolean => as === topic;
+
+/** Whether groups get their offsets, and topics their scheduled records. */
+export const hasState = (options: RestoreOptions): boolean =>
+  !options.recordsOnly && keepsName(options);
+
+/** What a topic remembers of its restore: all options that decide which batches it gets. */
+export function sourceText(
+  id: string,
+  topicId: string,
+  { backup, untilMs, isStrict }: RestoreOptions,
+): string {
+  const isJoined = untilMs !== undefined && backup === undefined;
+  const flags = [...(isJoined ? ['joined'] : []), ...(isStrict ? ['strict'] : [])];
+  return [id, topicId, untilMs, ...flags].join('/');
+}
+
+export const backupIn = (source: string): string => source.split('/')[0]!;
+
+/** The flags of the command that goes on with such a restore. */
+export function flagsIn(source: string): string {
+  const [id, , untilMs, ...flags] = source.split('/');
+  return [
+    ...(flags.includes('joined') ? [] : [`--backup ${id}`]),
+    ...(untilMs ? [`--until ${new Date(Number(untilMs)).toISOString()}`] : []),
+    ...(flags.includes('strict') ? ['--strict'] : []),
+  ].join(' ');
+}

@@ -1,0 +1,93 @@
+import type { GroupOffsets } from '../../group/group-state.ts';
+import { counted } from '../../model/quantities.ts';
+import { hasState, keepsName } from './options.ts';
+import type { SelectedTopic } from './selection.ts';
+import { type Facts, relativesOf, type Warn } from './survey.ts';
+
+export interface PlannedOffset {
+  readonly topic: string;
+  readonly partition: number;
+  readonly offset: number;
+  readonly metadata: string;
+}
+
+export interface GroupPlan {
+  readonly group: string;
+  /** Where its offsets come from. */
+  readonly progress: 'backup' | 'cluster' | 'none';
+  readonly offsets: readonly PlannedOffset[];
+  /** The offsets behind those. */
+  readonly lag: number;
+}
+
+/** A topic whose offsets also count in a selected one, up to `ends`. */
+interface Counterpart {
+  readonly topic: SelectedTopic;
+  readonly ends: readonly number[];
+}
+
+export function planGroups(facts: Facts, warn: Warn): GroupPlan[] {
+  const { options, saved, live, selection, cluster } = facts;
+  if (!keepsName(options)) return [];
+  const inBackup = new Map<string, Counterpart>();
+  const inCluster = new Map<string, Counterpart>();
+  for (const topic of selection.topics) {
+    const counterpart = { topic, ends: topic.limits.map(({ end }) => end) };
+    inBackup.set(topic.backup.topicId, counterpart).set(`/${topic.name}`, counterpart);
+    for (const { topic: other, ends } of options.topic ? relativesOf(cluster.image, topic) : [])
+      if (other.deletion?.name === topic.name) inCluster.set(other.topicId, { topic, ends });
+  }
+  const lagOf = ({ topic, partition, offset }: PlannedOffset): number =>
+    inBackup.get(`/${topic}`)!.ends[partition]! - offset;
+  const groups = [...new Set([...(saved?.groups.keys() ?? []), ...live.groups.keys()])].sort();
+  return groups.flatMap((group): GroupPlan | [] => {
+    const before = offsetsIn(saved?.groups.get(group), inBackup);
+    const now = offsetsIn(live.groups.get(group), inCluster);
+    if (before.size + now.size === 0) return [];
+    const isKept = options.keepsProgress && now.size > 0;
+    const advice =
+      now.size > 0 && hasState(options) ? '; --keep-progress keeps its present offsets' : '';
+    if (!hasState(options) || (before.size === 0 && !isKept)) {
+      warn(
+        `group ${group} gets no offsets, so it reads the restored records again or skips them, as its programs say${advice}`,
+      );
+      return { group, progress: 'none', offsets: [], lag: 0 };
+    }
+    const chosen = isKept ? now : before;
+    let [repeated, skipped] = [0, 0];
+    for (const [place, { offset }] of now) {
+      const step = (chosen.get(place)?.offset ?? 0) - offset;
+      repeated += Math.max(0, -step);
+      skipped += Math.max(0, step);
+    }
+    if (repeated > 0) warn(`group ${group} goes back by ${counted(repeated, 'record')}${advice}`);
+    if (skipped > 0) warn(`group ${group} goes forward by ${counted(skipped, 'record')}${advice}`);
+    const offsets = [...chosen.values()];
+    const lag = offsets.reduce((sum, each) => sum + lagOf(each), 0);
+    if (now.size === 0 && lag > 0)
+      warn(
+        `group ${group} gets up to ${counted(lag, 'record')} that it may have read after the backup`,
+      );
+    return { group, progress: isKept ? 'cluster' : 'backup', offsets, lag };
+  });
+}
+
+/** @param counterparts by the id of the topic, or by `/NAME` for offsets that have no id */
+function offsetsIn(
+  committed: GroupOffsets | undefined,
+  counterparts: ReadonlyMap<string, Counterpart>,
+): Map<string, PlannedOffset> {
+  const offsets = new Map<string, PlannedOffset>();
+  for (const { partition: key, offset, metadata, topicId } of committed?.values() ?? []) {
+    // An offset belongs to its id. Its key may have the name from before an undeletion.
+    const counterpart = counterparts.get(topicId ?? `/${key.topic}`);
+    const end = counterpart?.ends[key.partition];
+    if (end === undefined) continue;
+    const topic = counterpart!.topic.name;
+    const place = `${topic}/${key.partition}`;
+    const planned = { topic, partition: key.partition, offset: Math.min(offset, end), metadata };
+    if (planned.offset >= (offsets.get(place)?.offset ?? planned.offset))
+      offsets.set(place, planned);
+  }
+  return offsets;
+}

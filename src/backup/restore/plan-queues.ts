@@ -1,0 +1,163 @@
+import { topicByName } from '../../metadata/image.ts';
+import { jobTopicsOf, type QueueImage, startIn } from '../../metadata/queues.ts';
+import type { TopicId } from '../../model/ids.ts';
+import { counted } from '../../model/quantities.ts';
+import { type Chunk, decodeJobs, encodeJobs } from '../../queue/job-chunks.ts';
+import type { QueueStates } from '../../queue/state-shard.ts';
+import { hasState, keepsName } from './options.ts';
+import { recordsOf, type SelectedTopic } from './selection.ts';
+import { type Facts, relativesOf, type Warn } from './survey.ts';
+
+/** How far a queue is in a partition. */
+export interface Jobs {
+  readonly nextOffset: number;
+  /** The unfinished jobs before it. */
+  readonly chunks: readonly Chunk[];
+}
+
+export interface QueuePlan {
+  readonly queue: string;
+  readonly topic: string;
+  /** Where its progress comes from. At the `start` all records are jobs, and at the `end` none. */
+  readonly progress: 'backup' | 'cluster' | 'start' | 'end';
+  /** The unfinished jobs, and the offsets that it has not looked at. */
+  readonly jobs: number;
+}
+
+export interface QueueStep extends QueuePlan {
+  readonly partitions: readonly Jobs[];
+}
+
+type Choice = Omit<QueueStep, 'queue' | 'topic'>;
+
+export function planQueues(facts: Facts, warn: Warn): QueueStep[] {
+  const { options, metadata, cluster, selection } = facts;
+  const originals = new Map<string, QueueImage>(
+    metadata.filter((each) => each.type === 'queue').map((queue) => [queue.name, queue]),
+  );
+  const topics = new Map(selection.topics.map((topic) => [topic.name, topic]));
+  const queues = options.topic === undefined ? originals : cluster.image.queues;
+  for (const original of keepsName(options) ? originals.values() : [])
+    if (!queues.has(original.name) && original.topics.some((name) => topics.has(name)))
+      warn(
+        `queue ${original.name} is not in the cluster, so its progress is left out; if it is created again, it begins anew`,
+      );
+  return [...queues.values()].flatMap((queue) =>
+    jobTopicsOf(queue)
+      .flatMap((name) => topics.get(name) ?? [])
+      .map((topic) => {
+        const choice = choose(facts, queue, originals.get(queue.name), topic, warn);
+        const partitions = choice.partitions.map((jobs, at) =>
+          replacing(facts, queue.name, topic.name, at, jobs),
+        );
+        return { queue: queue.name, topic: topic.name, ...choice, partitions };
+      }),
+  );
+}
+
+function choose(
+  facts: Facts,
+  queue: QueueImage,
+  original: QueueImage | undefined,
+  topic: SelectedTopic,
+  warn: Warn,
+): Choice {
+  const { options } = facts;
+  const ends = topic.limits.map(({ end }) => end);
+  const hasSaved =
+    original !== undefined &&
+    jobTopicsOf(original).includes(topic.backup.name) &&
+    (options.topic !== undefined || hasState(options));
+  const saved =
+    hasSaved && facts.saved
+      ? choiceOf('backup', topic, jobsIn(facts.saved.queues, original, topic.backup.topicId, ends))
+      : undefined;
+  const live = options.topic === undefined ? undefined : liveChoice(facts, queue, topic);
+  const subject = `queue ${queue.name}`;
+  if (live !== undefined && (saved === undefined || options.keepsProgress || !hasState(options)))
+    return live;
+  if (saved !== undefined) {
+    if (live === undefined && saved.jobs > 0)
+      warn(
+        `${subject} gets up to ${counted(saved.jobs, 'job')} of ${topic.name} that it may have finished after the backup`,
+      );
+    if (live !== undefined && saved.jobs !== live.jobs)
+      warn(
+        `${subject} ${saved.jobs > live.jobs ? 'repeats' : 'drops'} about ${counted(Math.abs(saved.jobs - live.jobs), 'job')} of ${topic.name}; --keep-progress keeps it where it is now`,
+      );
+    return saved;
+  }
+  const records = recordsOf(topic);
+  const isSkipped = options.topic !== undefined && keepsName(options);
+  if (records > 0)
+    warn(
+      isSkipped
+        ? `neither the backup nor the cluster knows which jobs ${subject} has finished, so it skips the ${counted(records, 'record')} of ${topic.name}; "varve queue reset ${queue.name} --topic ${topic.name} --to earliest" hands them out`
+        : `${subject} gets all ${counted(records, 'record')} of ${topic.name} as jobs, also those that were finished`,
+    );
+  const partitions = ends.map((end) => ({ nextOffset: isSkipped ? end : 0, chunks: [] }));
+  return choiceOf(isSkipped ? 'end' : 'start', topic, partitions);
+}
+
+/** The progress in the topic of the cluster in which the queue has finished most of these records. */
+function liveChoice(
+  { cluster, live }: Facts,
+  queue: QueueImage,
+  topic: SelectedTopic,
+): Choice | undefined {
+  return relativesOf(cluster.image, topic)
+    .filter(({ topic: { name, deletion } }) => jobTopicsOf(queue).includes(deletion?.name ?? name))
+    .map(({ topic: { topicId }, ends }) =>
+      choiceOf('cluster', topic, jobsIn(live.queues, queue, topicId, ends)),
+    )
+    .sort((a, b) => a.jobs - b.jobs)[0];
+}
+
+function choiceOf(
+  progress: Choice['progress'],
+  { histories, limits }: SelectedTopic,
+  partitions: readonly Jobs[],
+): Choice {
+  let jobs = 0;
+  for (const [at, { nextOffset, chunks }] of partitions.entries()) {
+    jobs += Math.max(0, limits[at]!.end - Math.max(nextOffset, histories[at]!.start));
+    for (const chunk of chunks) jobs += decodeJobs(chunk).length;
+  }
+  return { progress, jobs, partitions };
+}
+
+const jobsIn = (
+  states: QueueStates,
+  queue: QueueImage,
+  topicId: TopicId,
+  ends: readonly number[],
+): Jobs[] =>
+  ends.map((end, partition) => {
+    const { head, chunks = [] } = states.get(`${queue.queueId}/${topicId}/${partition}`) ?? {};
+    const start = startIn(queue, topicId, partition);
+    // No leader had carried out the last reset yet.
+    if (start !== undefined && start.epoch > (head?.startEpoch ?? 0))
+      return { nextOffset: Math.min(start.offset, end), chunks: [] };
+    return {
+      nextOffset: Math.min(head?.nextOffset ?? 0, end),
+      chunks: Array.from(chunks, ([index, jobs]) => ({
+        index,
+        jobs: encodeJobs(decodeJobs({ index, jobs }).filter(({ offset }) => offset < end)),
+      })),
+    };
+  });
+
+/** Adds empty chunks for the jobs that an earlier run with other options has stored. */
+function replacing(
+  { cluster: { image }, live }: Facts,
+  queue: string,
+  topic: string,
+  partition: number,
+  jobs: Jobs,
+): Jobs {
+  const place = [image.queues.get(queue)?.queueId, topicByName(image, topic)?.topicId, partition];
+  const stale = new Set(live.queues.get(place.join('/'))?.chunks.keys());
+  for (const { index } of jobs.chunks) stale.delete(index);
+  const emptied = Array.from(stale, (index) => ({ index, jobs: encodeJobs([]) }));
+  return { ...jobs, chunks: [...jobs.chunks, ...emptied] };
+}

@@ -1,0 +1,159 @@
+import { harmsOfSettings, promisesOf } from '../../client/admin/harm.ts';
+import { topicByName } from '../../metadata/image.ts';
+import { DEAD_LETTERS_SETTING } from '../../metadata/queues.ts';
+import { nameList } from '../../model/name-list.ts';
+import { counted } from '../../model/quantities.ts';
+import { bytesOf, type TopicBackup } from '../manifest.ts';
+import { bytesToRestore } from './fill-partition.ts';
+import { chunksWithin } from './history.ts';
+import { recordsOf, type SelectedTopic } from './selection.ts';
+import type { Facts, Warn } from './survey.ts';
+
+type Configs = Readonly<Record<string, string>>;
+
+export interface TopicPlan {
+  readonly name: string;
+  /** The offsets that each partition gets. The end is exclusive. */
+  readonly partitions: readonly { readonly start: number; readonly end: number }[];
+  /** The number of offsets. Compaction, transactions and erasures leave fewer records. */
+  readonly records: number;
+  readonly bytes: number;
+  /** The offsets of the backup behind the time. */
+  readonly laterRecords: number;
+  /** Their events are left out. */
+  readonly erasedKeys: number;
+  readonly replicationFactor: number;
+  readonly configs: Configs;
+  /** Set if an earlier run has begun the topic: the settings of that run which this one changes. */
+  readonly changedConfigs?: readonly string[];
+}
+
+export function planTopic(facts: Facts, topic: SelectedTopic, warn: Warn): TopicPlan {
+  const { backup, name, histories, limits } = topic;
+  const configs = planConfigs(facts, topic, warn);
+  const begun = topicByName(facts.cluster.image, name)?.configs;
+  const changedConfigs = [...new Set([...(begun?.keys() ?? []), ...Object.keys(configs)])].filter(
+    // The controller sets that one for the queues.
+    (key) => key !== DEAD_LETTERS_SETTING && begun?.get(key) !== configs[key],
+  );
+  if (begun !== undefined && changedConfigs.length > 0)
+    warn(
+      `an earlier run gave topic ${name} another ${nameList(changedConfigs)}; the options of this run count`,
+    );
+  warnOfRecords(facts, topic, warn);
+  if (facts.options.topic !== undefined) warnOfDeadLetters(facts, topic, warn);
+  return {
+    name,
+    partitions: limits.map(({ end }, at) => ({ start: Math.min(histories[at]!.start, end), end })),
+    records: recordsOf(topic),
+    bytes: bytesToRestore(topic),
+    laterRecords: limits.reduce(
+      (sum, { end }, at) => sum + Math.max(0, backup.partitions[at]!.end - end),
+      0,
+    ),
+    erasedKeys: facts.erased.get(name)?.applied ?? 0,
+    replicationFactor: planReplicas(facts, topic, warn),
+    configs,
+    ...(begun !== undefined && { changedConfigs }),
+  };
+}
+
+function planReplicas(
+  { cluster: { image }, options }: Facts,
+  { backup, name }: SelectedTopic,
+  warn: Warn,
+): number {
+  const wanted = options.replicationFactor ?? backup.replicationFactor;
+  const begun = topicByName(image, name)?.partitions[0]?.replicas.length;
+  const factor = begun ?? options.replicationFactor ?? Math.min(wanted, image.brokers.size);
+  if (factor !== wanted)
+    warn(
+      begun === undefined
+        ? `topic ${name} had ${wanted} replicas, and gets ${factor}: the cluster has no more brokers`
+        : `topic ${name} keeps the ${counted(factor, 'replica')} of an earlier run, and does not get ${wanted}`,
+    );
+  return factor;
+}
+
+function planConfigs(
+  { selection, cluster: { topicDefaults }, options, nowMs }: Facts,
+  { backup, name, histories, limits }: SelectedTopic,
+  warn: Warn,
+): Configs {
+  const { around, manifest } = selection;
+  // Another default for retention or compaction would delete records that the original kept.
+  const inherited = Object.entries(
+    (around?.before ?? around?.after ?? manifest).topicDefaults,
+  ).filter(([key, value]) => topicDefaults[key] !== value);
+  const original = { ...Object.fromEntries(inherited), ...backup.configs };
+  const configs = { ...original, ...options.configs };
+  const withDefaults = (own: Configs) => new Map(Object.entries({ ...topicDefaults, ...own }));
+  const after = withDefaults(configs);
+  for (const { text } of harmsOfSettings([
+    { name, before: withDefaults(original), after, logs: [] },
+  ]))
+    warn(`topic ${text}`);
+  const { keptMs, keptBytes } = promisesOf(after);
+  const chunks = histories.map((history, at) =>
+    chunksWithin(history, history.start, limits[at]!.end),
+  );
+  if (chunks.flat().some(({ latestMs }) => latestMs >= 0 && latestMs < nowMs - keptMs))
+    warn(
+      `topic ${name} has records that are older than its retention.ms=${keptMs}, and will delete them after the restore; --config retention.ms=-1 keeps them`,
+    );
+  if (chunks.some((some) => bytesOf(some) > keptBytes))
+    warn(
+      `topic ${name} has more than its retention.bytes=${keptBytes}, and may delete its oldest records after the restore; --config retention.bytes=-1 keeps them`,
+    );
+  return configs;
+}
+
+function warnOfRecords(
+  { options, erased, cluster }: Facts,
+  topic: SelectedTopic,
+  warn: Warn,
+): void {
+  const { backup, name, limits } = topic;
+  const { topic: chosen, untilMs } = options;
+  if (chosen !== undefined && recordsOf(topic) === 0)
+    warn(
+      `this backup has no record of ${chosen}${untilMs === undefined ? '' : ' up to that time'}, so the topic will be empty; "varve backup list --topic ${chosen}" shows what other backups have`,
+    );
+  if (limits.some(({ end, wholeTo }) => wholeTo < end))
+    warn(`transactions that were open in ${name} at that moment are left out`);
+  const later = erased.get(name)?.later ?? 0;
+  if (later > 0)
+    warn(
+      `${name} gets back the events of ${counted(later, 'key')} that the newest backup shows as erased; erase them again`,
+    );
+  if (untilMs === undefined && cluster.image.topics.get(backup.topicId)?.deletion !== undefined)
+    warn(
+      `${name} will lack what was written after the backup; "varve topic undelete ${backup.name}" can still bring back all of it`,
+    );
+}
+
+/** Brokers erase dead letters by the markers of the stores that they have. */
+function warnOfDeadLetters(
+  { selection, metadata, cluster: { image } }: Facts,
+  { backup, name }: SelectedTopic,
+  warn: Warn,
+): void {
+  const isOfQueue = metadata.some(
+    (each) => each.type === 'queue' && each.deadLetters === backup.name,
+  );
+  if (!isOfQueue && backup.configs[DEAD_LETTERS_SETTING] !== 'true') return;
+  const isThere = ({ name, topicId }: TopicBackup): boolean =>
+    image.topics.has(topicId) ||
+    topicByName(image, name)?.restore?.origins.some((each) => each.topicId === topicId) === true;
+  const missing = selection.manifest.topics.filter(
+    (topic) => topic.configs['key.index'] === 'events' && !isThere(topic),
+  );
+  if (missing.length > 0)
+    warn(
+      `these dead letters may have erased events of ${nameList(missing.map(({ name }) => name))}, which the cluster lacks; restore each such store, too, before a redrive`,
+    );
+  if (isOfQueue && name === backup.name)
+    warn(
+      `${name} gets back the dead letters that were redriven after the backup, and another redrive would repeat those jobs`,
+    );
+}

@@ -1,0 +1,138 @@
+import { isDeepStrictEqual } from 'node:util';
+import { entityKey } from '../../metadata/access.ts';
+import { ANONYMOUS } from '../../model/caller.ts';
+import { counted } from '../../model/quantities.ts';
+import { hasState, keepsName } from './options.ts';
+import { type AccessPlan, type AccessStep, NO_ACCESS_STEP, planAccess } from './plan-access.ts';
+import { type GroupPlan, planGroups } from './plan-groups.ts';
+import { planQueues, type QueuePlan, type QueueStep } from './plan-queues.ts';
+import { planTopic, type TopicPlan } from './plan-topics.ts';
+import { checkQueues } from './room.ts';
+import type { Facts, ScheduleCount, Warn } from './survey.ts';
+
+export const ACCESS_MODE = 'access.mode';
+
+/** What a restore will do, as the operator sees it. */
+export interface Plan extends AccessPlan {
+  readonly backup: string;
+  /** The backups around the time of `--until`. They give what `backup` no longer has. */
+  readonly olderBackups: readonly string[];
+  /** The moment that the restored topics show. */
+  readonly asOfMs: number;
+  readonly topics: readonly TopicPlan[];
+  readonly groups: readonly GroupPlan[];
+  readonly queues: readonly QueuePlan[];
+  readonly schedules: readonly ({ readonly topic: string } & ScheduleCount)[];
+  /** The dynamic settings that all brokers get. */
+  readonly settings: Readonly<Record<string, string>>;
+  /** Each loss, repeat and doubt. */
+  readonly warnings: readonly string[];
+}
+
+/** A plan, and the data that it takes to carry it out. */
+export interface Decision {
+  readonly plan: Plan;
+  readonly access: AccessStep;
+  readonly queues: readonly QueueStep[];
+}
+
+/** A pure decision. @throws an error that says why the restore cannot be done */
+export function planRestore(facts: Facts): Decision {
+  const { options, selection, metadata, cluster } = facts;
+  const { manifest, around } = selection;
+  const isWhole = options.topic === undefined;
+  const warnings = [...selection.warnings];
+  const warn: Warn = (text) => void warnings.push(text);
+  if (isWhole)
+    checkQueues(
+      cluster.image,
+      metadata.filter((each) => each.type === 'queue'),
+    );
+  if (manifest.isLoose)
+    warn(
+      `backup ${manifest.id} does not show one moment, so it may have a record without an earlier one of another partition`,
+    );
+  const topics = selection.topics.map((topic) => planTopic(facts, topic, warn));
+  const groups = planGroups(facts, warn);
+  const queues = planQueues(facts, warn);
+  const access = isWhole ? planAccess(facts, warn) : NO_ACCESS_STEP;
+  const older = [around?.before, around?.after].flatMap((each) => each?.id ?? []);
+  const plan: Plan = {
+    backup: manifest.id,
+    olderBackups: older.filter((id) => id !== manifest.id),
+    asOfMs: Math.min(manifest.timeMs, options.untilMs ?? manifest.timeMs),
+    topics,
+    groups,
+    queues: queues.map(({ partitions: _, ...queue }) => queue),
+    schedules: planSchedules(facts, warn),
+    users: access.users,
+    rights: access.rights,
+    settings: isWhole ? planSettings(facts, warn) : {},
+    warnings,
+  };
+  if (keepsName(options) && !hasState(options) && topics.some((each) => each.changedConfigs))
+    warn(
+      'if an earlier run without --records-only has restored offsets or scheduled records, they stay',
+    );
+  // Nobody can log in before the users are there.
+  if (plan.settings[ACCESS_MODE] === 'enforce' && facts.login.principal === ANONYMOUS)
+    warn(
+      'the original enforced rights, so a run without a login restores only users and ACLs; the next one must log in as one of its admins',
+    );
+  return { plan, access, queues };
+}
+
+function planSchedules({ schedules, options }: Facts, warn: Warn): Plan['schedules'] {
+  return [...schedules].flatMap(([topic, count]) => {
+    const { records, overdue, uncertain } = count;
+    if (!hasState(options)) {
+      if (records > 0)
+        warn(`the restore leaves out ${counted(records, 'scheduled record')} of ${topic}`);
+      return [];
+    }
+    if (overdue > 0)
+      warn(
+        `${topic} gets ${counted(overdue, 'overdue scheduled record')} at once, which the original may have delivered or cancelled`,
+      );
+    if (uncertain > 0)
+      warn(
+        `for at least ${counted(uncertain, 'scheduled record')} of ${topic} the backups cannot tell what waited at that time, as compaction has left only a later state`,
+      );
+    return records + uncertain === 0 ? [] : { topic, ...count };
+  });
+}
+
+/** What the cluster has of its own stays. */
+function planSettings(
+  { selection, cluster, options, metadata }: Facts,
+  warn: Warn,
+): Plan['settings'] {
+  const { image } = cluster;
+  const { settings, accessMode } = selection.manifest;
+  const own = image.brokerConfigs.get(null);
+  const compare = (what: string, present: unknown, saved: unknown): void => {
+    if (present !== undefined && !isDeepStrictEqual(present, saved))
+      warn(`the cluster keeps its own ${what}, which differs from the backup`);
+  };
+  const saved = Object.entries(settings).filter(([key]) => key !== ACCESS_MODE);
+  for (const [key, value] of saved) compare(key, own?.get(key), value);
+  for (const record of metadata) {
+    if (record.type === 'quota')
+      compare(
+        `quota for ${JSON.stringify(record.entity)}`,
+        image.access.quotas.get(entityKey(record.entity))?.rates,
+        record.rates,
+      );
+    if (record.type === 'group-config')
+      compare(
+        `${record.key} of group ${record.groupId}`,
+        image.groupConfigs.get(record.groupId)?.get(record.key),
+        record.value,
+      );
+  }
+  const lacking = Object.fromEntries(saved.filter(([key]) => !own?.has(key)));
+  if (accessMode === 'off' || [accessMode, 'enforce'].includes(cluster.accessMode)) return lacking;
+  if (!options.keepsAccessMode) return { ...lacking, [ACCESS_MODE]: accessMode };
+  warn(`${ACCESS_MODE} stays ${cluster.accessMode}, where the original had ${accessMode}`);
+  return lacking;
+}

@@ -1,0 +1,86 @@
+import { type KeyedBytes, visitRecords } from '../../coordinator/partition-log.ts';
+import { decodeGroupRecord } from '../../group/group-record-codec.ts';
+import { emptyGroupState, type GroupState, replayGroupRecord } from '../../group/group-state.ts';
+import { GROUPS_TOPIC, topicByName } from '../../metadata/image.ts';
+import { QUEUE_STATE_TOPIC } from '../../metadata/queues.ts';
+import { type QueueStates, stateShard } from '../../queue/state-shard.ts';
+import { splitBatches } from '../../records/validate-batch.ts';
+import { backupMethods } from '../../rpc/api/services.ts';
+import type { Archive } from '../archive.ts';
+import { type Cluster, StaleError } from '../cluster.ts';
+import { chunksOf, type Manifest } from '../manifest.ts';
+import { historiesOf } from './history.ts';
+import { topicNamed } from './selection.ts';
+
+const READ_BYTES = 4 * 1024 * 1024;
+
+/** How far groups and queues have come, in a backup or in a cluster. */
+export interface Progress {
+  readonly groups: GroupState['offsets'];
+  readonly queues: QueueStates;
+}
+
+/** Visits the committed records of an internal topic. */
+type StateReader = (topic: string, visit: (record: KeyedBytes) => void) => Promise<void>;
+
+export async function readProgress(
+  read: StateReader,
+  wanted: { readonly groups: boolean; readonly queues: boolean },
+): Promise<Progress> {
+  let groups = emptyGroupState;
+  let queues = stateShard.initial;
+  if (wanted.groups)
+    await read(GROUPS_TOPIC, (bytes) => {
+      const record = decodeGroupRecord(bytes);
+      if (record?.type === 'offset') groups = replayGroupRecord(groups, record);
+    });
+  if (wanted.queues)
+    await read(QUEUE_STATE_TOPIC, (bytes) => {
+      const record = stateShard.decode(bytes);
+      if (record !== undefined) queues = stateShard.replay(queues, record, 0);
+    });
+  return { groups: groups.offsets, queues };
+}
+
+/** Only committed transactions are left, so they count at once, and markers mean nothing. */
+function visitFrom(start: number, batches: Uint8Array, visit: (record: KeyedBytes) => void): void {
+  visitRecords(batches, ({ key, value, marker }, offset) => {
+    if (marker === undefined && offset >= start) visit({ key, value });
+  });
+}
+
+export const inBackup =
+  (archive: Archive, manifest: Manifest): StateReader =>
+  async (topic, visit) => {
+    for (const shard of historiesOf(topicNamed(manifest, topic)))
+      for await (const bytes of archive.readChunks(shard.folder, chunksOf(shard)))
+        visitFrom(shard.start, bytes, visit);
+  };
+
+/** No call of a coordinator shows the progress in a deleted topic, so this reads their logs. */
+export const inCluster =
+  (cluster: Cluster): StateReader =>
+  async (name, visit) => {
+    let partition = 0;
+    await cluster.withImage(async (image) => {
+      const topic = topicByName(image, name);
+      for (; topic !== undefined && partition < topic.partitions.length; partition++) {
+        const { leader, leaderEpoch } = topic.partitions[partition]!;
+        if (leader === null) throw new StaleError(`${name}-${partition} has no leader`);
+        const place = { topicId: topic.topicId, partition, leaderEpoch };
+        const query = { partitions: [{ place, copiedTo: 0 }], cutId: '' };
+        const { partitions } = await cluster.call(leader, backupMethods.findEnds, query);
+        const { startOffset, endOffset, open } = partitions[0]!;
+        const opened = new Map(open.map((each) => [each.producerId, each.firstOffset]));
+        for (let fromOffset = startOffset; fromOffset < endOffset; ) {
+          const request = { place, fromOffset, endOffset, maxBytes: READ_BYTES };
+          const { batches } = await cluster.call(leader, backupMethods.readBatches, request);
+          for (const batch of splitBatches(batches)) {
+            if (batch.baseOffset < (opened.get(batch.producerId) ?? endOffset))
+              visitFrom(startOffset, batch.bytes, visit);
+            fromOffset = batch.nextOffset;
+          }
+        }
+      }
+    });
+  };

@@ -1,0 +1,166 @@
+import { visitRecords } from '../../coordinator/partition-log.ts';
+import { SCHEDULED_TOPIC } from '../../metadata/image.ts';
+import type { BatchView } from '../../records/batch-view.ts';
+import type { ScheduleEntry } from '../../rpc/generated/varve/v1/schedule.ts';
+import { LiveRecords } from '../../schedule/live-records.ts';
+import {
+  decodeOutbox,
+  isOutboxKey,
+  placeOf,
+  type StoredRecord,
+  targetIn,
+  textOf,
+} from '../../schedule/stored-records.ts';
+import type { BackupParts } from '../create.ts';
+import { BackupError } from '../store.ts';
+import { Deliveries } from './deliveries.ts';
+import { batchesOf, type History, historiesOf, historyOf } from './history.ts';
+import { isKeyOf, outboxEntries, waitingEntry } from './schedule-entries.ts';
+import { partitionAt } from './select-time.ts';
+import { type SelectedTopic, type Selection, topicNamed, topicWithId } from './selection.ts';
+
+/** A partition of `__scheduled`, and where it ended at the time of the restore. */
+interface Shard {
+  readonly history: History;
+  readonly end: number;
+}
+
+type Visit = (topic: SelectedTopic, entries: readonly ScheduleEntry[]) => Promise<void>;
+
+/** The scheduled records that waited for the selected topics, and are not among their records. */
+export class WaitingRecords {
+  readonly #parts: BackupParts;
+  readonly #selection: Selection;
+  readonly #untilMs: number | undefined;
+  readonly #byId: ReadonlyMap<string, SelectedTopic>;
+  readonly #deliveries = new Map<History, Deliveries>();
+
+  constructor(parts: BackupParts, selection: Selection, untilMs: number | undefined) {
+    this.#parts = parts;
+    this.#selection = selection;
+    this.#untilMs = untilMs;
+    this.#byId = new Map(selection.topics.map((topic) => [topic.backup.topicId, topic]));
+  }
+
+  /** Returns of how many records the backups cannot tell how they stood at that time. */
+  async visit(visit: Visit): Promise<number> {
+    let uncertain = 0;
+    for await (const shard of this.#shards()) {
+      const later = await this.#readLater(shard);
+      await this.#visitShard(shard, later.delivered, visit);
+      uncertain += later.uncertain;
+    }
+    return uncertain;
+  }
+
+  async *#shards(): AsyncIterable<Shard> {
+    const { manifest, around } = this.#selection;
+    const untilMs = this.#untilMs;
+    const topic = topicNamed(around?.after ?? manifest, SCHEDULED_TOPIC);
+    for (const [index, newest] of historiesOf(topic).entries()) {
+      if (untilMs === undefined) {
+        yield { history: newest, end: newest.end };
+        continue;
+      }
+      const before = historyOf(topicWithId(around?.before, topic!.topicId), index);
+      const near = { before, after: around?.after && newest };
+      const { history, end } = await partitionAt(this.#parts.archive, newest, near, { untilMs });
+      yield { history, end: end.offset };
+    }
+  }
+
+  /**
+   * The clocks of a shard and its target differ, so a later round may have delivered before the
+   * target's end. One batch has the outboxes of a round and the tombstones of their entries.
+   */
+  async #readLater({ history, end }: Shard) {
+    const delivered = new Map<string, Set<string>>();
+    let uncertain = 0;
+    for await (const batches of batchesOf(this.#parts.archive, history, end)) {
+      for (const records of batches.map(recordsIn)) {
+        const targets = new Set<string>();
+        for (const { key, value, offset } of records) {
+          // Compaction has removed what this id stood for before.
+          const isCompacted = offset < history.compactedTo;
+          if (isCompacted && isKeyOf(this.#selection.topics[0]!.backup, key)) uncertain++;
+          if (value === null || !isOutboxKey(key)) continue;
+          const target = textOf(key, 1);
+          if (await this.#deliveriesTo(target)?.isBefore(decodeOutbox(value))) targets.add(target);
+        }
+        for (const { key, value } of targets.size > 0 ? records : [])
+          if (value === null && !isOutboxKey(key)) delivered.set(textOf(key), targets);
+      }
+    }
+    return { delivered, uncertain };
+  }
+
+  async #visitShard(
+    shard: Shard,
+    delivered: ReadonlyMap<string, ReadonlySet<string>>,
+    visit: Visit,
+  ): Promise<void> {
+    const live = await this.#liveIn(shard);
+    for await (const records of this.#recordsOf(shard)) {
+      const found = new Map<SelectedTopic, ScheduleEntry[]>();
+      for (const { key, value, offset } of records) {
+        if (value === null) continue;
+        const [isOutbox, isLive] = [isOutboxKey(key), live.has(key, offset)];
+        if (!isOutbox && !isLive) continue;
+        const target = isOutbox ? textOf(key, 1) : targetIn(value);
+        const topic = this.#byId.get(placeOf(target).topicId);
+        if (topic === undefined || delivered.get(textOf(key))?.has(target)) continue;
+        const entries = isOutbox
+          ? await this.#undelivered(target, value, isLive)
+          : [waitingEntry(topic.backup, key, value)];
+        if (!found.has(topic)) found.set(topic, []);
+        for (const entry of entries) found.get(topic)!.push(entry);
+      }
+      for (const [topic, entries] of found) await visit(topic, entries);
+    }
+  }
+
+  /** An outbox stays in its shard for a moment after its batch has arrived. */
+  async #undelivered(target: string, value: Uint8Array, isLive: boolean): Promise<ScheduleEntry[]> {
+    const outbox = decodeOutbox(value);
+    const deliveries = this.#deliveriesTo(target)!;
+    const isMissing = isLive
+      ? !(await deliveries.isBefore(outbox))
+      : await deliveries.isBehind(outbox);
+    return isMissing ? outboxEntries(outbox, placeOf(target).partition) : [];
+  }
+
+  async #liveIn(shard: Shard): Promise<LiveRecords> {
+    const { random } = this.#parts.cluster.env;
+    const live = new LiveRecords([random.uint32(), random.uint32()]);
+    for await (const records of this.#recordsOf(shard))
+      for (const { key, value, offset } of records) live.apply(key, value, offset);
+    if (live.unreadable === 0) return live;
+    throw new BackupError('the backup has scheduled records that take a newer version of varve');
+  }
+
+  async *#recordsOf({ history, end }: Shard): AsyncIterable<PlacedRecord[]> {
+    for await (const batches of batchesOf(this.#parts.archive, history, history.start, end))
+      yield batches.flatMap(recordsIn);
+  }
+
+  #deliveriesTo(target: string): Deliveries | undefined {
+    const { topicId, partition } = placeOf(target);
+    const topic = this.#byId.get(topicId);
+    if (topic === undefined) return undefined;
+    const history = topic.histories[partition]!;
+    if (!this.#deliveries.has(history))
+      this.#deliveries.set(
+        history,
+        new Deliveries(this.#parts.archive, history, topic.limits[partition]!.end),
+      );
+    return this.#deliveries.get(history);
+  }
+}
+
+type PlacedRecord = StoredRecord & { readonly offset: number };
+
+function recordsIn(batch: BatchView): PlacedRecord[] {
+  const records: PlacedRecord[] = [];
+  visitRecords(batch.bytes, ({ key, value }, offset) => records.push({ key, value, offset }));
+  return records;
+}

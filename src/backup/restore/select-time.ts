@@ -1,0 +1,180 @@
+import { nameList } from '../../model/name-list.ts';
+import { counted, utcText } from '../../model/quantities.ts';
+import { type Archive, timeOf } from '../archive.ts';
+import type { Manifest, TopicBackup } from '../manifest.ts';
+import { type History, hasDiverged, historiesOf, historyOf, join } from './history.ts';
+import { limitsAt } from './limits.ts';
+import type { RestoreOptions } from './options.ts';
+import {
+  type Around,
+  newestWith,
+  recordsOf,
+  type Selection,
+  selectNewest,
+  topicNamed,
+  topicWithId,
+} from './selection.ts';
+import { findEnd, type TimeEnd } from './time-end.ts';
+
+type TimeOptions = RestoreOptions & { readonly topic: string; readonly untilMs: number };
+
+/** A topic as it was at a time. Several topics may have had its name, one after the other. */
+export async function selectTime(
+  archive: Archive,
+  ids: readonly string[],
+  options: TimeOptions,
+): Promise<Selection> {
+  const { topic, untilMs } = options;
+  const { manifest: newest } = await selectNewest(archive, ids, options);
+  const read = (id: string | undefined) => (id === undefined ? undefined : archive.manifest(id));
+  const before = await read(ids.findLast((id) => timeOf(id) <= untilMs));
+  const after = await read(ids.find((id) => timeOf(id) > untilMs));
+  const idIn = (manifest: Manifest | undefined) => topicNamed(manifest, topic)?.topicId;
+  let selection: Selection | undefined;
+  for (const topicId of new Set([after, before, newest].flatMap((each) => idIn(each) ?? []))) {
+    const find = (manifest: Manifest | undefined) => topicWithId(manifest, topicId);
+    const manifest = (await newestWith(archive, ids, find))!;
+    const around = { before: find(before) && before, after: find(after) && after };
+    selection = await topicAt(archive, manifest, find(manifest)!, around, options);
+    if (recordsOf(selection.topics[0]!) > 0) break;
+  }
+  const { topicId } = selection!.topics[0]!.backup;
+  const other = [before, newest].find((each) => (idIn(each) ?? topicId) !== topicId);
+  if (other === undefined) return selection!;
+  const doubt = `backup ${other.id} has another topic of the name ${topic}; --backup ${other.id} takes that one`;
+  return { ...selection!, warnings: [...selection!.warnings, doubt] };
+}
+
+async function topicAt(
+  archive: Archive,
+  manifest: Manifest,
+  newest: TopicBackup,
+  around: Around,
+  options: TimeOptions,
+): Promise<Selection> {
+  const { topic, as: name = topic, untilMs } = options;
+  const before = topicWithId(around.before, newest.topicId);
+  const after = topicWithId(around.after, newest.topicId);
+  const partitions: PartitionAt[] = [];
+  for (const [index, history] of historiesOf(newest).entries()) {
+    const near = { before: historyOf(before, index), after: historyOf(after, index) };
+    partitions.push(await partitionAt(archive, history, near, options));
+  }
+  const histories = partitions.map(({ history }) => history);
+  const ends = partitions.map(({ end }) => end.offset);
+  const { limits, mayBeTorn } = await limitsAt(archive, histories, ends);
+  // A change of the settings may be the very mistake that the restore shall undo.
+  const { configs } = before ?? after ?? newest;
+  const changed = Object.keys({ ...configs, ...newest.configs }).filter(
+    (key) => configs[key] !== newest.configs[key],
+  );
+  const warnings = [...doubtsOf(topic, partitions, around)];
+  if (mayBeTorn)
+    warnings.push(
+      `a transaction of Kafka's first protocol that was open at that time may be restored in some partitions of ${topic} and not in others`,
+    );
+  if (changed.length > 0)
+    warnings.push(
+      `${topic} gets the settings of backup ${(around.before ?? around.after)!.id}, without the later change of ${nameList(changed)}`,
+    );
+  if (manifest.timeMs < untilMs)
+    warnings.push(
+      `backup ${manifest.id} shows ${utcText(manifest.timeMs)}, so it lacks what was written to ${topic} from then until that time`,
+    );
+  const topics = [{ backup: { ...newest, configs }, name, histories, limits }];
+  return { manifest, topics, around, warnings };
+}
+
+export interface PartitionAt {
+  readonly history: History;
+  readonly end: TimeEnd;
+  /** The offsets that were deleted between the backups around the time, and come back. */
+  readonly revived: number;
+  /** The log has lost its last records between those backups. */
+  readonly isDiverged: boolean;
+}
+
+/**
+ * Begins with the newest backup, as that has all erase markers and the ends of all transactions.
+ * Puts the backups around the time in front of it where it has lost what they have.
+ */
+export async function partitionAt(
+  archive: Archive,
+  newest: History,
+  { before, after }: { readonly before: History | undefined; readonly after: History | undefined },
+  { untilMs, isStrict }: Pick<TimeOptions, 'untilMs' | 'isStrict'>,
+): Promise<PartitionAt> {
+  const history = after === undefined ? newest : await continued(archive, after, newest);
+  const isDiverged = before !== undefined && (await hasDiverged(archive, before, history));
+  const older = isDiverged ? undefined : before;
+  const bounds = isStrict
+    ? { min: 0, max: 0 }
+    : { min: (after && older?.end) ?? 0, max: (after ?? history).end };
+  if (older === undefined || older.start >= history.start) {
+    const end = await findEnd(archive, history, untilMs, bounds);
+    if (older === undefined || history.compactedTo <= end.offset)
+      return { history, end, revived: 0, isDiverged };
+  }
+  const joined = join(older, history);
+  const end = await findEnd(archive, joined, untilMs, bounds);
+  const revived = Math.min(joined.hole?.from ?? history.start, end.offset) - older.start;
+  return { history: joined, end, revived, isDiverged };
+}
+
+async function continued(archive: Archive, after: History, newest: History): Promise<History> {
+  if (await hasDiverged(archive, after, newest)) return after;
+  const { start, compactedTo } = after;
+  if (newest.start === start && newest.compactedTo === compactedTo) return newest;
+  const joined = join(after, newest);
+  return joined.hole === undefined ? { ...joined, compactedTo } : after;
+}
+
+function* doubtsOf(
+  topic: string,
+  partitions: readonly PartitionAt[],
+  { before }: Around,
+): Iterable<string> {
+  const doubts: [(partition: PartitionAt) => number, (records: string) => string][] = [
+    [
+      ({ end }) => end.laterKept,
+      (records) =>
+        `the restore keeps ${records} with a later timestamp, as from a fast clock; --strict ends a partition before the first of them`,
+    ],
+    [
+      ({ end }) => end.earlierLeftOut,
+      (records) =>
+        `the restore leaves out ${records} with a timestamp up to that time, behind records with a later one`,
+    ],
+    [
+      ({ revived }) => revived,
+      (records) =>
+        `the restore takes ${records} from backup ${before?.id} that the next one lacks; the backups cannot tell if the deletion came before that time`,
+    ],
+    [
+      ({ history: { hole } }) => (hole === undefined ? 0 : hole.to - hole.from),
+      (records) =>
+        `no backup has the ${records} that came and went between the backups around that time`,
+    ],
+    [
+      ({ history }) => (before === undefined ? history.start : 0),
+      (records) =>
+        `the first ${records} had been deleted before the backup, and may have been there at that time`,
+    ],
+    [
+      ({ isDiverged }) => Number(isDiverged),
+      () =>
+        `the log has lost records of backup ${before?.id}; --backup ${before?.id} restores those`,
+    ],
+    [
+      ({ history, end }) => Number(history.compactedTo > end.offset),
+      () =>
+        'the log was compacted beyond that time, so keys that changed later may have an older value or none',
+    ],
+  ];
+  for (const [countOf, textOf] of doubts) {
+    const counts = partitions.map(countOf);
+    const names = counts.flatMap((count, index) => (count > 0 ? `${topic}-${index}` : []));
+    const total = counts.reduce((sum, count) => sum + count, 0);
+    if (names.length > 0) yield `${nameList(names)}: ${textOf(counted(total, 'record'))}`;
+  }
+}

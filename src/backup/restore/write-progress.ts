@@ -1,0 +1,86 @@
+import { CoordinatorCalls, groupCoordinator } from '../../client/cluster/coordinator-calls.ts';
+import { partsOf } from '../../client/cluster/leader-calls.ts';
+import { errorOfMessage, VarveError } from '../../client/errors.ts';
+import { forEachLimited } from '../../env/serial-lane.ts';
+import { partitionName } from '../../model/ids.ts';
+import type { Chunk } from '../../queue/job-chunks.ts';
+import { backupMethods, groupMethods } from '../../rpc/api/services.ts';
+import type {
+  ResetOffsetsRequest,
+  ResetOffsetsResponse,
+} from '../../rpc/generated/varve/v1/group.ts';
+import type { Cluster } from '../cluster.ts';
+import { BackupError } from '../store.ts';
+import { AT_A_TIME } from '../transfer.ts';
+import type { Target } from './fill-partition.ts';
+import type { GroupPlan } from './plan-groups.ts';
+import type { QueueStep } from './plan-queues.ts';
+
+const COMMIT_MS = 60_000;
+/** The jobs of one request. */
+const JOB_BYTES = 256 * 1024;
+
+/** Members are not restored: they join again. */
+export async function writeOffsets(
+  cluster: Cluster,
+  groups: readonly GroupPlan[],
+  targets: ReadonlyMap<string, Target>,
+): Promise<void> {
+  await forEachLimited(groups, 4 * AT_A_TIME, async ({ group: groupId, offsets: planned }) => {
+    const all = planned.map((each) => ({ ...each, topicId: targets.get(each.topic)!.topicId }));
+    for (const offsets of partsOf(all)) await commit(cluster, { groupId, offsets });
+  });
+}
+
+async function commit(cluster: Cluster, request: ResetOffsetsRequest): Promise<void> {
+  const { env, channels, signal } = cluster;
+  const { groupId } = request;
+  const check = ({ offsets }: ResetOffsetsResponse): void => {
+    const failed = offsets.find(({ error }) => error !== undefined);
+    if (failed) throw errorOfMessage(failed.error!, `group ${groupId}, ${partitionName(failed)}`);
+  };
+  const calls = new CoordinatorCalls(COMMIT_MS, env, channels);
+  try {
+    await calls.ask(groupCoordinator(groupId), groupMethods.resetOffsets, request, {
+      signal,
+      check,
+    });
+  } catch (error) {
+    if (!VarveError.is(error) || error.code !== 'NON_EMPTY_GROUP') throw error;
+    throw new BackupError(
+      `group ${groupId} has members, so it cannot get its offsets; stop them and run the command again, or add --records-only. Until then the restored topic keeps its name and refuses all clients`,
+    );
+  }
+}
+
+export async function writeJobs(
+  cluster: Cluster,
+  queues: readonly QueueStep[],
+  targets: ReadonlyMap<string, Target>,
+): Promise<void> {
+  const places = queues.flatMap(({ queue, topic, partitions }) => {
+    const { topicId } = targets.get(topic)!;
+    return partitions.map((jobs, partition) => ({ queue, topicId, partition, ...jobs }));
+  });
+  await forEachLimited(places, 4 * AT_A_TIME, async (place) => {
+    for (const some of inRequests(place.chunks))
+      await cluster.persist(() =>
+        cluster.callAny(backupMethods.restoreJobs, { ...place, chunks: some }),
+      );
+  });
+}
+
+/** At least one. */
+function* inRequests(chunks: readonly Chunk[]): Iterable<Chunk[]> {
+  let some: Chunk[] = [];
+  let bytes = 0;
+  for (const chunk of chunks) {
+    some.push(chunk);
+    // The decoder of a request charges this much for each entry.
+    bytes += chunk.jobs.length + 256;
+    if (bytes < JOB_BYTES) continue;
+    yield some;
+    [some, bytes] = [[], 0];
+  }
+  yield some;
+}

@@ -1,0 +1,56 @@
+import { errorOfMessage } from '../../client/errors.ts';
+import { scheduleEntryBytes, scheduleMethod } from '../../rpc/api/schedule-service.ts';
+import type { ScheduleEntry } from '../../rpc/generated/varve/v1/schedule.ts';
+import type { BackupParts } from '../create.ts';
+import type { Target } from './fill-partition.ts';
+
+/** With one more entry of the largest size, a request stays within the limits of `schedule.proto`. */
+const REQUEST_BYTES = 512 * 1024;
+const REQUEST_ITEMS = 2_000;
+/** The original would have kept postponing such a record. */
+const NOT_TAKEN = ['MESSAGE_TOO_LARGE', 'INVALID_RECORD'];
+
+/** Nothing is delivered to the topic yet, so a second run replaces the same ids. */
+export async function writeSchedules(
+  parts: BackupParts,
+  target: Target,
+  entries: readonly ScheduleEntry[],
+): Promise<void> {
+  for (const some of inRequests(entries)) await send(parts, target, some);
+}
+
+function* inRequests(entries: readonly ScheduleEntry[]): Iterable<ScheduleEntry[]> {
+  let [some, bytes, items] = [[] as ScheduleEntry[], 0, 0];
+  for (const entry of entries) {
+    some.push(entry);
+    bytes += scheduleEntryBytes(entry);
+    items += 1 + entry.headers.length;
+    if (bytes < REQUEST_BYTES && items < REQUEST_ITEMS) continue;
+    yield some;
+    [some, bytes, items] = [[], 0, 0];
+  }
+  if (some.length > 0) yield some;
+}
+
+async function send(
+  { cluster, warn }: BackupParts,
+  { name: topic, topicId }: Target,
+  all: readonly ScheduleEntry[],
+): Promise<void> {
+  const request = { topic, topicId: Buffer.from(topicId, 'base64url'), serial: 0 };
+  for (let entries = all; entries.length > 0; ) {
+    const sent = entries;
+    const refusals = await cluster.persist(async () => {
+      const answer = await cluster.callAny(scheduleMethod, { ...request, entries: sent });
+      const { error } =
+        answer.refusals.find((each) => !NOT_TAKEN.includes(each.error!.name)) ?? answer;
+      if (error !== undefined) throw errorOfMessage(error, `a scheduled record of ${topic}`);
+      return answer.refusals;
+    });
+    for (const { index, error } of refusals)
+      warn(`scheduled record ${sent[index]!.id} of ${topic} is left out: ${error!.message}`);
+    const refused = new Set(refusals.map(({ index }) => index));
+    // A shard stores all entries of a request or none.
+    entries = refused.size === 0 ? [] : sent.filter((_, at) => !refused.has(at));
+  }
+}

@@ -4,14 +4,19 @@ import { emptyBatch } from '../records/rebuild-batch.ts';
 import { splitBatches } from '../records/validate-batch.ts';
 import { backupMethods } from '../rpc/api/services.ts';
 import type { PartitionEnd, ReadBatchesResponse } from '../rpc/generated/varve/v1/backup.ts';
-import type { Archive } from './archive.ts';
 import { type Cluster, StaleError } from './cluster.ts';
 import type { CutPartition } from './cut.ts';
 import { hasErasure } from './erasures.ts';
-import { bytesOf, type Chunk, type PartitionBackup, type PartitionCopy } from './manifest.ts';
+import {
+  bytesOf,
+  CHUNK_BYTES,
+  type Chunk,
+  type ChunkFacts,
+  type PartitionBackup,
+  type PartitionCopy,
+} from './manifest.ts';
 import type { Transfer } from './transfer.ts';
 
-const CHUNK_BYTES = 8 * 1024 * 1024;
 /** A last chunk below this size is read again with what follows it. Frequent backups would otherwise pile up files. */
 const SMALL_BYTES = 256 * 1024;
 
@@ -26,11 +31,16 @@ export interface Resumption {
   readonly broken?: Break;
 }
 
-/** Decides which chunks of an earlier copy still are the beginning of the log. */
+/**
+ * Decides which chunks of an earlier copy still are the beginning of the log.
+ *
+ * @param isMerged says that a continuous backup looks after small chunks
+ */
 export function resume(
   known: PartitionCopy | undefined,
   log: PartitionEnd,
   leaderEpoch: number,
+  isMerged = false,
 ): Resumption {
   const { startOffset, stableOffset, tombstonesFrom, uncheckedBefore } = log;
   const copiedTo = endOf(known);
@@ -48,6 +58,7 @@ export function resume(
   if (log.compacted && bytesOf(chunks) > 2 * log.sizeBytes + CHUNK_BYTES)
     return { copy: fresh, broken: 'outgrown' };
   const isReadAgain =
+    !isMerged &&
     last.bytes < SMALL_BYTES &&
     copiedTo < stableOffset &&
     last.from >= Math.max(startOffset, tombstonesFrom);
@@ -62,8 +73,8 @@ export function resume(
 
 export interface CopyParts {
   readonly cluster: Cluster;
-  readonly archive: Archive;
   readonly transfer: Transfer;
+  write(facts: ChunkFacts, batches: Uint8Array): Promise<Chunk>;
   /** Called after each chunk that a later attempt can build on. */
   onCopied(copy: PartitionCopy): Promise<void>;
 }
@@ -91,7 +102,7 @@ export async function copyPartition(
       compactingTo = read.compactingTo;
       const compactedTo = Math.max(log.compactedTo, compactingTo);
       if (compactedTo > from) copy = { ...copy, compactedTo };
-      const chunk = await store(log, read, parts.archive);
+      const chunk = await store(log, read, parts);
       await add(chunk);
       from = chunk.to;
       await parts.transfer.moved(chunk.bytes, parts.cluster.signal);
@@ -139,7 +150,7 @@ async function* readRange(
   }
 }
 
-function store(log: CutPartition, { bytes, batches }: Read, archive: Archive): Promise<Chunk> {
+function store(log: CutPartition, { bytes, batches }: Read, parts: CopyParts): Promise<Chunk> {
   const last = batches.at(-1)!;
   const opened = new Map(log.open.map((each) => [each.producerId, each.firstOffset]));
   const isOpen = ({ producerId, baseOffset }: BatchView): boolean =>
@@ -157,5 +168,5 @@ function store(log: CutPartition, { bytes, batches }: Read, archive: Archive): P
     opened.size > 0 && batches.some(isOpen)
       ? Buffer.concat(batches.map((batch) => (isOpen(batch) ? emptyBatch(batch) : batch.bytes)))
       : bytes;
-  return archive.writeChunk(log.folder, facts, kept);
+  return parts.write(facts, kept);
 }

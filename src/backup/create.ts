@@ -3,24 +3,25 @@ import { imageRecords, topicsByName } from '../metadata/image.ts';
 import { encodeMetadataRecord } from '../metadata/metadata-record-codec.ts';
 import { backupMethods } from '../rpc/api/services.ts';
 import { type Archive, idOf, timeOf } from './archive.ts';
-import { type Cluster, isPassing } from './cluster.ts';
-import { type Break, copyPartition, endOf, resume } from './copy-partition.ts';
+import { isPassing } from './cluster.ts';
+import { type BackupParts, Copies, type Job, passOver, type Series } from './copies.ts';
+import { type Break, type CopyParts, copyPartition, endOf, resume } from './copy-partition.ts';
 import { type Cut, type CutPartition, takeCut } from './cut.ts';
+import { isPrune, LapsedError, Lease, type LeaseParts } from './lease.ts';
 import {
-  chunkName,
   filesOf,
   folderOf,
   type Manifest,
   type PartitionBackup,
   type PartitionCopy,
-  type Unfinished,
 } from './manifest.ts';
-import { BackupError, DamageError } from './store.ts';
-import { AT_A_TIME, type Transfer } from './transfer.ts';
+import { isOutOfSpace, pruneBackups } from './prune.ts';
+import { BackupError, MismatchError } from './store.ts';
+import { AT_A_TIME } from './transfer.ts';
 
 /** Each round copies only what the one before has left, so the rounds get short. */
 const MAX_ROUNDS = 20;
-const SAVE_MS = 1_000;
+const MAX_ATTEMPTS = 10;
 const METADATA_TYPES = ['user', 'acl', 'quota', 'access-file', 'group-config', 'queue'];
 
 const BREAKS: { readonly [reason in Break]: string | undefined } = {
@@ -29,142 +30,216 @@ const BREAKS: { readonly [reason in Break]: string | undefined } = {
   outgrown: undefined,
 };
 
-export interface BackupParts {
-  readonly cluster: Cluster;
-  readonly archive: Archive;
-  readonly transfer: Transfer;
-  warn(text: string): void;
-}
+export type { BackupParts };
+
+export const leaseParts = ({ archive, cluster, warn }: BackupParts): LeaseParts => ({
+  archive,
+  warn,
+  env: cluster.env,
+  signal: cluster.signal,
+});
 
 /** @param isFull reuses nothing of earlier backups */
-export async function createBackup(parts: BackupParts, isFull = false): Promise<Manifest> {
-  const { cluster, archive } = parts;
-  const { clusterId } = (await cluster.snapshot()).image.cluster!;
-  const ids = await archive.ids();
-  const copies = new Copies(parts, await reusable(parts, ids, clusterId, isFull));
-  // From now on a prune keeps the files that this backup reuses.
-  await copies.save();
-  const { cut, partitions } = await copyCluster(parts, copies).catch(async (error: unknown) => {
-    await copies.save().catch(() => {});
-    throw error;
+export const createBackup = (parts: BackupParts, isFull = false): Promise<Manifest> =>
+  backUp(parts, { writer: isFull ? 'full' : 'create' });
+
+/** Makes the next backup of a continuous run. */
+export const continueSeries = (parts: BackupParts, series: Series): Promise<Manifest> =>
+  backUp(parts, { writer: 'continuous', series });
+
+async function backUp(parts: BackupParts, how: Omit<Job, 'clusterId'>): Promise<Manifest> {
+  const { cluster, archive, warn } = parts;
+  const job = { ...how, clusterId: (await cluster.snapshot()).image.cluster!.clusterId };
+  for (let attempt = 1; attempt <= MAX_ATTEMPTS; attempt++) {
+    const manifest = await underLease(parts, job).catch(async (error: unknown) => {
+      if (error instanceof LapsedError && attempt < MAX_ATTEMPTS) return undefined;
+      const hasRoom = isOutOfSpace(error) && (await giveUpFull(parts));
+      if (!hasRoom || job.writer === 'full') throw error;
+      return undefined;
+    });
+    if (manifest === undefined) continue;
+    const { timeMs } = manifest;
+    await cluster.callAny(backupMethods.noteBackup, { timeMs }).catch((error: Error) => {
+      warn(`the backup is complete, but the cluster has not heard of it: ${error.message}`);
+    });
+    return manifest;
+  }
+  throw new BackupError(`other backups in ${archive.store.location} keep overtaking this one`);
+}
+
+/** Frees the space that an unfinished `--full` takes. Returns whether that has helped. */
+async function giveUpFull(parts: BackupParts): Promise<boolean> {
+  const { archive, warn } = parts;
+  const begun = (await archive.unfinished('full')) ?? (await archive.unfinished('create'));
+  if (!begun?.isFull || (await archive.ids()).length === 0) return false;
+  const { freedBytes } = await pruneBackups(leaseParts(parts), {
+    stays: () => true,
+    givesUpFull: true,
   });
-  const afterLast = ids.length === 0 ? 0 : timeOf(ids.at(-1)!) + 1;
-  const manifest = manifestOf(idOf(Math.max(cut.timeMs, afterLast)), cut, partitions);
+  if (freedBytes > 0)
+    warn(
+      `a --full does not fit into ${archive.store.location}, so its files are removed; backups without --full go on`,
+    );
+  return freedBytes > 0;
+}
+
+/** Undefined if another backup came between, so that this one must begin again. */
+async function underLease(parts: BackupParts, job: Job): Promise<Manifest | undefined> {
+  const { archive } = parts;
+  const { writer, clusterId, series } = job;
+  const { manifest: base, lastId } = await newestOf(parts, job, series?.trusted);
+  const lease = new Lease(leaseParts(parts), { kind: writer, clusterId, backup: base?.id });
+  await lease.take();
+  try {
+    // Of two clusters that begin together, the one with the higher id gives way.
+    const rival = (await lease.others()).live.find(
+      (each) => (each.clusterId ?? clusterId) < clusterId,
+    );
+    if (rival !== undefined && base === undefined)
+      throw otherCluster(archive, rival.clusterId!, clusterId);
+    if (base === undefined)
+      await lease.waitFor(
+        'a backup of another cluster',
+        (each) => (each.clusterId ?? clusterId) > clusterId,
+      );
+    if (series === undefined) await lease.waitFor('a prune', isPrune);
+    // A prune that has missed the lease spares only the newest backup.
+    if ((await archive.ids()).at(-1) !== lastId && writer !== 'full') return undefined;
+    return await copyAndComplete(parts, job, lease, { manifest: base, lastId });
+  } finally {
+    await lease.release();
+  }
+}
+
+async function copyAndComplete(
+  parts: BackupParts,
+  job: Job,
+  lease: Lease,
+  base: Newest,
+): Promise<Manifest | undefined> {
+  const { archive, cluster } = parts;
+  const { writer, series } = job;
+  const copies = new Copies(parts, job, base.manifest);
+  await copies.load();
+  if (series === undefined) await copies.save();
+  const isMerged = series !== undefined || base.manifest?.isContinuous === true;
+  const copy = () =>
+    copyCluster(parts, copies, isMerged).catch(async (error: unknown) => {
+      await copies.save().catch(() => {});
+      throw error;
+    });
+  let { cut, partitions } = await copy();
+  // This backup will be the newest, so it must not lag far behind those that have ended meanwhile.
+  if (series === undefined && (await archive.ids()).at(-1) !== base.lastId)
+    ({ cut, partitions } = await copy());
+  await copies.pack(partitions);
+  const content = manifestOf(cut, partitions);
+  if (content.clusterId !== job.clusterId)
+    throw otherCluster(archive, job.clusterId, content.clusterId);
+  if (series === undefined) {
+    await copies.save();
+    await archive.checkSizes(filesOf(content.topics));
+  }
+  const newest = await newestOf(parts, job, base.manifest, base.lastId);
+  const generation = writer === 'full' ? generationOf(newest) + 1 : generationOf(base);
+  // It would bring back the files that a --full has just replaced.
+  if (generation < generationOf(newest)) return undefined;
+  const id = idOf(
+    Math.max(cut.timeMs, newest.lastId === undefined ? 0 : timeOf(newest.lastId) + 1),
+  );
+  const manifest = { id, ...content, generation, ...(series && { isContinuous: true as const }) };
+  cluster.signal?.throwIfAborted();
+  lease.check();
+  await archive.complete(manifest);
+  // After a pause in between, the next attempt checks the files.
+  lease.check();
+  if (writer === 'full') {
+    // A continuous backup that is just ending may not have seen this one.
+    const running = (await lease.others()).live.filter(({ kind }) => kind === 'continuous');
+    await lease.waitFor('a continuous backup', ({ name }) =>
+      running.some((each) => each.name === name),
+    );
+    if (generationOf(await newestOf(parts, job, manifest)) < generation) return undefined;
+  }
+  await copies.forget();
   if (cut.whyLoose !== undefined)
     parts.warn(
       `this backup may have a record without an earlier one of another partition, as the brokers could not fix one moment: ${cut.whyLoose}`,
     );
   for (const { name, restore } of topicsByName(cut.image))
     if (restore?.isRunning) parts.warn(`topic ${name} is left out, as it is being restored`);
-  await archive.checkSizes(filesOf(manifest.topics));
-  await archive.complete(manifest);
-  await cluster.callAny(backupMethods.noteBackup, { timeMs: cut.timeMs }).catch((error: Error) => {
-    parts.warn(`the backup is complete, but the cluster has not heard of it: ${error.message}`);
-  });
   return manifest;
 }
 
-/** The copies of partitions so far. It saves them now and then, for the next run after an interruption. */
-class Copies {
-  readonly byFolder: Record<string, PartitionCopy>;
-  readonly #parts: BackupParts;
-  readonly #unfinished: Unfinished;
-  #dueMs = 0;
-
-  constructor(parts: BackupParts, begun: Unfinished) {
-    this.byFolder = { ...begun.copies };
-    this.#parts = parts;
-    this.#unfinished = { ...begun, copies: this.byFolder };
-  }
-
-  async set(folder: string, copy: PartitionCopy): Promise<void> {
-    this.byFolder[folder] = copy;
-    if (this.#parts.cluster.env.clock.monotonicMs() >= this.#dueMs) await this.save();
-  }
-
-  async save(): Promise<void> {
-    const { clock } = this.#parts.cluster.env;
-    const beganMs = clock.monotonicMs();
-    this.#dueMs = Number.POSITIVE_INFINITY;
-    await this.#parts.archive.saveUnfinished(this.#unfinished);
-    // A long list of chunks must not take the time of the records.
-    this.#dueMs = beganMs + Math.max(SAVE_MS, 20 * (clock.monotonicMs() - beganMs));
-  }
+interface Newest {
+  /** The newest that is not damaged. */
+  readonly manifest: Manifest | undefined;
+  readonly lastId: string | undefined;
 }
 
-/** What an interrupted run has copied, or else the newest backup, as far as the files are there. */
-async function reusable(
-  { archive, warn }: BackupParts,
-  ids: readonly string[],
-  clusterId: string,
-  isFull: boolean,
-): Promise<Unfinished> {
-  const passOver = (error: unknown): undefined => {
-    if (!(error instanceof DamageError)) throw error;
-    warn(`${error.message}, so this backup does not build on it`);
-  };
-  let newest: Manifest | undefined;
-  for (const id of ids.toReversed()) newest ??= await archive.manifest(id).catch(passOver);
+const generationOf = ({ manifest }: Newest): number => manifest?.generation ?? 0;
+
+/** @param known is the answer while `knownId` is the last id */
+async function newestOf(
+  parts: BackupParts,
+  { clusterId }: Job,
+  known: Manifest | undefined,
+  knownId = known?.id,
+): Promise<Newest> {
+  const { archive } = parts;
+  const ids = await archive.ids();
+  const lastId = ids.at(-1);
+  let manifest = lastId === knownId ? known : undefined;
+  for (const id of lastId === knownId ? [] : ids.toReversed())
+    manifest ??= await archive.manifest(id).catch(passOver(parts));
   // The backups of a new, empty cluster would push out those that can fill it.
-  if (newest !== undefined && newest.clusterId !== clusterId)
-    throw new BackupError(
-      `${archive.store.location} has backups of cluster ${newest.clusterId}, and this is cluster ${clusterId}; give each cluster a destination of its own`,
-    );
-  const unfinished = await archive.unfinished().catch(passOver);
-  const goesOn = unfinished?.clusterId === clusterId && (unfinished.isFull || !isFull);
-  const known = goesOn ? Object.entries(unfinished.copies) : copiesIn(isFull ? undefined : newest);
-  const files = await archive.files('data/');
-  const copies = known.map(([folder, copy]) => {
-    const lost = copy.chunks.find(
-      (each) => files.get(chunkName(folder, each))?.bytes !== each.bytes,
-    );
-    if (lost === undefined) return [folder, copy];
-    warn(`${chunkName(folder, lost)} is missing or cut short, so its records are copied again`);
-    return [folder, { ...copy, chunks: copy.chunks.slice(0, copy.chunks.indexOf(lost)) }];
-  });
-  return {
-    clusterId,
-    isFull: goesOn ? unfinished.isFull : isFull,
-    copies: Object.fromEntries(copies),
-  };
+  if (manifest !== undefined && manifest.clusterId !== clusterId)
+    throw otherCluster(archive, manifest.clusterId, clusterId);
+  return { manifest, lastId };
 }
 
-const copiesIn = (manifest: Manifest | undefined): [string, PartitionCopy][] =>
-  (manifest?.topics ?? []).flatMap(({ topicId, partitions }) =>
-    partitions.map((copy, index): [string, PartitionCopy] => [folderOf(topicId, index), copy]),
+const otherCluster = ({ store }: Archive, owner: string, clusterId: string): Error =>
+  new MismatchError(
+    `${store.location} has backups of cluster ${owner}, and this is cluster ${clusterId}; give each cluster a destination of its own`,
   );
 
 /** Takes a cut and copies up to it. If a log has changed under the copy, the next round takes a new cut. */
-async function copyCluster(parts: BackupParts, copies: Copies) {
+async function copyCluster(parts: BackupParts, copies: Copies, isMerged: boolean) {
   const { cluster, transfer } = parts;
   for (let round = 1; ; round++) {
     const cut = await cluster.persist(() =>
-      takeCut(cluster, ({ folder }) => endOf(copies.byFolder[folder])),
+      takeCut(cluster, ({ folder }) => endOf(copies.byFolder.get(folder))),
     );
     transfer.totalBytes = transfer.doneBytes;
     for (const log of cut.partitions) {
-      const { copy, broken } = resume(copies.byFolder[log.folder], log, log.led.leaderEpoch);
+      const known = copies.byFolder.get(log.folder);
+      const { copy, broken } = resume(known, log, log.led.leaderEpoch, isMerged);
       if (broken && BREAKS[broken]) parts.warn(`${log.name} is copied anew: ${BREAKS[broken]}`);
-      copies.byFolder[log.folder] = copy;
+      const begunMs = known === undefined || broken ? cut.timeMs : known.begunMs;
+      copies.byFolder.set(log.folder, { ...copy, begunMs });
       transfer.totalBytes += bytesLeft(log, copy);
     }
     const partitions = new Map<string, PartitionBackup>();
     let obstacle: unknown;
+    let failure: unknown;
     // Compaction spoils a cut after a while, so its partitions come first.
     const inOrder = cut.partitions.toSorted((a, b) => Number(b.compacted) - Number(a.compacted));
     await forEachLimited(inOrder, AT_A_TIME, async (log) => {
       const { folder } = log;
       const onCopied = (copy: PartitionCopy) => copies.set(folder, copy);
+      const write: CopyParts['write'] = (facts, batches) =>
+        failure === undefined ? copies.write(folder, facts, batches) : Promise.reject(failure);
+      if (failure !== undefined) return;
       try {
-        partitions.set(
-          folder,
-          await copyPartition(log, copies.byFolder[folder]!, { ...parts, onCopied }),
-        );
+        const begun = copies.byFolder.get(folder)!;
+        partitions.set(folder, await copyPartition(log, begun, { ...parts, write, onCopied }));
       } catch (error) {
-        if (!isPassing(error) || round === MAX_ROUNDS) throw error;
+        if (!isPassing(error) || round === MAX_ROUNDS) failure ??= error;
         obstacle = error;
       }
     });
+    // Only now, as no file may be written after the lease has ended.
+    if (failure !== undefined) throw failure;
     if (obstacle === undefined) return { cut, partitions };
   }
 }
@@ -178,13 +253,15 @@ function bytesLeft(
 }
 
 function manifestOf(
-  id: string,
   { image, timeMs, accessMode, topicDefaults, whyLoose }: Cut,
   copied: ReadonlyMap<string, PartitionBackup>,
-): Manifest {
+): Omit<Manifest, 'id'> {
   const topics = topicsByName(image).filter(({ topicId }) => copied.has(folderOf(topicId, 0)));
   return {
-    ...{ id, clusterId: image.cluster!.clusterId, timeMs, accessMode, topicDefaults },
+    clusterId: image.cluster!.clusterId,
+    timeMs,
+    accessMode,
+    topicDefaults,
     settings: Object.fromEntries(image.brokerConfigs.get(null) ?? []),
     ...(whyLoose !== undefined && { isLoose: true }),
     nextProducerId: image.nextProducerId,

@@ -34,6 +34,8 @@ export class FolderStore implements Store {
       await rename(temporary, path);
       await syncFolder(dirname(path));
     } catch (error) {
+      // The folders may be gone, or may not have been made.
+      this.#made.clear();
       await rm(temporary, { force: true }).catch(() => {});
       throw fileError(error, path, 'write');
     }
@@ -70,7 +72,7 @@ export class FolderStore implements Store {
     try {
       await rm(path, { force: true });
       // A manifest that came back after a power cut would lack its records.
-      if (name.endsWith('.json')) await ifThere(dirname(path), syncFolder);
+      if (name.includes('.json')) await ifThere(dirname(path), syncFolder);
     } catch (error) {
       throw fileError(error, path, 'remove');
     }

@@ -1,10 +1,18 @@
 import { hash } from 'node:crypto';
+import { gunzipSync, gzipSync } from 'node:zlib';
 import type { TopicOrigin } from '../metadata/backups.ts';
 import type { TopicId } from '../model/ids.ts';
-import { BackupError, DamageError } from './store.ts';
+import { DamageError, MismatchError } from './store.ts';
 
-/** The version of the files. A reader refuses a higher one. */
-export const FORMAT = 1;
+/** The version of a file. 2 is compressed, and may name packs. A reader refuses a higher one. */
+export type Format = 1 | 2;
+
+export const CHUNK_BYTES: number = 8 * 1024 * 1024;
+export const PACKS = 'data/packs/';
+
+/** The ways to make a backup. They may run side by side. */
+export const WRITERS = ['create', 'full', 'continuous'] as const;
+export type Writer = (typeof WRITERS)[number];
 
 /** Whole batches of one partition without a gap, in one file. */
 export interface Chunk {
@@ -12,7 +20,7 @@ export interface Chunk {
   /** Exclusive. */
   readonly to: number;
   readonly bytes: number;
-  /** CRC-32C of the file. Those of the batches leave out offsets and epochs. */
+  /** CRC-32C of its bytes. Those of the batches leave out offsets and epochs. */
   readonly crc: number;
   /** The leader epoch of its last batch. */
   readonly lastEpoch: number;
@@ -20,7 +28,13 @@ export interface Chunk {
   readonly latestMs: number;
   /** Set if it has an erase marker. */
   readonly erases?: true;
+  /** The id of its file, if a continuous backup wrote it. */
+  readonly pack?: string;
+  /** If that file has other chunks, too: where it begins, how often it was merged, and when next. */
+  readonly shared?: { readonly at: number; readonly level: number; readonly dueMs: number };
 }
+
+export type ChunkFacts = Omit<Chunk, 'bytes' | 'crc' | 'pack' | 'shared'>;
 
 /** What later backups reuse of a partition. */
 export interface PartitionCopy {
@@ -34,6 +48,8 @@ export interface PartitionCopy {
   readonly compactedTo: number;
   /** Batches before this offset may have other times in their headers than in their records. */
   readonly uncheckedBefore: number;
+  /** When records were last copied anew. Copies that agree in it have the same at each offset. */
+  readonly begunMs?: number | undefined;
 }
 
 export interface PartitionBackup extends PartitionCopy {
@@ -76,42 +92,69 @@ export interface Manifest {
   readonly metadata: readonly string[];
   /** With the internal topics of groups, queues and schedules. */
   readonly topics: readonly TopicBackup[];
+  /** Set if `--every` made it. Only such a backup is thinned out. */
+  readonly isContinuous?: true;
+  /** Each `--full` raises it. No backup follows one of a higher generation. */
+  readonly generation?: number;
 }
 
 /** What a backup that has not ended has copied, or has taken over from the one before. */
 export interface Unfinished {
   readonly clusterId: string;
   readonly isFull: boolean;
+  /** The id of the backup that it builds on; empty for none. */
+  readonly base?: string;
   /** By `folderOf`. */
   readonly copies: Readonly<Record<string, PartitionCopy>>;
 }
 
+/** Marks a destination as encrypted. */
+export interface KeyNote {
+  readonly keyHash: string;
+}
+
+export const packName = (id: string): string => `${PACKS}${id}.log`;
+
 export const folderOf = (topicId: string, partition: number): string =>
   `data/${topicId}/${partition}/`;
 
-export const chunkName = (folder: string, { from, to, crc }: Chunk): string =>
-  `${folder}${from}-${to}-${crc.toString(16).padStart(8, '0')}.log`;
+export const chunkName = (folder: string, { from, to, crc, pack }: Chunk): string =>
+  pack !== undefined
+    ? packName(pack)
+    : `${folder}${from}-${to}-${crc.toString(16).padStart(8, '0')}.log`;
 
 export const chunksOf = ({ chunks, tail }: PartitionBackup): Chunk[] => [...chunks, ...tail];
 
 export const bytesOf = (chunks: readonly Chunk[]): number =>
   chunks.reduce((sum, { bytes }) => sum + bytes, 0);
 
+/** By `folderOf`. */
+export const partitionsOf = (topics: readonly TopicBackup[]): Map<string, PartitionBackup> =>
+  new Map(
+    topics.flatMap(({ topicId, partitions }) =>
+      partitions.map((each, index) => [folderOf(topicId, index), each] as const),
+    ),
+  );
+
 export interface ChunkFile {
+  readonly name: string;
   readonly folder: string;
   readonly chunk: Chunk;
   /** For messages: `orders-0`. */
   readonly partition: string;
 }
 
-/** All files of these topics, by name. */
+/** All chunks of these topics, by the name of the file and their place in it. */
 export function filesOf(topics: readonly TopicBackup[]): Map<string, ChunkFile> {
   const files = new Map<string, ChunkFile>();
-  for (const { name, topicId, partitions } of topics) {
+  for (const { name: topic, topicId, partitions } of topics) {
     for (const [index, partition] of partitions.entries()) {
       const folder = folderOf(topicId, index);
-      for (const chunk of chunksOf(partition))
-        files.set(chunkName(folder, chunk), { folder, chunk, partition: `${name}-${index}` });
+      for (const chunk of chunksOf(partition)) {
+        const name = chunkName(folder, chunk);
+        const key = chunk.shared ? `${name}#${chunk.shared.at}` : name;
+        files.set(key, { name, folder, chunk, partition: `${topic}-${index}` });
+      }
     }
   }
   return files;
@@ -120,17 +163,20 @@ export function filesOf(topics: readonly TopicBackup[]): Map<string, ChunkFile> 
 /** The checksum covers the format, too, so that damage does not pass for a newer version. */
 const SEAL = /^\{"sha256":"([\da-f]{64})",(.*)\}\n$/s;
 
-export function seal(content: Manifest | Unfinished): Uint8Array {
-  const fields = JSON.stringify({ format: FORMAT, ...content }).slice(1, -1);
+export function seal(content: Manifest | Unfinished | KeyNote, format: Format): Uint8Array {
+  const body =
+    format === 1 ? content : { gzip: gzipSync(JSON.stringify(content)).toString('base64') };
+  const fields = JSON.stringify({ format, ...body }).slice(1, -1);
   return Buffer.from(`{"sha256":"${hash('sha256', fields)}",${fields}}\n`);
 }
 
 /** @throws BackupError */
-export function unseal<T extends Manifest | Unfinished>(name: string, bytes: Uint8Array): T {
+export function unseal<T>(name: string, bytes: Uint8Array): T {
   const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString();
   const [, sum, fields = ''] = SEAL.exec(text) ?? [];
   if (sum !== hash('sha256', fields)) throw new DamageError(name, 'fails its checksum');
   const { format, ...content } = JSON.parse(`{${fields}}`);
-  if (format === FORMAT) return content;
-  throw new BackupError(`${name} has format ${format}, which takes a newer version of varve`);
+  if (format === 1) return content;
+  if (format === 2) return JSON.parse(gunzipSync(Buffer.from(content.gzip, 'base64')).toString());
+  throw new MismatchError(`${name} has format ${format}, which takes a newer version of varve`);
 }

@@ -37,3 +37,8 @@ export class DamageError extends BackupError {
     this.problem = problem;
   }
 }
+
+/** The destination belongs to another cluster, key or version, so another attempt cannot help. */
+export class MismatchError extends BackupError {
+  override readonly name = 'MismatchError';
+}

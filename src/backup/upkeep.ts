@@ -1,15 +1,9 @@
 import { forEachLimited } from '../env/serial-lane.ts';
 import { COORDINATOR_TOPICS } from '../metadata/image.ts';
-import { type Archive, manifestName, timeOf } from './archive.ts';
-import { bytesOf, type ChunkFile, chunkName, filesOf, type Manifest } from './manifest.ts';
-import { BackupError, DamageError } from './store.ts';
+import { type Archive, problemOf } from './archive.ts';
+import { bytesOf, type ChunkFile, filesOf, type Manifest } from './manifest.ts';
+import { DamageError } from './store.ts';
 import { AT_A_TIME, type Transfer } from './transfer.ts';
-
-/** A younger file that no manifest names may belong to a backup that is running. */
-const STRAY_MS = 24 * 3_600_000;
-/** A prune removes nothing that a backup cannot have written. */
-const OWN_FILE =
-  /^(data\/[\w-]{22}\/\d+\/\d+-\d+-[\da-f]{8}\.log(\.[\w-]{22}\.tmp)?|backups\/[\w.]+\.json\.[\w-]{22}\.tmp)$/;
 
 export interface BackupSummary {
   readonly id: string;
@@ -53,7 +47,8 @@ export async function listBackups(
     const topics = manifest.topics.filter(({ name }) => name === (topic ?? name));
     if (topic === undefined || topics.length > 0) backups.push(summaryOf({ ...manifest, topics }));
   });
-  return { backups, damage };
+  // A prune may have removed some meanwhile.
+  return { backups, damage: damage.filter(({ problem }) => problem !== 'is missing') };
 }
 
 /** Reads each file of these backups once, and returns all that are not as they were written. */
@@ -68,20 +63,29 @@ export async function verifyBackups(
     for (const [name, file] of filesOf(topics)) files.set(name, file);
   });
   transfer.totalBytes = bytesOf(Array.from(files.values(), ({ chunk }) => chunk));
-  const bad: (Damage & { backups: string[] })[] = [];
-  await forEachLimited(files, AT_A_TIME, async ([file, { folder, chunk, partition }]) => {
-    await archive.readChunk(folder, chunk).catch((error: unknown) => {
-      if (!(error instanceof DamageError)) throw error;
+  const stored = await archive.files('data/');
+  const bad = new Map<string, Damage & { backups: string[] }>();
+  const byFile = Map.groupBy(files, ([, { name }]) => name);
+  await forEachLimited(byFile, AT_A_TIME, async ([file, chunks]) => {
+    for (const [key, { folder, chunk, partition }] of chunks) {
+      const problem =
+        problemOf(stored.get(file), chunk) ??
+        (await archive.readChunk(folder, chunk).then(() => undefined, problemIn));
       const records = `${partition}, offsets ${chunk.from} to ${chunk.to - 1}`;
-      bad.push({ file, problem: error.problem, records, backups: [] });
-    });
-    await transfer.moved(chunk.bytes, signal);
+      if (problem !== undefined) bad.set(key, { file, problem, records, backups: [] });
+      await transfer.moved(chunk.bytes, signal);
+    }
   });
-  await visitManifests(archive, bad.length > 0 ? ids : [], ({ id, topics }) => {
+  await visitManifests(archive, bad.size > 0 ? ids : [], ({ id, topics }) => {
     const needed = filesOf(topics);
-    for (const { file, backups } of bad) if (needed.has(file)) backups.push(id);
+    for (const [key, { backups }] of bad) if (needed.has(key)) backups.push(id);
   });
-  return [...damage, ...bad.sort((a, b) => (a.file < b.file ? -1 : 1))];
+  return [...damage, ...[...bad.values()].sort((a, b) => (a.file < b.file ? -1 : 1))];
+}
+
+function problemIn(error: unknown): string {
+  if (error instanceof DamageError) return error.problem;
+  throw error;
 }
 
 async function visitManifests(
@@ -99,72 +103,4 @@ async function visitManifests(
     }
   }
   return damage;
-}
-
-export interface PruneOptions {
-  /** So many of the newest backups stay; at least 1. */
-  readonly keep: number;
-  /** Younger backups stay, too. */
-  readonly keepMs: number;
-  readonly nowMs: number;
-  readonly isDryRun: boolean;
-}
-
-export interface Pruned {
-  readonly removed: readonly string[];
-  readonly kept: readonly string[];
-  readonly freedBytes: number;
-}
-
-/** Removes old backups, and the files that no other needs. */
-export async function pruneBackups(
-  archive: Archive,
-  { keep, keepMs, nowMs, isDryRun }: PruneOptions,
-): Promise<Pruned> {
-  // A backup that ends meanwhile is then among one of the two.
-  const unfinished = await archive.unfinished();
-  const ids = await archive.someIds();
-  const removed = ids.slice(0, -keep).filter((id) => timeOf(id) < nowMs - keepMs);
-  const kept = ids.slice(removed.length);
-  const needed = new Set<string>();
-  for (const [folder, { chunks }] of Object.entries(unfinished?.copies ?? {}))
-    for (const chunk of chunks) needed.add(chunkName(folder, chunk));
-  const namesInto = (names: Set<string>) => (manifest: Manifest) => {
-    for (const name of filesOf(manifest.topics).keys()) names.add(name);
-  };
-  const [damage] = await visitManifests(archive, kept, namesInto(needed));
-  if (damage !== undefined)
-    throw new BackupError(
-      `${damage.file} ${damage.problem}, so nobody knows which files it needs; remove it, and prune again`,
-    );
-  if (removed.length > 0) await checkNewest(archive, kept.at(-1)!);
-  const released = new Set<string>();
-  await visitManifests(archive, removed, namesInto(released));
-  const { store } = archive;
-  const files = [
-    ...(await archive.files('data/')).values(),
-    ...(await archive.files('backups/')).values(),
-  ];
-  const unneeded = files.filter(
-    ({ name, modifiedMs }) =>
-      !needed.has(name) &&
-      (released.has(name) || (OWN_FILE.test(name) && modifiedMs < nowMs - STRAY_MS)),
-  );
-  if (!isDryRun) {
-    // The manifests go first, so that an interruption leaves no backup without its files.
-    for (const id of removed) await store.remove(manifestName(id));
-    await forEachLimited(unneeded, 4 * AT_A_TIME, ({ name }) => store.remove(name));
-  }
-  return { removed, kept, freedBytes: unneeded.reduce((sum, { bytes }) => sum + bytes, 0) };
-}
-
-/** An older backup may be the last whole one. */
-async function checkNewest(archive: Archive, id: string): Promise<void> {
-  const { topics } = await archive.manifest(id);
-  await archive.checkSizes(filesOf(topics)).catch((error: unknown) => {
-    if (!(error instanceof DamageError)) throw error;
-    throw new BackupError(
-      `${error.message}, so the newest backup is not whole, and nothing is removed; run "varve backup create" first`,
-    );
-  });
 }

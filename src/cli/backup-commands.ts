@@ -10,7 +10,7 @@ import { parseTime } from './start-position.ts';
 const PLACE_HELP = `
 A destination is a folder or s3://BUCKET/PREFIX. S3 takes AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY,
 and if needed AWS_SESSION_TOKEN, AWS_REGION and AWS_ENDPOINT_URL.
-A backup is not encrypted. It has all records, and the hashes of passwords.`;
+A backup has all records, and the hashes of passwords. Only --key-file encrypts it.`;
 
 const RESTORE_HELP = `
 The command prints its plan, and warns of each loss and repeat, before it changes anything.
@@ -31,6 +31,12 @@ function rate(text: string): number {
 function age(text: string): number {
   if (/[a-z]/.test(text)) return duration(text);
   throw new InvalidArgumentError('it must have a unit, such as 30d or 12h');
+}
+
+function interval(text: string): number {
+  const ms = /[a-z]/.test(text) ? duration(text) : 0;
+  if (ms >= 1_000 && ms <= 86_400_000) return ms;
+  throw new InvalidArgumentError('it must be from 1s to 1d, with its unit, such as 30s');
 }
 
 function oneTopic(text: string, before: string | undefined): string {
@@ -61,6 +67,11 @@ export function addBackup(program: Command, context: CommandContext): void {
     .description('copy what is new since the last backup; it goes on after an interruption')
     .argument('<DESTINATION>', 'a folder or s3://BUCKET/PREFIX', someText)
     .option('--full', 'copy everything again, and rely on no file of earlier backups')
+    .addOption(
+      new Option('--every <DURATION>', 'back up so often until stopped, such as 30s')
+        .argParser(interval)
+        .conflicts('full'),
+    )
     .addOption(rateOption())
     .option('--json', 'print JSON')
     .addHelpText('after', PLACE_HELP);
@@ -90,7 +101,11 @@ export function addBackup(program: Command, context: CommandContext): void {
     .command('prune')
     .description('remove old backups, and the files that no other needs; the newest always stays')
     .argument('<DESTINATION>', 'a folder or s3://BUCKET/PREFIX', someText)
-    .option('--keep <N>', 'keep the newest N backups', wholeNumber(1))
+    .option(
+      '--keep <N>',
+      'keep the newest N, and the newest N made without --every',
+      wholeNumber(1),
+    )
     .option('--keep-for <DURATION>', 'keep all that are younger, such as 30d', age)
     .option('--dry-run', 'only say what would be removed')
     .option('--json', 'print JSON')
@@ -122,4 +137,15 @@ export function addBackup(program: Command, context: CommandContext): void {
   addConnection(restore).action(async (place: string, options: RestoreOptions) =>
     (await import('./commands/backup-restore.ts')).restore(place, options, context),
   );
+  for (const command of group.commands)
+    command.option(
+      '--key-file <FILE>',
+      'the key of encrypted backups (or VARVE_BACKUP_KEY_FILE)',
+      someText,
+    );
+  group
+    .command('keygen')
+    .description('make a key for encrypted backups')
+    .argument('<FILE>', 'a new file', someText)
+    .action(async (file: string) => (await commands()).keygen(file, context));
 }

@@ -66,6 +66,7 @@ const otherVariables: ReadonlySet<string> = new Set([
   'VARVE_DEBUG',
   'VARVE_PASSWORD',
   'VARVE_TLS',
+  'VARVE_BACKUP_KEY_FILE',
   'VARVE_TLS_CA',
   'VARVE_TLS_CERT',
   'VARVE_TLS_KEY',

@@ -64,6 +64,7 @@ export const packageModules: ReadonlyMap<string, string> = new Map([
   ['valibot', 'console'],
   ['rolldown', 'console'],
   ['commander', 'cli'],
+  ['age-encryption', 'backup'],
   ['jose', 'login'],
   ['@aws-sdk/credential-provider-node', 'backup'],
   ['aws4fetch', 'backup'],

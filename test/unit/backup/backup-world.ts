@@ -1,6 +1,8 @@
 import { Archive } from '../../../src/backup/archive.ts';
 import { Cluster } from '../../../src/backup/cluster.ts';
 import { createBackup } from '../../../src/backup/create.ts';
+import { pruneBackups } from '../../../src/backup/prune.ts';
+import { keeping } from '../../../src/backup/prune-rules.ts';
 import { type RestoreOptions, restoreBackup } from '../../../src/backup/restore.ts';
 import type { Store, StoredObject } from '../../../src/backup/store.ts';
 import { Transfer } from '../../../src/backup/transfer.ts';
@@ -13,6 +15,11 @@ export class MemoryStore implements Store {
   /** Runs before each `put` and `get`. It may wait, or throw. */
   before: (action: 'put' | 'get', name: string) => unknown = () => {};
 
+  /** The store's own clock. */
+  nowMs = (): number => 0;
+  readonly modifiedMs = new Map<string, number>();
+  readonly archived = new Set<string>();
+
   get dataFiles(): string[] {
     return [...this.objects.keys()].filter((name) => name.startsWith('data/'));
   }
@@ -20,6 +27,8 @@ export class MemoryStore implements Store {
   async put(name: string, bytes: Uint8Array): Promise<void> {
     await this.before('put', name);
     this.objects.set(name, new Uint8Array(bytes));
+    this.modifiedMs.set(name, this.nowMs());
+    this.archived.delete(name);
   }
 
   async get(name: string): Promise<Uint8Array | undefined> {
@@ -29,7 +38,13 @@ export class MemoryStore implements Store {
 
   async *list(folder: string): AsyncIterable<StoredObject> {
     for (const [name, { length }] of this.objects)
-      if (name.startsWith(folder)) yield { name, bytes: length, modifiedMs: 0 };
+      if (name.startsWith(folder))
+        yield {
+          name,
+          bytes: length,
+          modifiedMs: this.modifiedMs.get(name) ?? 0,
+          isArchived: this.archived.has(name),
+        };
   }
 
   async remove(name: string): Promise<void> {
@@ -85,6 +100,13 @@ export async function backupWorld(options: ClusterOptions = {}, store = new Memo
         const parts = partsOf(own);
         return { ...(await restoreBackup(parts, wanted)), copied: parts.transfer.doneBytes };
       }, auth),
+    prune: ({ keep = 1, keepMs = 0, isDryRun = false } = {}) =>
+      run(
+        pruneBackups(
+          { archive, env, warn },
+          { stays: keeping(keep, env.clock.wallMs() + 1 - keepMs), isDryRun },
+        ),
+      ),
     /** Sends `key=value`, or a tombstone for `key`, each as a batch. */
     async send(topic: string, texts: readonly string[], more: object = {}): Promise<void> {
       for (const text of texts) {

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { manifestName } from '../../../src/backup/archive.ts';
 import { Transfer } from '../../../src/backup/transfer.ts';
-import { listBackups, pruneBackups, verifyBackups } from '../../../src/backup/upkeep.ts';
+import { listBackups, verifyBackups } from '../../../src/backup/upkeep.ts';
 import { type BackupWorld, backupWorld, large } from './backup-world.ts';
 
 const DAY_MS = 86_400_000;
@@ -63,23 +63,14 @@ test('any flipped byte of a manifest is found', async () => {
   bytes[100]! ^= 1;
   const { backups, damage } = await listBackups(world.archive);
   expect([backups.length, damage]).toEqual([2, await verify(world)]);
-  const options = { keep: 1, keepMs: 0, nowMs: Number.MAX_VALUE, isDryRun: false };
-  await expect(pruneBackups(world.archive, options)).rejects.toThrow(name);
+  await expect(world.prune()).rejects.toThrow(name);
   await world.backUp();
   expect(world.warnings).toEqual([expect.stringContaining(name)]);
 });
 
 test('prune removes old backups and only the files that nothing else needs', async () => {
   const { world, ids, files } = await threeBackups();
-  const { store, archive, env } = world;
-  const prune = (options: object) =>
-    pruneBackups(archive, {
-      keep: 1,
-      keepMs: 0,
-      nowMs: env.clock.wallMs(),
-      isDryRun: false,
-      ...options,
-    });
+  const { store, prune } = world;
   await world.send('t', large(6));
   store.failAt(2);
   await expect(world.backUp({ rate: 1 << 18 })).rejects.toThrow();
@@ -87,7 +78,8 @@ test('prune removes old backups and only the files that nothing else needs', asy
   const unfinished = store.dataFiles.at(-1)!;
   const stray = files[0]!.replace(/0-3-/, '0-2-');
   for (const name of [stray, 'data/notes.txt']) await store.put(name, new Uint8Array(1));
-  expect((await prune({ keepMs: DAY_MS, nowMs: 1 })).freedBytes).toBe(0);
+  expect((await prune({ keepMs: DAY_MS })).freedBytes).toBe(0);
+  store.nowMs = () => 2 * DAY_MS;
   expect((await prune({ isDryRun: true })).removed).toEqual(ids.slice(0, 2));
   expect((await prune({ keepMs: 29_000 })).kept).toEqual(ids.slice(1));
   expect(store.dataFiles).toEqual([...files, unfinished, 'data/notes.txt']);
@@ -98,12 +90,11 @@ test('prune removes old backups and only the files that nothing else needs', asy
 
 test('prune keeps the older backups while the newest lacks a file', async () => {
   const { world, ids, files } = await threeBackups();
-  const options = { keep: 1, keepMs: 0, nowMs: world.env.clock.wallMs(), isDryRun: false };
   await world.store.remove(files[2]!);
-  await expect(pruneBackups(world.archive, options)).rejects.toThrow(`${files[2]} is missing`);
+  await expect(world.prune()).rejects.toThrow(`${files[2]} is missing`);
   expect(await world.archive.ids()).toEqual(ids);
   await world.backUp();
-  expect((await pruneBackups(world.archive, options)).removed).toEqual(ids);
+  expect((await world.prune()).removed).toEqual(ids);
   expect(await verify(world)).toEqual([]);
 });
 

@@ -1,0 +1,73 @@
+import { VarveError } from '../client/errors.ts';
+import { delay } from '../env/abortable.ts';
+import type { Series } from './copies.ts';
+import { type BackupParts, continueSeries, leaseParts } from './create.ts';
+import type { Manifest } from './manifest.ts';
+import { pruneBackups } from './prune.ts';
+import { thinning } from './prune-rules.ts';
+import { DamageError, MismatchError } from './store.ts';
+
+export const RETRY_MS = 5_000;
+/** After so many backups the run checks that its files are there, and thins out the older ones. */
+const UPKEEP_BACKUPS = 60;
+/** A warning that keeps coming is repeated so often. */
+const REPEAT_MS = 10 * 60_000;
+
+/** Backs up until the cluster's signal aborts. It throws only what no later attempt can mend. */
+export async function backUpContinuously(
+  given: BackupParts,
+  everyMs: number,
+  onBackup: (manifest: Manifest) => Promise<void>,
+): Promise<void> {
+  const parts = { ...given, warn: withoutRepeats(given) };
+  const { env, signal } = parts.cluster;
+  const series: Series = { everyMs, trusted: undefined, damaged: new Set() };
+  let upkeep: Promise<void> | undefined;
+  const thin = async (nowMs: number): Promise<void> => {
+    await pruneBackups(leaseParts(parts), { stays: thinning(nowMs) }).catch((error: Error) => {
+      if (!signal?.aborted) parts.warn(`older backups are not thinned out: ${error.message}`);
+    });
+    upkeep = undefined;
+  };
+  try {
+    for (let made = 0; !signal?.aborted; ) {
+      const beganMs = env.clock.monotonicMs();
+      const manifest = await continueSeries(parts, series).catch((error: Error): undefined => {
+        if (signal?.aborted) return;
+        const isRefused = made === 0 && VarveError.is(error) && !error.retriable;
+        if (isRefused || error instanceof MismatchError) throw error;
+        if (error instanceof DamageError) series.damaged.add(error.file);
+        parts.warn(`a backup has failed, and the command keeps trying: ${error.message}`);
+      });
+      series.trusted = manifest;
+      if (manifest !== undefined) {
+        await onBackup(manifest);
+        // Early, for a run that is often restarted. Backups go on meanwhile.
+        if (++made % UPKEEP_BACKUPS === 10) {
+          series.trusted = undefined;
+          upkeep ??= thin(manifest.timeMs);
+        }
+      }
+      const leftMs = Math.max(0, beganMs + everyMs - env.clock.monotonicMs());
+      if (manifest !== undefined && leftMs === 0 && made > 1)
+        parts.warn('a backup took longer than --every, so a disaster would lose more than that');
+      const pauseMs = manifest === undefined ? Math.min(everyMs, RETRY_MS) : leftMs;
+      await delay(pauseMs, env.timers, signal).catch(() => {});
+    }
+  } finally {
+    await upkeep;
+  }
+}
+
+function withoutRepeats({ cluster, warn }: BackupParts): (text: string) => void {
+  const toldMs = new Map<string, number>();
+  return (text) => {
+    const nowMs = cluster.env.clock.monotonicMs();
+    for (const [each, ms] of toldMs) if (nowMs - ms >= REPEAT_MS) toldMs.delete(each);
+    // Each attempt gives its files other names.
+    const kind = text.replace(/(leases|packs)\/\S+(?=.*: )/, '');
+    if (toldMs.has(kind)) return;
+    toldMs.set(kind, nowMs);
+    warn(text);
+  };
+}

@@ -1,0 +1,115 @@
+import { crc32c } from '../codec/crc32c.ts';
+import type { Random } from '../env/ports.ts';
+import { randomId } from '../env/random-id.ts';
+import { bytesOf, CHUNK_BYTES, type Chunk, type ChunkFacts, packName } from './manifest.ts';
+import type { Store } from './store.ts';
+
+/** A larger chunk gets a pack of its own. */
+const SHARED_BYTES = 128 * 1024;
+const PACK_BYTES = 2 * 1024 * 1024;
+/** A shared pack lasts so many times as long as one of the level below. */
+const LEVEL_FACTOR = 8;
+/** So many small packs of one partition become one. */
+const MERGED_PACKS = PACK_BYTES / SHARED_BYTES;
+
+interface OpenPack {
+  readonly id: string;
+  readonly parts: Uint8Array[];
+  bytes: number;
+}
+
+/**
+ * Writes the chunks of one continuous backup. Small chunks of all partitions share files. No name
+ * is used twice, so a prune at the same time cannot remove a file that was just written.
+ */
+export class Packer {
+  readonly #store: Store;
+  readonly #random: Random;
+  readonly #nowMs: number;
+  readonly #everyMs: number;
+  /** By level. */
+  readonly #open = new Map<number, OpenPack>();
+  readonly #writes: Promise<void>[] = [];
+
+  constructor(store: Store, random: Random, nowMs: number, everyMs: number) {
+    this.#store = store;
+    this.#random = random;
+    this.#nowMs = nowMs;
+    this.#everyMs = everyMs;
+  }
+
+  /** The chunk is stored only after `flush`. */
+  async add(facts: ChunkFacts, batches: Uint8Array, level = 0): Promise<Chunk> {
+    const chunk = { ...facts, bytes: batches.length, crc: crc32c(batches) };
+    if (batches.length >= SHARED_BYTES) {
+      const id = randomId(this.#random);
+      await this.#store.put(packName(id), batches);
+      return { ...chunk, pack: id };
+    }
+    const pack = this.#open.get(level) ?? { id: randomId(this.#random), parts: [], bytes: 0 };
+    this.#open.set(level, pack);
+    // All chunks of a level become due together, so their packs become free as a whole.
+    const spanMs = this.#everyMs * LEVEL_FACTOR ** (level + 1);
+    const dueMs = (Math.floor(this.#nowMs / spanMs) + 1) * spanMs;
+    const shared = { at: pack.bytes, level, dueMs };
+    pack.parts.push(batches);
+    pack.bytes += batches.length;
+    if (pack.bytes >= PACK_BYTES) await this.#write(level, pack);
+    return { ...chunk, pack: pack.id, shared };
+  }
+
+  /** Rejects if any chunk so far could not be stored. */
+  async flush(): Promise<void> {
+    for (const [level, pack] of this.#open) void this.#write(level, pack);
+    await Promise.all(this.#writes);
+  }
+
+  #write(level: number, { id, parts }: OpenPack): Promise<void> {
+    this.#open.delete(level);
+    const writing = this.#store.put(packName(id), Buffer.concat(parts));
+    this.#writes.push(writing);
+    return writing;
+  }
+}
+
+/** Decides which neighbours among the chunks of a partition become one chunk each. */
+export function mergesOf(chunks: readonly Chunk[], nowMs: number): Chunk[][] {
+  const small = runsOf(chunks, ({ pack, bytes }) => pack !== undefined && bytes < PACK_BYTES);
+  return small.flatMap((run) =>
+    isFull(run) || run.filter(({ shared }) => !shared).length >= MERGED_PACKS
+      ? [run]
+      : runsOf(run, ({ shared }) => shared !== undefined && shared.dueMs <= nowMs),
+  );
+}
+
+const isFull = (run: readonly Chunk[]): boolean => bytesOf(run) > CHUNK_BYTES - PACK_BYTES;
+
+function runsOf(chunks: readonly Chunk[], belongs: (chunk: Chunk) => boolean): Chunk[][] {
+  const runs: Chunk[][] = [];
+  for (const chunk of chunks.filter(belongs)) {
+    const run = runs.at(-1);
+    if (run?.at(-1)?.to === chunk.from && !isFull(run)) run.push(chunk);
+    else runs.push([chunk]);
+  }
+  return runs;
+}
+
+/** Writes neighbours again as one chunk. */
+export async function merge(
+  run: readonly Chunk[],
+  contents: AsyncIterable<Uint8Array>,
+  packer: Packer,
+): Promise<Chunk> {
+  const { to, lastEpoch } = run.at(-1)!;
+  const facts = {
+    from: run[0]!.from,
+    to,
+    lastEpoch,
+    latestMs: Math.max(...run.map(({ latestMs }) => latestMs)),
+    ...(run.some(({ erases }) => erases) && { erases: true as const }),
+  };
+  const level = 1 + Math.max(...run.map(({ shared }) => shared?.level ?? 0));
+  const parts = [];
+  for await (const bytes of contents) parts.push(bytes);
+  return await packer.add(facts, Buffer.concat(parts), level);
+}

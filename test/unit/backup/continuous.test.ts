@@ -1,0 +1,219 @@
+import { expect, test } from 'vitest';
+import { Archive, idOf } from '../../../src/backup/archive.ts';
+import { Cluster } from '../../../src/backup/cluster.ts';
+import { backUpContinuously } from '../../../src/backup/continuous.ts';
+import { bytesOf, type Chunk, filesOf, type Manifest } from '../../../src/backup/manifest.ts';
+import { merge, mergesOf, Packer } from '../../../src/backup/packs.ts';
+import { thinning } from '../../../src/backup/prune-rules.ts';
+import { Transfer } from '../../../src/backup/transfer.ts';
+import { verifyBackups } from '../../../src/backup/upkeep.ts';
+import { delay } from '../../../src/env/abortable.ts';
+import { NodeRandom } from '../../../src/env/node-random.ts';
+import { type BackupWorld, backupWorld, large, MemoryStore } from './backup-world.ts';
+
+const EVERY_MS = 30_000;
+const MONTH = 86_400;
+
+async function running(partitions = 1) {
+  const world = await backupWorld();
+  await world.cluster.addTopic('t', partitions);
+  world.store.nowMs = () => world.env.clock.wallMs();
+  const stopper = new AbortController();
+  const parts = world.partsOf(world.client);
+  const cluster = new Cluster(world.client, world.env, stopper.signal, parts.warn);
+  const made: Manifest[] = [];
+  const ending = backUpContinuously(
+    { ...parts, cluster, archive: new Archive(world.store) },
+    EVERY_MS,
+    async (each) => void made.push(each),
+  );
+  await world.pass(1_000);
+  return {
+    ...world,
+    made,
+    async rounds(count: number, value = 'v') {
+      for (let n = 0; n < count; n++) {
+        const sends = Array.from({ length: partitions }, (_, partition) =>
+          world.producer.send({ topic: 't', partition, key: `${n}`, value }),
+        );
+        await world.run(Promise.all(sends));
+        await world.pass(EVERY_MS);
+      }
+    },
+    stop() {
+      stopper.abort();
+      return world.run(ending);
+    },
+  };
+}
+
+async function expectWhole(world: BackupWorld, ids?: string[]): Promise<void> {
+  const archive = new Archive(world.store);
+  expect(
+    await verifyBackups(archive, ids ?? (await archive.ids()), new Transfer(world.env)),
+  ).toEqual([]);
+  const other = await world.another();
+  await other.restore();
+  expect(await other.read('t')).toEqual(await world.read('t'));
+}
+
+test('requests and files do not grow with the partitions, and a restore reads each pack once', async () => {
+  const world = await running(50);
+  const { store } = world;
+  const requests: string[] = [];
+  const list = store.list.bind(store);
+  store.list = (folder) => {
+    requests.push(`list ${folder}`);
+    return list(folder);
+  };
+  store.before = (action, name) => requests.push(`${action} ${name}`);
+  await world.rounds(131);
+  await world.stop();
+  expect(requests.length / world.made.length).toBeLessThan(12);
+  expect(requests.filter((each) => each === 'list data/')).toHaveLength(6);
+  expect((await world.archive.ids()).length).toBeLessThan(25);
+  expect(store.dataFiles.length).toBeLessThan(80);
+  expect(world.warnings).toEqual([]);
+  requests.length = 0;
+  await (await world.another()).restore();
+  expect(requests.filter((each) => each.startsWith('get data/')).length).toBeLessThan(20);
+  await expectWhole(world);
+});
+
+test('a month leaves a partition few chunks, and writes each byte a few times', async () => {
+  const store = new MemoryStore();
+  const random = new NodeRandom();
+  const batch = new Uint8Array(300);
+  let [written, most] = [0, 0];
+  store.put = async (_, { length }) => {
+    written += length;
+  };
+  async function* contents(run: Chunk[]) {
+    yield new Uint8Array(bytesOf(run));
+  }
+  const chunks: Chunk[] = [];
+  for (let n = 0; n < MONTH; n++) {
+    const packer = new Packer(store, random, n * EVERY_MS, EVERY_MS);
+    for (const run of mergesOf(chunks, n * EVERY_MS))
+      chunks.splice(chunks.indexOf(run[0]!), run.length, await merge(run, contents(run), packer));
+    chunks.push(await packer.add({ from: n, to: n + 1, lastEpoch: 0, latestMs: 0 }, batch));
+    await packer.flush();
+    most = Math.max(most, chunks.length);
+  }
+  expect(bytesOf(chunks)).toBe(MONTH * batch.length);
+  expect(most).toBeLessThan(50);
+  expect(written / bytesOf(chunks)).toBeLessThanOrEqual(5);
+});
+
+test.for([
+  ['for ever', MONTH, 75],
+  ['for 6 hours', 720, 250],
+] as const)(
+  'a month of a topic that keeps records %s leaves few backups, with all records',
+  ([, retained, most]) => {
+    let kept: Manifest[] = [];
+    for (let end = 1; end <= MONTH; end++) {
+      const timeMs = end * EVERY_MS;
+      const partitions = [{ start: Math.max(0, end - retained), stable: end, end }];
+      kept.push({
+        id: idOf(timeMs),
+        timeMs,
+        isContinuous: true,
+        topics: [{ name: 't', partitions }],
+      } as never);
+      if (end % 60 !== 0) continue;
+      kept = kept.reduceRight<Manifest[]>((newer, manifest, at, all) => {
+        const candidate = { id: manifest.id, manifest, older: all[at - 1], newer: newer[0] };
+        if (thinning(timeMs)(candidate)) newer.unshift(manifest);
+        return newer;
+      }, []);
+    }
+    expect(kept.length).toBeLessThan(most);
+    const ranges = kept.map(({ topics }) => topics[0]!.partitions[0]!);
+    expect(ranges.filter(({ start }, at) => start > (ranges[at - 1]?.end ?? 0))).toEqual([]);
+  },
+);
+
+test('thinning spares backups made by hand, and the last with some records', async () => {
+  const world = await running();
+  const spared = [];
+  await world.rounds(3);
+  spared.push((await world.backUp()).id);
+  await world.rounds(3);
+  spared.push(world.made.at(-1)!.id);
+  await world.cluster.deleteRecords('t', 0, 6);
+  await world.cluster.addTopic('brief');
+  await world.send('brief', ['a=1']);
+  await world.rounds(2);
+  spared.push(world.made.at(-1)!.id);
+  await world.run(world.admin.deleteTopic('brief'));
+  await world.rounds(63);
+  await world.stop();
+  const ids = await world.archive.ids();
+  expect(ids).toEqual(expect.arrayContaining(spared));
+  expect(ids.length).toBeLessThan(25);
+  expect((await world.prune({ keep: 2 })).kept).toEqual([spared[0], ...ids.slice(-2)]);
+  await expectWhole(world);
+});
+
+test('it outlasts outages of the store and of the cluster', async () => {
+  const world = await running();
+  world.store.before = (_, name) => Promise.reject(new Error(`cannot use ${name}: it is down`));
+  await world.rounds(6);
+  expect(world.warnings.length).toBeLessThanOrEqual(2);
+  world.store.heal();
+  await world.cluster.killNode(1);
+  await world.pass(200_000);
+  expect(world.made).toHaveLength(1);
+  await world.cluster.startNode(1);
+  await world.rounds(2);
+  await world.stop();
+  await expectWhole(world);
+});
+
+test('the records of a damaged pack are copied again', async () => {
+  const world = await running();
+  await world.rounds(1);
+  const [file] = world.store.dataFiles;
+  world.store.objects.get(file!)![7]! ^= 1;
+  await world.rounds(10);
+  await world.stop();
+  expect(world.warnings).toContain(`${file} is damaged, so its records are copied again`);
+  await expectWhole(world, [world.made.at(-1)!.id]);
+});
+
+test('larger chunks are merged, too, and a prune leaves no file that no backup names', async () => {
+  const world = await running();
+  await world.rounds(18, 'x'.repeat(140_000));
+  await world.stop();
+  await world.prune();
+  expect([filesOf(world.made.at(-1)!.topics).size, world.store.dataFiles.length]).toEqual([3, 3]);
+  await expectWhole(world);
+});
+
+test.for([/^nothing/, /^data\/packs/, /^backups\/2/])(
+  '--full and prune remove old records beside a run that is slow at %s',
+  async (slow) => {
+    const world = await running();
+    const { store, env } = world;
+    await world.rounds(10, 'secret');
+    await world.send('t', ['a=secret', ...large(3)]);
+    await world.rounds(1);
+    await world.cluster.deleteRecords('t', 0, 11);
+    store.before = (action, name) => {
+      if (action !== 'put' || !slow.test(name)) return;
+      store.heal();
+      return delay(20_000, env.timers);
+    };
+    await world.rounds(1);
+    await world.backUp({ full: true });
+    await world.rounds(2);
+    await world.prune();
+    await world.rounds(1);
+    await world.stop();
+    expect(
+      store.dataFiles.filter((name) => Buffer.from(store.objects.get(name)!).includes('secret')),
+    ).toEqual([]);
+    await expectWhole(world);
+  },
+);

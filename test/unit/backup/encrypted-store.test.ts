@@ -1,0 +1,50 @@
+import { expect, test } from 'vitest';
+import { Archive } from '../../../src/backup/archive.ts';
+import { EncryptedStore, newKey } from '../../../src/backup/encrypted-store.ts';
+import { DamageError } from '../../../src/backup/store.ts';
+import { MemoryStore } from './backup-world.ts';
+
+const MANIFEST = 'backups/20260131T120000.000Z.json';
+const withNewKey = async (store: MemoryStore) =>
+  EncryptedStore.open(store, 'my.key', await newKey());
+
+test.for([0, 1, 65_535, 65_536, 65_537, 131_072])(
+  '%i bytes come back, are listed as so many, and cannot be changed',
+  async (size) => {
+    const plain = new MemoryStore();
+    const store = await withNewKey(plain);
+    const bytes = Buffer.alloc(size, 'secret');
+    await store.put('data/a', bytes);
+    expect(bytes.equals((await store.get('data/a'))!)).toBe(true);
+    expect(await Array.fromAsync(store.list('data/'))).toMatchObject([
+      { name: 'data/a', bytes: size },
+    ]);
+    const stored = plain.objects.get('data/a.age')!;
+    expect(Buffer.from(stored).includes('secret')).toBe(false);
+    for (const at of [0, 50, stored.length - 1]) {
+      stored[at]! ^= 1;
+      await expect(store.get('data/a')).rejects.toThrow(DamageError);
+      stored[at]! ^= 1;
+    }
+  },
+);
+
+test('a wrong key, a missing key and a needless key are each named', async () => {
+  const plain = new MemoryStore();
+  await (await withNewKey(plain)).put(MANIFEST, new Uint8Array(1));
+  const wrong = await withNewKey(plain);
+  await expect(new Archive(wrong).ids()).rejects.toThrow('another key than that in my.key');
+  await expect(new Archive(plain).ids()).rejects.toThrow('is encrypted; give its key');
+  await plain.remove('backups/unfinished.json');
+  await expect(wrong.get(MANIFEST)).rejects.toThrow('another key than that in my.key');
+  await plain.put(MANIFEST, new Uint8Array(1));
+  await expect(new Archive(wrong).ids()).rejects.toThrow('has backups that are not encrypted');
+});
+
+test('a file without exactly one secret key is refused, and not quoted', async () => {
+  const key = await newKey();
+  for (const text of ['', 'password', key + key, key.slice(0, -2), /age1\w+/.exec(key)![0]])
+    await expect(EncryptedStore.open(new MemoryStore(), 'my.key', text)).rejects.toThrow(
+      /^my.key must hold one secret key.*makes one$/,
+    );
+});

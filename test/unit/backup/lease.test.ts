@@ -1,0 +1,150 @@
+import { expect, test } from 'vitest';
+import { createBackup } from '../../../src/backup/create.ts';
+import { Lease, whileReading } from '../../../src/backup/lease.ts';
+import { pruneBackups } from '../../../src/backup/prune.ts';
+import { keeping } from '../../../src/backup/prune-rules.ts';
+import { delay } from '../../../src/env/abortable.ts';
+import { FileError } from '../../../src/env/ports.ts';
+import { backupWorld, large } from './backup-world.ts';
+
+const DAY_MS = 86_400_000;
+
+/** Three backups that share no file, in a store whose clock is wrong. */
+async function destination(skewMs = 0) {
+  const world = await backupWorld();
+  const { store, env, archive } = world;
+  store.nowMs = () => env.clock.wallMs() + skewMs;
+  await world.cluster.addTopic('t');
+  const ids: string[] = [];
+  for (let n = 0; n < 3; n++) {
+    await world.send('t', [`k=${n}`]);
+    ids.push((await world.backUp()).id);
+    await world.pass(100);
+  }
+  return {
+    ...world,
+    ids,
+    parts: { archive, env, warn: (text: string) => void world.warnings.push(text) },
+  };
+}
+
+test.for([-DAY_MS, DAY_MS])(
+  'a lease holds while it is renewed, and then expires, with clocks %i ms apart',
+  async (skewMs) => {
+    const { parts, pass, prune, ids, archive } = await destination(skewMs);
+    const lease = new Lease(parts, { kind: 'read' });
+    await lease.take();
+    await pass(200_000);
+    expect(await prune()).toMatchObject({ kept: ids, heldBy: [expect.stringContaining('read')] });
+    await lease.stop();
+    await pass(61_000);
+    expect((await prune()).kept).toEqual([ids[2]]);
+    expect((await archive.files('leases/')).size).toBe(0);
+  },
+);
+
+test('an interrupted restore keeps its backup until it has succeeded', async () => {
+  const { parts, pass, prune, ids } = await destination();
+  const restore = (work: () => Promise<void>) =>
+    whileReading(parts, (keepOnly) => keepOnly([ids[0]!]).then(work), 'same');
+  await expect(restore(() => Promise.reject(new Error('cut off')))).rejects.toThrow('cut off');
+  await pass(200_000);
+  expect((await prune()).kept).toEqual([ids[0], ids[2]]);
+  await restore(async () => {});
+  expect((await prune()).kept).toEqual([ids[2]]);
+});
+
+test('a reader waits for a prune that has not seen it', async () => {
+  const { parts, pass, run, store, env, archive, ids } = await destination();
+  store.before = (action) => action === 'get' && delay(500, env.timers);
+  const pruning = pruneBackups(parts, { stays: keeping(1, Number.MAX_VALUE) });
+  await pass(100);
+  expect(await run(whileReading(parts, () => archive.ids()))).toEqual([ids[2]]);
+  await pruning;
+});
+
+test('a read-only source is read without a lease', async () => {
+  const { parts, store, archive, ids, warnings } = await destination();
+  store.before = (action, name) =>
+    action === 'put' && Promise.reject(new FileError('EROFS', name, 'write'));
+  expect(await whileReading(parts, (keepOnly) => keepOnly(ids).then(() => archive.ids()))).toEqual(
+    ids,
+  );
+  expect(warnings).toEqual([expect.stringMatching(/without a lease.*read-only/)]);
+});
+
+test('a prune that was paused removes nothing', async () => {
+  const { store, env, prune, archive, ids } = await destination();
+  store.before = (action) => {
+    if (action !== 'get') return;
+    const pause = delay(70_000, env.timers);
+    store.before = () => pause;
+  };
+  await expect(prune()).rejects.toThrow('could not renew its lease');
+  expect(await archive.ids()).toEqual(ids);
+});
+
+test('a prune removes no file that a running backup may write again', async () => {
+  const { parts, store, prune, ids } = await destination();
+  const files = store.dataFiles;
+  const lease = new Lease(parts, { kind: 'full', backup: ids[1] });
+  await lease.take();
+  expect((await prune()).removed).toEqual([ids[0]]);
+  expect(store.dataFiles).toEqual(files);
+  await lease.release();
+});
+
+test.for(['!', '~'])(
+  'of two clusters that begin together, one is refused (%s)',
+  async (clusterId) => {
+    const world = await backupWorld();
+    const { archive, env, store } = world;
+    const manifest = { ...(await world.backUp()), clusterId };
+    store.objects.clear();
+    const rival = new Lease({ archive, env, warn() {} }, { kind: 'create', clusterId });
+    await rival.take();
+    const ending = createBackup(world.partsOf(world.client)).catch((error) => error.message);
+    await world.pass(5_000);
+    await archive.complete(manifest);
+    await rival.release();
+    expect(await world.run(ending)).toContain(`has backups of cluster ${clusterId}`);
+    expect(await archive.ids()).toEqual([manifest.id]);
+  },
+);
+
+test.for(['has failed', 'was interrupted'])(
+  'backups go on after a --full that does not fit %s',
+  async (how) => {
+    const world = await destination();
+    const { store } = world;
+    await world.send('t', large(20));
+    await world.backUp();
+    const files = store.dataFiles;
+    const fillUp = (action: string, name: string) => {
+      if (
+        action === 'put' &&
+        !name.startsWith('leases/') &&
+        store.dataFiles.length > files.length + 2
+      )
+        throw new FileError('ENOSPC', name, 'write');
+    };
+    if (how === 'has failed') store.before = fillUp;
+    else store.failAt(4);
+    await expect(world.backUp({ full: true, rate: 1 << 18 })).rejects.toThrow();
+    store.before = fillUp;
+    await world.send('t', ['a=1']);
+    expect((await world.backUp()).copied).toBeLessThan(100);
+    expect(store.dataFiles.slice(0, -1)).toEqual(files);
+    expect(world.warnings).toEqual([expect.stringContaining('a --full does not fit')]);
+  },
+);
+
+test('a file in an archive class is named, and no backup builds on it', async () => {
+  const world = await destination();
+  const file = world.store.dataFiles.at(-1)!;
+  world.store.archived.add(file);
+  await expect(world.restore({ topic: 't', as: 'u' })).rejects.toThrow(`${file} is in an archive`);
+  await world.backUp();
+  expect(world.warnings).toEqual([expect.stringContaining(`${file} is in an archive`)]);
+  await world.restore({ topic: 't', as: 'u' });
+});

@@ -29,6 +29,7 @@ import { Dependants } from './dependants/dependants.ts';
 import { askLogEnds, clusterEndOffsets, offsetRangesOf } from './end-offsets.ts';
 import { DeadLetterEraser } from './erasures/dead-letter-eraser.ts';
 import { Erasures } from './erasures/erasures.ts';
+import { RedriveFence } from './erasures/redrive-fence.ts';
 import { SnapshotEraser } from './erasures/snapshot-eraser.ts';
 import type { GroupConfig } from './groups/group-config.ts';
 import { GroupCoordinator } from './groups/group-coordinator.ts';
@@ -199,6 +200,7 @@ export function makeServices(
     catchUp,
   });
   const { gate } = transactions;
+  const redriveFence = new RedriveFence(clock);
   const produce = new Produce({
     clock,
     lookup,
@@ -206,6 +208,7 @@ export function makeServices(
     meters: byPartition,
     partitionCount,
     gate,
+    checkRedriven: (records) => redriveFence.refusal(replicas.image, records),
   });
   const erasures: Erasures = new Erasures({
     ...parts,
@@ -213,7 +216,13 @@ export function makeServices(
     replicas,
     checkErased: (request) => deadLetterEraser.checkErased(request),
   });
-  const deadLetterEraser = new DeadLetterEraser({ ...parts, ...settings, replicas, erasures });
+  const deadLetterEraser = new DeadLetterEraser({
+    ...parts,
+    ...settings,
+    replicas,
+    erasures,
+    redriveFence,
+  });
   const snapshotEraser = new SnapshotEraser({
     ...parts,
     ...settings,

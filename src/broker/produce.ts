@@ -2,6 +2,7 @@ import { CorruptError } from '../codec/reader.ts';
 import type { Clock } from '../env/ports.ts';
 import { hasVersions } from '../log/topic-config.ts';
 import { COORDINATOR_TOPICS } from '../metadata/image.ts';
+import { queueOfRedriveTopic } from '../metadata/queues.ts';
 import { Errors, type ProtocolError } from '../model/errors.ts';
 import {
   type LeaderEpoch,
@@ -83,6 +84,7 @@ export interface ProduceParts {
   readonly meters: PartitionMeters;
   readonly gate: Pick<TransactionGate, 'admit'>;
   partitionCount(topic: string): number;
+  checkRedriven(records: Uint8Array): Refusal | null;
 }
 
 /** How the items of a request wait. */
@@ -169,12 +171,10 @@ export class Produce {
       return { ...failedProduce(error, detail), leaderId, leaderEpoch };
     }
     const { partition } = found;
-    const misplaced = hasVersions(partition.log.config)
-      ? findMisplacedKey(item.records, item.partition, this.#parts.partitionCount(item.topic))
-      : null;
-    if (misplaced !== null) {
+    const wrong = this.#checkRecords(partition, item);
+    if (wrong !== null) {
       settled();
-      return failedProduce(misplaced.error, misplaced.detail);
+      return failedProduce(wrong.error, wrong.detail);
     }
     const result = failedProduce(Errors.NONE, '');
     const first = transaction && firstTransactional(item.records);
@@ -205,6 +205,16 @@ export class Produce {
     if (hasVersions(partition.log.config)) proceed(noTransactions(item.topic));
     else this.#parts.gate.admit(partition, claim, proceed);
     return result;
+  }
+
+  #checkRecords(
+    { log: { config } }: Partition,
+    { topic, partition, records }: ProduceItem,
+  ): Refusal | null {
+    if (hasVersions(config))
+      return findMisplacedKey(records, partition, this.#parts.partitionCount(topic));
+    const isRedrive = config.hasDeadLetters && queueOfRedriveTopic(topic) !== undefined;
+    return isRedrive ? this.#parts.checkRedriven(records) : null;
   }
 
   #storeEvents(

@@ -32,6 +32,11 @@ export class RemovedTopics implements Iterable<TopicId> {
     return this.#ids.size;
   }
 
+  /** Empty if there is none. */
+  get last(): string {
+    return this.#ids.get(this.#next - 1) ?? '';
+  }
+
   has(id: TopicId): boolean {
     return this.#numbers.has(id);
   }

@@ -21,4 +21,7 @@ export const DeadLetterHeader: {
   origin: `${PREFIX}origin`,
 };
 
+/** On a redriven letter: the `redriveFence` of its queue from before the letter was read. */
+export const FENCE_HEADER: string = `${PREFIX}fence`;
+
 export const isDeadLetterHeader = (name: string): boolean => name.startsWith(PREFIX);

@@ -9,6 +9,7 @@ import type { Answers, Dependant } from '../dependants/dependant.ts';
 import { ErasedLetters } from './erased-letters.ts';
 import { ErasureSchedule, type ErasureScheduleParts } from './erasure-schedule.ts';
 import type { Erasures } from './erasures.ts';
+import type { RedriveFence } from './redrive-fence.ts';
 
 interface Pass {
   /** As they were when it began. */
@@ -20,6 +21,7 @@ interface Pass {
 export interface DeadLetterEraserParts extends ErasureScheduleParts {
   readonly nodeId: NodeId;
   readonly erasures: Erasures;
+  readonly redriveFence: RedriveFence;
 }
 
 /**
@@ -79,6 +81,7 @@ export class DeadLetterEraser implements Dependant {
         this.#schedule.beginCheck();
         throw new ApiError(Errors.REQUEST_TIMED_OUT, `${topic}-${partition} is not done`);
       }
+    this.#parts.redriveFence.close(request.topicId);
   }
 
   /** A redrive may return letters that it has read before their removal. */

@@ -161,7 +161,7 @@ export class QueueAdmin {
     const { timeoutMs } = this.#limits(call);
     return await redrive(
       this.#client,
-      await this.#find(name, call),
+      () => this.#find(name, call),
       limit,
       { ...call, timeoutMs },
       this.#logger,

@@ -1,5 +1,5 @@
 import type { TopicPartition } from '../../model/ids.ts';
-import { DeadLetterHeader } from '../../records/dead-letter-headers.ts';
+import { DeadLetterHeader, FENCE_HEADER } from '../../records/dead-letter-headers.ts';
 import { ERASE_HEADER } from '../../records/erase-marker.ts';
 import type { Queue } from '../../rpc/generated/varve/v1/admin.ts';
 import type { Logger } from '../../telemetry/logger.ts';
@@ -29,11 +29,33 @@ export interface RedriveClient {
 /** Copies dead letters to the queue's redrive topic, and then deletes them. Returns their number. */
 export async function redrive(
   client: RedriveClient,
-  { name, deadLetters, redriveTopic }: Queue,
+  findQueue: () => Promise<Queue>,
   limit: number,
   call: CallOptions & { readonly timeoutMs: number },
   logger: Logger,
 ): Promise<number> {
+  const progress = { count: 0, limit };
+  for (let queue = await findQueue(); ; ) {
+    try {
+      await moveLetters(client, queue, progress, call, logger);
+      return progress.count;
+    } catch (error) {
+      if (!VarveError.is(error) || error.code !== 'POLICY_VIOLATION') throw error;
+      // A purge may have removed erased events from the letters, so they must be read again.
+      const { redriveFence } = queue;
+      queue = await findQueue();
+      if (queue.redriveFence === redriveFence) throw error;
+    }
+  }
+}
+
+async function moveLetters(
+  client: RedriveClient,
+  { name, deadLetters, redriveTopic, redriveFence }: Queue,
+  progress: { count: number; readonly limit: number },
+  call: CallOptions & { readonly timeoutMs: number },
+  logger: Logger,
+): Promise<void> {
   // The end is fixed, so jobs that die again meanwhile stay dead.
   const consumer = client.consumer({
     ...{ topics: [deadLetters], from: 'earliest', until: 'end' },
@@ -41,14 +63,14 @@ export async function redrive(
     onOutOfRange: 'earliest',
   });
   const producer = client.producer({ deliveryTimeoutMs: call.timeoutMs });
-  let count = 0;
+  const fence = { key: FENCE_HEADER, value: Buffer.from(redriveFence) };
   let hasWarned = false;
   try {
     for await (const { topic, partition, records } of consumer.batches()) {
       call.signal?.throwIfAborted();
-      const chosen = records.slice(0, limit - count);
+      const chosen = records.slice(0, progress.limit - progress.count);
       const foreign = chosen.find((record) => headerText(record, DeadLetterHeader.queue) !== name);
-      if (foreign !== undefined) throw foreignRecord(name, foreign, count);
+      if (foreign !== undefined) throw foreignRecord(name, foreign, progress.count);
       if (
         !hasWarned &&
         chosen.some(
@@ -59,13 +81,18 @@ export async function redrive(
         logger.warn({ queue: name }, LATE_MARKERS);
       }
       await producer.sendBatch(
-        chosen.map(({ key, value, headers }) => ({ topic: redriveTopic, key, value, headers })),
+        chosen.map(({ key, value, headers }) => ({
+          topic: redriveTopic,
+          key,
+          value,
+          headers: [...headers, fence],
+        })),
       );
       const copied = { topic, partition, beforeOffset: chosen.at(-1)!.offset + 1 };
       const { error } = (await client.admin().deleteRecords([copied], call))[0]!;
       if (error !== undefined) throw error;
-      count += chosen.length;
-      if (count === limit) break;
+      progress.count += chosen.length;
+      if (progress.count === progress.limit) break;
     }
   } catch (cause) {
     if (!VarveError.is(cause) || cause.code !== 'UNKNOWN_TOPIC_OR_PARTITION') throw cause;
@@ -74,7 +101,6 @@ export async function redrive(
   } finally {
     await Promise.all([consumer.close(), producer.close()]);
   }
-  return count;
 }
 
 /** A redrive deletes what it has copied, so it must not touch records that others have put there. */

@@ -153,7 +153,13 @@ export function describeQueue(image: MetadataImage, queue: QueueImage): Queue {
     const topic = topicByName(image, name);
     return queue.holdRetention && topic !== undefined && !holdsRetentionOf(queue, topic);
   });
-  return { ...settings, redriveTopic: redriveTopicOf(queue.name), leaderIds, unheldTopics };
+  return {
+    ...settings,
+    redriveTopic: redriveTopicOf(queue.name),
+    leaderIds,
+    unheldTopics,
+    redriveFence: image.removedTopics.last,
+  };
 }
 
 export const unknownQueue = (name: string): ApiError =>

@@ -664,6 +664,7 @@ export interface Queue {
   readonly ordersKeys: boolean;
   readonly filter?: QueueFilter | undefined;
   readonly unheldTopics: readonly string[];
+  readonly redriveFence: string;
 }
 
 export interface ListRetentionHoldsRequest {

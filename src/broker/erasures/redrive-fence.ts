@@ -1,0 +1,74 @@
+import { CorruptError } from '../../codec/reader.ts';
+import type { Clock } from '../../env/ports.ts';
+import type { MetadataImage } from '../../metadata/image.ts';
+import type { TopicId } from '../../model/ids.ts';
+import { type Refusal, refuse } from '../../model/refusal.ts';
+import { sourcesOf } from '../../queue/origin.ts';
+import { FENCE_HEADER } from '../../records/dead-letter-headers.ts';
+import { RecordCursor } from '../../records/record-cursor.ts';
+import { MAX_DECOMPRESSED_BYTES } from '../../records/record-times.ts';
+import { refusalOfCorrupt, splitBatches } from '../../records/validate-batch.ts';
+import { originAt } from '../queues/record-walk.ts';
+
+/** A purge follows its check within this time, or checks again. */
+const PURGE_MS = 15_000;
+
+/**
+ * A redrive has letters in its memory, where no pass finds them. This keeps it from returning them
+ * when the markers that would erase them are gone, or about to go.
+ */
+export class RedriveFence {
+  readonly #clock: Clock;
+  /** Until when the purge of each store is expected. */
+  readonly #closed = new Map<string, number>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** This broker has agreed to the purge of a store. */
+  close(topicId: string): void {
+    const nowMs = this.#clock.monotonicMs();
+    for (const [other, untilMs] of this.#closed) if (untilMs < nowMs) this.#closed.delete(other);
+    this.#closed.set(topicId, nowMs + PURGE_MS);
+  }
+
+  /** @param records the batches for a redrive topic */
+  refusal(image: MetadataImage, records: Uint8Array): Refusal | null {
+    try {
+      for (const batch of splitBatches(records)) {
+        const cursor = new RecordCursor(batch, { maxDecompressedBytes: MAX_DECOMPRESSED_BYTES });
+        while (cursor.advance()) {
+          const refusal = this.#refusalAt(image, cursor);
+          if (refusal !== null) return refusal;
+        }
+      }
+      return null;
+    } catch (error) {
+      if (!(error instanceof CorruptError)) throw error;
+      return refusalOfCorrupt(error);
+    }
+  }
+
+  #refusalAt(image: MetadataImage, cursor: RecordCursor): Refusal | null {
+    const origin = originAt(cursor);
+    const fence = origin && cursor.headers.findLast(({ key }) => key === FENCE_HEADER);
+    // Earlier versions of the client send none.
+    if (origin === undefined || fence === undefined) return null;
+    const isClosed = sourcesOf(image, origin).some(
+      ({ store }) =>
+        store.deletion !== undefined &&
+        (this.#closed.get(store.topicId) ?? 0) > this.#clock.monotonicMs(),
+    );
+    // The producer repeats a batch after this error.
+    if (isClosed)
+      return refuse('NOT_ENOUGH_REPLICAS', `the redrive waits for the purge of ${origin.topic}`);
+    const isCurrent = `${Buffer.from(fence.value ?? [])}` === image.removedTopics.last;
+    return isCurrent || image.topics.has(origin.topicId as TopicId)
+      ? null
+      : refuse(
+          'POLICY_VIOLATION',
+          'a topic was purged since these letters were read; redrive again',
+        );
+  }
+}

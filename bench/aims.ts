@@ -41,7 +41,9 @@ const limit = figure('limit', 'fsync');
 
 /** At least so many times the throughput of Kafka without fsync. */
 const aheadOfKafka = (work: string, of: Figure, factor: number, scenario = of.scenario): Aim => ({
-  ...{ work, of, isAtLeast: true },
+  work,
+  of,
+  isAtLeast: true,
   aim: `≥ ${factor}× Kafka${of.mode === 'fsync' ? ' without fsync' : ''}`,
   bounds: [{ factor, of: (of.mode === 'fsync' ? kafkaNoFsync : kafka)(scenario, of.metric) }],
 });
@@ -99,7 +101,9 @@ const replicated: readonly Aim[] = [
 function times(work: string, factor: number, name: string, other: Figure, scenario: string): Aim {
   const isAtLeast = other.metric === 'throughput';
   return {
-    ...{ work, isAtLeast, of: durable(scenario, other.metric) },
+    work,
+    isAtLeast,
+    of: durable(scenario, other.metric),
     aim: `${isAtLeast ? '≥' : '≤'} ${factor}× ${name}`,
     bounds: [{ factor, of: other }],
   };

@@ -45,12 +45,18 @@ function produce(
 const PRODUCED: readonly ProduceScenario[] = [
   produce('100b', '100 B', { group: 'produce', recordBytes: 100, outstandingRecords: 32_768 }),
   produce('100b-batches', '100 B, 512 with each call', {
-    ...{ group: 'produce', systems: ['varve'], by: 'batch' },
-    ...{ recordBytes: 100, outstandingRecords: 32_768 },
+    group: 'produce',
+    systems: ['varve'],
+    by: 'batch',
+    recordBytes: 100,
+    outstandingRecords: 32_768,
   }),
   produce('100b-zstd', '100 B, compressed', {
-    ...{ group: 'produce', systems: ['varve'], compression: 'zstd' },
-    ...{ recordBytes: 100, outstandingRecords: 32_768 },
+    group: 'produce',
+    systems: ['varve'],
+    compression: 'zstd',
+    recordBytes: 100,
+    outstandingRecords: 32_768,
   }),
   produce('1k', '1 KiB', { group: 'produce', recordBytes: KIB, outstandingRecords: 8_192 }),
   produce('16k', '16 KiB', { group: 'produce', recordBytes: 16 * KIB, outstandingRecords: 1_024 }),

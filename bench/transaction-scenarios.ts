@@ -4,7 +4,11 @@ import type { TransactionScenario } from './scenario.ts';
 import type { Measurement, Metric } from './system.ts';
 
 const common = {
-  ...{ group: 'transactions', kind: 'transactions', nodes: 3, recordBytes: 100, clients: 1 },
+  group: 'transactions',
+  kind: 'transactions',
+  nodes: 3,
+  recordBytes: 100,
+  clients: 1,
   modes: ['fsync', 'no-fsync'],
   systems: ['varve-kafka', 'kafka'],
   modeOf: { 'varve-kafka': 'fsync', kafka: 'no-fsync' },
@@ -12,19 +16,28 @@ const common = {
 
 export const TRANSACTION_SCENARIOS: readonly TransactionScenario[] = [
   ...[1, 16].map((clients) => ({
-    ...{ ...common, name: `transactions-c${clients}`, clients, partitions: 1 },
+    ...common,
+    name: `transactions-c${clients}`,
+    clients,
+    partitions: 1,
     work: 'single-transactions' as const,
     title: `transactions of one record of 100 B, ${clients === 1 ? 'one producer' : `${clients} producers`}, 3 replicas`,
     columns: ['throughput', 'transaction_p50', 'transaction_p99', 'client_cpu', 'server_cpu'],
   })),
   {
-    ...{ ...common, name: 'transactions-100ms', work: 'timed-transactions', partitions: 1 },
+    ...common,
+    name: 'transactions-100ms',
+    work: 'timed-transactions',
+    partitions: 1,
     title: 'produce 100 B in transactions of 100 ms and without, 3 replicas',
     columns: ['throughput', 'plain_throughput'],
     chartedColumns: 2,
   },
   {
-    ...{ ...common, name: 'transactions-failover', work: 'transaction-failover', partitions: 3 },
+    ...common,
+    name: 'transactions-failover',
+    work: 'transaction-failover',
+    partitions: 3,
     title: 'longest time without a commit when the coordinator gets kill -9, 3 replicas',
     columns: ['pause'],
   },

@@ -58,7 +58,8 @@ export async function runAccess(
 async function fill({ root, nodes }: Site): Promise<void> {
   const admin = root.admin();
   const grants = Array.from({ length: ACLS }, (_, n) => ({
-    ...{ user: n % 2 === 0 ? 'shop' : `user-${n % 5_000}`, operation: 'Write' as const },
+    user: n % 2 === 0 ? 'shop' : `user-${n % 5_000}`,
+    operation: 'Write' as const,
     topic: n % 4 < 2 ? `other-${n}` : `${n}${'.'.repeat(n % 30)}*`,
   }));
   const filling = timedPart();

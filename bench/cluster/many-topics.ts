@@ -63,8 +63,15 @@ export async function manyTopics(
   await survivor.close();
   await client.close();
   return {
-    ...{ topics, partitions: topics * partitionCount, seconds, longestPauseMs },
-    ...{ failoverMs, startMs, startAfterKillMs, residentBefore, residentAfter },
+    topics,
+    partitions: topics * partitionCount,
+    seconds,
+    longestPauseMs,
+    failoverMs,
+    startMs,
+    startAfterKillMs,
+    residentBefore,
+    residentAfter,
   };
 }
 

@@ -159,7 +159,8 @@ export const pauseLoads: Readonly<Record<string, PauseLoad>> = {
       await createTopics(client, 1_000, 10);
       const call = async (name: string): Promise<void> => {
         const answer = await fetch(`http://${nodes.httpAddress(1)}/console/api/${name}`, {
-          ...{ method: 'POST', body: '{}' },
+          method: 'POST',
+          body: '{}',
           headers: { 'content-type': 'application/json' },
         });
         const text = await answer.text();

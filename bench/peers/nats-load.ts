@@ -18,8 +18,11 @@ serveJob<LoadJob>(async (job) => {
   const client = jetstream(connection, { timeout: 30_000 });
   await whenElected(async () => {
     await manager.streams.add({
-      ...{ name: STREAM, subjects: ['events.*'], storage: 'file' },
-      ...{ num_replicas: job.replicas, allow_direct: true },
+      name: STREAM,
+      subjects: ['events.*'],
+      storage: 'file',
+      num_replicas: job.replicas,
+      allow_direct: true,
     });
     await client.publish('events.first');
   });

@@ -17,12 +17,16 @@ serveJob<LoadJob>(async (job) => {
   const manager = await jetstreamManager(connection);
   const client = jetstream(connection, { timeout: 30_000 });
   await manager.streams.add({
-    ...{ name: STREAM, subjects: [SUBJECT], storage: 'file' },
+    name: STREAM,
+    subjects: [SUBJECT],
+    storage: 'file',
     // With `workqueue` each acknowledgement deletes its message, with an fsync of its own.
-    ...{ retention: 'limits', allow_atomic: true },
+    retention: 'limits',
+    allow_atomic: true,
   });
   await manager.consumers.add(STREAM, {
-    ...{ durable_name: CONSUMER, ack_policy: 'explicit' },
+    durable_name: CONSUMER,
+    ack_policy: 'explicit',
     max_ack_pending: job.outstandingRecords,
   });
   const queue: JobQueue = {

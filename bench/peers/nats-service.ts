@@ -35,8 +35,11 @@ export const client: ServiceClient = {
     const manager = await jetstreamManager(connection, { checkAPI: false });
     await whenElected(() =>
       manager.streams.add({
-        ...{ name: STREAM, subjects: ['events.>'], storage: 'file' },
-        ...{ num_replicas: replicas, allow_batched: true },
+        name: STREAM,
+        subjects: ['events.>'],
+        storage: 'file',
+        num_replicas: replicas,
+        allow_batched: true,
       }),
     );
     const names = Array.from({ length: clients }, (_, index) => `${GROUP}-${index}`);

@@ -46,7 +46,9 @@ export const client: ServiceClient = {
     const deserializers = { key: kafka.stringDeserializer, value: kafka.jsonDeserializer };
     const consumer = new kafka.Consumer({ ...optionsOf(server), groupId: GROUP, deserializers });
     const stream = await consumer.consume({
-      ...{ topics: [topic], mode: 'committed', fallbackMode: 'earliest' },
+      topics: [topic],
+      mode: 'committed',
+      fallbackMode: 'earliest',
       autocommit: COMMIT_INTERVAL_MS,
     });
     stream.on('data', ({ value }: { readonly value: OrderEvent }) => handle(value));

@@ -70,7 +70,9 @@ export class Postgres implements System, Driver {
       name: 'postgres',
       file: join(this.#programs, 'postgres'),
       args: ['-D', join(folder, 'data'), ...settings.flatMap((setting) => ['-c', setting])],
-      ...{ ...this.#account, cwd: folder, deadlineMs },
+      ...this.#account,
+      cwd: folder,
+      deadlineMs,
     });
   }
 

@@ -56,8 +56,11 @@ export class RefusalLog {
     const nowMs = this.#clock.monotonicMs();
     if (nowMs < kind.nextLineMs) return;
     const fields = {
-      ...{ request, error: error.name, detail: (detail || error.message).slice(0, MAX_TEXT) },
-      ...{ subject: subject?.slice(0, MAX_TEXT), client: client?.slice(0, MAX_TEXT) },
+      request,
+      error: error.name,
+      detail: (detail || error.message).slice(0, MAX_TEXT),
+      subject: subject?.slice(0, MAX_TEXT),
+      client: client?.slice(0, MAX_TEXT),
     };
     this.#logger.info({ ...fields, count: kind.count }, 'a request was refused');
     kind.count = 0;

@@ -161,7 +161,9 @@ export class Client {
   ): Pipeline {
     return this.#track((onClosed) => {
       const parts = {
-        ...{ ...this.#consumerParts(onClosed), admin: this.#admin, limits: this.#limits },
+        ...this.#consumerParts(onClosed),
+        admin: this.#admin,
+        limits: this.#limits,
         logger: this.#logger.child({ component: 'pipeline' }),
       };
       const any = handler as PipelineHandler<AnyRecord, unknown, unknown>;

@@ -39,7 +39,9 @@ export const hash = (mechanism: ScramMechanism, bytes: Uint8Array): Uint8Array =
   new Uint8Array(createHash(SCRAM[mechanism].digest).update(bytes).digest());
 
 export const verifierOf = ({ saltedPassword, ...rest }: SaltedPassword): Verifier => ({
-  ...{ mechanism: rest.mechanism, iterations: rest.iterations, salt: rest.salt },
+  mechanism: rest.mechanism,
+  iterations: rest.iterations,
+  salt: rest.salt,
   storedKey: hash(rest.mechanism, hmac(rest.mechanism, saltedPassword, 'Client Key')),
   serverKey: hmac(rest.mechanism, saltedPassword, 'Server Key'),
 });

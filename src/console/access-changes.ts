@@ -26,8 +26,14 @@ const rate = v.optional(v.nullable(v.pipe(v.number(notPositive), v.gtValue(0, no
 
 const grant = {
   user,
-  ...{ producer: names, consumer: names, topic: names, group: names, transactionalId: names },
-  ...{ admin: flag, cluster: flag, deny: flag },
+  producer: names,
+  consumer: names,
+  topic: names,
+  group: names,
+  transactionalId: names,
+  admin: flag,
+  cluster: flag,
+  deny: flag,
   operation: v.optional(oneOf(OPERATIONS)),
   host: v.optional(list(text(1, 64), 10)),
 };
@@ -84,8 +90,12 @@ export const accessChanges: Readonly<Record<AccessChange, Change>> = {
 
   revoke: change(
     {
-      ...{ principal: user, host: text(1, 64), permission: oneOf(['allow', 'deny']) },
-      ...{ operation: oneOf(OPERATIONS), resource: oneOf(RESOURCES), name: aclName },
+      principal: user,
+      host: text(1, 64),
+      permission: oneOf(['allow', 'deny']),
+      operation: oneOf(OPERATIONS),
+      resource: oneOf(RESOURCES),
+      name: aclName,
       pattern: oneOf(['literal', 'prefixed']),
     },
     async (filter, { admin }) => {
@@ -101,9 +111,13 @@ export const accessChanges: Readonly<Record<AccessChange, Change>> = {
 
   setQuota: change(
     {
-      ...{ user: v.optional(user), clientId: v.optional(aclName), ip: v.optional(text(1, 64)) },
-      ...{ producerByteRate: rate, consumerByteRate: rate },
-      ...{ controllerMutationRate: rate, connectionCreationRate: rate },
+      user: v.optional(user),
+      clientId: v.optional(aclName),
+      ip: v.optional(text(1, 64)),
+      producerByteRate: rate,
+      consumerByteRate: rate,
+      controllerMutationRate: rate,
+      connectionCreationRate: rate,
     },
     async ({ user, clientId, ip, ...rates }, { admin }) => {
       const whom = Object.entries({ user, 'client id': clientId, address: ip })

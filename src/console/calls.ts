@@ -65,8 +65,13 @@ const has = (name: string | undefined, part: string): boolean =>
   name?.toLowerCase().includes(part.toLowerCase()) ?? false;
 
 export const changes: Readonly<Record<ChangeName, Change>> = {
-  ...{ ...topicChanges, ...groupChanges, ...queueChanges, ...transactionChanges },
-  ...{ ...clusterChanges, ...rebalanceChanges, ...accessChanges },
+  ...topicChanges,
+  ...groupChanges,
+  ...queueChanges,
+  ...transactionChanges,
+  ...clusterChanges,
+  ...rebalanceChanges,
+  ...accessChanges,
 };
 /** The changes that leaders and coordinators make without the controller. */
 const ofLeaders = { produce: true, ...groupChanges, ...queueChanges, ...transactionChanges };
@@ -168,8 +173,11 @@ export const calls: { readonly [Name in keyof UserApi]: Call<Output<Name>, CallC
 
   explain: call(
     {
-      ...{ user: v.optional(user), host: v.optional(text(1, 64)), name: v.optional(aclName) },
-      ...{ operation: oneOf(OPERATIONS), resource: oneOf(RESOURCES) },
+      user: v.optional(user),
+      host: v.optional(text(1, 64)),
+      name: v.optional(aclName),
+      operation: oneOf(OPERATIONS),
+      resource: oneOf(RESOURCES),
     },
     ({ resource, name, ...who }, { session }) => {
       if (name === undefined && resource !== 'cluster') throw new Refusal(400, 'name is missing');

@@ -51,7 +51,9 @@ export interface GateParts {
 }
 
 export const originOf = ({ host, isEncrypted }: Route): Origin => ({
-  ...{ host, isEncrypted, listener: 'console' },
+  host,
+  isEncrypted,
+  listener: 'console',
 });
 
 const hashOf = (text: string): string => createHash('sha256').update(text).digest('base64url');
@@ -128,7 +130,9 @@ export class Gate {
   setCookie(visit: Visit, kind: 'login' | 'oidc', value: string): string {
     return [
       `${this.#nameOf(visit, kind)}=${value}`,
-      ...['Path=/', 'HttpOnly', 'SameSite=Strict'],
+      'Path=/',
+      'HttpOnly',
+      'SameSite=Strict',
       ...(visit.isEncrypted ? ['Secure'] : []),
       ...(value === '' ? ['Max-Age=0'] : []),
     ].join('; ');

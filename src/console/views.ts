@@ -102,7 +102,13 @@ export async function queuesView({
 }: Session): Promise<QueueRow[]> {
   const [queues] = await Promise.all([admin.listQueues(), sampled]);
   return queues.map(({ name, topics }) => ({
-    ...{ name, topics, waiting: null, running: null, retrying: null, dead: null, isHeldUp: false },
+    name,
+    topics,
+    waiting: null,
+    running: null,
+    retrying: null,
+    dead: null,
+    isHeldUp: false,
     ...monitor.queues.of(name),
   }));
 }

@@ -102,8 +102,14 @@ export class WebConsole {
       name === 'visitor' || name === 'logout' ? undefined : this.#logins.take(visit.host);
     try {
       return await loginCalls[name](input, {
-        ...{ config: this.#config, node: this.#parts.node, access: this.#parts.access() },
-        ...{ gate: this.#gate, oidc: this.#oidc, sessions: this.#sessions, visit, cookies },
+        config: this.#config,
+        node: this.#parts.node,
+        access: this.#parts.access(),
+        gate: this.#gate,
+        oidc: this.#oidc,
+        sessions: this.#sessions,
+        visit,
+        cookies,
       });
     } finally {
       free?.();
@@ -147,7 +153,11 @@ export class WebConsole {
     const who = { principal: visitor.login.principal, host: visitor.host };
     try {
       return await calls[name](input, {
-        ...{ node, env, logger, who, signal },
+        node,
+        env,
+        logger,
+        who,
+        signal,
         session: await this.#sessions.of(visitor),
         connect: (address, isPolling) => connect({ ...who, isPolling }, address),
       });

@@ -87,11 +87,9 @@ export class Controller {
     this.replica = replica;
     replica.whenActive(() => events?.release());
     this.#context = {
-      ...{
-        config,
-        random,
-        configRules: new TopicConfigRules({ ...inertTopicSettings, ...topicSettings }),
-      },
+      config,
+      random,
+      configRules: new TopicConfigRules({ ...inertTopicSettings, ...topicSettings }),
       get voters() {
         return replica.voters;
       },

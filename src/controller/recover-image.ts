@@ -32,7 +32,12 @@ function* skipNumbers({ topics, nextProducerId }: MetadataImage): Generator<Meta
   for (const { topicId, partitions } of topics.values()) {
     for (const [index, { isr, eligible, leader, ...before }] of partitions.entries()) {
       yield {
-        ...{ type: 'partition-change', topicId, index, isr, eligible, leader },
+        type: 'partition-change',
+        topicId,
+        index,
+        isr,
+        eligible,
+        leader,
         leaderEpoch: leaderEpoch(before.leaderEpoch + EPOCH_GAP),
         partitionEpoch: before.partitionEpoch + EPOCH_GAP,
       };

@@ -122,8 +122,11 @@ function behindFakes(): RealTime {
       new Timeout(fn, ms, args, repeats, true).refresh();
   const clear = (timer: NodeJS.Timeout | undefined): void => void timer?.close();
   return {
-    ...{ setTimeout: start(false), setInterval: start(true) },
-    ...{ clearTimeout: clear, clearInterval: clear, monotonicMs },
+    setTimeout: start(false),
+    setInterval: start(true),
+    clearTimeout: clear,
+    clearInterval: clear,
+    monotonicMs,
     setImmediate: (fn: Callback, ...args: unknown[]) =>
       void scheduler.yield().then(() => fn(...args)),
     queueMicrotask: (fn) => void Promise.resolve().then(fn),

@@ -268,7 +268,9 @@ function leave(
     const epochs = { memberEpoch, previousMemberEpoch: memberEpoch };
     const { assigned } = member;
     const value = {
-      ...{ ...epochs, assigned, pendingRevocation: noPartitions },
+      ...epochs,
+      assigned,
+      pendingRevocation: noPartitions,
       state: 'stable' as const,
     };
     change.add({ type: 'member-assignment', groupId, memberId, value });

@@ -34,7 +34,9 @@ export function stateOf({ members, epoch, targetEpoch }: ModernGroup): ModernGro
 export function describe(group: ModernGroup, defaultAssignor: string): DescribedModernGroup {
   const { groupId, epoch, targetEpoch, members, targets } = group;
   return {
-    ...{ groupId, epoch, targetEpoch },
+    groupId,
+    epoch,
+    targetEpoch,
     state: stateOf(group),
     assignor: assignorOf(group, defaultAssignor),
     members: [...members.values()]

@@ -262,7 +262,11 @@ function readMemberAssignment(reader: ByteReader): MemberAssignment {
   const assigned = readAssignment(reader, epochs);
   const pendingRevocation = readAssignment(reader, epochs);
   return {
-    ...{ memberEpoch, previousMemberEpoch, state, assigned, pendingRevocation },
+    memberEpoch,
+    previousMemberEpoch,
+    state,
+    assigned,
+    pendingRevocation,
     assignmentEpochs: epochs.size === 0 ? undefined : epochs,
   };
 }

@@ -27,7 +27,9 @@ export function assignTargets(
   const members = [...group.members.values()]
     .sort((a, b) => (a.memberId < b.memberId ? -1 : 1))
     .map(({ memberId, instanceId, rackId, subscription }) => ({
-      ...{ memberId, instanceId, rackId },
+      memberId,
+      instanceId,
+      rackId,
       topics: bySubscription.get(subscription) ?? [],
       target: group.targets.get(memberId) ?? noPartitions,
     }));

@@ -77,7 +77,9 @@ export function deleteGroup(group: ModernGroup): readonly ModernRecord[] {
   return [
     ...[...expressions.keys()].sort().map(
       (expression): ModernRecord => ({
-        ...{ type: 'subscription-expression', groupId, expression },
+        type: 'subscription-expression',
+        groupId,
+        expression,
         value: null,
       }),
     ),

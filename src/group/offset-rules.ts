@@ -68,10 +68,15 @@ export function commitOffsets(
  * Kafka it stays until it is deleted or expires, also without offsets.
  */
 export const simpleGroup = (groupId: string, changedMs: number): GroupRecord => ({
-  ...{ type: 'classic-group', groupId },
+  type: 'classic-group',
+  groupId,
   group: {
-    ...{ protocolType: '', generation: 0, protocol: null, leaderId: null },
-    ...{ changedMs, members: [] },
+    protocolType: '',
+    generation: 0,
+    protocol: null,
+    leaderId: null,
+    changedMs,
+    members: [],
   },
 });
 

@@ -101,8 +101,13 @@ export class ShareMembers {
     const memberEpoch = isSame ? known.memberEpoch : group.epoch;
     group.members.delete(memberId);
     group.members.set(memberId, {
-      ...{ memberId, memberEpoch, clientId: clientId.slice(0, MAX_TEXT), clientHost },
-      ...{ subscribedTopicNames, assignment, previousEpoch: beat.memberEpoch },
+      memberId,
+      memberEpoch,
+      clientId: clientId.slice(0, MAX_TEXT),
+      clientHost,
+      subscribedTopicNames,
+      assignment,
+      previousEpoch: beat.memberEpoch,
       rackId: beat.rackId ?? known?.rackId ?? null,
       expiresMs: nowMs + sessionTimeoutMs,
     });

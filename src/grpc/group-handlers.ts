@@ -71,7 +71,8 @@ export const offsetOutcomes = (
   errors: readonly ProtocolError[],
 ): CommittedOffset[] =>
   partitions.map(({ topic, partition }, at) => ({
-    ...{ topic, partition },
+    topic,
+    partition,
     error: offsetError(broker, topic, errors[at]!),
   }));
 
@@ -83,8 +84,10 @@ async function describe(
   if (modern !== undefined) {
     const nameOf = topicNames(broker);
     const members = modern.members.map((member) => ({
-      ...{ memberId: member.memberId, instanceId: member.instanceId ?? '' },
-      ...{ clientId: member.clientId, host: member.clientHost },
+      memberId: member.memberId,
+      instanceId: member.instanceId ?? '',
+      clientId: member.clientId,
+      host: member.clientHost,
       partitions: [...member.assigned].flatMap(([topicId, partitions]) => {
         const topic = nameOf(topicId);
         return topic === undefined ? [] : partitions.map((partition) => ({ topic, partition }));
@@ -98,8 +101,10 @@ async function describe(
   const readsTopics = classic.protocolType === CONSUMER_PROTOCOL;
   const isVisible = visibleTopics(broker);
   const members = classic.members.map((member) => ({
-    ...{ memberId: member.memberId, instanceId: member.instanceId ?? '' },
-    ...{ clientId: member.clientId, host: member.clientHost },
+    memberId: member.memberId,
+    instanceId: member.instanceId ?? '',
+    clientId: member.clientId,
+    host: member.clientHost,
     partitions: ((readsTopics && assignedPartitions(member.assignment)) || []).filter(({ topic }) =>
       isVisible(topic),
     ),

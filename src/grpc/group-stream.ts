@@ -96,9 +96,13 @@ export class GroupStream implements TypedStreamEvents<JoinRequest> {
     const { topics, topicPattern, sessionTimeoutMs, ...asked } = membership;
     return await this.#useCases.openMember(
       {
-        ...{ groupId: asked.groupId, memberId: asked.memberId, memberEpoch: asked.memberEpoch },
-        ...{ instanceId: asked.instanceId || null, rackId: asked.rack || null },
-        ...{ clientId: asked.clientId, clientHost: this.#peer },
+        groupId: asked.groupId,
+        memberId: asked.memberId,
+        memberEpoch: asked.memberEpoch,
+        instanceId: asked.instanceId || null,
+        rackId: asked.rack || null,
+        clientId: asked.clientId,
+        clientHost: this.#peer,
         rebalanceTimeoutMs: asked.rebalanceTimeoutMs,
         subscribedTopicNames: topics,
         subscribedTopicRegex: topicPattern,
@@ -122,10 +126,13 @@ export class GroupStream implements TypedStreamEvents<JoinRequest> {
     const { assignmentNumber: number = 0, memberId = '', memberEpoch = 0 } = news ?? {};
     const assignment = news && this.#shown(news.assignment);
     this.#stream.send({
-      ...{ correlationId, memberId, memberEpoch },
+      correlationId,
+      memberId,
+      memberEpoch,
       assignment: assignment === null ? undefined : { partitions: assignment, number },
       commits: commits.map(({ topic, partition }, at) => ({
-        ...{ topic, partition },
+        topic,
+        partition,
         error: offsetError(this.#useCases, topic, errors[at]!),
       })),
     });

@@ -29,7 +29,9 @@ export interface KafkaAcl {
 }
 
 export const fromKafkaAcl = (acl: KafkaAcl): Acl => ({
-  ...{ principal: acl.principal, host: acl.host, name: acl.resourceName },
+  principal: acl.principal,
+  host: acl.host,
+  name: acl.resourceName,
   resource: wordOf(RESOURCES, acl.resourceType),
   pattern: wordOf(PATTERNS, acl.patternType),
   operation: wordOf(ALL_OPERATIONS, acl.operation),
@@ -37,7 +39,9 @@ export const fromKafkaAcl = (acl: KafkaAcl): Acl => ({
 });
 
 export const toKafkaAcl = (acl: Acl): KafkaAcl => ({
-  ...{ principal: acl.principal, host: acl.host, resourceName: acl.name },
+  principal: acl.principal,
+  host: acl.host,
+  resourceName: acl.name,
   resourceType: numberOf(RESOURCES, acl.resource),
   patternType: numberOf(PATTERNS, acl.pattern),
   operation: numberOf(ALL_OPERATIONS, acl.operation),

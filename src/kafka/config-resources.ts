@@ -104,7 +104,8 @@ export async function alterResources<Resource extends ConfigResource>(
     }
   }
   return resources.map(({ resourceType, resourceName }, at) => ({
-    ...{ resourceType, resourceName },
+    resourceType,
+    resourceName,
     ...errorFields(errors[at]),
   }));
 }

@@ -155,7 +155,10 @@ export class Connection {
       this.#throttleEnded(),
     );
     this.#login = new ConnectionLogin({
-      ...{ clock, timers, config, logins: broker.logins },
+      clock,
+      timers,
+      config,
+      logins: broker.logins,
       origin: { host, listener: 'kafka', isEncrypted: encryption !== undefined },
       end: (reason, detail) => this.#refuse(reason, detail),
       endInTurn: (reason, detail) => this.#refuseInTurn(reason, detail, true),

@@ -176,7 +176,8 @@ function handshaking(
 }
 
 const secureContextOf = ({ cert, key, ca }: ListenerTls): SecureContextOptions => ({
-  ...{ cert: Buffer.from(cert), key: Buffer.from(key) },
+  cert: Buffer.from(cert),
+  key: Buffer.from(key),
   ...(ca === undefined ? {} : { ca: Buffer.from(ca) }),
 });
 

@@ -51,7 +51,9 @@ export const askedPartitions = (topics: readonly AskedTopic[]): AcknowledgedPart
   topics.flatMap(({ topicId: id, partitions }) => {
     const topicId = idText(id);
     return partitions.map(({ partitionIndex: partition, acknowledgementBatches: ranges }) => ({
-      ...{ topicId, partition, ranges },
+      topicId,
+      partition,
+      ranges,
     }));
   });
 
@@ -88,7 +90,8 @@ export const assignedPartitions = (
   assignment: readonly AssignedTopic[],
 ): { topicPartitions: { topicId: Uint8Array; topicName: string; partitions: number[] }[] } => ({
   topicPartitions: assignment.map(({ topicId, name, partitionCount }) => ({
-    ...{ topicId: idBytes(topicId), topicName: name },
+    topicId: idBytes(topicId),
+    topicName: name,
     partitions: Array.from({ length: partitionCount }, (_, index) => index),
   })),
 });

@@ -197,7 +197,9 @@ export class LogDirectory {
       health.failure === null ? this.#logs.values() : [],
     );
     this.#retention = new RetentionChecks(config.retentionCheckIntervalMs, {
-      ...{ clock, timers, reporter },
+      clock,
+      timers,
+      reporter,
       check: (nowMs) => this.#applyRetention(nowMs),
     });
     this.cleaner = new LogCleaner(config, ports, reporter, () =>

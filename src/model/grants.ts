@@ -37,9 +37,17 @@ export interface Grant {
 }
 
 const FIELDS: { readonly [field in keyof Grant]-?: 'names' | 'boolean' } = {
-  ...{ user: 'names', producer: 'names', consumer: 'names', admin: 'boolean', operation: 'names' },
-  ...{ topic: 'names', group: 'names', transactionalId: 'names', cluster: 'boolean' },
-  ...{ host: 'names', deny: 'boolean' },
+  user: 'names',
+  producer: 'names',
+  consumer: 'names',
+  admin: 'boolean',
+  operation: 'names',
+  topic: 'names',
+  group: 'names',
+  transactionalId: 'names',
+  cluster: 'boolean',
+  host: 'names',
+  deny: 'boolean',
 };
 
 type Part = readonly [

@@ -367,7 +367,11 @@ export class Bootstrap {
   #introduction(): Introduction {
     const { self, clusterId, voters, address, processId } = this.#options;
     return {
-      ...{ self, clusterId, address, processId, seen: this.#seen },
+      self,
+      clusterId,
+      address,
+      processId,
+      seen: this.#seen,
       voters: [...voters].map(([id, at]) => ({ id, address: at })),
       formed: this.#owner?.formed(),
     };

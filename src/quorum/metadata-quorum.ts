@@ -116,8 +116,11 @@ export class MetadataQuorum implements ShardLog {
     const { tickMs, raft } = raftTiming(timing);
     const driver = new QuorumDriver(
       {
-        ...{ self, tickMs, raft: { ...raft, ...limits } },
-        ...{ snapshotIntervalEntries, onFatal },
+        self,
+        tickMs,
+        raft: { ...raft, ...limits },
+        snapshotIntervalEntries,
+        onFatal,
       },
       startState(this.#storage, this.#loaded),
       { ...this.#env, logger: this.#logger, storage: this.#storage, network, machine },

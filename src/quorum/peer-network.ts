@@ -221,15 +221,22 @@ export class Peers implements PeerNetwork {
     const hello = (): Hello => {
       const { epoch, last } = receiver.status;
       return {
-        ...{ protocolVersion: PROTOCOL_VERSION, clusterId: this.#clusterId! },
-        ...{ from: self, to: peer, address, processId },
+        protocolVersion: PROTOCOL_VERSION,
+        clusterId: this.#clusterId!,
+        from: self,
+        to: peer,
+        address,
+        processId,
         log: { epoch, lastIndex: last.index },
         entries: newestChecksums(receiver),
         settings: [...settings].map(([key, value]) => ({ key, value })),
       };
     };
     return new PeerLink(peer, {
-      ...{ timers, random, logger, checkIntervalMs: HEARTBEATS_PER_CHECK * heartbeatIntervalMs },
+      timers,
+      random,
+      logger,
+      checkIntervalMs: HEARTBEATS_PER_CHECK * heartbeatIntervalMs,
       address: (attempt) => this.#address(peer.id, attempt),
       connect: (to) => transport.connect(to, connectOptions),
       hello,

@@ -280,8 +280,10 @@ export const startState = (
   { hardState, snapshot }: RaftStorage,
   loaded: LoadedMetadata | undefined,
 ): StartState => ({
-  ...{ hardState, snapshot },
-  ...{ records: loaded?.records ?? [], entries: loaded?.entries ?? [] },
+  hardState,
+  snapshot,
+  records: loaded?.records ?? [],
+  entries: loaded?.entries ?? [],
 });
 
 /** Refuses a store that is behind the file, as it has lost durable batches. */

@@ -102,7 +102,11 @@ export class RaftNode {
       configuration: log.configuration,
       configurationIndex: log.configurationIndex,
       followers: progresses.map(({ member, state, matchIndex, nextIndex, isActive }) => ({
-        ...{ member, state, matchIndex, nextIndex, isActive },
+        member,
+        state,
+        matchIndex,
+        nextIndex,
+        isActive,
       })),
     };
   }

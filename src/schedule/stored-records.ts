@@ -184,7 +184,10 @@ export function decodeOutbox(value: Uint8Array): Outbox {
   const reader = new ByteReader(value);
   if (reader.int8() !== VERSION) throw new CorruptError('an outbox has an unknown version');
   return {
-    ...{ dueMs: reader.int64(), producerId: reader.int64(), serial: reader.int16() },
-    ...{ count: reader.int32(), records: reader.view(reader.remaining) },
+    dueMs: reader.int64(),
+    producerId: reader.int64(),
+    serial: reader.int16(),
+    count: reader.int32(),
+    records: reader.view(reader.remaining),
   };
 }

@@ -83,7 +83,9 @@ export async function adoptLogs(
     const older = logs.filter((log) => adopted.has(nameOf(log)) || isAhead(log, controller.image));
     await controller.adoptLogs({
       epochs: older.map(({ topicId, topicPartition, leaderEpochs }) => ({
-        ...{ topicId, partition: topicPartition.partition, leaderEpoch: leaderEpochs.latestEpoch },
+        topicId,
+        partition: topicPartition.partition,
+        leaderEpoch: leaderEpochs.latestEpoch,
       })),
       largestProducerId: logs
         .flatMap((log) => Array.from(log.producers, ({ id }) => id))

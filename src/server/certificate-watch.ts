@@ -39,7 +39,9 @@ export class CertificateWatch {
       ['settings'],
     );
     this.#watched = all.map((certificates) => ({
-      ...{ certificates, trouble: '', warnedMs: Number.NEGATIVE_INFINITY },
+      certificates,
+      trouble: '',
+      warnedMs: Number.NEGATIVE_INFINITY,
       expiry: expiry.labels(certificates.settings.prefix),
     }));
     for (const each of this.#watched) this.#tellOfExpiry(each);

@@ -132,7 +132,9 @@ export class ConsoleHandler {
       throw new Refusal(503, `node ${nodeId} does not serve: ${found}`);
     };
     return new WebConsole(this.#config, {
-      ...{ env, logger, node: { nodeId, isReadOnly, version: SERVER_VERSION } },
+      env,
+      logger,
+      node: { nodeId, isReadOnly, version: SERVER_VERSION },
       access: () => accessOf(node()),
       connect: async (caller, address) =>
         await openConsoleClient(node(), this.#parts, caller, address),

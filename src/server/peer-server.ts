@@ -137,7 +137,9 @@ export class PeerServer {
     this.#peers = new Peers(
       { ...own, heartbeatIntervalMs, settings: options.settings },
       {
-        ...{ ...parts.env, ...parts, addressesOf: (id) => this.#addressesOf(id) },
+        ...parts.env,
+        ...parts,
+        addressesOf: (id) => this.#addressesOf(id),
         gone: (id, address) => this.#controller?.processIsGone(id, address),
         superseded: (detail) => this.#superseded(detail),
         processInService: (id) => this.#image()?.brokers.get(id)?.incarnationId,
@@ -146,7 +148,8 @@ export class PeerServer {
     this.#bootstrap = new Bootstrap(
       { ...own, clusterId, voters },
       {
-        ...{ ...parts.env, ...parts },
+        ...parts.env,
+        ...parts,
         begin: async (beginning) => {
           await beginStorage(data.quorum.storage, beginning.initial);
           await data.nameCluster(beginning.clusterId);
@@ -233,8 +236,11 @@ export class PeerServer {
     this.#bootstrap.answerAs(this.#formed(quorum.storedMembers, null));
     const placed = [...registrations.values()].filter(({ peerAddress }) => peerAddress !== '');
     const where = {
-      ...{ self: this.#self, clusterId, processId: this.#options.incarnationId },
-      ...{ address: this.#address, listed: this.#options.voters },
+      self: this.#self,
+      clusterId,
+      processId: this.#options.incarnationId,
+      address: this.#address,
+      listed: this.#options.voters,
       recorded: new Map(placed.map(({ nodeId, peerAddress }) => [nodeId, peerAddress])),
     };
     const ask = (address: string) => this.#bootstrap.identify(address);

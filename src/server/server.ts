@@ -242,7 +242,8 @@ export class Server {
       : [];
     const lagging = isStarted ? countLagging(this.#broker!.image, this.#broker!.nodeId) : 0;
     return {
-      ...{ ready: reasons.length === 0, reasons },
+      ready: reasons.length === 0,
+      reasons,
       ...(unserved.length === 0 ? {} : { unservedPartitions: unserved }),
       ...(lagging === 0 ? {} : { laggingReplicas: lagging }),
       ...(recovery === undefined ? {} : { recovery }),
@@ -321,13 +322,16 @@ export class Server {
       },
       {
         ...env,
-        ...{ controller: metadata.controller, quorum: metadata.controller },
-        ...{ metadata: replica, events: metadata.events, logs, logger, metrics },
-        ...{
-          accessConfig: access.accessConfig,
-          loginConfig: access.loginConfig,
-          audit: access.audit,
-        },
+        controller: metadata.controller,
+        quorum: metadata.controller,
+        metadata: replica,
+        events: metadata.events,
+        logs,
+        logger,
+        metrics,
+        accessConfig: access.accessConfig,
+        loginConfig: access.loginConfig,
+        audit: access.audit,
         whyNotEnforce: () => this.#peers?.gate.whyNotEnforce,
         background: makeBackground(logger, metrics),
         sessionTimeoutMs: parseSettings(controllerSettings, options.settings).sessionTimeoutMs,
@@ -404,12 +408,21 @@ export class Server {
       this.#peers = new PeerServer(
         this.#data!,
         {
-          ...{ voters, listener, advertised, clusterId, heartbeatIntervalMs, tls },
+          voters,
+          listener,
+          advertised,
+          clusterId,
+          heartbeatIntervalMs,
+          tls,
           gate: { ...this.#config, clientTls, ownMode: accessConfig.mode, ...loginConfig },
-          ...{ incarnationId: this.#incarnationId, settings: sharedSettings(settings) },
+          incarnationId: this.#incarnationId,
+          settings: sharedSettings(settings),
         },
         {
-          ...{ env, transport, logger, onRefused: this.#onRefused },
+          env,
+          transport,
+          logger,
+          onRefused: this.#onRefused,
           grpcHandlers: () => this.#grpcApi?.handlers,
           endStart: (reason, error) => this.#end(reason, error),
         },
@@ -490,8 +503,13 @@ export class Server {
     await this.#console.open(this.#access!.loginConfig.issuer);
     const readiness = (): Readiness => this.readiness;
     const serving = serveHttp(httpListener, {
-      ...{ metrics, readiness, logger, console: this.#console },
-      ...{ tls, isShared: this.#console.hasTls, hidesPages: !isOpen },
+      metrics,
+      readiness,
+      logger,
+      console: this.#console,
+      tls,
+      isShared: this.#console.hasTls,
+      hidesPages: !isOpen,
     });
     this.#http = await listening('http.listener', httpListener, serving);
   }

@@ -22,7 +22,9 @@ const HEARTBEATS: Rule = {
 };
 
 const largestBatch = (limit: string, otherwise: string): Rule => ({
-  ...{ key: 'message.max.bytes', limit, else: otherwise },
+  key: 'message.max.bytes',
+  limit,
+  else: otherwise,
 });
 
 const batches: readonly Rule[] = [

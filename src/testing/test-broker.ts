@@ -99,8 +99,14 @@ export class TestBroker implements AsyncDisposable {
 export async function startBroker(options: TestBrokerOptions = {}): Promise<TestBroker> {
   const logger = unfailingLogger(options.logger ?? testLogger());
   new UnknownOptions(logger).check('`startBroker`', options, {
-    ...{ topics: true, users: true, grants: true, settings: true, logger: true },
-    ...{ dataDir: true, grpc: true, kafka: true },
+    topics: true,
+    users: true,
+    grants: true,
+    settings: true,
+    logger: true,
+    dataDir: true,
+    grpc: true,
+    kafka: true,
   });
   const topics = topicSpecs(options.topics);
   const access = testAccess(options);

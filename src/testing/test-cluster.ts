@@ -128,7 +128,9 @@ class Cluster implements TestCluster {
     const access = testAccess(options);
     this.#adminAuth = access?.adminAuth;
     const parts = {
-      ...{ size, network: this.#network, firstAccess: access?.firstAccess },
+      size,
+      network: this.#network,
+      firstAccess: access?.firstAccess,
       settings: {
         ...testSettings,
         ...quickSettings,

@@ -105,7 +105,8 @@ export const pythonSuite: Suite<Prepared> = {
       await using broker = new BrokerProcess(`${folder}/secured`, ...options);
       await broker.start();
       await using root = await connect({
-        ...{ brokers: [broker.address], tls: { ca: readFileSync(`${tls}ca.crt`) } },
+        brokers: [broker.address],
+        tls: { ca: readFileSync(`${tls}ca.crt`) },
         auth: { username: 'root', password: 'the root password' },
       });
       await root.admin().createUser('root', 'the root password');

@@ -73,7 +73,11 @@ export async function produceRecords(
   await using producer = client.producer({ compression });
   const sent = records.map(({ partition, key, value, headers, timestampMs }) =>
     producer.send({
-      ...{ topic, partition, timestampMs, key: bytes(key), value: bytes(value) },
+      topic,
+      partition,
+      timestampMs,
+      key: bytes(key),
+      value: bytes(value),
       headers: headers.map(([name, each]) => ({ key: name, value: bytes(each) })),
     }),
   );
@@ -103,7 +107,11 @@ export async function consumeRecords(
   const records: PortableRecord[] = [];
   for await (const { partition, offset, key, value, headers, timestampMs } of consumer) {
     records.push({
-      ...{ partition, offset, key: base64(key), value: base64(value), timestampMs },
+      partition,
+      offset,
+      key: base64(key),
+      value: base64(value),
+      timestampMs,
       headers: headers.map((each) => [each.key, base64(each.value)]),
     });
   }

@@ -17,16 +17,22 @@ const settings = { 'console.oidc.issuer': 'https://id.test', 'console.oidc.clien
 const proxies = new TrustedProxies(['10.0.0.0/8', 'fd00::/8']);
 
 const web = new WebConsole(parseSettings(consoleSettings, new Map(Object.entries(settings))), {
-  ...{ env: memoryEnv(), logger: silentLogger, connect: trespass },
+  env: memoryEnv(),
+  logger: silentLogger,
+  connect: trespass,
   node: { nodeId: 1, version: '1', isReadOnly: false },
   // Discovery ends here, so no input leads to a connection.
   oidcSecret: () => Promise.reject(new Error('no provider')),
   access: () => ({
-    ...{ mode: 'enforce', hasUsers: true, nodeName: 'node', versionOfRights: trespass },
+    mode: 'enforce',
+    hasUsers: true,
+    nodeName: 'node',
+    versionOfRights: trespass,
     logins: {
       withPassword: () => Promise.reject(wrongPassword(undefined)),
       withClaims: (_, claims) => Promise.resolve(claims).then(trespass),
-      ...{ whyEnded: trespass, watch: trespass },
+      whyEnded: trespass,
+      watch: trespass,
     },
   }),
 });
@@ -56,7 +62,8 @@ export const consoleTargets: readonly Target[] = [
       const body = Buffer.from(rest.join('\n'), 'latin1');
       const framing = { 'content-type': 'application/json', 'content-length': `${body.length}` };
       const request = {
-        ...{ method: 'POST', headers: { host, origin, cookie, ...framing } },
+        method: 'POST',
+        headers: { host, origin, cookie, ...framing },
         toArray: async () => [body],
       } as IncomingMessage;
       const route = { isEncrypted: true, isPrivate: true, needsLogin: true };

@@ -13,7 +13,9 @@ export const controllerTargets: readonly Target[] = [
   target('controller CreateTopics', m.createTopics.request, [
     [
       {
-        ...{ name: 'a', partitionCount: -1, replicationFactor: -1 },
+        name: 'a',
+        partitionCount: -1,
+        replicationFactor: -1,
         configs: [{ key: 'k', value: null }],
         replicaAssignments: [{ partition: 0, replicas: [1, 2] }],
       },
@@ -36,17 +38,27 @@ export const controllerTargets: readonly Target[] = [
   ]),
   target('controller RegisterBroker', m.registerBroker.request, [
     {
-      ...{ nodeId: nodeId(1), incarnationId: 'i', directoryId: 'd', host: 'h', port: 1, rack: 'r' },
+      nodeId: nodeId(1),
+      incarnationId: 'i',
+      directoryId: 'd',
+      host: 'h',
+      port: 1,
+      rack: 'r',
       listeners: [{ name: 'L', host: 'h', port: 9092, securityProtocol: 'SSL' }],
       features: [{ name: 'metadata.version', min: 1, max: 2 }],
-      ...{ peerAddress: 'h:9093', isFenced: true, previousBrokerEpoch: brokerEpoch(7) },
-      ...{ lossyTopics: [id] },
+      peerAddress: 'h:9093',
+      isFenced: true,
+      previousBrokerEpoch: brokerEpoch(7),
+      lossyTopics: [id],
     },
   ]),
   target('controller Heartbeat', m.heartbeat.request, [
     {
-      ...{ nodeId: nodeId(1), brokerEpoch: brokerEpoch(7), currentPosition: 12 },
-      ...{ wantsFence: false, wantsShutdown: true },
+      nodeId: nodeId(1),
+      brokerEpoch: brokerEpoch(7),
+      currentPosition: 12,
+      wantsFence: false,
+      wantsShutdown: true,
       damaged: [{ topicId: id, partition: 1, isReadable: true }],
     },
   ]),

@@ -24,7 +24,10 @@ const { env } = world.machine;
 const settings = new Map(Object.entries(issuer.settings('file:///keys')));
 /** It never rests, and always draws the same nonce, so that a last SCRAM message can be right. */
 const logins = new Logins(parseSettings(loginSettings, settings), {
-  ...{ ...env, logger: silentLogger, audit: { record() {} }, access: world.broker.services.access },
+  ...env,
+  logger: silentLogger,
+  audit: { record() {} },
+  access: world.broker.services.access,
   image: () => world.broker.image,
   files: { readFile: async () => Buffer.from(issuer.keys) },
   random: { bytes: (count) => new Uint8Array(count) },

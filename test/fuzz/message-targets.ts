@@ -219,8 +219,13 @@ const key = text.encode('k');
 const keyRecord = { ...plainRecord, key };
 const keyAppend = { ...keyItem, id: '', timeoutMs: 0, records: [keyRecord], conditions: [] };
 const keyRead = {
-  ...{ ...keyItem, key, backwards: false, limit: 0 },
-  ...{ stale: false, maxWaitMs: 0, appendId: '' },
+  ...keyItem,
+  key,
+  backwards: false,
+  limit: 0,
+  stale: false,
+  maxWaitMs: 0,
+  appendId: '',
 };
 
 const keyMessages: readonly Target[] = [
@@ -255,7 +260,8 @@ const keyMessages: readonly Target[] = [
 export const FUZZED_QUEUE = 'jobs';
 
 const acknowledgements = Object.values(AcknowledgeType).map((type, at) => ({
-  ...{ deliveryId: at + 1, type },
+  deliveryId: at + 1,
+  type,
   ...(type === AcknowledgeType.retry
     ? { error: 'no “x”', delayMs: 5 }
     : { error: '', delayMs: undefined }),

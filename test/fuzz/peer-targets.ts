@@ -21,7 +21,10 @@ const bytes = Uint8Array.of(1, 2, 3);
 const messages: readonly RaftMessage[] = [
   { kind: 'vote', epoch, isPreVote: true, isTransfer: false, last },
   {
-    ...{ kind: 'append', epoch, prev: { index: 4, epoch }, commitIndex: 4 },
+    kind: 'append',
+    epoch,
+    prev: { index: 4, epoch },
+    commitIndex: 4,
     entries: [
       { kind: 'empty', index: 5, epoch },
       { kind: 'command', index: 6, epoch, bytes },
@@ -30,7 +33,11 @@ const messages: readonly RaftMessage[] = [
   },
   { kind: 'append-refusal', epoch, prevIndex: 5, hint: last },
   {
-    ...{ kind: 'snapshot-chunk', epoch, offset: 9, bytes, isLast: true },
+    kind: 'snapshot-chunk',
+    epoch,
+    offset: 9,
+    bytes,
+    isLast: true,
     snapshot: { last, configuration, configurationIndex: 7 },
   },
   { kind: 'heartbeat', epoch, commitIndex: 4, round: 2 },
@@ -38,8 +45,14 @@ const messages: readonly RaftMessage[] = [
 const hello: PeerFrame = {
   kind: 'hello',
   hello: {
-    ...{ protocolVersion: 1, clusterId: 'c', from: member, to: member, address: 'a:1' },
-    ...{ processId: 'p', log: { epoch, lastIndex: 9 }, settings: [{ key: 'k', value: 'v' }] },
+    protocolVersion: 1,
+    clusterId: 'c',
+    from: member,
+    to: member,
+    address: 'a:1',
+    processId: 'p',
+    log: { epoch, lastIndex: 9 },
+    settings: [{ key: 'k', value: 'v' }],
     entries: [{ index: 9, epoch, checksum: 7 }],
   },
 };
@@ -68,10 +81,16 @@ function enveloped(frame: Uint8Array): Uint8Array {
 }
 
 const introduction = {
-  ...{ self: member, clusterId: 'c', address: 'a:1', seen: [member], processId: 'p' },
+  self: member,
+  clusterId: 'c',
+  address: 'a:1',
+  seen: [member],
+  processId: 'p',
   voters: [{ id: nodeId(1), address: 'b:1' }],
   formed: {
-    ...{ clusterId: 'c', initial: configuration, current: configuration },
+    clusterId: 'c',
+    initial: configuration,
+    current: configuration,
     leader: { id: nodeId(1), address: 'b:1' },
   },
 };
@@ -82,7 +101,9 @@ const refuses = (thrown: unknown): boolean => thrown instanceof CorruptError;
 /** What nodes tell each other. */
 export const peerTargets: readonly Target[] = [
   {
-    ...{ name: 'Frame between nodes', weight: 6, refuses },
+    name: 'Frame between nodes',
+    weight: 6,
+    refuses,
     corpus: frames.map((frame) => frameOf(exchange.encode(frame))),
     run: (frame) => {
       const decoded = exchange.decode(enveloped(frame));
@@ -91,14 +112,18 @@ export const peerTargets: readonly Target[] = [
     },
   },
   {
-    ...{ name: 'Answer to frames between nodes', weight: 2, refuses },
+    name: 'Answer to frames between nodes',
+    weight: 2,
+    refuses,
     corpus: [exchangeMethod.response.encode({ refusal: 2, detail: 'no', receivedBytes: 7 })],
     run: (encoded) => {
       exchangeMethod.response.encode(exchangeMethod.response.decode(encoded));
     },
   },
   {
-    ...{ name: 'Introduce', weight: 4, refuses },
+    name: 'Introduce',
+    weight: 4,
+    refuses,
     corpus: [introduceMethod.request.encode({ introduction, wantsToJoin: true })],
     run: (encoded) => {
       introduceMethod.request.encode(introduceMethod.request.decode(encoded));

@@ -39,8 +39,12 @@ function deliver(records: readonly { key: Uint8Array; value: Uint8Array | null }
     window.apply(key, value, offset);
   }
   planRound(window, {
-    ...{ nowMs: 2 * NOW_MS, producerId: 1, serial: 0, arrived: new Set() },
-    ...{ isBusy: () => false, topicOf: () => topic },
+    nowMs: 2 * NOW_MS,
+    producerId: 1,
+    serial: 0,
+    arrived: new Set(),
+    isBusy: () => false,
+    topicOf: () => topic,
   });
 }
 

@@ -73,13 +73,18 @@ async function prepare(id: NodeId, voters: Map<NodeId, string>): Promise<() => P
     const applied: string[] = [];
     const driver = new QuorumDriver(
       {
-        ...{ self, raft: { ...DEFAULT_RAFT_CONFIG, electionTicks: 20 }, tickMs: 50 },
+        self,
+        raft: { ...DEFAULT_RAFT_CONFIG, electionTicks: 20 },
+        tickMs: 50,
         snapshotIntervalEntries: 1_000,
         onFatal: (error) => unexpected.push(error),
       },
       startState(storage, undefined),
       {
-        ...{ ...env, logger: silentLogger, storage, network: peers },
+        ...env,
+        logger: silentLogger,
+        storage,
+        network: peers,
         machine: {
           apply: (entries: readonly Entry[]) => {
             for (const each of entries) {
@@ -93,7 +98,9 @@ async function prepare(id: NodeId, voters: Map<NodeId, string>): Promise<() => P
     );
     opened.push(driver);
     const formed = () => ({
-      ...{ clusterId, initial: initial!, current: driver.status.configuration },
+      clusterId,
+      initial: initial!,
+      current: driver.status.configuration,
       leader: undefined,
     });
     bootstrap.serve({ formed, onJoin: () => Promise.resolve() });

@@ -58,8 +58,12 @@ test('what a cluster lacks without one of its brokers is told everywhere', async
   const lost = await cluster.try(1, 'cluster', 'health', '--json');
   expect(lost.code).toBe(1);
   expect(JSON.parse(lost.stdout)).toMatchObject({
-    ...{ healthy: false, stale: true, controllerId: -1, silentBrokers: [2] },
-    ...{ belowMinimumCount: 3, blockedCount: 3 },
+    healthy: false,
+    stale: true,
+    controllerId: -1,
+    silentBrokers: [2],
+    belowMinimumCount: 3,
+    blockedCount: 3,
   });
   expect(lost.stderr).toContain('broker 2 does not answer, which counts as down here');
   const listed = await cluster.try(1, 'broker', 'list');

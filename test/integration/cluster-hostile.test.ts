@@ -31,7 +31,8 @@ function exchange(channel: Channel, bytes: Uint8Array): Promise<Ended> {
   const ended = new Promise<Ended>((resolve) => {
     const stream = channel.stream(exchangeMethod.path, {
       onMessage: (message) => answers.push(exchangeMethod.response.decode(message)),
-      ...{ onDrain() {}, onEnd() {} },
+      onDrain() {},
+      onEnd() {},
       onClose: ({ code }) => resolve({ code, answers }),
     });
     stream.send(bytes);
@@ -109,16 +110,15 @@ test('what is not from a peer is refused with a line, and disturbs nobody', asyn
   await ended('malformed request');
 
   const good: Hello = {
-    ...{
-      protocolVersion: PROTOCOL_VERSION,
-      clusterId,
-      address: '',
-      processId: '',
-      log: undefined,
-      settings: [],
-      entries: [],
-    },
-    ...{ from: { id: nodeId(7), directoryId: 'seven' }, to: memberOf(target) },
+    protocolVersion: PROTOCOL_VERSION,
+    clusterId,
+    address: '',
+    processId: '',
+    log: undefined,
+    settings: [],
+    entries: [],
+    from: { id: nodeId(7), directoryId: 'seven' },
+    to: memberOf(target),
   };
   const hellos: readonly (readonly [refusal: number, hello: Partial<Hello>, line: string])[] = [
     [Refusal.OTHER_CLUSTER, { clusterId: 'another' }, 'not another'],

@@ -79,7 +79,8 @@ test('topics and records go through any of three nodes, by either protocol', asy
   const bootstrap = new KafkaCaller(cluster.node(2).kafkaAddress);
   const { brokers, topics } = (await bootstrap.ask('Metadata', 9, {
     topics: [{ topicId: new Uint8Array(16), name: 'by-2' }],
-    ...{ allowAutoTopicCreation: false, includeTopicAuthorizedOperations: false },
+    allowAutoTopicCreation: false,
+    includeTopicAuthorizedOperations: false,
     includeClusterAuthorizedOperations: false,
   })) as unknown as KafkaMetadata;
   bootstrap.close();

@@ -168,8 +168,10 @@ describe('OpenID Connect', async () => {
   const provider = createServer(async ({ url }, response) => {
     const answers = {
       '/.well-known/openid-configuration': {
-        ...{ issuer, authorization_endpoint: `${issuer}/auth` },
-        ...{ token_endpoint: `${issuer}/token`, jwks_uri: `${issuer}/keys` },
+        issuer,
+        authorization_endpoint: `${issuer}/auth`,
+        token_endpoint: `${issuer}/token`,
+        jwks_uri: `${issuer}/keys`,
       },
       '/keys': { keys: [await exportJWK(keys.publicKey)] },
       '/token': { access_token: 'hush-token', token_type: 'Bearer', id_token: idToken },

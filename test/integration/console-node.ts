@@ -71,13 +71,13 @@ export async function consoleNode(settings: Record<string, string> = {}) {
       dataDir: join(path, 'data'),
       logger: recordingLogger(lines),
       settings: {
-        ...{
-          'grpc.listener': '127.0.0.1:0',
-          'http.listener': '127.0.0.1:0',
-          'kafka.listeners': '',
-        },
-        ...{ 'access.mode': 'enforce', 'access.file': join(path, 'access.json') },
-        ...{ 'offsets.topic.num.partitions': '1', ...settings },
+        'grpc.listener': '127.0.0.1:0',
+        'http.listener': '127.0.0.1:0',
+        'kafka.listeners': '',
+        'access.mode': 'enforce',
+        'access.file': join(path, 'access.json'),
+        'offsets.topic.num.partitions': '1',
+        ...settings,
       },
     }),
   );
@@ -85,7 +85,10 @@ export async function consoleNode(settings: Record<string, string> = {}) {
   const client = stack.use(await connect({ brokers: [server.grpcAddress], auth }));
   const owned = stack.move();
   return {
-    ...{ server, client, admin: client.admin(), lines },
+    server,
+    client,
+    admin: client.admin(),
+    lines,
     browser: (headers?: Record<string, string>) => new Browser(server.consoleUrl, headers),
     audit: (event: string) =>
       lines

@@ -13,8 +13,13 @@ const group = 'known-group';
 const queue = 'known-queue';
 const place = { topic, partition: 0 };
 const acl = {
-  ...{ principal: 'User:bob', host: '*', permission: 'allow', operation: 'Read' },
-  ...{ resource: 'topic', name: topic, pattern: 'literal' },
+  principal: 'User:bob',
+  host: '*',
+  permission: 'allow',
+  operation: 'Read',
+  resource: 'topic',
+  name: topic,
+  pattern: 'literal',
 };
 
 /** The input, and the status for a user without rights. */

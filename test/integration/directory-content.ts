@@ -136,8 +136,10 @@ async function readPartition(
   const topics = [{ topic, partition }];
   for await (const record of client.consumer({ topics, from: 'earliest', until: 'end' })) {
     records.push({
-      ...{ offset: record.offset, timestampMs: record.timestampMs },
-      ...{ key: base64(record.key), value: base64(record.value) },
+      offset: record.offset,
+      timestampMs: record.timestampMs,
+      key: base64(record.key),
+      value: base64(record.value),
       headers: record.headers.map(({ key, value }) => ({ key, value: base64(value) })),
     });
   }

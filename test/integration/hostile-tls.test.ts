@@ -46,7 +46,10 @@ const plain = (): Socket => quiet(connectPlain(port(), '127.0.0.1'));
 const tls = (protocols: readonly string[], servername = 'localhost'): Socket =>
   quiet(
     connectTls({
-      ...{ host: '127.0.0.1', port: port(), servername, rejectUnauthorized: false },
+      host: '127.0.0.1',
+      port: port(),
+      servername,
+      rejectUnauthorized: false,
       ALPNProtocols: [...protocols],
     }),
   );

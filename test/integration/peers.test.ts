@@ -106,7 +106,8 @@ async function open(id: number, addressOf: () => string | undefined): Promise<Si
   const got: RaftMessage[] = [];
   const receiver: PeerReceiver = {
     status: { epoch: leaderEpoch(1), last: { index: 0, epoch: leaderEpoch(0) }, followers: [] },
-    ...{ lastIndex: 0, entryAt: () => undefined },
+    lastIndex: 0,
+    entryAt: () => undefined,
     received: (_from, _to, message) => got.push(message),
     reachable: (peer) => told.push(`reachable ${peer.id}`),
     unreachable: (peer) => told.push(`unreachable ${peer.id}`),
@@ -132,10 +133,16 @@ const until = async (check: () => boolean): Promise<void> => {
 };
 
 const heartbeat = (round: number): RaftMessage => ({
-  ...{ kind: 'heartbeat', epoch, commitIndex: 0, round },
+  kind: 'heartbeat',
+  epoch,
+  commitIndex: 0,
+  round,
 });
 const append = (bytes: number): RaftMessage => ({
-  ...{ kind: 'append', epoch, commitIndex: 0, prev: { index: 0, epoch } },
+  kind: 'append',
+  epoch,
+  commitIndex: 0,
+  prev: { index: 0, epoch },
   entries: [{ kind: 'command', index: 1, epoch, bytes: new Uint8Array(bytes).fill(7) }],
 });
 
@@ -201,7 +208,9 @@ test('noise and oversized messages end their stream and are told of, and nothing
   const closes: string[] = [];
   const send = (message: Uint8Array): void => {
     const stream = channel.stream(exchangeMethod.path, {
-      ...{ onMessage() {}, onDrain() {}, onEnd() {} },
+      onMessage() {},
+      onDrain() {},
+      onEnd() {},
       onClose: ({ message: text }) => closes.push(text),
     });
     stream.send(message);

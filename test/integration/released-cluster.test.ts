@@ -27,7 +27,9 @@ test('a released cluster that a setting has ended starts again with all that it 
     levelCheckpoints(`${folder}/projection-level`),
   ]) {
     const projection = client.projection('keys', {
-      ...{ value: 'string', store, initial: [] },
+      value: 'string',
+      store,
+      initial: [],
       apply: (state, { value }) => [...state, value],
     });
     await projection.caughtUp;

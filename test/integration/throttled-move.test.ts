@@ -27,7 +27,8 @@ test('a move is shown while its new replica copies records at the rate that is s
   expect(JSON.parse(json)[0].copying).toMatchObject([{ nodeId: added, totalRecords: 20 }]);
 
   expect(await moved).toMatchObject({
-    ...{ code: 0, stdout: `t-0 has moved to ${leaderId}, ${added}\n` },
+    code: 0,
+    stdout: `t-0 has moved to ${leaderId}, ${added}\n`,
     stderr: expect.stringMatching(/^t-0 still moves, \d+ records to copy, about \d+ s$/m),
   });
   expect((await shown()).split('\n')[1]).not.toContain('records');

@@ -11,13 +11,11 @@ const place = { topic: 't', partition: 0 };
 
 async function committed(client: Client): Promise<string[]> {
   const consumer = client.consumer({
-    ...{
-      topics: ['t'],
-      from: 'earliest',
-      until: 'end',
-      value: 'string',
-      isolation: 'read_committed',
-    },
+    topics: ['t'],
+    from: 'earliest',
+    until: 'end',
+    value: 'string',
+    isolation: 'read_committed',
   });
   return (await Array.fromAsync(consumer)).map(({ value }) => value);
 }

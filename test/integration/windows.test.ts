@@ -15,8 +15,11 @@ import { WindowsDisk } from '../support/windows-disk.ts';
 
 const settings = new Map(
   Object.entries({
-    ...{ 'grpc.listener': '127.0.0.1:0', 'kafka.listeners': '', 'http.listener': '' },
-    ...{ 'log.retention.check.interval.ms': '50', 'log.cleaner.backoff.ms': '50' },
+    'grpc.listener': '127.0.0.1:0',
+    'kafka.listeners': '',
+    'http.listener': '',
+    'log.retention.check.interval.ms': '50',
+    'log.cleaner.backoff.ms': '50',
     'log.marks.interval.ms': '50',
   }),
 );
@@ -35,14 +38,18 @@ async function startOnWindows(dataDir: string) {
   const server = await Server.start(
     { dataDir, settings },
     {
-      ...{ env, logger: recordingLogger(lines), metrics: noMetrics, onFatal: fail },
+      env,
+      logger: recordingLogger(lines),
+      metrics: noMetrics,
+      onFatal: fail,
       transport: new GrpcTransport({ onUnexpectedError: fail }, env),
     },
   );
   const client = await connect({ brokers: [server.grpcAddress] });
   const producer = client.producer({ key: 'string', value: 'string' });
   return {
-    ...{ disk, admin: client.admin() },
+    disk,
+    admin: client.admin(),
     async send(topic: string, keys: string) {
       for (const key of keys) await producer.send({ topic, key, value });
     },

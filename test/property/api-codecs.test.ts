@@ -116,8 +116,13 @@ const kinds: Kind[] = [
       maxPartitionBytes: int32,
       positions: some(
         fc.record({
-          ...{ topic: text, partition: int32, topicId, offset: int64 },
-          ...{ leaderEpoch, lastEpoch: leaderEpoch, clientRack: text },
+          topic: text,
+          partition: int32,
+          topicId,
+          offset: int64,
+          leaderEpoch,
+          lastEpoch: leaderEpoch,
+          clientRack: text,
         }),
       ),
       stops: some(fc.record({ topic: text, partition: int32 })),
@@ -166,8 +171,12 @@ const kinds: Kind[] = [
     message: fc.record({
       appends: some(
         fc.record({
-          ...{ correlationId: int32, error, versions: keyVersions, conflicts: keyVersions },
-          ...{ duplicate: fc.boolean(), endOffset: int64 },
+          correlationId: int32,
+          error,
+          versions: keyVersions,
+          conflicts: keyVersions,
+          duplicate: fc.boolean(),
+          endOffset: int64,
         }),
       ),
     }),
@@ -178,8 +187,15 @@ const kinds: Kind[] = [
     message: fc.record({
       reads: some(
         fc.record({
-          ...{ ...keyItem, key: bytes, after: version, before: version, backwards: fc.boolean() },
-          ...{ limit: int32, stale: fc.boolean(), maxWaitMs: int32, appendId: text },
+          ...keyItem,
+          key: bytes,
+          after: version,
+          before: version,
+          backwards: fc.boolean(),
+          limit: int32,
+          stale: fc.boolean(),
+          maxWaitMs: int32,
+          appendId: text,
         }),
       ),
     }),
@@ -190,8 +206,13 @@ const kinds: Kind[] = [
     message: fc.record({
       reads: some(
         fc.record({
-          ...{ correlationId: int32, error, records: keyRecords, version, more: fc.boolean() },
-          ...{ appendVersion: version, erasedVersion: version },
+          correlationId: int32,
+          error,
+          records: keyRecords,
+          version,
+          more: fc.boolean(),
+          appendVersion: version,
+          erasedVersion: version,
         }),
       ),
     }),
@@ -200,7 +221,9 @@ const kinds: Kind[] = [
     name: 'WorkRequest',
     codec: workMethod.request,
     message: fc.record({
-      ...{ queue: text, capacity: int32, holdsSuspect: fc.boolean() },
+      queue: text,
+      capacity: int32,
+      holdsSuspect: fc.boolean(),
       acknowledgements: some(
         fc.record({ deliveryId: int64, type: fc.nat(5), error: text, delayMs: version }),
       ),
@@ -210,15 +233,19 @@ const kinds: Kind[] = [
     name: 'ScheduleRequest',
     codec: scheduleMethod.request,
     message: fc.record({
-      ...{ topic: text, topicId, producerId: version, serial: int32 },
+      topic: text,
+      topicId,
+      producerId: version,
+      serial: int32,
       entries: some(
         fc.record({
-          ...{ id: text, cancel: fc.boolean(), atMs: int64, delayMs: int64 },
-          ...{
-            partition: fc.option(int32, { nil: undefined }),
-            key: optionalBytes,
-            value: optionalBytes,
-          },
+          id: text,
+          cancel: fc.boolean(),
+          atMs: int64,
+          delayMs: int64,
+          partition: fc.option(int32, { nil: undefined }),
+          key: optionalBytes,
+          value: optionalBytes,
           headers: some(fc.record({ key: text, value: optionalBytes })),
         }),
       ),
@@ -238,7 +265,8 @@ const kinds: Kind[] = [
           suspect: fc.boolean(),
         }),
       ),
-      ...{ confirmed: some(int64), lost: some(int64) },
+      confirmed: some(int64),
+      lost: some(int64),
     }),
   },
 ];

@@ -201,7 +201,10 @@ class Lifecycle {
       const topic = { name, partitionCount: 1 + (pick % 4), replicationFactor: -1, configs: {} };
       const configRules = new TopicConfigRules({});
       const [created] = createTopics(plan, [topic], {
-        ...{ config, random: this.#random, configRules, voters: [] },
+        config,
+        random: this.#random,
+        configRules,
+        voters: [],
       });
       if (created!.error === undefined) this.#count('created');
     });

@@ -150,12 +150,10 @@ const requests = fc.oneof(
     ),
   }),
   kafka('OffsetCommit', {
-    ...{
-      groupId: group,
-      generationIdOrMemberEpoch: oneOf(-1),
-      memberId: oneOf(''),
-      groupInstanceId: fc.constant(null),
-    },
+    groupId: group,
+    generationIdOrMemberEpoch: oneOf(-1),
+    memberId: oneOf(''),
+    groupInstanceId: fc.constant(null),
     topics: some(
       fc.record({
         name: topic,
@@ -178,18 +176,14 @@ const requests = fc.oneof(
     protocolType: text,
   }),
   kafka('ConsumerGroupHeartbeat', {
-    ...{
-      groupId: group,
-      memberId: text,
-      memberEpoch: oneOf(0),
-      rebalanceTimeoutMs: count,
-      topicPartitions: none,
-    },
-    ...{
-      subscribedTopicNames: some(topic),
-      serverAssignor: fc.constant(null),
-      subscribedTopicRegex: fc.constant(null),
-    },
+    groupId: group,
+    memberId: text,
+    memberEpoch: oneOf(0),
+    rebalanceTimeoutMs: count,
+    topicPartitions: none,
+    subscribedTopicNames: some(topic),
+    serverAssignor: fc.constant(null),
+    subscribedTopicRegex: fc.constant(null),
   }),
   kafka('DeleteGroups', { groupsNames: some(group) }),
   grpc('createTopics', {

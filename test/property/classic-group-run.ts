@@ -139,13 +139,15 @@ export class ClassicGroupRun {
     }));
     const request = {
       ...consumer.claim,
-      ...{ clientId: consumer.name, clientHost: 'h', protocolType: 'consumer', protocols },
-      ...{ sessionTimeoutMs: SESSION_MS, rebalanceTimeoutMs: REBALANCE_MS },
-      ...{
-        needsKnownId: true,
-        canSkipAssignment: true,
-        newMemberId: `${consumer.name}-${this.#ids++}`,
-      },
+      clientId: consumer.name,
+      clientHost: 'h',
+      protocolType: 'consumer',
+      protocols,
+      sessionTimeoutMs: SESSION_MS,
+      rebalanceTimeoutMs: REBALANCE_MS,
+      needsKnownId: true,
+      canSkipAssignment: true,
+      newMemberId: `${consumer.name}-${this.#ids++}`,
     };
     this.#group.join(request, this.#nowMs, (answer) => {
       if (consumer.life === life) this.#joined(consumer, answer);

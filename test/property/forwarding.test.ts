@@ -59,8 +59,11 @@ async function runSeed(seed: number): Promise<Told> {
   const more = { listeners: [], peerAddress: '', features: supportedFeatures };
   await cluster.run(
     cluster.other.forwarding.registerBroker({
-      ...{ ...broker, ...more, rack: '', previousBrokerEpoch: NO_BROKER_EPOCH },
-      ...{ lossyTopics: [] },
+      ...broker,
+      ...more,
+      rack: '',
+      previousBrokerEpoch: NO_BROKER_EPOCH,
+      lossyTopics: [],
     }),
   );
   const nodes = [...cluster.nodes.values()];

@@ -7,8 +7,11 @@ import { ClusterWorld, textOf } from '../simulation/cluster/cluster-world.ts';
 import type { History, SimulatedTopic } from '../simulation/history.ts';
 
 const topic: SimulatedTopic = {
-  ...{ key: 'work', name: 'work' },
-  ...{ durability: 'durable', expiry: 'never', hasAppendTime: false },
+  key: 'work',
+  name: 'work',
+  durability: 'durable',
+  expiry: 'never',
+  hasAppendTime: false,
 };
 const partitionCount = 4;
 const FINISHING_MS = 120_000;

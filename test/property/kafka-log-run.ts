@@ -182,13 +182,25 @@ export class KafkaLogRun {
     const version = this.#random.between(api.versions.first, api.versions.last);
     const topicId = idBytes(topicByName(this.#broker.broker.image, 't')!.topicId);
     const partitions = questions.map((question) => ({
-      ...{ currentLeaderEpoch: -1, lastFetchedEpoch: -1, logStartOffset: -1 },
-      ...{ replicaDirectoryId: NO_ID, ...question },
+      currentLeaderEpoch: -1,
+      lastFetchedEpoch: -1,
+      logStartOffset: -1,
+      replicaDirectoryId: NO_ID,
+      ...question,
     }));
     const answer = await this.#reader.ask('Fetch', version, {
-      ...{ clusterId: null, replicaId: -1, replicaState: null, maxWaitMs, minBytes: 1, maxBytes },
-      ...{ isolationLevel: this.#random.below(2), sessionId: 0, sessionEpoch: -1, rackId: '' },
-      ...{ topics: [{ topic: 't', topicId, partitions }], forgottenTopicsData: [] },
+      clusterId: null,
+      replicaId: -1,
+      replicaState: null,
+      maxWaitMs,
+      minBytes: 1,
+      maxBytes,
+      isolationLevel: this.#random.below(2),
+      sessionId: 0,
+      sessionEpoch: -1,
+      rackId: '',
+      topics: [{ topic: 't', topicId, partitions }],
+      forgottenTopicsData: [],
     });
     const { responses } = answer as unknown as {
       responses: readonly { partitions: readonly FetchedPartition[] }[];

@@ -26,8 +26,11 @@ const SUBSCRIPTIONS = [
 const client = fc.nat(CLIENTS - 1);
 const fate = fc.constantFrom('answered', 'answered', 'answered', 'answer lost', 'request lost');
 const topicChange = fc.record({
-  ...{ do: fc.constant('topic'), name: fc.constantFrom(...NAMES) },
-  ...{ partitions: fc.nat(7), isNew: fc.boolean(), isNoticed: fc.boolean() },
+  do: fc.constant('topic'),
+  name: fc.constantFrom(...NAMES),
+  partitions: fc.nat(7),
+  isNew: fc.boolean(),
+  isNoticed: fc.boolean(),
 });
 const step = fc.oneof(
   { weight: 12, arbitrary: fc.record({ do: fc.constant('beat'), client, fate }) },
@@ -55,8 +58,14 @@ function world() {
     // The last two are static members.
     instanceId: at < CLIENTS - 2 ? null : `instance-${at}`,
     subscription: SUBSCRIPTIONS[at],
-    ...{ memberId: null, epoch: 0, owned: new Set(), toGiveUp: new Set() },
-    ...{ mustSayAll: false, hasGivenUp: false, isFenced: false, missed: 0 },
+    memberId: null,
+    epoch: 0,
+    owned: new Set(),
+    toGiveUp: new Set(),
+    mustSayAll: false,
+    hasGivenUp: false,
+    isFenced: false,
+    missed: 0,
   }));
 
   const view = () => ({ ...topicsOf(...topics.values()), version });

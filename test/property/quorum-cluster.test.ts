@@ -91,7 +91,8 @@ test('drivers under storms lose nothing that was acknowledged, and never differ'
   let [acknowledged, crashes] = [0, 0];
   for (let seed = firstSeed; seed < firstSeed + SEEDS; seed++) {
     const cluster = await DriverCluster.started({
-      ...{ seed, snapshotIntervalEntries: 10 },
+      seed,
+      snapshotIntervalEntries: 10,
       raft: { entriesKept: 3, messageBytesMax: 300 },
     });
     const storm = new Storm(cluster);

@@ -366,7 +366,9 @@ export class ReplicationRun {
         servesNearby: true,
       },
       {
-        ...{ ...env, logger: silentLogger, logs: logs.directory },
+        ...env,
+        logger: silentLogger,
+        logs: logs.directory,
         background: makeBackground(silentLogger, noMetrics),
         connect: (to) => transport.connect(`${to}:1`, roomyListener),
         // A fenced broker is one that has lost the controller.
@@ -612,7 +614,9 @@ const keyed = (timestampMs: number): Uint8Array =>
 function compactSoon(logs: LogWorld): void {
   logs.topicConfig = {
     ...logs.topicConfig,
-    ...{ cleanupPolicy: ['compact'], segmentBytes: 500, minCleanableDirtyRatio: 0 },
+    cleanupPolicy: ['compact'],
+    segmentBytes: 500,
+    minCleanableDirtyRatio: 0,
     deleteRetentionMs: 300,
   };
   logs.config = { ...logs.config, cleanerBackoffMs: 100 };

@@ -33,7 +33,10 @@ export interface RotRow {
 
 const same = (reactions: Reactions) => ({ clean: reactions, killed: reactions });
 const all = (...reactions: Reaction[]): Reactions => ({
-  ...{ flip: reactions, zero: reactions, truncate: reactions, extend: reactions },
+  flip: reactions,
+  zero: reactions,
+  truncate: reactions,
+  extend: reactions,
 });
 
 const markedPosition = ({ killed }: Directory): number =>
@@ -62,7 +65,8 @@ export const rotRows: readonly RotRow[] = [
       truncate: ['partition stopped'],
     },
     killed: {
-      ...{ flip: ['partition stopped'], zero: ['partition stopped'] },
+      flip: ['partition stopped'],
+      zero: ['partition stopped'],
       truncate: ['partition stopped'],
     },
   },
@@ -72,7 +76,9 @@ export const rotRows: readonly RotRow[] = [
     part: (directory) => ({ from: markedPosition(directory), to: Number.MAX_SAFE_INTEGER }),
     clean: { extend: ['unharmed'] },
     killed: {
-      ...{ flip: ['tail truncated'], zero: ['tail truncated'], truncate: ['tail truncated'] },
+      flip: ['tail truncated'],
+      zero: ['tail truncated'],
+      truncate: ['tail truncated'],
       extend: ['unharmed'],
     },
   },
@@ -151,7 +157,9 @@ export const journalRows: readonly RotRow[] = [
     part: (directory) => ({ from: 0, to: journaledPosition(directory) }),
     clean: {},
     killed: {
-      ...{ flip: ['start refused'], zero: ['start refused'], truncate: ['start refused'] },
+      flip: ['start refused'],
+      zero: ['start refused'],
+      truncate: ['start refused'],
       older: ['start refused'],
     },
   },

@@ -62,7 +62,9 @@ const defaults = parseSettings(topicLogDefaultSettings, settings);
 /** Segments smaller than can be set, so that little data makes many. */
 const configOf = (configs: ReadonlyMap<string, string>): TopicLogConfig => ({
   ...topicLogConfig(defaults, configs),
-  ...{ segmentBytes: 2000, indexIntervalBytes: 300, retentionMs: -1 },
+  segmentBytes: 2000,
+  indexIntervalBytes: 300,
+  retentionMs: -1,
 });
 
 /** What a node said while it was open. */
@@ -145,7 +147,10 @@ export class Node {
 
   async createTopics(names: readonly string[]): Promise<void> {
     const topics = names.map((name) => ({
-      ...{ name, partitionCount: 1, replicationFactor: 1, configs: {} },
+      name,
+      partitionCount: 1,
+      replicationFactor: 1,
+      configs: {},
     }));
     for (const { error } of await this.controller.createTopics(topics)) {
       if (error !== undefined) throw new Error(error.detail);
@@ -178,7 +183,10 @@ export class Node {
       const timestampMs = 1_000_000 + number * 100 + (number % 7 === 3 ? 450 : 0);
       const isPlain = hasNoProducer(number);
       const sent = makeBatch({
-        ...{ count: isPlain ? 2 : 1, valueBytes: 40 + (number % 3) * 30, tag: number, timestampMs },
+        count: isPlain ? 2 : 1,
+        valueBytes: 40 + (number % 3) * 30,
+        tag: number,
+        timestampMs,
         ...(isPlain ? {} : { producer: producerOf(number) }),
       });
       const bytes = sent.slice();

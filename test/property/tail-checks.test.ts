@@ -55,14 +55,21 @@ class Election {
       passed: (partition) => this.#lead(partition),
     });
     this.#partitions = [0, 1, 2].map((partition) => ({
-      ...{ topicId: 'id', topicPartition: { topic: 't', partition }, follower: {} },
+      topicId: 'id',
+      topicPartition: { topic: 't', partition },
+      follower: {},
       log: {
-        ...{ corruption: null, leaderEpochs: { epochAt: () => 0 } },
-        ...{ logStartOffset: 0, logEndOffset: random.below(8) },
+        corruption: null,
+        leaderEpochs: { epochAt: () => 0 },
+        logStartOffset: 0,
+        logEndOffset: random.below(8),
       },
       ends: new Map(OTHERS.map((nodeId) => [nodeId, random.below(8)])),
       state: {
-        ...{ leader: SELF, leaderEpoch: 0, replicas: [SELF, ...OTHERS], eligible: [] },
+        leader: SELF,
+        leaderEpoch: 0,
+        replicas: [SELF, ...OTHERS],
+        eligible: [],
         isr: [SELF, ...OTHERS.filter(() => random.chance(0.6))],
       },
       isDecided: false,

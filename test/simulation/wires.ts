@@ -81,7 +81,9 @@ export class Wires {
           return false;
         };
         return new WiredChannel(end.connect(to, options), {
-          ...{ incarnation, timers, open },
+          incarnation,
+          timers,
+          open,
           reaches: () => passes(address, to),
           hears: () => passes(to, address),
         });

@@ -86,7 +86,8 @@ export class World {
     this.#disk = new DiskInspection(DATA_DIR, tree, clock);
     this.scene = {
       history: this.history,
-      ...{ brokers: [BROKER_ADDRESS], ease: 1 },
+      brokers: [BROKER_ADDRESS],
+      ease: 1,
       env: new SimulatedMachine({ seed, name: 'clients', scheduler }).env,
       transport: this.#network.endOf(new Incarnation()),
       random: random.fork('scene'),

@@ -40,8 +40,11 @@ export function accessOf(world: BrokerWorld) {
     /** The use cases of a user who has logged in. */
     as: (user: string, more: object = {}) =>
       world.broker.api.as({
-        ...{ principal: `User:${user}`, host: '10.0.0.1', clientId: 'c' },
-        ...{ signal: new AbortController().signal, ...more },
+        principal: `User:${user}`,
+        host: '10.0.0.1',
+        clientId: 'c',
+        signal: new AbortController().signal,
+        ...more,
       }),
   };
 }

@@ -99,13 +99,19 @@ export class OperatedCluster {
   /** What a partition holds. */
   async records(topic: string, partition = 0) {
     const consumer = this.#operator.consumer({
-      ...{ topics: [{ topic, partition }], from: 'earliest', until: 'end' },
-      ...{ key: 'string', value: 'string' },
+      topics: [{ topic, partition }],
+      from: 'earliest',
+      until: 'end',
+      key: 'string',
+      value: 'string',
     } as const);
     const records = await this.servers.run(Array.fromAsync(consumer));
     await consumer.close();
     return records.map(({ offset, key, value, timestampMs }) => ({
-      ...{ offset, key, value, timestampMs },
+      offset,
+      key,
+      value,
+      timestampMs,
     }));
   }
 
@@ -127,7 +133,9 @@ export async function brokerWorld(options: ClusterOptions = {}) {
   const { scheduler, env } = servers.clients;
   const startMs = scheduler.nowMs;
   return {
-    ...{ cluster, env, scheduler },
+    cluster,
+    env,
+    scheduler,
     wire: new FaultyTransport(servers.transport, env.timers),
     /** Virtual time since the brokers were ready. */
     elapsedMs: (): number => scheduler.nowMs - startMs,

@@ -79,8 +79,13 @@ export class ClusterMetadata {
         const start = { leader: nodes[0]!, leaderEpoch: leaderEpoch(0), partitionEpoch: 0 };
         const still = { eligible: [], adding: [], removing: [] };
         return {
-          ...{ type: 'partition', topicId: id, index, replicas: nodes, isr: nodes },
-          ...{ ...still, ...start },
+          type: 'partition',
+          topicId: id,
+          index,
+          replicas: nodes,
+          isr: nodes,
+          ...still,
+          ...start,
         };
       }),
     ]);

@@ -153,7 +153,8 @@ export class ControllerCluster {
     serveController(table, node);
     await end.listen(`node-${id}:9093`, table, { ...roomyListener, ...options });
     const forwarding = forwardingController(member.id, node, {
-      ...{ ...env, replica },
+      ...env,
+      replica,
       channelOf: (to) => this.#channel(member.id, to, end.connect(`node-${to}:9093`, options)),
     });
     const stop = (): void => {
@@ -191,7 +192,8 @@ export class ControllerCluster {
   /** Over which nothing comes while one end is cut off, not even an error. */
   #channel(from: number, to: number, channel: Channel): Channel {
     return {
-      ...{ stream: channel.stream, close: () => channel.close() },
+      stream: channel.stream,
+      close: () => channel.close(),
       unary: async (path, request, called) => {
         if (this.#isCut(from, to)) return await this.#silence(called);
         const answer = await channel.unary(path, request, called);

@@ -178,8 +178,12 @@ export class FaultyTransport implements Transport {
         if (action === 'drop before') stream.fail(BROKEN);
         else if (typeof action === 'object') {
           const refusals = appends.map(({ correlationId }) => ({
-            ...{ correlationId, error: toErrorMessage(action.error) },
-            ...{ versions: [], conflicts: [], duplicate: false, endOffset: 0 },
+            correlationId,
+            error: toErrorMessage(action.error),
+            versions: [],
+            conflicts: [],
+            duplicate: false,
+            endOffset: 0,
           }));
           this.#timers.after(1, () => toClient(response.encode({ appends: refusals })));
         } else if (action !== 'ignore') toBroker(message);
@@ -216,7 +220,13 @@ const refusal = ({ correlationId, partitions }: ProduceRequest, error: ProtocolE
   correlationId,
   creditBytes: partitions.reduce((sum, { records }) => sum + records.length, 0),
   partitions: partitions.map(({ topic, partition }) => ({
-    ...{ topic, partition, error: toErrorMessage(error), baseOffset: -1, logAppendTimeMs: -1 },
-    ...{ logStartOffset: -1, leaderId: -1, leaderEpoch: -1 },
+    topic,
+    partition,
+    error: toErrorMessage(error),
+    baseOffset: -1,
+    logAppendTimeMs: -1,
+    logStartOffset: -1,
+    leaderId: -1,
+    leaderEpoch: -1,
   })),
 });

@@ -68,7 +68,9 @@ export class FlightRace implements Disposable {
   async run(client: Client, rounds: number): Promise<void> {
     const admin = client.admin();
     await admin.createTopic({
-      ...{ name: FLIGHTS_TOPIC, partitionCount: PARTITIONS, replicationFactor: 3 },
+      name: FLIGHTS_TOPIC,
+      partitionCount: PARTITIONS,
+      replicationFactor: 3,
       configs: { 'key.index': 'events' },
     });
     await Promise.all(Array.from({ length: WORKERS }, (_, worker) => this.#start(worker)));

@@ -39,19 +39,34 @@ export function batchOf(text: string, timestampMs: number): Uint8Array {
 
 /** Produce 9 of one batch, to be stored by all. */
 export const produceRequest = (name: string, index: number, batch: Uint8Array): Message => ({
-  ...{ transactionalId: null, acks: -1, timeoutMs: 30_000 },
+  transactionalId: null,
+  acks: -1,
+  timeoutMs: 30_000,
   topicData: [{ name, partitionData: [{ index, records: [batch] }] }],
 });
 
 /** Fetch 12 of one batch. */
 export function fetchRequest(topic: string, partition: number, fetchOffset: number): Message {
   const asked = {
-    ...{ partition, currentLeaderEpoch: -1, fetchOffset, lastFetchedEpoch: -1 },
-    ...{ logStartOffset: -1, partitionMaxBytes: 1, replicaDirectoryId: NO_ID },
+    partition,
+    currentLeaderEpoch: -1,
+    fetchOffset,
+    lastFetchedEpoch: -1,
+    logStartOffset: -1,
+    partitionMaxBytes: 1,
+    replicaDirectoryId: NO_ID,
   };
   return {
-    ...{ clusterId: null, replicaId: -1, replicaState: null, maxWaitMs: 1000, minBytes: 1 },
-    ...{ maxBytes: 1, isolationLevel: 0, sessionId: 0, sessionEpoch: -1, rackId: '' },
+    clusterId: null,
+    replicaId: -1,
+    replicaState: null,
+    maxWaitMs: 1000,
+    minBytes: 1,
+    maxBytes: 1,
+    isolationLevel: 0,
+    sessionId: 0,
+    sessionEpoch: -1,
+    rackId: '',
     topics: [{ topic, topicId: NO_ID, partitions: [asked] }],
     forgottenTopicsData: [],
   };

@@ -31,8 +31,13 @@ export interface Names {
 
 /** `absent` is as long as `secret`, so that the answers for both can be compared. */
 export const namesOf = (word: 'secret' | 'absent', topicId: Uint8Array): Names => ({
-  ...{ topic: `${word}-topic`, topicId, user: `${word}-user`, transactionalId: `${word}-id` },
-  ...{ group: `${word}-group`, modern: `${word}-modern`, share: `${word}-share` },
+  topic: `${word}-topic`,
+  topicId,
+  user: `${word}-user`,
+  transactionalId: `${word}-id`,
+  group: `${word}-group`,
+  modern: `${word}-modern`,
+  share: `${word}-share`,
 });
 
 export const PASSWORD = 'secret-password';
@@ -95,27 +100,44 @@ const TRANSACTIONAL_ID = 53;
 const ILLEGAL_SASL_STATE = 34;
 
 const row = (api: string, codes: Row['codes'], given: Row['given'], more = {}): Row => ({
-  ...{ api, codes, given, ...more },
+  api,
+  codes,
+  given,
+  ...more,
 });
 const seen = (nobody: number) => ({ nobody, viewer: 0 });
 const ofTopic = ({ topic }: Names) => ({ name: topic, topic, topicName: topic, timeoutMs: 5_000 });
 const ofGroup = (names: Names) => ({ ...ofTopic(names), groupId: names.group, memberId: '' });
 const ofShare = (names: Names) => ({ ...ofTopic(names), groupId: names.share });
 const ofTransaction = (names: Names) => ({
-  ...{ ...ofGroup(names), transactionalId: names.transactionalId },
+  ...ofGroup(names),
+  transactionalId: names.transactionalId,
   v3AndBelowTransactionalId: names.transactionalId,
 });
 const beat = (groupId: string, topic: string) => ({
-  ...{ groupId, memberId: MEMBER_ID, subscribedTopicNames: [topic] },
-  ...{ rebalanceTimeoutMs: 300_000, topicPartitions: [] },
+  groupId,
+  memberId: MEMBER_ID,
+  subscribedTopicNames: [topic],
+  rebalanceTimeoutMs: 300_000,
+  topicPartitions: [],
 });
 const inSession = ({ share, topicId }: Names) => ({
-  ...{ groupId: share, memberId: MEMBER_ID, topicId, maxRecords: 1, batchSize: 1 },
-  ...{ acknowledgementBatches: [], forgottenTopicsData: [] },
+  groupId: share,
+  memberId: MEMBER_ID,
+  topicId,
+  maxRecords: 1,
+  batchSize: 1,
+  acknowledgementBatches: [],
+  forgottenTopicsData: [],
 });
 const anyAcl = {
-  ...{ resourceTypeFilter: 1, patternTypeFilter: 1, operation: 1, permissionType: 1 },
-  ...{ resourceNameFilter: null, principalFilter: null, hostFilter: null },
+  resourceTypeFilter: 1,
+  patternTypeFilter: 1,
+  operation: 1,
+  permissionType: 1,
+  resourceNameFilter: null,
+  principalFilter: null,
+  hostFilter: null,
 };
 
 function configRows(api: string, codesOf: (code: number) => Row['codes']): Row[] {
@@ -141,7 +163,9 @@ function configRows(api: string, codesOf: (code: number) => Row['codes']): Row[]
 
 export const ROWS: readonly Row[] = [
   row('Produce', { nobody: TOPIC, member: TOPIC }, (names) => ({
-    ...{ ...ofTopic(names), acks: -1, records: [batchOf('forged', 1)] },
+    ...ofTopic(names),
+    acks: -1,
+    records: [batchOf('forged', 1)],
   })),
   row(
     'Produce',
@@ -150,7 +174,10 @@ export const ROWS: readonly Row[] = [
     { about: 'transaction' },
   ),
   row('Fetch', { nobody: TOPIC, member: TOPIC }, ({ topic, topicId }) => ({
-    ...{ topic, topicId, partitionMaxBytes: 1_000, forgottenTopicsData: [] },
+    topic,
+    topicId,
+    partitionMaxBytes: 1_000,
+    forgottenTopicsData: [],
   })),
   row('ListOffsets', seen(TOPIC), (names) => ({ ...ofTopic(names), replicaId: -1, timestamp: -1 })),
   row('Metadata', seen(TOPIC), ofTopic),
@@ -166,7 +193,9 @@ export const ROWS: readonly Row[] = [
   ),
   row('OffsetCommit', { nobody: GROUP, member: TOPIC }, ofGroup),
   row('OffsetFetch', { ...seen(GROUP), member: TOPIC }, (names) => ({
-    ...{ ...ofGroup(names), memberId: null, partitionIndexes: [0] },
+    ...ofGroup(names),
+    memberId: null,
+    partitionIndexes: [0],
   })),
   row(
     'OffsetFetch',
@@ -182,15 +211,21 @@ export const ROWS: readonly Row[] = [
     { about: 'transaction', since: 1 },
   ),
   row('JoinGroup', { nobody: GROUP }, (names) => ({
-    ...{ ...ofGroup(names), sessionTimeoutMs: 10_000, protocolType: 'consumer', name: 'range' },
+    ...ofGroup(names),
+    sessionTimeoutMs: 10_000,
+    protocolType: 'consumer',
+    name: 'range',
   })),
   row('Heartbeat', { nobody: GROUP }, ofGroup),
   row('LeaveGroup', { nobody: GROUP }, ofGroup),
   row('SyncGroup', { nobody: GROUP }, (names) => ({
-    ...{ ...ofGroup(names), protocolType: 'consumer', protocolName: 'range' },
+    ...ofGroup(names),
+    protocolType: 'consumer',
+    protocolName: 'range',
   })),
   row('DescribeGroups', { ...seen(GROUP), member: 0 }, ({ group }) => ({
-    ...{ groups: [group], includeAuthorizedOperations: true },
+    groups: [group],
+    includeAuthorizedOperations: true,
   })),
   row('ListGroups', { nobody: 0 }, () => ({})),
   row('SaslHandshake', { nobody: 0 }, () => ({ mechanism: 'SCRAM-SHA-256' }), { since: 1 }),
@@ -199,7 +234,11 @@ export const ROWS: readonly Row[] = [
     clientSoftwareVersion: '1',
   })),
   row('CreateTopics', { nobody: TOPIC, member: TOPIC }, (names) => ({
-    ...{ ...ofTopic(names), numPartitions: 1, replicationFactor: 1, assignments: [], configs: [] },
+    ...ofTopic(names),
+    numPartitions: 1,
+    replicationFactor: 1,
+    assignments: [],
+    configs: [],
   })),
   row('DeleteTopics', { nobody: TOPIC, member: TOPIC }, (names) => ({
     ...ofTopic(names),
@@ -216,12 +255,14 @@ export const ROWS: readonly Row[] = [
   }),
   row('OffsetForLeaderEpoch', seen(TOPIC), ofTopic),
   row('AddPartitionsToTxn', { nobody: TRANSACTIONAL_ID, member: TOPIC }, (names) => ({
-    ...{ ...ofTransaction(names), partitions: [0] },
+    ...ofTransaction(names),
+    partitions: [0],
   })),
   row('AddOffsetsToTxn', { nobody: TRANSACTIONAL_ID }, ofTransaction),
   row('EndTxn', { nobody: TRANSACTIONAL_ID }, ofTransaction),
   row('WriteTxnMarkers', { nobody: CLUSTER, member: CLUSTER }, (names) => ({
-    ...{ ...ofTopic(names), partitionIndexes: [0] },
+    ...ofTopic(names),
+    partitionIndexes: [0],
   })),
   row('TxnOffsetCommit', { nobody: TRANSACTIONAL_ID, member: TOPIC }, ofTransaction),
   row('DescribeAcls', seen(CLUSTER), () => anyAcl),
@@ -251,7 +292,10 @@ export const ROWS: readonly Row[] = [
   row('OffsetDelete', { nobody: GROUP, member: TOPIC }, ofGroup),
   row('DescribeClientQuotas', seen(CLUSTER), () => ({ components: [] })),
   row('AlterClientQuotas', { nobody: CLUSTER }, ({ user }) => ({
-    ...{ entityType: 'user', entityName: user, key: 'producer_byte_rate', value: 1 },
+    entityType: 'user',
+    entityName: user,
+    key: 'producer_byte_rate',
+    value: 1,
   })),
   // Kafka never answers a null list without the right.
   row('DescribeUserScramCredentials', seen(CLUSTER), () => ({ users: [] }), { about: 'all' }),
@@ -280,7 +324,8 @@ export const ROWS: readonly Row[] = [
     beat(modern, topic),
   ),
   row('ConsumerGroupDescribe', { ...seen(GROUP), member: TOPIC }, ({ modern }) => ({
-    ...{ groupIds: [modern], includeAuthorizedOperations: true },
+    groupIds: [modern],
+    includeAuthorizedOperations: true,
   })),
   row('ListConfigResources', { ...seen(CLUSTER), member: CLUSTER }, () => ({ resourceTypes: [2] })),
   row('DescribeTopicPartitions', seen(TOPIC), ofTopic),
@@ -291,7 +336,8 @@ export const ROWS: readonly Row[] = [
     beat(share, topic),
   ),
   row('ShareGroupDescribe', { ...seen(GROUP), member: TOPIC }, ({ share }) => ({
-    ...{ groupIds: [share], includeAuthorizedOperations: true },
+    groupIds: [share],
+    includeAuthorizedOperations: true,
   })),
   row('ShareFetch', { nobody: GROUP, member: TOPIC }, inSession),
   row('ShareAcknowledge', { nobody: GROUP }, (names) => ({
@@ -390,8 +436,12 @@ export async function furnish(admin: Ask, pause: () => Promise<unknown>): Promis
   await does('FindCoordinator', 3, { key: group });
   await does('OffsetCommit', 8, { groupId: group, name: topic, committedMetadata: 'secret-note' });
   const { memberId, generationId } = await does('JoinGroup', 3, {
-    ...{ groupId: group, sessionTimeoutMs: 300_000, rebalanceTimeoutMs: 300_000 },
-    ...{ protocolType: 'consumer', name: 'range', metadata: subscriptionTo(topic) },
+    groupId: group,
+    sessionTimeoutMs: 300_000,
+    rebalanceTimeoutMs: 300_000,
+    protocolType: 'consumer',
+    name: 'range',
+    metadata: subscriptionTo(topic),
   });
   const assignment = writeAssignment([{ topic, partitions: [0] }]);
   await does('SyncGroup', 3, { groupId: group, memberId, generationId, assignment });
@@ -404,11 +454,11 @@ export async function furnish(admin: Ask, pause: () => Promise<unknown>): Promis
     transactionTimeoutMs: 900_000,
   });
   await does('AddPartitionsToTxn', 3, {
-    ...{ v3AndBelowTransactionalId: transactionalId, name: topic, partitions: [0] },
-    ...{
-      v3AndBelowProducerId: producer.producerId,
-      v3AndBelowProducerEpoch: producer.producerEpoch,
-    },
+    v3AndBelowTransactionalId: transactionalId,
+    name: topic,
+    partitions: [0],
+    v3AndBelowProducerId: producer.producerId,
+    v3AndBelowProducerEpoch: producer.producerEpoch,
   });
   return namesOf('secret', new Uint8Array(topicId));
 }

@@ -19,7 +19,10 @@ export async function queueWorld(
   await run(admin.createQueue('q', { topics: ['t'], ...spec }));
   const producer = client.producer({ key: 'string', value: 'json' });
   return {
-    ...{ ...world, client, admin, newClient },
+    ...world,
+    client,
+    admin,
+    newClient,
     warnings: () => lines.filter(({ level }) => level === 'warn').map(({ message }) => message),
     sleep: (ms: number) => new Promise((resolve) => env.timers.after(ms, resolve)),
     send: (values: unknown[], more = {}) =>

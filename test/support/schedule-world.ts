@@ -38,7 +38,10 @@ export async function scheduleWorld(options: ClusterOptions & { partitions?: num
   // The first call creates `__scheduled`.
   await run(producer.cancel({ topic: 't', id: 'none' }));
   return {
-    ...{ ...world, producer, peers, admin: client.admin() },
+    ...world,
+    producer,
+    peers,
+    admin: client.admin(),
     /** Schedules each value under itself as its id. */
     schedule: (values: string[], more: object) =>
       run(

@@ -29,7 +29,11 @@ export async function securedWorld({ nodes = 1, settings }: ClusterOptions = {})
   const connect = (options: Partial<ClientOptions>): Promise<Client> =>
     anotherClient(world, options);
   return {
-    ...{ ...world, root, admin, grant, connect },
+    ...world,
+    root,
+    admin,
+    grant,
+    connect,
     /** Creates a user with these rights, and logs in. */
     async user(name: string, ...grants: Omit<Grant, 'user'>[]): Promise<Client> {
       await run(admin.createUser(name, passwordOf(name).password));

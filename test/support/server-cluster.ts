@@ -92,7 +92,9 @@ export class ServerCluster {
   /** A machine that has not run a node yet, with a disk that is empty if none is given. */
   add(id: number, disk?: DiskState): ClusterNode {
     const machine = new SimulatedMachine({
-      ...{ seed: this.#seed, name: `machine ${++this.#machines}`, scheduler: this.scheduler },
+      seed: this.#seed,
+      name: `machine ${++this.#machines}`,
+      scheduler: this.scheduler,
       ...(disk === undefined ? {} : { disk }),
     });
     const node = { id, machine, log: [], fatal: [], server: undefined };
@@ -117,7 +119,10 @@ export class ServerCluster {
         ...(signal === undefined ? {} : { signal }),
       },
       {
-        ...{ env, transport, logger, metrics: this.metricsOf(id) },
+        env,
+        transport,
+        logger,
+        metrics: this.metricsOf(id),
         onFatal: (error) => {
           node.fatal.push(error);
           this.onFatal(node, error);
@@ -224,9 +229,13 @@ export class ServerCluster {
   #own(id: number): Settings {
     const host = hostOf(id);
     return {
-      ...{ 'node.id': `${nodeId(id)}`, 'controller.quorum.voters': this.#voters },
-      ...{ 'peer.listener': `${host}:9093`, 'grpc.listener': `${host}:9095` },
-      ...{ 'kafka.listeners': '', 'http.listener': '', 'log.scrub.bytes.per.second': '0' },
+      'node.id': `${nodeId(id)}`,
+      'controller.quorum.voters': this.#voters,
+      'peer.listener': `${host}:9093`,
+      'grpc.listener': `${host}:9095`,
+      'kafka.listeners': '',
+      'http.listener': '',
+      'log.scrub.bytes.per.second': '0',
     };
   }
 }

@@ -14,7 +14,9 @@ export const threeVoters: Configuration = {
 export const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 
 export const command = (index: number, epoch: number): Entry => ({
-  ...{ kind: 'command', index, epoch: leaderEpoch(epoch) },
+  kind: 'command',
+  index,
+  epoch: leaderEpoch(epoch),
   bytes: bytes(`${index}@${epoch}`),
 });
 
@@ -30,7 +32,10 @@ export const vote = (epoch: number, votedFor: number | null): HardState => ({
 });
 
 export const batchOf = (parts: Partial<StorageBatch>): StorageBatch => ({
-  ...{ hardState: null, truncateFrom: null, entries: [], snapshot: null },
+  hardState: null,
+  truncateFrom: null,
+  entries: [],
+  snapshot: null,
   ...parts,
 });
 
@@ -73,7 +78,9 @@ export const story: readonly Step[] = [
   written('e1 v1 1@1 2@1 3@1', { entries: [1, 2, 3].map((index) => command(index, 1)) }),
   written('e1 v1 1@1 2@1 3@1 4@1', { entries: [command(4, 1)] }),
   written('e2 v- 1@1 2@1 3@2', {
-    ...{ hardState: vote(2, null), truncateFrom: 3, entries: [command(3, 2)] },
+    hardState: vote(2, null),
+    truncateFrom: 3,
+    entries: [command(3, 2)],
   }),
   {
     after: 'e2 v- 1@1 2@1 3@2',
@@ -82,10 +89,13 @@ export const story: readonly Step[] = [
   written('e2 v- 1@1 2@1 3@2 4@2 5@2', { entries: [4, 5].map((index) => command(index, 2)) }),
   written('e3 v2 1@1 2@1 3@2 4@2 5@2', { hardState: vote(3, 2) }),
   written('e4 v- 1@1 2@1 3@2 4@4', {
-    ...{ hardState: vote(4, null), truncateFrom: 4, entries: [command(4, 4)] },
+    hardState: vote(4, null),
+    truncateFrom: 4,
+    entries: [command(4, 4)],
   }),
   written('e5 v- 1@1 2@1 3@3 4@5', {
-    ...{ hardState: vote(5, null), snapshot: arrived(4, 5, ['1@1', '2@1', '3@3', '4@5']) },
+    hardState: vote(5, null),
+    snapshot: arrived(4, 5, ['1@1', '2@1', '3@3', '4@5']),
   }),
   written('e5 v- 1@1 2@1 3@3 4@5 5@5', { entries: [command(5, 5)] }),
   {

@@ -234,7 +234,13 @@ export class GroupMember {
   ): HeartbeatRequest {
     const { groupId, memberId, instanceId, clientId, clientHost, caller } = this.#membership;
     return {
-      ...{ groupId, memberId, memberEpoch, instanceId, clientId, clientHost, ownedPartitions },
+      groupId,
+      memberId,
+      memberEpoch,
+      instanceId,
+      clientId,
+      clientHost,
+      ownedPartitions,
       caller,
       rackId: joining?.rackId ?? null,
       rebalanceTimeoutMs: joining?.rebalanceTimeoutMs ?? null,

@@ -30,7 +30,9 @@ export class GroupTopicCache {
     this.#racks = racks;
     this.#image = image;
     this.#topics = {
-      ...{ version: image.position, timestamp, names: this.#names },
+      version: image.position,
+      timestamp,
+      names: this.#names,
       byName: (name) => {
         const topic = topicByName(image, name);
         return topic && this.#topic(image, topic);

@@ -48,7 +48,9 @@ export class QueueCoordinator {
     };
     this.#host = new ShardHost(
       {
-        ...{ topic, shard: stateShard, commitTimeoutMs },
+        topic,
+        shard: stateShard,
+        commitTimeoutMs,
         open: (runtime, timers) => new QueueShard(runtime, timers, parts.image),
       },
       { ...parts, topic: () => topicByName(parts.image(), QUEUE_STATE_TOPIC) },

@@ -73,7 +73,9 @@ export class SavedJobs {
     const { nextOffset, chunks } = changes;
     const epochs = historyOf(this.#log.leaderEpochs.entries, nextOffset);
     const request = {
-      ...{ leader: this.#leader, stateEpoch: this.#stateEpoch, serial: ++this.#serial },
+      leader: this.#leader,
+      stateEpoch: this.#stateEpoch,
+      serial: ++this.#serial,
       progress: { nextOffset, epochs, chunks },
     };
     try {

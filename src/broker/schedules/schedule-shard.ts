@@ -96,7 +96,9 @@ export class ScheduleShard {
     this.#log = new ShardLog(partition, parts, this.#ending.signal);
     partition.subscribe({
       nextOffset: Number.POSITIVE_INFINITY as Offset,
-      ...{ appended: () => {}, offsetsMoved: () => {}, ended: () => this.end() },
+      appended: () => {},
+      offsetsMoved: () => {},
+      ended: () => this.end(),
     });
     this.#scan();
     this.#renewProducer();
@@ -239,7 +241,10 @@ export class ScheduleShard {
       return;
     }
     const round = planRound(window, {
-      ...{ nowMs, producerId: producer.id, serial: producer.serial, arrived: this.#arrived },
+      nowMs,
+      producerId: producer.id,
+      serial: producer.serial,
+      arrived: this.#arrived,
       isBusy: (target) => this.#busy.has(target) || targets.isRestoring(target),
       topicOf: (topicId) => targets.byId(topicId),
     });

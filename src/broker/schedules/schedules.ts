@@ -101,7 +101,9 @@ export class Schedules implements Dependant {
     const targets: Targets = new Targets(parts, this.#peers);
     this.#topic = new ShardTopic(
       {
-        ...{ name: SCHEDULED_TOPIC, keeps: 'scheduled records', segmentBytes: SEGMENT_BYTES },
+        name: SCHEDULED_TOPIC,
+        keeps: 'scheduled records',
+        segmentBytes: SEGMENT_BYTES,
         partitionCount: Math.min(groupConfig.offsetsPartitions, MAX_SHARDS),
         replicationFactor: groupConfig.offsetsReplicationFactor,
       },
@@ -123,7 +125,10 @@ export class Schedules implements Dependant {
     };
     watchClock();
     this.#shardParts = {
-      ...{ ...parts, targets, scans: new SerialLane(), slices: new TimeSlices(clock, timers) },
+      ...parts,
+      targets,
+      scans: new SerialLane(),
+      slices: new TimeSlices(clock, timers),
       meters: scheduleMeters(parts.metrics, () => [...this.#shards.values()]),
       maxWeight: config.schedulePartitionBytes,
       budgetBytes: () => config.scheduleMemoryBytes / Math.max(MIN_SHARES, this.#shards.size),

@@ -67,7 +67,8 @@ export class ShardLog {
     return new Promise((resolve, reject) => {
       this.#signal.throwIfAborted();
       this.#partition.whenSafe('all', {
-        ...{ offset: end as Offset, deadlineMs },
+        offset: end as Offset,
+        deadlineMs,
         settle: (error) => (error === null ? resolve() : reject(new ApiError(error))),
       });
     });

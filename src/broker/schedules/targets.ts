@@ -119,8 +119,13 @@ export class Targets {
     const records = new Uint8Array(BATCH_HEADER_BYTES + request.records.length);
     records.set(request.records, BATCH_HEADER_BYTES);
     sealBatch(records, {
-      ...{ baseOffset: 0, compression: Compression.none, isTransactional: false, isControl: false },
-      ...{ recordCount: count, baseTimestamp: nowMs, maxTimestamp: nowMs },
+      baseOffset: 0,
+      compression: Compression.none,
+      isTransactional: false,
+      isControl: false,
+      recordCount: count,
+      baseTimestamp: nowMs,
+      maxTimestamp: nowMs,
       producer: { id: producerId(request.producerId), epoch: request.serial, baseSequence: 0 },
     });
     const item = { topic, topicId, partition, records };

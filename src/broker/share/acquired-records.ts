@@ -48,8 +48,13 @@ function batchOf(offers: readonly Offer[]): Uint8Array {
   }
   const bytes = writer.toBytes();
   sealBatch(bytes, {
-    ...{ baseOffset, baseTimestamp, maxTimestamp, recordCount: offers.length },
-    ...{ compression: Compression.none, isTransactional: false, isControl: false },
+    baseOffset,
+    baseTimestamp,
+    maxTimestamp,
+    recordCount: offers.length,
+    compression: Compression.none,
+    isTransactional: false,
+    isControl: false,
     lastOffsetDelta: offers.at(-1)!.job.offset - baseOffset,
     producer: undefined,
   });

@@ -85,7 +85,11 @@ export class ShareSession implements Worker {
       wake();
     });
     const fetch: Fetch = {
-      ...{ limits, offers: new Map(), count: 0, bytes: 0, isDue: false },
+      limits,
+      offers: new Map(),
+      count: 0,
+      bytes: 0,
+      isDue: false,
       hasSuspect: [...this.#locks.values()].some(({ hasSuspect }) => hasSuspect),
       end: (acquired) => {
         this.#fetch = undefined;

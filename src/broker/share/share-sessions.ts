@@ -142,7 +142,9 @@ export class ShareSessions {
         groupId,
         (wake) => new ShareSession({ clock, timers, wake, onClosed }),
       ),
-      ...{ partitions: new Map(), nextEpoch: 1, unwatch() {} },
+      partitions: new Map(),
+      nextEpoch: 1,
+      unwatch() {},
     };
     this.#entries.set(key, entry);
     return entry;

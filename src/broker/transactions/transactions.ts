@@ -331,7 +331,10 @@ function makeHost(
       commitTimeoutMs: groupConfig.commitTimeoutMs,
       open: (runtime, timers, index) =>
         new TransactionShard(runtime, {
-          ...{ ...parts, timers, markers, meters },
+          ...parts,
+          timers,
+          markers,
+          meters,
           coordinatorEpoch: partition(index)!.leaderEpoch,
           isCurrent: () => partition(index)?.isCurrent() ?? false,
           idExpirationMs: config.transactionalIdExpirationMs,
@@ -339,7 +342,8 @@ function makeHost(
         }),
     },
     {
-      ...{ ...parts, partition },
+      ...parts,
+      partition,
       topic: () => topicByName(replicas.image, TRANSACTIONS_TOPIC),
       createTopic: async (topic) =>
         (await controller.createTopics([topic], false, nodeCaller))[0]?.error,
@@ -351,7 +355,12 @@ const listed = (
   transactionalId: string,
   { status: state, producerId, producerEpoch, timeoutMs, startedMs }: Transaction,
 ): TransactionDescription => ({
-  ...{ transactionalId, state, producerId, producerEpoch, timeoutMs, startedMs },
+  transactionalId,
+  state,
+  producerId,
+  producerEpoch,
+  timeoutMs,
+  startedMs,
   partitions: [],
 });
 

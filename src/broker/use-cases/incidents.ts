@@ -47,7 +47,11 @@ export const incidentUseCases: UseCaseTable<IncidentUseCases> = {
         partitions,
       } = (await describeLogDirs(logs))[0]!;
       return {
-        ...{ nodeId, path, diskBytes, freeBytes, ...partitionMeters.totals },
+        nodeId,
+        path,
+        diskBytes,
+        freeBytes,
+        ...partitionMeters.totals,
         replicaBytes: partitions.reduce((sum, { sizeInBytes }) => sum + sizeInBytes, 0),
         replicas: (withReplicas ? partitions : [])
           .filter(({ topic }) => access.shows(caller, onTopic('Describe', topic)))

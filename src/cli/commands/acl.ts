@@ -35,7 +35,10 @@ const table = (acls: readonly Acl[]): string =>
   formatColumns(
     ['PRINCIPAL', 'PERMISSION', 'OPERATION', 'RESOURCE', 'NAME', 'HOST'],
     acls.map(({ principal, permission, operation, resource, name, pattern, host }) => [
-      ...[principal, permission, operation, resource],
+      principal,
+      permission,
+      operation,
+      resource,
       pattern === 'prefixed' ? `${name}*` : name,
       host,
     ]),

@@ -109,7 +109,9 @@ export async function checkHealth(
       ailing.filter(({ problems }) => problems.includes(ailment)).length;
     if (options.json) {
       await output.writeJson({
-        ...{ healthy: isHealthy, controllerId, partitionCount: all.length },
+        healthy: isHealthy,
+        controllerId,
+        partitionCount: all.length,
         offlineCount: count('offline'),
         belowMinimumCount: count('below-minimum'),
         underReplicatedCount: count('under-replicated'),
@@ -123,7 +125,10 @@ export async function checkHealth(
           version,
           maxLevel,
         })),
-        ...{ stale: isStale, silentBrokers: silentIdsOf(survey), blockedCount, fewCopies },
+        stale: isStale,
+        silentBrokers: silentIdsOf(survey),
+        blockedCount,
+        fewCopies,
       });
     } else if (isHealthy) {
       const but =
@@ -209,6 +214,8 @@ const HEAD = ['TOPIC', 'PARTITION', 'LEADER', 'REPLICAS', 'IN-SYNC', 'OFFLINE', 
 const row = (
   each: PartitionDescription & { readonly topic: string; readonly problems: readonly Ailment[] },
 ) => [
-  ...[each.topic, each.partition, each.leaderId < 0 ? 'none' : String(each.leaderId)],
+  each.topic,
+  each.partition,
+  each.leaderId < 0 ? 'none' : String(each.leaderId),
   ...[each.replicaIds, each.isrIds, each.offlineIds, each.problems].map((list) => list.join(',')),
 ];

@@ -42,7 +42,10 @@ const groupJson = (group: GroupDescription) => ({
   type: group.type,
   lag: lagOf(group),
   members: group.members.map(({ memberId, instanceId, clientId, host, partitions }) => ({
-    ...{ memberId, instanceId, clientId, host },
+    memberId,
+    instanceId,
+    clientId,
+    host,
     partitions: partitions.map(({ topic, partition }) => ({ topic, partition })),
   })),
   partitions: group.partitions.map((each) => ({
@@ -65,8 +68,12 @@ function groupText(group: GroupDescription): string {
   const where =
     known === partitions.length ? '' : ` in ${known} of ${partitions.length} partitions`;
   const rows = partitions.map((each) => [
-    ...[each.topic, each.partition, orDash(each.offset), orDash(each.endOffset)],
-    ...[orDash(each.lag), each.memberId || '-'],
+    each.topic,
+    each.partition,
+    orDash(each.offset),
+    orDash(each.endOffset),
+    orDash(each.lag),
+    each.memberId || '-',
   ]);
   const head = ['TOPIC', 'PARTITION', 'OFFSET', 'END', 'LAG', 'MEMBER'];
   return [
@@ -81,7 +88,10 @@ function groupText(group: GroupDescription): string {
 const orDash = (value: number): number | string => (value < 0 ? '-' : value);
 
 const memberRow = ({ memberId, clientId, host, partitions }: GroupMember): string[] => [
-  ...[memberId, clientId, host, choiceOf(partitions)],
+  memberId,
+  clientId,
+  host,
+  choiceOf(partitions),
 ];
 
 /** `orders:0,2 returns:1`: as `--topic` takes it. */

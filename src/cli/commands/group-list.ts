@@ -15,7 +15,10 @@ export async function listGroups(
   await withClient(context, options, async (client) => {
     const { groups, errors } = await client.admin().listGroups({ signal });
     const rows = groups.map(({ groupId, state, type, coordinatorId }) => ({
-      ...{ groupId, state, type, coordinatorId },
+      groupId,
+      state,
+      type,
+      coordinatorId,
     }));
     if (options.json) await output.writeJson(rows);
     else {

@@ -34,16 +34,22 @@ export async function resetGroup(
     const admin = client.admin();
     const resets = stored ?? (await chosen(admin, groupId, options, context));
     const outcomes = await admin.resetGroupOffsets(groupId, resets, {
-      ...{ signal, validateOnly: dryRun },
+      signal,
+      validateOnly: dryRun,
     });
     const done = successes(outcomes).map(({ topic, partition, offset, previousOffset }) => ({
-      ...{ topic, partition, offset },
+      topic,
+      partition,
+      offset,
       previousOffset: previousOffset < 0 ? null : previousOffset,
     }));
     if (options.json) await output.writeJson(done);
     else if (done.length > 0) {
       const rows = done.map((each) => [
-        ...[each.topic, each.partition, each.offset, each.previousOffset ?? '-'],
+        each.topic,
+        each.partition,
+        each.offset,
+        each.previousOffset ?? '-',
       ]);
       const table = formatColumns(['TOPIC', 'PARTITION', 'OFFSET', 'BEFORE'], rows);
       await output.write(

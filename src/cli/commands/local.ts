@@ -163,9 +163,19 @@ function startArguments(
   const others = set.filter((item) => !keys.some((key) => item.startsWith(`${key}=`)));
   const voters = nodes.map((node) => `${node.id}@${node.addresses.peer}`).join(',');
   return [
-    ...['start', '--json', '--data-dir', dataDir, '--node-id', `${id}`],
+    'start',
+    '--json',
+    '--data-dir',
+    dataDir,
+    '--node-id',
+    `${id}`,
     ...(nodes.length === 1 ? [] : ['--voters', voters, '--peer', addresses.peer]),
-    ...['--grpc', addresses.grpc, '--kafka', addresses.kafka, '--http', addresses.http],
+    '--grpc',
+    addresses.grpc,
+    '--kafka',
+    addresses.kafka,
+    '--http',
+    addresses.http,
     // As in Kafka. Flags override a config file, so this is set only without one.
     ...(config === undefined ? ['--set', 'auto.create.topics.enable=true'] : ['--config', config]),
     ...others.flatMap((item) => ['--set', item]),

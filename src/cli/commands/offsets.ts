@@ -21,7 +21,8 @@ export async function showOffsets(
     const { partitions } = await admin.describeTopic(topic, { signal });
     const asked = partitions.map(({ partition }) => ({ topic, partition }));
     const offsets = await offsetsOf(admin, asked, {
-      ...{ signal, timeoutMs: LEADERS_TIMEOUT_MS },
+      signal,
+      timeoutMs: LEADERS_TIMEOUT_MS,
     });
     const held = await heldStableOffsets(admin, signal);
     const known = offsets
@@ -35,7 +36,10 @@ export async function showOffsets(
     } else if (known.length > 0) {
       const isHeld = known.some(({ stable }) => stable !== undefined);
       const rows = known.map(({ partition, earliest, latest, stable = latest }) => [
-        ...[partition, earliest, latest, ...(isHeld ? [stable] : [])],
+        partition,
+        earliest,
+        latest,
+        ...(isHeld ? [stable] : []),
       ]);
       const head = ['PARTITION', 'EARLIEST', 'LATEST', ...(isHeld ? ['STABLE'] : [])];
       await output.write(formatColumns(head, rows));

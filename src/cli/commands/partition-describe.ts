@@ -40,8 +40,12 @@ export async function describePartitions(
     } else {
       const isHeld = shown.some((each) => stableOf(each) !== undefined);
       const rows = shown.map((each) => [
-        ...[each.topic, each.partition, each.leaderId < 0 ? 'none' : each.leaderId],
-        ...[each.replicaIds.join(','), each.isrIds.join(','), moveOf(each)],
+        each.topic,
+        each.partition,
+        each.leaderId < 0 ? 'none' : each.leaderId,
+        each.replicaIds.join(','),
+        each.isrIds.join(','),
+        moveOf(each),
         copyingOf(each).map(formatCopying).join('; '),
         ...(isHeld ? [stableOf(each) ?? '-'] : []),
       ]);

@@ -21,7 +21,8 @@ export async function electLeaders(
     const admin = client.admin();
     const ofTopic = async (name: string) =>
       (await admin.describeTopic(name, { signal })).partitions.map((each) => ({
-        ...{ topic: name, partition: each.partition },
+        topic: name,
+        partition: each.partition,
       }));
     const named = topic === undefined ? [] : [{ topic, partition: partition ?? 0 }];
     const asked = topic !== undefined && partition === undefined ? await ofTopic(topic) : named;

@@ -109,7 +109,8 @@ class ProduceRun {
     this.#producer = producer;
     const { keySeparator, json, raw: keepsReturns = false } = options;
     this.#reader = new LineReader({
-      ...{ maxLineBytes: MAX_LINE_BYTES, keepsReturns },
+      maxLineBytes: MAX_LINE_BYTES,
+      keepsReturns,
       onTooLong: (line) => this.#leaveOut(line, `is longer than ${MAX_LINE_BYTES} bytes`),
     });
     this.#separator = keySeparator === undefined ? undefined : Buffer.from(keySeparator);

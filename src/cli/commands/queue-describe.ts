@@ -29,7 +29,11 @@ export async function describeQueue(
 /** The columns add up to the counts of the queue, whose `retrying` includes the dying jobs. What is not known is null. */
 const partitionsOf = ({ partitions }: QueueDescription) =>
   partitions.map(({ topic, partition, waiting, running, retrying, dying, ...rest }) => ({
-    ...{ topic, partition, waiting, running, retrying: retrying + dying },
+    topic,
+    partition,
+    waiting,
+    running,
+    retrying: retrying + dying,
     startOffset: rest.startOffset < 0 ? null : rest.startOffset,
     obstacle: rest.obstacle === '' ? null : rest.obstacle,
   }));
@@ -46,7 +50,11 @@ function queueText(queue: QueueDescription): string {
     (state) => `${formatCount(queue[state])} ${state}`,
   );
   const rows = partitionsOf(queue).map((each) => [
-    ...[each.topic, each.partition, each.waiting, each.running, each.retrying],
+    each.topic,
+    each.partition,
+    each.waiting,
+    each.running,
+    each.retrying,
     each.startOffset ?? '-',
   ]);
   return [

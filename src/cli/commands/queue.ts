@@ -46,7 +46,9 @@ export async function createQueue(
   const { topic: topics, attempts, backoff, maxBackoff, lock, deadLetters } = options;
   const { from = 'earliest', order = 'none', key, header: headers = {} } = options;
   const spec = {
-    ...{ topics, order, from: clientPosition(from, context.env.clock.wallMs()) },
+    topics,
+    order,
+    from: clientPosition(from, context.env.clock.wallMs()),
     filter: { headers, ...(key === undefined ? {} : { key }) },
     ...(attempts === undefined ? {} : { attempts }),
     backoff: {
@@ -74,8 +76,13 @@ export async function listQueues(
   await withClient(context, options, async (client) => {
     const queues = await client.admin().listQueues({ signal });
     const rows = queues.map((each) => [
-      ...[each.name, each.topics.join(','), each.attempts, backoffText(each)],
-      ...[durationText(each.lockMs), each.deadLetters, each.holdRetention ? 'yes' : 'no'],
+      each.name,
+      each.topics.join(','),
+      each.attempts,
+      backoffText(each),
+      durationText(each.lockMs),
+      each.deadLetters,
+      each.holdRetention ? 'yes' : 'no',
     ]);
     if (options.json) await output.writeJson(queues);
     else await output.write(formatColumns(HEAD, rows));

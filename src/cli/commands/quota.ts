@@ -44,9 +44,12 @@ export const listQuotas = (context: CommandContext, options: AdminOptions): Prom
     const size = (bytes: number | undefined) => bytes && describeQuantity(bytes, byteUnits);
     const rows = quotas.map((each) =>
       [
-        ...[each.user, each.clientId, each.ip],
+        each.user,
+        each.clientId,
+        each.ip,
         ...[each.producerByteRate, each.consumerByteRate].map(size),
-        ...[each.controllerMutationRate, each.connectionCreationRate],
+        each.controllerMutationRate,
+        each.connectionCreationRate,
       ].map((cell) => cell ?? '-'),
     );
     const head = ['USER', 'CLIENT-ID', 'IP', 'PRODUCE', 'CONSUME', 'MUTATIONS', 'CONNECTIONS'];

@@ -83,7 +83,12 @@ const topicJson = ({ topic, entries, heldBy }: Described) => ({
   heldBy,
   partitions: topic.partitions.map(
     ({ partition, leaderId, leaderEpoch, replicaIds, isrIds, offlineIds }) => ({
-      ...{ partition, leaderId, leaderEpoch, replicaIds, isrIds, offlineIds },
+      partition,
+      leaderId,
+      leaderEpoch,
+      replicaIds,
+      isrIds,
+      offlineIds,
     }),
   ),
   configs: entries.map(({ name, value, source }) => ({

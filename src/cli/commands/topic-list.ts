@@ -24,7 +24,9 @@ export async function listTopics(
     const topics = await client.admin().listTopics({ signal });
     const counts = await countRecords(client, topics, signal);
     const rows = topics.map(({ name, topicId, partitionCount }) => ({
-      ...{ name, topicId, partitionCount },
+      name,
+      topicId,
+      partitionCount,
       recordCount: counts.get(name) ?? null,
     }));
     const uncounted = topics.map(({ name }) => name).filter((name) => !counts.has(name));
@@ -37,7 +39,10 @@ export async function listTopics(
       return;
     }
     const cells = rows.map(({ name, partitionCount, recordCount, topicId }) => [
-      ...[name, partitionCount, recordCount ?? '-', topicId],
+      name,
+      partitionCount,
+      recordCount ?? '-',
+      topicId,
     ]);
     await output.write(formatColumns(['NAME', 'PARTITIONS', 'RECORDS', 'ID'], cells));
   });
@@ -51,7 +56,11 @@ async function listDeleted(
   const topics = await client.admin().listDeletedTopics({ signal });
   if (json) return await output.writeJson(topics);
   const cells = topics.map(({ name, partitionCount, deletedAtMs, purgeAtMs, topicId }) => [
-    ...[name, partitionCount, utcText(deletedAtMs), utcText(purgeAtMs), topicId],
+    name,
+    partitionCount,
+    utcText(deletedAtMs),
+    utcText(purgeAtMs),
+    topicId,
   ]);
   await output.write(formatColumns(['NAME', 'PARTITIONS', 'DELETED', 'KEPT-UNTIL', 'ID'], cells));
 }

@@ -49,7 +49,10 @@ export async function listTransactions(
         each.transactionalId,
         each.isOverdue ? `${each.state},overdue` : each.state,
         each.ageMs === null ? '-' : formatAge(each.ageMs),
-        ...[formatAge(each.timeoutMs), each.partitions.length, each.producerId, each.coordinatorId],
+        formatAge(each.timeoutMs),
+        each.partitions.length,
+        each.producerId,
+        each.coordinatorId,
       ]);
       await output.write(formatColumns(HEAD, rows) + formatStray(stray));
     }
@@ -65,8 +68,12 @@ export async function listTransactions(
 function formatStray(stray: readonly StrayTransaction[]): string {
   if (stray.length === 0) return '';
   const rows = stray.map((each) => [
-    ...[each.topic, each.partition, each.isHanging ? 'hanging' : 'unknown'],
-    ...[formatAge(each.ageMs), each.firstOffset, each.producerId],
+    each.topic,
+    each.partition,
+    each.isHanging ? 'hanging' : 'unknown',
+    formatAge(each.ageMs),
+    each.firstOffset,
+    each.producerId,
   ]);
   const commands = stray
     .filter(({ isHanging }) => isHanging)

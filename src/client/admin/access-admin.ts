@@ -239,19 +239,29 @@ export class AccessAdmin {
     options: CallOptions = {},
   ): Promise<AccessExplanation> {
     onlyKnown('`explainAccess`', question, {
-      ...{ user: true, host: true, operation: true },
-      ...{ topic: true, group: true, transactionalId: true, cluster: true },
+      user: true,
+      host: true,
+      operation: true,
+      topic: true,
+      group: true,
+      transactionalId: true,
+      cluster: true,
     });
     const { user, host = '', topic, group, transactionalId, cluster } = question;
     const names: { [resource in Resource]: string | undefined } = {
-      ...{ topic, group, 'transactional-id': transactionalId, cluster: cluster ? '' : undefined },
+      topic,
+      group,
+      'transactional-id': transactionalId,
+      cluster: cluster ? '' : undefined,
     };
     const given = Object.entries(names).filter(([, name]) => name !== undefined);
     if (given.length !== 1)
       throw argumentError('a right is on exactly one of topic, group, transactionalId and cluster');
     const [resource, name] = given[0]!;
     const request = {
-      ...{ principal: user === undefined ? '' : principalOf(text('`user`', user)), host, resource },
+      principal: user === undefined ? '' : principalOf(text('`user`', user)),
+      host,
+      resource,
       name: text(`\`${resource}\``, name!),
       operation: asArgument(() => operationOf(text('`operation`', question.operation))),
     };
@@ -374,8 +384,13 @@ function* portionsOf(acls: readonly Acl[]): Generator<Acl[]> {
 
 function checked(filter: AclFilter): AclFilter {
   onlyKnown('a filter of ACLs', filter, {
-    ...{ principal: true, host: true, permission: true, operation: true },
-    ...{ resource: true, name: true, pattern: true },
+    principal: true,
+    host: true,
+    permission: true,
+    operation: true,
+    resource: true,
+    name: true,
+    pattern: true,
   });
   for (const [field, value] of Object.entries(filter))
     if (value !== undefined) text(`\`${field}\``, value);

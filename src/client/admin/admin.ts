@@ -81,8 +81,11 @@ const topicNames = {
 } as const;
 
 const keyedNames = {
-  ...{ partitionCount: true, replicationFactor: true, configs: true },
-  ...{ signal: true, timeoutMs: true },
+  partitionCount: true,
+  replicationFactor: true,
+  configs: true,
+  signal: true,
+  timeoutMs: true,
 } as const;
 
 /** An event store or a table to create. It has one partition unless `partitionCount` says otherwise, and cannot get more later. */
@@ -490,7 +493,9 @@ export class Admin extends AccessAdmin {
     const { nodeId, set = {}, unset = [] } = changes;
     const request = {
       nodeId: nodeId === undefined ? undefined : checkedNodeId(nodeId),
-      ...{ set: asText(set), unset, validateOnly: options.validateOnly ?? false },
+      set: asText(set),
+      unset,
+      validateOnly: options.validateOnly ?? false,
     };
     await this.#call(adminMethods.alterBrokerConfigs, request, options);
   }
@@ -556,7 +561,8 @@ export class Admin extends AccessAdmin {
         return outcome({ ...found, offset }, `${topic}-${partition}`);
       }
       const error = new VarveError(answer.code, `${topic}-${partition}: ${answer.message}`, {
-        ...{ cause: answer, retriable: true },
+        cause: answer,
+        retriable: true,
       });
       return {
         topic,

@@ -144,7 +144,13 @@ export class GroupAdmin {
       const endOffset = ends[at]?.offset ?? -1;
       const memberId = readers.get(name) ?? '';
       return {
-        ...{ topic, partition, offset, endOffset, metadata, committedMs, memberId },
+        topic,
+        partition,
+        offset,
+        endOffset,
+        metadata,
+        committedMs,
+        memberId,
         lag: ends[at]?.recordCount ?? lagOf(offset, starts[at]?.offset ?? -1, endOffset),
       };
     });

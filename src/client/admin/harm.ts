@@ -35,9 +35,14 @@ export interface TopicChange {
 
 /** The settings that decide which records are kept, and how safely. */
 export const WATCHED_KEYS: readonly string[] = [
-  ...[settings.cleanupPolicy, settings.retentionMs, settings.retentionBytes],
-  ...[settings.minCompactionLagMs, settings.deleteRetentionMs, settings.minInsyncReplicas],
-  ...[settings.durability, settings.uncleanLeaderElection],
+  settings.cleanupPolicy,
+  settings.retentionMs,
+  settings.retentionBytes,
+  settings.minCompactionLagMs,
+  settings.deleteRetentionMs,
+  settings.minInsyncReplicas,
+  settings.durability,
+  settings.uncleanLeaderElection,
   settings.retentionIgnoredQueues,
 ].map(({ key }) => key);
 

@@ -43,8 +43,15 @@ export interface QueueSettings extends Required<Omit<QueueSpec, 'from'>> {
 }
 
 const specNames = {
-  ...{ topics: true, from: true, order: true, filter: true, attempts: true, backoff: true },
-  ...{ deadLetters: true, lockMs: true, holdRetention: true },
+  topics: true,
+  from: true,
+  order: true,
+  filter: true,
+  attempts: true,
+  backoff: true,
+  deadLetters: true,
+  lockMs: true,
+  holdRetention: true,
 };
 
 export function requestOf(

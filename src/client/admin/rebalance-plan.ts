@@ -180,7 +180,8 @@ export function* planMoves(
     moves: partitions.flatMap(moveOf),
     brokers: [...brokers.values()].map(({ given: broker, load }, at) => ({
       ...broker,
-      ...{ before: before[at]!, after: load },
+      before: before[at]!,
+      after: load,
     })),
   };
 }

@@ -118,7 +118,9 @@ async function reassign(
   const outcomes: Outcome<TopicPartition>[] = [];
   for (const part of partsOf(moves)) {
     const partitions = part.map(({ topic, partition, replicaIds }) => ({
-      ...{ topic, partition, replicaIds },
+      topic,
+      partition,
+      replicaIds,
     }));
     outcomes.push(...(await admin.reassignPartitions({ partitions }, options)));
   }

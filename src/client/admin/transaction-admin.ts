@@ -118,8 +118,13 @@ export class TransactionAdmin {
   async abortHanging(given: PartitionTransaction, options: CallOptions): Promise<void> {
     // An item of `listOpen` may be passed as it is.
     onlyKnown<Partial<OpenTransaction>>('a hanging transaction', given, {
-      ...{ topic: true, partition: true, producerId: true, producerEpoch: true },
-      ...{ firstOffset: true, ageMs: true, leaderId: true },
+      topic: true,
+      partition: true,
+      producerId: true,
+      producerEpoch: true,
+      firstOffset: true,
+      ageMs: true,
+      leaderId: true,
     });
     const topic = topicName(given.topic);
     const place = { topic, partition: partitionIndex(given.partition, topic) };
@@ -144,7 +149,8 @@ export class TransactionAdmin {
   #leaderOf({ topic, partition }: TopicPartition): Coordinator {
     const find: Coordinator['find'] = async (_, { timeoutMs, signal }) => {
       const [found] = await this.#topics.describeTopics([topic], {
-        ...{ timeoutMs, ...(signal && { signal }) },
+        timeoutMs,
+        ...(signal && { signal }),
       });
       const { error, partitions } = found!;
       // Waiting would not make the topic appear.

@@ -92,12 +92,16 @@ export async function surveyTransactions(
 export function oldestOf({ coordinated, stray }: TransactionSurvey): OldestTransaction | null {
   const all = [
     ...coordinated.map(({ transactionalId, partitions: [first], ageMs, isOverdue }) => ({
-      ...{ transactionalId, partition: first === undefined ? null : partitionName(first) },
-      ...{ ageMs, isOverdue },
+      transactionalId,
+      partition: first === undefined ? null : partitionName(first),
+      ageMs,
+      isOverdue,
     })),
     ...stray.map((each) => ({
-      ...{ transactionalId: null, partition: partitionName(each) },
-      ...{ ageMs: each.ageMs, isOverdue: each.isOverdue },
+      transactionalId: null,
+      partition: partitionName(each),
+      ageMs: each.ageMs,
+      isOverdue: each.isOverdue,
     })),
   ];
   return all.sort((a, b) => +b.isOverdue - +a.isOverdue || b.ageMs - a.ageMs)[0] ?? null;

@@ -208,7 +208,9 @@ export class ClusterMetadata {
         {
           timeoutMs: this.#settings.requestTimeoutMs,
           attemptTimeoutMs: ATTEMPT_TIMEOUT_MS,
-          ...{ doubted, skipped, signal },
+          doubted,
+          skipped,
+          signal,
         },
       );
       const answer = await orAbort(asking, signal);

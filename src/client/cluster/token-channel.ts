@@ -88,8 +88,12 @@ export class TokenChannel implements Channel {
     void closed.promise.then((status) => events.onClose(status));
     const nothing = (): void => {};
     return {
-      ...{ send: () => false, sendPieces: () => false, fail: closed.resolve },
-      ...{ pause: nothing, resume: nothing, end: nothing },
+      send: () => false,
+      sendPieces: () => false,
+      fail: closed.resolve,
+      pause: nothing,
+      resume: nothing,
+      end: nothing,
     };
   }
 

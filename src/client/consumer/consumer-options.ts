@@ -95,9 +95,20 @@ export interface ConsumerSettings {
 const MIB = 1024 * 1024;
 
 export const consumerOptionNames: { readonly [name in keyof Required<ConsumerOptions>]: true } = {
-  ...{ topics: true, from: true, until: true, key: true, value: true, prefetchBytes: true },
-  ...{ isolation: true, onOutOfRange: true, checkCrcs: true, maxDecompressedBytes: true },
-  ...{ requestTimeoutMs: true, rack: true, signal: true, onUnreadable: true },
+  topics: true,
+  from: true,
+  until: true,
+  key: true,
+  value: true,
+  prefetchBytes: true,
+  isolation: true,
+  onOutOfRange: true,
+  checkCrcs: true,
+  maxDecompressedBytes: true,
+  requestTimeoutMs: true,
+  rack: true,
+  signal: true,
+  onUnreadable: true,
 };
 
 /** Checks the options and fills in what is not given. */

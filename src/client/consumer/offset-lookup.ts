@@ -104,7 +104,9 @@ export class OffsetLookup {
       (some) => ({
         // A broker that lags behind may still lead an older topic of the same name.
         partitions: some.map(({ topic, partition }) => ({
-          ...{ topic, partition, ...spec },
+          topic,
+          partition,
+          ...spec,
           topicId: this.#metadata.topic(topic)?.topicId ?? '',
         })),
         readCommitted,

@@ -65,22 +65,35 @@ const MAX_TIMEOUT_MS = 2 ** 31 - 1;
 
 /** Options that a consumer without a group has, too. */
 const shared = {
-  ...{ key: true, value: true, prefetchBytes: true, isolation: true, onOutOfRange: true },
-  ...{
-    checkCrcs: true,
-    maxDecompressedBytes: true,
-    requestTimeoutMs: true,
-    rack: true,
-    signal: true,
-  },
+  key: true,
+  value: true,
+  prefetchBytes: true,
+  isolation: true,
+  onOutOfRange: true,
+  checkCrcs: true,
+  maxDecompressedBytes: true,
+  requestTimeoutMs: true,
+  rack: true,
+  signal: true,
 } as const;
 
 export const groupOptionNames: {
   readonly [name in keyof Required<GroupConsumerOptions>]: boolean;
 } = {
-  ...{ ...shared, group: true, topics: true, from: true, commit: true, commitIntervalMs: true },
-  ...{ sessionTimeoutMs: true, rebalanceTimeoutMs: true, instanceId: true, clientId: true },
-  ...{ onAssigned: true, onRevoked: true, onUnreadable: true, closeTimeoutMs: true },
+  ...shared,
+  group: true,
+  topics: true,
+  from: true,
+  commit: true,
+  commitIntervalMs: true,
+  sessionTimeoutMs: true,
+  rebalanceTimeoutMs: true,
+  instanceId: true,
+  clientId: true,
+  onAssigned: true,
+  onRevoked: true,
+  onUnreadable: true,
+  closeTimeoutMs: true,
 };
 
 /** Checks the options and fills in what is not given. */
@@ -107,7 +120,9 @@ export function groupSettings(
   return {
     fetching: { ...fetching, onOutOfRange: options.onOutOfRange ?? 'earliest' },
     session: {
-      ...{ group, ...subscriptionOf(options.topics), rack: fetching.rack },
+      group,
+      ...subscriptionOf(options.topics),
+      rack: fetching.rack,
       instanceId: text('instanceId', instanceId),
       clientId: text('clientId', clientId),
       sessionTimeoutMs: timeout('sessionTimeoutMs', sessionTimeoutMs),

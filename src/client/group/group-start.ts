@@ -85,7 +85,10 @@ export class GroupStart {
   ): Promise<(number | undefined)[]> {
     if (partitions.length === 0 || !this.#settings.fetching.readCommitted) return [];
     const queries = partitions.map(({ topic, partition, position }) => ({
-      ...{ topic, partition, at: 'latest' as const, countFrom: Math.max(0, position) },
+      topic,
+      partition,
+      at: 'latest' as const,
+      countFrom: Math.max(0, position),
     }));
     const ends = await this.#parts.admin.listOffsets(queries, {
       timeoutMs: this.#limits.timeoutMs,

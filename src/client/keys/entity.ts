@@ -41,8 +41,12 @@ export type Decide<State, Event> = (state: State) => readonly Event[] | Promise<
 
 const AFTER_CONFLICT: Backoff = { firstMs: 2, mostMs: 100 };
 const names = {
-  ...{ initial: true, apply: true, cacheSize: true },
-  ...{ clone: true, snapshots: true, maxAttempts: true },
+  initial: true,
+  apply: true,
+  cacheSize: true,
+  clone: true,
+  snapshots: true,
+  maxAttempts: true,
 };
 
 /** The keys of an event store as states, and commands on them. */

@@ -76,8 +76,13 @@ export interface ReadOptions extends StartOptions, CallOptions {
 const PAGE_EVENTS = 1_000;
 const appendNames = { expected: true, ...writeNames };
 const readNames = {
-  ...{ after: true, before: true, backwards: true, limit: true },
-  ...{ stale: true, signal: true, timeoutMs: true },
+  after: true,
+  before: true,
+  backwards: true,
+  limit: true,
+  stale: true,
+  signal: true,
+  timeoutMs: true,
 };
 
 /** The events of a topic with `key.index=events`, key by key. An event's offset is the version that it gave to its key. */

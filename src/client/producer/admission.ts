@@ -184,8 +184,16 @@ export class Admission {
     const serial = ++this.#serial;
     const { promise, resolve, reject } = Promise.withResolvers<RecordMetadata>();
     return {
-      ...{ serial, topic, record, wanted, signal, sinceMs, deadlineMs },
-      ...{ promise, resolve, reject },
+      serial,
+      topic,
+      record,
+      wanted,
+      signal,
+      sinceMs,
+      deadlineMs,
+      promise,
+      resolve,
+      reject,
     };
   }
 

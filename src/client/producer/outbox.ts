@@ -105,7 +105,9 @@ export class Outbox {
     const topic = topicName(given?.topic);
     const { key, value, headers = NO_HEADERS, timestampMs } = this.recordOf(topic, given);
     const record = {
-      ...{ key: key && Buffer.from(key), value: value && Buffer.from(value), timestampMs },
+      key: key && Buffer.from(key),
+      value: value && Buffer.from(value),
+      timestampMs,
       headers: headers.map(({ key, value }) => ({ key, value: value && Buffer.from(value) })),
     };
     const partition = given.partition === undefined ? -1 : partitionIndex(given.partition, topic);
@@ -208,8 +210,14 @@ export class Outbox {
 
 /** `offset` and `attempt` are there so that a record or job that was read may be sent as it is. */
 const recordFields = {
-  ...{ topic: true, key: true, value: true, headers: true },
-  ...{ partition: true, timestampMs: true, offset: true, attempt: true },
+  topic: true,
+  key: true,
+  value: true,
+  headers: true,
+  partition: true,
+  timestampMs: true,
+  offset: true,
+  attempt: true,
 } as const;
 
 // Hot path: the same as `recordFields`, and faster than a look-up there.

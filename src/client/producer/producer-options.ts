@@ -67,9 +67,18 @@ export interface ProducerLimits {
 }
 
 export const producerOptionNames: { readonly [name in keyof Required<ProducerOptions>]: true } = {
-  ...{ key: true, value: true, lingerMs: true, batchBytes: true, compression: true, acks: true },
-  ...{ idempotent: true, deliveryTimeoutMs: true, requestTimeoutMs: true, bufferBytes: true },
-  ...{ maxInFlight: true, partitioner: true },
+  key: true,
+  value: true,
+  lingerMs: true,
+  batchBytes: true,
+  compression: true,
+  acks: true,
+  idempotent: true,
+  deliveryTimeoutMs: true,
+  requestTimeoutMs: true,
+  bufferBytes: true,
+  maxInFlight: true,
+  partitioner: true,
 };
 
 /** Checks the options and fills in what is not given. */

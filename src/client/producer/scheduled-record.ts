@@ -30,8 +30,14 @@ export interface Scheduled {
 }
 
 const fields = {
-  ...{ topic: true, key: true, value: true, headers: true, partition: true },
-  ...{ id: true, delayMs: true, at: true },
+  topic: true,
+  key: true,
+  value: true,
+  headers: true,
+  partition: true,
+  id: true,
+  delayMs: true,
+  at: true,
 };
 /** A record or job that was read may be scheduled as it is. */
 const fieldsOfRead = { ...fields, timestampMs: true, offset: true, attempt: true };

@@ -58,7 +58,9 @@ async function moveLetters(
 ): Promise<void> {
   // The end is fixed, so jobs that die again meanwhile stay dead.
   const consumer = client.consumer({
-    ...{ topics: [deadLetters], from: 'earliest', until: 'end' },
+    topics: [deadLetters],
+    from: 'earliest',
+    until: 'end',
     // Another redrive, or the late call of an interrupted one, may delete letters meanwhile.
     onOutOfRange: 'earliest',
   });

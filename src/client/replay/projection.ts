@@ -72,7 +72,11 @@ export const replayNames: Record<keyof Omit<ReplayOptions, 'from'>, boolean> = {
   ...readerNames,
 };
 const names = {
-  ...{ initial: true, apply: true, store: true, saveIntervalMs: true, version: true },
+  initial: true,
+  apply: true,
+  store: true,
+  saveIntervalMs: true,
+  version: true,
   ...replayNames,
 };
 

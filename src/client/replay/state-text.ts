@@ -11,8 +11,17 @@ const MAX_DEPTH = 4_000;
 const CHUNK_LENGTH = 64 * 1024;
 
 const typedArrays = {
-  ...{ Uint8Array, Uint8ClampedArray, Uint16Array, Uint32Array, BigUint64Array },
-  ...{ Int8Array, Int16Array, Int32Array, BigInt64Array, Float32Array, Float64Array },
+  Uint8Array,
+  Uint8ClampedArray,
+  Uint16Array,
+  Uint32Array,
+  BigUint64Array,
+  Int8Array,
+  Int16Array,
+  Int32Array,
+  BigInt64Array,
+  Float32Array,
+  Float64Array,
 } as const;
 
 /** An object, array, Map or Set that is being written. */

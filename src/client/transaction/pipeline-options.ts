@@ -48,8 +48,13 @@ export function splitOptions(
 ): SplitOptions {
   const { commit: _, commitIntervalMs: __, isolation: ___, ...ofMember } = groupOptionNames;
   onlyKnown('a pipeline', options, {
-    ...{ ...ofMember, concurrency: true, order: true, commitEveryMs: true, output: true },
-    ...{ transactionalId: true, transactionTimeoutMs: true },
+    ...ofMember,
+    concurrency: true,
+    order: true,
+    commitEveryMs: true,
+    output: true,
+    transactionalId: true,
+    transactionTimeoutMs: true,
   });
   const { concurrency, order, commitEveryMs = 100, output = {}, ...rest } = options;
   const { transactionalId, transactionTimeoutMs = 10_000, ...member } = rest;

@@ -73,8 +73,11 @@ export class RunningPipeline {
     this.#parts = parts;
     this.#transactor = new Transactor(producer, env, parts);
     this.#committer = new PipelineCommitter({
-      ...{ group: member.group, transactor: this.#transactor, results: this.#results },
-      ...{ pacer: parts.pacer, logger: parts.logger },
+      group: member.group,
+      transactor: this.#transactor,
+      results: this.#results,
+      pacer: parts.pacer,
+      logger: parts.logger,
       clock: env.clock,
       explainRefusal: (error) => {
         throw options.transactionalId === undefined

@@ -175,7 +175,9 @@ export const addQuota: Action = {
     </>
   ),
   input: ({ user, clientId, ip, ...values }) => ({
-    ...{ user: user || undefined, clientId: clientId || undefined, ip },
+    user: user || undefined,
+    clientId: clientId || undefined,
+    ip,
     ...ratesIn(values, ip !== undefined, undefined),
   }),
 };

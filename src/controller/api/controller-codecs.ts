@@ -185,7 +185,9 @@ export const fromIsrRequest = (request: messages.ChangeIsrRequest): IsrRequest =
 });
 
 export const toHandOver = ({ successor, ...rest }: HandOver): messages.PartitionHandOver => ({
-  ...{ ...rest, successorId: successor.nodeId, successorEpoch: successor.brokerEpoch },
+  ...rest,
+  successorId: successor.nodeId,
+  successorEpoch: successor.brokerEpoch,
 });
 
 export const fromHandOver = (message: messages.PartitionHandOver): HandOver => ({

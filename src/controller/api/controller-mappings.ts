@@ -123,7 +123,9 @@ export const mappings: Mappings = {
   reassignPartitions: {
     request: {
       to: ([{ partitions, topics, drained }, validateOnly = false]) => ({
-        ...{ topics, drainedIds: drained, validateOnly },
+        topics,
+        drainedIds: drained,
+        validateOnly,
         partitions: partitions.map(({ replicas, ...each }) => ({ ...each, replicaIds: replicas })),
       }),
       from: (request) => [
@@ -142,7 +144,9 @@ export const mappings: Mappings = {
       to: codecs.toReassigned,
       from: ({ partitions }) =>
         partitions.map(({ replicaIds, topic, partition, error }) => ({
-          ...{ topic, partition, replicas: replicaIds.map(codecs.nodeIdOf) },
+          topic,
+          partition,
+          replicas: replicaIds.map(codecs.nodeIdOf),
           ...codecs.errorOf({ error }),
         })),
     },
@@ -150,7 +154,8 @@ export const mappings: Mappings = {
   electLeaders: {
     request: {
       to: ([{ partitions, isUnclean, rankings = [] }]) => ({
-        ...{ partitions, unclean: isUnclean },
+        partitions,
+        unclean: isUnclean,
         rankings: rankings.map(({ topic, partition, replicas }) => ({
           topic,
           partition,
@@ -159,7 +164,8 @@ export const mappings: Mappings = {
       }),
       from: ({ partitions, unclean, rankings }) => [
         {
-          ...{ partitions, isUnclean: unclean },
+          partitions,
+          isUnclean: unclean,
           rankings: rankings.map(({ replicaIds, ...each }) => ({
             ...each,
             replicas: replicaIds.map(codecs.nodeIdOf),
@@ -171,7 +177,9 @@ export const mappings: Mappings = {
       to: codecs.toElected,
       from: ({ partitions }) =>
         partitions.map(({ topic, partition, leaderId, error }) => ({
-          ...{ topic, partition, leader: leaderId < 0 ? null : codecs.nodeIdOf(leaderId) },
+          topic,
+          partition,
+          leader: leaderId < 0 ? null : codecs.nodeIdOf(leaderId),
           ...codecs.errorOf({ error }),
         })),
     },

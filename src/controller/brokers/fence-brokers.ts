@@ -46,7 +46,10 @@ export function recordsOfState(
   if (brokers.length === 0) return [];
   const changes = brokers.map(
     ({ nodeId, brokerEpoch }): MetadataRecord => ({
-      ...{ type: 'broker-change', nodeId, brokerEpoch, state },
+      type: 'broker-change',
+      nodeId,
+      brokerEpoch,
+      state,
     }),
   );
   if (state === 'unfenced') {

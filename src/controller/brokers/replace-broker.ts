@@ -48,9 +48,13 @@ export function replaceBroker(
     records: [
       ...records,
       {
-        ...{ type: 'register-broker', ...broker, lostAs: role },
+        type: 'register-broker',
+        ...broker,
+        lostAs: role,
         // If a process still runs on the directory, its epoch is now stale.
-        ...{ brokerEpoch: epoch, incarnationId: '', statePosition: epoch },
+        brokerEpoch: epoch,
+        incarnationId: '',
+        statePosition: epoch,
         servedEpoch: NO_BROKER_EPOCH,
       },
     ],

@@ -49,7 +49,9 @@ function brokerEvent(image: MetadataImage, record: MetadataRecord): Happening | 
 
 function leaderEvents({ topics }: MetadataImage, records: readonly MetadataRecord[]): Happening[] {
   const found = (['leaders-moved', 'leaders-lost'] as const).map((kind) => ({
-    ...{ kind, subject: '', count: 0 },
+    kind,
+    subject: '',
+    count: 0,
     changes: [] as EventChange[],
     internal: [] as EventChange[],
   }));
@@ -86,7 +88,9 @@ function settingEvents(before: MetadataImage, records: readonly MetadataRecord[]
     const events = Array.from(
       Map.groupBy(ofKind, ({ subject }) => subject),
       ([subject, all]): Happening => ({
-        ...{ kind, subject: subject.slice(0, SUBJECT_LENGTH_MAX).toWellFormed(), count: 1 },
+        kind,
+        subject: subject.slice(0, SUBJECT_LENGTH_MAX).toWellFormed(),
+        count: 1,
         changes: all.map(({ change }) => change),
       }),
     );

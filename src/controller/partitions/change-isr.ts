@@ -73,7 +73,13 @@ function decide(
   if (changed !== undefined) return changed;
   const { eligible, leaderEpoch } = partition;
   return {
-    ...{ type: 'partition-change', topicId, index, isr, eligible, leader, leaderEpoch },
+    type: 'partition-change',
+    topicId,
+    index,
+    isr,
+    eligible,
+    leader,
+    leaderEpoch,
     partitionEpoch: partitionEpoch + 1,
   };
 }

@@ -65,7 +65,12 @@ export function changePartition(
   const isSame = sameNodes(isr, before.isr) && sameNodes(eligible, before.eligible);
   if (isSame && !needsNewEpoch && assignment === undefined) return undefined;
   return {
-    ...{ type: 'partition-change', topicId: topic.topicId, index, isr, eligible, leader },
+    type: 'partition-change',
+    topicId: topic.topicId,
+    index,
+    isr,
+    eligible,
+    leader,
     leaderEpoch: needsNewEpoch ? leaderEpoch(before.leaderEpoch + 1) : before.leaderEpoch,
     partitionEpoch: before.partitionEpoch + 1,
     ...(assignment === undefined ? {} : { assignment }),

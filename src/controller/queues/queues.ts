@@ -275,7 +275,9 @@ function ensureTopic(
   context: DecisionContext,
 ): void {
   const configs = {
-    ...{ 'cleanup.policy': 'delete', durability: 'durable', 'max.message.bytes': MESSAGE_BYTES },
+    'cleanup.policy': 'delete',
+    durability: 'durable',
+    'max.message.bytes': MESSAGE_BYTES,
     ...settings,
   };
   const known = topicByName(plan.image, name);

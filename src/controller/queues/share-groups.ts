@@ -28,8 +28,14 @@ export function changeShareGroup(
     throw new ApiError(Errors.INVALID_REQUEST, detail);
   }
   const settings: QueueSettings = known ?? {
-    ...{ name, topics: [], firstBackoffMs: 0, maxBackoffMs: 0, holdRetention: false },
-    ...{ ordersKeys: false, hasFixedTopics: false, filter: { keys: [], headers: [] } },
+    name,
+    topics: [],
+    firstBackoffMs: 0,
+    maxBackoffMs: 0,
+    holdRetention: false,
+    ordersKeys: false,
+    hasFixedTopics: false,
+    filter: { keys: [], headers: [] },
     attempts: shareSetting(image, name, 'attempts'),
     lockMs: shareSetting(image, name, 'lockMs'),
     deadLetters: shareSetting(image, name, 'deadLetters') || deadLettersOf(name),

@@ -35,12 +35,16 @@ export const shareSettings: {
   start,
   attempts: setting.int({
     key: 'share.delivery.count.limit',
-    ...{ default: 5, min: 1, max: 1_000_000 },
+    default: 5,
+    min: 1,
+    max: 1_000_000,
     doc: 'How often a record is delivered before it becomes a dead letter. It is `attempts` of the queue.',
   }),
   lockMs: setting.ms({
     key: 'share.record.lock.duration.ms',
-    ...{ default: 30_000, min: 1_000, max: 3_600_000 },
+    default: 30_000,
+    min: 1_000,
+    max: 3_600_000,
     doc: 'How long a member may hold a record without renewing its lock. It is `lockMs` of the queue.',
   }),
   deadLetters: setting.text({
@@ -55,22 +59,28 @@ export const shareSettings: {
   }),
   heartbeatMs: setting.ms({
     key: 'share.heartbeat.interval.ms',
-    ...{ default: 5_000, min: 100, max: 600_000 },
+    default: 5_000,
+    min: 100,
+    max: 600_000,
     doc: 'How often members of this share group tell that they are there.',
   }),
   sessionTimeoutMs: setting.ms({
     key: 'share.session.timeout.ms',
-    ...{ default: 45_000, min: 1_000, max: 1_800_000 },
+    default: 45_000,
+    min: 1_000,
+    max: 1_800_000,
     doc: 'How long a silent member of this share group is still listed. Its records do not wait for that.',
   }),
   isolation: setting.oneOf({
     key: 'share.isolation.level',
-    ...{ default: 'read_committed', values: ['read_committed', 'read_uncommitted'] },
+    default: 'read_committed',
+    values: ['read_committed', 'read_uncommitted'],
     doc: 'No effect: members get only committed records, also with `read_uncommitted`.',
   }),
   maxLocks: setting.int({
     key: 'share.partition.max.record.locks',
-    ...{ default: 10_000, min: 100 },
+    default: 10_000,
+    min: 100,
     doc: 'No effect: the members hold up to 10,000 records of a partition.',
   }),
   assignmentMs: setting.int({

@@ -37,7 +37,13 @@ export function adoptLogs(
     if (leaderEpoch <= partition.leaderEpoch) continue;
     const { isr, eligible, leader, partitionEpoch } = partition;
     records.push({
-      ...{ type: 'partition-change', topicId, index, isr, eligible, leader, leaderEpoch },
+      type: 'partition-change',
+      topicId,
+      index,
+      isr,
+      eligible,
+      leader,
+      leaderEpoch,
       partitionEpoch: partitionEpoch + 1,
     });
   }

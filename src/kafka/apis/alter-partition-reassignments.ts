@@ -33,8 +33,12 @@ const response = {
 /** Moves partitions to other brokers. Null replicas cancel a move that is not finished. */
 export const alterPartitionReassignments: Api = api(
   {
-    ...{ key: 45, name: 'AlterPartitionReassignments', versions: '0', flexible: '0+' },
-    ...{ request, response },
+    key: 45,
+    name: 'AlterPartitionReassignments',
+    versions: '0',
+    flexible: '0+',
+    request,
+    response,
   },
   async ({ topics }, { broker }) => {
     const asked = topics.flatMap(({ name: topic, partitions }) =>

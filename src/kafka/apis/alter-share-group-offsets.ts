@@ -41,9 +41,11 @@ export const alterShareGroupOffsets: Api = api(
       const refusals = await broker.resetShareOffsets(groupId, starts);
       let next = 0;
       const responses = topics.map(({ topicName, partitions }) => ({
-        ...{ topicName, topicId: idBytesOf(topicNamed(broker, topicName)) },
+        topicName,
+        topicId: idBytesOf(topicNamed(broker, topicName)),
         partitions: partitions.map(({ partitionIndex }) => ({
-          ...{ partitionIndex, ...errorFields(refusals[next++]) },
+          partitionIndex,
+          ...errorFields(refusals[next++]),
         })),
       }));
       return { throttleTimeMs: 0, ...errorFields(undefined), responses };

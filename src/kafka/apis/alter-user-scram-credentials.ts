@@ -29,8 +29,12 @@ const nameOf = (mechanism: number): string => SCRAM_MECHANISMS[mechanism - 1] ??
 /** Sets and removes passwords. A user begins with its first one, and ends with its last (KIP-554). */
 export const alterUserScramCredentials: Api = api(
   {
-    ...{ key: 51, name: 'AlterUserScramCredentials', versions: '0', flexible: '0+' },
-    ...{ request, response },
+    key: 51,
+    name: 'AlterUserScramCredentials',
+    versions: '0',
+    flexible: '0+',
+    request,
+    response,
   },
   async ({ deletions, upsertions }, { broker }) => {
     const removed = Map.groupBy(deletions, ({ name }) => name);
@@ -39,7 +43,10 @@ export const alterUserScramCredentials: Api = api(
       name,
       passwords: (set.get(name) ?? []).map(({ mechanism, iterations, salt, saltedPassword }) => ({
         // A view would keep the whole request in memory, with the salted password.
-        ...{ mechanism: nameOf(mechanism), iterations, salt: salt.slice(), saltedPassword },
+        mechanism: nameOf(mechanism),
+        iterations,
+        salt: salt.slice(),
+        saltedPassword,
       })),
       removedMechanisms: (removed.get(name) ?? []).map(({ mechanism }) => nameOf(mechanism)),
       removeAll: false,

@@ -46,14 +46,18 @@ const featuresOf = ({ features, position }: ClusterView, version: number) => ({
     ...supportedFeatures,
     ...[...FOLLOWING_FEATURES].map(([name, max]) => ({ name, min: version < 4 ? 1 : 0, max })),
   ].map(({ name, min, max }) => ({
-    ...{ name: shownFeature(name), minVersion: min, maxVersion: max },
+    name: shownFeature(name),
+    minVersion: min,
+    maxVersion: max,
   })),
   // The position rises with every change of the metadata, and so with every change of a feature.
   finalizedFeaturesEpoch: position - 1,
   finalizedFeatures: [...features, ...followingLevelsOf(features)]
     .filter(([, level]) => level > 0)
     .map(([name, level]) => ({
-      ...{ name: shownFeature(name), maxVersionLevel: level, minVersionLevel: level },
+      name: shownFeature(name),
+      maxVersionLevel: level,
+      minVersionLevel: level,
     })),
 });
 

@@ -65,11 +65,15 @@ async function described(groupId: string, withOperations: boolean, { broker }: R
     const group = await broker.describeModernGroup(groupId);
     const isVisible = visibleTopics(broker);
     return {
-      ...{ ...base, errorCode: Errors.NONE.code, errorMessage: null },
+      ...base,
+      errorCode: Errors.NONE.code,
+      errorMessage: null,
       ...(withOperations && {
         authorizedOperations: authorizedOperations(broker, 'group', groupId),
       }),
-      ...{ groupState: group.state, groupEpoch: group.epoch, assignorName: group.assignor },
+      groupState: group.state,
+      groupEpoch: group.epoch,
+      assignorName: group.assignor,
       assignmentEpoch: group.targetEpoch,
       members: group.members.map((member) => ({
         ...member,
@@ -82,8 +86,14 @@ async function described(groupId: string, withOperations: boolean, { broker }: R
   } catch (thrown) {
     const { error, detail } = outcomeOf(thrown);
     return {
-      ...{ ...base, errorCode: codeOf(error), errorMessage: textOf(error, detail) },
-      ...{ groupState: '', groupEpoch: 0, assignmentEpoch: 0, assignorName: '', members: [] },
+      ...base,
+      errorCode: codeOf(error),
+      errorMessage: textOf(error, detail),
+      groupState: '',
+      groupEpoch: 0,
+      assignmentEpoch: 0,
+      assignorName: '',
+      members: [],
     };
   }
 }

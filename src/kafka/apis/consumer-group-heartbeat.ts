@@ -40,15 +40,20 @@ export const consumerGroupHeartbeat: Api = api(
     try {
       const told = await broker.heartbeatModern({
         ...asked,
-        ...{ clientId, clientHost },
+        clientId,
+        clientHost,
         rebalanceTimeoutMs: rebalanceTimeoutMs === -1 ? null : rebalanceTimeoutMs,
         ownedPartitions:
           owned?.map(({ topicId, partitions }) => ({ topicId: idOf(topicId), partitions })) ?? null,
       });
       const { memberId, memberEpoch, heartbeatIntervalMs, assignment } = told;
       return {
-        ...{ throttleTimeMs: 0, errorCode: Errors.NONE.code, errorMessage: null },
-        ...{ memberId, memberEpoch, heartbeatIntervalMs },
+        throttleTimeMs: 0,
+        errorCode: Errors.NONE.code,
+        errorMessage: null,
+        memberId,
+        memberEpoch,
+        heartbeatIntervalMs,
         assignment: assignment && {
           topicPartitions: [...assignment].map(([topicId, partitions]) => ({
             topicId: Buffer.from(topicId, 'base64url'),
@@ -59,8 +64,13 @@ export const consumerGroupHeartbeat: Api = api(
     } catch (thrown) {
       const { error, detail } = outcomeOf(thrown);
       return {
-        ...{ throttleTimeMs: 0, errorCode: codeOf(error), errorMessage: textOf(error, detail) },
-        ...{ memberId: null, memberEpoch: 0, heartbeatIntervalMs: 0, assignment: null },
+        throttleTimeMs: 0,
+        errorCode: codeOf(error),
+        errorMessage: textOf(error, detail),
+        memberId: null,
+        memberEpoch: 0,
+        heartbeatIntervalMs: 0,
+        assignment: null,
       };
     }
   },

@@ -37,7 +37,8 @@ export const deleteAcls: Api = api(
       filterResults: results.map(({ result, ...error }) => ({
         ...error,
         matchingAcls: (result?.acls ?? []).map((acl) => ({
-          ...{ ...errorFields(undefined), ...toKafkaAcl(acl) },
+          ...errorFields(undefined),
+          ...toKafkaAcl(acl),
         })),
       })),
     };

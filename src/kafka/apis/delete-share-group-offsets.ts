@@ -25,7 +25,8 @@ export const deleteShareGroupOffsets: Api = api(
     try {
       const refusals = await broker.deleteShareOffsets(groupId, names);
       const responses = names.map((topicName, at) => ({
-        ...{ topicName, topicId: idBytesOf(topicNamed(broker, topicName)) },
+        topicName,
+        topicId: idBytesOf(topicNamed(broker, topicName)),
         ...errorFields(refusals[at]),
       }));
       return { throttleTimeMs: 0, ...errorFields(undefined), responses };

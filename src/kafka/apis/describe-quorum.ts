@@ -58,8 +58,11 @@ export const describeQuorum: Api = api(
       const ofRole = (role: QuorumMember['role']) =>
         members.filter((member) => member.role === role).map(stateOf);
       const quorum = {
-        ...{ leaderId: leaderId ?? -1, leaderEpoch, highWatermark: commitIndex },
-        ...{ currentVoters: ofRole('voter'), observers: ofRole('learner') },
+        leaderId: leaderId ?? -1,
+        leaderEpoch,
+        highWatermark: commitIndex,
+        currentVoters: ofRole('voter'),
+        observers: ofRole('learner'),
       };
       return {
         ...errorFields(undefined),
@@ -87,8 +90,11 @@ export const describeQuorum: Api = api(
 function stateOf({ nodeId, directoryId, matchIndex }: QuorumMember) {
   const id = Buffer.from(directoryId, 'base64url');
   return {
-    ...{ replicaId: nodeId, replicaDirectoryId: id.length === NO_UUID.length ? id : NO_UUID },
-    ...{ logEndOffset: matchIndex ?? -1, lastFetchTimestamp: -1, lastCaughtUpTimestamp: -1 },
+    replicaId: nodeId,
+    replicaDirectoryId: id.length === NO_UUID.length ? id : NO_UUID,
+    logEndOffset: matchIndex ?? -1,
+    lastFetchTimestamp: -1,
+    lastCaughtUpTimestamp: -1,
   };
 }
 

@@ -55,10 +55,12 @@ async function described({ groupId, topics: asked }: Asked, { broker }: RequestC
     const topics = wanted.map(({ topicName, partitions }) => {
       const found = topicNamed(broker, topicName);
       return {
-        ...{ topicName, topicId: idBytesOf(found) },
+        topicName,
+        topicId: idBytesOf(found),
         partitions: partitions.map((partitionIndex) => ({
           ...(byName.get(`${topicName} ${partitionIndex}`) ?? UNKNOWN),
-          ...{ partitionIndex, ...errorFields(refusalIn(found)) },
+          partitionIndex,
+          ...errorFields(refusalIn(found)),
         })),
       };
     });

@@ -39,17 +39,27 @@ async function stateOf(transactionalId: string, broker: UseCases) {
     const { state, timeoutMs, startedMs, producerId, producerEpoch, partitions } =
       await broker.describeTransaction(transactionalId);
     return {
-      ...{ errorCode: Errors.NONE.code, transactionalId, transactionState: state },
-      ...{ transactionTimeoutMs: timeoutMs, transactionStartTimeMs: startedMs },
-      ...{ producerId, producerEpoch },
+      errorCode: Errors.NONE.code,
+      transactionalId,
+      transactionState: state,
+      transactionTimeoutMs: timeoutMs,
+      transactionStartTimeMs: startedMs,
+      producerId,
+      producerEpoch,
       topics: groupByTopic(partitions).map(({ name: topic, partitions: own }) => ({
-        ...{ topic, partitions: own.map(({ partition }) => partition) },
+        topic,
+        partitions: own.map(({ partition }) => partition),
       })),
     };
   } catch (thrown) {
     return {
-      ...{ ...coordinatorFields(outcomeOf(thrown), 0, {}), transactionalId, transactionState: '' },
-      ...{ transactionTimeoutMs: 0, transactionStartTimeMs: 0, producerId: 0, producerEpoch: 0 },
+      ...coordinatorFields(outcomeOf(thrown), 0, {}),
+      transactionalId,
+      transactionState: '',
+      transactionTimeoutMs: 0,
+      transactionStartTimeMs: 0,
+      producerId: 0,
+      producerEpoch: 0,
       topics: [],
     };
   }

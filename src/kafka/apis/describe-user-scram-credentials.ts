@@ -27,8 +27,12 @@ const refused = (user: string, why: Refusal) => ({
 /** Tells how the passwords of users are hashed. No name means all users (KIP-554). */
 export const describeUserScramCredentials: Api = api(
   {
-    ...{ key: 50, name: 'DescribeUserScramCredentials', versions: '0', flexible: '0+' },
-    ...{ request, response },
+    key: 50,
+    name: 'DescribeUserScramCredentials',
+    versions: '0',
+    flexible: '0+',
+    request,
+    response,
   },
   async ({ users }, { broker }) => {
     const asked = users ?? [];

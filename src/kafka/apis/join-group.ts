@@ -36,7 +36,11 @@ export const joinGroup: Api = api(
   async (asked, { broker, clientId, clientHost, version }) => {
     const { groupId, memberId, sessionTimeoutMs, protocols } = asked;
     const question = {
-      ...{ memberId, instanceId: asked.groupInstanceId, clientId, clientHost, sessionTimeoutMs },
+      memberId,
+      instanceId: asked.groupInstanceId,
+      clientId,
+      clientHost,
+      sessionTimeoutMs,
       rebalanceTimeoutMs: version === 0 ? sessionTimeoutMs : asked.rebalanceTimeoutMs,
       protocolType: asked.protocolType,
       // A view would keep the whole request in memory.

@@ -27,7 +27,10 @@ export const listGroups: Api = api(
   async ({ statesFilter, typesFilter }, { broker }) => {
     try {
       const shared = (await broker.listShareGroups()).map(({ groupId, state }) => ({
-        ...{ groupId, state, protocolType: 'share', type: 'share' },
+        groupId,
+        state,
+        protocolType: 'share',
+        type: 'share',
       }));
       const groups = [...(await broker.listGroups()), ...shared]
         .filter(({ state, type }) => isWanted(statesFilter, state) && isWanted(typesFilter, type))

@@ -31,8 +31,12 @@ const response = {
 /** Lists the partitions that are being moved. A null list of topics means all. */
 export const listPartitionReassignments: Api = api(
   {
-    ...{ key: 46, name: 'ListPartitionReassignments', versions: '0', flexible: '0+' },
-    ...{ request, response },
+    key: 46,
+    name: 'ListPartitionReassignments',
+    versions: '0',
+    flexible: '0+',
+    request,
+    response,
   },
   async ({ topics }, { broker }) => {
     const found = orRefusal(() => broker.listMovingTopics());

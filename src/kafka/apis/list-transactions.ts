@@ -44,7 +44,9 @@ export const listTransactions: Api = api(
         .filter(({ state }) => states.size === 0 || states.has(state))
         .filter(({ producerId }) => producers.size === 0 || producers.has(producerId))
         .map(({ transactionalId, producerId, state }) => ({
-          ...{ transactionalId, producerId, transactionState: state },
+          transactionalId,
+          producerId,
+          transactionState: state,
         }));
       return { ...always, errorCode: Errors.NONE.code, transactionStates };
     } catch (thrown) {

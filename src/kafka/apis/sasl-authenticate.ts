@@ -14,8 +14,13 @@ const response = {
 /** Carries one SASL message each way. */
 export const saslAuthenticate: Api = api(
   {
-    ...{ key: 36, name: 'SaslAuthenticate', versions: '0-2', flexible: '2+', role: 'sasl' },
-    ...{ request, response },
+    key: 36,
+    name: 'SaslAuthenticate',
+    versions: '0-2',
+    flexible: '2+',
+    role: 'sasl',
+    request,
+    response,
   },
   async ({ authBytes }, { login }) => {
     const step = await login.authenticate(authBytes);

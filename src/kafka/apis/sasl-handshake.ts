@@ -9,8 +9,13 @@ const response = { errorCode: int16('0+'), mechanisms: arrayOf('0+', STRING) };
 /** Chooses the mechanism of a login. */
 export const saslHandshake: Api = api(
   {
-    ...{ key: 17, name: 'SaslHandshake', versions: '0-1', flexible: 'none', role: 'sasl' },
-    ...{ request, response },
+    key: 17,
+    name: 'SaslHandshake',
+    versions: '0-1',
+    flexible: 'none',
+    role: 'sasl',
+    request,
+    response,
   },
   async ({ mechanism }, { login, version }) => {
     const answer = login.handshake(mechanism, version === 0);

@@ -43,18 +43,25 @@ export const shareAcknowledge: Api = api(
   async (asked, context) => {
     try {
       const { lockMs, partitions } = await context.broker.continueShareSession({
-        ...{ groupId: asked.groupId ?? '', memberId: asked.memberId ?? '' },
-        ...{ epoch: asked.shareSessionEpoch, isRenewal: asked.isRenewAck },
+        groupId: asked.groupId ?? '',
+        memberId: asked.memberId ?? '',
+        epoch: asked.shareSessionEpoch,
+        isRenewal: asked.isRenewAck,
         partitions: askedPartitions(asked.topics),
       });
       return {
-        ...{ throttleTimeMs: 0, ...errorFields(undefined), acquisitionLockTimeoutMs: lockMs },
+        throttleTimeMs: 0,
+        ...errorFields(undefined),
+        acquisitionLockTimeoutMs: lockMs,
         ...answeredPartitions(partitions, (each) => errorFields(each.acknowledgeRefusal), context),
       };
     } catch (thrown) {
       return {
-        ...{ throttleTimeMs: 0, ...errorFields(outcomeOf(thrown)), acquisitionLockTimeoutMs: 0 },
-        ...{ responses: [], nodeEndpoints: [] },
+        throttleTimeMs: 0,
+        ...errorFields(outcomeOf(thrown)),
+        acquisitionLockTimeoutMs: 0,
+        responses: [],
+        nodeEndpoints: [],
       };
     }
   },

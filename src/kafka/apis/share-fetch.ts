@@ -71,8 +71,10 @@ function fieldsOf({ fetchRefusal, acknowledgeRefusal, acquired }: SharePartition
   const { errorCode, errorMessage } = errorFields(acknowledgeRefusal);
   return {
     ...errorFields(fetchRefusal),
-    ...{ acknowledgeErrorCode: errorCode, acknowledgeErrorMessage: errorMessage },
-    ...{ records: acquired?.batches ?? [], acquiredRecords: acquired?.ranges ?? [] },
+    acknowledgeErrorCode: errorCode,
+    acknowledgeErrorMessage: errorMessage,
+    records: acquired?.batches ?? [],
+    acquiredRecords: acquired?.ranges ?? [],
   };
 }
 
@@ -97,8 +99,10 @@ export const shareFetch: Api = api(
     });
     try {
       const { lockMs, partitions } = await context.broker.continueShareSession({
-        ...{ groupId: asked.groupId ?? '', memberId: asked.memberId ?? '' },
-        ...{ epoch: asked.shareSessionEpoch, isRenewal: asked.isRenewAck },
+        groupId: asked.groupId ?? '',
+        memberId: asked.memberId ?? '',
+        epoch: asked.shareSessionEpoch,
+        isRenewal: asked.isRenewAck,
         partitions: askedPartitions(asked.topics),
         fetch: { maxWaitMs, minBytes, maxBytes, maxRecords, forgotten },
       });
@@ -108,13 +112,18 @@ export const shareFetch: Api = api(
       );
       const throttleTimeMs = context.charge('consumer_byte_rate', bytes);
       return {
-        ...{ throttleTimeMs, ...errorFields(undefined), acquisitionLockTimeoutMs: lockMs },
+        throttleTimeMs,
+        ...errorFields(undefined),
+        acquisitionLockTimeoutMs: lockMs,
         ...answeredPartitions(partitions, fieldsOf, context),
       };
     } catch (thrown) {
       const answer = {
-        ...{ throttleTimeMs: 0, ...errorFields(outcomeOf(thrown)), acquisitionLockTimeoutMs: 0 },
-        ...{ responses: [], nodeEndpoints: [] },
+        throttleTimeMs: 0,
+        ...errorFields(outcomeOf(thrown)),
+        acquisitionLockTimeoutMs: 0,
+        responses: [],
+        nodeEndpoints: [],
       };
       context.refusals.noteAnswer(
         'ShareFetch',

@@ -42,11 +42,15 @@ async function described(groupId: string, withOperations: boolean, { broker }: R
   try {
     const { state, epoch, members } = await broker.describeShareGroup(groupId);
     return {
-      ...{ ...base, ...errorFields(undefined), assignorName: 'simple' },
+      ...base,
+      ...errorFields(undefined),
+      assignorName: 'simple',
       ...(withOperations && {
         authorizedOperations: authorizedOperations(broker, 'group', groupId),
       }),
-      ...{ groupState: state, groupEpoch: epoch, assignmentEpoch: epoch },
+      groupState: state,
+      groupEpoch: epoch,
+      assignmentEpoch: epoch,
       members: members.map((each) => ({
         ...each,
         assignment: assignedPartitions(each.assignment),
@@ -54,8 +58,13 @@ async function described(groupId: string, withOperations: boolean, { broker }: R
     };
   } catch (thrown) {
     return {
-      ...{ ...base, ...errorFields(outcomeOf(thrown)) },
-      ...{ groupState: '', groupEpoch: 0, assignmentEpoch: 0, assignorName: '', members: [] },
+      ...base,
+      ...errorFields(outcomeOf(thrown)),
+      groupState: '',
+      groupEpoch: 0,
+      assignmentEpoch: 0,
+      assignorName: '',
+      members: [],
     };
   }
 }

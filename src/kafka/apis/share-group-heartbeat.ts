@@ -35,13 +35,20 @@ export const shareGroupHeartbeat: Api = api(
         clientHost,
       });
       return {
-        ...{ throttleTimeMs: 0, ...errorFields(undefined), memberId: asked.memberId, ...told },
+        throttleTimeMs: 0,
+        ...errorFields(undefined),
+        memberId: asked.memberId,
+        ...told,
         assignment: assignment && assignedPartitions(assignment),
       };
     } catch (thrown) {
       return {
-        ...{ throttleTimeMs: 0, ...errorFields(outcomeOf(thrown)) },
-        ...{ memberId: null, memberEpoch: 0, heartbeatIntervalMs: 0, assignment: null },
+        throttleTimeMs: 0,
+        ...errorFields(outcomeOf(thrown)),
+        memberId: null,
+        memberEpoch: 0,
+        heartbeatIntervalMs: 0,
+        assignment: null,
       };
     }
   },

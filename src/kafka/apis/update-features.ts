@@ -57,7 +57,8 @@ export const updateFeatures: Api = api(
       // Later versions have no results, only one error for the whole request.
       ...errorFields(version > RESULTS_UNTIL || isDenied ? refusal : undefined),
       results: (isDenied ? [] : featureUpdates).map(({ feature }, at) => ({
-        ...{ feature, ...errorFields(refusals[at] ?? refusal) },
+        feature,
+        ...errorFields(refusals[at] ?? refusal),
       })),
     };
   },

@@ -88,8 +88,11 @@ const acknowledgementCodec: EntryCodec<Acknowledgement> = {
 };
 
 const NO_RECORD: PlainRecord = {
-  ...{ key: undefined, value: undefined },
-  ...{ headers: [], timestampMs: 0, offset: 0 },
+  key: undefined,
+  value: undefined,
+  headers: [],
+  timestampMs: 0,
+  offset: 0,
 };
 
 const jobCodec: EntryCodec<DeliveredJob> = {

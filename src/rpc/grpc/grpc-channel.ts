@@ -45,7 +45,8 @@ const RECEIVE_WINDOW_BYTES = 4 * 1024 * 1024;
  */
 const CONNECT_TIMEOUT_MS = 3_000;
 const NOT_CONNECTED: RpcStatus = {
-  ...{ code: RpcCode.UNAVAILABLE, neverSent: true },
+  code: RpcCode.UNAVAILABLE,
+  neverSent: true,
   message: `no connection within ${CONNECT_TIMEOUT_MS / 1000} s`,
 };
 const CHANNEL_CLOSED: RpcStatus = { code: RpcCode.CANCELLED, message: 'the channel was closed' };

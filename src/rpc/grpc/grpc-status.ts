@@ -50,7 +50,9 @@ export function fromGrpcStatus(status: StatusObject): RpcStatus {
     const cause = status instanceof Error ? status : new Error(details);
     const isRefused = neverSent && details.includes('ECONNREFUSED');
     return {
-      ...{ code, message: say(found), cause },
+      code,
+      message: say(found),
+      cause,
       ...(neverSent ? { neverSent } : {}),
       ...(isRefused ? { isRefused } : {}),
     };

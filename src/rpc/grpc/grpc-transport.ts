@@ -35,7 +35,8 @@ export class GrpcTransport implements Transport {
 
   connect(address: string, options: ConnectOptions): Channel {
     return new GrpcChannel(address, options, {
-      ...{ clock: this.#clock, timers: this.#timers },
+      clock: this.#clock,
+      timers: this.#timers,
       reportUnexpected: this.#settings.onUnexpectedError,
     });
   }

@@ -45,10 +45,14 @@ export async function startSecured(browser: Browser): Promise<Secured> {
   const folder = stack.use(new TemporaryFolder());
   const settings = {
     ...WITH_CERTIFICATES,
-    ...{ 'http.tls.cert.file': pem('server.crt'), 'http.tls.key.file': pem('server.key') },
-    ...{ 'access.mode': 'enforce', 'super.users': 'User:CN=varve test client' },
-    ...{ 'console.allowed.hosts': 'console.test', 'offsets.topic.num.partitions': '2' },
-    ...{ 'console.oidc.issuer': issuer, 'console.oidc.client.id': 'varve' },
+    'http.tls.cert.file': pem('server.crt'),
+    'http.tls.key.file': pem('server.key'),
+    'access.mode': 'enforce',
+    'super.users': 'User:CN=varve test client',
+    'console.allowed.hosts': 'console.test',
+    'offsets.topic.num.partitions': '2',
+    'console.oidc.issuer': issuer,
+    'console.oidc.client.id': 'varve',
     'console.oidc.client.secret.file': join(folder.path, 'secret'),
   };
   writeFileSync(settings['console.oidc.client.secret.file'], `${CLIENT_SECRET}\n`);
@@ -67,7 +71,9 @@ export async function startSecured(browser: Browser): Promise<Secured> {
   await fill(client);
   const owned = stack.move();
   return {
-    ...{ client, urlOf, [Symbol.asyncDispose]: () => owned.disposeAsync() },
+    client,
+    urlOf,
+    [Symbol.asyncDispose]: () => owned.disposeAsync(),
     async visit(place, use, options = {}) {
       await using page = await browser.newPage({ ignoreHTTPSErrors: true, ...options });
       const faults: string[] = [];

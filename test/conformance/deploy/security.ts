@@ -81,12 +81,12 @@ async function secureRunning(outer: Site): Promise<void> {
     .map((address, index) => `${ids[index]}@${address}`)
     .join();
   let settings = {
-    ...{ insecure: true, 'broker.session.timeout.ms': 20_000, 'http.listener': '127.0.0.1:9644' },
-    ...{
-      'peer.listener': '0.0.0.0:9093',
-      'grpc.listener': '0.0.0.0:9095',
-      'grpc.advertised.listener': 'localhost:9095',
-    },
+    insecure: true,
+    'broker.session.timeout.ms': 20_000,
+    'http.listener': '127.0.0.1:9644',
+    'peer.listener': '0.0.0.0:9093',
+    'grpc.listener': '0.0.0.0:9095',
+    'grpc.advertised.listener': 'localhost:9095',
     'kafka.listeners': 'PLAINTEXT://127.0.0.1:9092',
   };
   await using stack = new AsyncDisposableStack();

@@ -15,7 +15,8 @@ export class Terminal implements AsyncDisposable {
 
   constructor(script: string, cwd: string, env: Readonly<Record<string, string>> = {}) {
     this.#child = spawn('bash', [...BASH, `exec 2>&1\n${script}`], {
-      ...{ cwd, env: { ...process.env, ...env } },
+      cwd,
+      env: { ...process.env, ...env },
       // Ctrl-C goes to a whole process group.
       detached: true,
       stdio: ['ignore', 'pipe', 'ignore'],

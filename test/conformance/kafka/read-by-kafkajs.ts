@@ -41,8 +41,10 @@ export async function readByKafkajs<Value>(
       async eachMessage({ message: { key, offset, value, headers } }) {
         const texts = Object.entries(headers).map(([name, bytes]) => [name, `${bytes}`]);
         records.push({
-          ...{ key: `${key}`, offset: Number(offset) },
-          ...{ value: JSON.parse(value), headers: Object.fromEntries(texts) },
+          key: `${key}`,
+          offset: Number(offset),
+          value: JSON.parse(value),
+          headers: Object.fromEntries(texts),
         });
       },
     });

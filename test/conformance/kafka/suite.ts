@@ -81,8 +81,11 @@ async function runOne(client: Client, server: Server): Promise<Run> {
       await make(listeners.besideMutualTls, { 'mutual-tls': 1 });
     }
     const job: Job = {
-      ...{ server: address, prefix, canRestart: restart !== undefined },
-      ...{ listeners, certificates: CERTIFICATES },
+      server: address,
+      prefix,
+      canRestart: restart !== undefined,
+      listeners,
+      certificates: CERTIFICATES,
       cluster: await clusterFor(prefix, server.cluster),
     };
     const told = await runClient(program, job, restart);
@@ -109,7 +112,8 @@ async function clusterFor(
   const names = Array.from({ length: 2 * servers.length }, (_, at) => `${prefix}-cluster-${at}`);
   const leaders = await makeTopics(servers[0]!, new Map(names.map((name) => [name, 1])));
   const topics = [...leaders].map(([topic, leader]) => ({
-    ...{ topic, server: servers.find((each) => each !== leader)! },
+    topic,
+    server: servers.find((each) => each !== leader)!,
   }));
   return { servers, topics };
 }

@@ -10,8 +10,13 @@ const client = await connect({ brokers, logger: warningLogger(() => {}) });
 const pipelines = [0, 1].map((stage) =>
   client.pipeline(
     {
-      ...{ group: TOPICS[stage]!, topics: [TOPICS[stage]!], key: 'string', value: json<Flight>() },
-      ...{ sessionTimeoutMs: TIMEOUT_MS, transactionTimeoutMs: TIMEOUT_MS, commitEveryMs: 50 },
+      group: TOPICS[stage]!,
+      topics: [TOPICS[stage]!],
+      key: 'string',
+      value: json<Flight>(),
+      sessionTimeoutMs: TIMEOUT_MS,
+      transactionTimeoutMs: TIMEOUT_MS,
+      commitEveryMs: 50,
       ...(name ? { transactionalId: `${name}-${stage}`, instanceId: name } : {}),
     },
     ({ key, value }, out) =>
@@ -19,5 +24,5 @@ const pipelines = [0, 1].map((stage) =>
   ),
 );
 process.once('disconnect', () => process.exit(1));
-process.send!('ready');
+void process.send!('ready');
 await Promise.all(pipelines);

@@ -25,11 +25,16 @@ function readFlights(): Flight[] {
 
 async function readDeadLetters(client: Client): Promise<Read<Flight>[]> {
   const consumer = client.consumer({
-    ...{ topics: [DEAD_LETTERS], from: 'earliest', until: 'end' },
-    ...{ key: 'string', value: json<Flight>() },
+    topics: [DEAD_LETTERS],
+    from: 'earliest',
+    until: 'end',
+    key: 'string',
+    value: json<Flight>(),
   } as const);
   return (await Array.fromAsync(consumer)).map((letter) => ({
-    ...{ key: letter.key!, offset: letter.offset, value: letter.value! },
+    key: letter.key!,
+    offset: letter.offset,
+    value: letter.value!,
     headers: Object.fromEntries(letter.headers.map(({ key }) => [key, headerText(letter, key)!])),
   }));
 }

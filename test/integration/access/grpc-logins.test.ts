@@ -31,21 +31,26 @@ function file(name: string, text: string): string {
 
 const [cert, key, authority] = [file('crt', own.cert), file('key', own.key), file('ca', ca.cert)];
 const common = {
-  ...{ 'grpc.listener': '127.0.0.1:0', 'kafka.listeners': '', 'http.listener': '' },
-  ...{ 'grpc.tls.cert.file': cert, 'grpc.tls.key.file': key, 'super.users': 'User:CN=root' },
-  ...{ 'grpc.tls.client.ca.file': authority, 'grpc.tls.client.auth': 'requested' },
+  'grpc.listener': '127.0.0.1:0',
+  'kafka.listeners': '',
+  'http.listener': '',
+  'grpc.tls.cert.file': cert,
+  'grpc.tls.key.file': key,
+  'super.users': 'User:CN=root',
+  'grpc.tls.client.ca.file': authority,
+  'grpc.tls.client.auth': 'requested',
 };
 
 async function withPeers(name: string, more: Record<string, string>) {
   const peer = `127.0.0.1:${await freePort()}`;
   const settings = {
-    ...{ ...common, 'peer.listener': peer, 'controller.quorum.voters': `1@${peer}` },
-    ...{
-      'peer.tls.cert.file': cert,
-      'peer.tls.key.file': key,
-      'peer.tls.ca.file': authority,
-      ...more,
-    },
+    ...common,
+    'peer.listener': peer,
+    'controller.quorum.voters': `1@${peer}`,
+    'peer.tls.cert.file': cert,
+    'peer.tls.key.file': key,
+    'peer.tls.ca.file': authority,
+    ...more,
   };
   return {
     peer,
@@ -64,8 +69,10 @@ const open = (options: Partial<ConnectOptions>) =>
 
 beforeAll(async () => {
   ({ server, peer } = await withPeers('data', {
-    ...{ 'access.mode': 'enforce', 'peer.principals': 'User:CN=node', 'grpc.tls.mode': 'optional' },
-    ...{ 'grpc.handshake.timeout.ms': '2s' },
+    'access.mode': 'enforce',
+    'peer.principals': 'User:CN=node',
+    'grpc.tls.mode': 'optional',
+    'grpc.handshake.timeout.ms': '2s',
   }));
   await using root = await open({ tls: tlsOf(asRoot()) });
   await root.admin().createUser('ann', passwordOf('ann').password);

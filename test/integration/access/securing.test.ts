@@ -24,11 +24,9 @@ test('an open cluster gets TLS, users and rights under load, and no send fails',
   };
   const settings: Record<string, string> = {
     'controller.quorum.voters': IDS.map((id) => `${id}@${peers[id - 1]}`).join(','),
-    ...{
-      'kafka.listeners': '',
-      'http.listener': '127.0.0.1:0',
-      'broker.session.timeout.ms': '20000',
-    },
+    'kafka.listeners': '',
+    'http.listener': '127.0.0.1:0',
+    'broker.session.timeout.ms': '20000',
   };
   const start = async (id: number): Promise<void> => {
     const own = {
@@ -83,10 +81,14 @@ test('an open cluster gets TLS, users and rights under load, and no send fails',
   const stopOld = await load('old', {});
 
   await restartAll({
-    ...{ 'grpc.tls.cert.file': file('server.crt'), 'grpc.tls.key.file': file('server.key') },
-    ...{ 'peer.tls.cert.file': file('node.crt'), 'peer.tls.key.file': file('node.key') },
-    ...{ 'peer.tls.ca.file': file('nodes-ca.crt'), 'peer.tls.mode': 'accept' },
-    ...{ 'grpc.tls.mode': 'optional', 'super.users': 'User:root' },
+    'grpc.tls.cert.file': file('server.crt'),
+    'grpc.tls.key.file': file('server.key'),
+    'peer.tls.cert.file': file('node.crt'),
+    'peer.tls.key.file': file('node.key'),
+    'peer.tls.ca.file': file('nodes-ca.crt'),
+    'peer.tls.mode': 'accept',
+    'grpc.tls.mode': 'optional',
+    'super.users': 'User:root',
   });
   await restartAll({ 'peer.tls.mode': 'dial' });
 

@@ -16,7 +16,8 @@ export const accessSuite: SeedSuite<AccessPlan, AccessResult> = {
   worker: new URL('./seed-worker.ts', import.meta.url),
   seedsForTotals: 30,
   makeTotals: () => new CountedTotals(NEEDED),
-  ...{ drawPlan, runPlan },
+  drawPlan,
+  runPlan,
   voidReason: ({ counts }) => (counts.has('ok') ? null : 'no user was let in'),
   minimise: async (plan, runs, fails) => ({
     ...plan,

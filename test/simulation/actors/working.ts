@@ -22,7 +22,9 @@ export async function work(
   while (!(scene.isOver() && (await isAllDone(scene, client, topic)))) {
     const slowness = random.pick([0, 0.02, 0.1]);
     const consumer = client.consumer({
-      ...{ group: GROUP, topics: [topic.name], clientId: name },
+      group: GROUP,
+      topics: [topic.name],
+      clientId: name,
       sessionTimeoutMs: random.pick([2_000, 6_000]),
       commitIntervalMs: random.pick([20, 500]),
       instanceId: random.pick(['', name]),

@@ -31,11 +31,15 @@ export function drawPlan(seed: number): ClientPlan {
   const stormMs = random.pick([4_000, 8_000]);
   const kinds = FAULT_KINDS.filter(() => random.chance(0.6));
   const faults = Array.from({ length: kinds.length === 0 ? 0 : random.between(2, 9) }, () => ({
-    ...{ atMs: random.below(stormMs), kind: random.pick(kinds) },
-    ...{ target: random.below(3), forMs: random.pick([50, 700, 2_500]) },
+    atMs: random.below(stormMs),
+    kind: random.pick(kinds),
+    target: random.below(3),
+    forMs: random.pick([50, 700, 2_500]),
   }));
   return {
-    ...{ seed, stormMs, hasSeeks: random.chance(0.5) },
+    seed,
+    stormMs,
+    hasSeeks: random.chance(0.5),
     commit: random.pick(['auto', 'auto', 'manual'] as const),
     from: random.pick(['earliest', 'latest'] as const),
     faults: faults.sort((a, b) => a.atMs - b.atMs),

@@ -22,7 +22,9 @@ export const clientSuite: SeedSuite<ClientPlan, ClientResult> = {
   worker: new URL('./seed-worker.ts', import.meta.url),
   seedsForTotals: 100,
   makeTotals: () => new CountedTotals(NEEDED),
-  ...{ drawPlan, runPlan, voidReason },
+  drawPlan,
+  runPlan,
+  voidReason,
   minimise: async (plan, runs, fails) => ({
     ...plan,
     faults: await withoutNeedless(plan.faults, runs, (faults) => fails({ ...plan, faults })),

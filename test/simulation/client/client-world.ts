@@ -13,9 +13,12 @@ import type { ClientPlan } from './client-plan.ts';
 export const NODES = [1, 2, 3];
 
 const SETTINGS = {
-  ...{ 'offsets.topic.num.partitions': '1', 'log.retention.check.interval.ms': '300' },
-  ...{ 'broker.heartbeat.interval.ms': '400', 'broker.session.timeout.ms': '1500' },
-  ...{ 'replica.lag.time.max.ms': '1500', 'log.cleaner.backoff.ms': '200' },
+  'offsets.topic.num.partitions': '1',
+  'log.retention.check.interval.ms': '300',
+  'broker.heartbeat.interval.ms': '400',
+  'broker.session.timeout.ms': '1500',
+  'replica.lag.time.max.ms': '1500',
+  'log.cleaner.backoff.ms': '200',
 };
 
 /** Three nodes, and the machines of the programs that use them. */

@@ -69,11 +69,12 @@ export class ProjectionProgram {
     const client = await process.connect(heard);
     const isSlow = this.#random.chance(0.3);
     const projection = client.projection<Table, 'string', 'string'>(TABLE, {
-      ...{ key: 'string', value: 'string', initial: new Map(), store },
-      ...{
-        saveIntervalMs: this.#random.pick([30, 400]),
-        prefetchBytes: this.#random.pick([100, 100_000]),
-      },
+      key: 'string',
+      value: 'string',
+      initial: new Map(),
+      store,
+      saveIntervalMs: this.#random.pick([30, 400]),
+      prefetchBytes: this.#random.pick([100, 100_000]),
       async apply(table, { key, value }) {
         if (isSlow) await process.sleep(40);
         if (value === null) table.delete(key!);

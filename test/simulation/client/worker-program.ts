@@ -53,14 +53,14 @@ export class WorkerProgram {
       ? 'at once'
       : random.pick(['at once', 'computing', 'waiting', 'waiting'] as const);
     this.member = {
-      ...{
-        id,
-        createdAt: world.history.tick(),
-        warnings: [],
-        stoppedAt: NEVER,
-        skips: this.#onUnreadable === 'skip',
-      },
-      ...{ isTroubled: false, unheard: new Set(), keptUnused: 0 },
+      id,
+      createdAt: world.history.tick(),
+      warnings: [],
+      stoppedAt: NEVER,
+      skips: this.#onUnreadable === 'skip',
+      isTroubled: false,
+      unheard: new Set(),
+      keptUnused: 0,
     };
     world.history.members.push(this.member);
   }
@@ -102,9 +102,16 @@ export class WorkerProgram {
     };
     const value = random.chance(0.3) ? slowJson : 'json';
     return {
-      ...{ group: GROUP, topics: /^orders-/, key: 'string', value, clientId: this.member.id },
-      ...{ commit: plan.commit, from: plan.from, commitIntervalMs: random.pick([10, 500]) },
-      ...{ sessionTimeoutMs: this.#sessionTimeoutMs, closeTimeoutMs: this.#closeTimeoutMs },
+      group: GROUP,
+      topics: /^orders-/,
+      key: 'string',
+      value,
+      clientId: this.member.id,
+      commit: plan.commit,
+      from: plan.from,
+      commitIntervalMs: random.pick([10, 500]),
+      sessionTimeoutMs: this.#sessionTimeoutMs,
+      closeTimeoutMs: this.#closeTimeoutMs,
       rebalanceTimeoutMs: random.pick([500, 3_000]),
       prefetchBytes: random.pick([200, 1_000_000]),
       instanceId: random.chance(0.15) ? this.#process.host : '',
@@ -208,15 +215,17 @@ export class WorkerProgram {
     const last = records.at(-1)!;
     const name = partitionName(last);
     const work: Work = {
-      ...{
-        member: this.member,
-        name,
-        offsets: records.map(({ offset }) => offset),
-        isOrdered,
-        signal,
-      },
-      ...{ wasPaused: this.#paused.has(name), excess: ++this.#running - concurrency },
-      ...{ beganAt: history.tick(), endedAt: NEVER, finishedAt: NEVER, hasCalledClose: false },
+      member: this.member,
+      name,
+      offsets: records.map(({ offset }) => offset),
+      isOrdered,
+      signal,
+      wasPaused: this.#paused.has(name),
+      excess: ++this.#running - concurrency,
+      beganAt: history.tick(),
+      endedAt: NEVER,
+      finishedAt: NEVER,
+      hasCalledClose: false,
     };
     history.works.push(work);
     this.#note(`begins ${name} ${work.offsets}`);

@@ -10,8 +10,10 @@ const COMPACTED = 'orders-compacted';
 export const TABLE = 'table';
 
 const compacting = {
-  ...{ 'cleanup.policy': 'compact', 'min.cleanable.dirty.ratio': 0 },
-  ...{ 'max.compaction.lag.ms': 300, 'delete.retention.ms': 400 },
+  'cleanup.policy': 'compact',
+  'min.cleanable.dirty.ratio': 0,
+  'max.compaction.lag.ms': 300,
+  'delete.retention.ms': 400,
 };
 
 /** Whether the broker removes records of a partition by itself. */

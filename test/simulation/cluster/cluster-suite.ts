@@ -10,7 +10,9 @@ export const clusterSuite: SeedSuite<ClusterPlan, ClusterResult> = {
   worker: new URL('./seed-worker.ts', import.meta.url),
   seedsForTotals: SEEDS_FOR_TOTALS,
   makeTotals: () => new ClusterTotals(),
-  ...{ drawPlan, runPlan, voidReason },
+  drawPlan,
+  runPlan,
+  voidReason,
   minimise: async (plan, runs, fails) => {
     const faults = await withoutNeedless(plan.faults, runs, (left) =>
       fails({ ...plan, faults: left }),

@@ -11,8 +11,10 @@ export type Table = Map<string, string>;
 
 /** Tombstones go sooner than many a replica comes back. */
 const configs = {
-  ...{ 'cleanup.policy': 'compact', 'min.cleanable.dirty.ratio': '0' },
-  ...{ 'max.compaction.lag.ms': '300', 'delete.retention.ms': '500' },
+  'cleanup.policy': 'compact',
+  'min.cleanable.dirty.ratio': '0',
+  'max.compaction.lag.ms': '300',
+  'delete.retention.ms': '500',
   // The clocks of brokers jump back by hours.
   'message.timestamp.after.max.ms': '864000000',
 };

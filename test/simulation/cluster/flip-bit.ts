@@ -32,10 +32,8 @@ export const oldPlaces = (disk: DiskState, random: SimulatedRandom): Place[] =>
   [...segmentsOf(disk)]
     .filter(({ topic, marked }) => marked > 0 && !SPARED.includes(topic))
     .map(({ path, marked }) => ({
-      ...{
-        path,
-        position: random.below(random.chance(0.2) ? Math.min(UNCHECKED_BYTES, marked) : marked),
-      },
+      path,
+      position: random.below(random.chance(0.2) ? Math.min(UNCHECKED_BYTES, marked) : marked),
     }));
 
 /** A place in the first batch above the checkpoints of each log. After a crash, damage there passes for a torn write. */

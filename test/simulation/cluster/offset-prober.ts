@@ -16,7 +16,9 @@ export async function probeOffsets(
     const channels = scene.brokers.map((address) => {
       const channel = scene.transport.connect(address, { maxMessageBytes: 1024 * 1024 });
       const stream = openStream(channel, fetchMethod, {
-        ...{ onDrain() {}, onEnd() {}, onClose() {} },
+        onDrain() {},
+        onEnd() {},
+        onClose() {},
         onMessage({ partitions }) {
           if (!partitions.some(({ error }) => error?.name === 'OFFSET_OUT_OF_RANGE')) return;
           scene.history.findings.push(`${address} says that offset ${offset} is out of range`);
@@ -24,8 +26,12 @@ export async function probeOffsets(
       });
       const position = { topic, partition: 0, topicId: new Uint8Array(), leaderEpoch: -1 };
       stream.send({
-        ...{ correlationId: 1, creditBytes: 1_000, isolationLevel: 0, maxPartitionBytes: 1_000 },
-        ...{ positions: [{ ...position, offset }], stops: [] },
+        correlationId: 1,
+        creditBytes: 1_000,
+        isolationLevel: 0,
+        maxPartitionBytes: 1_000,
+        positions: [{ ...position, offset }],
+        stops: [],
       });
       return channel;
     });

@@ -32,7 +32,8 @@ export class RiskyTopic {
   async run(scene: Scene): Promise<void> {
     const client = await connected(scene);
     const configs = {
-      ...{ 'min.insync.replicas': '1', 'message.timestamp.after.max.ms': '864000000' },
+      'min.insync.replicas': '1',
+      'message.timestamp.after.max.ms': '864000000',
       'unclean.leader.election.enable': `${!this.#hasRefills}`,
     };
     const topic = { name: RISKY, partitionCount: 1, replicationFactor: REPLICAS, configs };

@@ -9,7 +9,8 @@ import type { ClusterWorld } from './cluster-world.ts';
 const NAMES = ['undo-a', 'undo-b'];
 const PARTITIONS = 2;
 const SHAPE = {
-  ...{ partitionCount: PARTITIONS, replicationFactor: 3 },
+  partitionCount: PARTITIONS,
+  replicationFactor: 3,
   // The clocks of brokers jump back by hours.
   configs: { 'message.timestamp.after.max.ms': '864000000' },
 };

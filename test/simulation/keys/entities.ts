@@ -53,8 +53,10 @@ class Program {
 
   constructor(client: Client, cacheSize: number, history: KeyHistory, random: SimulatedRandom) {
     this.#entity = client.eventStore(EVENTS.name, { value: 'string' }).entity({
-      ...{ initial: INITIAL, apply: stateAfter },
-      ...{ cacheSize, snapshots: { every: 4, schema: 1 } },
+      initial: INITIAL,
+      apply: stateAfter,
+      cacheSize,
+      snapshots: { every: 4, schema: 1 },
     });
     this.#history = history;
     this.#random = random;

@@ -18,7 +18,9 @@ export async function eraseKeys(scene: KeyScene, client: Client): Promise<void> 
     if (partitionOfKey(EVENTS, key) !== ERASED_PARTITION) continue;
     const expected = random.chance(0.3) ? await reader.read(EVENTS, key) : undefined;
     const write = keys.begin({
-      ...{ id: `erasure/${count++}`, topic: EVENTS, records: [{ key, value: null }] },
+      id: `erasure/${count++}`,
+      topic: EVENTS,
+      records: [{ key, value: null }],
       conditions: new Map(expected === undefined ? [] : [[key, expected]]),
     });
     const version = await whileWriting(

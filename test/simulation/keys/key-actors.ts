@@ -66,7 +66,8 @@ export async function useKeys(
     );
     const id = `${name}/${round}`;
     const append: Append = {
-      ...{ id, topic },
+      id,
+      topic,
       records: keys
         .filter((each) => each === key || random.chance(0.7))
         .flatMap((each) => (topic.isTable || random.chance(0.7) ? [each] : [each, each]))
@@ -96,7 +97,9 @@ export async function producePlainly(scene: KeyScene, client: Client): Promise<v
     const { key, value } = records[0]!;
     try {
       const { offset } = await producer.send({
-        ...{ topic: topic.name, key, value },
+        topic: topic.name,
+        key,
+        value,
         headers: { [PLAIN_ID]: id },
       });
       scene.keys.succeeded(write, new Map([[key, value === null ? 'none' : offset]]));

@@ -165,7 +165,9 @@ function* keysAreLinearizable(history: KeyHistory, log: KeyedLog): Iterable<stri
   const observations = history.observations
     .filter(({ topic, versions }) => log.has(topic, [...versions.keys()][0]!))
     .map(({ what, began, ended, versions }) => ({
-      ...{ what: `${what} with ${textOf(versions)}`, began, ended },
+      what: `${what} with ${textOf(versions)}`,
+      began,
+      ended,
       place: (least: number) => log.firstWith(versions, least),
     }));
   const moments = [...writes, ...observations]

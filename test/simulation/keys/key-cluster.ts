@@ -9,9 +9,12 @@ import { appendAt, keyRead, readAt, recordsIn, versionsIn } from './raw-keys.ts'
 export const NODES: readonly number[] = [1, 2, 3];
 
 const SETTINGS = {
-  ...{ 'broker.heartbeat.interval.ms': '400', 'broker.session.timeout.ms': '1500' },
-  ...{ 'log.key.index.memtable.entries': '8', 'log.marks.interval.ms': '50' },
-  ...{ 'log.cleaner.backoff.ms': '200', 'leader.imbalance.check.interval.ms': '3600000' },
+  'broker.heartbeat.interval.ms': '400',
+  'broker.session.timeout.ms': '1500',
+  'log.key.index.memtable.entries': '8',
+  'log.marks.interval.ms': '50',
+  'log.cleaner.backoff.ms': '200',
+  'leader.imbalance.check.interval.ms': '3600000',
 };
 const PATIENCE_MS = 10_000;
 

@@ -33,8 +33,11 @@ export const TABLE: KeyTopic = {
   isTable: true,
   partitionCount: 1,
   configs: {
-    ...{ 'key.index': 'table', 'segment.bytes': '16384', 'min.cleanable.dirty.ratio': '0' },
-    ...{ ...lagOf(COMPACTION_LAG_MS), 'delete.retention.ms': '0' },
+    'key.index': 'table',
+    'segment.bytes': '16384',
+    'min.cleanable.dirty.ratio': '0',
+    ...lagOf(COMPACTION_LAG_MS),
+    'delete.retention.ms': '0',
   },
 };
 

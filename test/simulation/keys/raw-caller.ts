@@ -60,7 +60,9 @@ export class RawCaller {
     };
     const stream = openStream(channel, method, {
       onMessage: (answer) => line.onAnswer(answer),
-      ...{ onDrain() {}, onEnd: line.close, onClose: line.close },
+      onDrain() {},
+      onEnd: line.close,
+      onClose: line.close,
     });
     return line;
   }

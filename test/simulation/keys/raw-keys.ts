@@ -16,10 +16,15 @@ export async function appendAt(
   patienceMs: number,
 ): Promise<KeyAppended | undefined> {
   const append = {
-    ...{ ...placeOf(topic, records[0]!.key), id, timeoutMs: 0 },
+    ...placeOf(topic, records[0]!.key),
+    id,
+    timeoutMs: 0,
     records: records.map(({ key, value }) => ({
-      ...{ key: Buffer.from(key), value: value === null ? undefined : Buffer.from(value) },
-      ...{ headers: [], offset: 0, timestampMs: 0 },
+      key: Buffer.from(key),
+      value: value === null ? undefined : Buffer.from(value),
+      headers: [],
+      offset: 0,
+      timestampMs: 0,
     })),
     conditions: [...conditions].map(([key, version]) => ({
       key: Buffer.from(key),
@@ -31,8 +36,13 @@ export async function appendAt(
 }
 
 export const keyRead = (topic: KeyTopic, key: string, more: Partial<KeyRead> = {}): KeyRead => ({
-  ...{ ...placeOf(topic, key), key: Buffer.from(key) },
-  ...{ backwards: false, limit: 0, stale: false, maxWaitMs: 0, appendId: '' },
+  ...placeOf(topic, key),
+  key: Buffer.from(key),
+  backwards: false,
+  limit: 0,
+  stale: false,
+  maxWaitMs: 0,
+  appendId: '',
   ...more,
 });
 
@@ -46,7 +56,9 @@ export async function readAt(
 }
 
 const placeOf = (topic: KeyTopic, key: string) => ({
-  ...{ correlationId: 1, topic: topic.name, topicId: '' },
+  correlationId: 1,
+  topic: topic.name,
+  topicId: '',
   partition: partitionOfKey(topic, key),
 });
 

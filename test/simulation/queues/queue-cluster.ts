@@ -10,8 +10,10 @@ import { type DEAD_LETTERS, QUEUE, TOPIC } from './queue-history.ts';
 const NODES: readonly number[] = [1, 2, 3];
 
 const SETTINGS = {
-  ...{ 'broker.heartbeat.interval.ms': '400', 'broker.session.timeout.ms': '1500' },
-  ...{ 'offsets.topic.num.partitions': '1', 'log.retention.check.interval.ms': '300' },
+  'broker.heartbeat.interval.ms': '400',
+  'broker.session.timeout.ms': '1500',
+  'offsets.topic.num.partitions': '1',
+  'log.retention.check.interval.ms': '300',
   'leader.imbalance.check.interval.ms': '3600000',
 };
 const SHORT_RETENTION = { 'retention.ms': '500', 'segment.ms': '100', 'min.insync.replicas': '1' };
@@ -130,7 +132,10 @@ export class QueueCluster {
   /** The values that a topic still has. */
   async values(topic: typeof TOPIC | typeof DEAD_LETTERS): Promise<(string | null)[]> {
     const consumer = this.#client!.consumer({
-      ...{ topics: [topic], from: 'earliest', until: 'end', value: 'string' },
+      topics: [topic],
+      from: 'earliest',
+      until: 'end',
+      value: 'string',
     });
     return (await this.cluster.run(Array.fromAsync(consumer))).map(({ value }) => value);
   }

@@ -31,8 +31,14 @@ const DELETED = 'records were deleted before their jobs were finished';
 const DAY_MS = 86_400_000;
 
 const WEIGHTS: Readonly<Record<Rule, number>> = {
-  ...{ succeeds: 220, 'is slow': 6, 'fails once': 20, 'is delayed': 20, 'always fails': 4 },
-  ...{ 'fails until it is redriven': 6, 'is rejected': 6, 'kills its worker': 1 },
+  succeeds: 220,
+  'is slow': 6,
+  'fails once': 20,
+  'is delayed': 20,
+  'always fails': 4,
+  'fails until it is redriven': 6,
+  'is rejected': 6,
+  'kills its worker': 1,
   'is for others': 30,
 };
 const WHEEL = Object.entries(WEIGHTS).flatMap(([rule, weight]) =>
@@ -211,18 +217,27 @@ export class QueueLoad implements ClusterLoad {
     const records = await answered(this.#scene, () =>
       Array.fromAsync(
         this.#client!.consumer({
-          ...{ topics: [DEAD_LETTERS], from: 'earliest', until: 'end' },
-          ...{ key: 'string', value: 'string', onOutOfRange: 'earliest' },
+          topics: [DEAD_LETTERS],
+          from: 'earliest',
+          until: 'end',
+          key: 'string',
+          value: 'string',
+          onOutOfRange: 'earliest',
         }),
       ),
     );
     return records.map((record) => {
       const told = (name: string): string => headerText(record, `__dlq.errors.${name}`) ?? '';
       const letter = {
-        ...{ topic: told('topic'), partition: +told('partition'), offset: +told('offset') },
-        ...{ key: record.key, value: record.value! },
+        topic: told('topic'),
+        partition: +told('partition'),
+        offset: +told('offset'),
+        key: record.key,
+        value: record.value!,
         headers: headersOf(record.headers.filter(({ key }) => !key.startsWith('__dlq.'))),
-        ...{ queue: told('group'), attempts: +told('delivery.count'), error: told('message') },
+        queue: told('group'),
+        attempts: +told('delivery.count'),
+        error: told('message'),
       };
       this.#history.letters.set(record.offset, letter);
       return letter;
@@ -257,7 +272,9 @@ export class QueueLoad implements ClusterLoad {
     const admin = this.#client!.admin();
     const offsetsAt = async (at: 'earliest' | 'latest'): Promise<string> => {
       const places = Array.from({ length: PARTITIONS }, (_, partition) => ({
-        ...{ topic: TOPIC, partition, at },
+        topic: TOPIC,
+        partition,
+        at,
       }));
       const found = await answered(this.#scene, (options) => admin.listOffsets(places, options));
       return `${found.map(({ offset }) => offset)}`;

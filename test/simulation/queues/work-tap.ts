@@ -96,8 +96,13 @@ class StreamTap {
     for (const { deliveryId, record, ...job } of jobs) {
       const value = textOf(record.value)!;
       const delivery = {
-        ...{ ...job, offset: record.offset, key: textOf(record.key), value },
-        ...{ headers: headersOf(record.headers), host: this.#host, sent: now },
+        ...job,
+        offset: record.offset,
+        key: textOf(record.key),
+        value,
+        headers: headersOf(record.headers),
+        host: this.#host,
+        sent: now,
         isRedriven: history.isRedriven(value, record.timestampMs),
       };
       this.#open.set(deliveryId, delivery);

@@ -97,8 +97,14 @@ export class WorkerMachine {
     const { topic, partition, offset, key, attempt } = job;
     const value = job.value!;
     const run: Run = {
-      ...{ topic, partition, offset, key, value, headers: headersOf(job.headers) },
-      ...{ isRedriven: history.isRedriven(value, job.timestampMs), beganStep: history.step() },
+      topic,
+      partition,
+      offset,
+      key,
+      value,
+      headers: headersOf(job.headers),
+      isRedriven: history.isRedriven(value, job.timestampMs),
+      beganStep: history.step(),
     };
     history.runs.push(run);
     history.count(counted);

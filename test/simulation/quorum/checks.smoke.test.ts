@@ -18,8 +18,12 @@ function history(reads: readonly Made[], writes: readonly Made[]): History {
   for (const [from, to, value] of writes) made.writes.push({ from, to, value, register: 'r' });
   for (const [from, to, value] of reads) {
     made.reads.push({
-      ...{ from, to, values: new Map([['r', value === '' ? null : value]]) },
-      ...{ topicIds: new Set(), nextProducerId: 0, brokerEpochs: new Map() },
+      from,
+      to,
+      values: new Map([['r', value === '' ? null : value]]),
+      topicIds: new Set(),
+      nextProducerId: 0,
+      brokerEpochs: new Map(),
     });
   }
   return made;
@@ -55,8 +59,12 @@ test('a topic that is missing after it was there, or there after its end, is not
     if (deletedTo !== null) made.deletions.push({ topicId: 't', from: 10, to: deletedTo });
     for (const [from, isThere] of reads) {
       made.reads.push({
-        ...{ from, to: from + 0.5, values: new Map(), nextProducerId: 0 },
-        ...{ topicIds: new Set(isThere ? ['t'] : []), brokerEpochs: new Map() },
+        from,
+        to: from + 0.5,
+        values: new Map(),
+        nextProducerId: 0,
+        topicIds: new Set(isThere ? ['t'] : []),
+        brokerEpochs: new Map(),
       });
     }
     return topicsComeAndGoOnce(made);

@@ -182,8 +182,10 @@ export class Clients {
     const { nextProducerId } = this.#cluster.ledger.image;
     this.#committed(nextProducerId >= answer.value + count, `producer ids from ${answer.value}`);
     this.#history.allocations.push({
-      ...{ first: answer.value, count },
-      ...{ from, to: this.#history.now() },
+      first: answer.value,
+      count,
+      from,
+      to: this.#history.now(),
     });
     return answer;
   }
@@ -199,8 +201,10 @@ export class Clients {
     const known = this.#cluster.ledger.image.brokers.get(nodeId(id))?.brokerEpoch ?? -1;
     this.#committed(known >= brokerEpoch, `epoch ${brokerEpoch} of broker ${id}`);
     this.#history.registrations.push({
-      ...{ nodeId: id, brokerEpoch },
-      ...{ from, to: this.#history.now() },
+      nodeId: id,
+      brokerEpoch,
+      from,
+      to: this.#history.now(),
     });
     return answer;
   }
@@ -277,7 +281,10 @@ export class Clients {
 }
 
 const newTopic = (name: string) => ({
-  ...{ name, partitionCount: 1, replicationFactor: 1, configs: {} },
+  name,
+  partitionCount: 1,
+  replicationFactor: 1,
+  configs: {},
 });
 
 function seenIn(image: MetadataImage) {

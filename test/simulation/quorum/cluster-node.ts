@@ -118,7 +118,9 @@ export class ClusterNode implements ObservedNode {
     if (opened.loaded !== undefined) this.disk.load(opened.loaded);
     this.#observe(opened.storage);
     const options = {
-      ...{ dataDirectory: DATA, timing: shape.timing, limits: shape.limits },
+      dataDirectory: DATA,
+      timing: shape.timing,
+      limits: shape.limits,
       snapshotIntervalEntries: shape.snapshotIntervalEntries,
       onFatal: (error: unknown) => this.#end(error),
     };

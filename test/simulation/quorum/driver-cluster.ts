@@ -228,8 +228,12 @@ export class DriverCluster {
     await files.makeDirectory('/data');
     await files.syncDirectory('/');
     const node: DriverNode = {
-      ...{ member: memberOf(id), machine, driver: null },
-      ...{ state: [], appliedIndex: 0, fatal: [] },
+      member: memberOf(id),
+      machine,
+      driver: null,
+      state: [],
+      appliedIndex: 0,
+      fatal: [],
     };
     this.nodes.set(id, node);
     return node;

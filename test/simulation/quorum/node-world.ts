@@ -108,9 +108,17 @@ export class NodeWorld {
   async addStopped(name: number | string, settings: NodeSettings = {}): Promise<WorldNode> {
     const id = nodeId(settings.nodeId ?? Number(name));
     const node: WorldNode = {
-      ...{ name: `${name}`, id, settings, address: settings.address ?? addressOf(id) },
-      ...{ machine: await this.#emptyMachine(`${name}`), driver: null, isRunning: false },
-      ...{ member: null, log: [], refused: [], onStep: () => {} },
+      name: `${name}`,
+      id,
+      settings,
+      address: settings.address ?? addressOf(id),
+      machine: await this.#emptyMachine(`${name}`),
+      driver: null,
+      isRunning: false,
+      member: null,
+      log: [],
+      refused: [],
+      onStep: () => {},
     };
     this.nodes.set(node.name, node);
     return node;
@@ -209,7 +217,9 @@ export class NodeWorld {
     const { address } = node;
     const peers = new Peers(
       {
-        ...{ self, address, heartbeatIntervalMs: HEARTBEAT_MS },
+        self,
+        address,
+        heartbeatIntervalMs: HEARTBEAT_MS,
         processId: randomId(env.random),
         settings: new Map(),
       },
@@ -246,7 +256,9 @@ export class NodeWorld {
     if (isNew) ({ clusterId, initial } = await bootstrap.run());
     const driver = this.#driver(node, self, {
       start: startState(storage, isNew ? undefined : loaded),
-      ...{ env, storage, peers },
+      env,
+      storage,
+      peers,
     });
     bootstrap.serve({
       formed: () => this.#formed(node, driver, clusterId, initial, voters, peers),
@@ -274,7 +286,9 @@ export class NodeWorld {
     const addressOfLeader = (id: NodeId): string =>
       id === node.id ? node.address : (voters.get(id) ?? peers.addressOf(id) ?? '');
     return {
-      ...{ clusterId, initial: initial ?? configuration, current: configuration },
+      clusterId,
+      initial: initial ?? configuration,
+      current: configuration,
       leader: leader === null ? undefined : { id: leader.id, address: addressOfLeader(leader.id) },
     };
   }
@@ -292,13 +306,18 @@ export class NodeWorld {
     const { env, storage, peers, start } = parts;
     return new QuorumDriver(
       {
-        ...{ self, tickMs: TICK_MS, snapshotIntervalEntries: 1_000_000 },
+        self,
+        tickMs: TICK_MS,
+        snapshotIntervalEntries: 1_000_000,
         raft: { ...DEFAULT_RAFT_CONFIG, electionTicks: 20 },
         onFatal: (error) => this.errors.push(error),
       },
       start,
       {
-        ...{ ...env, logger: recordingLogger(node.log), storage, network: peers },
+        ...env,
+        logger: recordingLogger(node.log),
+        storage,
+        network: peers,
         machine: {
           apply: (entries) => {
             for (const entry of entries) {

@@ -125,7 +125,9 @@ export class QuorumCluster {
   #add(member: Member, formed: Configuration | null): ClusterNode {
     const { scheduler, shape } = this;
     const machine = new SimulatedMachine({
-      ...{ seed: this.#seed, name: nameOf(member), scheduler },
+      seed: this.#seed,
+      name: nameOf(member),
+      scheduler,
       clockRate: shape.clockRates[member.id - 1] ?? 1,
     });
     const node = new ClusterNode(member, machine, formed, {

@@ -10,7 +10,9 @@ export const quorumSuite: SeedSuite<Plan, QuorumResult> = {
   worker: new URL('./seed-worker.ts', import.meta.url),
   seedsForTotals: SEEDS_FOR_TOTALS,
   makeTotals: () => new QuorumTotals(),
-  ...{ drawPlan, runPlan, voidReason },
+  drawPlan,
+  runPlan,
+  voidReason,
   minimise: async (plan, runs, fails) => {
     const half = Math.floor(runs / 2);
     const faults = await withoutNeedless(plan.faults, half, (left) =>

@@ -215,7 +215,10 @@ test('a coordinator that has not heard of a new queue keeps its state', async ()
   await queues.send('a');
   cluster.wires.cut(hostOf(controller), hostOf(coordinator));
   await cluster.call(leader, adminMethods.createQueue, {
-    ...{ name: 'new', topics: [TOPIC], deadLetters: '', validateOnly: false },
+    name: 'new',
+    topics: [TOPIC],
+    deadLetters: '',
+    validateOnly: false,
   });
   const { told, handler } = outcomes();
   await queues.work(handler, { name: 'new', reaches: [leader, controller] });

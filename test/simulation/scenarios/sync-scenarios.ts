@@ -144,7 +144,10 @@ async function compactableLog({ world, random }: Stage): Promise<() => Promise<v
     world.log.highWatermark = world.log.flushedOffset;
     const dirty = await world.log.dirtyPart(0);
     await world.log.compact(dirty!, {
-      ...{ nowMs: -1, maxMapBytes: 10_000, seed: [1, 2], isStopped: () => false },
+      nowMs: -1,
+      maxMapBytes: 10_000,
+      seed: [1, 2],
+      isStopped: () => false,
       pace: () => Promise.resolve(),
     });
   };

@@ -190,8 +190,10 @@ export class ScheduleLoad implements ClusterLoad {
     const { arrivals } = this.#history;
     await answered(this.#scene, async () => {
       await using consumer = this.#client.consumer({
-        ...{ topics: [TOPIC], from: 'earliest' },
-        ...{ key: 'string', value: 'string' },
+        topics: [TOPIC],
+        from: 'earliest',
+        key: 'string',
+        value: 'string',
       });
       for await (const { partition, offset, key, value, headers } of consumer) {
         // After an error the reader begins again.

@@ -28,12 +28,14 @@ export async function copyLedger(
     let isEnded = client === undefined;
     const pipeline = client?.pipeline(
       {
-        ...{ group: 'copiers', topics: [LEDGER], from: 'earliest', key: 'string', value: 'string' },
-        ...{
-          commitEveryMs: random.pick([20, 300]),
-          sessionTimeoutMs: 3_000,
-          transactionTimeoutMs: 3_000,
-        },
+        group: 'copiers',
+        topics: [LEDGER],
+        from: 'earliest',
+        key: 'string',
+        value: 'string',
+        commitEveryMs: random.pick([20, 300]),
+        sessionTimeoutMs: 3_000,
+        transactionTimeoutMs: 3_000,
         ...(random.chance(0.5) ? { transactionalId: host } : {}),
         output: { deliveryTimeoutMs: random.pick([3_000, 30_000]) },
       },

@@ -163,8 +163,10 @@ export class Transactor {
   #drawWrites(tag: string): Write[] {
     const random = this.#random;
     const writes: Write[] = Array.from({ length: random.pick([1, 1, 2, 3, 5]) }, (_, at) => ({
-      ...{ topic: LEDGER, partition: random.below(LEDGER_PARTITIONS) },
-      ...{ key: this.#id, value: `${tag} ${at}` },
+      topic: LEDGER,
+      partition: random.below(LEDGER_PARTITIONS),
+      key: this.#id,
+      value: `${tag} ${at}`,
     }));
     const key = `${this.#id} ${random.below(random.pick([2, 12]))}`;
     if (random.chance(0.6))

@@ -7,7 +7,11 @@ import { transactions } from './transactions.ts';
 import type { Run, Workload } from './workload.ts';
 
 export const WORKLOADS: Readonly<Record<string, Workload>> = {
-  ...{ transactions, jobs, events, 'topic changes': topicChanges, backups },
+  transactions,
+  jobs,
+  events,
+  'topic changes': topicChanges,
+  backups,
   "Kafka's protocol": kafka,
 };
 

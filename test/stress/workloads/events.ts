@@ -19,7 +19,8 @@ export const events: Workload = {
     const table = client.table(TABLE, { value });
     const last = new Map<string, number>();
     await using projection = client.projection(EVENTS, {
-      ...{ value, initial: 0 },
+      value,
+      initial: 0,
       apply(miscounted, record) {
         const key = `${record.key}`;
         const isNext = record.value === (last.get(key) ?? 0) + 1;

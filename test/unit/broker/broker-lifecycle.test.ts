@@ -39,8 +39,12 @@ test('a broker is in service when the controller says so, and goes on with its h
   expect(beats).toHaveLength(4);
   expect(scheduler.nowMs).toBeLessThan(1_000);
   expect(beats[0]).toEqual({
-    ...{ nodeId: 3, brokerEpoch: 40, currentPosition: 41 },
-    ...{ wantsFence: false, wantsShutdown: false, damaged: [] },
+    nodeId: 3,
+    brokerEpoch: 40,
+    currentPosition: 41,
+    wantsFence: false,
+    wantsShutdown: false,
+    damaged: [],
   });
   await scheduler.run(scheduler.nowMs + 10_100);
   expect(beats).toHaveLength(9);

@@ -102,9 +102,14 @@ export class BrokerWorld {
     );
     const background = makeBackground(logger, noMetrics);
     const parts = {
-      ...{ controller, metadata: this.metadataOf(controller.replica) },
+      controller,
+      metadata: this.metadataOf(controller.replica),
       quorum: new QuorumAdmin(NODE, quorum, env.timers),
-      ...{ ...env, logs: this.logs, logger, metrics: noMetrics, background },
+      ...env,
+      logs: this.logs,
+      logger,
+      metrics: noMetrics,
+      background,
       events: new EventLog(env.clock, logger),
       groupConfig: parseSettings(groupSettings, settings),
       settings: () => settingValues(Object.values(allSettings), settings),

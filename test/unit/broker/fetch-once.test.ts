@@ -88,7 +88,12 @@ const ask = (
   offset: number,
   more: Partial<FetchQuestion> = {},
 ): FetchQuestion => ({
-  ...{ topic: 't', partition, topicId: anyTopicId, leaderEpoch: -1, offset, maxBytes: MIB },
+  topic: 't',
+  partition,
+  topicId: anyTopicId,
+  leaderEpoch: -1,
+  offset,
+  maxBytes: MIB,
   ...more,
 });
 

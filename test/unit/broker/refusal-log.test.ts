@@ -13,7 +13,8 @@ test('a refusal of a Kafka client is logged with who asked for what, at a bounde
   const create = (name, configs) =>
     kafka.ask('CreateTopics', 7, {
       topics: [{ name, numPartitions: 1, replicationFactor: 1, assignments: [], configs }],
-      ...{ timeoutMs: 1000, validateOnly: false },
+      timeoutMs: 1000,
+      validateOnly: false,
     });
   await create('good', []);
   const odd = [{ name: 'colour', value: 'red' }];
@@ -21,8 +22,11 @@ test('a refusal of a Kafka client is logged with who asked for what, at a bounde
   await kafka.world.pass(10_000);
   await create('bad', odd);
   const line = {
-    ...{ request: 'CreateTopics', error: 'INVALID_CONFIG', subject: 'bad' },
-    ...{ client: 'me at 127.0.0.1', detail: expect.stringContaining('colour') },
+    request: 'CreateTopics',
+    error: 'INVALID_CONFIG',
+    subject: 'bad',
+    client: 'me at 127.0.0.1',
+    detail: expect.stringContaining('colour'),
   };
   expect(refusals(kafka.world)).toEqual([
     { ...line, count: 1 },

@@ -28,7 +28,12 @@ async function undoWorld(options: ClusterOptions = {}, configs = {}) {
     return topicId;
   };
   return {
-    ...{ ...world, admin, disk, send, create, topicId: await create('t', 'a', 'b') },
+    ...world,
+    admin,
+    disk,
+    send,
+    create,
+    topicId: await create('t', 'a', 'b'),
     async values(topic: string) {
       const reading = { topics: [topic], from: 'earliest', until: 'end', value: 'string' } as const;
       const consumer = (await anotherClient(world)).consumer(reading);

@@ -35,7 +35,8 @@ test('a broker that stops during a command is named once, and no call is', async
   const variables = { VARVE_BROKERS: address };
   for (const line of ['topic list', 'group describe g', 'produce plain --timeout 1s']) {
     const { stderr } = await varve(line.split(' '), {
-      ...{ variables, input: 'a\n' },
+      variables,
+      input: 'a\n',
       async connect(options) {
         await cluster.restart(1);
         const client = await connect({ ...options, requestTimeoutMs: 500 });

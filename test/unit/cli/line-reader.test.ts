@@ -5,7 +5,10 @@ import { LineReader } from '../../../src/cli/line-reader.ts';
 /** All lines of `chunks`, with the number that each had. */
 function read(chunks: readonly Uint8Array[], more: object = {}): [number, Buffer][] {
   const reader = new LineReader({
-    ...{ maxLineBytes: 1000, keepsReturns: true, onTooLong: expect.unreachable, ...more },
+    maxLineBytes: 1000,
+    keepsReturns: true,
+    onTooLong: expect.unreachable,
+    ...more,
   });
   const found: [number, Buffer][] = [];
   const take = (line: Uint8Array) => found.push([reader.lineNumber, Buffer.from(line)]);
@@ -62,7 +65,9 @@ test('a carriage return before the line feed belongs to the line end, or to the 
 
 test('a line does not change when later chunks are read', () => {
   const reader = new LineReader({
-    ...{ maxLineBytes: 100, keepsReturns: false, onTooLong: expect.unreachable },
+    maxLineBytes: 100,
+    keepsReturns: false,
+    onTooLong: expect.unreachable,
   });
   const lines = ['ab', 'cd\n', 'ef', 'gh\n'].flatMap((chunk) => [
     ...reader.lines(Buffer.from(chunk)),

@@ -9,7 +9,8 @@ const RACKS = { 1: 'a', 2: 'b', 3: 'c' };
 async function racked(seed, selector = 'RackAwareReplicaSelector') {
   const cluster = new ServerCluster(seed, IDS);
   const settingsOf = (id) => ({
-    ...{ 'broker.rack': RACKS[id], 'replica.selector.class': selector },
+    'broker.rack': RACKS[id],
+    'replica.selector.class': selector,
     'replica.lag.time.max.ms': '1000',
   });
   await cluster.run(Promise.all(IDS.map((id) => cluster.start(id, settingsOf(id)))));
@@ -31,7 +32,9 @@ async function racked(seed, selector = 'RackAwareReplicaSelector') {
   const read = (options) => {
     const values = [];
     const consumer = reading.consumer({
-      ...{ topics: ['t'], from: 'earliest', value: 'string' },
+      topics: ['t'],
+      from: 'earliest',
+      value: 'string',
       ...options,
     });
     const ended = (async () => {

@@ -20,7 +20,10 @@ export async function consoleWorld(ids: readonly number[] = [1]) {
   const lines: LogLine[] = [];
   const logger = recordingLogger(lines);
   const context: CallContext = {
-    ...{ env, logger, connect, signal: new AbortController().signal },
+    env,
+    logger,
+    connect,
+    signal: new AbortController().signal,
     node: { nodeId: 1, version: '1', isReadOnly: false },
     who: { principal: 'User:ANONYMOUS', host: '::1' },
     session: new Session({ client, polling: client }, '', env, logger),
@@ -36,7 +39,14 @@ export async function consoleWorld(ids: readonly number[] = [1]) {
   const startMs = env.clock.wallMs();
   let sent = 0;
   return {
-    ...{ cluster, context, env, lines, call, preview, pass, startMs },
+    cluster,
+    context,
+    env,
+    lines,
+    call,
+    preview,
+    pass,
+    startMs,
     /** Previews and confirms, and lets the change reach all nodes. */
     async make(change: ChangeName, input: unknown): Promise<string> {
       const { done } = await call('confirm', { token: (await preview(change, input)).token });

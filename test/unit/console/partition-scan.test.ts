@@ -57,7 +57,10 @@ test('finds each match once and in order, whatever the gaps and wherever a page 
 test('large records shrink the window, and the scan pauses for the broker', async () => {
   let [reads, pauses] = [0, 0];
   const scan = new PartitionScan(0, 0, 500, {
-    ...{ isBackward: true, limit: 50, firstWindow: 500, matches: () => true },
+    isBackward: true,
+    limit: 50,
+    firstWindow: 500,
+    matches: () => true,
     open: logOf([...Array(500).keys()], new Uint8Array(1024 * 1024), () => reads++),
     pause: async () => void pauses++,
   });

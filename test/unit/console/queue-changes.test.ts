@@ -38,8 +38,11 @@ test('a dead letter tells its error, origin and attempts, whatever a producer pu
   const letters = async () =>
     (await call('messages', { topic, order: 'newest' })).messages.map((each) => each.deadLetter);
   expect(await letters()).toContainEqual({
-    ...{ topic: 't', partition: 1, offset: 0 },
-    ...{ attempts: 2, error: 'Error: k1 is bad' },
+    topic: 't',
+    partition: 1,
+    offset: 0,
+    attempts: 2,
+    error: 'Error: k1 is bad',
   });
   const forged = {
     '__dlq.errors.group': 'q',

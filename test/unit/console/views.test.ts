@@ -31,14 +31,12 @@ test('without a majority the views count silent brokers as down, and say what th
   });
   await pass(15_000);
   expect(await call('cluster', {})).toMatchObject({
-    ...{
-      controllerId: -1,
-      problem: 'offline',
-      troubledCount: 3,
-      blockedCount: 3,
-      records: 10,
-      missing: 2,
-    },
+    controllerId: -1,
+    problem: 'offline',
+    troubledCount: 3,
+    blockedCount: 3,
+    records: 10,
+    missing: 2,
     brokers: [{ state: 'answers' }, { state: 'no answer', leaders: 0 }, { state: 'no answer' }],
   });
   const topic = { problem: 'offline', records: 10, missing: 2 };

@@ -18,7 +18,9 @@ async function started() {
     versionOfRights: () => 'off',
   };
   const web = new WebConsole(config, {
-    ...{ ...context, connect, oidcSecret: async () => '' },
+    ...context,
+    connect,
+    oidcSecret: async () => '',
     access: () => access as unknown as AccessView,
   });
   const route = { host: '::1', isEncrypted: false, isPrivate: true, needsLogin: false };

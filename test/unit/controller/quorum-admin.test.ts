@@ -23,8 +23,10 @@ test('the leader tells who votes, how far each is, and who was heard of', async 
   const { members, ...rest } = await cluster.run(admin.describeQuorum());
   const { commitIndex, last, epoch } = leader.quorum.status;
   expect(rest).toEqual({
-    ...{ leaderId: leader.id, leaderEpoch: epoch },
-    ...{ commitIndex, appliedIndex: commitIndex },
+    leaderId: leader.id,
+    leaderEpoch: epoch,
+    commitIndex,
+    appliedIndex: commitIndex,
   });
   expect(members.map(({ nodeId: id, role }) => `${id} ${role}`)).toEqual([
     ...['1 voter', '2 voter', '3 voter', '4 learner'],

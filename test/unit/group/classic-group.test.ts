@@ -30,10 +30,17 @@ class GroupWorld {
     const answer = { is: null };
     const { protocols = ['range'], ...others } = more;
     const request = {
-      ...{ memberId: '', instanceId: null, clientId: 'c', clientHost: 'h' },
-      ...{ sessionTimeoutMs: 10, rebalanceTimeoutMs: 30, protocolType: 'consumer' },
+      memberId: '',
+      instanceId: null,
+      clientId: 'c',
+      clientHost: 'h',
+      sessionTimeoutMs: 10,
+      rebalanceTimeoutMs: 30,
+      protocolType: 'consumer',
       protocols: protocols.map((name) => ({ name, metadata: Buffer.from(more.says ?? 'x') })),
-      ...{ needsKnownId: false, canSkipAssignment: true, newMemberId: `m${++this.#ids}` },
+      needsKnownId: false,
+      canSkipAssignment: true,
+      newMemberId: `m${++this.#ids}`,
       ...others,
     };
     this.group.join(request, this.nowMs, (told) => {
@@ -46,8 +53,13 @@ class GroupWorld {
     const answer = { is: null };
     const shares = Object.entries(assignments).map(([id, text]) => [id, Buffer.from(text)]);
     const request = {
-      ...{ memberId, instanceId: null, generation, protocolType: null, protocol: null },
-      ...{ assignments: new Map(shares), ...more },
+      memberId,
+      instanceId: null,
+      generation,
+      protocolType: null,
+      protocol: null,
+      assignments: new Map(shares),
+      ...more,
     };
     this.group.sync(request, this.nowMs, ({ error, assignment }) => {
       answer.is = `${error.name} ${Buffer.from(assignment)}`.trim();
@@ -80,7 +92,11 @@ class GroupWorld {
 test('members join, and each gets what the leader assigns', () => {
   const world = new GroupWorld();
   expect(world.join().is).toMatchObject({
-    ...{ error: NONE, memberId: 'm1', generation: 1, leaderId: 'm1', protocol: 'range' },
+    error: NONE,
+    memberId: 'm1',
+    generation: 1,
+    leaderId: 'm1',
+    protocol: 'range',
     members: [{ memberId: 'm1', instanceId: null, metadata: Buffer.from('x') }],
   });
   expect(world.sync('m1', 1, { m1: 'all' }).is).toBe('NONE all');
@@ -263,12 +279,15 @@ test('who waits is answered when the group is not coordinated here any more', ()
 test('what members say and have is shown while the group is stable', () => {
   const world = new GroupWorld().settled();
   expect(world.group.describe()).toMatchObject({
-    ...{ state: 'Stable', protocol: 'range', protocolType: 'consumer' },
+    state: 'Stable',
+    protocol: 'range',
+    protocolType: 'consumer',
     members: [{ assignment: Buffer.from('a') }, { assignment: Buffer.from('b'), clientHost: 'h' }],
   });
   world.join();
   expect(world.group.describe()).toMatchObject({
-    ...{ state: 'PreparingRebalance', protocol: '' },
+    state: 'PreparingRebalance',
+    protocol: '',
     members: [{ assignment: Uint8Array.of() }, {}, {}],
   });
 });

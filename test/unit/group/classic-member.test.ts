@@ -3,8 +3,11 @@ import { ClassicMember } from '../../../src/group/classic-member.ts';
 
 const bytes = (text) => Buffer.from(text);
 const facts = {
-  ...{ instanceId: null, clientId: 'c', clientHost: 'h' },
-  ...{ rebalanceTimeoutMs: 30, sessionTimeoutMs: 10 },
+  instanceId: null,
+  clientId: 'c',
+  clientHost: 'h',
+  rebalanceTimeoutMs: 30,
+  sessionTimeoutMs: 10,
   protocols: [
     { name: 'range', metadata: bytes('r') },
     { name: 'sticky', metadata: bytes('s') },

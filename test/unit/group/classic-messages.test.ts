@@ -4,13 +4,11 @@ import { Errors } from '../../../src/model/errors.ts';
 
 test('who is refused hears why, and nothing that looks like a part in the group', () => {
   expect(refusedJoin(Errors.FENCED_INSTANCE_ID, 'm')).toMatchObject({
-    ...{
-      error: Errors.FENCED_INSTANCE_ID,
-      memberId: 'm',
-      generation: -1,
-      leaderId: '',
-      members: [],
-    },
+    error: Errors.FENCED_INSTANCE_ID,
+    memberId: 'm',
+    generation: -1,
+    leaderId: '',
+    members: [],
   });
   expect(refusedSync(Errors.ILLEGAL_GENERATION).assignment).toHaveLength(0);
 });
@@ -18,6 +16,7 @@ test('who is refused hears why, and nothing that looks like a part in the group'
 test('a group that nobody knows is dead, unless somebody else may know it', () => {
   expect(unknownGroup('g')).toMatchObject({ error: Errors.NONE, groupId: 'g', state: 'Dead' });
   expect(unknownGroup('g', Errors.NOT_COORDINATOR)).toMatchObject({
-    ...{ error: Errors.NOT_COORDINATOR, state: '' },
+    error: Errors.NOT_COORDINATOR,
+    state: '',
   });
 });

@@ -9,7 +9,11 @@ const bytesOf = (text) => Uint8Array.from(Buffer.from(text.replaceAll(' ', ''), 
 const partition = { topic: 'tö', partition: 3 };
 const id = topicId('AAAAAAAAAAAAAAAAAAAAAQ');
 const committed = {
-  ...{ offset: 2 ** 40, leaderEpoch: 5, metadata: 'm', committedMs: 7, topicId: id },
+  offset: 2 ** 40,
+  leaderEpoch: 5,
+  metadata: 'm',
+  committedMs: 7,
+  topicId: id,
 };
 const offset = { type: 'offset', groupId: 'g', partition, committed };
 
@@ -37,8 +41,12 @@ test('offsets of older versions are read, without what they lack', () => {
 });
 
 const member = {
-  ...{ memberId: 'm-1', instanceId: null, clientId: 'c', clientHost: '/1.2.3.4' },
-  ...{ rebalanceTimeoutMs: 60_000, sessionTimeoutMs: 10_000 },
+  memberId: 'm-1',
+  instanceId: null,
+  clientId: 'c',
+  clientHost: '/1.2.3.4',
+  rebalanceTimeoutMs: 60_000,
+  sessionTimeoutMs: 10_000,
   subscription: Uint8Array.of(1, 2),
   assignment: Uint8Array.of(),
 };
@@ -54,7 +62,10 @@ test.each([
       type: 'classic-group',
       groupId: 'große',
       group: {
-        ...{ protocolType: 'consumer', generation: 4, protocol: 'range', leaderId: 'm-1' },
+        protocolType: 'consumer',
+        generation: 4,
+        protocol: 'range',
+        leaderId: 'm-1',
         changedMs: 99,
         members: [member, { ...member, instanceId: 'static' }],
       },
@@ -72,11 +83,19 @@ test('groups that other versions of Kafka have stored are read', () => {
       '0001 6d 0001 63 0001 68 00000009 00000007 00000001 aa 00000001 bb',
   );
   const expected = {
-    ...{ protocolType: 'c', generation: 5, protocol: 'r', leaderId: 'm', changedMs: -1 },
+    protocolType: 'c',
+    generation: 5,
+    protocol: 'r',
+    leaderId: 'm',
+    changedMs: -1,
     members: [
       {
-        ...{ memberId: 'm', instanceId: null, clientId: 'c', clientHost: 'h' },
-        ...{ rebalanceTimeoutMs: 9, sessionTimeoutMs: 7 },
+        memberId: 'm',
+        instanceId: null,
+        clientId: 'c',
+        clientHost: 'h',
+        rebalanceTimeoutMs: 9,
+        sessionTimeoutMs: 7,
         subscription: Uint8Array.of(0xaa),
         assignment: Uint8Array.of(0xbb),
       },

@@ -9,8 +9,12 @@ import {
 test('an offset is kept with all its fields, and its group goes with the last one', () => {
   const partition = { topic: 't', partition: 0 };
   const committed = {
-    ...{ offset: 9, leaderEpoch: 1, metadata: 'm' },
-    ...{ committedMs: 7, expiresMs: 8, topicId: null },
+    offset: 9,
+    leaderEpoch: 1,
+    metadata: 'm',
+    committedMs: 7,
+    expiresMs: 8,
+    topicId: null,
   };
   const record = { type: 'offset', groupId: 'g', partition } as const;
   const state = replayGroupRecord(emptyGroupState, { ...record, committed });

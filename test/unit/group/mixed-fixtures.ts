@@ -17,7 +17,14 @@ export function subscription(owned = [], rack = null) {
 
 /** The JoinGroup request of a cooperative consumer that still reads `owned`. */
 export const classicJoin = (memberId, owned = [], more = {}) => ({
-  ...{ memberId, newMemberId: 'old', instanceId: null, clientId: 'c', clientHost: 'h' },
-  ...{ protocolType: 'consumer', protocols: [{ name: 'sticky', metadata: subscription(owned) }] },
-  ...{ sessionTimeoutMs: 6_000, rebalanceTimeoutMs: 8_000, ...more },
+  memberId,
+  newMemberId: 'old',
+  instanceId: null,
+  clientId: 'c',
+  clientHost: 'h',
+  protocolType: 'consumer',
+  protocols: [{ name: 'sticky', metadata: subscription(owned) }],
+  sessionTimeoutMs: 6_000,
+  rebalanceTimeoutMs: 8_000,
+  ...more,
 });

@@ -13,7 +13,9 @@ export const settings = {
 export const idOf = (number) => topicId(`${String(number).padStart(21, 'A')}A`);
 
 export const topic = (name, partitionCount, number = name.charCodeAt(0), racks = []) => ({
-  ...{ name, partitionCount, racks },
+  name,
+  partitionCount,
+  racks,
   topicId: idOf(number),
 });
 
@@ -29,15 +31,26 @@ export function topicsOf(...all) {
 
 /** A heartbeat that says nothing new. */
 export const beat = (memberId, memberEpoch, more = {}) => ({
-  ...{ groupId: 'g', memberId, memberEpoch, instanceId: null, rackId: null },
-  ...{ clientId: 'client', clientHost: '/127.0.0.1', rebalanceTimeoutMs: null },
-  ...{ subscribedTopicNames: null, subscribedTopicRegex: null, serverAssignor: null },
-  ...{ ownedPartitions: null, ...more },
+  groupId: 'g',
+  memberId,
+  memberEpoch,
+  instanceId: null,
+  rackId: null,
+  clientId: 'client',
+  clientHost: '/127.0.0.1',
+  rebalanceTimeoutMs: null,
+  subscribedTopicNames: null,
+  subscribedTopicRegex: null,
+  serverAssignor: null,
+  ownedPartitions: null,
+  ...more,
 });
 
 export const join = (memberId, names, more = {}) =>
   beat(memberId, 0, {
-    ...{ subscribedTopicNames: names, rebalanceTimeoutMs: 60_000, ownedPartitions: [] },
+    subscribedTopicNames: names,
+    rebalanceTimeoutMs: 60_000,
+    ownedPartitions: [],
     ...more,
   });
 

@@ -6,9 +6,13 @@ import { groupWith, idOf, join, topic, topicsOf } from './modern-fixtures.ts';
 const a = topic('a', 2);
 
 const assignment = (memberId, ...partitions) => ({
-  ...{ type: 'member-assignment', groupId: 'g', memberId },
+  type: 'member-assignment',
+  groupId: 'g',
+  memberId,
   value: {
-    ...{ memberEpoch: 3, previousMemberEpoch: 2, state: 'stable' },
+    memberEpoch: 3,
+    previousMemberEpoch: 2,
+    state: 'stable',
     assigned: partitions.length === 0 ? noPartitions : new Map([[a.topicId, partitions]]),
     pendingRevocation: noPartitions,
   },

@@ -11,7 +11,9 @@ const away = { instanceId: 'i' };
 test('the first member gets all partitions of its topics', () => {
   const group = groupWith(topicsOf(a, b));
   expect(group.ask(join('x', ['a', 'missing']))).toEqual({
-    ...{ memberId: 'x', memberEpoch: 1, heartbeatIntervalMs: 5000 },
+    memberId: 'x',
+    memberEpoch: 1,
+    heartbeatIntervalMs: 5000,
     assignment: only(0, 1, 2, 3),
   });
 });
@@ -120,7 +122,8 @@ test('another subscription begins a new epoch, and the old topics are given up',
   const change = beat('x', 1, { subscribedTopicNames: ['b'], ...had(only(0, 1, 2, 3)) });
   expect(group.ask(change)).toMatchObject({ memberEpoch: 1, assignment: only() });
   expect(group.ask(beat('x', 1, had(only())))).toMatchObject({
-    ...{ memberEpoch: 2, assignment: new Map([[b.topicId, [0, 1]]]) },
+    memberEpoch: 2,
+    assignment: new Map([[b.topicId, [0, 1]]]),
   });
 });
 

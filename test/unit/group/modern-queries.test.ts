@@ -37,7 +37,11 @@ test('a description tells what members have and what they are to have', () => {
   group.ask(join('y', ['a'], { serverAssignor: 'range' }));
   group.ask(join('x', ['a'], { rackId: 'r' }));
   expect(describe(group.state, 'uniform')).toMatchObject({
-    ...{ groupId: 'g', state: 'Reconciling', epoch: 2, targetEpoch: 2, assignor: 'range' },
+    groupId: 'g',
+    state: 'Reconciling',
+    epoch: 2,
+    targetEpoch: 2,
+    assignor: 'range',
     members: [
       { memberId: 'x', rackId: 'r', memberEpoch: 2, assigned: new Map(), target: only(0) },
       { memberId: 'y', rackId: null, memberEpoch: 1, assigned: only(0, 1), target: only(1) },

@@ -42,13 +42,19 @@ test('a member that has reached its target has nothing to do', () => {
 
 test('a member first gives up what it is not to have, and gets nothing new before', () => {
   expect(next({ assigned: only(1, 2), target: [2, 3] })).toEqual({
-    ...{ epochs: [4, 5], state: 'unrevoked', has: [2], revokes: [1] },
+    epochs: [4, 5],
+    state: 'unrevoked',
+    has: [2],
+    revokes: [1],
   });
 });
 
 test('a member that already says that it has given up moves on at once', () => {
   expect(next({ assigned: only(1, 2), target: [2, 3] }, [2])).toEqual({
-    ...{ epochs: [5, 9], state: 'stable', has: [2, 3], revokes: [] },
+    epochs: [5, 9],
+    state: 'stable',
+    has: [2, 3],
+    revokes: [],
   });
 });
 
@@ -62,7 +68,10 @@ test('nothing happens until all is given up', () => {
 test('a target that changed meanwhile makes another round with an epoch of its own', () => {
   const revoking = { state: 'unrevoked', assigned: only(2, 3), pendingRevocation: only(1) };
   expect(next({ ...revoking, target: [2] }, [2, 3])).toEqual({
-    ...{ epochs: [5, 6], state: 'unrevoked', has: [2], revokes: [3] },
+    epochs: [5, 6],
+    state: 'unrevoked',
+    has: [2],
+    revokes: [3],
   });
 });
 
@@ -76,7 +85,10 @@ test('a partition that the target gives back is taken again after it was given u
 
 test('a member waits for what another one still has', () => {
   expect(next({ target: [1, 2], others: [2] })).toEqual({
-    ...{ epochs: [5, 9], state: 'unreleased', has: [1], revokes: [] },
+    epochs: [5, 9],
+    state: 'unreleased',
+    has: [1],
+    revokes: [],
   });
   const waiting = { state: 'unreleased', memberEpoch: 9, assigned: only(1), target: [1, 2] };
   expect(next({ ...waiting, others: [2] })).toBeUndefined();

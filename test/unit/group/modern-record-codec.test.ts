@@ -20,11 +20,17 @@ const examples = [
   ],
   [
     {
-      ...{ type: 'modern-member', memberId: 'm' },
+      type: 'modern-member',
+      memberId: 'm',
       value: {
-        ...{ instanceId: 'i', rackId: null, clientId: 'c', clientHost: '/h' },
-        ...{ subscribedTopicNames: ['a'], subscribedTopicRegex: null },
-        ...{ rebalanceTimeoutMs: 60_000, serverAssignor: 'range' },
+        instanceId: 'i',
+        rackId: null,
+        clientId: 'c',
+        clientHost: '/h',
+        subscribedTopicNames: ['a'],
+        subscribedTopicRegex: null,
+        rebalanceTimeoutMs: 60_000,
+        serverAssignor: 'range',
       },
     },
     '0005 0001 67 0001 6d',
@@ -32,10 +38,17 @@ const examples = [
   ],
   [
     {
-      ...{ type: 'modern-member', memberId: 'm' },
+      type: 'modern-member',
+      memberId: 'm',
       value: {
-        ...{ instanceId: null, rackId: null, clientId: 'c', clientHost: 'h', serverAssignor: null },
-        ...{ subscribedTopicNames: [], subscribedTopicRegex: null, rebalanceTimeoutMs: 9 },
+        instanceId: null,
+        rackId: null,
+        clientId: 'c',
+        clientHost: 'h',
+        serverAssignor: null,
+        subscribedTopicNames: [],
+        subscribedTopicRegex: null,
+        rebalanceTimeoutMs: 9,
         classic: { sessionTimeoutMs: 7, protocols: [{ name: 'r', metadata: Uint8Array.of(5) }] },
       },
     },
@@ -50,10 +63,14 @@ const examples = [
   ],
   [
     {
-      ...{ type: 'member-assignment', memberId: 'm' },
+      type: 'member-assignment',
+      memberId: 'm',
       value: {
-        ...{ memberEpoch: 5, previousMemberEpoch: 4, state: 'unrevoked' },
-        ...{ assigned: noPartitions, pendingRevocation: new Map([[id, [1]]]) },
+        memberEpoch: 5,
+        previousMemberEpoch: 4,
+        state: 'unrevoked',
+        assigned: noPartitions,
+        pendingRevocation: new Map([[id, [1]]]),
       },
     },
     '0008 0001 67 0001 6d',
@@ -61,7 +78,8 @@ const examples = [
   ],
   [
     {
-      ...{ type: 'subscription-expression', expression: 'a.' },
+      type: 'subscription-expression',
+      expression: 'a.',
       value: { topics: ['ab'], version: 7, timestamp: 1000 },
     },
     '0010 0001 67 0002 612e',

@@ -33,16 +33,23 @@ function world() {
   const group = (changedMs, ...subscriptions) =>
     write([
       {
-        ...{ type: 'classic-group', groupId: 'g' },
+        type: 'classic-group',
+        groupId: 'g',
         group: {
-          ...{ protocolType: 'consumer', generation: 1, protocol: 'range', leaderId: 'm' },
+          protocolType: 'consumer',
+          generation: 1,
+          protocol: 'range',
+          leaderId: 'm',
           changedMs,
           members: subscriptions.map((each) => ({ memberId: 'm', subscription: each })),
         },
       },
     ]);
   return {
-    ...{ cluster, commit, group, write },
+    cluster,
+    commit,
+    group,
+    write,
     expire: (nowMs) => write(expireGroup(state, 'g', cluster.image, { retentionMs: DAY }, nowMs)),
     get left() {
       const offsets = [...offsetsOf(state, 'g').keys()].sort();

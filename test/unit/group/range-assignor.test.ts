@@ -3,8 +3,11 @@ import { rangeAssignor } from '../../../src/group/range-assignor.ts';
 import { topic } from './modern-fixtures.ts';
 
 const member = (memberId, topics, instanceId = null) => ({
-  ...{ memberId, topics, instanceId },
-  ...{ rackId: null, target: new Map() },
+  memberId,
+  topics,
+  instanceId,
+  rackId: null,
+  target: new Map(),
 });
 
 test('topics with as many partitions are divided in the same way', () => {

@@ -3,7 +3,10 @@ import { uniformAssignor } from '../../../src/group/uniform-assignor.ts';
 import { topic } from './modern-fixtures.ts';
 
 const member = (memberId, topics, target = new Map(), rackId = null) => ({
-  ...{ memberId, topics, target, rackId },
+  memberId,
+  topics,
+  target,
+  rackId,
   instanceId: null,
 });
 const count = (assignment) => [...assignment.values()].flat().length;

@@ -23,8 +23,12 @@ import { ApiWorld } from './api-world.ts';
 /** Walks every method as a stranger and as a user without rights. All that exists has `secret` in its name. */
 
 const namesWith = (word: string) => ({
-  ...{ topic: `${word}-topic`, table: `${word}-table`, group: `${word}-group` },
-  ...{ queue: `${word}-queue`, user: `${word}-user`, id: `${word}-id` },
+  topic: `${word}-topic`,
+  table: `${word}-table`,
+  group: `${word}-group`,
+  queue: `${word}-queue`,
+  user: `${word}-user`,
+  id: `${word}-id`,
 });
 type Names = ReturnType<typeof namesWith>;
 
@@ -36,8 +40,13 @@ const NONE = new Uint8Array(0);
 const key = Buffer.from('k');
 const at = (topic: string) => ({ topic, partition: 0 });
 const acl = (name: string, user: string) => ({
-  ...{ principal: `User:${user}`, host: '*', permission: 'allow', operation: 'Read' },
-  ...{ resource: 'topic', name, pattern: 'literal' },
+  principal: `User:${user}`,
+  host: '*',
+  permission: 'allow',
+  operation: 'Read',
+  resource: 'topic',
+  name,
+  pattern: 'literal',
 });
 const record = { key, value: key, headers: [], offset: 0, timestampMs: 0 };
 const ofKey = (topic: string) => ({ correlationId: 1, ...at(topic), topicId: '' });
@@ -128,17 +137,19 @@ const rows: readonly Row[] = [
     groupMethods.join,
     'GROUP',
     (n) => ({
-      ...{ correlationId: 1, commits: [commit(n.topic)] },
+      correlationId: 1,
+      commits: [commit(n.topic)],
       membership: {
-        ...{
-          groupId: n.group,
-          memberId: '',
-          memberEpoch: 0,
-          instanceId: '',
-          clientId: '',
-          rack: '',
-        },
-        ...{ topics: [], topicPattern: '.*', sessionTimeoutMs: 0, rebalanceTimeoutMs: 1000 },
+        groupId: n.group,
+        memberId: '',
+        memberEpoch: 0,
+        instanceId: '',
+        clientId: '',
+        rack: '',
+        topics: [],
+        topicPattern: '.*',
+        sessionTimeoutMs: 0,
+        rebalanceTimeoutMs: 1000,
       },
     }),
   ],
@@ -154,7 +165,8 @@ const rows: readonly Row[] = [
     fetchMethod,
     'TOPIC',
     (n) => ({
-      ...{ correlationId: 1, creditBytes: 1e6 },
+      correlationId: 1,
+      creditBytes: 1e6,
       positions: [{ ...at(n.topic), topicId: NONE, offset: 0, leaderEpoch: -1 }],
     }),
   ],
@@ -187,7 +199,8 @@ const rows: readonly Row[] = [
     produceMethod,
     'TRANSACTIONAL_ID',
     (n) => ({
-      ...{ correlationId: 1, transactionalId: n.id },
+      correlationId: 1,
+      transactionalId: n.id,
       partitions: [{ ...at(n.topic), topicId: NONE, records: NONE, plainRecords: [record] }],
     }),
   ],

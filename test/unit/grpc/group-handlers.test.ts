@@ -24,7 +24,10 @@ async function openGroups() {
   expect(await call('findCoordinator', { groupId })).toEqual({ nodeId: 1 });
   const reset = async (...offsets) => {
     const commits = offsets.map(([topic, partition, offset]) => ({
-      ...{ topic, partition, offset, metadata: 'by hand' },
+      topic,
+      partition,
+      offset,
+      metadata: 'by hand',
     }));
     const answer = await call('resetOffsets', { groupId, offsets: commits });
     return answer.offsets.map(({ error }) => error?.name ?? 'ok');
@@ -36,9 +39,15 @@ async function openGroups() {
     const claim = { memberId: '', instanceId: null };
     const { memberId, generation } = await grpc.world.run(
       groups.join(groupId, {
-        ...{ ...claim, clientId: 'java', clientHost: '10.0.0.1', protocolType, protocols },
-        ...{ sessionTimeoutMs: 10_000, rebalanceTimeoutMs: 10_000 },
-        ...{ needsKnownId: false, canSkipAssignment: false },
+        ...claim,
+        clientId: 'java',
+        clientHost: '10.0.0.1',
+        protocolType,
+        protocols,
+        sessionTimeoutMs: 10_000,
+        rebalanceTimeoutMs: 10_000,
+        needsKnownId: false,
+        canSkipAssignment: false,
       }),
     );
     const assignments = new Map([[memberId, assignmentOf('t', reads)]]);
@@ -61,7 +70,8 @@ test('offsets from outside make a group, which is listed, described and deleted'
     lacksCoordinator: false,
   });
   expect(await call('describeGroup', { groupId })).toMatchObject({
-    ...{ state: 'Empty', members: [] },
+    state: 'Empty',
+    members: [],
     offsets: [{ topic: 't', partition: 0, offset: 5, metadata: 'by hand' }],
   });
   const { partitions } = await call('deleteOffsets', {
@@ -82,7 +92,10 @@ test('classic members are shown with their partitions, and nothing is changed un
   expect({ state, type }).toEqual({ state: 'Stable', type: 'classic' });
   expect(members).toEqual([
     {
-      ...{ memberId: member.memberId, instanceId: '', clientId: 'java', host: '10.0.0.1' },
+      memberId: member.memberId,
+      instanceId: '',
+      clientId: 'java',
+      host: '10.0.0.1',
       partitions: reads.map((partition) => ({ topic: 't', partition })),
     },
   ]);

@@ -4,8 +4,16 @@ import { groupMethods } from '../../../src/rpc/api/services.ts';
 import { ApiWorld, StreamClient } from './api-world.ts';
 
 const membership = {
-  ...{ groupId: 'g', memberId: '', memberEpoch: 0, instanceId: '', clientId: 'c', rack: '' },
-  ...{ topics: ['t'], topicPattern: '', sessionTimeoutMs: 0, rebalanceTimeoutMs: 5_000 },
+  groupId: 'g',
+  memberId: '',
+  memberEpoch: 0,
+  instanceId: '',
+  clientId: 'c',
+  rack: '',
+  topics: ['t'],
+  topicPattern: '',
+  sessionTimeoutMs: 0,
+  rebalanceTimeoutMs: 5_000,
 };
 const request = { commits: [], leave: false };
 
@@ -50,7 +58,9 @@ test('offsets are committed in the stream, each with its outcome', async () => {
   expect(answer.commits.map(({ error }) => error?.name)).toEqual([undefined, 'STALE_MEMBER_EPOCH']);
   const group = await grpc.call(groupMethods.describeGroup, { groupId: 'g' });
   expect(group).toMatchObject({
-    ...{ state: 'Stable', type: 'consumer', members: [{ clientId: 'c' }] },
+    state: 'Stable',
+    type: 'consumer',
+    members: [{ clientId: 'c' }],
     offsets: [{ topic: 't', partition: 0, offset: 5, metadata: 'm' }],
   });
 });

@@ -5,8 +5,11 @@ import { ApiError, Errors } from '../../../src/model/errors.ts';
 test('a large request begins 64 items in each turn, and answers each once', async () => {
   const [turns, begun, answered] = [[], [], []];
   const service = {
-    ...{ concurrency: Number.POSITIVE_INFINITY, bytesOf: () => 1, sizeOf: () => 1 },
-    ...{ itemsOf: (items) => items, responseOf: (answers) => answers },
+    concurrency: Number.POSITIVE_INFINITY,
+    bytesOf: () => 1,
+    sizeOf: () => 1,
+    itemsOf: (items) => items,
+    responseOf: (answers) => answers,
     run: async (item) => begun.push(item) - 1,
   };
   const stream = { send: (answers) => answered.push(...answers) > 0 };
@@ -25,8 +28,13 @@ test('a large request begins 64 items in each turn, and answers each once', asyn
 test('an item that has not begun when its login ends is refused', async () => {
   const [turns, answered] = [[], []];
   const service = {
-    ...{ concurrency: 1, bytesOf: () => 1, sizeOf: () => 1, itemsOf: (items) => items },
-    ...{ responseOf: (answers) => answers, run: async () => 'done', refused: () => 'refused' },
+    concurrency: 1,
+    bytesOf: () => 1,
+    sizeOf: () => 1,
+    itemsOf: (items) => items,
+    responseOf: (answers) => answers,
+    run: async () => 'done',
+    refused: () => 'refused',
   };
   const stream = {
     send: (answers) => answered.push(...answers) > 0,

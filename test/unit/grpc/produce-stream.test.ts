@@ -117,7 +117,9 @@ test('a partition that stands twice in a request ends the stream by name', async
   const grpc = await ApiWorld.open();
   const client = grpc.produce();
   const entry = (partition: number) => ({
-    ...{ topic: 't', partition, topicId: new Uint8Array(0) },
+    topic: 't',
+    partition,
+    topicId: new Uint8Array(0),
     records: makeBatch(),
   });
   client.send({}, { partitions: [entry(0), entry(1), entry(0)] });
@@ -135,7 +137,9 @@ test('plain records that cannot be decoded end the stream by name', async () => 
     },
   };
   const encoded = produceRequestCodec.encode({
-    ...{ correlationId: 1, acks: 1, timeoutMs: 0 },
+    correlationId: 1,
+    acks: 1,
+    timeoutMs: 0,
     partitions: [
       {
         topic: 't',

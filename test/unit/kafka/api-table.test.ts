@@ -8,7 +8,9 @@ test('a client is told of each served API once, in the order of the keys', async
   const { apiKeys } = await world.ask('ApiVersions', 4, client);
   expect(apiKeys).toMatchObject(
     servedApis.map(({ key, advertised }) => ({
-      ...{ apiKey: key, minVersion: advertised.first, maxVersion: advertised.last },
+      apiKey: key,
+      minVersion: advertised.first,
+      maxVersion: advertised.last,
     })),
   );
   const keys = apiKeys.map(({ apiKey }) => apiKey);

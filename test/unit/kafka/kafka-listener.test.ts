@@ -211,7 +211,11 @@ test('closing lets no one in, and lets those that are there finish', async () =>
   const client = self.plain();
   await isServed(client, port);
   const fetch = requestFrame(apiNamed('Fetch'), 4, 8, {
-    ...{ replicaId: -1, maxWaitMs: 1000, minBytes: 1, maxBytes: 100, isolationLevel: 0 },
+    replicaId: -1,
+    maxWaitMs: 1000,
+    minBytes: 1,
+    maxBytes: 100,
+    isolationLevel: 0,
     topics: [
       {
         topic: 't',

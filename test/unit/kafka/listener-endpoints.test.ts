@@ -4,7 +4,9 @@ import { sortedBrokers } from '../../../src/metadata/image.ts';
 import { ClusterMetadata } from '../../support/cluster-metadata.ts';
 
 const listener = (name: string, host: string) => ({
-  ...{ name, host, port: 9092 },
+  name,
+  host,
+  port: 9092,
   securityProtocol: 'PLAINTEXT',
 });
 
@@ -21,7 +23,10 @@ test('clients are sent to listeners of the name of theirs, and to brokers in ser
   expect(hosts('OUT')).toEqual(['out-1', 'out-3']);
   expect(hosts('NONE')).toEqual([]);
   expect(endpointsOf(sortedBrokers(cluster.image), 'OUT')[1]).toEqual({
-    ...{ nodeId: 3, host: 'out-3', port: 9092, rack: 'r' },
+    nodeId: 3,
+    host: 'out-3',
+    port: 9092,
+    rack: 'r',
   });
   cluster.fence(1);
   expect(hosts('IN')).toEqual(['in-2', 'in-3']);

@@ -92,8 +92,15 @@ test.each([
     await joinShareGroup(admin, member);
     const kafka = await user('alice', { consumer: 't', group: 'g' });
     const given = {
-      ...{ ...member, topic: 't', topicId, maxWaitMs: 10_000, minBytes: 1, maxRecords: 1 },
-      ...{ partitionMaxBytes: 1_000, acknowledgementBatches: [], forgottenTopicsData: [] },
+      ...member,
+      topic: 't',
+      topicId,
+      maxWaitMs: 10_000,
+      minBytes: 1,
+      maxRecords: 1,
+      partitionMaxBytes: 1_000,
+      acknowledgementBatches: [],
+      forgottenTopicsData: [],
     };
     const before = kafka.wire.frames.length;
     await kafka.send(requestFrame(apiNamed(api), version, 1, requestOf(api, given)));

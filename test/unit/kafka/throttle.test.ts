@@ -125,8 +125,12 @@ test('a share consumer gets a throttle time', async () => {
   await joinShareGroup(kafka, member);
   await world.produce([item('t', 0, batch(4_000))]);
   const { throttleTimeMs } = await kafka.call('ShareFetch', 2, {
-    ...{ ...member, topicId: idBytes(world.useCases.findTopic('t').topicId), maxRecords: 1 },
-    ...{ maxWaitMs: 5_000, acknowledgementBatches: [], forgottenTopicsData: [] },
+    ...member,
+    topicId: idBytes(world.useCases.findTopic('t').topicId),
+    maxRecords: 1,
+    maxWaitMs: 5_000,
+    acknowledgementBatches: [],
+    forgottenTopicsData: [],
   });
   expect(throttleTimeMs / 3_000).toBeCloseTo(1, 1);
   const answered = kafka.wire.frames.length;

@@ -5,8 +5,11 @@ import { offset } from '../../../src/model/ids.ts';
 import { PrometheusMetrics } from '../../../src/telemetry/prometheus-metrics.ts';
 
 const damageAt = (position: number): Damage => ({
-  ...{ position, end: position + 80, problem: 'a batch fails its checksum' },
-  ...{ fromOffset: offset(7), toOffset: offset(9) },
+  position,
+  end: position + 80,
+  problem: 'a batch fails its checksum',
+  fromOffset: offset(7),
+  toOffset: offset(9),
 });
 
 it('tells of each place once, with partition, file, byte and offsets, and counts it', async () => {
@@ -20,8 +23,14 @@ it('tells of each place once, with partition, file, byte and offsets, and counts
   reports.damaged(path, damageAt(123), 'scrub');
   expect(lines).toEqual([
     expect.objectContaining({
-      ...{ partition: 'orders-3', file: path, position: 123, bytes: 80 },
-      ...{ fromOffset: 7, toOffset: 9, foundBy: 'read', problem: 'a batch fails its checksum' },
+      partition: 'orders-3',
+      file: path,
+      position: 123,
+      bytes: 80,
+      fromOffset: 7,
+      toOffset: 9,
+      foundBy: 'read',
+      problem: 'a batch fails its checksum',
     }),
     expect.objectContaining({ position: 900, foundBy: 'scrub' }),
   ]);

@@ -18,11 +18,9 @@ const encoded = (part: unknown): string => Buffer.from(JSON.stringify(part)).toS
 const CLAIMS = { iss: 'https://issuer.test', aud: 'varve', sub: 'ann', exp: NOW + 3600 };
 const CONFIG: LoginConfig = {
   ...parseSettings(loginSettings, new Map()),
-  ...{
-    jwksUrl: new URL('keys.json', import.meta.url).href,
-    issuer: CLAIMS.iss,
-    audiences: ['varve'],
-  },
+  jwksUrl: new URL('keys.json', import.meta.url).href,
+  issuer: CLAIMS.iss,
+  audiences: ['varve'],
 };
 
 function token(claims: object = {}, header: object = {}, key = first!.privateKey): string {

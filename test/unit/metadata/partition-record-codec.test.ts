@@ -21,7 +21,9 @@ const leadership = {
 };
 const partition = {
   ...({ type: 'partition', ...key, replicas: nodes(1, 2, 3), ...leadership } as const),
-  ...{ eligible: nodes(), adding: nodes(), removing: nodes() },
+  eligible: nodes(),
+  adding: nodes(),
+  removing: nodes(),
 };
 const change = { type: 'partition-change', ...key, ...leadership, eligible: nodes() } as const;
 

@@ -90,7 +90,11 @@ test('the records of a key are offered in order and none is lost, whatever fails
         for (const name of common) steps[name](39);
       expect(stored.finished.size).toBe(keys.length);
       expect(now().jobs).toMatchObject({
-        ...{ size: 0, blockedCount: 0, failedCount: 0, dyingCount: 0, hasBusyKeys: false },
+        size: 0,
+        blockedCount: 0,
+        failedCount: 0,
+        dyingCount: 0,
+        hasBusyKeys: false,
         startOffset: keys.length,
       });
     },

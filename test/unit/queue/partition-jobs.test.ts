@@ -66,7 +66,8 @@ test('a load gives what the last save knew, whichever saves were lost or late be
     const loaded = chunks.flatMap(decodeJobs).sort((a, b) => a.offset - b.offset);
     expect([nextOffset, loaded]).toEqual([jobs.nextOffset, [...unfinished]]);
     expect(new PartitionJobs(nextOffset, chunks, nextOffset)).toMatchObject({
-      ...{ size: jobs.size, dyingCount: jobs.dyingCount },
+      size: jobs.size,
+      dyingCount: jobs.dyingCount,
       startOffset: loaded[0]?.offset ?? nextOffset,
     });
   });

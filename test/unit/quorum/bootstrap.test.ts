@@ -8,12 +8,17 @@ const listed = [1, 2, 3].map((id) => ({ id: nodeId(id), address: `n${id}:1` }));
 const all = [1, 2, 3].map((id) => member(id));
 
 const empty = (id: number, more: Partial<Introduction> = {}): Introduction => ({
-  ...{ self: member(id), clusterId: '', voters: listed, address: `n${id}:1`, formed: undefined },
+  self: member(id),
+  clusterId: '',
+  voters: listed,
+  address: `n${id}:1`,
+  formed: undefined,
   seen: all.filter((one) => one.id !== id),
   ...more,
 });
 const cluster = (more: Partial<FormedCluster> = {}): FormedCluster => ({
-  ...{ clusterId: 'X', leader: undefined },
+  clusterId: 'X',
+  leader: undefined,
   initial: { voters: all, learners: [] },
   current: { voters: all, learners: [] },
   ...more,
@@ -31,7 +36,8 @@ const reasonOf = (...args: Parameters<typeof decide>): string => {
 describe('forming', () => {
   test('the voter with the lowest id forms when all are empty and have seen all', () => {
     expect(decide(empty(1), from(empty(2), empty(3)))).toEqual({
-      ...{ kind: 'form', clusterId: null },
+      kind: 'form',
+      clusterId: null,
       initial: { voters: all, learners: [] },
     });
     expect(reasonOf(empty(2), from(empty(1), empty(3)))).toContain('wait: ');
@@ -90,7 +96,8 @@ describe('forming', () => {
 describe('a cluster that is formed', () => {
   test('a voter that it names begins, whoever else is there', () => {
     expect(decide(empty(3), from(formed(1)))).toEqual({
-      ...{ kind: 'begin', clusterId: 'X' },
+      kind: 'begin',
+      clusterId: 'X',
       initial: { voters: all, learners: [] },
     });
     expect(decide(empty(1), from(formed(3), empty(2))).kind).toBe('begin');

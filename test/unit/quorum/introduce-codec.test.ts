@@ -11,14 +11,12 @@ test('a whole large cluster fits into an introduction', () => {
   }));
   const configuration = { voters: members.slice(0, 5), learners: members.slice(5) };
   const introduction = {
-    ...{
-      self: members[0]!,
-      clusterId: 'c',
-      voters: [],
-      address: 'a:1',
-      seen: members,
-      processId: 'p',
-    },
+    self: members[0]!,
+    clusterId: 'c',
+    voters: [],
+    address: 'a:1',
+    seen: members,
+    processId: 'p',
     formed: { clusterId: 'c', initial: configuration, current: configuration, leader: undefined },
   };
   const request = { introduction, wantsToJoin: true };

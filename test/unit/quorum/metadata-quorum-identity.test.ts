@@ -21,7 +21,8 @@ async function restarted(begun: Configuration | null, batch: Partial<StorageBatc
     done(
       MetadataQuorum.open(
         {
-          ...{ dataDirectory: '/data', snapshotIntervalEntries: 1000 },
+          dataDirectory: '/data',
+          snapshotIntervalEntries: 1000,
           onFatal: (error) => expect.unreachable(`${error}`),
         },
         machine.env,
@@ -39,7 +40,9 @@ async function restarted(begun: Configuration | null, batch: Partial<StorageBatc
     self,
     { send: () => {} },
     {
-      ...{ apply: () => {}, restore: () => {}, became: () => {} },
+      apply: () => {},
+      restore: () => {},
+      became: () => {},
       snapshot: () => ({ position: 0, records: () => [] }),
     },
   );

@@ -27,15 +27,13 @@ function enveloped(frame: Uint8Array): Uint8Array {
 const helloOf = (clusterId: string, directoryId: string): PeerFrame => ({
   kind: 'hello',
   hello: {
-    ...{
-      protocolVersion: 1,
-      clusterId,
-      address: '',
-      processId: '',
-      log: undefined,
-      settings: [],
-      entries: [],
-    },
+    protocolVersion: 1,
+    clusterId,
+    address: '',
+    processId: '',
+    log: undefined,
+    settings: [],
+    entries: [],
     from: { id: nodeId(1), directoryId },
     to: { id: nodeId(2), directoryId: 'd' },
   },

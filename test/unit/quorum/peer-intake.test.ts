@@ -27,8 +27,15 @@ const other = { id: nodeId(2), directoryId: 'two' };
 const epoch = leaderEpoch(7);
 const heartbeat: RaftMessage = { kind: 'heartbeat', epoch, commitIndex: 0, round: 0 };
 const goodHello: Hello = {
-  ...{ protocolVersion: PROTOCOL_VERSION, clusterId: 'c', from: other, to: self, address: 'o:1' },
-  ...{ processId: 'first', log: undefined, settings: [], entries: [] },
+  protocolVersion: PROTOCOL_VERSION,
+  clusterId: 'c',
+  from: other,
+  to: self,
+  address: 'o:1',
+  processId: 'first',
+  log: undefined,
+  settings: [],
+  entries: [],
 };
 
 /** A stream as a server has it. */
@@ -83,7 +90,9 @@ function openIntake() {
   const onRefused: OnRefused = (...each) => strangers.push(each.join(', '));
   const intake = new PeerIntake(
     {
-      ...{ self, clusterId: 'c', silenceMs: 1_000 },
+      self,
+      clusterId: 'c',
+      silenceMs: 1_000,
       isInService: ({ processId }) => processId === 'in service',
       hasForgotten: ({ log }) => log?.lastIndex === 0,
       hasOtherEntries: ({ entries }) => entries.length > 0,
@@ -164,14 +173,14 @@ test('a node that knows no cluster yet sends everybody away, without a word in t
   const { lines, env, onRefused } = openIntake();
   const none = new PeerIntake(
     {
-      ...{ self, clusterId: undefined, silenceMs: 1_000 },
-      ...{
-        isInService: () => false,
-        hasForgotten: () => false,
-        hasOtherEntries: () => false,
-        helloed: () => {},
-        received: () => {},
-      },
+      self,
+      clusterId: undefined,
+      silenceMs: 1_000,
+      isInService: () => false,
+      hasForgotten: () => false,
+      hasOtherEntries: () => false,
+      helloed: () => {},
+      received: () => {},
     },
     { timers: env.timers, logger: recordingLogger(lines), onRefused },
   );
@@ -189,7 +198,10 @@ test('pings are answered at once, bulk when there is enough of it', () => {
   expect(stream.answers).toHaveLength(2);
   const bytes = new Uint8Array(200 * 1024);
   const message: RaftMessage = {
-    ...{ kind: 'append', epoch, commitIndex: 0, prev: { index: 0, epoch } },
+    kind: 'append',
+    epoch,
+    commitIndex: 0,
+    prev: { index: 0, epoch },
     entries: [{ kind: 'command', index: 1, epoch, bytes }],
   };
   for (let i = 0; i < 3; i++) stream.frame({ kind: 'raft', message });

@@ -26,10 +26,16 @@ const MIB = 1024 * 1024;
 const options = { ...roomyListener, maxMessageBytes: PEER_MESSAGE_BYTES_MAX };
 
 const heartbeat = (round: number): RaftMessage => ({
-  ...{ kind: 'heartbeat', epoch, commitIndex: 0, round },
+  kind: 'heartbeat',
+  epoch,
+  commitIndex: 0,
+  round,
 });
 const append = (bytes: number): RaftMessage => ({
-  ...{ kind: 'append', epoch, commitIndex: 0, prev: { index: 0, epoch } },
+  kind: 'append',
+  epoch,
+  commitIndex: 0,
+  prev: { index: 0, epoch },
   entries: [{ kind: 'command', index: 1, epoch, bytes: new Uint8Array(bytes) }],
 });
 
@@ -57,17 +63,33 @@ async function openWorld({ isListening = true } = {}) {
   const gone = new Set();
   const lines: LogLine[] = [];
   const world = {
-    ...{ scheduler, wires, scripted, told, gone, lines, there, listen },
+    scheduler,
+    wires,
+    scripted,
+    told,
+    gone,
+    lines,
+    there,
+    listen,
     address: 'there:1',
   };
   const transport = wires.endOf('here:1', here.incarnation, here.env.timers);
   const link = new PeerLink(peer, {
-    ...{ ...here.env, logger: recordingLogger(lines), checkIntervalMs: 300 },
+    ...here.env,
+    logger: recordingLogger(lines),
+    checkIntervalMs: 300,
     address: () => world.address,
     connect: (to) => transport.connect(to, options),
     hello: () => ({
-      ...{ protocolVersion: PROTOCOL_VERSION, clusterId: 'c', from: self, to: peer, address: '' },
-      ...{ processId: '', log: undefined, settings: [], entries: [] },
+      protocolVersion: PROTOCOL_VERSION,
+      clusterId: 'c',
+      from: self,
+      to: peer,
+      address: '',
+      processId: '',
+      log: undefined,
+      settings: [],
+      entries: [],
     }),
     reachable: () => told.push('reachable'),
     unreachable: () => told.push('unreachable'),

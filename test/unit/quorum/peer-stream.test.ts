@@ -15,15 +15,13 @@ import { SimulatedRandom } from '../../simulation/env/simulated-random.ts';
 // What it does for a link is in peer-link.test.ts.
 
 const hello = {
-  ...{
-    protocolVersion: PROTOCOL_VERSION,
-    clusterId: 'c',
-    address: '',
-    processId: '',
-    log: undefined,
-    settings: [],
-    entries: [],
-  },
+  protocolVersion: PROTOCOL_VERSION,
+  clusterId: 'c',
+  address: '',
+  processId: '',
+  log: undefined,
+  settings: [],
+  entries: [],
   from: { id: nodeId(1), directoryId: 'one' },
   to: { id: nodeId(2), directoryId: 'two' },
 };
@@ -37,7 +35,10 @@ function openStream() {
   const stream: MessageStream = {
     send: (message) => sent.push(message.length) > 0,
     sendPieces: () => true,
-    ...{ pause() {}, resume() {}, end() {}, fail() {} },
+    pause() {},
+    resume() {},
+    end() {},
+    fail() {},
   };
   const channel: Channel = {
     unary: () => Promise.reject(new Error('there is none')),
@@ -51,7 +52,8 @@ function openStream() {
   };
   const told: string[] = [];
   const peerStream = new PeerStream(channel, hello, {
-    ...{ timers: env.timers, checkIntervalMs: 100 },
+    timers: env.timers,
+    checkIntervalMs: 100,
     events: {
       accepted: () => told.push('accepted'),
       proved: () => told.push('proved'),

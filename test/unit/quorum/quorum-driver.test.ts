@@ -263,7 +263,10 @@ test('a snapshot of its own that is overtaken by two of the leader is not stored
     },
   }));
   const entries = Array.from({ length: 5 }, (_, i) => ({
-    ...{ index: i + 1, epoch, kind: 'command' as const, bytes: Uint8Array.of(i) },
+    index: i + 1,
+    epoch,
+    kind: 'command' as const,
+    bytes: Uint8Array.of(i),
   }));
   tell({
     kind: 'append',

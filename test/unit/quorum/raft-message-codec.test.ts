@@ -11,7 +11,10 @@ import type { RaftMessage } from '../../../src/raft/messages.ts';
 
 const epoch = leaderEpoch(2);
 const append: RaftMessage = {
-  ...{ kind: 'append', epoch, prev: { index: 4, epoch }, commitIndex: 3 },
+  kind: 'append',
+  epoch,
+  prev: { index: 4, epoch },
+  commitIndex: 3,
   entries: [
     { kind: 'empty', index: 5, epoch },
     { kind: 'command', index: 6, epoch, bytes: Uint8Array.of(1) },

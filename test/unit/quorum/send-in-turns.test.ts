@@ -4,7 +4,10 @@ import type { RaftMessage } from '../../../src/raft/messages.ts';
 import { at, e } from '../../support/driven-raft-node.ts';
 
 const appendOf = (bytes: number): RaftMessage => ({
-  ...{ kind: 'append', epoch: e(1), prev: at(0, 0), commitIndex: 0 },
+  kind: 'append',
+  epoch: e(1),
+  prev: at(0, 0),
+  commitIndex: 0,
   entries: [{ ...at(1, 1), kind: 'command', bytes: new Uint8Array(bytes) }],
 });
 

@@ -61,7 +61,9 @@ test('a snapshot may be one piece', async () => {
   const piece = await sliceOfStream([only!.length], 0, 1000, async () => only!);
   expect(piece?.isLast).toBe(true);
   expect(receive(new IncomingSnapshot(), [piece!.bytes])).toEqual({
-    ...{ meta: snapshot, chunks: [only], records: [] },
+    meta: snapshot,
+    chunks: [only],
+    records: [],
   });
 });
 

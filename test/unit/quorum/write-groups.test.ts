@@ -4,7 +4,11 @@ import { arrived, command, vote } from '../../support/storage-story.ts';
 
 let sequence = 0;
 const write = (parts: Partial<WaitingWrite>): WaitingWrite => ({
-  ...{ sequence: ++sequence, hardState: null, truncateFrom: null, entries: [], snapshot: null },
+  sequence: ++sequence,
+  hardState: null,
+  truncateFrom: null,
+  entries: [],
+  snapshot: null,
   ...parts,
 });
 const names = (writes: readonly WaitingWrite[]) =>

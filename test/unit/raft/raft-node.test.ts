@@ -6,11 +6,16 @@ import { at, DrivenRaftNode, e } from '../../support/driven-raft-node.ts';
 
 const request = (epoch: number, last = at(0, 0), isPreVote = false, isTransfer = false) => ({
   kind: 'vote' as const,
-  ...{ epoch: e(epoch), isPreVote, isTransfer, last },
+  epoch: e(epoch),
+  isPreVote,
+  isTransfer,
+  last,
 });
 const heartbeat = (epoch: number) => ({
   kind: 'heartbeat' as const,
-  ...{ epoch: e(epoch), commitIndex: 0, round: 0 },
+  epoch: e(epoch),
+  commitIndex: 0,
+  round: 0,
 });
 const votes = (one: DrivenRaftNode) =>
   one.sent('vote-answer').map(({ to, message }) => `${to} ${message.isGranted}`);

@@ -11,7 +11,9 @@ import { makeBatch } from '../log/log-world.ts';
 
 /** Offsets 0 to 9 without records. */
 const empty = emptyBatch({
-  ...{ baseOffset: offset(0), lastOffset: offset(9), leaderEpoch: leaderEpoch(1) },
+  baseOffset: offset(0),
+  lastOffset: offset(9),
+  leaderEpoch: leaderEpoch(1),
 });
 
 function full(baseOffset: number): BatchView {

@@ -39,8 +39,10 @@ function read(batch: BatchView) {
 }
 
 const kept = (batch: BatchView, deleteHorizonMs: number) => ({
-  ...{ records: recordsOf(batch, 1e6), isKept: [false, true, false, true, false] },
-  ...{ latestMs: 1003, deleteHorizonMs },
+  records: recordsOf(batch, 1e6),
+  isKept: [false, true, false, true, false],
+  latestMs: 1003,
+  deleteHorizonMs,
 });
 
 test.each(Object.values(Compression))('records that stay are as they were, codec %i', (codec) => {
@@ -49,8 +51,16 @@ test.each(Object.values(Compression))('records that stay are as they were, codec
   expect(after.isCrcValid()).toBe(true);
   expect(read(after)).toEqual([read(before)[1], read(before)[3]]);
   expect(after).toMatchObject({
-    ...{ baseOffset: 100, lastOffset: 104, leaderEpoch: 6, compression: codec, recordCount: 2 },
-    ...{ producerId: 7, producerEpoch: 2, baseSequence: 40, lastSequence: 44, maxTimestamp: 1003 },
+    baseOffset: 100,
+    lastOffset: 104,
+    leaderEpoch: 6,
+    compression: codec,
+    recordCount: 2,
+    producerId: 7,
+    producerEpoch: 2,
+    baseSequence: 40,
+    lastSequence: 44,
+    maxTimestamp: 1003,
     deleteHorizonMs: -1,
   });
 });
@@ -86,8 +96,15 @@ test('an emptied batch still says which batch of its producer it was', () => {
   expect(after.isCrcValid()).toBe(true);
   expect(read(after)).toEqual([]);
   expect(after).toMatchObject({
-    ...{ baseOffset: 100, lastOffset: 104, leaderEpoch: 6, recordCount: 0, sizeInBytes: 61 },
-    ...{ producerId: 7, producerEpoch: 2, baseSequence: 40, lastSequence: 44 },
+    baseOffset: 100,
+    lastOffset: 104,
+    leaderEpoch: 6,
+    recordCount: 0,
+    sizeInBytes: 61,
+    producerId: 7,
+    producerEpoch: 2,
+    baseSequence: 40,
+    lastSequence: 44,
   });
 });
 

@@ -196,7 +196,8 @@ test('a record that was answered is on every replica in sync, whatever fails wit
     const outcome = world.replica(1).partition.append(makeBatch({ tag: count }), 'client');
     if (!outcome.ok) throw new Error(outcome.detail);
     world.replica(1).partition.whenSafe('all', {
-      ...{ offset: offset(outcome.lastOffset + 1), deadlineMs: Infinity },
+      offset: offset(outcome.lastOffset + 1),
+      deadlineMs: Infinity,
       settle: (error) => {
         if (error === null) answered.push(outcome.lastOffset);
       },

@@ -19,8 +19,13 @@ async function following(...counts: number[]) {
   const { partition, lines } = world.replica(2);
   const followed = new FollowedPartition(partition, leaderEpoch(1), recordingLogger(lines));
   const push = (records: readonly Uint8Array[], offsets: object = {}) => ({
-    ...{ session: 1, records, errorCode: 0, hasClaimedTimes: false },
-    ...{ highWatermark: offset(0), logStartOffset: offset(0), ...offsets },
+    session: 1,
+    records,
+    errorCode: 0,
+    hasClaimedTimes: false,
+    highWatermark: offset(0),
+    logStartOffset: offset(0),
+    ...offsets,
   });
   return { world, partition, followed, batches, push, log: partition.log };
 }

@@ -28,13 +28,22 @@ async function fed(minInSync = 2, isr = [1, 2]) {
   });
   const begin = (session: number, next = 0, more: object = {}) =>
     feed.begin({
-      ...{ session, topicId: partition.topicIdBytes, partition: 0, leaderEpoch: leaderEpoch(1) },
-      ...{ nextOffset: offset(next), lastEpoch: leaderEpoch(next === 0 ? -1 : 1) },
-      ...{ flushedOffset: offset(next), logStartOffset: offset(0), ...more },
+      session,
+      topicId: partition.topicIdBytes,
+      partition: 0,
+      leaderEpoch: leaderEpoch(1),
+      nextOffset: offset(next),
+      lastEpoch: leaderEpoch(next === 0 ? -1 : 1),
+      flushedOffset: offset(next),
+      logStartOffset: offset(0),
+      ...more,
     });
   const progress = (session: number, flushed: number) =>
     feed.progressed({
-      ...{ session, flushedOffset: offset(flushed), logStartOffset: offset(0), ended: false },
+      session,
+      flushedOffset: offset(flushed),
+      logStartOffset: offset(0),
+      ended: false,
     });
   const bytes = () =>
     messages.flat().reduce((sum, { records }) => sum + Buffer.concat(records).length, 0);

@@ -9,7 +9,9 @@ class Known {
   partitionEpoch = 0;
   readonly inSync: InSyncReplicas;
   readonly view = {
-    ...{ highWatermark: offset(0), epochStartOffset: offset(0), logStartOffset: offset(0) },
+    highWatermark: offset(0),
+    epochStartOffset: offset(0),
+    logStartOffset: offset(0),
     canJoin: () => true,
   };
 
@@ -29,7 +31,8 @@ class Known {
 
   report(id: number, flushed: number, { start = 0, epoch = 1 } = {}) {
     this.inSync.report(nodeId(id), {
-      ...{ brokerEpoch: brokerEpoch(epoch), flushedOffset: offset(flushed) },
+      brokerEpoch: brokerEpoch(epoch),
+      flushedOffset: offset(flushed),
       logStartOffset: offset(start),
     });
   }

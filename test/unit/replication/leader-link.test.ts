@@ -104,7 +104,9 @@ test('a follower of 40,000 partitions sends only requests that a leader can deco
     subscriber() {},
   });
   const partitions = Array.from({ length: 40_000 }, (_, partition) => ({
-    ...{ log, topicIdBytes, topicPartition: { partition } },
+    log,
+    topicIdBytes,
+    topicPartition: { partition },
     follower: { async whenTruncated() {}, disconnected() {} },
   }));
   const received = async () => {

@@ -24,11 +24,17 @@ export class ManagerWorld {
     const logger = recordingLogger(world.lines);
     world.manager = new ReplicaManager(
       {
-        ...{ nodeId: nodeId(1), topicDefaults: world.logs.topicConfig },
-        ...{ lagMaxMs: 1_000, sessionTimeoutMs: 1_500, copyBytesPerSecond: 0, servesNearby: true },
+        nodeId: nodeId(1),
+        topicDefaults: world.logs.topicConfig,
+        lagMaxMs: 1_000,
+        sessionTimeoutMs: 1_500,
+        copyBytesPerSecond: 0,
+        servesNearby: true,
       },
       {
-        ...{ ...world.logs.env, logger, logs: world.logs.directory },
+        ...world.logs.env,
+        logger,
+        logs: world.logs.directory,
         background: makeBackground(logger, noMetrics),
         controller: {
           changeIsr: async (changes) => {

@@ -33,7 +33,11 @@ export class PartitionWorld {
     const self = [nodeId(1)];
     const partitionEpoch = this.#partitionEpoch++;
     this.partition.lead({
-      ...{ leaderEpoch: leaderEpoch(epoch), replicas: self, isr: self, partitionEpoch, minInSync },
+      leaderEpoch: leaderEpoch(epoch),
+      replicas: self,
+      isr: self,
+      partitionEpoch,
+      minInSync,
     });
   }
 

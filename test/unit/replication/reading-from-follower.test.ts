@@ -15,7 +15,8 @@ async function followed(ids = [1, 2]) {
   const told = [];
   const wait = (at) =>
     partition.whenReadable({
-      ...{ offset: offset(at), deadlineMs: Number.POSITIVE_INFINITY },
+      offset: offset(at),
+      deadlineMs: Number.POSITIVE_INFINITY,
       settle: (error) => told.push(error?.name ?? 'readable'),
     });
   const read = (from) =>

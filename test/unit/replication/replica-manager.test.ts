@@ -94,7 +94,11 @@ test('a follower is served by the leader of the very epoch that it follows', asy
   world.follow();
   const answers: unknown[] = [];
   const stream = {
-    ...{ send: () => true, end() {}, fail() {}, pause() {}, resume() {} },
+    send: () => true,
+    end() {},
+    fail() {},
+    pause() {},
+    resume() {},
     sendShared: ({ pushes }: { pushes: readonly { errorCode: number }[] }) => {
       answers.push(...pushes.map(({ errorCode }) => errorCode));
       return true;
@@ -103,9 +107,14 @@ test('a follower is served by the leader of the very epoch that it follows', asy
   const events = world.manager.network!.accept(stream as never);
   const id = Buffer.from(topicId('t'.padEnd(22, 'w')), 'base64url');
   const position = (session: number, epoch: number, topic: Uint8Array = id) => ({
-    ...{ session, topicId: topic, partition: 0, leaderEpoch: leaderEpoch(epoch) },
-    ...{ nextOffset: offset(0), lastEpoch: leaderEpoch(-1) },
-    ...{ flushedOffset: offset(0), logStartOffset: offset(0) },
+    session,
+    topicId: topic,
+    partition: 0,
+    leaderEpoch: leaderEpoch(epoch),
+    nextOffset: offset(0),
+    lastEpoch: leaderEpoch(-1),
+    flushedOffset: offset(0),
+    logStartOffset: offset(0),
   });
   const { clusterId } = world.metadata.image.cluster!;
   const self = { protocolVersion: 1, clusterId, nodeId: nodeId(2), leaderId: nodeId(1) };

@@ -19,15 +19,22 @@ async function presented(world: ReplicaWorld, more: object = {}): Promise<string
     .connect('node-1:1', roomyListener);
   let status: RpcStatus | undefined;
   const stream = openStream(channel, replicateMethod, {
-    ...{ onMessage() {}, onDrain() {}, onEnd() {} },
+    onMessage() {},
+    onDrain() {},
+    onEnd() {},
     onClose: (told) => {
       status = told;
     },
   });
   const subscriber = {
-    ...{ protocolVersion: 1, clusterId: 'c', nodeId: nodeId(2), brokerEpoch: brokerEpoch(2) },
-    ...{ incarnationId: 'process 2', leaderIncarnationId: 'process 1' },
-    ...{ leaderId: nodeId(1), ...more },
+    protocolVersion: 1,
+    clusterId: 'c',
+    nodeId: nodeId(2),
+    brokerEpoch: brokerEpoch(2),
+    incarnationId: 'process 2',
+    leaderIncarnationId: 'process 1',
+    leaderId: nodeId(1),
+    ...more,
   };
   stream.send({ subscriber, creditBytes: 1, positions: [], progress: [] });
   await world.pass(1_000);
@@ -94,8 +101,13 @@ test('what a follower has flushed counts also if it says so together with its po
   const network = new ReplicaNetwork(
     { clusterId: 'c', nodeId: nodeId(1), brokerEpoch: brokerEpoch(1) },
     {
-      ...{ timers, random, logger: silentLogger, background: expect.unreachable },
-      ...{ connect: () => undefined, find: () => partition, reported: () => {} },
+      timers,
+      random,
+      logger: silentLogger,
+      background: expect.unreachable,
+      connect: () => undefined,
+      find: () => partition,
+      reported: () => {},
       incarnationOf: (id) => ({ brokerEpoch: id, incarnationId: '' }),
     },
   );

@@ -55,7 +55,9 @@ export class ReplicaWorld {
     const world = new ReplicaWorld(seed);
     for (const id of ids) {
       const machine = new SimulatedMachine({
-        ...{ seed, name: `machine ${id}`, scheduler: world.scheduler },
+        seed,
+        name: `machine ${id}`,
+        scheduler: world.scheduler,
       });
       await world.#start(id, new LogWorld(seed, machine));
     }
@@ -79,8 +81,11 @@ export class ReplicaWorld {
   elect(leader: number, epoch: number, { isr, minInSync = 2, told }: Sets = {}): void {
     const replicas = [...this.replicas.keys()].map(nodeId);
     const leadership = {
-      ...{ leaderEpoch: leaderEpoch(epoch), replicas, isr: isr?.map(nodeId) ?? replicas },
-      ...{ partitionEpoch: ++this.#partitionEpoch, minInSync },
+      leaderEpoch: leaderEpoch(epoch),
+      replicas,
+      isr: isr?.map(nodeId) ?? replicas,
+      partitionEpoch: ++this.#partitionEpoch,
+      minInSync,
     };
     for (const { id, partition, network, logs } of this.replicas.values()) {
       if (told?.includes(id) === false || !logs.machine.incarnation.isAlive) continue;
@@ -169,7 +174,9 @@ export class ReplicaWorld {
       { clusterId: 'c', nodeId: nodeId(id), brokerEpoch: epoch },
       {
         incarnationOf: (node) => this.#incarnations.get(node),
-        ...{ ...env, logger, background: makeBackground(logger, noMetrics) },
+        ...env,
+        logger,
+        background: makeBackground(logger, noMetrics),
         connect: (to) => transport.connect(`${hostOf(to)}:1`, roomyListener),
         find: ({ leaderEpoch: followed }) => {
           if (!partition.isLed) return Errors.NOT_LEADER_OR_FOLLOWER;

@@ -19,13 +19,23 @@ const offsets = {
 };
 
 const subscriber = fc.record({
-  ...{ protocolVersion: int32, clusterId: fc.string(), nodeId: int32.map(nodeId) },
-  ...{ brokerEpoch: count.map(brokerEpoch), leaderId: int32.map(nodeId) },
-  ...{ servesReaders: fc.boolean(), incarnationId: fc.string(), leaderIncarnationId: fc.string() },
+  protocolVersion: int32,
+  clusterId: fc.string(),
+  nodeId: int32.map(nodeId),
+  brokerEpoch: count.map(brokerEpoch),
+  leaderId: int32.map(nodeId),
+  servesReaders: fc.boolean(),
+  incarnationId: fc.string(),
+  leaderIncarnationId: fc.string(),
 });
 const position = fc.record({
-  ...{ session: int32, topicId: bytes(16), partition: int32, leaderEpoch: int32.map(leaderEpoch) },
-  ...{ nextOffset: count.map(offset), lastEpoch: epoch, ...offsets },
+  session: int32,
+  topicId: bytes(16),
+  partition: int32,
+  leaderEpoch: int32.map(leaderEpoch),
+  nextOffset: count.map(offset),
+  lastEpoch: epoch,
+  ...offsets,
 });
 const progress = fc.record({ session: int32, ...offsets, ended: fc.boolean() });
 const round = fc.option(fc.integer({ min: 1 }), { nil: undefined });
@@ -37,8 +47,11 @@ const requests = fc.record({
   round,
 });
 const push = fc.record({
-  ...{ session: int32, highWatermark: count.map(offset), logStartOffset: count.map(offset) },
-  ...{ records: fc.array(bytes(9), { maxLength: 1 }), errorCode: int32 },
+  session: int32,
+  highWatermark: count.map(offset),
+  logStartOffset: count.map(offset),
+  records: fc.array(bytes(9), { maxLength: 1 }),
+  errorCode: int32,
   divergence: fc.option(fc.record({ epoch, endOffset: count.map(offset) }), { nil: undefined }),
   hasClaimedTimes: fc.boolean(),
 });

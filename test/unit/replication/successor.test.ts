@@ -4,7 +4,10 @@ import { findSuccessor } from '../../../src/replication/successor.ts';
 /** The leader ends at offset 10, and replicas 2 and 3 report `[end, continues]`. */
 const verdict = (safe, ends, active = Object.keys(ends)) =>
   findSuccessor({
-    ...{ nextOffset: 10, others: [2, 3], safe, active },
+    nextOffset: 10,
+    others: [2, 3],
+    safe,
+    active,
     reports: Object.entries(ends).map(([id, [nextOffset, continues]]) => ({
       nodeId: Number(id),
       nextOffset,

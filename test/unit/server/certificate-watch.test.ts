@@ -100,7 +100,10 @@ test('a running node shows a renewed certificate to who connects then', async ()
   await using server = await startServer({
     dataDir: own('data'),
     settings: {
-      ...{ 'grpc.listener': '127.0.0.1:0', 'http.listener': '', ...tls('grpc'), ...tls('kafka') },
+      'grpc.listener': '127.0.0.1:0',
+      'http.listener': '',
+      ...tls('grpc'),
+      ...tls('kafka'),
       'kafka.listeners': 'SSL://127.0.0.1:0',
     },
     logger: recordingLogger([]),

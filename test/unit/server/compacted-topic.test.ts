@@ -11,8 +11,10 @@ async function compacting() {
   const brokers = [`${hostOf(1)}:9095`];
   const client = await cluster.run(openClient({ brokers }, { env, transport: cluster.transport }));
   const configs = {
-    ...{ 'cleanup.policy': 'compact', 'max.compaction.lag.ms': '1' },
-    ...{ 'delete.retention.ms': '1000', 'min.cleanable.dirty.ratio': '0' },
+    'cleanup.policy': 'compact',
+    'max.compaction.lag.ms': '1',
+    'delete.retention.ms': '1000',
+    'min.cleanable.dirty.ratio': '0',
   };
   const topic = { name: 't', partitionCount: 1, replicationFactor: 1, configs };
   await cluster.run(client.admin().createTopics([topic]));

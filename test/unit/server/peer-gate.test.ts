@@ -26,17 +26,15 @@ const enforcing = {
 function open(options: Partial<PeerGateOptions> = {}) {
   const log: LogLine[] = [];
   const defaults: PeerGateOptions = {
-    ...{
-      peerListener: '10.0.0.1:9093',
-      peerTlsMode: 'required',
-      peerPrincipals: '',
-      insecure: false,
-    },
-    ...{
-      tls: { ...trusting(ca), cert: Buffer.from(own.cert) },
-      clientTls: [undefined, trusting(ca)],
-    },
-    ...{ principalRules: 'RULE:CN=(node.*)/$1/', ownMode: 'off', addresses: ['10.0.0.2:9093'] },
+    peerListener: '10.0.0.1:9093',
+    peerTlsMode: 'required',
+    peerPrincipals: '',
+    insecure: false,
+    tls: { ...trusting(ca), cert: Buffer.from(own.cert) },
+    clientTls: [undefined, trusting(ca)],
+    principalRules: 'RULE:CN=(node.*)/$1/',
+    ownMode: 'off',
+    addresses: ['10.0.0.2:9093'],
   };
   const gate = new PeerGate({ ...defaults, ...options }, recordingLogger(log), () => {});
   const table = new HandlerTable();

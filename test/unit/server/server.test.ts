@@ -296,7 +296,8 @@ test('while the logs are recovered, HTTP tells how far that is', async () => {
   goOn.resolve();
   const second = await starting;
   expect(await (await fetch(`http://${httpAddress}/readyz`)).json()).toEqual({
-    ...{ ready: true, reasons: [] },
+    ready: true,
+    reasons: [],
   });
   await second.close();
 });

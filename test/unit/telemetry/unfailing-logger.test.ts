@@ -12,7 +12,9 @@ test('a pino logger of a program logs an error with a frozen part', () => {
   unfailingLogger(theirs).child({ component: 'broker' }).warn({ err, attempt: 2 }, 'not answered');
   expect(lines.map((line) => JSON.parse(line))).toEqual([
     expect.objectContaining({
-      ...{ component: 'broker', attempt: 2, msg: 'not answered' },
+      component: 'broker',
+      attempt: 2,
+      msg: 'not answered',
       err: expect.objectContaining({
         message: 'no majority',
         error: expect.objectContaining({ name: 'REQUEST_TIMED_OUT' }),

@@ -89,17 +89,14 @@ const librdkafkaSettings = ({
   cert,
   key,
 }: Credentials) => ({
-  ...{
-    'bootstrap.servers': server,
-    'ssl.ca.location': ca,
-    'security.protocol': cert ? 'ssl' : 'sasl_ssl',
-  },
-  ...{
-    'ssl.certificate.location': cert,
-    'ssl.key.location': key,
-    'sasl.mechanism': cert ? undefined : mechanism,
-  },
-  ...{ 'sasl.username': username, 'sasl.password': password },
+  'bootstrap.servers': server,
+  'ssl.ca.location': ca,
+  'security.protocol': cert ? 'ssl' : 'sasl_ssl',
+  'ssl.certificate.location': cert,
+  'ssl.key.location': key,
+  'sasl.mechanism': cert ? undefined : mechanism,
+  'sasl.username': username,
+  'sasl.password': password,
 });
 
 const inScript = (client: Client, script: string) => async (): Promise<Program> => ({
@@ -140,11 +137,9 @@ export async function outcomesOf(
 ): Promise<string[]> {
   const { file, args, env } = await PROGRAMS[client](attempts);
   const job = attempts.map((each) => ({
-    ...{
-      ...each,
-      properties: javaProperties(each).join('\n'),
-      librdkafka: librdkafkaSettings(each),
-    },
+    ...each,
+    properties: javaProperties(each).join('\n'),
+    librdkafka: librdkafkaSettings(each),
   }));
   const options = { env: { ...process.env, ...env }, timeout: 120_000 };
   const { stdout, stderr } = await finished(spawn(file, [...args, JSON.stringify(job)], options));

@@ -22,10 +22,13 @@ const clients = {
       oauthBearerProvider: async () => ({ value: token }),
     };
     const kafka = new Kafka({
-      ...{ brokers: [server], logLevel: logLevel.NOTHING, ssl: tlsOf(attempt) },
+      brokers: [server],
+      logLevel: logLevel.NOTHING,
+      ssl: tlsOf(attempt),
       // It logs in again before each request once less than this is left of a session; by default 10 s.
       reauthenticationThreshold: 1_000,
-      ...{ connectionTimeout: 10_000, ...(!cert && { sasl }) },
+      connectionTimeout: 10_000,
+      ...(!cert && { sasl }),
     });
     const producer = kafka.producer();
     await producer.connect();
@@ -43,8 +46,11 @@ const clients = {
     const { Consumer, Producer } = await import(packages().resolve('@platformatic/kafka'));
     const { server, mechanism, username, password, token, topic, cert } = attempt;
     const options = {
-      ...{ clientId: 'conformance', bootstrapBrokers: [server], tls: tlsOf(attempt) },
-      ...{ retries: 3, retryDelay: 100 },
+      clientId: 'conformance',
+      bootstrapBrokers: [server],
+      tls: tlsOf(attempt),
+      retries: 3,
+      retryDelay: 100,
       ...(!cert && { sasl: { mechanism, ...(token ? { token } : { username, password }) } }),
     };
     await new Producer(options).send({ messages: [{ topic, value: Buffer.from(topic) }] });

@@ -91,13 +91,14 @@ async function prepare(folder: string): Promise<Prepared> {
       join(folder, 'data'),
       ...sets({
         ...issuer.settings(pathToFileURL(written('keys.json', issuer.keys)).href),
-        ...{
-          'access.mode': 'enforce',
-          'access.file': written('access.yaml', JSON.stringify(access)),
-        },
-        ...{ 'super.users': 'User:ANONYMOUS', 'auto.create.topics.enable': true },
-        ...{ 'kafka.tls.cert.file': BROKER.cert, 'kafka.tls.key.file': BROKER.key },
-        ...{ 'kafka.tls.client.ca.file': CERTIFICATES.ca, 'connections.max.reauth.ms': REAUTH_MS },
+        'access.mode': 'enforce',
+        'access.file': written('access.yaml', JSON.stringify(access)),
+        'super.users': 'User:ANONYMOUS',
+        'auto.create.topics.enable': true,
+        'kafka.tls.cert.file': BROKER.cert,
+        'kafka.tls.key.file': BROKER.key,
+        'kafka.tls.client.ca.file': CERTIFICATES.ca,
+        'connections.max.reauth.ms': REAUTH_MS,
       }),
     ),
   );
@@ -105,7 +106,11 @@ async function prepare(folder: string): Promise<Prepared> {
   const [kafka] = await Promise.all([startSecuredKafka(workspace), broker.start()]);
   const owned = stack.move();
   return {
-    ...{ workspace, classPath, broker, kafka, varve: { open, sasl } },
+    workspace,
+    classPath,
+    broker,
+    kafka,
+    varve: { open, sasl },
     credentials(mechanism) {
       const { ca, client } = CERTIFICATES;
       if (mechanism === 'certificate') return { mechanism, ca, server: mutual, ...client };

@@ -12,15 +12,20 @@ const LIMIT_MS = 10_000;
 const topic = 'kafkajs-methods';
 const groupId = 'a-group';
 const kafka = new Kafka({
-  ...{ brokers: [server], logLevel: logLevel.NOTHING },
+  brokers: [server],
+  logLevel: logLevel.NOTHING,
   retry: { retries: 2, initialRetryTime: 100, maxRetryTime: 300 },
 });
 const admin = kafka.admin();
 
 const acl = {
-  ...{ resourceType: AclResourceTypes.TOPIC, resourceName: topic },
-  ...{ resourcePatternType: ResourcePatternTypes.LITERAL, principal: 'User:somebody', host: '*' },
-  ...{ operation: AclOperationTypes.READ, permissionType: AclPermissionTypes.ALLOW },
+  resourceType: AclResourceTypes.TOPIC,
+  resourceName: topic,
+  resourcePatternType: ResourcePatternTypes.LITERAL,
+  principal: 'User:somebody',
+  host: '*',
+  operation: AclOperationTypes.READ,
+  permissionType: AclPermissionTypes.ALLOW,
 };
 const resource = { type: ConfigResourceTypes.TOPIC, name: topic };
 const partitions = [{ partition: 0, offset: '0' }];

@@ -133,8 +133,11 @@ export const mirrorChecks: Suite<Prepared>['checks'] = {
     const { classPath, kafka, varve, client } = prepared;
     const source = new KafkaTools(classPath, kafka);
     const settings = {
-      ...{ 'compression.type': 'lz4', 'flush.ms': '1000', 'segment.jitter.ms': '5' },
-      ...{ 'retention.ms': '-1', 'min.cleanable.dirty.ratio': '1.0E-7' },
+      'compression.type': 'lz4',
+      'flush.ms': '1000',
+      'segment.jitter.ms': '5',
+      'retention.ms': '-1',
+      'min.cleanable.dirty.ratio': '1.0E-7',
     };
     await create(source, 'orders', settings);
     await produce(source, 'orders', ['a\t1', 'b\t2']);

@@ -27,7 +27,11 @@ async function prepare(): Promise<Prepared> {
   const client = stack.use(await cluster.connect());
   const owned = stack.move();
   return {
-    ...{ workspace, classPath, kafka, varve: cluster.node(1).kafkaAddress, client },
+    workspace,
+    classPath,
+    kafka,
+    varve: cluster.node(1).kafkaAddress,
+    client,
     [Symbol.asyncDispose]: () => owned.disposeAsync(),
   };
 }

@@ -40,12 +40,10 @@ async function prepare(): Promise<Prepared> {
   await cluster.start(...IDS);
   const client = await connect({ brokers: [cluster.node(1).address] });
   return {
-    ...{
-      classPath,
-      cluster,
-      client,
-      tools: new KafkaTools(classPath, cluster.node(1).kafkaAddress),
-    },
+    classPath,
+    cluster,
+    client,
+    tools: new KafkaTools(classPath, cluster.node(1).kafkaAddress),
     async [Symbol.asyncDispose]() {
       await client.close();
       await cluster[Symbol.asyncDispose]();

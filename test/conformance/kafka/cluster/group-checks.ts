@@ -19,14 +19,17 @@ export async function sceneOf(
 ): Promise<GroupScene> {
   const program = await prepare();
   await client.admin().createTopic({
-    ...{ name: groupId, partitionCount: PARTITIONS.length, replicationFactor: cluster.nodes.size },
+    name: groupId,
+    partitionCount: PARTITIONS.length,
+    replicationFactor: cluster.nodes.size,
   });
   const server = [...cluster.nodes.values()].map(({ kafkaAddress }) => kafkaAddress).join(',');
   const job = { server, groupId, topic: groupId, sessionTimeoutMs: 10_000 };
   const producer = client.producer({ value: 'string' });
   const scene = new GroupScene(program, job, async (topic, partitionCount, from, count) => {
     const records = Array.from({ length: partitionCount * count }, (_, at) => ({
-      ...{ topic, partition: at % partitionCount },
+      topic,
+      partition: at % partitionCount,
       value: `record ${from + Math.floor(at / partitionCount)}`,
     }));
     await producer.sendBatch(records);

@@ -33,7 +33,8 @@ async function prepare(): Promise<Prepared> {
   const classPath = javaClassPath();
   const workspace = new Workspace();
   return {
-    ...{ classPath, workspace },
+    classPath,
+    workspace,
     async [Symbol.asyncDispose]() {
       workspace.close();
     },

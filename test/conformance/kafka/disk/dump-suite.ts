@@ -57,7 +57,10 @@ async function prepare(folder: string): Promise<Prepared> {
   const of = (root: string) => (topic: string, partition: number) =>
     `${folder}/${root}/${topic}-${partition}`;
   return {
-    ...{ classPath, folder, killed: of('killed'), stopped: of('data') },
+    classPath,
+    folder,
+    killed: of('killed'),
+    stopped: of('data'),
     async [Symbol.asyncDispose]() {},
   };
 }

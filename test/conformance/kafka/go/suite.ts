@@ -36,7 +36,8 @@ export const kafkaGoSuite: Suite<Prepared> = {
       await using client = await connect({ brokers: [broker.address] });
       const topic = 'compacted';
       const configs = {
-        ...{ 'cleanup.policy': 'compact', 'max.compaction.lag.ms': '1' },
+        'cleanup.policy': 'compact',
+        'max.compaction.lag.ms': '1',
         'min.cleanable.dirty.ratio': '0',
       };
       await client.admin().createTopic({ name: topic, partitionCount: 1, configs });

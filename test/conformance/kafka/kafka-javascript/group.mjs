@@ -39,13 +39,17 @@ async function poll() {
 await serve({
   async join({ instanceId, isCooperative, isModern }) {
     const classic = {
-      ...{ 'session.timeout.ms': sessionTimeoutMs, 'heartbeat.interval.ms': 500 },
+      'session.timeout.ms': sessionTimeoutMs,
+      'heartbeat.interval.ms': 500,
       'partition.assignment.strategy': isCooperative ? 'cooperative-sticky' : 'range',
     };
     const made = new KafkaConsumer(
       {
-        ...{ ...settings, 'group.id': groupId, rebalance_cb: true },
-        ...{ 'enable.auto.commit': false, 'fetch.wait.max.ms': 100 },
+        ...settings,
+        'group.id': groupId,
+        rebalance_cb: true,
+        'enable.auto.commit': false,
+        'fetch.wait.max.ms': 100,
         ...(isModern ? { 'group.protocol': 'consumer' } : classic),
         ...(instanceId ? { 'group.instance.id': instanceId } : {}),
       },
@@ -59,7 +63,10 @@ await serve({
   },
   commit({ metadata = '' }) {
     const offsets = [...positions].map(([partition, offset]) => ({
-      ...{ topic, partition, offset, metadata },
+      topic,
+      partition,
+      offset,
+      metadata,
     }));
     consumer.commitSync(offsets);
   },

@@ -167,7 +167,10 @@ async function metadata() {
   const [broker] = found.brokers;
   equal(`${broker.host}:${broker.port}`, server, 'the address');
   const wanted = [0, 1, 2].map((id) => ({
-    ...{ id, leader: broker.id, replicas: [broker.id], isrs: [broker.id] },
+    id,
+    leader: broker.id,
+    replicas: [broker.id],
+    isrs: [broker.id],
   }));
   equal(found.topic.partitions, wanted, 'the partitions');
   holds((await call(admin, 'listTopics', {})).includes(topic), 'the topic is listed');

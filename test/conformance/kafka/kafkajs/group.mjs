@@ -7,7 +7,9 @@ const { Kafka, logLevel } = require('kafkajs');
 
 const { groupId, topic, sessionTimeoutMs } = job;
 const kafka = new Kafka({
-  ...{ brokers: job.server.split(','), clientId: 'conformance', logLevel: logLevel.ERROR },
+  brokers: job.server.split(','),
+  clientId: 'conformance',
+  logLevel: logLevel.ERROR,
   retry: { initialRetryTime: 100, maxRetryTime: 500, retries: 80 },
 });
 const admin = kafka.admin({ retry: { retries: 3, initialRetryTime: 100, maxRetryTime: 300 } });
@@ -22,9 +24,12 @@ await serve({
     if (instanceId) unsupported('kafkajs has no static members');
     if (isCooperative) unsupported('kafkajs has only the eager protocol');
     consumer = kafka.consumer({
-      ...{ groupId, sessionTimeout: sessionTimeoutMs, rebalanceTimeout: 20_000 },
+      groupId,
+      sessionTimeout: sessionTimeoutMs,
+      rebalanceTimeout: 20_000,
       // It sends heartbeats only between two fetches.
-      ...{ heartbeatInterval: 500, maxWaitTimeInMs: 300 },
+      heartbeatInterval: 500,
+      maxWaitTimeInMs: 300,
     });
     consumer.on(consumer.events.GROUP_JOIN, ({ payload }) =>
       assigned(payload.memberAssignment[topic] ?? []),
@@ -38,7 +43,10 @@ await serve({
   },
   async commit({ metadata }) {
     const offsets = [...positions].map(([partition, offset]) => ({
-      ...{ topic, partition, offset: String(offset), metadata },
+      topic,
+      partition,
+      offset: String(offset),
+      metadata,
     }));
     await consumer.commitOffsets(offsets);
   },
@@ -82,7 +90,8 @@ await serve({
   },
   async reset({ offsets }) {
     const partitions = offsets.map(([partition, offset]) => ({
-      ...{ partition, offset: String(offset) },
+      partition,
+      offset: String(offset),
     }));
     await admin.setOffsets({ groupId, topic, partitions });
   },

@@ -37,8 +37,10 @@ const NATIVE =
   'kafkajs has only gzip; the plug-in for this is native code that is built at install';
 const kafkaAt = (place, retries = 80) =>
   new Kafka({
-    ...{ brokers: [place.server], clientId: 'conformance', logLevel: logLevel.NOTHING },
-    ...{ ssl: tlsOf(place) },
+    brokers: [place.server],
+    clientId: 'conformance',
+    logLevel: logLevel.NOTHING,
+    ssl: tlsOf(place),
     // Outlasts a restart of the server; the admin client repeats what can only fail again, too.
     retry: { initialRetryTime: 100, maxRetryTime: 500, retries },
   });
@@ -50,13 +52,21 @@ const broker = await connectBroker({ server });
 async function connectBroker(place) {
   const logger = createLogger({ level: logLevel.NOTHING, logCreator: LoggerConsole });
   const builder = connectionPoolBuilder({
-    ...{ logger, brokers: [place.server], ssl: tlsOf(place), socketFactory: socketFactory() },
+    logger,
+    brokers: [place.server],
+    ssl: tlsOf(place),
+    socketFactory: socketFactory(),
     clientId: 'conformance',
-    ...{ requestTimeout: 30_000, connectionTimeout: 10_000, enforceRequestTimeout: true },
-    ...{ maxInFlightRequests: null, retry: {} },
+    requestTimeout: 30_000,
+    connectionTimeout: 10_000,
+    enforceRequestTimeout: true,
+    maxInFlightRequests: null,
+    retry: {},
   });
   const made = new Broker({
-    ...{ connectionPool: await builder.build(), logger, allowAutoTopicCreation: false },
+    connectionPool: await builder.build(),
+    logger,
+    allowAutoTopicCreation: false,
   });
   await made.connect();
   return made;
@@ -116,7 +126,9 @@ async function fetch(topic, offset, partition, maxWaitTime, from = broker) {
   return answer.responses[0].partitions[0].messages
     .filter((each) => Number(each.offset) >= offset)
     .map((each) => ({
-      ...{ offset: each.offset, key: each.key, value: each.value },
+      offset: each.offset,
+      key: each.key,
+      value: each.value,
       timestamp: Number(each.timestamp),
       headers: Object.entries(each.headers).flatMap(([name, values]) =>
         [values].flat().map((value) => [name, value]),

@@ -25,9 +25,12 @@ await serve({
   join({ instanceId, isCooperative, isModern }) {
     if (isModern) unsupported('librdkafka 2.0 has only the classic protocol');
     const settings = {
-      ...{ 'session.timeout.ms': job.sessionTimeoutMs, 'heartbeat.interval.ms': 500 },
-      ...{ 'auto.offset.reset': 'earliest', 'auto.commit.interval.ms': COMMIT_MS },
-      ...{ 'fetch.wait.max.ms': 100, 'reconnect.backoff.max.ms': 500 },
+      'session.timeout.ms': job.sessionTimeoutMs,
+      'heartbeat.interval.ms': 500,
+      'auto.offset.reset': 'earliest',
+      'auto.commit.interval.ms': COMMIT_MS,
+      'fetch.wait.max.ms': 100,
+      'reconnect.backoff.max.ms': 500,
       'partition.assignment.strategy': isCooperative ? 'cooperative-sticky' : 'range',
       ...(instanceId ? { 'group.instance.id': instanceId } : {}),
     };
@@ -79,5 +82,9 @@ await serve({
     child.kill('SIGTERM');
     await once(child, 'close');
   },
-  ...{ committed: nothing, list: nothing, describe: nothing, reset: nothing, delete: nothing },
+  committed: nothing,
+  list: nothing,
+  describe: nothing,
+  reset: nothing,
+  delete: nothing,
 });

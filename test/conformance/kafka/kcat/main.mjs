@@ -79,7 +79,10 @@ async function metadata() {
   equal(
     found.topics[0].partitions,
     [0, 1, 2].map((partition) => ({
-      ...{ partition, leader: ids[0], replicas: [{ id: ids[0] }], isrs: [{ id: ids[0] }] },
+      partition,
+      leader: ids[0],
+      replicas: [{ id: ids[0] }],
+      isrs: [{ id: ids[0] }],
     })),
     'the partitions',
   );

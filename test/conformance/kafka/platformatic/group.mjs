@@ -8,8 +8,10 @@ const { Admin, Consumer, MessagesStreamFallbackModes, MessagesStreamModes, Produ
 
 const { groupId, topic, sessionTimeoutMs } = job;
 const options = {
-  ...{ clientId: 'conformance', bootstrapBrokers: job.server.split(',') },
-  ...{ retries: 80, retryDelay: 250 },
+  clientId: 'conformance',
+  bootstrapBrokers: job.server.split(','),
+  retries: 80,
+  retryDelay: 250,
 };
 const admin = new Admin(options);
 let consumer;
@@ -23,16 +25,22 @@ const owned = () => consumer.assignments?.find((each) => each.topic === topic)?.
 await serve({
   async join({ instanceId, isCooperative, isModern }) {
     const classic = {
-      ...{ sessionTimeout: sessionTimeoutMs, heartbeatInterval: 500 },
+      sessionTimeout: sessionTimeoutMs,
+      heartbeatInterval: 500,
       protocols: [{ name: isCooperative ? 'cooperative-sticky' : 'roundrobin', version: 1 }],
     };
     consumer = new Consumer({
-      ...{ ...options, groupId, rebalanceTimeout: 60_000, maxWaitTime: 100 },
+      ...options,
+      groupId,
+      rebalanceTimeout: 60_000,
+      maxWaitTime: 100,
       ...(isModern ? { groupProtocol: 'consumer' } : classic),
       ...(instanceId ? { groupInstanceId: instanceId } : {}),
     });
     const stream = await consumer.consume({
-      ...{ topics: [topic], autocommit: false, mode: MessagesStreamModes.COMMITTED },
+      topics: [topic],
+      autocommit: false,
+      mode: MessagesStreamModes.COMMITTED,
       fallbackMode: MessagesStreamFallbackModes.EARLIEST,
     });
     stream.on('data', (message) => {
@@ -54,7 +62,10 @@ await serve({
   async commit({ metadata }) {
     if (metadata) unsupported('the client commits no metadata');
     const offsets = [...positions].map(([partition, offset]) => ({
-      ...{ topic, partition, offset: BigInt(offset), leaderEpoch: -1 },
+      topic,
+      partition,
+      offset: BigInt(offset),
+      leaderEpoch: -1,
     }));
     await consumer.commit({ offsets });
   },
@@ -89,7 +100,8 @@ await serve({
   },
   async reset({ offsets }) {
     const partitionOffsets = offsets.map(([partition, offset]) => ({
-      ...{ partition, offset: BigInt(offset) },
+      partition,
+      offset: BigInt(offset),
     }));
     await admin.alterConsumerGroupOffsets({ groupId, topics: [{ name: topic, partitionOffsets }] });
   },

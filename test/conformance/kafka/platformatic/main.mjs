@@ -83,7 +83,10 @@ async function isUnknown(topic) {
 }
 
 const message = (topic, partition, { key, value, headers, timestamp }) => ({
-  ...{ topic, partition, value, timestamp: BigInt(timestamp) },
+  topic,
+  partition,
+  value,
+  timestamp: BigInt(timestamp),
   ...(key === null ? {} : { key }),
   headers: new Map(headers.map(([name, each]) => [Buffer.from(name), each])),
 });
@@ -118,14 +121,19 @@ async function withConsumer(work, more = {}) {
 async function fetch(consumer, topic, offset, partition, maxWaitTime) {
   const found = await metadataOf(topic, consumer);
   const answer = await consumer.fetch({
-    ...{ node: found.topic.partitions[partition].leader, minBytes: 1, maxWaitTime },
+    node: found.topic.partitions[partition].leader,
+    minBytes: 1,
+    maxWaitTime,
     topics: [
       {
         topicId: found.topic.id,
         partitions: [
           {
-            ...{ partition, fetchOffset: BigInt(offset), partitionMaxBytes: 10_000_000 },
-            ...{ currentLeaderEpoch: -1, lastFetchedEpoch: -1 },
+            partition,
+            fetchOffset: BigInt(offset),
+            partitionMaxBytes: 10_000_000,
+            currentLeaderEpoch: -1,
+            lastFetchedEpoch: -1,
           },
         ],
       },
@@ -135,7 +143,9 @@ async function fetch(consumer, topic, offset, partition, maxWaitTime) {
   return batches
     .flatMap(({ firstOffset, firstTimestamp, records }) =>
       records.map(({ offsetDelta, timestampDelta, key, value, headers }) => ({
-        ...{ offset: Number(firstOffset) + offsetDelta, key, value },
+        offset: Number(firstOffset) + offsetDelta,
+        key,
+        value,
         timestamp: Number(firstTimestamp + timestampDelta),
         headers: headers.map(([name, each]) => [String(name), each]),
       })),
@@ -273,7 +283,8 @@ const alter = (resourceName, name, value, configOperation = Operations.SET) =>
   admin.incrementalAlterConfigs({
     resources: [
       {
-        ...{ resourceType: ConfigResourceTypes.TOPIC, resourceName },
+        resourceType: ConfigResourceTypes.TOPIC,
+        resourceName,
         configs: [{ name, configOperation, ...(value === undefined ? {} : { value }) }],
       },
     ],
@@ -487,7 +498,8 @@ await feature('describe the cluster', describeCluster);
 await feature('describe log dirs', describeLogDirs);
 await feature('describe producers', describeProducers);
 await listenerFeatures({
-  ...{ told, roundTrip: roundTripAt },
+  told,
+  roundTrip: roundTripAt,
   // The client keeps to itself why it was hung up on.
   unproven: /Connection closed/,
 });

@@ -8,7 +8,10 @@ const { Admin } = await import(require.resolve('@platformatic/kafka'));
 export function optionsAt(place) {
   const tls = tlsOf(place);
   return {
-    ...{ clientId: 'conformance', bootstrapBrokers: [place.server], retries: 3, retryDelay: 100 },
+    clientId: 'conformance',
+    bootstrapBrokers: [place.server],
+    retries: 3,
+    retryDelay: 100,
     ...(tls === undefined ? {} : { tls }),
   };
 }

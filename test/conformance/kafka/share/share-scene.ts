@@ -33,7 +33,9 @@ export class ShareScene implements AsyncDisposable {
   async prepare(name: string, settings: Readonly<Record<string, string | number>>): Promise<void> {
     await this.client.admin().createTopic({ name, partitionCount: 3 });
     const configs = Object.entries(settings).map(([key, value]) => ({
-      ...{ name: key, configOperation: 0, value: `${value}` },
+      name: key,
+      configOperation: 0,
+      value: `${value}`,
     }));
     const caller = new KafkaCaller(this.#servers[0]!);
     const { responses } = await caller.ask('IncrementalAlterConfigs', 1, {

@@ -18,7 +18,9 @@ async function outcomes(scene: ShareScene, client: ShareClient): Promise<void> {
   const name = `outcomes-${client}`;
   const deadLetters = `${name}-dead`;
   await scene.prepare(name, {
-    ...{ ...EARLIEST, 'share.record.lock.duration.ms': 2_000, 'share.delivery.count.limit': 3 },
+    ...EARLIEST,
+    'share.record.lock.duration.ms': 2_000,
+    'share.delivery.count.limit': 3,
     'errors.deadletterqueue.topic.name': deadLetters,
   });
   await scene.send(name, 'accept', 'release', 'reject', 'poison');
@@ -198,7 +200,9 @@ export const shareSuite: Suite<ShareScene> = {
   name: 'share groups, one broker',
   prepare: () => ShareScene.start([1]),
   checks: {
-    ...{ ...checksOf('Java'), ...checksOf('franz-go'), ...checksOf('confluent-kafka') },
+    ...checksOf('Java'),
+    ...checksOf('franz-go'),
+    ...checksOf('confluent-kafka'),
     'Java and our own worker share a queue, and Java gets redriven jobs': besideOwnWorker,
     'kafka-console-share-consumer prints a record with all its parts': consoleConsumer,
   },
@@ -208,7 +212,8 @@ export const shareClusterSuite: Suite<ShareScene> = {
   name: 'share groups, three brokers',
   prepare: () => ShareScene.start([1, 2, 3]),
   checks: {
-    ...{ ...checksOf('Java'), ...checksOf('franz-go') },
+    ...checksOf('Java'),
+    ...checksOf('franz-go'),
     'Java and our own worker share a queue, and Java gets redriven jobs': besideOwnWorker,
     'kafka-share-groups lists, describes, resets and deletes a group that began at the end': tool,
     'Java and franz-go go on when their coordinator is killed, and no confirmed job returns':

@@ -4,8 +4,13 @@ import { type JobQueue, runWorkers } from '../../../../bench/load/queue-workers.
 import { valueNumber } from '../../../../bench/load/value-pool.ts';
 
 const job = {
-  ...{ clients: 3, recordBytes: 16, outstandingRecords: 20, batchRecords: 5 },
-  ...{ ratePerSecond: 1_000, warmupSeconds: 0.03, seconds: 0.1 },
+  clients: 3,
+  recordBytes: 16,
+  outstandingRecords: 20,
+  batchRecords: 5,
+  ratePerSecond: 1_000,
+  warmupSeconds: 0.03,
+  seconds: 0.1,
 } as LoadJob;
 
 /** Hands each job to a worker as often as `deliveries` says. */

@@ -4,8 +4,13 @@ import { runService } from '../../../../bench/load/service.ts';
 import { Arrivals, orderEvent } from '../../../../bench/load/service-events.ts';
 
 const job = {
-  ...{ clients: 1, partitions: 1, outstandingRecords: 20, batchRecords: 5 },
-  ...{ ratePerSecond: 10, warmupSeconds: 0.3, seconds: 1 },
+  clients: 1,
+  partitions: 1,
+  outstandingRecords: 20,
+  batchRecords: 5,
+  ratePerSecond: 10,
+  warmupSeconds: 0.3,
+  seconds: 1,
 } as LoadJob;
 
 const MEMORY = new URL('./memory-service.ts', import.meta.url);

@@ -182,8 +182,15 @@ test('a broker that cannot confirm its metadata sends its clients away, until it
 
 const DEAD_LETTERS = 'errors.deadletterqueue.topic.name';
 const queue = (more = {}) => ({
-  ...{ name: 'q', topics: ['t'], attempts: 3, lockMs: 30_000, deadLetters: '', starts: [] },
-  ...{ ordersKeys: false, validateOnly: false, ...more },
+  name: 'q',
+  topics: ['t'],
+  attempts: 3,
+  lockMs: 30_000,
+  deadLetters: '',
+  starts: [],
+  ordersKeys: false,
+  validateOnly: false,
+  ...more,
 });
 
 test('the redriven jobs of a queue need Read on its topics', async () => {

@@ -76,10 +76,16 @@ test('when the broker stops, who waits in a group is told to look elsewhere', as
   const { groups } = world.broker.services;
   await world.run(groups.find('g'));
   const joining = groups.join('g', {
-    ...{ memberId: '', instanceId: null, clientId: 'c', clientHost: 'h', protocolType: 'x' },
-    ...{ sessionTimeoutMs: 10_000, rebalanceTimeoutMs: 20_000 },
+    memberId: '',
+    instanceId: null,
+    clientId: 'c',
+    clientHost: 'h',
+    protocolType: 'x',
+    sessionTimeoutMs: 10_000,
+    rebalanceTimeoutMs: 20_000,
     protocols: [{ name: 'p', metadata: Buffer.of() }],
-    ...{ needsKnownId: false, canSkipAssignment: false },
+    needsKnownId: false,
+    canSkipAssignment: false,
   });
   await world.pass(100);
   world.broker.stop();

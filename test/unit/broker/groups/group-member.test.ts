@@ -16,14 +16,19 @@ async function groupWorld() {
     const member = await world.run(
       groups.member(
         {
-          ...{ groupId: 'g', memberId: '', memberEpoch: 0, instanceId: null, rackId: null },
-          ...{ clientId, clientHost: 'h', rebalanceTimeoutMs: 5_000, sessionTimeoutMs: 6_000 },
-          ...{
-            subscribedTopicNames: ['t'],
-            subscribedTopicRegex: '',
-            ownedPartitions: [],
-            ...more,
-          },
+          groupId: 'g',
+          memberId: '',
+          memberEpoch: 0,
+          instanceId: null,
+          rackId: null,
+          clientId,
+          clientHost: 'h',
+          rebalanceTimeoutMs: 5_000,
+          sessionTimeoutMs: 6_000,
+          subscribedTopicNames: ['t'],
+          subscribedTopicRegex: '',
+          ownedPartitions: [],
+          ...more,
         },
         {
           changed: (news) => told.push(parts(news)),

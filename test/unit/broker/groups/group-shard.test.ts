@@ -21,10 +21,17 @@ function coordinating(world) {
   const { groups } = world.broker.services;
   const join = (memberId = '', more = {}) =>
     groups.join('g', {
-      ...{ memberId, instanceId: null, clientId: 'c', clientHost: 'h', protocolType: 'consumer' },
-      ...{ sessionTimeoutMs: 10_000, rebalanceTimeoutMs: 20_000 },
+      memberId,
+      instanceId: null,
+      clientId: 'c',
+      clientHost: 'h',
+      protocolType: 'consumer',
+      sessionTimeoutMs: 10_000,
+      rebalanceTimeoutMs: 20_000,
       protocols: [{ name: 'range', metadata: Buffer.of(1) }],
-      ...{ needsKnownId: false, canSkipAssignment: true, ...more },
+      needsKnownId: false,
+      canSkipAssignment: true,
+      ...more,
     });
   const settle = async () => {
     const { memberId, generation } = await world.run(join());
@@ -117,7 +124,10 @@ test('names may be as long as can be, and offsets many', async () => {
   await world.createTopic(topic, 1_200);
   const group = '漢'.repeat(1_024);
   const offsets = Array.from({ length: 1_200 }, (_, partition) => ({
-    ...{ partition: { topic, partition }, offset: 5, leaderEpoch: 0, metadata: '' },
+    partition: { topic, partition },
+    offset: 5,
+    leaderEpoch: 0,
+    metadata: '',
   }));
   const errors = await world.run(groups.commit(group, { ...outside, offsets }));
   expect(new Set(errors.map(({ name }) => name))).toEqual(new Set(['NONE']));
@@ -144,9 +154,18 @@ test('members with an assignor of their own do not mix with modern ones, but may
   const heartbeat = (memberEpoch) =>
     world.run(
       groups.heartbeatModern({
-        ...{ groupId: 'g', memberId: 'm', memberEpoch, instanceId: null, rackId: null },
-        ...{ clientId: 'c', clientHost: 'h', rebalanceTimeoutMs: 5_000, serverAssignor: null },
-        ...{ subscribedTopicNames: ['t'], subscribedTopicRegex: null, ownedPartitions: [] },
+        groupId: 'g',
+        memberId: 'm',
+        memberEpoch,
+        instanceId: null,
+        rackId: null,
+        clientId: 'c',
+        clientHost: 'h',
+        rebalanceTimeoutMs: 5_000,
+        serverAssignor: null,
+        subscribedTopicNames: ['t'],
+        subscribedTopicRegex: null,
+        ownedPartitions: [],
       }),
     );
   const member = await settle();

@@ -15,8 +15,15 @@ async function members(settings = {}) {
   const beat = async (memberId, memberEpoch, owned = null, joins = memberEpoch === 0) => {
     const answer = await world.run(
       world.useCases.heartbeatModern({
-        ...{ groupId: 'g', memberId, memberEpoch, instanceId: null, rackId: null },
-        ...{ clientId: 'c', clientHost: 'h', serverAssignor: null, subscribedTopicRegex: null },
+        groupId: 'g',
+        memberId,
+        memberEpoch,
+        instanceId: null,
+        rackId: null,
+        clientId: 'c',
+        clientHost: 'h',
+        serverAssignor: null,
+        subscribedTopicRegex: null,
         rebalanceTimeoutMs: joins ? 4_000 : null,
         subscribedTopicNames: joins ? ['t'] : null,
         ownedPartitions: joins ? [] : owned,

@@ -17,20 +17,19 @@ async function open() {
       accessOf(world)
         .as(user)
         .heartbeatModern({
-          ...{
-            groupId: 'g',
-            memberId: user,
-            memberEpoch: epochs.get(user) ?? 0,
-            instanceId: null,
-            rackId: null,
-          },
-          ...{ clientId: 'c', clientHost: 'h', serverAssignor: null, subscribedTopicNames: null },
-          ...{
-            rebalanceTimeoutMs: 60_000,
-            subscribedTopicRegex: joins ? 's.*' : null,
-            ownedPartitions: [],
-            ...more,
-          },
+          groupId: 'g',
+          memberId: user,
+          memberEpoch: epochs.get(user) ?? 0,
+          instanceId: null,
+          rackId: null,
+          clientId: 'c',
+          clientHost: 'h',
+          serverAssignor: null,
+          subscribedTopicNames: null,
+          rebalanceTimeoutMs: 60_000,
+          subscribedTopicRegex: joins ? 's.*' : null,
+          ownedPartitions: [],
+          ...more,
         }),
     );
     epochs.set(user, memberEpoch);

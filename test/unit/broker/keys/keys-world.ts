@@ -31,7 +31,9 @@ export class KeysWorld {
     more: Partial<KeyAppend> = {},
   ): number {
     const append = {
-      ...{ ...this.#item(), id: '', timeoutMs: 0 },
+      ...this.#item(),
+      id: '',
+      timeoutMs: 0,
       records: records.map((record) => {
         const [key, value] = record.split('=').map((part) => Buffer.from(part));
         return { key, value, headers: [] };

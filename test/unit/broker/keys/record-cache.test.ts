@@ -4,8 +4,11 @@ import { KeyCluster } from '../../../simulation/keys/key-cluster.ts';
 import { EVENTS } from '../../../simulation/keys/key-topics.ts';
 
 const recordAt = (offset: number, value = new Uint8Array(8_000)) => ({
-  ...{ offset, value },
-  ...{ key: new Uint8Array(1), headers: [], timestampMs: 0 },
+  offset,
+  value,
+  key: new Uint8Array(1),
+  headers: [],
+  timestampMs: 0,
 });
 
 test('the cache keeps a record that is in use, and at most 32 MiB of others', () => {

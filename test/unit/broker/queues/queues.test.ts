@@ -10,7 +10,8 @@ function rawWorker({ cluster }, capacity: number, queue = 'q') {
   const stream = openStream(channel, workMethod, {
     onMessage: ({ jobs }) => worker.jobs.push(...jobs),
     onClose: (status) => Object.assign(worker, { status }),
-    ...{ onDrain() {}, onEnd() {} },
+    onDrain() {},
+    onEnd() {},
   });
   const send = (...acknowledgements) => stream.send({ queue, capacity, acknowledgements });
   send();
@@ -99,7 +100,8 @@ test('50,000 jobs that wait an hour hold up no other, and 100,000 say that they 
   await send([...Array(50_000).fill(0), 1]);
   await pass(2_000);
   expect(await run(admin.describeQueue('q'))).toMatchObject({
-    ...{ waiting: 1, retrying: 100_000 },
+    waiting: 1,
+    retrying: 100_000,
     obstacles: ['t-0: it has 100000 unfinished jobs, and begins no more'],
   });
 });

@@ -69,7 +69,8 @@ test('retention empties a topic that ends with aborted records and markers', asy
 
 test('retries, dead letters and redrives pass markers, also among the dead letters', async () => {
   const { write, work, counts, run, sleep, admin } = await world({
-    ...{ attempts: 2, backoff: { firstMs: 10 } },
+    attempts: 2,
+    backoff: { firstMs: 10 },
   });
   await write(['no'], false, 'q.dead-letters');
   await write(['a']);

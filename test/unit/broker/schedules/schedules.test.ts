@@ -185,7 +185,8 @@ test('a full partition refuses records, but takes cancellations', async () => {
   const refused = failure(producer.schedule({ topic: 't', value: 'v', delayMs: 1 }));
   const cancelled = producer.cancel({ topic: 't', id: 'v0' });
   expect(await refused).toMatchObject({
-    ...{ code: 'SCHEDULES_FULL', retriable: true },
+    code: 'SCHEDULES_FULL',
+    retriable: true,
     message: expect.stringContaining('schedule.partition.max.bytes'),
   });
   await run(cancelled);

@@ -38,7 +38,8 @@ const steps = fc.array(
 test('whatever members send, each delivery has a count of its own, and only an accepted record never returns', async () => {
   const property = fc.asyncProperty(steps, async (drawn) => {
     const { world, send, member, counts } = await shareWorld({
-      ...{ ...EARLIEST, 'share.record.lock.duration.ms': '2000' },
+      ...EARLIEST,
+      'share.record.lock.duration.ms': '2000',
       'share.delivery.count.limit': '1000',
     });
     await send(Array(RECORDS).fill('x'));

@@ -269,7 +269,8 @@ test('share.version can be set only to the level that it has', async () => {
   const { kafka } = await shareWorld();
   const update = (maxVersionLevel: number) =>
     kafka.ask('UpdateFeatures', 2, {
-      ...{ timeoutMs: 1_000, validateOnly: false },
+      timeoutMs: 1_000,
+      validateOnly: false,
       featureUpdates: [{ feature: 'share.version', maxVersionLevel, upgradeType: 1 }],
     });
   expect((await update(1)).errorCode).toBe(0);

@@ -14,7 +14,9 @@ export const nameOf = (code: number): string =>
   Object.values(Errors).find((error) => error.code === code).name;
 
 export const range = (firstOffset: number, lastOffset: number, ...acknowledgeTypes: number[]) => ({
-  ...{ firstOffset, lastOffset, acknowledgeTypes },
+  firstOffset,
+  lastOffset,
+  acknowledgeTypes,
 });
 
 /** A broker with the topic `t`, and the settings of the group `g`. Everything goes through Kafka's protocol. */
@@ -28,7 +30,9 @@ export async function shareWorld(settings: Record<string, string> = EARLIEST, of
   /** Returns the refusal. Null deletes a setting. */
   async function configure(changes: Record<string, string | null>) {
     const configs = Object.entries(changes).map(([name, value]) => ({
-      ...{ name, value, configOperation: value === null ? 1 : 0 },
+      name,
+      value,
+      configOperation: value === null ? 1 : 0,
     }));
     const resources = [{ resourceType: 32, resourceName: 'g', configs }];
     const answer = await kafka.ask('IncrementalAlterConfigs', 1, {
@@ -41,7 +45,11 @@ export async function shareWorld(settings: Record<string, string> = EARLIEST, of
 
   const beat = (memberId: string, memberEpoch: number, topics: string[] | null = null, more = {}) =>
     kafka.ask('ShareGroupHeartbeat', 1, {
-      ...{ groupId: 'g', memberId, memberEpoch, rackId: null, subscribedTopicNames: topics },
+      groupId: 'g',
+      memberId,
+      memberEpoch,
+      rackId: null,
+      subscribedTopicNames: topics,
       ...more,
     });
 
@@ -60,18 +68,30 @@ export async function shareWorld(settings: Record<string, string> = EARLIEST, of
     const topicId = idOf(topic);
     let epoch = 0;
     const common = (acknowledgementBatches) => ({
-      ...{ groupId: 'g', memberId, shareSessionEpoch: epoch++ },
+      groupId: 'g',
+      memberId,
+      shareSessionEpoch: epoch++,
       isRenewAck: acknowledgementBatches.some((each) => each.acknowledgeTypes.includes(RENEW)),
       topics: [{ topicId, partitions: [{ partitionIndex: 0, acknowledgementBatches }] }],
     });
     const fetchRequest = (more = {}, ranges = []) => ({
-      ...{ ...common(ranges), maxWaitMs: 200, minBytes: 1, maxBytes: 1_000_000, maxRecords: 100 },
-      ...{ batchSize: 100, shareAcquireMode: 0, forgottenTopicsData: [], ...more },
+      ...common(ranges),
+      maxWaitMs: 200,
+      minBytes: 1,
+      maxBytes: 1_000_000,
+      maxRecords: 100,
+      batchSize: 100,
+      shareAcquireMode: 0,
+      forgottenTopicsData: [],
+      ...more,
     });
     const acknowledgeRequest = (ranges, more = {}) => ({ ...common(ranges), ...more });
     const ask = (more = {}, ranges = []) => own.ask('ShareFetch', 2, fetchRequest(more, ranges));
     return {
-      ...{ own, ask, fetchRequest, acknowledgeRequest },
+      own,
+      ask,
+      fetchRequest,
+      acknowledgeRequest,
       fetch: async (more = {}, ranges = []) => acquiredIn(await ask(more, ranges)),
       async acknowledge(ranges, more = {}): Promise<string> {
         const answer = await own.ask('ShareAcknowledge', 2, acknowledgeRequest(ranges, more));
@@ -90,7 +110,12 @@ export async function shareWorld(settings: Record<string, string> = EARLIEST, of
   const createQueue = (more = {}) =>
     world.run(
       world.useCases.createQueue({
-        ...{ name: 'g', topics: ['t'], deadLetters: '', ordersKeys: false, starts: [], ...more },
+        name: 'g',
+        topics: ['t'],
+        deadLetters: '',
+        ordersKeys: false,
+        starts: [],
+        ...more,
       }),
     );
   return { kafka, world, idOf, configure, beat, send, member, counts, queue, createQueue };

@@ -21,7 +21,9 @@ test.each([1, 249])(
 test('a broker takes as many markers as a coordinator sends in one call', () => {
   const decision = { leaderEpoch: 9, commit: true, coordinatorEpoch: 9, decisionOffset: 2 ** 40 };
   const markers = Array.from({ length: MARKERS_A_CALL }, (_, at) => ({
-    ...{ ...place(at), ...producer, ...decision },
+    ...place(at),
+    ...producer,
+    ...decision,
   }));
   expect(received(writeMarkers, { markers })).toEqual({ markers });
 });

@@ -33,8 +33,13 @@ test('the metrics follow open, ending and ended transactions', async () => {
   await cluster.run(admin.abortTransaction('stopped'));
   await cluster.pass(20_000);
   expect(await read()).toEqual({
-    ...{ open: 0, ending: 0, oldest_open_seconds: 0, max_timeout_seconds: 900 },
-    ...{ committed: 1, aborted: 1, timed_out: 1 },
+    open: 0,
+    ending: 0,
+    oldest_open_seconds: 0,
+    max_timeout_seconds: 900,
+    committed: 1,
+    aborted: 1,
+    timed_out: 1,
   });
 
   await cluster.run(cluster.start(2, settings));

@@ -13,7 +13,8 @@ export function transactionalBatch(
   value: string,
 ): Uint8Array {
   const builder = new BatchBuilder({
-    ...{ compression: 0, isTransactional: true },
+    compression: 0,
+    isTransactional: true,
     producer: { id: producer.producerId, epoch: producer.producerEpoch, baseSequence },
   });
   builder.append({ key: Buffer.from('k'), value: Buffer.from(value), timestampMs: 1 });

@@ -265,17 +265,18 @@ describe('an offset in a transaction', () => {
       assignment?.map((each) => `${each.partition}@${each.committedOffset}`);
     const news: unknown[] = [];
     const membership = {
-      ...{
-        groupId: 'readers',
-        memberId: '',
-        memberEpoch: 0,
-        instanceId: null,
-        rackId: null,
-        clientId: 'c',
-        clientHost: 'h',
-      },
-      ...{ subscribedTopicNames: ['orders'], subscribedTopicRegex: null, ownedPartitions: [] },
-      ...{ rebalanceTimeoutMs: 1000, sessionTimeoutMs: undefined },
+      groupId: 'readers',
+      memberId: '',
+      memberEpoch: 0,
+      instanceId: null,
+      rackId: null,
+      clientId: 'c',
+      clientHost: 'h',
+      subscribedTopicNames: ['orders'],
+      subscribedTopicRegex: null,
+      ownedPartitions: [],
+      rebalanceTimeoutMs: 1000,
+      sessionTimeoutMs: undefined,
     };
     const member = await run(
       t.api.openMember(membership, {

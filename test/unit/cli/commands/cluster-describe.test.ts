@@ -16,7 +16,8 @@ test('as JSON', async () => {
   const { stdout } = await run(['cluster', 'describe', '--json']);
   const [host, port] = broker.address.split(':');
   expect(JSON.parse(stdout)).toEqual({
-    ...{ clusterId: expect.stringMatching(/./), controllerId: 1 },
+    clusterId: expect.stringMatching(/./),
+    controllerId: 1,
     brokers: [{ nodeId: 1, host, port: Number(port), rack: '' }],
     fencedBrokers: [],
   });

@@ -23,7 +23,10 @@ test('a cluster that lacks nothing is told so', async () => {
     warnings: [],
     metadataVersion: 6,
     nodes: [{ nodeId: 1, version: expect.any(String), maxLevel: 6 }],
-    ...{ stale: false, silentBrokers: [], blockedCount: 0, fewCopies: [] },
+    stale: false,
+    silentBrokers: [],
+    blockedCount: 0,
+    fewCopies: [],
   });
 });
 

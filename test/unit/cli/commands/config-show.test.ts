@@ -13,7 +13,9 @@ test('what was changed is shown, and the rest on demand', async () => {
   const all = JSON.parse((await run(['config', 'show', '--all', '--json'])).stdout);
   expect(all.nodeId).toBe(1);
   expect(all.settings).toContainEqual({
-    ...{ name: 'log.segment.bytes', value: '1073741824', source: 'default' },
+    name: 'log.segment.bytes',
+    value: '1073741824',
+    source: 'default',
   });
 });
 

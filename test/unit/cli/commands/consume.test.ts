@@ -13,7 +13,11 @@ const binary = Uint8Array.of(0xff, 0x0a, 0x00);
 await producer.send({ topic: 't', partition: 0, key: 'k', value: 'zero', timestampMs: 1000 });
 await producer.send({ topic: 't', partition: 0, value: 'one', timestampMs: 2000 });
 await producer.send({
-  ...{ topic: 't', partition: 0, key: 'k', value: null, timestampMs: 3000 },
+  topic: 't',
+  partition: 0,
+  key: 'k',
+  value: null,
+  timestampMs: 3000,
   headers: { h: 'text', b: binary },
 });
 await producer.send({ topic: 't', partition: 1, key: binary, value: binary, timestampMs: 4000 });

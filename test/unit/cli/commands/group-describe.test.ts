@@ -41,12 +41,24 @@ test('a group is shown with its members and how far each partition is behind', a
   expect(json.members).toMatchObject([{ memberId: member, partitions: { length: 3 } }]);
   expect(json.partitions.slice(1)).toEqual([
     {
-      ...{ topic: 'orders', partition: 0, offset: 1, endOffset: 3, lag: 2, memberId: member },
-      ...{ metadata: '', committedMs: expect.any(Number) },
+      topic: 'orders',
+      partition: 0,
+      offset: 1,
+      endOffset: 3,
+      lag: 2,
+      memberId: member,
+      metadata: '',
+      committedMs: expect.any(Number),
     },
     {
-      ...{ topic: 'orders', partition: 1, offset: null, endOffset: 1, lag: null, memberId: member },
-      ...{ metadata: '', committedMs: null },
+      topic: 'orders',
+      partition: 1,
+      offset: null,
+      endOffset: 1,
+      lag: null,
+      memberId: member,
+      metadata: '',
+      committedMs: null,
     },
   ]);
   await consumer.close();
@@ -71,7 +83,9 @@ test('--watch shows it again and again until a signal', async () => {
   const controller = new AbortController();
   const finished = varve(['group', 'describe', 'g', '--watch'], {
     connect: async () => ({ admin: () => admin, close: async () => {} }),
-    ...{ signal: controller.signal, stdout, env: { ...memoryEnv(), timers } },
+    signal: controller.signal,
+    stdout,
+    env: { ...memoryEnv(), timers },
   });
   for (const look of [1, 2, 3]) {
     await stdout.until(`g: look ${look}, lag 0\n`);

@@ -24,7 +24,10 @@ test('groups are listed by name', async () => {
   });
   const { stdout } = await run(['group', 'list', '--json']);
   expect(JSON.parse(stdout)[0]).toEqual({
-    ...{ groupId: 'audit', state: 'Empty', type: 'classic', coordinatorId: 1 },
+    groupId: 'audit',
+    state: 'Empty',
+    type: 'classic',
+    coordinatorId: 1,
   });
 });
 

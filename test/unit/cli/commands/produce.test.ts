@@ -240,7 +240,10 @@ test('a signal gives up lines that no broker takes, and says how many are stored
     timers: { ...env.timers, nextTurn: setImmediate, after: (_, fn) => env.timers.after(1, fn) },
   };
   const running = run(['produce', 't', '--json'], {
-    ...{ input, stdout, signal: controller.signal, env: hurried },
+    input,
+    stdout,
+    signal: controller.signal,
+    env: hurried,
     variables: { VARVE_BROKERS: broker.address },
   });
   input.write('one\n');

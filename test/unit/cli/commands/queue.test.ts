@@ -21,9 +21,15 @@ test('each option reaches the queue, and a second create sets the defaults again
     `create all --topic post --topic mail ${options} ${routing} --no-hold-retention`,
   );
   expect(made).toEqual({
-    ...{ name: 'all', topics: ['mail', 'post'], attempts: 2, lockMs: 5_000 },
-    ...{ backoff: { firstMs: 0, maxMs: 3_600_000 }, deadLetters: 'morgue', holdRetention: false },
-    ...{ order: 'key', filter: { key: ['a*', 'b'], headers: { h: ['1', '2='], toString: ['x'] } } },
+    name: 'all',
+    topics: ['mail', 'post'],
+    attempts: 2,
+    lockMs: 5_000,
+    backoff: { firstMs: 0, maxMs: 3_600_000 },
+    deadLetters: 'morgue',
+    holdRetention: false,
+    order: 'key',
+    filter: { key: ['a*', 'b'], headers: { h: ['1', '2='], toString: ['x'] } },
   });
   expect(await json('list')).toEqual([made]);
   expect((await queue('list')).stdout.split('\n')).toEqual([
@@ -92,8 +98,13 @@ test('describe counts the jobs in each state, and redrive moves the dead ones ba
   const { dead, partitions } = await json('describe mailers');
   expect(dead).toBe(0);
   expect(partitions).toContainEqual({
-    ...{ topic: '__redrive.mailers', partition: 0, waiting: 3, running: 0, retrying: 0 },
-    ...{ startOffset: 0, obstacle: null },
+    topic: '__redrive.mailers',
+    partition: 0,
+    waiting: 3,
+    running: 0,
+    retrying: 0,
+    startOffset: 0,
+    obstacle: null,
   });
 });
 
@@ -130,7 +141,9 @@ test('--watch shows an obstacle when it comes, and goes on until a signal', asyn
   const stdout = new Captured();
   const controller = new AbortController();
   const finished = queue('describe watched --watch', {
-    ...{ signal: controller.signal, stdout, env: { ...memoryEnv(), timers } },
+    signal: controller.signal,
+    stdout,
+    env: { ...memoryEnv(), timers },
   });
   await expect.poll(() => timers.waiting).toBe(1);
   expect(stdout.text).not.toContain('obstacle');

@@ -17,7 +17,8 @@ test('as JSON', async () => {
   const { stdout } = await run(['quorum', 'describe', '--json']);
   const quorum = JSON.parse(stdout);
   expect(quorum).toMatchObject({
-    ...{ leaderId: 1, leaderEpoch: 1 },
+    leaderId: 1,
+    leaderEpoch: 1,
     members: [{ nodeId: 1, role: 'voter', lag: 0, heardOf: true }],
   });
   expect(quorum.members[0].matchIndex).toBe(quorum.commitIndex);

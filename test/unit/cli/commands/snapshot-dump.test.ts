@@ -60,7 +60,9 @@ test('what holds no metadata is told so, and nothing is made there', async () =>
     ['/missing', '/missing: there is no such folder'],
   ] as const) {
     expect(await varve(['snapshot', 'dump', path], { env: empty })).toEqual({
-      ...{ code: 1, stdout: '', stderr: `varve: ${problem}\n` },
+      code: 1,
+      stdout: '',
+      stderr: `varve: ${problem}\n`,
     });
   }
   expect(await empty.files.list('/empty')).toEqual([]);
@@ -74,7 +76,8 @@ test('a node that runs has to be stopped first', async () => {
   const { quorum } = await started(1, busy);
   const { code, stderr } = await varve(['snapshot', 'dump', '/data'], { env: busy });
   expect({ code, stderr }).toEqual({
-    ...{ code: 1, stderr: 'varve: /data is in use by a node; stop it first\n' },
+    code: 1,
+    stderr: 'varve: /data is in use by a node; stop it first\n',
   });
   await quorum.close();
 });

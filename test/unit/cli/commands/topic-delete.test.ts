@@ -40,7 +40,8 @@ test.each(['__redrive.q', '__queue_state', '__scheduled'])(
         stderr: Object.assign(new Captured(), { isTTY: true }),
       });
     expect(await remove()).toEqual({
-      ...{ code: 4, stdout: '' },
+      code: 4,
+      stdout: '',
       stderr: expect.stringMatching(`^varve: ${name} holds .*; add --yes`),
     });
     expect((await remove('--yes')).stdout).toContain(`${name}\n`);

@@ -65,7 +65,9 @@ test('a hanging transaction is found, and the printed command frees the readers'
   const health = await cli('cluster health --json');
   expect(health).toMatchObject({ code: 0, stderr: expect.stringContaining('an overdue') });
   expect(JSON.parse(health.stdout).oldestTransaction).toMatchObject({
-    ...{ transactionalId: null, partition: 'out-0', isOverdue: true },
+    transactionalId: null,
+    partition: 'out-0',
+    isOverdue: true,
   });
   const { stdout } = await cli('transaction list');
   expect(stdout).toMatch(/\nout +0 +hanging/);

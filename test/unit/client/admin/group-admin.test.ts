@@ -54,7 +54,9 @@ test('a group goes on where it is told to, and tells how far it is behind', asyn
     '0: 1 -> 2',
   ]);
   expect(await admin.describeGroup(group)).toMatchObject({
-    ...{ groupId: group, state: 'Empty', members: [] },
+    groupId: group,
+    state: 'Empty',
+    members: [],
     partitions: [
       { topic, partition: 0, offset: 2, endOffset: 3, lag: 1, metadata: 'm', memberId: '' },
       { topic, partition: 1, offset: 3, endOffset: 3, lag: 0, metadata: '' },

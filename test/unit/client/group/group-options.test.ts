@@ -8,7 +8,8 @@ test('nothing is lost by default: a new group begins with the first record', () 
   expect(settingsOf({})).toMatchObject({
     fetching: { from: 'earliest', onOutOfRange: 'earliest', untilEnd: false },
     session: { group: 'g', topics: ['t'], topicPattern: '', sessionTimeoutMs: 10_000 },
-    ...{ isManual: false, commitIntervalMs: 500 },
+    isManual: false,
+    commitIntervalMs: 500,
   });
   expect(settingsOf({ from: 'latest' }).fetching.onOutOfRange).toBe('earliest');
 });

@@ -22,7 +22,9 @@ class Coordinator {
     return {
       send: (bytes) => received.push(groupMethods.join.request.decode(bytes)),
       fail: (status) => events.onClose(status),
-      ...{ end() {}, pause() {}, resume() {} },
+      end() {},
+      pause() {},
+      resume() {},
     };
   }
 
@@ -57,8 +59,15 @@ async function begin(sessionTimeoutMs) {
     logger: silentLogger,
   };
   const settings = {
-    ...{ group: 'g', instanceId: '', clientId: 'c', rack: '', topics: ['t'], topicPattern: '' },
-    ...{ sessionTimeoutMs, rebalanceTimeoutMs: 9, requestTimeoutMs: 60_000 },
+    group: 'g',
+    instanceId: '',
+    clientId: 'c',
+    rack: '',
+    topics: ['t'],
+    topicPattern: '',
+    sessionTimeoutMs,
+    rebalanceTimeoutMs: 9,
+    requestTimeoutMs: 60_000,
   };
   const opened = coordinator.next();
   session = new GroupSession(settings, nodeEnv(), parts, {
@@ -74,7 +83,10 @@ const assigned = (...partitions) => ({
   ...response,
   assignment: {
     partitions: partitions.map((partition) => ({
-      ...{ topic: 't', topicId: 'i', partition, committedOffset: -1 },
+      topic: 't',
+      topicId: 'i',
+      partition,
+      committedOffset: -1,
     })),
   },
 });

@@ -18,7 +18,9 @@ export async function groupWorld(partitionCount = 1, options: ClusterOptions = {
   const producer = client.producer({ key: 'string', value: 'string' });
   const admin = client.admin();
   return {
-    ...{ ...world, client, admin },
+    ...world,
+    client,
+    admin,
     warnings: () =>
       lines
         .filter(({ level }) => level === 'warn')

@@ -11,7 +11,9 @@ export async function keysWorld(partitionCount = 1) {
   await world.run(client.admin().createEventStore('e', { partitionCount, snapshots: true }));
   await world.run(client.admin().createTable('t', { partitionCount }));
   return {
-    ...{ ...world, client, store: client.eventStore('e', { value: 'json' }) },
+    ...world,
+    client,
+    store: client.eventStore('e', { value: 'json' }),
     warnings: () => lines.filter(({ level }) => level === 'warn').map(({ message }) => message),
     values: async (records: AsyncIterable<{ value: unknown }>) =>
       (await world.run(Array.fromAsync(records))).map(({ value }) => value),
@@ -47,8 +49,11 @@ export async function threeNodes(seed: number, kind: 'createEventStore' | 'creat
       },
     };
     return {
-      ...{ cluster, faults, run: <T>(promise: Promise<T>) => cluster.run(promise) },
-      ...{ client: await clientOf(leader), other: await clientOf(controller) },
+      cluster,
+      faults,
+      run: <T>(promise: Promise<T>) => cluster.run(promise),
+      client: await clientOf(leader),
+      other: await clientOf(controller),
       newClient: () => clientOf(leader),
     };
   }

@@ -316,7 +316,10 @@ test.each([
     const producer = client.producer(options);
     await run(producer.send({ topic: 'orders', value: 'first' }));
     const records = numbers(0, 600).map((value, i) => ({
-      ...{ topic: 'orders', partition: i % 5 < 3 ? 0 : 1, value, timestampMs: i },
+      topic: 'orders',
+      partition: i % 5 < 3 ? 0 : 1,
+      value,
+      timestampMs: i,
     }));
     const calls = [0, 200, 400].flatMap((at) => [
       producer.sendBatch(records.slice(at, at + 199)),

@@ -34,7 +34,9 @@ async function withTopic() {
   const applied = [];
   const sum = (more = {}) =>
     client.projection(topic, {
-      ...{ initial: { sum: 0 }, value: 'json', saveIntervalMs: 60_000 },
+      initial: { sum: 0 },
+      value: 'json',
+      saveIntervalMs: 60_000,
       apply: (state, { value }) => {
         applied.push(value);
         return { sum: state.sum + value };
@@ -177,7 +179,8 @@ test('a state with a Map that apply changes in place outlives a restart', async 
   await send(1, 2);
   const life = async () => {
     const projection = sum({
-      ...{ initial: new Map(), store: fileCheckpoints(join(folder, 'map')) },
+      initial: new Map(),
+      store: fileCheckpoints(join(folder, 'map')),
       apply: (state, { value }) => void state.set(value, BigInt(value)),
     });
     await projection.caughtUp;

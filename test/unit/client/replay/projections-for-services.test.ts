@@ -197,7 +197,8 @@ async function afterMissedDeletion() {
   const start = () =>
     client.databaseProjection('short', {
       ...options,
-      ...{ write: watched('write'), clear: watched('clear') },
+      write: watched('write'),
+      clear: watched('clear'),
     });
   const projection = start();
   await run(projection.caughtUp);

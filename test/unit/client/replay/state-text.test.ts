@@ -11,17 +11,13 @@ function reloaded(state) {
 
 test('any state of plain data, Maps, Sets, Dates, BigInts and bytes is loaded as it was', () => {
   const anything = fc.anything({
-    ...{
-      withMap: true,
-      withSet: true,
-      withBigInt: true,
-      withTypedArray: true,
-      withNullPrototype: true,
-    },
-    ...{
-      maxDepth: 4,
-      key: fc.constantFrom('a', '1', '$varve', 'value', '__proto__', 'constructor', 'toJSON'),
-    },
+    withMap: true,
+    withSet: true,
+    withBigInt: true,
+    withTypedArray: true,
+    withNullPrototype: true,
+    maxDepth: 4,
+    key: fc.constantFrom('a', '1', '$varve', 'value', '__proto__', 'constructor', 'toJSON'),
     values: [
       ...[fc.double(), fc.string({ unit: 'binary' }), fc.date({ noInvalidDate: true })],
       fc.constantFrom(null, undefined, true, /a/gi, Buffer.from('é'), new ArrayBuffer(2)),

@@ -75,7 +75,9 @@ test('projections catch up before an open transaction, and pass markers', async 
   });
   const rows = [];
   const inDatabase = client.databaseProjection('out', {
-    ...{ value: 'json', load: () => undefined, clear() {} },
+    value: 'json',
+    load: () => undefined,
+    clear() {},
     write: (records) => void rows.push(...records.map(({ value }) => value)),
   });
   await run(Promise.all([projection.caughtUp, inDatabase.caughtUp]));

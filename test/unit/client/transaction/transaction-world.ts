@@ -34,7 +34,12 @@ export async function transactionWorld(partitionCount = 1, options: ClusterOptio
       ),
     );
   return {
-    ...{ ...world, client, admin, connect, producer, read },
+    ...world,
+    client,
+    admin,
+    connect,
+    producer,
+    read,
     warnings: () =>
       lines
         .filter(({ level }) => level === 'warn')

@@ -16,8 +16,8 @@ const ALL = { isolation: 'read_uncommitted' };
 test('a return commits all sends, also those that nobody awaits, and gives the result', async () => {
   const { producer, run, values } = await transactionWorld();
   const result = producer().transaction((tx) => {
-    tx.send(out(1)).then(() => tx.send(out(3)));
-    tx.sendBatch([{ topic: 'in', value: 2 }]);
+    void tx.send(out(1)).then(() => tx.send(out(3)));
+    void tx.sendBatch([{ topic: 'in', value: 2 }]);
     return 'done';
   });
   expect(await run(result)).toBe('done');
@@ -67,9 +67,9 @@ test('nothing lingers at a commit', async () => {
   wire.onProduce = () => ({ delayMs: 20_000 });
   let sent = 0;
   const committed = one.transaction(async (tx) => {
-    tx.send(out(1));
+    void tx.send(out(1));
     await sleep(10);
-    tx.send(out(2));
+    void tx.send(out(2));
     void sleep(10).then(() => (sent = wire.produced.length));
   });
   await run(committed);
@@ -96,7 +96,7 @@ test.each([
     const failed = one.transaction(async (tx) => {
       await tx.send(out(1));
       await write(tx).catch(() => {});
-      tx.send(out(2));
+      void tx.send(out(2));
     });
     expect((await failure(failed)).code).toBe(code);
     await run(one.transaction(sending(3)));
@@ -147,9 +147,9 @@ test('transactions that overlap take turns, and one that the running one awaits 
   const one = producer();
   const pair = (n) =>
     one.transaction(async (tx) => {
-      tx.send(out(2 * n));
+      void tx.send(out(2 * n));
       await sleep(50 - 10 * n);
-      tx.send(out(2 * n + 1));
+      void tx.send(out(2 * n + 1));
     });
   await run(Promise.all(numbers(0, 4).map(pair)));
   expect(await values()).toEqual(numbers(0, 8));
@@ -211,7 +211,9 @@ test('a send without an answer is aborted, which keeps its late batch out', asyn
   const stream = openStream(channel, produceMethod, {
     onMessage: ({ partitions }) =>
       partitions.length > 0 && answer.resolve(partitions[0].error?.name),
-    ...{ onDrain() {}, onEnd() {}, onClose() {} },
+    onDrain() {},
+    onEnd() {},
+    onClose() {},
   });
   stream.send(wire.produced[0]);
   expect(await run(answer.promise)).toBe('INVALID_PRODUCER_EPOCH');
@@ -291,7 +293,8 @@ test.each(afterPause)(
         .then(() => next(tx)),
     );
     expect(await failure(late)).toMatchObject({
-      ...{ code: 'TRANSACTION_ABORTED', retriable: true },
+      code: 'TRANSACTION_ABORTED',
+      retriable: true,
       message: expect.stringContaining('1000 ms'),
     });
     await run(one.transaction(sending(3)));

@@ -29,14 +29,17 @@ test('new topics come across with their settings in either form, and their place
     { name: 'odd', ...counts, configs: Object.fromEntries([['__proto__', 'x']]) },
     { name: 'none', ...counts, configs: [] },
     {
-      ...{ name: 'listed', ...counts },
+      name: 'listed',
+      ...counts,
       configs: [
         { key: 'a', value: null },
         { key: 'a', value: '' },
       ],
     },
     {
-      ...{ name: 'placed', ...counts, configs: {} },
+      name: 'placed',
+      ...counts,
+      configs: {},
       replicaAssignments: [
         { partition: 1, replicas: [2, 1] },
         { partition: 0, replicas: [] },
@@ -71,7 +74,9 @@ test('changes of settings come across in their three forms', () => {
     {
       name: 'c',
       operations: (['set', 'delete', 'append', 'subtract'] as const).map((operation, i) => ({
-        ...{ key: `k${i}`, operation, value: i === 1 ? null : `${i}` },
+        key: `k${i}`,
+        operation,
+        value: i === 1 ? null : `${i}`,
       })),
     },
     { name: 'd', replacement: [{ key: 'k', value: null }] },
@@ -109,8 +114,11 @@ test('a registration comes across', () => {
   const { isFenced: _, ...unsaid } = registration;
   expect(across(methods.registerBroker.request, [unsaid])).toEqual([unsaid]);
   const beat = {
-    ...{ nodeId: nodeId(3), brokerEpoch: brokerEpoch(7), currentPosition: 9 },
-    ...{ wantsFence: true, wantsShutdown: false },
+    nodeId: nodeId(3),
+    brokerEpoch: brokerEpoch(7),
+    currentPosition: 9,
+    wantsFence: true,
+    wantsShutdown: false,
     damaged: [{ topicId: id, partition: 2, isReadable: true }],
   };
   expect(across(methods.heartbeat.request, [beat])).toEqual([beat]);
@@ -144,7 +152,10 @@ test('a signal does not travel', () => {
 test('the quorum comes across, with what is not known', () => {
   const member = { nodeId: nodeId(1), directoryId: 'd', role: 'voter', isHeardOf: true } as const;
   const description = {
-    ...{ leaderId: nodeId(1), leaderEpoch: leaderEpoch(4), commitIndex: 9, appliedIndex: 8 },
+    leaderId: nodeId(1),
+    leaderEpoch: leaderEpoch(4),
+    commitIndex: 9,
+    appliedIndex: 8,
     members: [
       { ...member, matchIndex: 9, lag: 0 },
       { ...member, role: 'learner' as const, matchIndex: null, lag: null, isHeardOf: false },

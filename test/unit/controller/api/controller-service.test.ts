@@ -13,7 +13,8 @@ import { SimulatedRandom } from '../../../simulation/env/simulated-random.ts';
 test('ten thousand partitions placed by hand are let in', () => {
   const { encode, decode } = controllerMethods.createTopics.request;
   const replicaAssignments = Array.from({ length: 10_000 }, (_, partition) => ({
-    ...{ partition, replicas: [partition % 7, 100 + (partition % 7), 1000] },
+    partition,
+    replicas: [partition % 7, 100 + (partition % 7), 1000],
   }));
   const topic = { name: 't', partitionCount: -1, replicationFactor: -1, configs: {} };
   const topics = [{ ...topic, replicaAssignments }];

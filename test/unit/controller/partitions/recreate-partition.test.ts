@@ -28,8 +28,13 @@ test('a partition that is lost gets as many empty replicas on other brokers', ()
   const { replicaIds: replicas, lostIds: lost } = begin(1);
   expect({ replicas: replicas.toSorted(), lost }).toEqual({ replicas: [1, 2], lost: [4, 3] });
   expect(partition(1)).toMatchObject({
-    ...{ replicas, isr: replicas, eligible: [], adding: [], removing: [] },
-    ...{ leader: replicas[0], leaderEpoch: 3 },
+    replicas,
+    isr: replicas,
+    eligible: [],
+    adding: [],
+    removing: [],
+    leader: replicas[0],
+    leaderEpoch: 3,
   });
   // What comes back is no replica any more.
   cluster.register(4, 'again');

@@ -4,9 +4,15 @@ import { queueWorld } from '../../../support/queue-world.ts';
 test('a queue gets safe defaults, and a second call sets its settings', async () => {
   const { admin, run } = await queueWorld();
   const defaults = {
-    ...{ name: 'q', topics: ['t'], attempts: 5, backoff: { firstMs: 1_000, maxMs: 600_000 } },
-    ...{ deadLetters: 'q.dead-letters', lockMs: 30_000, holdRetention: true },
-    ...{ order: 'none', filter: {} },
+    name: 'q',
+    topics: ['t'],
+    attempts: 5,
+    backoff: { firstMs: 1_000, maxMs: 600_000 },
+    deadLetters: 'q.dead-letters',
+    lockMs: 30_000,
+    holdRetention: true,
+    order: 'none',
+    filter: {},
   };
   await run(admin.createQueue('q', { topics: ['t'], attempts: 9 }, { validateOnly: true }));
   expect(await run(admin.listQueues())).toEqual([defaults]);

@@ -49,20 +49,16 @@ test('members of that group alone time out by its setting, and get a heartbeat i
   const intervals = [];
   for (const groupId of ['tuned', 'plain']) {
     const { heartbeatIntervalMs } = await kafka.ask('ConsumerGroupHeartbeat', 1, {
-      ...{
-        groupId,
-        memberId: 'm',
-        memberEpoch: 0,
-        instanceId: null,
-        rackId: null,
-        rebalanceTimeoutMs: 9000,
-      },
-      ...{
-        subscribedTopicNames: ['t'],
-        subscribedTopicRegex: null,
-        serverAssignor: null,
-        topicPartitions: [],
-      },
+      groupId,
+      memberId: 'm',
+      memberEpoch: 0,
+      instanceId: null,
+      rackId: null,
+      rebalanceTimeoutMs: 9000,
+      subscribedTopicNames: ['t'],
+      subscribedTopicRegex: null,
+      serverAssignor: null,
+      topicPartitions: [],
     });
     intervals.push(heartbeatIntervalMs);
   }

@@ -28,7 +28,9 @@ const rules = new TopicConfigRules({
 
 type Operation = ConfigOperation['operation'];
 const op = (operation: Operation, key: string, value: string | null = null): ConfigOperation => ({
-  ...{ operation, key, value },
+  operation,
+  key,
+  value,
 });
 
 /** What a topic with `own` settings is to have after the operations, or why not. */

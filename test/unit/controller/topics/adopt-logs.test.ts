@@ -9,7 +9,9 @@ test('metadata catch up with the epochs of logs, and never fall behind their own
   await register(controller, 1, 'second');
   const { topicId } = topicByName(controller.image, 't')!;
   const epochs = [7, 0].map((epoch, partition) => ({
-    ...{ topicId, partition, leaderEpoch: leaderEpoch(epoch) },
+    topicId,
+    partition,
+    leaderEpoch: leaderEpoch(epoch),
   }));
   await controller.adoptLogs({ epochs, largestProducerId: NO_PRODUCER_ID });
   expect(partitionsOf(controller.image, 't')).toEqual(['1@7 of 1', '1@1 of 1', '1@1 of 1']);

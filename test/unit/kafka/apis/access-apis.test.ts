@@ -10,12 +10,22 @@ async function open() {
 }
 
 const ACL = {
-  ...{ resourceType: 2, resourceName: 'or', resourcePatternType: 4 },
-  ...{ principal: 'User:a', host: '*', operation: 4, permissionType: 2 },
+  resourceType: 2,
+  resourceName: 'or',
+  resourcePatternType: 4,
+  principal: 'User:a',
+  host: '*',
+  operation: 4,
+  permissionType: 2,
 };
 const ANY = {
-  ...{ resourceTypeFilter: 1, patternTypeFilter: 1, operation: 1, permissionType: 1 },
-  ...{ resourceNameFilter: null, principalFilter: null, hostFilter: null },
+  resourceTypeFilter: 1,
+  patternTypeFilter: 1,
+  operation: 1,
+  permissionType: 1,
+  resourceNameFilter: null,
+  principalFilter: null,
+  hostFilter: null,
 };
 
 test("Kafka's numbers of an ACL mean what they mean there", async () => {

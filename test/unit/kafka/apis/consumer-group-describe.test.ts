@@ -2,12 +2,22 @@ import { expect, test } from 'vitest';
 import { ConnectionWorld } from '../connection-world.ts';
 
 const nothing = {
-  ...{ groupId: 'g', instanceId: null, rackId: null, rebalanceTimeoutMs: -1, serverAssignor: null },
-  ...{ subscribedTopicNames: null, subscribedTopicRegex: null, topicPartitions: null },
+  groupId: 'g',
+  instanceId: null,
+  rackId: null,
+  rebalanceTimeoutMs: -1,
+  serverAssignor: null,
+  subscribedTopicNames: null,
+  subscribedTopicRegex: null,
+  topicPartitions: null,
 };
 const joining = {
-  ...{ ...nothing, memberId: 'm', memberEpoch: 0, rebalanceTimeoutMs: 5_000 },
-  ...{ subscribedTopicNames: ['t'], topicPartitions: [] },
+  ...nothing,
+  memberId: 'm',
+  memberEpoch: 0,
+  rebalanceTimeoutMs: 5_000,
+  subscribedTopicNames: ['t'],
+  topicPartitions: [],
 };
 
 async function world() {
@@ -25,10 +35,15 @@ test('a group is described with what its members have, others are not found', as
   const { groups } = await made.ask('ConsumerGroupDescribe', 1, asked);
   expect(groups).toMatchObject([
     {
-      ...{ errorCode: 0, groupState: 'Stable', groupEpoch: 1, assignorName: 'uniform' },
+      errorCode: 0,
+      groupState: 'Stable',
+      groupEpoch: 1,
+      assignorName: 'uniform',
       members: [
         {
-          ...{ memberId: 'm', clientId: 'me', subscribedTopicNames: ['t'] },
+          memberId: 'm',
+          clientId: 'me',
+          subscribedTopicNames: ['t'],
           assignment: { topicPartitions: [{ topicName: 't', partitions: [0, 1] }] },
         },
       ],

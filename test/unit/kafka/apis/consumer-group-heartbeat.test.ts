@@ -2,12 +2,22 @@ import { expect, test } from 'vitest';
 import { ConnectionWorld } from '../connection-world.ts';
 
 const nothing = {
-  ...{ groupId: 'g', instanceId: null, rackId: null, rebalanceTimeoutMs: -1, serverAssignor: null },
-  ...{ subscribedTopicNames: null, subscribedTopicRegex: null, topicPartitions: null },
+  groupId: 'g',
+  instanceId: null,
+  rackId: null,
+  rebalanceTimeoutMs: -1,
+  serverAssignor: null,
+  subscribedTopicNames: null,
+  subscribedTopicRegex: null,
+  topicPartitions: null,
 };
 const joining = {
-  ...{ ...nothing, memberId: 'm', memberEpoch: 0, rebalanceTimeoutMs: 5_000 },
-  ...{ subscribedTopicNames: ['t'], topicPartitions: [] },
+  ...nothing,
+  memberId: 'm',
+  memberEpoch: 0,
+  rebalanceTimeoutMs: 5_000,
+  subscribedTopicNames: ['t'],
+  topicPartitions: [],
 };
 
 async function world() {
@@ -27,7 +37,8 @@ test.each([0, 1])('in version %i a member joins, stays and leaves', async (versi
   const stays = { ...nothing, memberId: 'm', memberEpoch: 1, topicPartitions };
   expect(await beat(stays, version)).toMatchObject({ errorCode: 0, assignment: null });
   expect(await beat({ ...nothing, memberId: 'm', memberEpoch: -1 }, version)).toMatchObject({
-    ...{ errorCode: 0, memberEpoch: -1 },
+    errorCode: 0,
+    memberEpoch: -1,
   });
   expect(await beat(stays, version)).toMatchObject({ errorCode: 25, assignment: null });
 });

@@ -6,7 +6,8 @@ test('every version tells who keeps the metadata, and of no other topic', async 
   const world = await ConnectionWorld.open();
   for (let version = 0; version <= 2; version++) {
     const topics = ['__cluster_metadata', 'a'].map((topicName) => ({
-      ...{ topicName, partitions: [{ partitionIndex: 0 }] },
+      topicName,
+      partitions: [{ partitionIndex: 0 }],
     }));
     const answer = await world.ask('DescribeQuorum', version, { topics });
     expect(answer.errorCode).toBe(0);

@@ -74,7 +74,8 @@ test('the throttles of kafka-reassign-partitions can be set and deleted', async 
     name: string,
     value: string | null,
   ) => ({
-    ...{ resourceType, resourceName },
+    resourceType,
+    resourceName,
     configs: [{ name, configOperation: value === null ? 1 : 0, value }],
   });
   const rate = 'follower.replication.throttled.rate';

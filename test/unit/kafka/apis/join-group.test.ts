@@ -11,8 +11,12 @@ async function client(versions = {}) {
   const ask = (name, message) => world.ask(name, versions[name] ?? 0, { groupId: 'g', ...message });
   const join = (memberId = '') =>
     ask('JoinGroup', {
-      ...{ sessionTimeoutMs: 10_000, rebalanceTimeoutMs: 20_000, memberId, ...static_ },
-      ...{ protocolType: 'consumer', protocols },
+      sessionTimeoutMs: 10_000,
+      rebalanceTimeoutMs: 20_000,
+      memberId,
+      ...static_,
+      protocolType: 'consumer',
+      protocols,
     });
   const member = async () => {
     await ask('FindCoordinator', { key: 'g', keyType: 0, coordinatorKeys: ['g'] });
@@ -37,7 +41,8 @@ test.each([
   const assignment = Buffer.from('part');
   const synced = await ask('SyncGroup', {
     ...joined,
-    ...{ protocolType: 'consumer', protocolName: 'range' },
+    protocolType: 'consumer',
+    protocolName: 'range',
     assignments: [{ memberId: joined.memberId, assignment }],
   });
   expect(synced).toMatchObject({ errorCode: 0, assignment: Uint8Array.from(assignment) });

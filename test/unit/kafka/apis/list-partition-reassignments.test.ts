@@ -11,8 +11,10 @@ test('partitions that move are told with where they come from and go to', async 
   // As if brokers 2 and 3 were there.
   Object.assign(partitions[0], { replicas: [2, 3, 1], adding: [2, 3], removing: [1] });
   const move = {
-    ...{ partitionIndex: 0, replicas: [2, 3, 1] },
-    ...{ addingReplicas: [2, 3], removingReplicas: [1] },
+    partitionIndex: 0,
+    replicas: [2, 3, 1],
+    addingReplicas: [2, 3],
+    removingReplicas: [1],
   };
   const told = [{ name: 'a', partitions: [move] }];
   expect(await ask(null)).toEqual(told);

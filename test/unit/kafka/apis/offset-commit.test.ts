@@ -7,7 +7,10 @@ async function opened(settings = {}) {
   await world.ask('FindCoordinator', 0, { key: 'g' });
   const commit = (partitions, more = {}, version = 9) =>
     world.ask('OffsetCommit', version, {
-      ...{ groupId: 'g', generationIdOrMemberEpoch: -1, memberId: '', groupInstanceId: null },
+      groupId: 'g',
+      generationIdOrMemberEpoch: -1,
+      memberId: '',
+      groupInstanceId: null,
       retentionTimeMs: -1,
       topics: partitions.map(([name, partitionIndex, committedMetadata]) => ({
         name,
@@ -54,7 +57,8 @@ test('a refusal of the group holds for each partition', async () => {
 
 test('a retention time of the commit counts instead of that of the broker, shorter or longer', async () => {
   const { world, commit } = await opened({
-    ...{ 'offsets.retention.minutes': '1', 'offsets.retention.check.interval.ms': '1000' },
+    'offsets.retention.minutes': '1',
+    'offsets.retention.check.interval.ms': '1000',
   });
   await commit([['t', 0, '']], { retentionTimeMs: 5_000 }, 4);
   await commit([['t', 1, '']], { retentionTimeMs: 100_000 }, 4);

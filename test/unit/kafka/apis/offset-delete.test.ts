@@ -8,7 +8,9 @@ test('a group whose last offset was deleted is still there to be deleted', async
   const of = (more) => ({ groupId: 'g', topics: [{ name: 't', partitions: [more] }] });
   await world.ask('OffsetCommit', 8, {
     ...of({ partitionIndex: 0, committedOffset: 1, committedMetadata: '' }),
-    ...{ generationIdOrMemberEpoch: -1, memberId: '', groupInstanceId: null },
+    generationIdOrMemberEpoch: -1,
+    memberId: '',
+    groupInstanceId: null,
   });
   const { topics } = await world.ask('OffsetDelete', 0, of({ partitionIndex: 0 }));
   expect(topics[0].partitions).toEqual([{ partitionIndex: 0, errorCode: 0 }]);

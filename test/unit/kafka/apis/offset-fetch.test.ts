@@ -2,7 +2,10 @@ import { expect, test } from 'vitest';
 import { ConnectionWorld } from '../connection-world.ts';
 
 const outside = {
-  ...{ groupId: 'g', generationIdOrMemberEpoch: -1, memberId: '', groupInstanceId: null },
+  groupId: 'g',
+  generationIdOrMemberEpoch: -1,
+  memberId: '',
+  groupInstanceId: null,
   retentionTimeMs: -1,
 };
 

@@ -24,9 +24,17 @@ async function open() {
     const asked = { transactionalId, transactionTimeoutMs: 10_000 };
     const { producerId, producerEpoch } = await ask('InitProducerId', 4, asked);
     return {
-      ...{ ...asked, producerId, producerEpoch, v3AndBelowTransactionalId: transactionalId },
-      ...{ v3AndBelowProducerId: producerId, v3AndBelowProducerEpoch: producerEpoch },
-      ...{ name: 'orders', groupId: 'readers', acks: -1, timeoutMs: 5_000, committedOffset: 7 },
+      ...asked,
+      producerId,
+      producerEpoch,
+      v3AndBelowTransactionalId: transactionalId,
+      v3AndBelowProducerId: producerId,
+      v3AndBelowProducerEpoch: producerEpoch,
+      name: 'orders',
+      groupId: 'readers',
+      acks: -1,
+      timeoutMs: 5_000,
+      committedOffset: 7,
     };
   };
   const codes = async (api, version, given) => codesIn(await ask(api, version, given));
@@ -90,7 +98,10 @@ test('a fenced producer gets the error that its version knows', async () => {
   const fenced = await start();
   await start();
   for (const [api, since] of Object.entries({
-    ...{ InitProducerId: 4, AddPartitionsToTxn: 2, AddOffsetsToTxn: 2, EndTxn: 2 },
+    InitProducerId: 4,
+    AddPartitionsToTxn: 2,
+    AddOffsetsToTxn: 2,
+    EndTxn: 2,
   })) {
     const given = api === 'AddPartitionsToTxn' ? { ...fenced, partitions: [0] } : fenced;
     const told = [await codes(api, since - 1, given), await codes(api, since, given)];
@@ -150,12 +161,10 @@ test('a member with another epoch is told so in the words of the classic protoco
   const producer = await start();
   const member = { groupId: 'readers', memberId: 'bWVtYmVyLW9mLXRoZS13YQ' };
   const { memberEpoch } = await ask('ConsumerGroupHeartbeat', 1, {
-    ...{
-      ...member,
-      subscribedTopicNames: ['orders'],
-      rebalanceTimeoutMs: 9_000,
-      topicPartitions: [],
-    },
+    ...member,
+    subscribedTopicNames: ['orders'],
+    rebalanceTimeoutMs: 9_000,
+    topicPartitions: [],
   });
   const commit = (generationId) =>
     codes('TxnOffsetCommit', 5, { ...producer, ...member, generationId });
@@ -211,8 +220,11 @@ test('transactions are described, and listed by each filter', async () => {
     (await ask('DescribeTransactions', 0, { transactionalIds })).transactionStates,
   ).toMatchObject([
     {
-      ...{ errorCode: 0, transactionState: 'Ongoing', transactionTimeoutMs: 10_000 },
-      ...{ producerId: old.producerId, topics: [{ topic: 'orders', partitions: [0, 1] }] },
+      errorCode: 0,
+      transactionState: 'Ongoing',
+      transactionTimeoutMs: 10_000,
+      producerId: old.producerId,
+      topics: [{ topic: 'orders', partitions: [0, 1] }],
     },
     { errorCode: 105, transactionalId: 'none' },
   ]);
@@ -227,7 +239,9 @@ test('transactions are described, and listed by each filter', async () => {
   // An engine that goes back would never end.
   expect(await list({ transactionalIdPattern: '(a+)+|o.*' })).toEqual(['old']);
   expect(await ask('ListTransactions', 2, { stateFilters: ['Dead', 'open'] })).toMatchObject({
-    ...{ errorCode: 0, unknownStateFilters: ['open'], transactionStates: [] },
+    errorCode: 0,
+    unknownStateFilters: ['open'],
+    transactionStates: [],
   });
   expect((await ask('ListTransactions', 2, { transactionalIdPattern: '(' })).errorCode).toBe(128);
 });

@@ -11,7 +11,10 @@ const open = async () => {
     world.ask('UpdateFeatures', version, {
       timeoutMs: 1_000,
       featureUpdates: updates.map((update) => ({
-        ...{ feature: NAME, maxVersionLevel: 6, allowDowngrade: false, upgradeType: 1 },
+        feature: NAME,
+        maxVersionLevel: 6,
+        allowDowngrade: false,
+        upgradeType: 1,
         ...update,
       })),
       validateOnly,

@@ -11,8 +11,12 @@ const NOW = 100 * DAY;
 const cleaner = (newest: Record<string, number>, rules: object = {}) =>
   new BatchCleaner({
     newestOffsets: { newest: (key) => newest[`${Buffer.from(key)}`] ?? -1 },
-    ...{ firstDirtyOffset: offset(10), endOffset: offset(20), lastOffset: 29 },
-    ...{ nowMs: NOW, deleteHorizonMs: NOW + DAY, pinnedBatches: new Set<number>() },
+    firstDirtyOffset: offset(10),
+    endOffset: offset(20),
+    lastOffset: 29,
+    nowMs: NOW,
+    deleteHorizonMs: NOW + DAY,
+    pinnedBatches: new Set<number>(),
     isAborted: () => false,
     ...rules,
   });

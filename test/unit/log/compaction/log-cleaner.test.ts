@@ -13,7 +13,9 @@ function world(ratios: Record<string, number>, settings: object = {}) {
   const logs = Object.keys(ratios).map((topic) => ({
     topicPartition: { topic, partition: 0 },
     dirtyPart: async () => ({
-      ...{ firstDirtyOffset: offset(0), endOffset: offset(9), dirtyRatio: ratios[topic]! },
+      firstDirtyOffset: offset(0),
+      endOffset: offset(9),
+      dirtyRatio: ratios[topic]!,
       isDue: ratios[topic]! > 0.5,
     }),
     compact: async (_: unknown, { pace, isStopped }) => {
@@ -25,11 +27,15 @@ function world(ratios: Record<string, number>, settings: object = {}) {
     },
   }));
   const config = {
-    ...{ cleanerBackoffMs: 100, cleanerBytesPerSecond: 1000, cleanerDedupeBufferBytes: 1000 },
+    cleanerBackoffMs: 100,
+    cleanerBytesPerSecond: 1000,
+    cleanerDedupeBufferBytes: 1000,
     ...settings,
   };
   const reporter = {
-    ...{ debug: () => {}, info: () => {}, warn: () => {} },
+    debug: () => {},
+    info: () => {},
+    warn: () => {},
     error: (_: object, message: string) => errors.push(message),
   };
   const cleaner = new LogCleaner(config, { ...env, metrics: noMetrics }, reporter, () => logs);

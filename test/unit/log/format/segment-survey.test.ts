@@ -10,8 +10,11 @@ let written: WrittenSegment;
 async function survey(range: Partial<SurveyRange> = {}) {
   const { segment, file } = written;
   const walk = new SegmentSurvey(file, {
-    ...{ from: 0, to: segment.sizeInBytes, epochs: null },
-    ...{ nextOffset: segment.baseOffset, endOffset: segment.endOffset },
+    from: 0,
+    to: segment.sizeInBytes,
+    epochs: null,
+    nextOffset: segment.baseOffset,
+    endOffset: segment.endOffset,
     ...range,
   });
   const offsets: number[] = [];

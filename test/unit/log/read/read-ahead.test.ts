@@ -17,7 +17,9 @@ const range = (from: number, maxBytes = 100, endOffset = 1000): BatchRange => ({
 });
 
 const brought = (from: number): LentSegmentRead => ({
-  ...{ batches: [], bytes: 10, isContinued: true },
+  batches: [],
+  bytes: 10,
+  isContinued: true,
   nextOffset: offset(from + 10),
   release: () => released.push(from),
 });

@@ -17,8 +17,12 @@ function countReads(files: FileSystem): { files: FileSystem; bytes: Map<string, 
       return content;
     };
     return {
-      ...{ path, read, size: () => file.size(), sync: () => file.sync() },
-      ...{ write: file.write.bind(file), truncate: file.truncate.bind(file) },
+      path,
+      read,
+      size: () => file.size(),
+      sync: () => file.sync(),
+      write: file.write.bind(file),
+      truncate: file.truncate.bind(file),
       close: () => file.close(),
     };
   };

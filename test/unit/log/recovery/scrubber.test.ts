@@ -22,7 +22,8 @@ async function fill(): Promise<void> {
   world = new LogWorld(6);
   world.config = {
     ...world.config,
-    ...{ scrubIntervalMs: 500, scrubBytesPerSecond: 100_000 },
+    scrubIntervalMs: 500,
+    scrubBytesPerSecond: 100_000,
   };
   world.topicConfig = { ...world.topicConfig, segmentBytes: 2000 };
   await world.start();
@@ -60,7 +61,9 @@ describe('the scrubber', () => {
     await passes(3);
     expect(damages().map(({ fields }) => fields)).toMatchObject(
       names.map((name) => ({
-        ...{ partition: 'orders-0', file: `${FOLDER}/${name}`, foundBy: 'scrub' },
+        partition: 'orders-0',
+        file: `${FOLDER}/${name}`,
+        foundBy: 'scrub',
         problem: 'a batch fails its checksum',
       })),
     );

@@ -46,7 +46,10 @@ function world(maxBytes = 1_000_000) {
     onStall: (ms) => stalls.push(ms),
   });
   return {
-    ...{ machine, journal, failures, stalls },
+    machine,
+    journal,
+    failures,
+    stalls,
     commits: () => commits,
     run: <T>(promise: Promise<T>) => scheduler.complete(promise),
     parts: () => scheduler.complete(env.files.list('.')),

@@ -122,7 +122,10 @@ test('large records are handed on as they are, unless they would keep much large
 test('a produce request shares its large batches', () => {
   const large = new Uint8Array(20_000).fill(1);
   const partitions = [large, Uint8Array.of(5), large].map((records, partition) => ({
-    ...{ topic: 't', partition, topicId: new Uint8Array(16), records },
+    topic: 't',
+    partition,
+    topicId: new Uint8Array(16),
+    records,
   }));
   const message = { correlationId: 1, acks: 1, timeoutMs: 5, partitions };
   const pieces = produceRequestCodec.encodePieces(message);

@@ -29,8 +29,10 @@ describe('a listener', () => {
       const ends = { refused: 0 };
       for (let i = 0; i < 100; i++) {
         const request = session.request({
-          ...{ ':method': 'POST', ':path': path },
-          ...{ 'content-type': 'application/grpc', te: 'trailers' },
+          ':method': 'POST',
+          ':path': path,
+          'content-type': 'application/grpc',
+          te: 'trailers',
         });
         request.on('error', () => {});
         request.on('trailers', () => ends.refused++);

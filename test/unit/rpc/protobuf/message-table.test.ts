@@ -42,16 +42,28 @@ const outer = new MessageTable<Outer>({
 });
 
 const full: Outer = {
-  ...{ small: -3, large: 2 ** 40, yes: true, name: 'größ', data: Uint8Array.of(1, 2) },
-  ...{ must: { n: 0 }, may: { n: 5 }, many: [{ n: 1 }, { n: 0 }, { n: 3 }] },
+  small: -3,
+  large: 2 ** 40,
+  yes: true,
+  name: 'größ',
+  data: Uint8Array.of(1, 2),
+  must: { n: 0 },
+  may: { n: 5 },
+  many: [{ n: 1 }, { n: 0 }, { n: 3 }],
 };
 const read = (encoded: Uint8Array): Outer => outer.read(new ProtobufReader(encoded));
 
 test('what was written is read, also defaults', () => {
   expect(read(outer.encode(full))).toEqual(full);
   const least: Outer = {
-    ...{ small: 0, large: 0, yes: false, name: '', data: new Uint8Array(0) },
-    ...{ must: { n: 0 }, may: undefined, many: [] },
+    small: 0,
+    large: 0,
+    yes: false,
+    name: '',
+    data: new Uint8Array(0),
+    must: { n: 0 },
+    may: undefined,
+    many: [],
   };
   expect(outer.encode(least)).toHaveLength(2);
   expect(read(outer.encode(least))).toEqual(least);

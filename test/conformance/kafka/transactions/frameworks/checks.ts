@@ -77,7 +77,8 @@ async function streamsCount(scene: TransactionScene): Promise<void> {
   // RocksDB unpacks its library, and a killed process leaves it there.
   const temporary = `-Djava.io.tmpdir=${scene.cluster.folder.path}`;
   await survives(scene, {
-    ...{ output, idPrefix: 'counter-' },
+    output,
+    idPrefix: 'counter-',
     start: async () => startJava(all, temporary, 'Counter', scene.servers, input, output, state),
     feed: (values) => scene.send(input, values),
     expected: (values) => values.map((each) => `${+each % 10}:${Math.floor(+each / 10) + 1}`),
@@ -110,13 +111,12 @@ async function connectReads(scene: TransactionScene): Promise<void> {
   ];
   writeFileSync(properties, worker.join('\n'));
   const connector = {
-    ...{
-      'connector.class': 'org.apache.kafka.connect.file.FileStreamSourceConnector',
-      file,
-      topic,
-    },
+    'connector.class': 'org.apache.kafka.connect.file.FileStreamSourceConnector',
+    file,
+    topic,
     // With `required` the worker refuses a connector that does not declare its support.
-    ...{ 'exactly.once.support': 'required', 'transaction.boundary': 'interval' },
+    'exactly.once.support': 'required',
+    'transaction.boundary': 'interval',
     // A worker that starts reads its own topic of offsets to the end. An open transaction there would stop it until the time-out.
     'offsets.storage.topic': 'lines-offsets',
   };
@@ -129,7 +129,8 @@ async function connectReads(scene: TransactionScene): Promise<void> {
     return answer?.ok === true;
   };
   await survives(scene, {
-    ...{ output: topic, idPrefix: 'connect-lines-' },
+    output: topic,
+    idPrefix: 'connect-lines-',
     async start() {
       const program = startJava(all, 'org.apache.kafka.connect.cli.ConnectDistributed', properties);
       if (isCreated) return program;

@@ -1,7 +1,6 @@
 // Builds the published package into dist/: the types of src/ one by one, and its code in few files
-// (see build/chunks.mjs). Code finds proto/ two folders up, which holds for src/MODULE/, dist/ENTRY/
-// and dist/chunks/ alike.
-// `node .ci/build.mjs FOLDER` builds into that folder instead.
+// (see build/chunks.mjs). Code finds proto/ two folders up, which holds for src/MODULE/,
+// dist/ENTRY/ and dist/chunks/ alike. `node .ci/build.mjs FOLDER` builds into that folder instead.
 //
 // Node, Bun, Deno and bundlers get the ES modules for both `import` and `require` (see `exports` in
 // package.json), so a program has one copy of each class. The CommonJS files are for loaders that
@@ -62,7 +61,8 @@ const bundle = (input, output, options) =>
     root,
     configFile: false,
     logLevel: 'warn',
-    // As a dependency valibot would keep its optional peer, TypeScript, in an install without dev tools.
+    // As a dependency valibot would keep its optional peer, TypeScript, in an install without dev
+    // tools.
     ssr: { noExternal: ['valibot', /^@platformatic\//] },
     build: {
       ssr: true,

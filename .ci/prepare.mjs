@@ -1,5 +1,5 @@
-// Builds the package when npm installs it from a folder or a Git address. `npm install` in the clone itself runs this,
-// too, and needs no build: `npx varve` runs the sources there.
+// Builds the package when npm installs it from a folder or a Git address. `npm install` in the
+// clone itself runs this, too, and needs no build: `npx varve` runs the sources there.
 import { spawnSync } from 'node:child_process';
 import { dirname, isAbsolute, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';

@@ -1,5 +1,5 @@
-// Adds up what the parts of `.ci/run` counted, prints the closing line, and fails if anything did or
-// if a part left no count behind.
+// Adds up what the parts of `.ci/run` counted, prints the closing line, and fails if anything did
+// or if a part left no count behind.
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 

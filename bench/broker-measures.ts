@@ -337,7 +337,10 @@ class BrokerBench {
     });
   }
 
-  /** From the start of the process to the first acknowledged record, in ms; the client is there already. */
+  /**
+   * From the start of the process to the first acknowledged record, in ms; the client is there
+   * already.
+   */
   async #timeStart(place: Place): Promise<number> {
     const client = this.#startLoad('first', addressOf(place));
     await client.seek(announced('waiting'));

@@ -47,8 +47,8 @@ async function runIn(workspace: Workspace, given: Arguments): Promise<number> {
     workspace.close();
     process.exit(signal === 'SIGINT' ? 130 : 143);
   };
-  // Not once: a signal may come twice, from the terminal and from npm, and the second must not cut off
-  // what the first began.
+  // Not once: a signal may come twice, from the terminal and from npm, and the second must not cut
+  // off what the first began.
   process.on('SIGINT', stopped);
   process.on('SIGTERM', stopped);
   try {
@@ -150,7 +150,10 @@ interface Planned {
   readonly system: System;
 }
 
-/** What is compared follows each other closely, so that what the machine does meanwhile hits all alike. */
+/**
+ * What is compared follows each other closely, so that what the machine does meanwhile hits all
+ * alike.
+ */
 function planned(chosen: readonly Scenario[], systems: readonly System[]): Planned[] {
   return chosen.flatMap((scenario) =>
     scenario.modes.flatMap((mode) =>

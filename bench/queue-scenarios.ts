@@ -20,7 +20,10 @@ export const QUEUE_SCENARIOS: readonly QueueScenario[] = [1, 100].map((clients) 
   ratePerSecond: 500,
 }));
 
-/** What the load of a queue scenario answers. `records` and `seconds` are those of its part at full speed. */
+/**
+ * What the load of a queue scenario answers. `records` and `seconds` are those of its part at full
+ * speed.
+ */
 export interface QueueResult extends SteadyRun {
   readonly toHandler: LatencySummary;
 }

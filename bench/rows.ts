@@ -16,7 +16,10 @@ export interface Row {
   readonly machine: string;
   /** When the run began, ISO 8601. Rows of one run share it: only they may be compared. */
   readonly time: string;
-  /** Processes that were running or waiting, on average, when it began and when it ended; its own count. */
+  /**
+   * Processes that were running or waiting, on average, when it began and when it ended; its own
+   * count.
+   */
   readonly load?: LoadAverages;
 }
 

@@ -1,4 +1,7 @@
-/** A suffix names the client that loads Kafka or Varve's Kafka API. `kafkajs` and `platformatic` are Kafka with these clients. */
+/**
+ * A suffix names the client that loads Kafka or Varve's Kafka API. `kafkajs` and `platformatic` are
+ * Kafka with these clients.
+ */
 export type SystemName =
   | 'limit'
   | 'varve'
@@ -124,8 +127,8 @@ export interface MemoryScenario extends ScenarioBase {
 }
 
 /**
- * Connections of Kafka clients that have said hello and then nothing, and what they take of the server's
- * memory; others that send single records in turn, with and without those beside them.
+ * Connections of Kafka clients that have said hello and then nothing, and what they take of the
+ * server's memory; others that send single records in turn, with and without those beside them.
  */
 export interface ConnectionsScenario extends ScenarioBase {
   readonly kind: 'connections';
@@ -136,14 +139,19 @@ export interface ConnectionsScenario extends ScenarioBase {
   readonly recordBytes: number;
 }
 
-/** Consumer groups, or a replay, on a topic that holds `records`. `bench/load/job.ts` says what each work does. */
+/**
+ * Consumer groups, or a replay, on a topic that holds `records`. `bench/load/job.ts` says what each
+ * work does.
+ */
 export interface GroupScenario extends ScenarioBase, Records {
   readonly kind: 'group';
   readonly work: 'member' | 'assignment' | 'replay';
   readonly records: number;
 }
 
-/** Callers of an event store, which share one client. `bench/load/job.ts` says what each work does. */
+/**
+ * Callers of an event store, which share one client. `bench/load/job.ts` says what each work does.
+ */
 export interface EventScenario extends ScenarioBase, Records {
   readonly kind: 'events';
   readonly work: 'append' | 'handle' | 'send' | 'load';
@@ -161,7 +169,9 @@ export interface QueueScenario extends ScenarioBase, Records {
   readonly ratePerSecond: number;
 }
 
-/** A sender of JSON events, and a group of `clients` members. `bench/load/job.ts` says what they do. */
+/**
+ * A sender of JSON events, and a group of `clients` members. `bench/load/job.ts` says what they do.
+ */
 export interface ServiceScenario extends ScenarioBase, Records {
   readonly kind: 'service';
   readonly outstandingRecords: number;

@@ -126,7 +126,10 @@ const FETCHED: readonly FetchScenario[] = [
   }),
 ];
 
-/** Each server as it comes, Varve with an fsync and Kafka without; the same client on both, one after the other. */
+/**
+ * Each server as it comes, Varve with an fsync and Kafka without; the same client on both, one
+ * after the other.
+ */
 function throughDoor(
   scenario: ProduceScenario | FetchScenario,
   against: NonNullable<Scenario['against']>,

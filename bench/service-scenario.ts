@@ -45,7 +45,9 @@ export const serviceMeasurement = (result: ServiceResult): Measurement => ({
   ],
 });
 
-/** Turns the cores that clients and servers took into their time for each event, and adds the sum. */
+/**
+ * Turns the cores that clients and servers took into their time for each event, and adds the sum.
+ */
 export function withCpuPerEvent({ metrics, records, seconds }: Measurement): Measurement {
   const parts = metrics
     .filter(({ unit }) => unit === 'cores')
@@ -58,8 +60,9 @@ export function withCpuPerEvent({ metrics, records, seconds }: Measurement): Mea
 }
 
 /**
- * Measures the latencies of all systems at half the rate of the slowest. Each runs at half its own rate, or at the lowest
- * steady rate before it. So a system that came before the slowest is measured again, unless the two are close.
+ * Measures the latencies of all systems at half the rate of the slowest. Each runs at half its own
+ * rate, or at the lowest steady rate before it. So a system that came before the slowest is
+ * measured again, unless the two are close.
  *
  * @param measure gives undefined if it has failed
  */

@@ -9,7 +9,9 @@ export interface Run {
   readonly mostPerSecond?: number;
 }
 
-/** One function for each kind of scenario. Each removes its data; its processes are killed after it. */
+/**
+ * One function for each kind of scenario. Each removes its data; its processes are killed after it.
+ */
 export type Measures = {
   readonly [Kind in Scenario['kind']]?: (
     scenario: ScenarioOf<Kind>,

@@ -3,10 +3,10 @@ import type { Scenario } from './scenario.ts';
 import type { Metric } from './system.ts';
 
 /**
- * The outcomes of one scenario as text. Behind each figure stands its ratio to that of the system that
- * it is set against, in the same mode and run. That is the machine's limit if the scenario names no
- * other: `0.25×` of a throughput is a quarter of what the machine could do, `3.0×` of a latency is
- * three times the least it could be.
+ * The outcomes of one scenario as text. Behind each figure stands its ratio to that of the system
+ * that it is set against, in the same mode and run. That is the machine's limit if the scenario
+ * names no other: `0.25×` of a throughput is a quarter of what the machine could do, `3.0×` of a
+ * latency is three times the least it could be.
  */
 export function renderScenario(scenario: Scenario, outcomes: readonly Outcome[]): string {
   const own = outcomes.filter((outcome) => outcome.scenario === scenario.name);

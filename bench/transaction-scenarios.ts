@@ -43,7 +43,10 @@ export const TRANSACTION_SCENARIOS: readonly TransactionScenario[] = [
   },
 ];
 
-/** What the load answers. `records` are the commits, or for `timed-transactions` the records in them. */
+/**
+ * What the load answers. `records` are the commits, or for `timed-transactions` the records in
+ * them.
+ */
 export interface TransactionResult extends SteadyRun {
   readonly transaction: LatencySummary;
   readonly plainPerSecond: number;

@@ -2,7 +2,8 @@ import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { defineConfig } from 'vitest/config';
 
-// Workers, and the programs that tests start, inherit this. Each would otherwise strip the types of all sources again.
+// Workers, and the programs that tests start, inherit this. Each would otherwise strip the types of
+// all sources again.
 process.env['NODE_COMPILE_CACHE'] ??= fileURLToPath(
   new URL('../node_modules/.cache/varve/compiled', import.meta.url),
 );
@@ -14,8 +15,8 @@ process.env['AWS_EC2_METADATA_DISABLED'] = 'true';
  * One project a kind of test. Within a kind, what takes seconds has the tag `slow`: `npm run ok`
  * leaves that out. `support/effort.ts` says what `.ci/run` adds to `npm test`.
  *
- * The files of a project share processes, as loading the sources takes longer than most tests do. So a file
- * must restore any global state that it changes.
+ * The files of a project share processes, as loading the sources takes longer than most tests do.
+ * So a file must restore any global state that it changes.
  */
 const project = (name: string, include: string, setupFiles: string[] = []) => ({
   extends: true as const,
@@ -23,8 +24,8 @@ const project = (name: string, include: string, setupFiles: string[] = []) => ({
 });
 
 /**
- * Each file has a process of its own, whose memory and handles it looks at. These tests often wait for a time-out or
- * another process, so more of them run at a time than there are processors.
+ * Each file has a process of its own, whose memory and handles it looks at. These tests often wait
+ * for a time-out or another process, so more of them run at a time than there are processors.
  */
 const alone = (name: string, include: string) => ({
   extends: true as const,
@@ -47,7 +48,8 @@ export default defineConfig({
   test: {
     reporters: results === undefined ? ['default'] : ['default', ['json', { outputFile: results }]],
     pool: 'forks',
-    // Node loads the sources itself, as in production. Vite's runner makes every imported name a getter.
+    // Node loads the sources itself, as in production. Vite's runner makes every imported name a
+    // getter.
     experimental: { viteModuleRunner: false, nodeLoader: false },
     testTimeout: PATIENCE_MS,
     hookTimeout: PATIENCE_MS,

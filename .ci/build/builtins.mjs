@@ -5,9 +5,9 @@ const IMPORT = /^import (.+) from (["']node:(?:crypto|fs|util|net|tls|perf_hooks
 const NAMES_OR_DEFAULT = /^(\{[^}]+\}|[\w$]+)$/;
 
 /**
- * An `import` of one of Node's modules reads all its getters, and so loads Web Crypto, `fetch` and more.
- * This takes only the names that a chunk uses. A `const` is not hoisted, so no two chunks may import
- * each other while they load.
+ * An `import` of one of Node's modules reads all its getters, and so loads Web Crypto, `fetch` and
+ * more. This takes only the names that a chunk uses. A `const` is not hoisted, so no two chunks may
+ * import each other while they load.
  */
 export const builtins = {
   name: 'builtins',

@@ -12,7 +12,10 @@ const SERVER = /\/src\/testing\/main\.ts$/;
 /** Half of the server. V8 keeps megabytes of memory from parsing all of it in one file. */
 const STORAGE = /\/src\/(server\/(data-directory|metadata-node)|replication\/replica-manager)\.ts$/;
 
-/** A chunk has all that its modules import, except what an earlier one here has. So none form a cycle. */
+/**
+ * A chunk has all that its modules import, except what an earlier one here has. So none form a
+ * cycle.
+ */
 function chunkOf(id, graph) {
   if (graph.getModuleInfo(id).isEntry || id.includes('/src/testing/')) return null;
   const importers = importersOf(id, graph);

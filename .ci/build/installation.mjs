@@ -6,7 +6,9 @@ import urls from 'node:url';
 /** In a CommonJS bundle `import.meta` is empty. */
 export const moduleUrl = import.meta.url ?? urls.pathToFileURL(__filename).href;
 
-/** Loads a package that no bundler may see, because it has native code or reads files of its own. */
+/**
+ * Loads a package that no bundler may see, because it has native code or reads files of its own.
+ */
 export function requireInstalled(name) {
   const load = modules.createRequire(moduleUrl);
   try {

@@ -34,7 +34,8 @@ export function portable(root) {
   function replacement(name, id, code) {
     if (name === '../../package.json') return `(${JSON.stringify({ version })})`;
     if (NEVER_BUNDLED.has(name)) return `installation.requireInstalled('${name}')`;
-    // Every bundler follows a `require` in a CommonJS file, and the library still loads at first use.
+    // Every bundler follows a `require` in a CommonJS file, and the library still loads at first
+    // use.
     const file = `${basename(id, '.ts')}.cjs`;
     if (!code.toString().includes('import lazy '))
       code.append(`\nimport lazy from 'lazy:${file}';`);

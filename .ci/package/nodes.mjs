@@ -1,4 +1,5 @@
-// The command, the client and the embedded broker under every supported Node, and under an older one.
+// The command, the client and the embedded broker under every supported Node, and under an older
+// one.
 import { spawn, spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';

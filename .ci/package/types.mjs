@@ -1,4 +1,5 @@
-// The types of all entries compile with their own files checked too, and need no package but those of Node.
+// The types of all entries compile with their own files checked too, and need no package but those
+// of Node.
 import { copyFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { bin, check, project, root, run, tarball, tools } from './workshop.mjs';

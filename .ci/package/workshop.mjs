@@ -54,7 +54,8 @@ export function emptyFolder(name) {
 /** A project with the programs of fixtures/, and with these packages installed. */
 export function project(name, packages) {
   const folder = emptyFolder(name);
-  // Newer versions of npm ask whether a package may run its install script; these fetch their binaries.
+  // Newer versions of npm ask whether a package may run its install script; these fetch their
+  // binaries.
   const allowScripts = { node: true, bun: true, deno: true, esbuild: true };
   writeFileSync(join(folder, 'package.json'), JSON.stringify({ private: true, allowScripts }));
   cpSync(join(root, '.ci/package/fixtures'), folder, { recursive: true });

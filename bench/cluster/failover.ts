@@ -19,8 +19,9 @@ export interface FailoverResult {
 }
 
 /**
- * Kills, freezes or cuts off the active controller again and again, while topics are made by way of the
- * other nodes, in an open loop; and looks at the end which of those that were answered are there.
+ * Kills, freezes or cuts off the active controller again and again, while topics are made by way of
+ * the other nodes, in an open loop; and looks at the end which of those that were answered are
+ * there.
  */
 export async function failover(
   nodes: ClusterNodes,

@@ -15,7 +15,10 @@ const SENT_AT_ONCE = 10_000;
 /** Merges of key files and collections of garbage go on after the last write. */
 const CALM_MS = 10_000;
 
-/** Measures what a key index costs: the same records go to a cluster without one, and to a cluster with one. */
+/**
+ * Measures what a key index costs: the same records go to a cluster without one, and to a cluster
+ * with one.
+ */
 export async function runKeyIndex(folder: string, keys: number, rounds: number): Promise<number> {
   for (const isIndexed of [false, true]) {
     const own = join(folder, `${isIndexed}`);
@@ -70,7 +73,10 @@ async function fill(client: Client, keys: number): Promise<void> {
   }
 }
 
-/** With an index the write is an append with an expected version, so the new leader must look up the key. */
+/**
+ * With an index the write is an append with an expected version, so the new leader must look up the
+ * key.
+ */
 async function failoverMs(
   nodes: ProbedNodes,
   client: Client,

@@ -12,7 +12,10 @@ export interface Flood {
   readonly password?: string | undefined;
 }
 
-/** Logs in with PLAIN on new Kafka connections. Its thread starts once, as that would disturb a measurement. */
+/**
+ * Logs in with PLAIN on new Kafka connections. Its thread starts once, as that would disturb a
+ * measurement.
+ */
 export class LoginFlooder {
   readonly #worker = new Worker(new URL(import.meta.url));
 
@@ -29,8 +32,8 @@ export class LoginFlooder {
 }
 
 /**
- * Listeners that answer each message of a login with success, and do nothing else. A flood of them shows what the
- * connections and the flood's own thread cost on this machine.
+ * Listeners that answer each message of a login with success, and do nothing else. A flood of them
+ * shows what the connections and the flood's own thread cost on this machine.
  */
 export async function emptyListeners(
   hosts: readonly string[],

@@ -23,7 +23,10 @@ const RETRY_MS = 500;
 /** Two looks of the log cleaner: one closes the segments, the next compacts them. */
 const CLEANER_MS = 35_000;
 
-/** Commits the offsets of many groups again and again, and then kills a coordinator. Returns the exit code. */
+/**
+ * Commits the offsets of many groups again and again, and then kills a coordinator. Returns the
+ * exit code.
+ */
 export async function runManyGroups(
   nodes: ClusterNodes,
   folder: string,

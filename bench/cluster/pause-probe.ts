@@ -2,9 +2,9 @@ import { existsSync, openSync, readSync, write } from 'node:fs';
 import { isMainThread } from 'node:worker_threads';
 
 /**
- * Is loaded into a node before its program (`--import`), so that it measures any version alike. A timer
- * that fires late shows a pause. Each gets a line: its end, its length, the CPU time of the main thread
- * in it, and how long that thread was ready to run and had no core.
+ * Is loaded into a node before its program (`--import`), so that it measures any version alike. A
+ * timer that fires late shows a pause. Each gets a line: its end, its length, the CPU time of the
+ * main thread in it, and how long that thread was ready to run and had no core.
  */
 const EVERY_MS = 5;
 const LEAST_MS = 10;

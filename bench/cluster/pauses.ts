@@ -10,7 +10,10 @@ import { type LongestPause, ProbedNodes } from './probed-nodes.ts';
 import { STEADY_TOPIC, startSteadyProducer } from './steady-producer.ts';
 
 const AIM_MS = 100;
-/** Before a load, so that its preparation is over; and after it, for the work that follows in the background. */
+/**
+ * Before a load, so that its preparation is over; and after it, for the work that follows in the
+ * background.
+ */
 const CALM_MS = 3_000;
 
 interface Pauses extends LongestPause {

@@ -21,8 +21,9 @@ export interface RecordFailoverResult {
 }
 
 /**
- * Kills, freezes, cuts off or restarts one node after the other, or kills and starts all at once, while records go to all partitions in an open loop;
- * and looks at the end which of those that were acknowledged are there.
+ * Kills, freezes, cuts off or restarts one node after the other, or kills and starts all at once,
+ * while records go to all partitions in an open loop; and looks at the end which of those that were
+ * acknowledged are there.
  */
 export async function recordFailover(
   nodes: ClusterNodes,

@@ -29,15 +29,23 @@ export interface RefillResult {
   readonly refillSeconds: number;
   /** Of a copy of the same files with an fsync each, before and after. */
   readonly copySeconds: readonly [number, number];
-  /** Acknowledgements of a steady producer: before the nodes are filled, during the first copy, and during the refill. */
+  /**
+   * Acknowledgements of a steady producer: before the nodes are filled, during the first copy, and
+   * during the refill.
+   */
   readonly usual: LatencySummary;
-  /** Beside a node that has just started with its own disk: what a new process costs without a refill. */
+  /**
+   * Beside a node that has just started with its own disk: what a new process costs without a
+   * refill.
+   */
   readonly afterRestart: LatencySummary;
   readonly besideCopy: LatencySummary;
   readonly meanwhile: LatencySummary;
 }
 
-/** Fills three nodes, gives one of them an empty disk, and watches how it gets its replicas back. */
+/**
+ * Fills three nodes, gives one of them an empty disk, and watches how it gets its replicas back.
+ */
 export async function refill(
   nodes: ClusterNodes,
   folder: string,

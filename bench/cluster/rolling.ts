@@ -10,7 +10,10 @@ export interface RollingResult {
   readonly failures: readonly string[];
 }
 
-/** Stops and starts one node after the other, in order, while a producer, a consumer and an admin go on. */
+/**
+ * Stops and starts one node after the other, in order, while a producer, a consumer and an admin go
+ * on.
+ */
 export async function rollingRestart(nodes: ClusterNodes, rounds: number): Promise<RollingResult> {
   const client = await connect({ brokers: nodes.ids.map((id) => nodes.address(id)) });
   const failures: string[] = [];

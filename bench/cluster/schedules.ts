@@ -18,8 +18,8 @@ const STRIDE = 179_424_673;
 const PATIENCE_MS = 120_000;
 
 /**
- * Schedules records in random order, so that 10,000 are due each second from about the time when the last is stored.
- * Lateness is the time until a consumer has a record.
+ * Schedules records in random order, so that 10,000 are due each second from about the time when
+ * the last is stored. Lateness is the time until a consumer has a record.
  */
 export async function runSchedules(folder: string, records: number): Promise<number> {
   if (!(records >= LEAST_RECORDS)) throw new Error(`--records must be ${LEAST_RECORDS} or more`);

@@ -6,8 +6,8 @@ export const STEADY_TOPIC = { name: 'steady', partitionCount: 3 } as const;
 const EVERY_MS = 20;
 
 /**
- * Sends a record to each partition of a topic every 20 ms, in a thread of its own, so that no load delays it.
- * The result ends that, and gives the time of the slowest acknowledgement.
+ * Sends a record to each partition of a topic every 20 ms, in a thread of its own, so that no load
+ * delays it. The result ends that, and gives the time of the slowest acknowledgement.
  */
 export async function startSteadyProducer(
   brokers: readonly string[],

@@ -123,7 +123,9 @@ export class MachineLimit implements System {
     return startup(times);
   }
 
-  /** Node alone, and Node with the packages of the broker loaded: what no broker here can be below. */
+  /**
+   * Node alone, and Node with the packages of the broker loaded: what no broker here can be below.
+   */
   async #memory(): Promise<Measurement> {
     const manifest = new URL('../../package.json', import.meta.url);
     const { dependencies } = JSON.parse(readFileSync(manifest, 'utf8')) as {

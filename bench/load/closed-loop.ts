@@ -5,8 +5,8 @@ import type { LoadJob } from './job.ts';
 import { recordLatency, summarize } from './latency-summary.ts';
 
 /**
- * Runs `clients` callers. Each makes its next call when its last one is answered. Counts and times the
- * calls that end in the timed part. The first call that fails ends the run with its error.
+ * Runs `clients` callers. Each makes its next call when its last one is answered. Counts and times
+ * the calls that end in the timed part. The first call that fails ends the run with its error.
  */
 export async function closedLoop(
   { clients, warmupSeconds, seconds }: Pick<LoadJob, 'clients' | 'warmupSeconds' | 'seconds'>,

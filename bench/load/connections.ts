@@ -15,8 +15,9 @@ import { type LatencySummary, recordLatency, summarize } from './latency-summary
 import { OpenLoop } from './open-loop.ts';
 
 /**
- * - `idle` opens the connections, says `open`, and keeps them until it is killed. - `brief` opens them and
- *   ends. - `active` sends single records on them in turn, at a fixed rate, and answers `ack`.
+ * - `idle` opens the connections, says `open`, and keeps them until it is killed. - `brief` opens
+ *   them and ends. - `active` sends single records on them in turn, at a fixed rate, and answers
+ *   `ack`.
  */
 export interface ConnectionsJob {
   readonly work: 'idle' | 'brief' | 'active';

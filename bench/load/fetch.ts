@@ -9,7 +9,10 @@ export interface FetchResult extends SteadyRun {
   readonly touched: number;
 }
 
-/** Reads a topic from its start to its end, record by record or batch by batch, until the time is up. */
+/**
+ * Reads a topic from its start to its end, record by record or batch by batch, until the time is
+ * up.
+ */
 export async function fetch(job: LoadJob): Promise<FetchResult> {
   const { server, warmupSeconds, seconds } = job;
   const clients = await Promise.all(

@@ -17,26 +17,29 @@ export type Work =
  * What a load process is told, as JSON in its first argument; a work does not look at the fields it
  * has no use for. Those that write make the topic if it is not there.
  *
- * - `produce` keeps `outstandingRecords` unacknowledged and counts what is acknowledged in the timed
- *   part; `fill` sends `records`. Both answer `records` and `seconds`.
+ * - `produce` keeps `outstandingRecords` unacknowledged and counts what is acknowledged in the
+ *   timed part; `fill` sends `records`. Both answer `records` and `seconds`.
  * - `fetch` reads the topic's `records` again and again; it answers the same, of all clients.
  * - `latency` sends `ratePerSecond` to one partition and answers `ack` and `endToEnd`.
  * - `first` says `waiting`, asks for the server until it is there, and sends one record.
- * - `member` starts six new groups in turn, each on a new connection, and answers `firstRecordMs` of each. Then `clients`
- *   groups commit after every record and wait for it; it answers those as `records` and `seconds`.
- * - `assignment` starts `clients` members of one group. It answers the `seconds` until each has its even share.
+ * - `member` starts six new groups in turn, each on a new connection, and answers `firstRecordMs`
+ *   of each. Then `clients` groups commit after every record and wait for it; it answers those as
+ *   `records` and `seconds`.
+ * - `assignment` starts `clients` members of one group. It answers the `seconds` until each has its
+ *   even share.
  * - `replay` reads the topic's `records` once, and answers them and the `seconds`.
- * - `append`, `handle`, `send` and `load` run `clients` callers, and answer an `EventResult`. A call of `append` appends an
- *   event with an expected version, and one of `handle` loads the stream first. `send` sends a plain record.
- *   `load` reads the events of one of the topic's `keys`.
- * - `queue` starts `clients` workers. It sends batches of `batchRecords` jobs, `outstandingRecords` ahead of the workers,
- *   and then single ones at `ratePerSecond`. It answers a `QueueResult`.
- * - `service` starts a group of `clients` members, and sends like `queue`. Its second part runs at half the rate of the
- *   first, and at `ratePerSecond` at most. It answers a `ServiceResult`.
- * - In `single-transactions` each of the `clients` commits one record to each partition, again and again.
- *   `transaction-failover` also names the
- *   `coordinator` when the timed part begins. `timed-transactions` produces in transactions of 100 ms and without, in
- *   turns. They answer a `TransactionResult`, and only the Java load has them.
+ * - `append`, `handle`, `send` and `load` run `clients` callers, and answer an `EventResult`. A
+ *   call of `append` appends an event with an expected version, and one of `handle` loads the
+ *   stream first. `send` sends a plain record. `load` reads the events of one of the topic's
+ *   `keys`.
+ * - `queue` starts `clients` workers. It sends batches of `batchRecords` jobs, `outstandingRecords`
+ *   ahead of the workers, and then single ones at `ratePerSecond`. It answers a `QueueResult`.
+ * - `service` starts a group of `clients` members, and sends like `queue`. Its second part runs at
+ *   half the rate of the first, and at `ratePerSecond` at most. It answers a `ServiceResult`.
+ * - In `single-transactions` each of the `clients` commits one record to each partition, again and
+ *   again. `transaction-failover` also names the `coordinator` when the timed part begins.
+ *   `timed-transactions` produces in transactions of 100 ms and without, in turns. They answer a
+ *   `TransactionResult`, and only the Java load has them.
  */
 export interface LoadJob {
   readonly work: Work;

@@ -54,7 +54,9 @@ export const produce = (topic: string, batch: Uint8Array): Request => ({
   },
 });
 
-/** Where the error code of a partition stands in the answer to `produce`, behind the correlation id. */
+/**
+ * Where the error code of a partition stands in the answer to `produce`, behind the correlation id.
+ */
 export const produceErrorAt = (topic: string): number => 4 + 2 + Buffer.byteLength(topic) + 4 + 4;
 
 export function frameOf({ apiKey, version, body }: Request, correlationId: number): Uint8Array {

@@ -13,7 +13,10 @@ export async function produce(job: LoadJob): Promise<SteadyRun> {
   return await withLoads(job, (load) => load.runFor(job.warmupSeconds, job.seconds));
 }
 
-/** The first record of a partition creates its files. For thousands that takes longer than the warm-up. */
+/**
+ * The first record of a partition creates its files. For thousands that takes longer than the
+ * warm-up.
+ */
 async function touchPartitions(job: LoadJob): Promise<void> {
   await using client = await connect({ brokers: [job.server] });
   await ensureTopic(client, job);

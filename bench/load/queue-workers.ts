@@ -22,8 +22,9 @@ export interface JobQueue {
 const SINGLE_WARMUP_SHARE = 1 / 3;
 
 /**
- * The work `queue`, the same for every system. Half of the time is for the rate, and half for the latency.
- * It fails unless each job was handled once and acknowledged. `patienceMs` bounds each wait for that.
+ * The work `queue`, the same for every system. Half of the time is for the rate, and half for the
+ * latency. It fails unless each job was handled once and acknowledged. `patienceMs` bounds each
+ * wait for that.
  */
 export async function runWorkers(
   queue: JobQueue,

@@ -11,7 +11,10 @@ export interface OrderEvent {
 }
 
 export interface Sender {
-  /** Sends events as JSON, with their key and `HEADERS`. The events of a key keep the order of the calls. */
+  /**
+   * Sends events as JSON, with their key and `HEADERS`. The events of a key keep the order of the
+   * calls.
+   */
   send(events: readonly OrderEvent[]): Promise<unknown>;
   /** How many events the server holds beyond the group's commits. Nothing is sent afterwards. */
   uncommitted(): Promise<number>;
@@ -22,8 +25,8 @@ export interface ServiceClient {
   /** Makes the topic. */
   openSender(job: LoadJob): Promise<Sender>;
   /**
-   * Starts member `index` of the group. It parses each event, calls `handle`, and commits every `COMMIT_INTERVAL_MS`.
-   * Returns what tells how many partitions it has.
+   * Starts member `index` of the group. It parses each event, calls `handle`, and commits every
+   * `COMMIT_INTERVAL_MS`. Returns what tells how many partitions it has.
    */
   join(job: LoadJob, index: number, handle: (event: OrderEvent) => void): Promise<() => number>;
 }
@@ -35,7 +38,10 @@ export const COMMIT_INTERVAL_MS = 500;
 /** The events take so many keys in turn. */
 const KEY_COUNT = 10_000;
 
-/** Parsed, like the fields of a request. Joined texts would take a slower path through `JSON.stringify`. */
+/**
+ * Parsed, like the fields of a request. Joined texts would take a slower path through
+ * `JSON.stringify`.
+ */
 const KEYS: readonly string[] = Array.from({ length: KEY_COUNT }, (_, number) =>
   JSON.parse(`"customer-${number}"`),
 );
@@ -57,7 +63,9 @@ export const orderEvent = (id: number, dueUs: number): OrderEvent => ({
 /** Follows the events to their handlers, in memory that all threads share. */
 export class Arrivals {
   readonly memory: SharedArrayBuffer;
-  /** For each key, how many of its events were handled. Only the member that has the key writes it. */
+  /**
+   * For each key, how many of its events were handled. Only the member that has the key writes it.
+   */
   readonly #ofKey: Int32Array;
 
   constructor(memory: SharedArrayBuffer = new SharedArrayBuffer(4 * KEY_COUNT)) {

@@ -5,7 +5,9 @@ import type { LoadJob } from './job.ts';
 import { recordLatency } from './latency-summary.ts';
 import { Arrivals, type ServiceClient } from './service-events.ts';
 
-/** A member of the service's group. As a thread it has its own event loop and heap, like a process. */
+/**
+ * A member of the service's group. As a thread it has its own event loop and heap, like a process.
+ */
 export interface MemberStart {
   /** The URL of the module with the `ServiceClient`. */
   readonly module: string;

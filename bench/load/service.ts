@@ -17,8 +17,9 @@ const CALLS_PER_SECOND = 1_000;
 const STEADY_WARMUP_SHARE = 1 / 3;
 
 /**
- * The work `service`, the same for every system. Half of the time is for the rate, and half for the latency. It fails
- * unless each event was handled once, in the order of its key, and committed. `patienceMs` bounds each wait for that.
+ * The work `service`, the same for every system. Half of the time is for the rate, and half for the
+ * latency. It fails unless each event was handled once, in the order of its key, and committed.
+ * `patienceMs` bounds each wait for that.
  *
  * @param module exports a `ServiceClient` as `client`
  */

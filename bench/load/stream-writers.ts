@@ -15,7 +15,10 @@ export interface History {
   readonly version: number | undefined;
 }
 
-/** A writer appends to a stream with 0, 1, … 20 events, which is 10 on average. Then it begins another. */
+/**
+ * A writer appends to a stream with 0, 1, … 20 events, which is 10 on average. Then it begins
+ * another.
+ */
 const STREAM_LENGTH = 2 * EVENTS_OF_A_KEY + 1;
 
 /** The works `append` and `handle`, the same for every system. No two writers share a stream. */

@@ -4,7 +4,10 @@ import { serveJob } from '../run/worker.ts';
 import { nodeClients } from './node-clients.ts';
 
 const QUEUE = 'jobs';
-/** Of all workers together. BullMQ has no prefetch, so jobs share an fsync only if they run at the same time. */
+/**
+ * Of all workers together. BullMQ has no prefetch, so jobs share an fsync only if they run at the
+ * same time.
+ */
 const CONCURRENCY = 500;
 
 serveJob<LoadJob>(async (job) => {

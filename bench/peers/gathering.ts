@@ -1,4 +1,7 @@
-/** Keeps the batch of a partition well below Kafka's limit of 1 MiB, and lets sender and readers work side by side. */
+/**
+ * Keeps the batch of a partition well below Kafka's limit of 1 MiB, and lets sender and readers
+ * work side by side.
+ */
 export const MOST_GATHERED = 5_000;
 
 /**

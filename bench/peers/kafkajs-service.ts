@@ -32,7 +32,8 @@ export const client: ServiceClient = {
     const admin = kafka.admin();
     const producer = kafka.producer({ createPartitioner: Partitioners.DefaultPartitioner });
     await Promise.all([admin.connect(), producer.connect()]);
-    // Its wait for leaders fails if the broker does not know the topic yet. The group's start takes longer anyway.
+    // Its wait for leaders fails if the broker does not know the topic yet. The group's start takes
+    // longer anyway.
     const topics = [{ topic, numPartitions, replicationFactor }];
     await admin.createTopics({ topics, waitForLeaders: false });
     const messageOf = (event: OrderEvent) => ({

@@ -18,7 +18,10 @@ const SOURCES = fileURLToPath(new URL('./librdkafka/', import.meta.url));
 /** What the library leaves to the system. */
 const SYSTEM_LIBRARIES = ['-lm', '-ldl', '-lpthread', '-lrt'];
 
-/** Gets the library from the Go module proxy and compiles the load program, each once; returns the program. */
+/**
+ * Gets the library from the Go module proxy and compiles the load program, each once; returns the
+ * program.
+ */
 export function installLibrdkafka(): string {
   const archive = archiveFor(process.platform, process.arch, usesGlibc());
   const library = installOnce(`librdkafka-${VERSION}`, (folder) => {

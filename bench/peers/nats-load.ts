@@ -5,7 +5,10 @@ import { whenElected } from './nats-election.ts';
 import { nodeClients } from './node-clients.ts';
 
 const STREAM = 'EVENTS';
-/** A cluster refuses a publish while it still counts the subject's last one as in flight, even after its answer. */
+/**
+ * A cluster refuses a publish while it still counts the subject's last one as in flight, even after
+ * its answer.
+ */
 const SUBJECT_IS_BUSY = 10_164;
 
 serveJob<LoadJob>(async (job) => {

@@ -17,7 +17,10 @@ const { jetstream, jetstreamManager } = require('@nats-io/jetstream');
 const { startFastIngest } = require('@nats-io/jetstream/internal');
 
 const STREAM = 'EVENTS';
-/** What a member asks for with each pull, and how many events share an acknowledgement of the server. */
+/**
+ * What a member asks for with each pull, and how many events share an acknowledgement of the
+ * server.
+ */
 const WINDOW = 2_000;
 
 interface Message {
@@ -28,7 +31,9 @@ interface Message {
 // Otherwise the client takes a stack trace for each request.
 const open = (servers: string) => connect({ servers, noAsyncTraces: true });
 
-/** A partition is a subject of one stream. Each member has a durable consumer for its share of them. */
+/**
+ * A partition is a subject of one stream. Each member has a durable consumer for its share of them.
+ */
 export const client: ServiceClient = {
   async openSender({ server, replicas, partitions, clients }) {
     const connection = await open(server);
@@ -44,7 +49,8 @@ export const client: ServiceClient = {
     );
     const names = Array.from({ length: clients }, (_, index) => `${GROUP}-${index}`);
     for (const [index, name] of names.entries()) {
-      // With replicas, the servers would agree on each delivery. Kafka's offsets have one replica here, too.
+      // With replicas, the servers would agree on each delivery. Kafka's offsets have one replica
+      // here, too.
       const config = { durable_name: name, filter_subject: `events.${index}.*`, num_replicas: 1 };
       // Like an offset, an acknowledgement then covers all events before it.
       const acks = { ack_policy: 'all', max_ack_pending: -1 };
@@ -61,7 +67,8 @@ export const client: ServiceClient = {
         { headers: own },
       ] as const;
     };
-    // One batch lasts for the whole run. The server confirms its events now and then, and at its end.
+    // One batch lasts for the whole run. The server confirms its events now and then, and at its
+    // end.
     let batch:
       | { add(...message: unknown[]): Promise<unknown>; end(): Promise<unknown> }
       | undefined;

@@ -6,8 +6,8 @@ import { digestOf, installOnce, runInstaller } from './install.ts';
 const MANIFEST = fileURLToPath(new URL('./node-clients/', import.meta.url));
 
 /**
- * Installs the peers' clients for Node once, and returns what loads them. They are kept in the cache, so
- * that Varve does not depend on them.
+ * Installs the peers' clients for Node once, and returns what loads them. They are kept in the
+ * cache, so that Varve does not depend on them.
  */
 export function nodeClients(): NodeJS.Require {
   const installed = installOnce(`node-clients-${digestOf(MANIFEST)}`, (folder) => {

@@ -3,7 +3,9 @@ import { type Streams, writeStreams } from '../load/stream-writers.ts';
 import { serveJob } from '../run/worker.ts';
 import { nodeClients } from './node-clients.ts';
 
-/** The writers share a pool, as those of a service do. Each connection is a process of the server. */
+/**
+ * The writers share a pool, as those of a service do. Each connection is a process of the server.
+ */
 const CONNECTIONS = 32;
 
 const TABLE = `CREATE TABLE events (

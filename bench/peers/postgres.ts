@@ -9,8 +9,9 @@ import { type Measures, type System, UnavailableError } from '../system.ts';
 import { nodeClients } from './node-clients.ts';
 
 /**
- * PostgreSQL as an event store, loaded through `pg`. A commit waits for an fsync, as by default. In a
- * cluster the first server is the primary, and a commit also waits for the fsync of every standby.
+ * PostgreSQL as an event store, loaded through `pg`. A commit waits for an fsync, as by default. In
+ * a cluster the first server is the primary, and a commit also waits for the fsync of every
+ * standby.
  */
 export class Postgres implements System, Driver {
   readonly name = 'postgres';

@@ -31,7 +31,10 @@ export class RabbitMq implements System, Driver {
     nodeClients();
   }
 
-  /** Also starts Erlang's port mapper. The one that Erlang starts listens on all addresses, and never ends. */
+  /**
+   * Also starts Erlang's port mapper. The one that Erlang starts listens on all addresses, and
+   * never ends.
+   */
   async format({ folder, port }: Place, deadlineMs: number): Promise<void> {
     writeFileSync(join(folder, 'rabbitmq.conf'), `listeners.tcp.1 = 127.0.0.1:${port}\n`);
     this.#epmdPort = `${await freePort()}`;

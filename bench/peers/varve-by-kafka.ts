@@ -24,7 +24,10 @@ export class VarveByKafka extends Varve {
     await super.prepare();
   }
 
-  /** What an acknowledgement promises is a setting of topics, and the load makes them as Kafka knows them. */
+  /**
+   * What an acknowledgement promises is a setting of topics, and the load makes them as Kafka knows
+   * them.
+   */
   override startServer(start: ServerStart): Child {
     const durability = start.mode === 'no-fsync' ? ['log.durability=replicated'] : [];
     return super.startServer({ ...start, settings: [...start.settings, ...durability] });

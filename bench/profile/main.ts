@@ -57,8 +57,9 @@ async function main(argv: readonly string[]): Promise<number> {
 }
 
 /**
- * A scenario may start several processes. The one that did most in the last timed part is meant, or with a `rank` one
- * that did less; where the load times nothing, as at a start, all that the last process did counts.
+ * A scenario may start several processes. The one that did most in the last timed part is meant, or
+ * with a `rank` one that did less; where the load times nothing, as at a start, all that the last
+ * process did counts.
  */
 function meant({ profileFolder, timedParts }: Workspace, rank: number): Recording {
   const last = timedParts.at(-1);

@@ -17,8 +17,8 @@ export interface Bar {
 }
 
 /**
- * Panels of horizontal bars below each other, as an SVG without a background whose colours can be read
- * on a white page and on a dark one.
+ * Panels of horizontal bars below each other, as an SVG without a background whose colours can be
+ * read on a white page and on a dark one.
  */
 export function renderChart(panels: readonly Panel[]): string {
   const parts: string[] = [];

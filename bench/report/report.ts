@@ -8,7 +8,10 @@ import { median } from '../system.ts';
 import { formatNumber } from '../table.ts';
 import { type Bar, type Panel, renderChart } from './chart.ts';
 
-/** Writes `summary.md` and a chart a group; returns their paths. Rows of scenarios no longer known are left out. */
+/**
+ * Writes `summary.md` and a chart a group; returns their paths. Rows of scenarios no longer known
+ * are left out.
+ */
 export function writeReport(rows: readonly Row[], folder: string): string[] {
   const files = renderReport(rows);
   for (const [name, text] of files) writeFileSync(join(folder, name), text);

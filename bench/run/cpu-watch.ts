@@ -10,8 +10,8 @@ export interface CpuSample {
 }
 
 /**
- * Looks ten times a second how much of the processors processes have used together: when a load was timed is known
- * only after it. Sees nothing where there is no `/proc`.
+ * Looks ten times a second how much of the processors processes have used together: when a load was
+ * timed is known only after it. Sees nothing where there is no `/proc`.
  */
 export class CpuWatch {
   readonly #samples: CpuSample[] = [];
@@ -21,7 +21,10 @@ export class CpuWatch {
     this.#timer = setInterval(() => this.#look(pids), INTERVAL_MS);
   }
 
-  /** In cores, of the timed part of a load; undefined if it was seen less than twice in it, or the load does not tell it. */
+  /**
+   * In cores, of the timed part of a load; undefined if it was seen less than twice in it, or the
+   * load does not tell it.
+   */
   coresDuring(part: Partial<TimedPart>): number | undefined {
     return coresDuring(this.#samples, part);
   }
@@ -56,7 +59,10 @@ export function coresDuring(
   return (last.cpuSeconds - first.cpuSeconds) / ((last.atUs - first.atUs) / 1e6);
 }
 
-/** Of the text of `/proc/PID/stat`: its fields 14 and 15. The second is a name in brackets that may hold anything. */
+/**
+ * Of the text of `/proc/PID/stat`: its fields 14 and 15. The second is a name in brackets that may
+ * hold anything.
+ */
 export function cpuSecondsOf(stat: string): number {
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
   const [user, system] = [Number(fields[11]), Number(fields[12])];

@@ -15,7 +15,10 @@ export async function churnDisk(folder: string, bytes: number): Promise<void> {
   await rm(path);
 }
 
-/** Drops the large files of a folder from the page cache, so that the next read goes to the disk. Needs GNU coreutils. */
+/**
+ * Drops the large files of a folder from the page cache, so that the next read goes to the disk.
+ * Needs GNU coreutils.
+ */
 export function evictFromPageCache(folder: string): void {
   // The kernel drops only pages that it has written.
   const sync = ['-exec', 'sync', '{}', ';'];

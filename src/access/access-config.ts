@@ -49,14 +49,18 @@ export const accessSettings: SettingGroup<AccessConfig> = {
   }),
 };
 
-/** The cluster's mode if it has one, or else the node's own. A text that it cannot read never opens a broker. */
+/**
+ * The cluster's mode if it has one, or else the node's own. A text that it cannot read never opens
+ * a broker.
+ */
 export function modeOf({ brokerConfigs }: MetadataImage, own: AccessMode): AccessMode {
   const text = brokerConfigs.get(null)?.get(accessSettings.mode.key);
   return text === undefined ? own : (ACCESS_MODES.find((mode) => mode === text) ?? 'enforce');
 }
 
 /**
- * Reads a setting that lists principals. The subject of a certificate has commas, so semicolons separate them.
+ * Reads a setting that lists principals. The subject of a certificate has commas, so semicolons
+ * separate them.
  *
  * @throws SettingError
  */

@@ -31,7 +31,9 @@ export function checkFilter(filter: AclFilter): Refusal | null {
 /** The ACLs that one page looks at. To find and encode them takes about 5 ms. */
 const PAGE_ACLS = 1_000;
 
-/** A principal and a pattern's key, with a line break between them. Neither has a control character. */
+/**
+ * A principal and a pattern's key, with a line break between them. Neither has a control character.
+ */
 type Place = string;
 
 export const isPageToken = (text: string): boolean => /^.{1,2000}\n.{1,2000}$/s.test(text);
@@ -74,7 +76,9 @@ export const candidatesFor = (access: AccessImage, filter: AclFilter): Iterable<
     ? allAcls(access)
     : [...placesFor(access, filter)].flatMap(([, siblings]) => siblings);
 
-/** One page of the ACLs that a filter selects. Any later state of the ACLs can give the next one. */
+/**
+ * One page of the ACLs that a filter selects. Any later state of the ACLs can give the next one.
+ */
 export function pageOf(
   access: AccessImage,
   filter: AclFilter,

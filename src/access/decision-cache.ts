@@ -7,7 +7,10 @@ const MAX_DECISIONS = 10_000;
 /** Callers choose the names, so this bounds the memory. */
 const MAX_KEY = 500;
 
-/** Remembers what the ACLs allow. ACLs are immutable, and each decision holds only for the very ACLs that made it. */
+/**
+ * Remembers what the ACLs allow. ACLs are immutable, and each decision holds only for the very ACLs
+ * that made it.
+ */
 export class DecisionCache {
   #acls: AccessImage['acls'] | undefined;
   #known = new RecentMap<string, boolean>(MAX_DECISIONS);

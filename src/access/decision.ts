@@ -38,15 +38,18 @@ export function checkedRight(right: Right): Right {
   return operation === undefined ? right : { operation, resource: 'group', name: queue! };
 }
 
-/** The coordinators' topics hold the state of all teams, so no wildcard or prefix reads them, or creates them with other settings. */
+/**
+ * The coordinators' topics hold the state of all teams, so no wildcard or prefix reads them, or
+ * creates them with other settings.
+ */
 export const needsExactName = ({ operation, resource, name }: Right): boolean =>
   (operation === 'Read' || operation === 'Create') &&
   resource === 'topic' &&
   COORDINATOR_TOPICS.has(name);
 
 /**
- * The ACL that decides about a right: one that denies it if there is one, or else one that allows it. Without one
- * the right is denied.
+ * The ACL that decides about a right: one that denies it if there is one, or else one that allows
+ * it. Without one the right is denied.
  */
 export function decidingAcl(access: AccessImage, subject: Subject, asked: Right): Acl | undefined {
   const right = checkedRight(asked);
@@ -87,7 +90,10 @@ const NONE: readonly Acl[] = [];
 export const isAllowed = (access: AccessImage, subject: Subject, right: Right): boolean =>
   decidingAcl(access, subject, right)?.permission === 'allow';
 
-/** Whether the operation is allowed on at least one resource of a kind, be it one that does not exist. */
+/**
+ * Whether the operation is allowed on at least one resource of a kind, be it one that does not
+ * exist.
+ */
 export function isAllowedOnAny(
   access: AccessImage,
   subject: Subject,
@@ -98,7 +104,8 @@ export function isAllowedOnAny(
     for (const acls of access.acls.get(principal)?.byPattern.values() ?? []) {
       const acl = acls.find((each) => each.resource === resource && allows(each, operation));
       if (acl === undefined) continue;
-      // No literal ACL has a name with NUL, so this one stands for the other names of the prefix or the wildcard.
+      // No literal ACL has a name with NUL, so this one stands for the other names of the prefix or
+      // the wildcard.
       const literal = acl.name === WILDCARD ? '\0' : acl.name;
       const name = acl.pattern === 'prefixed' ? `${acl.name}\0` : literal;
       if (isAllowed(access, subject, { operation, resource, name })) return true;

@@ -22,11 +22,17 @@ interface Bucket {
   atMs: number;
 }
 
-/** The token buckets of one broker. A request is never split, so it may leave a debt that its client waits off. */
+/**
+ * The token buckets of one broker. A request is never split, so it may leave a debt that its client
+ * waits off.
+ */
 export class Quotas {
   readonly #buckets = new RecentMap<string, Bucket>(MAX_BUCKETS);
 
-  /** Takes `amount` from the client's bucket, and returns how many milliseconds the client has to wait. */
+  /**
+   * Takes `amount` from the client's bucket, and returns how many milliseconds the client has to
+   * wait.
+   */
   charge(
     access: AccessImage,
     client: QuotaClient,
@@ -48,7 +54,10 @@ export class Quotas {
   }
 }
 
-/** The most specific quota, in Kafka's order. A default gives each user, client id or address a bucket of its own. */
+/**
+ * The most specific quota, in Kafka's order. A default gives each user, client id or address a
+ * bucket of its own.
+ */
 export function quotaOf(
   { quotas }: AccessImage,
   client: QuotaClient,

@@ -33,7 +33,10 @@ export function denial(principal: string, asked: Right, isDenied: boolean): Refu
   return refuse(ERRORS[asked.resource], lack + adviceFor(principal, right, isDenied));
 }
 
-/** The option of the role that has a right. The role also has the others that its caller is about to miss. */
+/**
+ * The option of the role that has a right. The role also has the others that its caller is about to
+ * miss.
+ */
 const ROLES: { readonly [resource in Resource]?: { readonly [operation in Operation]?: string } } =
   {
     topic: { Write: '--producer', Read: '--consumer' },
@@ -64,7 +67,10 @@ function adviceFor(
 export const namelessDenial = (principal: string, right: Right, what: string): Refusal =>
   refuse(ERRORS[right.resource], `${principal} lacks the right ${right.operation} on ${what}`);
 
-/** For a caller that may write no topic at all. A shell refuses the command until the topic is filled in. */
+/**
+ * For a caller that may write no topic at all. A shell refuses the command until the topic is
+ * filled in.
+ */
 export const producerCommand = (principal: string): string =>
   `varve acl grant ${quoted(userOf(principal))} --producer <topic>`;
 

@@ -58,8 +58,9 @@ export const useCaseTable: UseCaseTable<UseCases> = {
 /** All that the gRPC and Kafka listeners see of a broker. */
 export interface BrokerApi {
   /**
-   * The use cases for one caller. Once the caller's signal has fired, no change of the metadata begins: the
-   * client may have asked another broker, and a name may mean another topic by the time a controller is found.
+   * The use cases for one caller. Once the caller's signal has fired, no change of the metadata
+   * begins: the client may have asked another broker, and a name may mean another topic by the time
+   * a controller is found.
    */
   as(caller: Caller): UseCases;
   /** The only source of a caller's principal. */

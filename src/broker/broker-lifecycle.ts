@@ -48,7 +48,9 @@ export class BrokerLifecycle {
     this.#inService.promise.catch(() => {});
   }
 
-  /** Sends heartbeats from now on; resolves when the controller has brought the broker into service. */
+  /**
+   * Sends heartbeats from now on; resolves when the controller has brought the broker into service.
+   */
   start(): Promise<void> {
     void this.#beat();
     return this.#inService.promise;

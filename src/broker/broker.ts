@@ -13,13 +13,15 @@ import {
 } from './broker-services.ts';
 
 /**
- * The life cycle of a broker: it registers, carries out the metadata, stays in service and leaves. What
- * clients ask of it goes through `api`.
+ * The life cycle of a broker: it registers, carries out the metadata, stays in service and leaves.
+ * What clients ask of it goes through `api`.
  */
 export class Broker {
   readonly nodeId: NodeId;
   readonly api: BrokerApi;
-  /** For the server, which serves other nodes from them. The listeners of clients get only `api`. */
+  /**
+   * For the server, which serves other nodes from them. The listeners of clients get only `api`.
+   */
   readonly services: BrokerServices;
   #unfollow: (() => void) | undefined;
   /** The broker epoch that the registration gave to this process. */
@@ -54,9 +56,9 @@ export class Broker {
   }
 
   /**
-   * Registers this incarnation and starts to lead. The registration raises the leader epoch of every
-   * partition that the incarnation before led, so nothing is led, and
-   * nothing appended, under an epoch that was granted before a crash.
+   * Registers this incarnation and starts to lead. The registration raises the leader epoch of
+   * every partition that the incarnation before led, so nothing is led, and nothing appended, under
+   * an epoch that was granted before a crash.
    */
   async start(registration: Omit<BrokerRegistration, 'nodeId'>): Promise<void> {
     const { controller, metadata, logger } = this.services;
@@ -87,14 +89,17 @@ export class Broker {
     logger.info({ brokerEpoch, leaders: this.leaderCount }, 'broker registered');
   }
 
-  /** Asks the controller to take the broker out of service before it stops; `patienceMs` at most. */
+  /**
+   * Asks the controller to take the broker out of service before it stops; `patienceMs` at most.
+   */
   async leave(patienceMs: number): Promise<void> {
     await this.#lifecycle?.leave(patienceMs);
   }
 
   /**
    * The offset below which retention may delete. Only the leader deletes; followers take over its
-   * log start. It stops at the oldest open transaction, and at the oldest unfinished job of a queue.
+   * log start. It stops at the oldest open transaction, and at the oldest unfinished job of a
+   * queue.
    */
   deletableBelow(log: Log): Offset {
     const { topic, partition } = log.topicPartition;

@@ -1,8 +1,8 @@
 import type { Setting } from '../config/setting.ts';
 
 /**
- * Where a value comes from, the strongest first: the topic, a dynamic setting for this node or for the cluster, the
- * settings that this broker was started with, or the program.
+ * Where a value comes from, the strongest first: the topic, a dynamic setting for this node or for
+ * the cluster, the settings that this broker was started with, or the program.
  */
 export type ConfigSource = 'topic' | 'node' | 'cluster' | 'broker' | 'default';
 

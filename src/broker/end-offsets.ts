@@ -71,7 +71,10 @@ export async function offsetRangesOf(
   return ranges;
 }
 
-/** Answers both calls for other brokers. `replicas` gives undefined until the node has made its broker. */
+/**
+ * Answers both calls for other brokers. `replicas` gives undefined until the node has made its
+ * broker.
+ */
 export function serveEndOffsets(
   table: HandlerTable,
   replicas: () => ReplicaManager | undefined,
@@ -99,7 +102,10 @@ export interface EndOffsetAsker {
   offsetRanges(questions: readonly EndQuestion[]): Promise<(OffsetRange | undefined)[]>;
 }
 
-/** The offsets of partitions anywhere in the cluster, by question. Leaves out those that no leader tells. */
+/**
+ * The offsets of partitions anywhere in the cluster, by question. Leaves out those that no leader
+ * tells.
+ */
 export async function clusterEndOffsets(
   broker: EndOffsetAsker,
   connect: (nodeId: NodeId) => Channel | undefined,

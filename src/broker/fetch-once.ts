@@ -148,7 +148,8 @@ export class FetchOnce {
       bytes += reading.answer.bytes;
       hasMore ||= reading.hasMore;
     }
-    // Records that did not fit into the answer come with the next request. To wait would not bring them here.
+    // Records that did not fit into the answer come with the next request. To wait would not bring
+    // them here.
     if (bytes > 0 && hasMore) return 0;
     return Math.min(this.#terms.minBytes, this.#terms.maxBytes) - bytes;
   }

@@ -67,7 +67,10 @@ export interface FetchStart extends PartitionClaim {
 export interface FetchLimits {
   /** The most credit that a session keeps. */
   readonly creditBytes: number;
-  /** The session gathers what it reads in a turn into messages of at most this size, unless one read is larger. */
+  /**
+   * The session gathers what it reads in a turn into messages of at most this size, unless one read
+   * is larger.
+   */
   readonly messageBytes: number;
 }
 
@@ -207,7 +210,10 @@ export class FetchSession {
     this.#pumpSoon();
   }
 
-  /** Stops reading the topics for which `check` has a refusal. What is being read of them is not sent. */
+  /**
+   * Stops reading the topics for which `check` has a refusal. What is being read of them is not
+   * sent.
+   */
   refuseTopics(check: (topic: string) => Refusal | undefined): void {
     for (const [topic, readers] of this.#readers) {
       const refusal = check(topic);
@@ -407,7 +413,9 @@ export class FetchSession {
     this.#gatheredBytes += sizeOf(fetched);
   }
 
-  /** Sends what was gathered, in messages that are not too large, as long as the sink takes them. */
+  /**
+   * Sends what was gathered, in messages that are not too large, as long as the sink takes them.
+   */
   #flush(): void {
     while (this.#gathered.length > 0 && !this.#sinkIsFull && !this.#closed) {
       let count = 1;

@@ -91,7 +91,8 @@ export class FetchWait {
     } else if (outcome.nextOffset > end.nextOffset) {
       const next = { ...end, nextOffset: outcome.nextOffset };
       if (outcome.bytes > 0) this.#park(next);
-      // `#park` may read again at once, and a long run of reads without bytes would overflow the stack.
+      // `#park` may read again at once, and a long run of reads without bytes would overflow the
+      // stack.
       else this.#timers.nextTurn(() => this.#park(next));
     }
   }

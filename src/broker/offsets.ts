@@ -84,8 +84,8 @@ export const isStorageFailure = (error: unknown): boolean =>
   error instanceof FileError;
 
 /**
- * Answers Kafka's ListOffsets on the leader, up to the end that the reader may see. Rejects if the log cannot be
- * read.
+ * Answers Kafka's ListOffsets on the leader, up to the end that the reader may see. Rejects if the
+ * log cannot be read.
  */
 export async function listOffset(
   lookup: PartitionLookup,
@@ -192,8 +192,8 @@ export function offsetForLeaderEpoch(
 }
 
 /**
- * Deletes the records below `beforeOffset`; -1 means the last stable offset. The new log start survives
- * a change of the leader. Rejects if the disk fails.
+ * Deletes the records below `beforeOffset`; -1 means the last stable offset. The new log start
+ * survives a change of the leader. Rejects if the disk fails.
  *
  * @param deadlineMs the monotonic time until which the leader waits for its followers
  */

@@ -37,7 +37,10 @@ export const schedulePeerMethods: MethodsOf<SchedulerService> = reflectedMethods
   budgetOf(8, 1),
 );
 
-/** Each partition and each marker is a field. The room beyond the limit lets the coordinator say what is wrong. */
+/**
+ * Each partition and each marker is a field. The room beyond the limit lets the coordinator say
+ * what is wrong.
+ */
 export const transactionPeerMethods: MethodsOf<TransactionPeerService> = reflectedMethods(
   'varve/internal/v1/transaction_peer.proto',
   { ...budgetOf(16, 32), maxFields: 2 * MAX_PARTITIONS },

@@ -68,7 +68,9 @@ export interface EraseGuard {
   record(place: TopicPartition, erasure: Erasure, result: ProduceResult): void;
 }
 
-/** What a broker writes by itself, such as a dead letter, has no caller who could have the right. */
+/**
+ * What a broker writes by itself, such as a dead letter, has no caller who could have the right.
+ */
 const NO_ERASING: EraseGuard = {
   refusal: (topic) => ({
     error: Errors.INVALID_RECORD,
@@ -300,7 +302,10 @@ function firstTransactional(records: Uint8Array): BatchView | undefined {
   }
 }
 
-/** In the second protocol each transaction begins at sequence 0, so any other means that a batch was overtaken. */
+/**
+ * In the second protocol each transaction begins at sequence 0, so any other means that a batch was
+ * overtaken.
+ */
 function refusalOfFirst(
   { log }: Partition,
   { baseSequence }: BatchView,
@@ -312,7 +317,10 @@ function refusalOfFirst(
   return { error: Errors.OUT_OF_ORDER_SEQUENCE_NUMBER, detail };
 }
 
-/** Producers know no errors of coordinators. They all repeat a batch after this one, which Kafka gives, too. */
+/**
+ * Producers know no errors of coordinators. They all repeat a batch after this one, which Kafka
+ * gives, too.
+ */
 const forProducer = (refusal: Refusal): Refusal =>
   refusal.error.retriable
     ? {
@@ -321,7 +329,10 @@ const forProducer = (refusal: Refusal): Refusal =>
       }
     : refusal;
 
-/** Under the new name a producer counts from 0 again, so its batch only looks like a repeat. It begins a new epoch after this error. */
+/**
+ * Under the new name a producer counts from 0 again, so its batch only looks like a repeat. It
+ * begins a new epoch after this error.
+ */
 const OF_FORMER_NAME: Refused = {
   ok: false,
   error: Errors.OUT_OF_ORDER_SEQUENCE_NUMBER,

@@ -12,7 +12,9 @@ export interface QuotaWaitParts {
   onLook(): void;
 }
 
-/** Waits off a debt as it was when the wait began, so that clients which share a quota take turns. */
+/**
+ * Waits off a debt as it was when the wait began, so that clients which share a quota take turns.
+ */
 export class QuotaWait {
   readonly #parts: QuotaWaitParts;
   #untilMs = 0;

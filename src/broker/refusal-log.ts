@@ -34,7 +34,10 @@ export interface Refused {
   readonly subject?: string | undefined;
 }
 
-/** Logs what the broker refuses. Many clients swallow errors, so the operator would never learn of them. */
+/**
+ * Logs what the broker refuses. Many clients swallow errors, so the operator would never learn of
+ * them.
+ */
 export class RefusalLog {
   readonly #clock: Clock;
   readonly #logger: Logger;

@@ -32,9 +32,10 @@ export interface TopicPurgesParts {
 }
 
 /**
- * Asks the controller to purge deleted topics. The node of the active controller does so for those that are too old or
- * too many, and each broker for those whose space it needs. No broker removes a replica by itself: it would still count
- * as in sync, and could lead without its records after an undelete.
+ * Asks the controller to purge deleted topics. The node of the active controller does so for those
+ * that are too old or too many, and each broker for those whose space it needs. No broker removes a
+ * replica by itself: it would still count as in sync, and could lead without its records after an
+ * undelete.
  */
 export class TopicPurges {
   readonly #parts: TopicPurgesParts;

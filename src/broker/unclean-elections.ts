@@ -17,7 +17,10 @@ import type { Logger } from '../telemetry/logger.ts';
 
 /** How often the broker checks topics with `unclean.leader.election.enable`. */
 const LOOK_MS = 10_000;
-/** The most partitions that one request ranks. The controller tells the caller to repeat it for others. */
+/**
+ * The most partitions that one request ranks. The controller tells the caller to repeat it for
+ * others.
+ */
 const RANKED_MAX = 1_000;
 
 export interface UncleanElectionParts {

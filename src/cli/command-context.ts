@@ -25,8 +25,8 @@ export interface CommandContext {
   /** Starts a node as the server's entry does, loaded when it is called. */
   startServer(options: StartServerOptions): Promise<RunningServer>;
   /**
-   * Runs `varve` with these arguments, those of `start --json`, as a process of its own that adds its log to a file; loaded
-   * when it is called.
+   * Runs `varve` with these arguments, those of `start --json`, as a process of its own that adds
+   * its log to a file; loaded when it is called.
    */
   spawnNode(args: readonly string[], logFile: string): Promise<NodeProcess>;
 }

@@ -6,7 +6,10 @@ import { CommandError, ExitCode } from './exit-code.ts';
 
 type Given = { readonly [field in 'username' | 'password' | 'token']?: unknown };
 
-/** The credentials of a file or of the environment. No option takes one, as all users of a machine see arguments. */
+/**
+ * The credentials of a file or of the environment. No option takes one, as all users of a machine
+ * see arguments.
+ */
 export async function readCredentials(
   option: string | undefined,
   { variables, env }: CommandContext,

@@ -13,7 +13,9 @@ export const ExitCode = {
   badConfig: 78,
 } as const;
 
-/** Meanings of the exit codes, for the help. A signal that ends a command gives 128 and its number. */
+/**
+ * Meanings of the exit codes, for the help. A signal that ends a command gives 128 and its number.
+ */
 export const exitCodeHelp: readonly (readonly [code: string, meaning: string])[] = [
   ['0', 'done; for start: stopped by a signal'],
   ['1', 'failed'],

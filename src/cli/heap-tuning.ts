@@ -11,8 +11,8 @@ const growthPercent = (oldBytes: number): number =>
   Math.max(LEAST_GROWTH_PERCENT, 100 * Math.round(HEADROOM_BYTES / oldBytes));
 
 /**
- * V8 counts the bytes of buffers as growth of its heap, and gigabytes of them pass through a small heap
- * here. By default it would collect all of it ten times a second.
+ * V8 counts the bytes of buffers as growth of its heap, and gigabytes of them pass through a small
+ * heap here. By default it would collect all of it ten times a second.
  *
  * The flags first change after a second, when most starts are over. From then on V8 refuses the
  * compiled code that Node carries for its own modules.

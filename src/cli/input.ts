@@ -1,6 +1,8 @@
 import type { Readable } from 'node:stream';
 
-/** The chunks of a stream to its end, or until the signal fires; the stream is closed after that. */
+/**
+ * The chunks of a stream to its end, or until the signal fires; the stream is closed after that.
+ */
 export async function* readChunks(
   stream: Readable,
   signal: AbortSignal,

@@ -13,9 +13,10 @@ const RECORD_FIELDS = new Set(
 const HEADER_FIELDS = new Set(['key', 'value', 'valueBase64']);
 
 /**
- * Reads a record as `recordFields` writes it for `varve consume --format json`. Only `value` must be there; `null` is a tombstone.
- * It also takes what people type: any JSON as a key or value, headers as an object, and a time as text.
- * Throws `LineError` for everything that would be lost or changed on the way.
+ * Reads a record as `recordFields` writes it for `varve consume --format json`. Only `value` must
+ * be there; `null` is a tombstone. It also takes what people type: any JSON as a key or value,
+ * headers as an object, and a time as text. Throws `LineError` for everything that would be lost or
+ * changed on the way.
  */
 export function parseJsonRecord(line: Uint8Array): PlacelessRecord {
   const fields = objectOf(parseJson(line), RECORD_FIELDS);

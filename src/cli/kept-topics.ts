@@ -8,7 +8,10 @@ export const isMeant =
   (topic: { readonly name: string; readonly topicId: string }): boolean =>
     topic.name === name && topic.topicId === (id ?? topic.topicId);
 
-/** Says that the cluster still keeps deleted topics of these names. The user may have meant one of those. */
+/**
+ * Says that the cluster still keeps deleted topics of these names. The user may have meant one of
+ * those.
+ */
 export async function noteKept(
   admin: Admin,
   names: readonly string[],

@@ -13,7 +13,9 @@ interface ConsumedRecord extends ReadRecord {
   readonly partition: number;
 }
 
-/** A record as a line of what `--format` says. Null is written as nothing, and bytes as they are. */
+/**
+ * A record as a line of what `--format` says. Null is written as nothing, and bytes as they are.
+ */
 export function addLine(
   output: ChunkedOutput,
   record: ConsumedRecord,

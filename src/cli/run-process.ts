@@ -40,8 +40,8 @@ export async function runProcess(): Promise<void> {
   if (process.env['npm_lifecycle_event'] !== undefined) {
     watchParent(() => process.ppid, env.timers, terminate);
   }
-  // Neither the timers of `env` nor a promise keep a process, so one that waits for a broker to come
-  // back would just end, with exit code 0. An open port does.
+  // Neither the timers of `env` nor a promise keep a process, so one that waits for a broker to
+  // come back would just end, with exit code 0. An open port does.
   const { port1 } = new MessageChannel();
   port1.ref();
   process.exitCode = await runCommandLine(process.argv.slice(2), context);

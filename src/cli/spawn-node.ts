@@ -7,7 +7,10 @@ import type { NodeProcess } from './command-context.ts';
 /** A larger log is renamed to `….old` when a node starts, replacing the previous one. */
 const MAX_LOG_BYTES = 16 * 1024 * 1024;
 
-/** Runs this very program with other arguments. It writes its log into the file itself, also after we have ended. */
+/**
+ * Runs this very program with other arguments. It writes its log into the file itself, also after
+ * we have ended.
+ */
 export async function spawnNode(args: readonly string[], logFile: string): Promise<NodeProcess> {
   const program = [...process.execArgv, process.argv[1]!, ...args];
   const log = await openLog(logFile);

@@ -40,8 +40,8 @@ export async function offsetsOf(
 }
 
 /**
- * The last stable offsets that open transactions hold back, by partition name. Leaves out those of leaders that do not
- * answer soon, or know no transactions.
+ * The last stable offsets that open transactions hold back, by partition name. Leaves out those of
+ * leaders that do not answer soon, or know no transactions.
  */
 export async function heldStableOffsets(
   admin: Admin,

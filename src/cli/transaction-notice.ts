@@ -8,7 +8,10 @@ const NOTABLE_MS = 1_000;
 /** The notice is optional, so a slower broker is skipped. */
 const PATIENCE_MS = 1_000;
 
-/** Names the partitions in which an open transaction hides records, so that nobody takes them for read to the end. */
+/**
+ * Names the partitions in which an open transaction hides records, so that nobody takes them for
+ * read to the end.
+ */
 export async function tellOpenTransactions(
   admin: Admin,
   { errors, signal }: CommandContext,

@@ -24,8 +24,8 @@ export function awaiting(moves: readonly Move[]): (partition: ListedPartition) =
 }
 
 /**
- * Resolves when no partition matches `isLeft`, not even one of a deleted topic. Meanwhile it shows their count and
- * progress. Fails if none of them moves any more.
+ * Resolves when no partition matches `isLeft`, not even one of a deleted topic. Meanwhile it shows
+ * their count and progress. Fails if none of them moves any more.
  */
 export async function untilMoved(
   admin: Admin,

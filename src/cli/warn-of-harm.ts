@@ -20,7 +20,8 @@ export const askingOf = (admin: Admin, { env, signal }: CommandContext): Asking 
 });
 
 /**
- * Prints the warnings, and gives a person the time to press Ctrl-C. It never reads an answer, so scripts keep working.
+ * Prints the warnings, and gives a person the time to press Ctrl-C. It never reads an answer, so
+ * scripts keep working.
  *
  * @returns the field that the command adds to its JSON
  */

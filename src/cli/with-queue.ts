@@ -3,7 +3,10 @@ import type { CommandContext } from './command-context.ts';
 import { type ConnectionOptions, withClient } from './connection.ts';
 import { CommandError, ExitCode } from './exit-code.ts';
 
-/** `withClient` for work on one queue. If that is missing, the client's error would advise a call in TypeScript. */
+/**
+ * `withClient` for work on one queue. If that is missing, the client's error would advise a call in
+ * TypeScript.
+ */
 export async function withQueue(
   name: string,
   context: CommandContext,

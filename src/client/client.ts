@@ -42,7 +42,9 @@ import type { TransactionalProducerOptions } from './transaction/transactor.ts';
 export interface ClientOptions {
   /** `HOST:PORT` of the gRPC listener of some brokers; the others are found through them. */
   readonly brokers: readonly string[];
-  /** A user name and password, or a function that gives tokens. It wins over a client certificate. */
+  /**
+   * A user name and password, or a function that gives tokens. It wins over a client certificate.
+   */
   readonly auth?: ClientAuth | undefined;
   /** The name of this program, for quotas and the audit log. Nothing proves it. */
   readonly clientId?: string | undefined;
@@ -143,8 +145,9 @@ export class Client {
   }
 
   /**
-   * Reads topics as a member of a group, and writes what the handler sends, exactly once. The result is a promise that
-   * resolves after `stop` or `close`, and rejects with the first error that the handler throws.
+   * Reads topics as a member of a group, and writes what the handler sends, exactly once. The
+   * result is a promise that resolves after `stop` or `close`, and rejects with the first error
+   * that the handler throws.
    */
   pipeline<
     K extends Serialization = 'bytes',
@@ -171,7 +174,9 @@ export class Client {
     }).handle;
   }
 
-  /** Makes a consumer that shares the partitions of its topics with the other members of its group. */
+  /**
+   * Makes a consumer that shares the partitions of its topics with the other members of its group.
+   */
   consumer<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>(
     options: GroupConsumerOptions<K, V>,
   ): GroupConsumer<K, V>;
@@ -190,7 +195,10 @@ export class Client {
     });
   }
 
-  /** Makes a worker's view of a queue, whose jobs it shares with any number of others. `admin.createQueue` makes the queue. */
+  /**
+   * Makes a worker's view of a queue, whose jobs it shares with any number of others.
+   * `admin.createQueue` makes the queue.
+   */
   queue<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>(
     name: string,
     options: QueueOptions<K, V> = {},
@@ -207,7 +215,10 @@ export class Client {
     );
   }
 
-  /** Reads the history of a topic or of several, and continues with live records when it has caught up. */
+  /**
+   * Reads the history of a topic or of several, and continues with live records when it has caught
+   * up.
+   */
   replay<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>(
     topic: string | readonly string[],
     options: ReplayOptions<K, V> = {},
@@ -231,7 +242,9 @@ export class Client {
     return this.#track((onClosed) => new Projection(any, this.#projectionParts(topic, onClosed)));
   }
 
-  /** A projection into the program's database, which keeps rows and checkpoint in one transaction. */
+  /**
+   * A projection into the program's database, which keeps rows and checkpoint in one transaction.
+   */
   databaseProjection<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>(
     topic: string | readonly string[],
     options: DatabaseProjectionOptions<K, V>,
@@ -254,7 +267,10 @@ export class Client {
     };
   }
 
-  /** Appends events to keys with an expected version, and reads single keys. The topic needs `key.index=events`. */
+  /**
+   * Appends events to keys with an expected version, and reads single keys. The topic needs
+   * `key.index=events`.
+   */
   eventStore<V extends Serialization = 'bytes', K extends Serialization = 'string'>(
     topic: string,
     options: KeyedOptions<V, K> = {},
@@ -361,8 +377,9 @@ export class Client {
   }
 
   /**
-   * Closes members of groups, pipelines, queues and projections first, because their handlers may still send records. Then it closes the
-   * other readers, and the producers, which may need their delivery timeout to send what they hold.
+   * Closes members of groups, pipelines, queues and projections first, because their handlers may
+   * still send records. Then it closes the other readers, and the producers, which may need their
+   * delivery timeout to send what they hold.
    */
   close(options?: CloseOptions): Promise<void> {
     this.#unknown.check('`close`', options, { signal: true });

@@ -13,7 +13,9 @@ import { onlyKnown, UnknownOptions } from './options.ts';
 import { loadTracing } from './tracing.ts';
 import { warningLogger } from './warnings.ts';
 
-/** Certificates in PEM. `{}` checks the broker against the certificate authorities of the system. */
+/**
+ * Certificates in PEM. `{}` checks the broker against the certificate authorities of the system.
+ */
 export interface ClientTls {
   /** Authorities that the broker's certificate may come from. */
   readonly ca?: string | Uint8Array;

@@ -2,7 +2,10 @@ import type { Timer, Timers } from '../env/ports.ts';
 import { VarveError } from './errors.ts';
 import { Slots } from './slots.ts';
 
-/** The calls of a signal share one listener: adding a listener takes time in proportion to their number. */
+/**
+ * The calls of a signal share one listener: adding a listener takes time in proportion to their
+ * number.
+ */
 const callsBySignal = new WeakMap<AbortSignal, Set<Deadline>>();
 
 function callsOf(signal: AbortSignal): Set<Deadline> {
@@ -19,8 +22,9 @@ function endCalls(this: AbortSignal): void {
 }
 
 /**
- * Ends the waits of one call at its time limit, at its signal, or when the client closes. It is much cheaper than an
- * `AbortSignal` for each call. Its timer keeps the process alive while the program awaits the call.
+ * Ends the waits of one call at its time limit, at its signal, or when the client closes. It is
+ * much cheaper than an `AbortSignal` for each call. Its timer keeps the process alive while the
+ * program awaits the call.
  */
 export class Deadline {
   /** Why the last attempt has failed. A time-out reports it. */
@@ -63,7 +67,10 @@ export class Deadline {
     });
   }
 
-  /** Calls `interrupt` when the call ends, or at once if it has ended. Pass the result to `unwatch`, once. */
+  /**
+   * Calls `interrupt` when the call ends, or at once if it has ended. Pass the result to `unwatch`,
+   * once.
+   */
   watch(interrupt: (reason: unknown) => void): number {
     if (this.#ended !== undefined) interrupt(this.#ended.reason);
     return this.#interrupts.add(interrupt);

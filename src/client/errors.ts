@@ -13,9 +13,15 @@ const clientCodes = {
   BUFFER_FULL: 'BUFFER_FULL',
   /** The record could not be delivered in time. It is certain that it is not stored. */
   DELIVERY_TIMEOUT: 'DELIVERY_TIMEOUT',
-  /** It is unknown whether the record is stored, or the transaction committed: doing it again may do it twice. */
+  /**
+   * It is unknown whether the record is stored, or the transaction committed: doing it again may do
+   * it twice.
+   */
   OUTCOME_UNKNOWN: 'OUTCOME_UNKNOWN',
-  /** The cluster has aborted the transaction, for example at its time-out. The producer may try it again. */
+  /**
+   * The cluster has aborted the transaction, for example at its time-out. The producer may try it
+   * again.
+   */
   TRANSACTION_ABORTED: 'TRANSACTION_ABORTED',
   /** The outcome of a queue's job is not known to be stored, so the job may be delivered again. */
   JOB_LOST: 'JOB_LOST',
@@ -80,7 +86,10 @@ export class VarveError extends Error {
   readonly record: FailedRecord | undefined;
   /** With VERSION_CONFLICT: the keys that did not have the expected version. */
   declare readonly conflicts?: readonly VersionConflict[];
-  /** With OUTCOME_UNKNOWN of an event store or table: the `id` with which the call can be repeated safely. */
+  /**
+   * With OUTCOME_UNKNOWN of an event store or table: the `id` with which the call can be repeated
+   * safely.
+   */
   declare readonly appendId?: string;
 
   constructor(code: KnownErrorCode | (string & {}), message: string, options?: VarveErrorOptions) {

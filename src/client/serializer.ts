@@ -15,8 +15,8 @@ export interface Serializer<T> {
  * - `json`: JSON in UTF-8.
  * - a Standard Schema: JSON, checked on both sides. What is sent is the JSON of what was given (the
  *   schema's input), what is read is what the schema makes of it (its output). A schema that checks
- *   asynchronously is awaited when reading and refused when sending, since waiting would let records
- *   overtake each other.
+ *   asynchronously is awaited when reading and refused when sending, since waiting would let
+ *   records overtake each other.
  * - a pair of functions of your own.
  *
  * `null` is never passed to any of them: it stands for no key, or for a tombstone.
@@ -52,7 +52,10 @@ export type OutputOf<S extends Serialization> =
           ? unknown
           : Uint8Array;
 
-/** Like `'json'`, for values of a type that the program vouches for. A Standard Schema checks them, too. */
+/**
+ * Like `'json'`, for values of a type that the program vouches for. A Standard Schema checks them,
+ * too.
+ */
 export const json = <T>(): Serializer<T> => ({
   serialize: (value) => encodeJson(value, 'value'),
   deserialize: (bytes) => decodeJson(bytes) as T,

@@ -1,8 +1,8 @@
 /**
  * Holds items that come and go quickly, each under a number that is used again afterwards.
  *
- * A `Map` or `Set` would be simpler. But V8 replaces its table again and again, and the old tables keep removed
- * items until the next full collection. That took a quarter of the time of an append.
+ * A `Map` or `Set` would be simpler. But V8 replaces its table again and again, and the old tables
+ * keep removed items until the next full collection. That took a quarter of the time of an append.
  */
 export class Slots<T> {
   readonly #items: (T | undefined)[] = [];

@@ -20,7 +20,10 @@ export async function loadTracing(): Promise<Tracing | undefined> {
   return api && new Spans(api);
 }
 
-/** Spans by OpenTelemetry's conventions for messaging. The context travels in the headers of records. */
+/**
+ * Spans by OpenTelemetry's conventions for messaging. The context travels in the headers of
+ * records.
+ */
 class Spans implements Tracing {
   readonly #api: Api;
   readonly #tracer: OpenTelemetry.Tracer;

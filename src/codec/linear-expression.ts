@@ -14,8 +14,8 @@ let engine: typeof RE2JS | undefined;
 
 /**
  * Prepares a regular expression from outside the program, in the syntax of RE2. The result says
- * whether all of a text matches. Its time grows with the length of the text and nothing else, as the
- * engine never goes back.
+ * whether all of a text matches. Its time grows with the length of the text and nothing else, as
+ * the engine never goes back.
  *
  * @throws ExpressionError
  */

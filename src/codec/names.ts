@@ -5,8 +5,8 @@ const MAX_NAME_BYTES = 64;
 const recent: string[] = new Array<string>(SLOTS).fill('');
 
 /**
- * Decodes a short ASCII text that comes again and again, such as the name of a topic or header. A call of
- * `TextDecoder` costs several times as much. Undefined for any other text.
+ * Decodes a short ASCII text that comes again and again, such as the name of a topic or header. A
+ * call of `TextDecoder` costs several times as much. Undefined for any other text.
  */
 export function asciiName(bytes: Uint8Array, start: number, length: number): string | undefined {
   if (length > MAX_NAME_BYTES) return undefined;

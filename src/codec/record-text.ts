@@ -17,8 +17,9 @@ export interface ReadRecord {
  *
  *     {"offset":7,"timestamp":1769860800000,"key":"k","value":"v","headers":[]}
  *
- * `timestamp` is in ms since 1970. Keys and values that are not UTF-8 stand as base64 in `keyBase64`
- * and `valueBase64` instead; `null` is none. Headers are `{"key":…,"value":…}`, likewise.
+ * `timestamp` is in ms since 1970. Keys and values that are not UTF-8 stand as base64 in
+ * `keyBase64` and `valueBase64` instead; `null` is none. Headers are `{"key":…,"value":…}`,
+ * likewise.
  */
 export function recordFields(record: ReadRecord): Record<string, unknown> {
   return {

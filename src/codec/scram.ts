@@ -47,8 +47,8 @@ export const verifierOf = ({ saltedPassword, ...rest }: SaltedPassword): Verifie
 });
 
 /**
- * Salts a new password for each mechanism, in a few milliseconds. As in Kafka, a password is its UTF-8 bytes,
- * without SASLprep.
+ * Salts a new password for each mechanism, in a few milliseconds. As in Kafka, a password is its
+ * UTF-8 bytes, without SASLprep.
  */
 export const saltPassword = (
   password: string,

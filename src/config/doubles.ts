@@ -1,4 +1,6 @@
-/** The decimal forms of Java's `Double.parseDouble`, which Kafka uses: `.5`, `1.`, `1.0E-4`, `0.5d`. */
+/**
+ * The decimal forms of Java's `Double.parseDouble`, which Kafka uses: `.5`, `1.`, `1.0E-4`, `0.5d`.
+ */
 const double = /^([+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][+-]?\d+)?)[dDfF]?$/;
 
 /** Returns `undefined` if `text` is no number. */
@@ -17,7 +19,10 @@ export function formatAsJava(value: number): string {
   return `${digits.includes('.') ? digits : `${digits}.0`}${isPlain ? '' : `E${exponent}`}`;
 }
 
-/** Formats a number from 0 to 1 without an exponent, which nodes below metadata.version 5 cannot read. */
+/**
+ * Formats a number from 0 to 1 without an exponent, which nodes below metadata.version 5 cannot
+ * read.
+ */
 export function formatDecimal(value: number): string {
   const [digits, exponent] = `${value}`.split('e-') as [string, string?];
   if (exponent === undefined) return digits;

@@ -25,7 +25,9 @@ export function settingValues(
   return [...byKey.values()].sort((a, b) => (a.declared.key < b.declared.key ? -1 : 1));
 }
 
-/** Like `settingValues`, but lists them at the first call: most nodes are never asked for theirs. */
+/**
+ * Like `settingValues`, but lists them at the first call: most nodes are never asked for theirs.
+ */
 export function lazySettingValues(
   groups: readonly AnySettingGroup[],
   given: GivenSettings,

@@ -33,7 +33,8 @@ export async function readSettingsFile(
 }
 
 /**
- * Reads a YAML or JSON file that may hold secrets. A mistake is told by its place, without the text.
+ * Reads a YAML or JSON file that may hold secrets. A mistake is told by its place, without the
+ * text.
  *
  * @throws SettingError under `key`
  */

@@ -42,7 +42,10 @@ export interface UserApi {
   topicSettings(input: { topic: string }): readonly ConfigEntry[];
   messages(input: MessageQuery): MessagePage;
   message(input: { topic: string; partition: number; offset: number }): Message;
-  /** Lines of `varve consume --format json` for the first of these messages: as many as fit, and at least one. Null if one is gone. */
+  /**
+   * Lines of `varve consume --format json` for the first of these messages: as many as fit, and at
+   * least one. Null if one is gone.
+   */
   exportMessages(input: { topic: string; places: readonly Place[] }): readonly (string | null)[];
   groups(input: Nothing): { groups: readonly GroupRow[]; warnings: readonly string[] };
   group(input: { group: string }): GroupView;
@@ -328,7 +331,10 @@ export interface Message {
   readonly deadLetter: DeadLetter | null;
 }
 
-/** What the headers of a dead letter say of its job. Any producer can write them, and a number that is none is -1. */
+/**
+ * What the headers of a dead letter say of its job. Any producer can write them, and a number that
+ * is none is -1.
+ */
 export interface DeadLetter {
   readonly topic: string;
   readonly partition: number;

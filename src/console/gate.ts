@@ -62,7 +62,9 @@ const hashOf = (text: string): string => createHash('sha256').update(text).diges
 export class Gate {
   readonly #config: Config;
   readonly #parts: GateParts;
-  /** By the hash of the cookie, so that neither memory nor timing tells one. The last used is last. */
+  /**
+   * By the hash of the cookie, so that neither memory nor timing tells one. The last used is last.
+   */
   readonly #tickets = new Map<string, Ticket>();
 
   constructor(config: Config, parts: GateParts) {
@@ -74,7 +76,10 @@ export class Gate {
     return visit.needsLogin || this.#parts.access().mode === 'enforce';
   }
 
-  /** @throws Refusal with 401 if a login is missing. A cookie that no longer holds never counts as none. */
+  /**
+   * @throws Refusal with 401 if a login is missing. A cookie that no longer holds never counts as
+   *   none.
+   */
   visitorOf(visit: Visit): Visitor {
     const { host } = visit;
     const cookie = this.cookie(visit, 'login');
@@ -97,7 +102,9 @@ export class Gate {
     return { id, login: ticket.login, host };
   }
 
-  /** Returns the cookie for a new login. The id is always new, so nobody can plant one beforehand. */
+  /**
+   * Returns the cookie for a new login. The id is always new, so nobody can plant one beforehand.
+   */
   enter(visit: Visit, login: Login): string {
     checkRoute(visit);
     const { clock, random } = this.#parts.env;
@@ -116,7 +123,9 @@ export class Gate {
     return this.#tickets.delete(id) ? id : undefined;
   }
 
-  /** Two cookies of one name give a value that fits nothing: another site of the domain has set one. */
+  /**
+   * Two cookies of one name give a value that fits nothing: another site of the domain has set one.
+   */
   cookie(visit: Visit, kind: 'login' | 'oidc'): string | undefined {
     const start = `${this.#nameOf(visit, kind)}=`;
     const values = (visit.headers.cookie ?? '')

@@ -20,8 +20,8 @@ export interface Route {
 }
 
 /**
- * What the HTTP server needs of the console. The types of the package reach this file. They must not
- * reach `web-console.ts`, whose types need those of valibot, which users do not have.
+ * What the HTTP server needs of the console. The types of the package reach this file. They must
+ * not reach `web-console.ts`, whose types need those of valibot, which users do not have.
  */
 export interface AnswersHttp {
   answer(request: IncomingMessage, path: string, gone: AbortSignal): Promise<HttpAnswer>;

@@ -2,8 +2,8 @@
 const VALUE_BYTES_MAX = 1024 * 1024;
 
 /**
- * The test for `PATH=VALUE`, such as `items.0.sku=A-1`. VALUE matches a string with that text, and a number, `true`,
- * `false` or `null` that is written so. In quotes it matches only a string.
+ * The test for `PATH=VALUE`, such as `items.0.sku=A-1`. VALUE matches a string with that text, and
+ * a number, `true`, `false` or `null` that is written so. In quotes it matches only a string.
  */
 export function fieldMatcher(condition: string): (value: Buffer) => boolean {
   const at = condition.indexOf('=');

@@ -65,8 +65,8 @@ export const loginCalls: {
     return { url };
   }),
 
-  // The provider sends the browser back to the page, which makes this call. So the node never redirects,
-  // and the checks of the origin cover this step too.
+  // The provider sends the browser back to the page, which makes this call. So the node never
+  // redirects, and the checks of the origin cover this step too.
   finishOidc: call({ query: text(1, 6000) }, async ({ query }, context) => {
     const { access, gate, visit, cookies } = context;
     const { oidc, redirectUrl } = providerOf(context);

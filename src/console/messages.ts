@@ -239,7 +239,9 @@ async function findRanges(
 const missingText = (partitions: readonly number[], reason: string): string =>
   `The messages of ${partitions.length === 1 ? 'partition' : 'partitions'} ${nameList(partitions.map(String))} are missing: ${reason}`;
 
-/** A failure of the cluster costs a page only the partitions that it concerns. All else is thrown. */
+/**
+ * A failure of the cluster costs a page only the partitions that it concerns. All else is thrown.
+ */
 function failureOf(error: unknown): VarveError {
   if (!VarveError.is(error) || isDenial(error)) throw error;
   return error;

@@ -21,7 +21,10 @@ interface Traffic {
   readonly atMs: number;
 }
 
-/** Keeps what a single call cannot tell: the rates of topics and brokers, the lag of groups over time, and the counts of all queues. */
+/**
+ * Keeps what a single call cannot tell: the rates of topics and brokers, the lag of groups over
+ * time, and the counts of all queues.
+ */
 export class Monitor {
   readonly rates: History = new History();
   /** Bytes a second, by the id of the broker. */

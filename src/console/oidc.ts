@@ -24,8 +24,8 @@ export interface OidcParts {
 }
 
 /**
- * The authorization code flow of OpenID Connect. State, nonce and the verifier of PKCE are keyed hashes of
- * a cookie, so strangers who begin logins take no memory.
+ * The authorization code flow of OpenID Connect. State, nonce and the verifier of PKCE are keyed
+ * hashes of a cookie, so strangers who begin logins take no memory.
  */
 export class Oidc {
   readonly #config: Config;
@@ -57,7 +57,8 @@ export class Oidc {
   }
 
   /**
-   * The verified claims of the ID token. Rejects with `LoginError`, or with `Refusal` if the provider is away.
+   * The verified claims of the ID token. Rejects with `LoginError`, or with `Refusal` if the
+   * provider is away.
    *
    * @param query what the provider has added to the redirect URL
    */

@@ -12,7 +12,9 @@ export interface ScanParts {
   matches(record: ConsumerRecord): boolean;
   /** The records from an offset to the end of the partition. */
   open(partition: number, offset: number): AsyncIterable<ConsumerRecord> & Closable;
-  /** The first `limit` records of the sought key between two offsets. Missing if no index can tell. */
+  /**
+   * The first `limit` records of the sought key between two offsets. Missing if no index can tell.
+   */
   readonly find?:
     | ((partition: number, low: number, high: number) => Promise<ConsumerRecord[]>)
     | undefined;
@@ -30,8 +32,8 @@ const PAUSE_BYTES = 256 * 1024;
 const OVERHEAD_BYTES = 64;
 
 /**
- * Finds the matching records between two offsets of a partition, forward or backward. A log can only
- * be read forward, so the scan reads one window of offsets at a time.
+ * Finds the matching records between two offsets of a partition, forward or backward. A log can
+ * only be read forward, so the scan reads one window of offsets at a time.
  */
 export class PartitionScan {
   readonly partition: number;

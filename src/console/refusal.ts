@@ -2,7 +2,9 @@
 export const isDenial = ({ code }: { readonly code: string }): boolean =>
   code.endsWith('_AUTHORIZATION_FAILED');
 
-/** A request that the console does not carry out, with its HTTP status. The page shows the message. */
+/**
+ * A request that the console does not carry out, with its HTTP status. The page shows the message.
+ */
 export class Refusal extends Error {
   override readonly name = 'Refusal';
   readonly status: number;

@@ -13,7 +13,10 @@ export class Samples<Description> {
     return this.#described.get(name);
   }
 
-  /** Describes the new names, and then those that have waited longest. It forgets all that are not named. */
+  /**
+   * Describes the new names, and then those that have waited longest. It forgets all that are not
+   * named.
+   */
   async take(
     names: ReadonlySet<string>,
     describe: (name: string) => Promise<Description | undefined>,

@@ -34,7 +34,9 @@ interface Knowledge {
   readonly ending: AbortController;
 }
 
-/** What the console holds for one visitor: clients of the cluster, a running monitor, and previews. */
+/**
+ * What the console holds for one visitor: clients of the cluster, a running monitor, and previews.
+ */
 export class Session {
   readonly client: Client;
   readonly admin: Admin;
@@ -67,14 +69,19 @@ export class Session {
     return this.#known.sampled;
   }
 
-  /** Forgets all samples if the rights have changed: even a total can tell of what is hidden now. */
+  /**
+   * Forgets all samples if the rights have changed: even a total can tell of what is hidden now.
+   */
   follow(rights: string): void {
     if (rights === this.#known.rights || this.#known.ending.signal.aborted) return;
     this.#known.ending.abort();
     this.#known = this.#begin(rights);
   }
 
-  /** Whether the visitor has asked this before. Only the first time is their own act; then the page polls. */
+  /**
+   * Whether the visitor has asked this before. Only the first time is their own act; then the page
+   * polls.
+   */
   isRepeat(...question: readonly (string | number)[]): boolean {
     const key = question.join(' ');
     const isKnown = this.#known.asked.get(key) ?? false;
@@ -98,7 +105,9 @@ export class Session {
     return this.#survey;
   }
 
-  /** The console asks for the facts of a warning by itself, so a denial stays out of the audit log. */
+  /**
+   * The console asks for the facts of a warning by itself, so a denial stays out of the audit log.
+   */
   get asking(): Asking {
     return { admin: this.polling, nowMs: this.#env.clock.wallMs() };
   }

@@ -32,7 +32,10 @@ interface Entry {
   idle?: Timer;
 }
 
-/** A session for each login and address. ACLs may name addresses, so even one user shares none between two. */
+/**
+ * A session for each login and address. ACLs may name addresses, so even one user shares none
+ * between two.
+ */
 export class Sessions {
   readonly #max: number;
   readonly #parts: SessionParts;

@@ -34,7 +34,9 @@ export class WebConsole {
   readonly #calls = new Slots(24, 16);
   /** Calls that read records take memory and time from the broker. */
   readonly #reads = new Slots(4, 3);
-  /** By address. Strangers have slots of their own, so that they hold up nobody who is logged in. */
+  /**
+   * By address. Strangers have slots of their own, so that they hold up nobody who is logged in.
+   */
   readonly #logins = new Slots(32, 4);
   #files: Promise<PageFiles> | undefined;
 

@@ -58,7 +58,10 @@ export class ChangePlan {
     );
   }
 
-  /** Adds all records of an item, or none if the request gets too large or nodes could not apply them. */
+  /**
+   * Adds all records of an item, or none if the request gets too large or nodes could not apply
+   * them.
+   */
   add(records: readonly MetadataRecord[]): Refusal | null {
     const refusal = this.checkCapacity(records.length);
     if (refusal !== null) return refusal;

@@ -60,7 +60,9 @@ export class Controller {
   readonly #topicDefaults: ReadonlyMap<string, string>;
   #sessions: SessionKeeper | undefined;
   readonly #leaving = new Set<NodeId>();
-  /** The brokers that leave at their own wish. Unlike `#leaving`, they may still have to be fenced. */
+  /**
+   * The brokers that leave at their own wish. Unlike `#leaving`, they may still have to be fenced.
+   */
   readonly #resigning = new Set<NodeId>();
   /** This node's copy of the metadata. */
   readonly replica: MetadataReplica;
@@ -199,8 +201,8 @@ export class Controller {
   }
 
   /**
-   * Fences brokers, and returns those that were in service. Many partitions take several steps, and a
-   * broker that is heard from meanwhile stays in service.
+   * Fences brokers, and returns those that were in service. Many partitions take several steps, and
+   * a broker that is heard from meanwhile stays in service.
    */
   async fenceBrokers(ids: readonly NodeId[], why = 'no sign of life'): Promise<NodeId[]> {
     // Another call already fences the others.

@@ -14,10 +14,10 @@ export interface TriedRecords {
 }
 
 /**
- * Does with records what every node will do once they are committed: it encodes, decodes and replays
- * them, and derives the settings that they change. A committed record that fails there would fail on
- * all nodes, and again at each start. Only failures that these records bring in refuse them, so a
- * broken topic can still be mended.
+ * Does with records what every node will do once they are committed: it encodes, decodes and
+ * replays them, and derives the settings that they change. A committed record that fails there
+ * would fail on all nodes, and again at each start. Only failures that these records bring in
+ * refuse them, so a broken topic can still be mended.
  */
 export function tryRecords(
   before: MetadataImage,

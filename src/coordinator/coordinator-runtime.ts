@@ -43,9 +43,9 @@ interface Waiter {
  * replayed when they are appended, so that the next write sees them; answers and outside reads
  * wait until what they rest on is committed.
  *
- * After a lost leadership or a failed append the runtime is retired: its uncommitted states are gone
- * and every call is refused. Whether those entries survive is not known here, so a node that leads
- * again begins with a new runtime, from what is committed by then.
+ * After a lost leadership or a failed append the runtime is retired: its uncommitted states are
+ * gone and every call is refused. Whether those entries survive is not known here, so a node that
+ * leads again begins with a new runtime, from what is committed by then.
  */
 export class CoordinatorRuntime<State, Rec, Encoded = Uint8Array> {
   readonly #maxWaiting: number;
@@ -88,8 +88,9 @@ export class CoordinatorRuntime<State, Rec, Encoded = Uint8Array> {
 
   /**
    * Runs `operation`, synchronously, on the latest state, appends what it returns, and answers when
-   * that is committed. An operation without records answers when everything it has read is; so does one
-   * that throws, as a refusal says something about the state. If it throws, or the append does, nothing has changed.
+   * that is committed. An operation without records answers when everything it has read is; so does
+   * one that throws, as a refusal says something about the state. If it throws, or the append does,
+   * nothing has changed.
    *
    * @param operation decides; must not change anything nor call back into the runtime. It is given
    * the position that its records will have
@@ -155,7 +156,10 @@ export class CoordinatorRuntime<State, Rec, Encoded = Uint8Array> {
     return () => this.#listeners.delete(listener);
   }
 
-  /** Everything below `position` is committed; nothing happens if that was known, or after the retirement. */
+  /**
+   * Everything below `position` is committed; nothing happens if that was known, or after the
+   * retirement.
+   */
   committedTo(position: number): void {
     let count = 0;
     while (count < this.#versions.length && this.#versions[count]!.position <= position) count++;
@@ -174,7 +178,9 @@ export class CoordinatorRuntime<State, Rec, Encoded = Uint8Array> {
     for (const waiter of this.#waiters.splice(0, settled)) waiter.resolve();
   }
 
-  /** Rejects the requests that wait for `position` or less. Their records may still be committed. */
+  /**
+   * Rejects the requests that wait for `position` or less. Their records may still be committed.
+   */
   expire(position: number, error: ApiError): void {
     let late = 0;
     while (late < this.#waiters.length && this.#waiters[late]!.position <= position) late++;

@@ -17,7 +17,10 @@ import type { ShardLog } from './shard-log.ts';
 export interface KeyedBytes {
   readonly key: Uint8Array;
   readonly value: Uint8Array | null;
-  /** Set for a record that counts only if a transaction commits. It is the same for all records of an entry. */
+  /**
+   * Set for a record that counts only if a transaction commits. It is the same for all records of
+   * an entry.
+   */
   readonly producer?:
     | { readonly producerId: ProducerId; readonly producerEpoch: number }
     | undefined;
@@ -109,7 +112,10 @@ export class PartitionLog implements ShardLog<KeyedBytes> {
   }
 }
 
-/** Calls `visit` for each record and marker of whole batches. `visit` gets a view, which later reads may overwrite. */
+/**
+ * Calls `visit` for each record and marker of whole batches. `visit` gets a view, which later reads
+ * may overwrite.
+ */
 export function visitRecords(
   batches: Uint8Array,
   visit: (record: KeyedBytes, offset: Offset) => void,

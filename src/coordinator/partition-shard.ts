@@ -39,11 +39,11 @@ export interface PartitionShardParts {
 const READ_BYTES = 128 * 1024;
 
 /**
- * A shard for as long as this broker leads its partition in one leader epoch. It first reads the log. That begins when
- * everything in it is committed, so that no answer rests on what may vanish.
+ * A shard for as long as this broker leads its partition in one leader epoch. It first reads the
+ * log. That begins when everything in it is committed, so that no answer rests on what may vanish.
  *
- * If a record cannot be replayed, the shard is out of service and `loaded` says why. It ends when the log starts
- * later, so that the next shard tries again.
+ * If a record cannot be replayed, the shard is out of service and `loaded` says why. It ends when
+ * the log starts later, so that the next shard tries again.
  */
 export class PartitionShard<State, Rec> {
   readonly #settings: PartitionShardSettings;
@@ -96,7 +96,10 @@ export class PartitionShard<State, Rec> {
     return this.#unreadable !== null;
   }
 
-  /** Timers for the work of the shard. An error in one ends the shard instead of the process; the next one reads the log again. */
+  /**
+   * Timers for the work of the shard. An error in one ends the shard instead of the process; the
+   * next one reads the log again.
+   */
   get timers(): Timers {
     const { timers } = this.#parts;
     const contained = (work: () => void) => () => {

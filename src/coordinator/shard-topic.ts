@@ -38,7 +38,10 @@ export function partitionOfKey(key: string, partitionCount: number): number {
   return (hash === -(2 ** 31) ? 0 : Math.abs(hash)) % partitionCount;
 }
 
-/** The compacted internal topic of a coordinator. The leader of a key's partition coordinates the key. */
+/**
+ * The compacted internal topic of a coordinator. The leader of a key's partition coordinates the
+ * key.
+ */
 export class ShardTopic {
   readonly #settings: ShardTopicSettings;
   readonly #parts: ShardTopicParts;

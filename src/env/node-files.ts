@@ -44,8 +44,8 @@ const openFlags: { readonly [mode in OpenMode]: number } = {
 export class NodeFiles implements FileSystem {
   /**
    * On Linux a write with O_DSYNC does what fdatasync does, and saves a trip to the thread pool.
-   * Elsewhere it may end in the cache of the drive. Only libuv's fdatasync flushes that cache: it is
-   * F_FULLFSYNC on macOS, and `FlushFileBuffers` on Windows.
+   * Elsewhere it may end in the cache of the drive. Only libuv's fdatasync flushes that cache: it
+   * is F_FULLFSYNC on macOS, and `FlushFileBuffers` on Windows.
    */
   readonly #trustsDsync: boolean;
 

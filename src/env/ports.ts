@@ -82,15 +82,16 @@ export class FileError extends Error {
  * - `write`: opens an existing file for reading and writing.
  * - `create`: the same, and creates the file if it does not exist.
  * - `write-through`: as `create`, and the bytes of a write are durable when it resolves. That says
- *   nothing of other bytes of the file, or of its name. A failed write is like a failed `File.sync`.
+ *   nothing of other bytes of the file, or of its name. A failed write is like a failed
+ *   `File.sync`.
  */
 export type OpenMode = 'read' | 'write' | 'create' | 'write-through';
 
 /**
  * Durability contract: written bytes are visible to all readers at once and survive a crash of the
- * process. They survive a power cut only after `File.sync`, or in the mode `write-through`. A created,
- * renamed or removed name survives a power cut only after `syncDirectory` of its folder. Before that,
- * any subset of the changes may survive. All failures are `FileError`s.
+ * process. They survive a power cut only after `File.sync`, or in the mode `write-through`. A
+ * created, renamed or removed name survives a power cut only after `syncDirectory` of its folder.
+ * Before that, any subset of the changes may survive. All failures are `FileError`s.
  *
  * Operations that run at the same time take effect in any order. To enforce an order, wait for the
  * first one to resolve.

@@ -12,12 +12,13 @@ export interface RealTimeCopy {
 }
 
 /**
- * Loads a private copy of a CommonJS package whose timers and `Date` stay real when a test fakes the
- * global ones. Its files get them as parameters, the way in which Node gives them `require`. Other
- * packages that it requires are the shared ones.
+ * Loads a private copy of a CommonJS package whose timers and `Date` stay real when a test fakes
+ * the global ones. Its files get them as parameters, the way in which Node gives them `require`.
+ * Other packages that it requires are the shared ones.
  *
- * A file is loaded when one of its exports is first read, as a test needs only some. So no file of the
- * package may list the exports of another, call it as a function, or require it only for its effects.
+ * A file is loaded when one of its exports is first read, as a test needs only some. So no file of
+ * the package may list the exports of another, call it as a function, or require it only for its
+ * effects.
  *
  * @param from the URL of the module that asks for it
  * @returns undefined in a bundle, which has no files of the package

@@ -17,7 +17,8 @@ export interface RealTime {
 
 /**
  * Sinon's fakes, which vitest and jest use, have a `clock`. Jest's legacy fakes are mock functions,
- * and those of node:test are bound private methods. Wrappers of tracing libraries are none of these.
+ * and those of node:test are bound private methods. Wrappers of tracing libraries are none of
+ * these.
  */
 const isFake = (fn: { readonly name: string }): boolean =>
   'clock' in fn || '_isMockFunction' in fn || fn.name.startsWith('bound #');
@@ -26,7 +27,10 @@ const isFake = (fn: { readonly name: string }): boolean =>
 export const areTimersFake = (): boolean =>
   [setTimeout, setInterval, setImmediate, queueMicrotask, process.nextTick].some(isFake);
 
-/** Whether this code runs in a test of vitest, jest or node:test, which may fake the timers at any time. */
+/**
+ * Whether this code runs in a test of vitest, jest or node:test, which may fake the timers at any
+ * time.
+ */
 export function isInTestRunner(): boolean {
   const { moduleLoadList = [] } = process as { moduleLoadList?: readonly string[] };
   return (
@@ -36,8 +40,8 @@ export function isInTestRunner(): boolean {
 }
 
 /**
- * Node's own streams call `process.nextTick`, so no socket works while that is fake. Jest fakes it only
- * on its copy of `process`, which does no harm.
+ * Node's own streams call `process.nextTick`, so no socket works while that is fake. Jest fakes it
+ * only on its copy of `process`, which does no harm.
  */
 export function checkNextTick(): void {
   if (!('clock' in process.nextTick && 'clock' in realProcess().nextTick)) return;
@@ -54,8 +58,9 @@ const monotonicMs: () => number = (Object.getPrototypeOf(performance).now ?? per
 );
 
 /**
- * Time that passes whatever a test does to the global timers. Fake timers that come later replace the
- * globals, and not these. Sockets run in real time, so the timeouts and heartbeats on them must, too.
+ * Time that passes whatever a test does to the global timers. Fake timers that come later replace
+ * the globals, and not these. Sockets run in real time, so the timeouts and heartbeats on them
+ * must, too.
  */
 export const realTime: RealTime = areTimersFake() ? behindFakes() : fromGlobals();
 
@@ -63,8 +68,8 @@ export const realTime: RealTime = areTimersFake() ? behindFakes() : fromGlobals(
 loadHttp2PastFakes();
 
 /**
- * Node's HTTP/2 takes its timers from `node:timers` when it is first loaded, and would keep fakes for
- * ever. Call this before anything loads grpc-js.
+ * Node's HTTP/2 takes its timers from `node:timers` when it is first loaded, and would keep fakes
+ * for ever. Call this before anything loads grpc-js.
  */
 export function loadHttp2PastFakes(): void {
   if (!areTimersFake()) return;

@@ -13,8 +13,10 @@ const inUse: ReadonlySet<string> = new Set(['EPERM', 'EBUSY', 'EACCES']);
  * made durable, so a power cut may lose them. By libuv's `src/win/fs.c`:
  *
  * - A rename is `MoveFileExW`. It fails while its target, or a file in the renamed folder, is open.
- *   Readers of a log close such files soon, and so do virus scanners, which can also block a removal.
- * - An fsync is `FlushFileBuffers`. It needs write access, and fails for a folder opened for reading.
+ *   Readers of a log close such files soon, and so do virus scanners, which can also block a
+ *   removal.
+ * - An fsync is `FlushFileBuffers`. It needs write access, and fails for a folder opened for
+ *   reading.
  * - The mode of a file shows only its read-only attribute, and nothing of who may read it.
  */
 export function windowsFiles(files: FileSystem, timers: Timers): FileSystem {

@@ -6,18 +6,27 @@ import type { TopicPartition } from '../model/ids.ts';
 /** The protocol type of consumer groups. Other types distribute other work by the same protocol. */
 export const CONSUMER_PROTOCOL = 'consumer';
 
-/** The topics that a member of a `consumer` group subscribes to; null if its metadata cannot be read. */
+/**
+ * The topics that a member of a `consumer` group subscribes to; null if its metadata cannot be
+ * read.
+ */
 export const subscribedTopics = (metadata: Uint8Array): readonly string[] | null =>
   versioned(metadata, readTopics);
 
-/** The partitions that a member of a `consumer` group was given; null if its assignment cannot be read. */
+/**
+ * The partitions that a member of a `consumer` group was given; null if its assignment cannot be
+ * read.
+ */
 export const assignedPartitions = (assignment: Uint8Array): readonly TopicPartition[] | null =>
   versioned(assignment, readPartitions);
 
 /** All that the coordinator needs to assign partitions to a classic member. */
 export interface ConsumerSubscription {
   readonly topics: readonly string[];
-  /** The partitions that a cooperative member still reads. An eager one has given up everything before it joins. */
+  /**
+   * The partitions that a cooperative member still reads. An eager one has given up everything
+   * before it joins.
+   */
   readonly owned: readonly TopicPartition[];
   readonly rackId: string | null;
 }
@@ -42,7 +51,9 @@ export interface ConsumerAssignment {
   readonly hasUserData: boolean;
 }
 
-/** Null if the assignment cannot be read. A leader may leave it out for a member that gets nothing. */
+/**
+ * Null if the assignment cannot be read. A leader may leave it out for a member that gets nothing.
+ */
 export const readAssignment = (assignment: Uint8Array): ConsumerAssignment | null =>
   assignment.length === 0
     ? { partitions: [], hasUserData: false }

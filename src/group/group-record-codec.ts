@@ -30,7 +30,9 @@ const EXPIRES_TAG = 10_000;
 const OF_KAFKA_TAG = 10_001;
 const INT64_BYTES = 8;
 
-/** Writes records in the formats of Kafka's `__consumer_offsets`, so that its tools can read them. */
+/**
+ * Writes records in the formats of Kafka's `__consumer_offsets`, so that its tools can read them.
+ */
 export function encodeGroupRecord(record: GroupRecord): KeyedBytes {
   if (record.type === 'marker') return markerEntry(record.marker);
   if (record.type !== 'offset' && record.type !== 'classic-group')

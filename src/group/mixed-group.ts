@@ -17,9 +17,10 @@ import { reconcile } from './modern-reconciliation.ts';
 import type { ClassicMetadata, ModernRecord } from './modern-records.ts';
 import type { GroupTopics } from './subscription-topics.ts';
 
-// Serves classic members of a modern group. The coordinator plays the leader: JoinGroup is one step towards the
-// member's target, SyncGroup fetches the result, and Heartbeat asks the member to join again when a step is due.
-// The member's generation is its member epoch. Refusals are thrown as `ApiError`.
+// Serves classic members of a modern group. The coordinator plays the leader: JoinGroup is one step
+// towards the member's target, SyncGroup fetches the result, and Heartbeat asks the member to join
+// again when a step is due. The member's generation is its member epoch. Refusals are thrown as
+// `ApiError`.
 
 type ClassicGuest = ModernMember & { readonly classic: ClassicMetadata };
 

@@ -42,10 +42,11 @@ export interface HeartbeatDecision {
 }
 
 /**
- * Decides about a heartbeat of a member, by which it joins, stays or leaves. Throws an `ApiError` if it
- * is refused. A heartbeat that brings nothing new costs next to nothing.
+ * Decides about a heartbeat of a member, by which it joins, stays or leaves. Throws an `ApiError`
+ * if it is refused. A heartbeat that brings nothing new costs next to nothing.
  *
- * @param defersTargets leaves new targets to a later heartbeat, so that many joins share one computation
+ * @param defersTargets leaves new targets to a later heartbeat, so that many joins share one
+ *   computation
  */
 export function heartbeat(
   group: ModernGroup | undefined,
@@ -202,7 +203,10 @@ function replace(change: GroupChange, formerId: string, request: HeartbeatReques
   return change.group.members.get(memberId)!;
 }
 
-/** Leaves out the session time-out: the successor may be a Kafka consumer, whose heartbeats are too rare for it. */
+/**
+ * Leaves out the session time-out: the successor may be a Kafka consumer, whose heartbeats are too
+ * rare for it.
+ */
 const inheritedMetadata = (member: ModernMember): MemberMetadata => ({
   instanceId: member.instanceId,
   rackId: member.rackId,

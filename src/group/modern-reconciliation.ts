@@ -12,9 +12,9 @@ import { assignmentEpochOf, type ModernGroup, type ModernMember } from './modern
 import type { MemberAssignment } from './modern-records.ts';
 
 /**
- * The next step of a member towards its target, or undefined if there is none now. A member first gives
- * up what it is not to have, and only then takes over what others have given up. So no partition has
- * two owners. The steps are those of Kafka's `CurrentAssignmentBuilder`.
+ * The next step of a member towards its target, or undefined if there is none now. A member first
+ * gives up what it is not to have, and only then takes over what others have given up. So no
+ * partition has two owners. The steps are those of Kafka's `CurrentAssignmentBuilder`.
  *
  * @param owned what the member says it has; null if it does not say
  */

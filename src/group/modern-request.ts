@@ -25,7 +25,10 @@ export interface HeartbeatRequest {
   readonly sessionTimeoutMs?: number | undefined;
   /** Only if the heartbeat stands for a JoinGroup request. */
   readonly classic?: ClassicMetadata;
-  /** A static member that joins may replace the holder of its instance id, although that one has not left. */
+  /**
+   * A static member that joins may replace the holder of its instance id, although that one has not
+   * left.
+   */
   readonly takesOverInstance?: boolean;
   /** The partitions that the member has. */
   readonly ownedPartitions: readonly TopicPartitions[] | null;

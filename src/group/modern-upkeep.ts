@@ -11,8 +11,8 @@ export interface RevocationDeadline {
 }
 
 /**
- * How long a member may take to give up partitions, from the heartbeat that told it to; null if it has
- * none to give up. Pass the member epoch on to `fenceSlowMember` when the time is over.
+ * How long a member may take to give up partitions, from the heartbeat that told it to; null if it
+ * has none to give up. Pass the member epoch on to `fenceSlowMember` when the time is over.
  */
 export function revocationDeadline(
   group: ModernGroup | undefined,
@@ -20,7 +20,8 @@ export function revocationDeadline(
 ): RevocationDeadline | null {
   const member = group?.members.get(memberId);
   if (group === undefined || member === undefined) return null;
-  // A classic member only learns what to give up when it joins again, so its time begins before that.
+  // A classic member only learns what to give up when it joins again, so its time begins before
+  // that.
   const mustRejoin = member.classic !== undefined && member.memberEpoch < group.epoch;
   if (member.state !== 'unrevoked' && !mustRejoin) return null;
   return { memberEpoch: member.memberEpoch, timeoutMs: member.rebalanceTimeoutMs };

@@ -73,8 +73,9 @@ export function isPending(
 }
 
 /**
- * The records that must precede a write of a partition's offset. They put aside the offset of another topic that has its
- * key, and fetch its own from an earlier key. Null while a transaction has yet to decide about one of the two.
+ * The records that must precede a write of a partition's offset. They put aside the offset of
+ * another topic that has its key, and fetch its own from an earlier key. Null while a transaction
+ * has yet to decide about one of the two.
  */
 export function claimKey(
   state: GroupState,

@@ -11,8 +11,9 @@ export interface PendingOffset {
 }
 
 /**
- * By group and partition name, each list in the order of the log. Of two commits the later record wins, not the later
- * marker, as that is what compaction keeps. So an offset that counts ends all pending ones before it.
+ * By group and partition name, each list in the order of the log. Of two commits the later record
+ * wins, not the later marker, as that is what compaction keeps. So an offset that counts ends all
+ * pending ones before it.
  */
 export type PendingOffsets = PersistentMap<string, PersistentMap<string, readonly PendingOffset[]>>;
 
@@ -44,7 +45,9 @@ export function setPending(
   return after.size === 0 ? pending.delete(groupId) : pending.set(groupId, after);
 }
 
-/** Takes in the marker of a producer. Returns what stays pending, and the offsets that count now. */
+/**
+ * Takes in the marker of a producer. Returns what stays pending, and the offsets that count now.
+ */
 export function endPending(
   before: PendingOffsets,
   producerId: ProducerId,

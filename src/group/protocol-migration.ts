@@ -11,10 +11,11 @@ import { deleteGroup } from './modern-upkeep.ts';
 import type { GroupTopics } from './subscription-topics.ts';
 
 /**
- * Turns a stable or empty classic group into a modern one. The generation becomes the epoch, and each member keeps its
- * partitions, so none of them notices.
+ * Turns a stable or empty classic group into a modern one. The generation becomes the epoch, and
+ * each member keeps its partitions, so none of them notices.
  *
- * @throws ApiError INCONSISTENT_GROUP_PROTOCOL if the members share something that the coordinator cannot assign
+ * @throws ApiError INCONSISTENT_GROUP_PROTOCOL if the members share something that the coordinator
+ *   cannot assign
  */
 export function upgradeGroup(
   groupId: string,
@@ -92,8 +93,9 @@ function readMember(groupId: string, group: StoredGroup, member: StoredMember): 
 }
 
 /**
- * Turns a modern group back into a classic one when only classic members are left. Returns no records until all of
- * them are in one epoch: it becomes the generation, and a member with another one could not commit its work.
+ * Turns a modern group back into a classic one when only classic members are left. Returns no
+ * records until all of them are in one epoch: it becomes the generation, and a member with another
+ * one could not commit its work.
  */
 export function downgradeGroup(group: ModernGroup, changedMs: number): GroupRecord[] {
   const members = [...group.members.values()];

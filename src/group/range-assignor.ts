@@ -6,9 +6,9 @@ import {
 } from './partition-assignor.ts';
 
 /**
- * Gives each member neighbouring partitions of every topic. Topics with the same subscribers and the
- * same number of partitions are divided in the same way, so that a member can join them. Static members
- * keep their place when they come back with another member id.
+ * Gives each member neighbouring partitions of every topic. Topics with the same subscribers and
+ * the same number of partitions are divided in the same way, so that a member can join them. Static
+ * members keep their place when they come back with another member id.
  */
 export const rangeAssignor: PartitionAssignor = (members) => {
   const assigned = new Map(members.map((member) => [member, new Map<TopicId, number[]>()]));

@@ -48,8 +48,8 @@ export interface ShareTerms {
 }
 
 /**
- * The members of the share groups of one coordinator. They own no partitions, so nothing is stored, and nobody waits
- * for a member that has gone. Its methods throw `ApiError`.
+ * The members of the share groups of one coordinator. They own no partitions, so nothing is stored,
+ * and nobody waits for a member that has gone. Its methods throw `ApiError`.
  */
 export class ShareMembers {
   readonly #groups = new Map<string, ShareGroup>();
@@ -74,7 +74,8 @@ export class ShareMembers {
       const detail = `member ${memberId} has epoch ${known.memberEpoch}, not ${memberEpoch}; join again`;
       throw new ApiError(Errors.FENCED_MEMBER_EPOCH, detail);
     }
-    // After a failover a client names its topics again. It goes on without joining, and so keeps its locks.
+    // After a failover a client names its topics again. It goes on without joining, and so keeps
+    // its locks.
     const topics = subscribedTopicNames ?? known?.subscribedTopicNames;
     if (topics !== undefined) return [...new Set(topics)].sort();
     const detail = `share group ${groupId} has no member ${memberId}; join again`;

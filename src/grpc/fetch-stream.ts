@@ -111,7 +111,10 @@ export class FetchStream implements TypedStreamEvents<FetchRequest> {
     else this.#session.finish();
   }
 
-  /** The broker stops, or the login has ended. The reader goes to another broker, or comes back later. */
+  /**
+   * The broker stops, or the login has ended. The reader goes to another broker, or comes back
+   * later.
+   */
   shutdown({ error, message }: ApiError): void {
     this.#fail(error, message);
   }

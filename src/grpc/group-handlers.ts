@@ -112,7 +112,10 @@ async function describe(
   return { state: classic.state, type: 'classic', members };
 }
 
-/** Names only the topics that the caller may describe. To ask for another one by its id would be a denial. */
+/**
+ * Names only the topics that the caller may describe. To ask for another one by its id would be a
+ * denial.
+ */
 function topicNames(broker: UseCases): (topicId: TopicId) => string | undefined {
   if (broker.describeCaller().mode === 'off')
     return (topicId) => broker.findTopicById(topicId)?.name;

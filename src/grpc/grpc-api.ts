@@ -163,9 +163,11 @@ export class GrpcApi {
     open: (stream: TypedStream<Out>, caller: Caller, peer: string) => OpenStream<In>,
   ): void {
     this.handlers.onStream(method, (typed, context) => {
-      // The signal of the call fires only if the client breaks off. What watches rights must stop at every end.
+      // The signal of the call fires only if the client breaks off. What watches rights must stop
+      // at every end.
       const over = new AbortController();
-      // It begins first, so that a client whose login has ended is told that, and not that it lacks a right.
+      // It begins first, so that a client whose login has ended is told that, and not that it lacks
+      // a right.
       const unwatch = context.admission?.watch((reason) => stream.shutdown(reason));
       const stream = open(typed, { ...callerOf(context), signal: over.signal }, context.peer);
       this.#open.add(stream);

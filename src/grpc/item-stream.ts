@@ -10,8 +10,8 @@ import { Throttle } from './throttle.ts';
 const MESSAGE_BYTES = 1024 * 1024;
 
 /**
- * A stream begins this many items in one turn of the event loop. So a large request holds up nobody else, and the
- * disk and the client work on its first items while the broker does the next.
+ * A stream begins this many items in one turn of the event loop. So a large request holds up nobody
+ * else, and the disk and the client work on its first items while the broker does the next.
  */
 const ITEMS_PER_TURN = 64;
 
@@ -51,8 +51,9 @@ export interface ItemService<Request, Item, Answer, Response> {
 }
 
 /**
- * A stream whose requests carry independent items, each with one answer. Its memory is bounded: it reads
- * no request while too much is unanswered, and runs no item while the client does not read its answers, or is over its quota.
+ * A stream whose requests carry independent items, each with one answer. Its memory is bounded: it
+ * reads no request while too much is unanswered, and runs no item while the client does not read
+ * its answers, or is over its quota.
  */
 export class ItemStream<Request, Item, Answer, Response> implements TypedStreamEvents<Request> {
   readonly #service: ItemService<Request, Item, Answer, Response>;
@@ -116,7 +117,10 @@ export class ItemStream<Request, Item, Answer, Response> implements TypedStreamE
     this.#proceed();
   }
 
-  /** The broker stops, or the login has ended. The stream ends when it has answered the items that it has read. */
+  /**
+   * The broker stops, or the login has ended. The stream ends when it has answered the items that
+   * it has read.
+   */
   shutdown(reason: ApiError): void {
     this.#end = reason;
     for (const wait of this.#waits) wait.cancel();

@@ -56,7 +56,8 @@ export class LoginGate {
   #connected({ connection, peer }: Credentials): KnownConnection {
     const host = hostOf(peer);
     const client = { principal: NO_LOGIN.principal, clientId: '', host };
-    // A flood would otherwise leave a debt, and a timer for each connection, for as long as it likes.
+    // A flood would otherwise leave a debt, and a timer for each connection, for as long as it
+    // likes.
     if (this.#parts.quotas.charge(client, 'connection_creation_rate', 0) > MAX_CALL_WAIT_MS)
       throw new ApiError(
         Errors.THROTTLING_QUOTA_EXCEEDED,
@@ -149,8 +150,8 @@ export class LoginGate {
   }
 
   /**
-   * Returns the function that gives the newest login of this client. A stream that went on under a new token spares
-   * a worker the loss of its jobs.
+   * Returns the function that gives the newest login of this client. A stream that went on under a
+   * new token spares a worker the loss of its jobs.
    */
   #renewable({ loginId }: Credentials, host: string, login: Login): () => Login {
     if (loginId === undefined || !Number.isFinite(login.expiresMs)) return () => login;

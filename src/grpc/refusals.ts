@@ -5,7 +5,10 @@ import { ApiError, Errors, type ProtocolError } from '../model/errors.ts';
 import { toErrorMessage } from '../rpc/error-message.ts';
 import type { Error as ErrorMessage } from '../rpc/generated/varve/v1/error.ts';
 
-/** Answers one item of a request. A missing right spoils only this item, and any other error the whole call. */
+/**
+ * Answers one item of a request. A missing right spoils only this item, and any other error the
+ * whole call.
+ */
 export function orDenied<T>(answer: () => T, denied: (error: ErrorMessage) => T): T {
   try {
     return answer();

@@ -15,15 +15,18 @@ export interface ThrottleParts {
 
 export interface ThrottleEvents {
   onFree(): void;
-  /** Called about once a second while there are waits, so that the client can be told that the broker is alive. */
+  /**
+   * Called about once a second while there are waits, so that the client can be told that the
+   * broker is alive.
+   */
   onWaiting?(): void;
 }
 
 const SLICES_PER_SECOND = 10;
 
 /**
- * Makes one stream or connection wait for a quota. It waits off the debt as it was at its own last charge, so
- * those that share a quota take turns.
+ * Makes one stream or connection wait for a quota. It waits off the debt as it was at its own last
+ * charge, so those that share a quota take turns.
  */
 export class Throttle {
   readonly #client: Omit<Caller, 'signal'>;
@@ -83,8 +86,8 @@ export class Throttle {
 export const MAX_CALL_WAIT_MS = 2_000;
 
 /**
- * Charges a unary call, and lets it wait off the debt that it has found. It has a deadline, so with a large debt it
- * is refused after a while, and is not charged.
+ * Charges a unary call, and lets it wait off the debt that it has found. It has a deadline, so with
+ * a large debt it is refused after a while, and is not charged.
  */
 export async function throttleCall(
   caller: Caller,

@@ -11,7 +11,10 @@ type Translation<M> =
     ? (request: Request, broker: UseCases, facts: ServerFacts) => Response | Promise<Response>
     : never;
 
-/** Whether the use case of this name takes the request of the method as it is, and gives its response. */
+/**
+ * Whether the use case of this name takes the request of the method as it is, and gives its
+ * response.
+ */
 type IsDirect<Name, M> = [Name, M] extends [keyof UseCases, Method<infer Request, infer Response>]
   ? UseCases[Name & keyof UseCases] extends (request: Request) => Response | Promise<Response>
     ? true
@@ -19,8 +22,9 @@ type IsDirect<Name, M> = [Name, M] extends [keyof UseCases, Method<infer Request
   : false;
 
 /**
- * Code that translates between the messages of a method and the use cases. A method needs none if a use case
- * of its name works with its messages. Any other method without a translation does not compile.
+ * Code that translates between the messages of a method and the use cases. A method needs none if a
+ * use case of its name works with its messages. Any other method without a translation does not
+ * compile.
  */
 export type Translations<Methods> = {
   readonly [name in keyof Methods as IsDirect<name, Methods[name]> extends true

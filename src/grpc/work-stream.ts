@@ -80,7 +80,10 @@ export class WorkStream implements TypedStreamEvents<WorkRequest> {
     return this.#stream.send(news);
   }
 
-  /** A worker over its quota gets no new jobs. It is still read and answered, so it keeps those that it holds. */
+  /**
+   * A worker over its quota gets no new jobs. It is still read and answered, so it keeps those that
+   * it holds.
+   */
   #limit(): void {
     this.#worker?.limit(this.#throttle.isWaiting ? 0 : this.#throttle.sliceBytes);
   }

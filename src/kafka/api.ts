@@ -25,7 +25,10 @@ export interface ApiSchema<Request extends Fields, Response extends Fields> {
    * connection are unanswered. Any other request starts when everything before it is answered.
    */
   readonly overlaps?: boolean;
-  /** Answers of such an API are not searched for refusals to log: they are on the path of every record. */
+  /**
+   * Answers of such an API are not searched for refusals to log: they are on the path of every
+   * record.
+   */
   readonly carriesRecords?: boolean;
   /**
    * Whether the header of a flexible response is flexible too. True for all APIs but ApiVersions.

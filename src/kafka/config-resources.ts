@@ -33,14 +33,17 @@ const sources: { readonly [source in GroupConfigSource]: number } = {
 
 export const configSourceOf = (source: GroupConfigSource): number => sources[source];
 
-/** A value as Kafka spells it. Tools that compare texts would take another spelling for a change. */
+/**
+ * A value as Kafka spells it. Tools that compare texts would take another spelling for a change.
+ */
 export function spelled(value: string | null, { type }: Pick<ConfigEntry, 'type'>): string | null {
   const number = type === 'DOUBLE' && value !== null ? parseDouble(value) : undefined;
   return number === undefined ? value : formatAsJava(number);
 }
 
 /**
- * Why the client cannot use the settings of a resource here; null for topics, groups and this broker.
+ * Why the client cannot use the settings of a resource here; null for topics, groups and this
+ * broker.
  */
 export function refusedResource(
   { resourceType, resourceName }: ConfigResource,
@@ -74,7 +77,10 @@ export const alteredResources: Field<readonly AlteredResource[]> = array('0+', {
   resourceName: string('0+'),
 });
 
-/** MirrorMaker sends 30 settings for each of its topics in one request, which may be too much for one step of the controller. */
+/**
+ * MirrorMaker sends 30 settings for each of its topics in one request, which may be too much for
+ * one step of the controller.
+ */
 const RESOURCES_AT_A_TIME = 500;
 
 /** Changes the settings of resources, one type after the other. */

@@ -29,15 +29,18 @@ export interface ConnectionLoginParts {
   endInTurn(reason: string, detail: string): void;
 }
 
-/** The broker's next SASL message. A lifetime of 0 means that the login does not expire, or is not complete. */
+/**
+ * The broker's next SASL message. A lifetime of 0 means that the login does not expire, or is not
+ * complete.
+ */
 export interface SaslReply {
   readonly reply: Uint8Array;
   readonly lifetimeMs: number;
 }
 
 /**
- * Who the client of one connection is, and the steps of its SASL login. A step that returns null gets no answer:
- * clients try again after a closed connection, but give up after any error code.
+ * Who the client of one connection is, and the steps of its SASL login. A step that returns null
+ * gets no answer: clients try again after a closed connection, but give up after any error code.
  */
 export class ConnectionLogin {
   readonly #parts: ConnectionLoginParts;
@@ -73,7 +76,11 @@ export class ConnectionLogin {
     );
   }
 
-  /** Begins any other connection. @param certificate in DER, if the TLS handshake has verified one */
+  /**
+   * Begins any other connection.
+   *
+   * @param certificate in DER, if the TLS handshake has verified one
+   */
   beginWithoutSasl(certificate: Uint8Array | undefined): void {
     const { logins, origin, end } = this.#parts;
     try {

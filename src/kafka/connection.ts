@@ -89,7 +89,10 @@ interface Client {
 }
 
 const API_VERSIONS_KEY = 18;
-/** From the answer to a failed login to the end of its connection. kafka-python drops an answer that comes with the end. */
+/**
+ * From the answer to a failed login to the end of its connection. kafka-python drops an answer that
+ * comes with the end.
+ */
 const LINGER_MS = 100;
 const NO_HEADER: RequestHeader = { apiKey: -1, apiVersion: 0, correlationId: 0 };
 /** The limits are checked this many times within the shortest of them. */
@@ -165,7 +168,9 @@ export class Connection {
     });
   }
 
-  /** Call it once, before any bytes come. It closes a connection whose certificate names no user. */
+  /**
+   * Call it once, before any bytes come. It closes a connection whose certificate names no user.
+   */
   start(): void {
     if (this.#parts.needsSasl) this.#login.awaitSasl();
     else this.#login.beginWithoutSasl(this.#parts.encryption?.certificate);

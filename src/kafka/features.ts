@@ -20,7 +20,10 @@ export const featureOf = (shown: string): string | undefined =>
 /** The names of all features that clients can see. */
 export const shownFeatures: readonly string[] = [...OWN_NAMES.values()];
 
-/** Kafka's features that follow from the metadata version here, each with the level that it gets with version 5. */
+/**
+ * Kafka's features that follow from the metadata version here, each with the level that it gets
+ * with version 5.
+ */
 export const FOLLOWING_FEATURES: ReadonlyMap<string, number> = new Map([
   ['share.version', 1],
   ['transaction.version', 2],

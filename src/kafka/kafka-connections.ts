@@ -35,7 +35,10 @@ export class KafkaConnections {
     return this.#open.size;
   }
 
-  /** Decides whether an address may open another connection. If it is over its quota, the decision waits (KIP-612). */
+  /**
+   * Decides whether an address may open another connection. If it is over its quota, the decision
+   * waits (KIP-612).
+   */
   awaitQuota(
     host: string,
     { broker }: ListenerFacts,

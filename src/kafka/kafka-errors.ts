@@ -46,7 +46,9 @@ export function orRefusal<T>(useCase: () => T): T | Refusal {
   }
 }
 
-/** The error fields for each item of a change, with its result unless the whole change was refused. */
+/**
+ * The error fields for each item of a change, with its result unless the whole change was refused.
+ */
 export async function itemErrors<Result extends ItemResult>(
   items: readonly unknown[],
   change: Promise<{ readonly results: readonly Result[] }>,

@@ -11,7 +11,10 @@ import type { Connection, Encryption, Wire } from './connection.ts';
 import type { KafkaConnections } from './kafka-connections.ts';
 import type { ListenerFacts } from './request-context.ts';
 
-/** Certificate and key in PEM. With `ca`, clients that do not log in with SASL must present a certificate signed by it. */
+/**
+ * Certificate and key in PEM. With `ca`, clients that do not log in with SASL must present a
+ * certificate signed by it.
+ */
 export interface ListenerTls {
   readonly cert: Uint8Array;
   readonly key: Uint8Array;
@@ -58,7 +61,8 @@ export class KafkaListener {
     const options = { noDelay: true, keepAlive: true, allowHalfOpen: false, pauseOnConnect: true };
     this.#server = createServer(options, (socket) => {
       const address = socket.remoteAddress;
-      // The client has reset the connection. Its bytes can still be read, but no ACL or limit of its host would meet them.
+      // The client has reset the connection. Its bytes can still be read, but no ACL or limit of
+      // its host would meet them.
       if (address === undefined) return void socket.destroy();
       const exceeded = limits.enter(address);
       if (exceeded !== null) {
@@ -145,7 +149,8 @@ export class KafkaListener {
     socket.on('end', () => connection?.closed());
     socket.on('close', () => {
       connection?.closed();
-      // A closed socket lives until a full garbage collection, and the quick ones would copy all that it points to.
+      // A closed socket lives until a full garbage collection, and the quick ones would copy all
+      // that it points to.
       connection = undefined;
     });
     socket.resume();

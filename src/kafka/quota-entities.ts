@@ -2,7 +2,10 @@ import type { QuotaEntity } from '../metadata/access.ts';
 import { type Refusal, refuse } from '../model/refusal.ts';
 import { array, type Field, string } from './fields.ts';
 
-/** One part of whom a quota is for. A null name is the default for its type, which Varve writes as ''. */
+/**
+ * One part of whom a quota is for. A null name is the default for its type, which Varve writes as
+ * ''.
+ */
 export interface EntityPart {
   readonly entityType: string;
   readonly entityName: string | null;

@@ -19,7 +19,10 @@ export interface ListenerFacts {
   readonly config: KafkaConfig;
   /** Whether clients must log in with SASL. */
   readonly needsSasl?: boolean;
-  /** The brokers that clients of this listener can reach, and those of `departed`, sorted by node id. */
+  /**
+   * The brokers that clients of this listener can reach, and those of `departed`, sorted by node
+   * id.
+   */
   endpoints(departed?: readonly number[]): readonly KafkaEndpoint[];
 }
 
@@ -39,13 +42,21 @@ export interface RequestContext extends Pick<ListenerFacts, 'config' | 'endpoint
    * that the answer used.
    */
   whenSent(fn: () => void): void;
-  /** Counts `amount` against a quota, and returns the throttle time. The connection is not read for so long. */
+  /**
+   * Counts `amount` against a quota, and returns the throttle time. The connection is not read for
+   * so long.
+   */
   charge(key: QuotaKey, amount: number): number;
   /** Resolves when the throttle time is over; with false if the client has gone. */
   throttleEnded(): Promise<boolean>;
-  /** Resolves in a later turn of the event loop, so that long work leaves time to the other clients. */
+  /**
+   * Resolves in a later turn of the event loop, so that long work leaves time to the other clients.
+   */
   nextTurn(): Promise<void>;
-  /** Ends the connection instead of answering, for errors that no answer can tell. `reason` is a fixed text. */
+  /**
+   * Ends the connection instead of answering, for errors that no answer can tell. `reason` is a
+   * fixed text.
+   */
   close(reason: string): void;
   /** Calls back if the connection closes before the request is answered. */
   whenClosed(fn: () => void): void;

@@ -16,7 +16,10 @@ export function authorizedOperations(broker: UseCases, resource: Resource, name?
     .reduce((bits, operation) => bits | (1 << operationCode(operation)), 0);
 }
 
-/** For a part of an answer that is left out without the right. That is no denial, so the audit log does not get it. */
+/**
+ * For a part of an answer that is left out without the right. That is no denial, so the audit log
+ * does not get it.
+ */
 export const may = (
   broker: UseCases,
   operation: Operation,

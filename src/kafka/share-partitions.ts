@@ -60,7 +60,10 @@ export const askedPartitions = (topics: readonly AskedTopic[]): AcknowledgedPart
 const leaderOf = (refusal: Refusal | PartitionRefusal | undefined): Leader =>
   refusal !== undefined && 'leaderId' in refusal ? refusal : { leaderId: -1, leaderEpoch: -1 };
 
-/** The answers by topic, each with the leader that its refusal names, and the addresses of those leaders. */
+/**
+ * The answers by topic, each with the leader that its refusal names, and the addresses of those
+ * leaders.
+ */
 export function answeredPartitions<Own>(
   answers: readonly SharePartitionAnswer[],
   ownFields: (answer: SharePartitionAnswer) => Own,

@@ -8,14 +8,18 @@ export const MAX_PRODUCERS = 100_000;
 export interface Speaker {
   /** Whether a newer connection has spoken for this epoch of the producer. */
   isOvertaken(producer: ProducerEpoch): boolean;
-  /** Call it only when the coordinator has accepted a request, so that no stranger can close a connection. */
+  /**
+   * Call it only when the coordinator has accepted a request, so that no stranger can close a
+   * connection.
+   */
   spoke(producer: ProducerEpoch): void;
 }
 
 /**
- * The newest connection of each producer of the first protocol. Its transactions share an epoch, so the coordinator
- * cannot tell a late EndTxn from that of the next transaction (KAFKA-17754). But a client repeats a request on a new
- * connection, and the late copy comes on the one that it has given up.
+ * The newest connection of each producer of the first protocol. Its transactions share an epoch, so
+ * the coordinator cannot tell a late EndTxn from that of the next transaction (KAFKA-17754). But a
+ * client repeats a request on a new connection, and the late copy comes on the one that it has
+ * given up.
  */
 export class Speakers {
   readonly #newest = new Map<ProducerId, { readonly epoch: number; readonly number: number }>();
@@ -41,7 +45,10 @@ export class Speakers {
   }
 }
 
-/** Ends the connection of a late request. A client that still uses it connects again, and is then the newest. */
+/**
+ * Ends the connection of a late request. A client that still uses it connects again, and is then
+ * the newest.
+ */
 export function closesIfLate(
   { speaker, close }: { readonly speaker: Speaker; close(reason: string): void },
   producer: ProducerEpoch,

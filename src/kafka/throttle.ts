@@ -4,7 +4,10 @@ import type { Clock, Timers } from '../env/ports.ts';
 import type { QuotaKey } from '../metadata/access.ts';
 import type { Caller } from '../model/caller.ts';
 
-/** Knows whether the client of a connection is over a quota. The debt itself is the broker's, so it outlasts a connection. */
+/**
+ * Knows whether the client of a connection is over a quota. The debt itself is the broker's, so it
+ * outlasts a connection.
+ */
 export class ConnectionThrottle {
   readonly #quotas: BrokerApi['quotas'];
   readonly #env: { readonly clock: Clock; readonly timers: Timers };
@@ -53,8 +56,9 @@ export class ConnectionThrottle {
   }
 
   /**
-   * Whether a request must wait for a debt, which may be that of other or earlier connections. After one wait it goes
-   * through, as in Kafka. Otherwise the connection that wakes first would keep the others waiting for ever.
+   * Whether a request must wait for a debt, which may be that of other or earlier connections.
+   * After one wait it goes through, as in Kafka. Otherwise the connection that wakes first would
+   * keep the others waiting for ever.
    */
   holdsBack(caller: Caller, key: QuotaKey): boolean {
     if (this.isOn) return true;

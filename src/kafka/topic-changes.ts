@@ -12,8 +12,8 @@ interface TopicChanges<Item, Result> {
 }
 
 /**
- * Creates, grows or deletes topics within `controller_mutation_rate` (KIP-599). For a client that does not know the
- * error of that quota, the broker waits and tries the refused items again.
+ * Creates, grows or deletes topics within `controller_mutation_rate` (KIP-599). For a client that
+ * does not know the error of that quota, the broker waits and tries the refused items again.
  */
 export async function changeTopics<Item, Result extends { readonly error?: Refusal | undefined }>(
   { items, quotaErrorSince, run, failed }: TopicChanges<Item, Result>,

@@ -2,7 +2,10 @@ import { Errors, type ProtocolError } from '../model/errors.ts';
 import type { Refusal } from '../model/refusal.ts';
 import { errorFields } from './kafka-errors.ts';
 
-/** The first versions of an API whose clients know PRODUCER_FENCED and TRANSACTION_ABORTABLE; none if left out. */
+/**
+ * The first versions of an API whose clients know PRODUCER_FENCED and TRANSACTION_ABORTABLE; none
+ * if left out.
+ */
 export interface KnownSince {
   readonly fenced?: number;
   readonly abortable?: number;
@@ -26,8 +29,9 @@ const REPEATED: ReadonlySet<ProtocolError> = new Set([
 ]);
 
 /**
- * The error fields in an answer of a coordinator; most have the text only for the broker's log. Any other retriable
- * error becomes COORDINATOR_NOT_AVAILABLE. After REQUEST_TIMED_OUT librdkafka would abort what may be committed.
+ * The error fields in an answer of a coordinator; most have the text only for the broker's log. Any
+ * other retriable error becomes COORDINATOR_NOT_AVAILABLE. After REQUEST_TIMED_OUT librdkafka would
+ * abort what may be committed.
  */
 export function coordinatorFields(
   { error, detail }: Refusal,

@@ -16,8 +16,8 @@ const throttledReplicas = (key: string) =>
   });
 
 /**
- * Kafka's topic settings that change nothing here. They are checked as Kafka checks them, stored and
- * described, so that topic definitions and tools written for Kafka work.
+ * Kafka's topic settings that change nothing here. They are checked as Kafka checks them, stored
+ * and described, so that topic definitions and tools written for Kafka work.
  */
 export const inertTopicSettings: AnySettingGroup = {
   gzipLevel: setting.int({

@@ -75,9 +75,14 @@ const RETAINED_PER_TURN = 1_000;
 const PREPARE_LIMIT = 2;
 /** How many logs are closed at a time. The disk does many fsyncs in the time of a few. */
 const CLOSED_AT_A_TIME = 64;
-/** How many logs are closed or recovered at a time for a new name. Other logs need the threads, too. */
+/**
+ * How many logs are closed or recovered at a time for a new name. Other logs need the threads, too.
+ */
 const RENAMED_AT_A_TIME = 4;
-/** How long a stop saves indexes and snapshots, at six fsyncs a log. Docker kills a process after 10 s. */
+/**
+ * How long a stop saves indexes and snapshots, at six fsyncs a log. Docker kills a process after 10
+ * s.
+ */
 const SAVING_MS = 4_000;
 /** How many idle files are closed at a time when there is no free file handle. */
 const GIVEN_BACK = 16;
@@ -318,7 +323,9 @@ export class LogDirectory {
     return this.#logs.values();
   }
 
-  /** The logs of topics that are not deleted. Retention and compaction leave the others as they are. */
+  /**
+   * The logs of topics that are not deleted. Retention and compaction leave the others as they are.
+   */
   liveLogs(): Log[] {
     return [...this.#logs.values()].filter((log) => !isDeleted(log));
   }
@@ -333,7 +340,10 @@ export class LogDirectory {
     return this.#renamed.size > 0 && this.#renamed.has(partitionName(topicPartition));
   }
 
-  /** How many bytes the disk lacks to be well clear of its reserve, after all deleted logs are removed. */
+  /**
+   * How many bytes the disk lacks to be well clear of its reserve, after all deleted logs are
+   * removed.
+   */
   async missingBytes(): Promise<number> {
     await Promise.allSettled(this.#leaving.values());
     await this.#retired.settled();
@@ -358,9 +368,9 @@ export class LogDirectory {
   }
 
   /**
-   * Gives a log another topic name, which no log has. A new log can take the old name at once. The log is then
-   * closed, and `log(to)` is a new object when this resolves, unless it was renamed again or deleted meanwhile.
-   * Does nothing if the partition has no log of that topic.
+   * Gives a log another topic name, which no log has. A new log can take the old name at once. The
+   * log is then closed, and `log(to)` is a new object when this resolves, unless it was renamed
+   * again or deleted meanwhile. Does nothing if the partition has no log of that topic.
    */
   async rename(from: TopicPartition, topicId: TopicId, topic: string): Promise<void> {
     const to = { topic, partition: from.partition };
@@ -392,7 +402,8 @@ export class LogDirectory {
    * Takes a log out of service at once and deletes it durably. Its files are removed later. Does
    * nothing if the partition has no log of that topic.
    *
-   * @param isDamaged the files stay until `removeDamaged`, or until the next log of the partition needs their space
+   * @param isDamaged the files stay until `removeDamaged`, or until the next log of the partition
+   *   needs their space
    */
   async delete(topicPartition: TopicPartition, topicId: TopicId, isDamaged = false): Promise<void> {
     const name = partitionName(topicPartition);
@@ -418,7 +429,10 @@ export class LogDirectory {
     else this.#retired.removeLater(retiredFolder(name, topicId, 'delete'));
   }
 
-  /** Has all logs write their files, and removes the journal as it is now. It may hold records of deleted logs. */
+  /**
+   * Has all logs write their files, and removes the journal as it is now. It may hold records of
+   * deleted logs.
+   */
   async emptyJournal(): Promise<void> {
     if (!this.#isClosed) await this.#journalReleases.run(() => this.#shared.journal.release());
   }

@@ -172,20 +172,27 @@ export class Log {
     this.#state.transactions.passed(highWatermark);
   }
 
-  /** Exclusive. All below is below the high watermark, and belongs to no transaction whose marker is not. */
+  /**
+   * Exclusive. All below is below the high watermark, and belongs to no transaction whose marker is
+   * not.
+   */
   get lastStableOffset(): Offset {
     return this.#state.lastStableOffset;
   }
 
   /**
-   * The first leader epoch in which a coordinator knew every transactional batch; null if there is none yet. Earlier
-   * versions stored such batches from anybody. Nothing will ever end those, so they count as plain records.
+   * The first leader epoch in which a coordinator knew every transactional batch; null if there is
+   * none yet. Earlier versions stored such batches from anybody. Nothing will ever end those, so
+   * they count as plain records.
    */
   set transactionsFrom(epoch: LeaderEpoch | null) {
     this.#state.transactionsFrom = epoch;
   }
 
-  /** False if no transactional producer is known. One that had expired before the log was opened is not. */
+  /**
+   * False if no transactional producer is known. One that had expired before the log was opened is
+   * not.
+   */
   get hasTransactions(): boolean {
     const { isUsed, aborts } = this.#state.transactions;
     return isUsed || aborts.size > 0;
@@ -218,7 +225,10 @@ export class Log {
     return isCompacted(this.#state.config) ? this.#state.firstDirtyOffset : offset(0);
   }
 
-  /** Since the log was opened, compaction may have removed records in favour of any record before this offset. */
+  /**
+   * Since the log was opened, compaction may have removed records in favour of any record before
+   * this offset.
+   */
   get compactingTo(): number {
     return isCompacted(this.#state.config) ? this.#state.compactingTo : 0;
   }
@@ -387,8 +397,8 @@ export class Log {
   }
 
   /**
-   * What may be compacted, below the last stable offset; `null` if there is nothing, or the topic is not
-   * compacted. Closes the active segment if its records must not wait any longer.
+   * What may be compacted, below the last stable offset; `null` if there is nothing, or the topic
+   * is not compacted. Closes the active segment if its records must not wait any longer.
    */
   async dirtyPart(nowMs: number): Promise<DirtyPart | null> {
     const isOut = this.#refusal(Errors.KAFKA_STORAGE_ERROR) !== null || this.isDamaged;
@@ -537,7 +547,8 @@ export class Log {
       if (this.#recovered.isSaved && this.#state.isStill(this.#recovered)) {
         this.#isClean = true;
       } else if (!isInHurry && this.#state.corrupt === null && active !== undefined) {
-        // The next start ignores segments before the log start, so the checkpoint must not count them.
+        // The next start ignores segments before the log start, so the checkpoint must not count
+        // them.
         await this.#trimmer.raiseStart(this.#state.logStartOffset);
         const snapshot = derived.snapshot();
         this.#state.durable = await this.writer.disk.closeCleanly(
@@ -579,8 +590,8 @@ export class Log {
     const last = epochs.entries.at(-1);
     if (last === undefined || last.startOffset < logEndOffset) return;
     epochs.truncateFromEnd(logEndOffset);
-    // Must be durable before the next append. After a crash the checkpoints would otherwise assign the
-    // new records to that epoch.
+    // Must be durable before the next append. After a crash the checkpoints would otherwise assign
+    // the new records to that epoch.
     if (durable !== null) await this.writer.run(() => this.#shared.checkpoints.save());
   }
 

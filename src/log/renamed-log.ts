@@ -23,8 +23,8 @@ export interface RenameParts {
 }
 
 /**
- * A log on its way to another name: it is closed, its folder is renamed, and it is recovered there as after a restart.
- * It has a checkpoint all the time, under the name that its folder has.
+ * A log on its way to another name: it is closed, its folder is renamed, and it is recovered there
+ * as after a restart. It has a checkpoint all the time, under the name that its folder has.
  */
 export class RenamedLog {
   readonly topicId: TopicId;

@@ -295,8 +295,8 @@ export const clusterDefaults = (defaults: TopicLogConfig): ReadonlyMap<string, s
  * The configuration of a topic: its own settings, and the broker's defaults for the rest. Unknown
  * keys are ignored.
  *
- * @param onInvalid is told of each invalid value, whose default then stays. Without it, the first one
- * is thrown.
+ * @param onInvalid is told of each invalid value, whose default then stays. Without it, the first
+ *   one is thrown.
  */
 export function topicLogConfig(
   defaults: TopicLogConfig,

@@ -9,7 +9,8 @@ type Rule = (subject: string) => string | undefined;
 const RULE = /\s*(?:DEFAULT|RULE:((?:\\.|[^\\/])*)\/((?:\\.|[^\\/])*)\/([LU]?))\s*(?:,|$)/sy;
 
 /**
- * Returns the function that gives the principal of a verified certificate, in DER. It throws `LoginError`.
+ * Returns the function that gives the principal of a verified certificate, in DER. It throws
+ * `LoginError`.
  *
  * @throws SettingError
  */
@@ -27,7 +28,10 @@ export function principalMapper(rulesText: string): (certificate: Uint8Array) =>
   };
 }
 
-/** In the form of RFC 2253. A certificate without a subject, as SPIFFE's are, goes by its first other name. */
+/**
+ * In the form of RFC 2253. A certificate without a subject, as SPIFFE's are, goes by its first
+ * other name.
+ */
 export function subjectOf(certificate: Uint8Array): string {
   const { subject, subjectAltName = '' } = new X509Certificate(certificate);
   // Node has one part on each line, escaped as RFC 2253 wants it, but in the opposite order.

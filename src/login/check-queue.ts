@@ -4,15 +4,21 @@ import { ApiError, Errors } from '../model/errors.ts';
 
 const MAX_WAITING = 4_096;
 const MAX_WAITING_OF_ADDRESS = 256;
-/** After a failed check the queue rests this many times as long, so that guessing takes a twentieth of a core at most. */
+/**
+ * After a failed check the queue rests this many times as long, so that guessing takes a twentieth
+ * of a core at most.
+ */
 const REST_FACTOR = 19;
 const MAX_REST_MS = 100;
-/** A flood gets little else, and a stack trace for each would cost more than the rest of the refusal. */
+/**
+ * A flood gets little else, and a stack trace for each would cost more than the rest of the
+ * refusal.
+ */
 const OVERLOADED = new ApiError(Errors.BROKER_OVERLOADED, 'too many logins wait; try again');
 
 /**
- * Runs the costly checks of passwords and signatures one at a time, as they share the thread pool with fsync.
- * Addresses take turns, so a flood from one delays the others by one check.
+ * Runs the costly checks of passwords and signatures one at a time, as they share the thread pool
+ * with fsync. Addresses take turns, so a flood from one delays the others by one check.
  */
 export class CheckQueue {
   readonly #env: { readonly clock: Clock; readonly timers: Timers };
@@ -34,7 +40,8 @@ export class CheckQueue {
     const pending = this.#pending.get(key);
     if (pending !== undefined) return pending as Promise<T>;
     const own = this.#waiting.get(host) ?? [];
-    // An address with nothing in the queue always gets in. The limits on connections bound their number.
+    // An address with nothing in the queue always gets in. The limits on connections bound their
+    // number.
     if (own.length >= (this.#pending.size < MAX_WAITING ? MAX_WAITING_OF_ADDRESS : 1))
       return Promise.reject(OVERLOADED);
     const { promise, resolve, reject } = Promise.withResolvers<T>();

@@ -24,7 +24,10 @@ export interface Login {
 
 /** A login has failed. Its message goes to the client. */
 export class LoginError extends ApiError {
-  /** For the audit log alone. An unknown name is left out, as it may be a password in the wrong field. */
+  /**
+   * For the audit log alone. An unknown name is left out, as it may be a password in the wrong
+   * field.
+   */
   readonly principal: string | undefined;
 
   constructor(message: string, principal?: string) {

@@ -28,7 +28,10 @@ export interface LoginParts extends PasswordParts, TokenParts {
   readonly access: AccessState;
 }
 
-/** Takes the client's next message. The last step has the login. After it, and after a rejection, all steps fail. */
+/**
+ * Takes the client's next message. The last step has the login. After it, and after a rejection,
+ * all steps fail.
+ */
 export type SaslExchange = (
   message: Uint8Array,
 ) => Promise<{ readonly reply: Uint8Array; readonly login?: Login }>;
@@ -41,8 +44,9 @@ type Claims = Readonly<Record<string, unknown>>;
 const NOTHING = new Uint8Array(0);
 
 /**
- * All ways to log in, for all listeners. Each attempt goes into the audit log. A failure is an `ApiError`:
- * SASL_AUTHENTICATION_FAILED, or one that clients retry. It never falls back to `NO_LOGIN`.
+ * All ways to log in, for all listeners. Each attempt goes into the audit log. A failure is an
+ * `ApiError`: SASL_AUTHENTICATION_FAILED, or one that clients retry. It never falls back to
+ * `NO_LOGIN`.
  */
 export class Logins {
   readonly #config: LoginConfig;
@@ -129,7 +133,8 @@ export class Logins {
    * Why a login does not hold now: it has expired, its user is deleted, the password behind a
    * cookie has changed, or the broker's metadata are stale.
    *
-   * @param isNeeded whether `NO_LOGIN` is refused while rights are enforced, in place of being checked as a principal
+   * @param isNeeded whether `NO_LOGIN` is refused while rights are enforced, in place of being
+   *   checked as a principal
    */
   whyEnded(login: Login, isNeeded = false): ApiError | undefined {
     const { access, clock, image } = this.#parts;
@@ -147,7 +152,10 @@ export class Logins {
     return access.staleness;
   }
 
-  /** Calls `onEnd` once, when `whyEnded` has a reason, and never inside this call. The result stops the watch. */
+  /**
+   * Calls `onEnd` once, when `whyEnded` has a reason, and never inside this call. The result stops
+   * the watch.
+   */
   watch(login: Login, onEnd: (reason: ApiError) => void, isNeeded = false): () => void {
     const { access, clock, timers } = this.#parts;
     let timer: Timer | undefined;
@@ -235,7 +243,8 @@ export class Logins {
 
   #failed({ host, listener }: Origin, mechanism: string, error: unknown): unknown {
     if (!(error instanceof ApiError)) return error;
-    // With stale metadata a right password may look wrong, and the client should try another broker.
+    // With stale metadata a right password may look wrong, and the client should try another
+    // broker.
     const told = this.#parts.access.staleness ?? error;
     const principal = told instanceof LoginError ? told.principal : undefined;
     const failure = { outcome: told.error.name, reason: told.message };

@@ -28,8 +28,8 @@ export class Passwords {
   readonly #queue: CheckQueue;
   #secret: Uint8Array | undefined;
   /**
-   * The verifier that a password has passed, by a keyed hash of address, name and password. With the address in
-   * it, a guess from elsewhere always costs a turn in the queue.
+   * The verifier that a password has passed, by a keyed hash of address, name and password. With
+   * the address in it, a guess from elsewhere always costs a turn in the queue.
    */
   readonly #passed = new RecentMap<string, Verifier>(MAX_REMEMBERED);
 
@@ -69,8 +69,8 @@ export class Passwords {
 }
 
 /**
- * Stands in for the verifier of an unknown user, so that a login takes the same steps. Its salt is the same on all
- * brokers and at all times, and strangers cannot compute it.
+ * Stands in for the verifier of an unknown user, so that a login takes the same steps. Its salt is
+ * the same on all brokers and at all times, and strangers cannot compute it.
  */
 export function falseVerifier(
   { cluster }: MetadataImage,

@@ -1,6 +1,9 @@
 import { LoginError } from './login.ts';
 
-/** The functions of this file throw `LoginError`, whose message never repeats what the client has sent. */
+/**
+ * The functions of this file throw `LoginError`, whose message never repeats what the client has
+ * sent.
+ */
 
 const MAX_MESSAGE_BYTES = 64 * 1024;
 
@@ -24,7 +27,10 @@ export function readPlain(message: string): { readonly name: string; readonly pa
   return { name, password };
 }
 
-/** RFC 5801. The flag `y` says that the client could bind the channel, and thinks that the server cannot. */
+/**
+ * RFC 5801. The flag `y` says that the client could bind the channel, and thinks that the server
+ * cannot.
+ */
 export function readGs2Header(message: string): {
   readonly header: string;
   readonly authorizationId: string | undefined;

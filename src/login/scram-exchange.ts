@@ -46,7 +46,10 @@ export class ScramExchange {
     this.serverFirst = `r=${this.#nonce},s=${base64(this.#verifier.salt)},i=${this.#verifier.iterations}`;
   }
 
-  /** @param image as it is now: the user may have been deleted, or have got another password, since the first message */
+  /**
+   * @param image as it is now: the user may have been deleted, or have got another password, since
+   *   the first message
+   */
   finish(
     image: MetadataImage,
     message: string,

@@ -15,7 +15,10 @@ const MAX_TOKEN = 16 * 1024;
 const MAX_REMEMBERED = 20_000;
 /** A token is checked again after this time, as its key may have been withdrawn. */
 const RECHECK_MS = 600_000;
-/** Keys that could not be fetched are not asked for again within this time, and a file is not read again. */
+/**
+ * Keys that could not be fetched are not asked for again within this time, and a file is not read
+ * again.
+ */
 const PAUSE_MS = 5_000;
 
 const MAX_KEYS = 100;

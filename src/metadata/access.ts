@@ -11,7 +11,9 @@ export interface User {
   readonly verifiers: readonly Verifier[];
 }
 
-/** Whom a quota is for. A missing part does not count, and '' is the default for all of its kind. */
+/**
+ * Whom a quota is for. A missing part does not count, and '' is the default for all of its kind.
+ */
 export interface QuotaEntity {
   readonly user?: string | undefined;
   readonly clientId?: string | undefined;
@@ -49,7 +51,9 @@ export type AccessRecord =
       readonly acls: readonly Acl[];
     };
 
-/** The ACLs of one principal, arranged so that a check takes a few look-ups however many there are. */
+/**
+ * The ACLs of one principal, arranged so that a check takes a few look-ups however many there are.
+ */
 export interface PrincipalAcls {
   /** By `patternKey`. */
   readonly byPattern: PersistentMap<string, readonly Acl[]>;

@@ -49,7 +49,10 @@ export interface TopicImage {
   readonly topicId: TopicId;
   /** A `hiddenName` while the topic is deleted. */
   readonly name: string;
-  /** The other names under which clients have known it. Folders and offsets of groups may still have them. */
+  /**
+   * The other names under which clients have known it. Folders and offsets of groups may still have
+   * them.
+   */
   readonly formerNames?: readonly string[] | undefined;
   /** See `RenameTopicRecord`. */
   readonly namedFrom?: readonly LeaderEpoch[] | undefined;
@@ -81,8 +84,8 @@ export interface PartitionImage {
   /** Every change of the partition raises it. */
   readonly partitionEpoch: number;
   /**
-   * The leader epoch that began with the upgrade to transactions; missing if the partition is younger. Before it,
-   * leaders stored transactional batches that no coordinator knew.
+   * The leader epoch that began with the upgrade to transactions; missing if the partition is
+   * younger. Before it, leaders stored transactional batches that no coordinator knew.
    */
   readonly transactionsFrom?: LeaderEpoch | undefined;
 }
@@ -99,9 +102,14 @@ export interface MetadataImage {
   /** The feature levels that the cluster uses, by name. */
   readonly features: PersistentMap<string, number>;
   readonly brokers: PersistentMap<NodeId, BrokerImage>;
-  /** Also the deleted ones, until they are purged. For clients, use `liveTopic` and `liveTopics`. */
+  /**
+   * Also the deleted ones, until they are purged. For clients, use `liveTopic` and `liveTopics`.
+   */
   readonly topics: PersistentMap<TopicId, TopicImage>;
-  /** By `collisionKey` of the topic name, which is unique. Use `topicByName` to find a topic. Lacks the deleted ones. */
+  /**
+   * By `collisionKey` of the topic name, which is unique. Use `topicByName` to find a topic. Lacks
+   * the deleted ones.
+   */
   readonly topicIds: PersistentMap<string, TopicId>;
   readonly removedTopics: RemovedTopics;
   /** The latest tables that have shared the fate of their stores, the oldest first. */
@@ -234,7 +242,10 @@ export const isEventStore = ({ configs }: TopicImage): boolean =>
 /** Names of internal topics begin with two underscores, as in Kafka. */
 export const isInternalTopic = (name: string): boolean => name.startsWith('__');
 
-/** Orders the names of topics for people: the many partitions of internal topics must not bury those of users. */
+/**
+ * Orders the names of topics for people: the many partitions of internal topics must not bury those
+ * of users.
+ */
 export const usersFirst = (a: string, b: string): number =>
   Number(isInternalTopic(a)) - Number(isInternalTopic(b));
 
@@ -283,7 +294,10 @@ export function replayAll(
   return image;
 }
 
-/** The lists that one call of `replayAll` has made. No caller has seen them, so they may still change. */
+/**
+ * The lists that one call of `replayAll` has made. No caller has seen them, so they may still
+ * change.
+ */
 type PartitionCopies = Set<readonly PartitionImage[]>;
 
 /** The record has changed only one of the `PartitionCopies`, which the image already holds. */
@@ -487,7 +501,10 @@ function withFeatureLevel(
   return { features, topics };
 }
 
-/** A new leader epoch marks the place in the log, the same on all replicas, from which transactions count. */
+/**
+ * A new leader epoch marks the place in the log, the same on all replicas, from which transactions
+ * count.
+ */
 function withTransactions(partition: PartitionImage): PartitionImage {
   const next = inNextEpoch(partition);
   return { ...next, transactionsFrom: next.leaderEpoch };
@@ -517,7 +534,10 @@ function withTopic(image: MetadataImage, record: TopicRecord): Partial<MetadataI
   };
 }
 
-/** Each replica opens its log anew under the new name, so its leader must forget what it knew: the epochs rise. */
+/**
+ * Each replica opens its log anew under the new name, so its leader must forget what it knew: the
+ * epochs rise.
+ */
 function withTopicName(image: MetadataImage, record: RenameTopicRecord): Partial<MetadataImage> {
   const { topicId, name, formerNames, namedFrom, deletion } = record;
   const before = knownTopic(image, topicId);

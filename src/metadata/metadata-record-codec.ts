@@ -158,7 +158,9 @@ export const levelOf = (record: MetadataRecord): number => {
 export const isRegistration = (bytes: Uint8Array): boolean =>
   bytes[0] === 0 && bytes[1] === typeNumbers['register-broker'];
 
-/** Records are views of a shared buffer. To allocate one for each takes longer than to encode it. */
+/**
+ * Records are views of a shared buffer. To allocate one for each takes longer than to encode it.
+ */
 const SHARED_BYTES = 16 * 1024;
 let shared = new ByteWriter(SHARED_BYTES);
 

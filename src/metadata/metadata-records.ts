@@ -168,11 +168,16 @@ export interface GroupConfigRecord {
   readonly value: string | null;
 }
 
-/** Creates a queue, or changes its settings. `CreateQueueRequest` of `admin.proto` explains them. */
+/**
+ * Creates a queue, or changes its settings. `CreateQueueRequest` of `admin.proto` explains them.
+ */
 export interface QueueRecord {
   readonly type: 'queue';
   readonly name: string;
-  /** The log position at which the queue was created. An image that is past it and lacks the queue has deleted it. */
+  /**
+   * The log position at which the queue was created. An image that is past it and lacks the queue
+   * has deleted it.
+   */
   readonly queueId: number;
   readonly topics: readonly string[];
   readonly attempts: number;
@@ -182,7 +187,9 @@ export interface QueueRecord {
   readonly deadLetters: string;
   readonly holdRetention: boolean;
   readonly ordersKeys: boolean;
-  /** True once `createQueue` has named its topics. Until then Kafka's share consumers add theirs. */
+  /**
+   * True once `createQueue` has named its topics. Until then Kafka's share consumers add theirs.
+   */
   readonly hasFixedTopics: boolean;
   readonly filter: QueueFilter;
   /** A partition that has none begins at its first record. */
@@ -247,7 +254,10 @@ export interface TopicDeletion {
   readonly deletedBy?: string | undefined;
 }
 
-/** Deletes a topic so that it can be undeleted, or undeletes it. It begins a new leader epoch in each partition. */
+/**
+ * Deletes a topic so that it can be undeleted, or undeletes it. It begins a new leader epoch in
+ * each partition.
+ */
 export interface RenameTopicRecord {
   readonly type: 'rename-topic';
   readonly topicId: TopicId;
@@ -255,13 +265,17 @@ export interface RenameTopicRecord {
   readonly name: string;
   /** The other names under which clients have known the topic. */
   readonly formerNames: readonly string[];
-  /** By partition, the first leader epoch under the name that clients know. 0 where it is missing. */
+  /**
+   * By partition, the first leader epoch under the name that clients know. 0 where it is missing.
+   */
   readonly namedFrom: readonly LeaderEpoch[];
   /** Missing unless the topic is deleted. */
   readonly deletion?: TopicDeletion;
 }
 
-/** Removes a topic for good. Its id stays known, so that its folders are not taken for unknown ones. */
+/**
+ * Removes a topic for good. Its id stays known, so that its folders are not taken for unknown ones.
+ */
 export interface RemoveTopicRecord {
   readonly type: 'remove-topic';
   readonly topicId: TopicId;

@@ -11,7 +11,8 @@ import { NO_NODES, NONE, readCount, readNodes, readTopicId, writeNodes } from '.
 /**
  * The fields of `partition` and `partition-change` records; `metadata-record-codec.ts` lists them.
  * Version 2 adds eligible replicas and moves. Records without those are written in version 1, so
- * that nodes that know only metadata version 2 can read them. Version 3 of `partition` adds `transactionsFrom`.
+ * that nodes that know only metadata version 2 can read them. Version 3 of `partition` adds
+ * `transactionsFrom`.
  */
 export const partitionVersion = (record: PartitionRecord): number => {
   if (record.transactionsFrom !== undefined) return 3;

@@ -64,7 +64,10 @@ export function writeNodes(out: ByteWriter, nodes: readonly NodeId[]): void {
 
 export const NO_NODES: readonly NodeId[] = [];
 
-/** Lists that were read lately, by a hash. A cluster has few different ones, so its partitions share them. */
+/**
+ * Lists that were read lately, by a hash. A cluster has few different ones, so its partitions share
+ * them.
+ */
 const knownLists = new Array<readonly NodeId[]>(1024).fill(NO_NODES);
 
 export function readNodes(reader: ByteReader): readonly NodeId[] {

@@ -50,8 +50,8 @@ export interface Acl extends Right {
 }
 
 /**
- * Selects the ACLs that have all the given values. The pattern `match` selects those that apply to the
- * name: literal ones, prefixes and the wildcard.
+ * Selects the ACLs that have all the given values. The pattern `match` selects those that apply to
+ * the name: literal ones, prefixes and the wildcard.
  */
 export type AclFilter = { readonly [field in keyof Acl]?: string | undefined };
 

@@ -6,13 +6,18 @@ export interface Caller {
   readonly clientId: string;
   /** The IP address that the request came from, or '' if it came from this process. */
   readonly host: string;
-  /** Set by the console for what it asks by itself, again and again. A denial then stays out of the audit log. */
+  /**
+   * Set by the console for what it asks by itself, again and again. A denial then stays out of the
+   * audit log.
+   */
   readonly isPolling?: boolean;
   /** Aborts when the caller no longer waits for the answer. */
   readonly signal: AbortSignal;
 }
 
-/** Quotas and other nodes get this much of a client id. A Kafka client may give itself one of 32 KB. */
+/**
+ * Quotas and other nodes get this much of a client id. A Kafka client may give itself one of 32 KB.
+ */
 export const MAX_CLIENT_ID = 256;
 
 /** Kafka's principal for a connection without a login. */

@@ -166,7 +166,9 @@ const byCode: ReadonlyMap<number, ProtocolError> = new Map(
   Object.values(Errors).map((error) => [error.code, error]),
 );
 
-/** The error of a code; a code from a newer peer that this table lacks is an unknown server error. */
+/**
+ * The error of a code; a code from a newer peer that this table lacks is an unknown server error.
+ */
 export const errorByCode = (code: number): ProtocolError =>
   byCode.get(code) ?? Errors.UNKNOWN_SERVER_ERROR;
 

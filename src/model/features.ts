@@ -16,8 +16,9 @@ export interface FeatureRange {
  * defaults for topics. A broker can be marked as having lost its data directory.
  * 4. Topics can be compacted, and brokers keep consumer groups in such a topic. Older brokers would
  * delete its old segments. Some settings of brokers can change while they run.
- * 5. Topics can have all of Kafka's settings and a key index. Groups have settings, and there are queues, scheduled records, users, ACLs, quotas and transactions.
- * Deleted topics are kept for a while.
+ * 5. Topics can have all of Kafka's settings and a key index. Groups have settings, and there are
+ *    queues, scheduled records, users, ACLs, quotas and transactions. Deleted topics are kept for a
+ *    while.
  * 6. What depends on a topic follows it through erasure, deletion and purge. Topics can forbid
  * their deletion.
  */
@@ -48,10 +49,16 @@ export const SCHEDULES_LEVEL = 5;
 /** From this level on, every broker checks logins, rights and quotas. */
 export const ACCESS_LEVEL = 5;
 
-/** From this level on, a leader stores a transactional batch only if a coordinator knows its transaction. */
+/**
+ * From this level on, a leader stores a transactional batch only if a coordinator knows its
+ * transaction.
+ */
 export const TRANSACTIONS_LEVEL = 5;
 
-/** From this level on, the metadata can say that a topic is being restored, and when the last backup was. */
+/**
+ * From this level on, the metadata can say that a topic is being restored, and when the last backup
+ * was.
+ */
 export const BACKUP_LEVEL = 5;
 
 /** From this level on, a deleted topic can be kept and undeleted. */

@@ -2,8 +2,8 @@ const OCTET = '(?:25[0-5]|2[0-4]\\d|1\\d\\d|[1-9]?\\d)';
 const IPV4 = new RegExp(`^${OCTET}(?:\\.${OCTET}){3}$`);
 
 /**
- * One spelling for each IP address; undefined for any other text. A listener on `::` sees an IPv4 client
- * as `::ffff:1.2.3.4`, and Java writes `::1` as `0:0:0:0:0:0:0:1`.
+ * One spelling for each IP address; undefined for any other text. A listener on `::` sees an IPv4
+ * client as `::ffff:1.2.3.4`, and Java writes `::1` as `0:0:0:0:0:0:0:1`.
  */
 export function canonicalAddress(text: string): string | undefined {
   if (IPV4.test(text)) return text;
@@ -34,6 +34,9 @@ export function isFromOwnMachine(socket: {
   return isLoopback(peer) && peer === canonicalAddress(socket.localAddress ?? '');
 }
 
-/** Whether the network cannot read or change what is fetched from there: https, or http on this machine. */
+/**
+ * Whether the network cannot read or change what is fetched from there: https, or http on this
+ * machine.
+ */
 export const isPrivateUrl = ({ protocol, hostname }: URL): boolean =>
   protocol === 'https:' || (protocol === 'http:' && isLoopback(hostname.replace(/^\[|\]$/g, '')));

@@ -2,8 +2,9 @@
 const MAX_WASTE = 4;
 
 /**
- * For bytes that stay in memory for long: copies them if they are a small part of their buffer. A view
- * keeps the whole message that it came with, or the whole pool from which Node cuts small `Buffer`s.
+ * For bytes that stay in memory for long: copies them if they are a small part of their buffer. A
+ * view keeps the whole message that it came with, or the whole pool from which Node cuts small
+ * `Buffer`s.
  */
 export const ownBytes = (bytes: Uint8Array): Uint8Array =>
   bytes.buffer.byteLength > bytes.length * MAX_WASTE ? copyOf(bytes) : bytes;

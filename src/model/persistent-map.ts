@@ -69,7 +69,10 @@ export class PersistentMap<K extends string | number, V> implements Iterable<Ent
     for (const [, value] of this) yield value;
   }
 
-  /** The entries from `first` on, in an order that depends only on the keys. So another version can go on where this one stopped. */
+  /**
+   * The entries from `first` on, in an order that depends only on the keys. So another version can
+   * go on where this one stopped.
+   */
   entriesFrom(first?: K): Iterable<Entry<K, V>> {
     return entriesFrom(this.#root, 0, first);
   }

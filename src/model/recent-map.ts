@@ -1,4 +1,7 @@
-/** A map of bounded size. When it is full, it forgets the half of its entries that was used longest ago. */
+/**
+ * A map of bounded size. When it is full, it forgets the half of its entries that was used longest
+ * ago.
+ */
 export class RecentMap<K, V> {
   readonly #half: number;
   #recent = new Map<K, V>();

@@ -7,12 +7,18 @@ export interface EpochStart {
 /** Two logs that share none of so many epochs are taken to part before the oldest. */
 const KEPT_EPOCHS = 16;
 
-/** The newest epochs of a log's records before `nextOffset`. The stored state keeps them, to recognise its log. */
+/**
+ * The newest epochs of a log's records before `nextOffset`. The stored state keeps them, to
+ * recognise its log.
+ */
 export const historyOf = (log: readonly EpochStart[], nextOffset: number): EpochStart[] =>
   // Retention may have deleted all those records. The first epoch then stands for them.
   log.filter(({ startOffset }, at) => startOffset < nextOffset || at === 0).slice(-KEPT_EPOCHS);
 
-/** The offset up to which a log has the records of a history. After an unclean election it has others from there on. */
+/**
+ * The offset up to which a log has the records of a history. After an unclean election it has
+ * others from there on.
+ */
 export function sharedEnd(
   history: readonly EpochStart[],
   log: readonly EpochStart[],

@@ -12,7 +12,10 @@ export interface Job {
   fatalError: string | undefined;
   /** Set if later records of its key wait for it. */
   keyHash: number | undefined;
-  /** Whether the log may have such records before the partition's next offset. They are not stored: the job is their cursor. */
+  /**
+   * Whether the log may have such records before the partition's next offset. They are not stored:
+   * the job is their cursor.
+   */
   blocksOthers: boolean;
   /** That of its record, once it has been read. This is not stored. */
   timestampMs: number;

@@ -33,7 +33,10 @@ export function matcherOf({ keys, headers }: QueueFilter): Matcher | undefined {
     (wanted.length === 0 || isMarker || hasHeaders(record.headers));
 }
 
-/** The texts between the wildcards of a pattern. A backslash makes a `*` or a backslash stand for itself. */
+/**
+ * The texts between the wildcards of a pattern. A backslash makes a `*` or a backslash stand for
+ * itself.
+ */
 function partsOf(pattern: string): Buffer[] {
   const parts = [''];
   for (const [token, escaped] of pattern.matchAll(/\\([*\\])|./gsu)) {

@@ -64,7 +64,9 @@ export interface Source {
   readonly leaderEpoch?: number | undefined;
 }
 
-/** The event stores whose erasures reach a copy: its own, and those restored from it in its name. */
+/**
+ * The event stores whose erasures reach a copy: its own, and those restored from it in its name.
+ */
 export function sourcesOf(image: MetadataImage, origin: Origin): Source[] {
   const { topic, topicId, partition, offset } = origin;
   const named = (storesByName(image).get(topic) ?? []).filter(

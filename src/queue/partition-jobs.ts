@@ -29,11 +29,11 @@ interface OpenChunk {
 }
 
 /**
- * The unfinished jobs of one partition of a queue. All offsets below `nextOffset` that it does not hold are finished,
- * except the blocked ones: those that follow a job with their key hash.
+ * The unfinished jobs of one partition of a queue. All offsets below `nextOffset` that it does not
+ * hold are finished, except the blocked ones: those that follow a job with their key hash.
  *
- * A job either waits here, or the caller has taken it. The caller gives a taken job back with exactly one of
- * `finish`, `retry`, `reject`, `release` and `lose`.
+ * A job either waits here, or the caller has taken it. The caller gives a taken job back with
+ * exactly one of `finish`, `retry`, `reject`, `release` and `lose`.
  */
 export class PartitionJobs {
   #nextOffset: number;
@@ -50,7 +50,10 @@ export class PartitionJobs {
   #firstChunk: number | undefined;
   readonly #keys = new Map<number, BusyKey>();
   #scanOffset: number | undefined;
-  /** The jobs whose key has let them go. They have no due time, and would starve retries in the heap. */
+  /**
+   * The jobs whose key has let them go. They have no due time, and would starve retries in the
+   * heap.
+   */
   readonly #unblocked = new Set<Job>();
   #freed: BusyKey[] = [];
   readonly #waiting = new Heap<Job>(
@@ -63,7 +66,8 @@ export class PartitionJobs {
   /**
    * Offers everything again that was unfinished.
    *
-   * @param endOffset where the log parts from the one that the state describes. Later offsets have other records now.
+   * @param endOffset where the log parts from the one that the state describes. Later offsets have
+   *   other records now.
    * @throws CorruptError
    */
   constructor(nextOffset: number, chunks: readonly Chunk[], endOffset: number) {
@@ -85,7 +89,10 @@ export class PartitionJobs {
     this.scanTo(0);
   }
 
-  /** Where the search for blocked records goes on; undefined if all are known. Continue it with `found` and `scanTo`. */
+  /**
+   * Where the search for blocked records goes on; undefined if all are known. Continue it with
+   * `found` and `scanTo`.
+   */
   get scanOffset(): number | undefined {
     return this.#scanOffset;
   }
@@ -171,8 +178,8 @@ export class PartitionJobs {
   }
 
   /**
-   * A taken job no longer holds up its key. Up to `limit` of the records behind it become jobs without
-   * an order, until one that `keepsOrder`. The next one takes the key over.
+   * A taken job no longer holds up its key. Up to `limit` of the records behind it become jobs
+   * without an order, until one that `keepsOrder`. The next one takes the key over.
    */
   unblock(job: Job, limit: number, keepsOrder: (offset: number) => boolean): void {
     const key = this.#keys.get(job.keyHash!)!;
@@ -267,8 +274,9 @@ export class PartitionJobs {
   }
 
   /**
-   * The worker has died or fallen silent, and any of its jobs may be the cause. So only a suspect dies of that.
-   * A worker runs one suspect at a time, so the jobs that were lost with a deadly one get away from it.
+   * The worker has died or fallen silent, and any of its jobs may be the cause. So only a suspect
+   * dies of that. A worker runs one suspect at a time, so the jobs that were lost with a deadly one
+   * get away from it.
    */
   lose(job: Job, error: string, attempts: number): void {
     if (isSuspect(job) && job.failures + 1 >= attempts) {
@@ -281,7 +289,10 @@ export class PartitionJobs {
     this.release(job);
   }
 
-  /** The changes since the last call. Give them to `confirm` when they are stored, and to `restore` if that is not known. */
+  /**
+   * The changes since the last call. Give them to `confirm` when they are stored, and to `restore`
+   * if that is not known.
+   */
   takeChanges(): JobChanges {
     const chunks = [...this.#changed].map((index) => ({
       index,
@@ -317,7 +328,9 @@ export class PartitionJobs {
     return key;
   }
 
-  /** The same save stores the end of a key's job and its next one, so the key always has a cursor. */
+  /**
+   * The same save stores the end of a key's job and its next one, so the key always has a cursor.
+   */
   #free(key: BusyKey): void {
     const offset = key.shift();
     assert(offset !== undefined || !key.isScanning, 'a job ends only when its successor is known');

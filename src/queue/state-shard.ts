@@ -52,7 +52,8 @@ const placeOf = ({ queueId, topicId, partition }: QueueLeader): string =>
   `${queueId}/${topicId}/${partition}`;
 
 /**
- * Raises the state epoch, so that no earlier writer can save any more. A newer start replaces the state.
+ * Raises the state epoch, so that no earlier writer can save any more. A newer start replaces the
+ * state.
  *
  * @throws ApiError FENCED_LEADER_EPOCH here and below
  */
@@ -118,7 +119,8 @@ export function removeStates(
 }
 
 /**
- * The records of `__queue_state`. The key of a head is `QUEUE_ID/TOPIC_ID/PARTITION`, and its value is
+ * The records of `__queue_state`. The key of a head is `QUEUE_ID/TOPIC_ID/PARTITION`, and its value
+ * is
  *
  *     format int8 = 1 | leader epoch int32 | state epoch int64 | serial int64 | start epoch int64 | next offset int64 |
  *     epochs count int32, and of each epoch int32 | start offset int64

@@ -34,8 +34,8 @@ export function addressesToAsk(where: Whereabouts): string[] {
 }
 
 /**
- * Says why this node must not start: two processes run on one data directory and its copy. Any other
- * answer counts as none, as nodes may move and swap their addresses.
+ * Says why this node must not start: two processes run on one data directory and its copy. Any
+ * other answer counts as none, as nodes may move and swap their addresses.
  *
  * @param answers by the address that was asked
  */

@@ -11,7 +11,9 @@ export interface EntryChecksum extends Position {
 
 /** How many of its newest entries a node sends for comparison. */
 export const COMPARED_ENTRIES = 32;
-/** Only the beginning of an entry is compared, as a node connects again and again to a dead peer. */
+/**
+ * Only the beginning of an entry is compared, as a node connects again and again to a dead peer.
+ */
 const COMPARED_BYTES = 4096;
 
 /** A log as far as it is in memory. */

@@ -87,7 +87,10 @@ export class PeerIntake {
     return this.#streams.has(memberKey(member));
   }
 
-  /** Ends the stream of a member that has contradicted what is committed here, and keeps its process out. False if it has no stream. */
+  /**
+   * Ends the stream of a member that has contradicted what is committed here, and keeps its process
+   * out. False if it has no stream.
+   */
   expel(member: Member): boolean {
     const stream = this.#streams.get(memberKey(member));
     const hello = stream?.hello;

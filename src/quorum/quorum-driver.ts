@@ -20,8 +20,8 @@ import { takeInTurns } from './take-in-turns.ts';
 import { groupWrites, type WaitingWrite } from './write-groups.ts';
 
 /**
- * A snapshot also replaces the new entries when they have this many bytes, as in Kafka. An entry may
- * change thousands of partitions, and each node holds the entries in memory.
+ * A snapshot also replaces the new entries when they have this many bytes, as in Kafka. An entry
+ * may change thousands of partitions, and each node holds the entries in memory.
  */
 const SNAPSHOT_INTERVAL_BYTES = 20 * 1024 * 1024;
 

@@ -2,9 +2,9 @@ import { crc32c } from '../codec/crc32c.ts';
 import type { Random } from '../env/ports.ts';
 
 /**
- * The id of a cluster that is recovered from a lost majority. It is new, so nodes of the old cluster
- * and of a second recovery are strangers to it. It ends with a checksum that covers the old id, so
- * a node can recognize the successor of its own cluster.
+ * The id of a cluster that is recovered from a lost majority. It is new, so nodes of the old
+ * cluster and of a second recovery are strangers to it. It ends with a checksum that covers the old
+ * id, so a node can recognize the successor of its own cluster.
  */
 export const recoveredClusterId = (oldId: string, random: Random): string =>
   idOf(oldId, random.bytes(RANDOM_BYTES));

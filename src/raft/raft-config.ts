@@ -21,8 +21,8 @@ export interface RaftConfig {
   /** Most bytes of entries that a follower may leave unanswered. One message may go beyond. */
   readonly inFlightBytesMax: number;
   /**
-   * The learners that have caught up share about this many appends in a tick. Each gets at least one.
-   * Without a limit, a burst with an entry from each broker costs the square of the brokers.
+   * The learners that have caught up share about this many appends in a tick. Each gets at least
+   * one. Without a limit, a burst with an entry from each broker costs the square of the brokers.
    */
   readonly learnerAppendsMax: number;
   /**

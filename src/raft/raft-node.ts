@@ -236,8 +236,8 @@ export class RaftNode {
   }
 
   /**
-   * There is probably no leader, so a follower campaigns soon. If there is one, the others refuse the
-   * pre-vote.
+   * There is probably no leader, so a follower campaigns soon. If there is one, the others refuse
+   * the pre-vote.
    */
   hurry(): readonly RaftEffect[] {
     if (this.#role instanceof Follower) {

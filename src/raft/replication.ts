@@ -196,7 +196,8 @@ export class Replication {
     const entries = withEntries ? log.slice(nextIndex, config.messageBytesMax) : [];
     this.#context.send(member, { kind: 'append', epoch, prev, entries, commitIndex });
     progress.sent(entries, Math.min(commitIndex, entries.at(-1)?.index ?? prev.index));
-    // Only an append that reaches the end of the log counts, so the limit does not slow a learner that catches up.
+    // Only an append that reaches the end of the log counts, so the limit does not slow a learner
+    // that catches up.
     if (progress.nextIndex > log.last.index) progress.appendsLeft--;
   }
 

@@ -5,8 +5,8 @@ import { RecordCursor } from './record-cursor.ts';
 import { MAX_DECOMPRESSED_BYTES } from './record-times.ts';
 
 /**
- * Whether batches have a record at or after an offset. Compaction leaves batches without records, and
- * some that have lost their last ones. Throws `CorruptError`.
+ * Whether batches have a record at or after an offset. Compaction leaves batches without records,
+ * and some that have lost their last ones. Throws `CorruptError`.
  */
 // Hot path: for a log that was not compacted it looks at one header.
 export function hasRecordFrom(pieces: readonly Uint8Array[], offset: number): boolean {
@@ -30,8 +30,9 @@ function reaches(batch: BatchView, offset: number): boolean {
 }
 
 /**
- * Leaves out the batches without records, except a last one, by which a reader gets past its offsets.
- * kafka-go panics on two such batches in a row. Kafka's own logs have gaps in those places.
+ * Leaves out the batches without records, except a last one, by which a reader gets past its
+ * offsets. kafka-go panics on two such batches in a row. Kafka's own logs have gaps in those
+ * places.
  */
 // Hot path: it reads only headers, and copies no bytes.
 export function withoutEmptyBatches(pieces: readonly Uint8Array[]): Uint8Array[] {

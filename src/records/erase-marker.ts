@@ -2,7 +2,10 @@ import type { BatchView } from './batch-view.ts';
 import { RecordCursor } from './record-cursor.ts';
 import { MAX_DECOMPRESSED_BYTES } from './record-times.ts';
 
-/** A record with this header and no value erases the older records of its key, in a topic with key.index=events. */
+/**
+ * A record with this header and no value erases the older records of its key, in a topic with
+ * key.index=events.
+ */
 export const ERASE_HEADER = 'varve-erase';
 
 export const isEraseMarker = (record: RecordCursor): boolean =>

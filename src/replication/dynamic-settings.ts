@@ -43,8 +43,8 @@ const KEEP_ALL: Partial<TopicLogConfig> = {
 };
 
 /**
- * The configuration of a topic. Its own settings count first, then the dynamic defaults, then those of
- * the controller, then this node's own.
+ * The configuration of a topic. Its own settings count first, then the dynamic defaults, then those
+ * of the controller, then this node's own.
  */
 export function logConfigOf(
   image: MetadataImage,

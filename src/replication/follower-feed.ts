@@ -263,7 +263,8 @@ export class FollowerFeed {
     });
   }
 
-  // Hot path: a read from memory and an entry of a message for each partition that has something new.
+  // Hot path: a read from memory and an entry of a message for each partition that has something
+  // new.
   #pump(): void {
     // A session that has more is added again, behind the others.
     for (const session of this.#ready) {

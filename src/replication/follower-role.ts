@@ -13,11 +13,15 @@ export interface FollowerHost {
 }
 
 /**
- * What a replica does while it does not lead: it appends the leader's batches, truncates where the logs diverge, and
- * may serve readers. Unlike the leader role it lasts as long as the partition, because a truncation outlasts epochs.
+ * What a replica does while it does not lead: it appends the leader's batches, truncates where the
+ * logs diverge, and may serve readers. Unlike the leader role it lasts as long as the partition,
+ * because a truncation outlasts epochs.
  */
 export class FollowerRole {
-  /** The newest leader epoch in which this log was followed. That leader may rely on what the log reported. */
+  /**
+   * The newest leader epoch in which this log was followed. That leader may rely on what the log
+   * reported.
+   */
   newestEpoch: LeaderEpoch = NO_LEADER_EPOCH;
   /** Called when more of the log is flushed, or its start has risen. */
   onProgress: () => void = () => {};
@@ -61,7 +65,8 @@ export class FollowerRole {
   append(records: Uint8Array, hasClaimedTimes: boolean): AppendOutcome {
     const host = this.#host;
     if (host.refusal === null || this.isTruncating) return host.refused();
-    // Batches that no client reads would push others out of the cache, and cause full collections of the heap.
+    // Batches that no client reads would push others out of the cache, and cause full collections
+    // of the heap.
     host.log.keepWritten(this.hasReaders);
     return host.log.append(records, NO_LEADER_EPOCH, hasClaimedTimes ? 'leader-of-old' : 'leader');
   }
@@ -75,7 +80,10 @@ export class FollowerRole {
     releaseReadable(this.#readers, log);
   }
 
-  /** The session with the leader has ended. Readers must leave, or they would wait for records that the leader has. */
+  /**
+   * The session with the leader has ended. Readers must leave, or they would wait for records that
+   * the leader has.
+   */
   disconnected(): void {
     this.#isConnected = false;
     this.#endReaders();

@@ -28,7 +28,9 @@ const BETWEEN_ATTEMPTS: Backoff = { firstMs: 20, mostMs: 1_000 };
  */
 const TICK_MS = 1_000;
 const MISSES_MAX = 3;
-/** The most positions and reports of progress in a request. A leader's decoder refuses about 16,000. */
+/**
+ * The most positions and reports of progress in a request. A leader's decoder refuses about 16,000.
+ */
 const PARTS_PER_REQUEST = 2_000;
 /**
  * How many sessions a new connection begins in one turn of the event loop. They take a few

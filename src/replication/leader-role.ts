@@ -11,15 +11,22 @@ import type { LogEnd } from './divergence.ts';
 import { type FollowerReport, InSyncReplicas, type ReplicaSets } from './in-sync-replicas.ts';
 import { type PartitionWaiters, releaseReadable } from './offset-waiters.ts';
 
-/** The right to append to a partition, as the controller granted it to this broker's incarnation. */
+/**
+ * The right to append to a partition, as the controller granted it to this broker's incarnation.
+ */
 export interface Leadership extends ReplicaSets {
   readonly leaderEpoch: LeaderEpoch;
 }
 
-/** How safe an append must be: in the ISR (`all`) or on the leader. Both as durable as the topic is. */
+/**
+ * How safe an append must be: in the ISR (`all`) or on the leader. Both as durable as the topic is.
+ */
 export type RequiredAcks = 'all' | 'leader';
 
-/** Follows the leader's log, as the feed of a follower does. It is never called inside one of its own calls. */
+/**
+ * Follows the leader's log, as the feed of a follower does. It is never called inside one of its
+ * own calls.
+ */
 export interface Subscription {
   /** The first offset that the subscriber has not passed on yet. */
   readonly nextOffset: Offset;
@@ -31,7 +38,10 @@ export interface Subscription {
   ended(error: ProtocolError): void;
 }
 
-/** What a replica does in one leader epoch in which it leads: it appends, and raises the high watermark. */
+/**
+ * What a replica does in one leader epoch in which it leads: it appends, and raises the high
+ * watermark.
+ */
 export class LeaderRole {
   readonly leaderEpoch: LeaderEpoch;
   /** Where the log ended when the leadership began. */
@@ -57,8 +67,9 @@ export class LeaderRole {
   }
 
   /**
-   * Whether the high watermark covers all that was safe when the leadership began. Until then it may be lower than
-   * the previous leader's, and a reader that reads to the end would miss acknowledged records.
+   * Whether the high watermark covers all that was safe when the leadership began. Until then it
+   * may be lower than the previous leader's, and a reader that reads to the end would miss
+   * acknowledged records.
    */
   get knowsSafeRecords(): boolean {
     return this.#log.highWatermark >= this.epochStartOffset;
@@ -76,19 +87,22 @@ export class LeaderRole {
   /** Takes in a change of the replicas within the epoch. */
   changeReplicas(sets: ReplicaSets): void {
     this.inSync.committed(sets);
-    // With too few replicas in sync, the feeds must send at once what they have held back (`mayThrottle`).
+    // With too few replicas in sync, the feeds must send at once what they have held back
+    // (`mayThrottle`).
     if (!this.inSync.hasMinInSync)
       for (const subscription of this.subscriptions) subscription.appended();
   }
 
   /**
-   * Whether a follower whose log is a prefix of this one may go on from its end. It may not if it can have records
-   * whose tombstones are gone from this log. It must then empty its log, or deleted keys would come back.
+   * Whether a follower whose log is a prefix of this one may go on from its end. It may not if it
+   * can have records whose tombstones are gone from this log. It must then empty its log, or
+   * deleted keys would come back.
    */
   mayContinue(node: NodeId, { nextOffset, lastEpoch }: LogEnd): boolean {
     const { tombstonesFrom, tombstoneDrops, logStartOffset, leaderEpochs } = this.#log;
-    // This log has forgotten the epochs before its start, so it cannot tell whether those records were the same. They are
-    // deleted anyway, but the follower has derived its producers and open transactions from them.
+    // This log has forgotten the epochs before its start, so it cannot tell whether those records
+    // were the same. They are deleted anyway, but the follower has derived its producers and open
+    // transactions from them.
     const isUnknown =
       lastEpoch !== NO_LEADER_EPOCH && lastEpoch < leaderEpochs.epochAt(logStartOffset);
     if (isUnknown && nextOffset === logStartOffset) return false;
@@ -104,8 +118,9 @@ export class LeaderRole {
   }
 
   /**
-   * Whether the records from `from` on may be sent slowly. A follower that lacks records below the high watermark is
-   * neither in sync nor about to be, so no producer waits for it. While too few are in sync, every follower is needed.
+   * Whether the records from `from` on may be sent slowly. A follower that lacks records below the
+   * high watermark is neither in sync nor about to be, so no producer waits for it. While too few
+   * are in sync, every follower is needed.
    */
   mayThrottle(from: Offset): boolean {
     return from < this.#log.highWatermark && this.inSync.hasMinInSync;
@@ -117,7 +132,10 @@ export class LeaderRole {
     return true;
   }
 
-  /** This broker is cut off, and another one probably leads. Sends the producers that wait for followers there. */
+  /**
+   * This broker is cut off, and another one probably leads. Sends the producers that wait for
+   * followers there.
+   */
   releaseProducers(): void {
     if (!this.inSync.hasOthers) return;
     // Readers have no deadline. They stay, as the last survivor still serves them.
@@ -140,7 +158,9 @@ export class LeaderRole {
     this.offsetsMoved();
   }
 
-  /** Until the release no further record becomes safe or readable. Appends and replication go on. */
+  /**
+   * Until the release no further record becomes safe or readable. Appends and replication go on.
+   */
   holdHighWatermark(): void {
     this.#isHeld = true;
   }

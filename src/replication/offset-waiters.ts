@@ -13,7 +13,10 @@ export interface PartitionWaiters {
   readonly logStart: OffsetWaiters;
 }
 
-/** Settles the waiters for the high watermark and the last stable offset. The second rises only with the first. */
+/**
+ * Settles the waiters for the high watermark and the last stable offset. The second rises only with
+ * the first.
+ */
 export function releaseReadable(
   { highWatermark, lastStable }: PartitionWaiters,
   log: { readonly highWatermark: Offset; readonly lastStableOffset: Offset },
@@ -22,7 +25,10 @@ export function releaseReadable(
   if (lastStable.size > 0) lastStable.release(log.lastStableOffset);
 }
 
-/** A request that waits until an offset of a partition, such as the high watermark, reaches `offset`. */
+/**
+ * A request that waits until an offset of a partition, such as the high watermark, reaches
+ * `offset`.
+ */
 export interface OffsetWaiter {
   /** Exclusive: one past the last record of interest. */
   readonly offset: Offset;

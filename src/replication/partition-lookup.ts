@@ -12,7 +12,10 @@ export interface PartitionRefusal extends Refusal {
   readonly leaderEpoch: LeaderEpoch;
 }
 
-/** The topic id and leader epoch that a client may name, so that it never mixes up two topics or two leaders. */
+/**
+ * The topic id and leader epoch that a client may name, so that it never mixes up two topics or two
+ * leaders.
+ */
 export interface PartitionClaim {
   readonly topic: string;
   readonly partition: number;
@@ -47,7 +50,10 @@ export type FoundPartition =
     }
   | { readonly refusal: PartitionRefusal };
 
-/** Finds the partitions that this broker leads; for readers that want to be served nearby, also those it follows. */
+/**
+ * Finds the partitions that this broker leads; for readers that want to be served nearby, also
+ * those it follows.
+ */
 export type PartitionLookup = (claim: PartitionClaim) => FoundPartition;
 
 /**

@@ -30,18 +30,26 @@ export interface PartitionOffsets {
   readonly logStartOffset: Offset;
 }
 
-/** Which records a reader sees: those below the high watermark, or only those below the last stable offset. */
+/**
+ * Which records a reader sees: those below the high watermark, or only those below the last stable
+ * offset.
+ */
 export type Isolation = 'read_uncommitted' | 'read_committed';
 
 export interface ReadOptions {
   /** Most bytes of the read, unless its first batch is larger. */
   readonly maxBytes: number;
   readonly isolation: Isolation;
-  /** With `read_committed`, the reader leaves out aborted batches itself. Otherwise it gets empty ones in their place. */
+  /**
+   * With `read_committed`, the reader leaves out aborted batches itself. Otherwise it gets empty
+   * ones in their place.
+   */
   readonly keepsAborted?: boolean;
 }
 
-/** The answer of a replica that may be out of date. Every client refreshes its metadata after it. */
+/**
+ * The answer of a replica that may be out of date. Every client refreshes its metadata after it.
+ */
 export const UNCONFIRMED: Refused = {
   ok: false,
   error: Errors.NOT_LEADER_OR_FOLLOWER,
@@ -52,8 +60,9 @@ export const UNCONFIRMED: Refused = {
 const ignore = (): void => {};
 
 /**
- * One replica of a partition on this broker. It holds what both roles share: the log, reads, and the requests that wait
- * for an offset. It has a `LeaderRole` for each epoch in which this broker leads. Otherwise its `FollowerRole` acts.
+ * One replica of a partition on this broker. It holds what both roles share: the log, reads, and
+ * the requests that wait for an offset. It has a `LeaderRole` for each epoch in which this broker
+ * leads. Otherwise its `FollowerRole` acts.
  */
 export class Partition {
   readonly topicPartition: TopicPartition;
@@ -141,7 +150,10 @@ export class Partition {
     return this.#leader?.knowsSafeRecords ?? false;
   }
 
-  /** Exclusive: every record below it is safe for good. It falls only when the log is truncated below it. */
+  /**
+   * Exclusive: every record below it is safe for good. It falls only when the log is truncated
+   * below it.
+   */
   get highWatermark(): Offset {
     return this.log.highWatermark;
   }
@@ -171,7 +183,8 @@ export class Partition {
   /** Starts to lead in an epoch, or takes in a change of the replicas within it. */
   lead(leadership: Leadership): void {
     if (this.log.corruption !== null) {
-      // The log looks empty. Followers would truncate theirs to match, and groups would lose their offsets.
+      // The log looks empty. Followers would truncate theirs to match, and groups would lose their
+      // offsets.
       this.resign(Errors.KAFKA_STORAGE_ERROR);
       return;
     }
@@ -216,9 +229,10 @@ export class Partition {
   }
 
   /**
-   * Reads whole batches from `from` up to `readableEnd`. The next read begins at `nextOffset`, which may lie beyond
-   * `from` even if no bytes came. A reader is at the end only if `nextOffset` has not moved.
-   * A `from` outside the log is OFFSET_OUT_OF_RANGE. Rejects only for an unexpected error.
+   * Reads whole batches from `from` up to `readableEnd`. The next read begins at `nextOffset`,
+   * which may lie beyond `from` even if no bytes came. A reader is at the end only if `nextOffset`
+   * has not moved. A `from` outside the log is OFFSET_OUT_OF_RANGE. Rejects only for an unexpected
+   * error.
    */
   read(from: Offset, options: ReadOptions): LogReadOutcome | Promise<LogReadOutcome> {
     this.follower.hasReaders = this.#leader === null;
@@ -251,8 +265,9 @@ export class Partition {
   }
 
   /**
-   * Settles `waiter` when all below its offset is as safe as `acks` asks. It fails at once if this broker does not
-   * lead, as nothing would ever settle it. A duplicate batch waits here for its original.
+   * Settles `waiter` when all below its offset is as safe as `acks` asks. It fails at once if this
+   * broker does not lead, as nothing would ever settle it. A duplicate batch waits here for its
+   * original.
    */
   whenSafe(acks: RequiredAcks, waiter: OffsetWaiter): void {
     if (this.#leader === null) {
@@ -273,7 +288,10 @@ export class Partition {
     else this.#waiters.highWatermark.add(waiter);
   }
 
-  /** Settles `waiter` when every replica that may lead next has deleted the records before its offset. */
+  /**
+   * Settles `waiter` when every replica that may lead next has deleted the records before its
+   * offset.
+   */
   whenStarted(waiter: OffsetWaiter): void {
     if (this.#leader === null) {
       waiter.settle(this.#notLedError);
@@ -331,7 +349,8 @@ export class Partition {
     const outcome = this.log.read(from, maxBytes, endOffset);
     if (!(outcome instanceof Promise)) return this.#redirectIfDamaged(outcome);
     const { lastTruncation } = this.follower;
-    // Meanwhile the role may end, and the log may be truncated or deleted. Neither the batches nor an error count then.
+    // Meanwhile the role may end, and the log may be truncated or deleted. Neither the batches nor
+    // an error count then.
     const isStale = (): boolean =>
       this.readableEpoch === null || this.follower.lastTruncation !== lastTruncation;
     return outcome.then(
@@ -347,7 +366,10 @@ export class Partition {
     );
   }
 
-  /** Another replica may have the damaged records. It will lead as soon as the controller hears of the damage. */
+  /**
+   * Another replica may have the damaged records. It will lead as soon as the controller hears of
+   * the damage.
+   */
   #redirectIfDamaged(read: LogReadOutcome): LogReadOutcome {
     if (read.ok || read.error !== Errors.CORRUPT_MESSAGE) return read;
     const hasOthers = this.#leader?.inSync.hasOthers ?? true;

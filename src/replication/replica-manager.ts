@@ -317,7 +317,10 @@ export class ReplicaManager implements LookupState {
     );
   }
 
-  /** Where the logs of this broker end; nothing while it is out of service, or one of them is not settled. */
+  /**
+   * Where the logs of this broker end; nothing while it is out of service, or one of them is not
+   * settled.
+   */
   logEnds(questions: readonly LogEndQuestion[]): ReplicaEnd[] {
     if (this.#outOfService !== null) return [];
     // The asker may know a topic by an older or newer name.
@@ -503,7 +506,10 @@ export class ReplicaManager implements LookupState {
     });
   }
 
-  /** Frees the name of a topic for the next one. Returns its replicas by index, which the caller must end. */
+  /**
+   * Frees the name of a topic for the next one. Returns its replicas by index, which the caller
+   * must end.
+   */
   #releaseName(name: string): readonly (Partition | undefined)[] {
     this.#backlog.finish(name);
     const ofTopic = this.#partitions.get(name) ?? [];
@@ -529,7 +535,8 @@ export class ReplicaManager implements LookupState {
       this.#end(ofTopic[index]);
       this.#tailChecks.remove({ topicId, topicPartition });
       const deleted = logs.delete(topicPartition, topicId);
-      // A topic is also deleted to erase its records, and the journal of an idle broker may stay for ever.
+      // A topic is also deleted to erase its records, and the journal of an idle broker may stay
+      // for ever.
       const isLast = index === partitions.length - 1;
       background(
         'delete the log of a removed topic',

@@ -1,8 +1,8 @@
 import type { BrokerEpoch, LeaderEpoch, NodeId, Offset } from '../model/ids.ts';
 
 /**
- * The messages of the `Replicate` stream: the fields of `proto/varve/internal/v1/replication.proto`,
- * documented there.
+ * The messages of the `Replicate` stream: the fields of
+ * `proto/varve/internal/v1/replication.proto`, documented there.
  */
 
 /** The protocol that this node speaks. */

@@ -88,7 +88,10 @@ interface Candidate {
 export class TailChecks {
   readonly #self: NodeId;
   readonly #parts: TailCheckParts;
-  /** The replicas that may lack safe records at their end, by `idOf`: a replica that is renamed still does. */
+  /**
+   * The replicas that may lack safe records at their end, by `idOf`: a replica that is renamed
+   * still does.
+   */
   readonly #unchecked = new Set<string>();
   readonly #candidates = new Map<string, Candidate>();
   /** Brokers that have not answered the last question yet. */
@@ -263,7 +266,10 @@ export class TailChecks {
   }
 }
 
-/** Any node may become the controller, and one of an earlier version would never end the leader epoch. */
+/**
+ * Any node may become the controller, and one of an earlier version would never end the leader
+ * epoch.
+ */
 const knowHandOver = ({ brokers }: MetadataImage): boolean =>
   [...brokers.values()].every(({ features }) =>
     includesLevel(rangeOf(features, METADATA_VERSION), HAND_OVER_LEVEL),

@@ -1,6 +1,9 @@
 import type { Admitted, Credentials, ServerHandlers } from './transport.ts';
 
-/** Asks a service whether it takes a call, and calls one of the two functions: at once, unless the check takes time. */
+/**
+ * Asks a service whether it takes a call, and calls one of the two functions: at once, unless the
+ * check takes time.
+ */
 export function admit(
   service: ServerHandlers,
   credentials: () => Credentials,

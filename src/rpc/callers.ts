@@ -1,7 +1,9 @@
 import { ANONYMOUS, type Caller, MAX_CLIENT_ID } from '../model/caller.ts';
 import type { CallContext } from './transport.ts';
 
-/** A Kafka client may give itself a name of 32 KB, which would not fit into the headers of a call. */
+/**
+ * A Kafka client may give itself a name of 32 KB, which would not fit into the headers of a call.
+ */
 /** The caller of a call on the gRPC listener. A client's own `onBehalfOf` is ignored. */
 export const callerOf = ({ caller, admission, peer, signal }: CallContext): Caller =>
   caller ?? {
@@ -21,8 +23,8 @@ export const onBehalfOf = ({
   `${new URLSearchParams({ principal, clientId: clientId.slice(0, MAX_CLIENT_ID), host })}${isPolling ? '&polling' : ''}`;
 
 /**
- * The caller whose request another node passes on. Use it only for calls on the peer listener. A node of
- * an older version names no caller.
+ * The caller whose request another node passes on. Use it only for calls on the peer listener. A
+ * node of an older version names no caller.
  */
 export function forwardedCaller({ onBehalfOf: text, signal }: CallContext): Caller {
   const fields = new URLSearchParams(text);

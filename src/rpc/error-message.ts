@@ -50,13 +50,18 @@ const errorByRpcCode: ReadonlyMap<RpcCode, ProtocolError> = new Map([
   [RpcCode.UNAUTHENTICATED, Errors.SASL_AUTHENTICATION_FAILED],
 ]);
 
-/** The error that a status carries. If a library or the network made the status, the nearest error. */
+/**
+ * The error that a status carries. If a library or the network made the status, the nearest error.
+ */
 export function errorOfRpcStatus(status: RpcStatus): ProtocolError {
   if (status.errorCode !== undefined) return errorByCode(status.errorCode);
   return errorByRpcCode.get(status.code) ?? Errors.UNKNOWN_SERVER_ERROR;
 }
 
-/** The abort reason of a call's signal. It is an `ApiError`, as nothing unexpected has happened. All calls share it, as a stack trace is costly. */
+/**
+ * The abort reason of a call's signal. It is an `ApiError`, as nothing unexpected has happened. All
+ * calls share it, as a stack trace is costly.
+ */
 export const CALLER_GONE: ApiError = new ApiError(Errors.NETWORK_EXCEPTION, 'the caller has gone');
 
 /**

@@ -90,7 +90,10 @@ export function checkRequest({ topic, producerId = 0, serial }: ScheduleRequest)
   }
 }
 
-/** All topics share the producers of `__scheduled`. With this id a writer of one topic cannot pass for one of another. */
+/**
+ * All topics share the producers of `__scheduled`. With this id a writer of one topic cannot pass
+ * for one of another.
+ */
 export function storedProducerId(topic: string, producerId: number): number {
   const hash = new Uint32Array(4);
   keyHash(Buffer.from(`${topic}/${producerId}`), [0, 0], hash);
@@ -98,8 +101,9 @@ export function storedProducerId(topic: string, producerId: number): number {
 }
 
 /**
- * The records that store a request, or the answer that refuses it. A shard stores all entries or none. So a repeat, which
- * has the same entries or fewer, never has one that a stored attempt lacks.
+ * The records that store a request, or the answer that refuses it. A shard stores all entries or
+ * none. So a repeat, which has the same entries or fewer, never has one that a stored attempt
+ * lacks.
  */
 export function admit(
   request: ScheduleRequest,

@@ -13,8 +13,9 @@ const DELETED = 1;
 const FIRST_HIGH = 2;
 
 /**
- * Knows which records of a log are the newest of their key, in 24 bytes for each key. A scan needs it for as long as it
- * runs. Without it, delivered and cancelled entries would fill the window before their tombstones come.
+ * Knows which records of a log are the newest of their key, in 24 bytes for each key. A scan needs
+ * it for as long as it runs. Without it, delivered and cancelled entries would fill the window
+ * before their tombstones come.
  */
 export class LiveRecords {
   /** Of the entries. */

@@ -50,7 +50,9 @@ export interface Round {
   dropped: number;
 }
 
-/** Moves due entries into the outboxes of their targets, and deletes the outboxes that have arrived. */
+/**
+ * Moves due entries into the outboxes of their targets, and deletes the outboxes that have arrived.
+ */
 export function planRound(window: Window, facts: RoundFacts): Round {
   const { nowMs, arrived } = facts;
   const round: Round = { records: [], unread: new Map(), unknown: [], postponed: [], dropped: 0 };

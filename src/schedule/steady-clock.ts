@@ -12,8 +12,9 @@ export interface Now {
 }
 
 /**
- * The wall clock, without the jumps that are soon taken back: a record that has left cannot be called back. After a jump
- * the old time goes on at the pace of the monotonic clock, and for a while either time may be the right one.
+ * The wall clock, without the jumps that are soon taken back: a record that has left cannot be
+ * called back. After a jump the old time goes on at the pace of the monotonic clock, and for a
+ * while either time may be the right one.
  */
 export class SteadyClock {
   /** The wall clock minus the monotonic clock, as far as it is believed. */

@@ -11,11 +11,11 @@ import type { ScheduleEntry } from '../rpc/generated/varve/v1/schedule.ts';
  *     outbox    key `/` target     value: version i8 = 0, earliest due time i64, producer id i64, serial i16,
  *                                         count i32, the records of a batch
  *
- * A target is the 16 bytes of a topic id and a partition i32. A body is the key, the value and the headers of a record,
- * as they stand in a batch.
+ * A target is the 16 bytes of a topic id and a partition i32. A body is the key, the value and the
+ * headers of a record, as they stand in a batch.
  *
- * In memory, keys, targets and bodies are strings with one character for each byte. Such a string can be the key of a
- * map, and takes a tenth of the overhead of a typed array.
+ * In memory, keys, targets and bodies are strings with one character for each byte. Such a string
+ * can be the key of a map, and takes a tenth of the overhead of a typed array.
  */
 
 /** A partition to which records are due. */
@@ -55,8 +55,8 @@ export const bytesOf = (text: string): Uint8Array => Buffer.from(text, 'latin1')
 export const idPrefix = (topicId: string): string => `~${topicId}`;
 
 /**
- * What stands for a topic in the keys of its entries. Before metadata.version 6 that was its name. A
- * topic from that time keeps the name that it had at the upgrade, so no entry has to move.
+ * What stands for a topic in the keys of its entries. Before metadata.version 6 that was its name.
+ * A topic from that time keeps the name that it had at the upgrade, so no entry has to move.
  */
 export const prefixOf = (image: MetadataImage, topic: TopicImage): string =>
   hasLifeCycle(image)

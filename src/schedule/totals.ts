@@ -1,6 +1,8 @@
 import { hasPrefix, prefixIn } from './stored-records.ts';
 
-/** What an entry counts against the limit of a shard. The minimum also limits the number of entries. */
+/**
+ * What an entry counts against the limit of a shard. The minimum also limits the number of entries.
+ */
 export const weightOf = (keyBytes: number, bodyBytes: number): number =>
   Math.max(512, keyBytes + bodyBytes);
 

@@ -35,13 +35,19 @@ export interface WindowLimits {
   nowMs(): number;
   /** Whether a target has taken no records for a while. */
   isHeld(target: Target): boolean;
-  /** Whether the entries of a target are not to leave for now, however late they are. It must be held, too. */
+  /**
+   * Whether the entries of a target are not to leave for now, however late they are. It must be
+   * held, too.
+   */
   readonly isSuspended?: (target: Target) => boolean;
   /** Whether its topic is purged. Its entries are then due at once, and a round drops them. */
   readonly isRemoved?: ((target: Target) => boolean) | undefined;
 }
 
-/** The entries for one target. The heap also has replaced and cancelled ones, until they come up or `#trim` runs. */
+/**
+ * The entries for one target. The heap also has replaced and cancelled ones, until they come up or
+ * `#trim` runs.
+ */
 interface Lane {
   readonly heap: Heap<Entry>;
   bytes: number;
@@ -52,7 +58,10 @@ const ENTRY_OVERHEAD_BYTES = 184;
 const KEPT_BODY_BYTES = 1024;
 /** A scan begins this long before it is needed. */
 const SCAN_LEAD_MS = 10_000;
-/** When not all entries fit, later ones are not worth their memory: a scan costs little if it is that rare. */
+/**
+ * When not all entries fit, later ones are not worth their memory: a scan costs little if it is
+ * that rare.
+ */
 const LOOKAHEAD_MS = 600_000;
 /** So many entries are sorted to place the horizon. Sorting all would pause the event loop. */
 const SAMPLE = 2_000;
@@ -64,9 +73,10 @@ const memoryOf = ({ key, bodyBytes }: Entry): number =>
   ENTRY_OVERHEAD_BYTES + key.length + (bodyBytes > KEPT_BODY_BYTES ? 0 : bodyBytes);
 
 /**
- * The part of a shard's log that is in memory: all outboxes, and all entries before the *horizon*, except those of
- * *parked* targets. When the entries outgrow their budget, the window parks the targets that are held, and then moves
- * the horizon closer. Only a new window, which a scan of the log fills, gets them back.
+ * The part of a shard's log that is in memory: all outboxes, and all entries before the *horizon*,
+ * except those of *parked* targets. When the entries outgrow their budget, the window parks the
+ * targets that are held, and then moves the horizon closer. Only a new window, which a scan of the
+ * log fills, gets them back.
  */
 export class Window {
   readonly outboxes: Map<Target, Position> = new Map();
@@ -100,7 +110,10 @@ export class Window {
     return this.#horizon.dueMs;
   }
 
-  /** The time of the first entry of a parked target that is not suspended; infinite if there is none. */
+  /**
+   * The time of the first entry of a parked target that is not suspended; infinite if there is
+   * none.
+   */
   get parkedMs(): number {
     return [...this.#parked].reduce(
       (ms, [target, dueMs]) => (this.#limits.isSuspended?.(target) ? ms : Math.min(ms, dueMs)),
@@ -163,7 +176,10 @@ export class Window {
     return heads;
   }
 
-  /** The first entries of a target, for as long as `wants` says so. They stay until their tombstones are applied. */
+  /**
+   * The first entries of a target, for as long as `wants` says so. They stay until their tombstones
+   * are applied.
+   */
   firstOf(target: Target, wants: (entry: Entry) => boolean): Entry[] {
     const lane = this.#lanes.get(target)!;
     const entries: Entry[] = [];
@@ -173,7 +189,9 @@ export class Window {
     return entries;
   }
 
-  /** Whether entries that are not in the window can leave soon, and a scan would find room for them. */
+  /**
+   * Whether entries that are not in the window can leave soon, and a scan would find room for them.
+   */
   needsScan(): boolean {
     const { isHeld, budgetBytes, nowMs } = this.#limits;
     for (const target of this.#parked.keys()) if (!isHeld(target)) return true;

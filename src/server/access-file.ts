@@ -29,7 +29,8 @@ export interface CheckedAccess {
 const MAX_USERS = 1_000;
 
 /**
- * Reads `access.file`. In it a user may also be `{ passwordFile: PATH }`, for secrets that are mounted as files.
+ * Reads `access.file`. In it a user may also be `{ passwordFile: PATH }`, for secrets that are
+ * mounted as files.
  *
  * @throws SettingError, which never holds a password
  */

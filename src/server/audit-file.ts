@@ -1,7 +1,10 @@
 import type { File, FileSystem } from '../env/ports.ts';
 import type { AuditSink } from '../telemetry/audit-log.ts';
 
-/** Lines that wait for the disk. Beyond it, new ones are dropped, so that a slow disk stops no request. */
+/**
+ * Lines that wait for the disk. Beyond it, new ones are dropped, so that a slow disk stops no
+ * request.
+ */
 const MAX_WAITING_BYTES = 16 * 1024 * 1024;
 const OLDER_FILES = 9;
 
@@ -10,7 +13,9 @@ export interface AuditFileParts {
   onLost(lines: number, error: unknown): void;
 }
 
-/** The audit log as a file of JSON lines. A full file becomes FILE.1, and the one before it FILE.2. */
+/**
+ * The audit log as a file of JSON lines. A full file becomes FILE.1, and the one before it FILE.2.
+ */
 export class AuditFile {
   readonly #path: string;
   readonly #maxBytes: number;

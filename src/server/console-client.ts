@@ -60,7 +60,8 @@ export async function openConsoleClient(
 
   function connect(address: string, options: ConnectOptions): Channel {
     const isSelf = address === SELF || address === ownAddress;
-    // While no broker in service has another address, calls to it fail as they would at a closed port.
+    // While no broker in service has another address, calls to it fail as they would at a closed
+    // port.
     const own = inside.connect(isSelf ? SELF : address, options);
     const channel = (): Channel => {
       if (isSelf) return own;

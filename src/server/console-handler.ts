@@ -143,7 +143,10 @@ export class ConsoleHandler {
   }
 }
 
-/** Why a console without a login would let in more people than the gRPC listener; empty if it would not. */
+/**
+ * Why a console without a login would let in more people than the gRPC listener; empty if it would
+ * not.
+ */
 function exposureOf({ httpListener, grpcListener, insecure, tlsClientCaFile }: Config): string {
   if (!isLoopback(parseAddress(httpListener).host)) return 'http.listener is not on loopback';
   const open = 'it would let every user of this machine in without';

@@ -12,9 +12,10 @@ import {
 } from '../quorum/copy-check.ts';
 
 /**
- * Holds the index at which the metadata log ended when the node moved together with other voters. It is
- * never removed, as a copy must keep away from the originals after a restart, too. It rules out only
- * registrations up to that index, and never an address that is listed or that a peer announces.
+ * Holds the index at which the metadata log ended when the node moved together with other voters.
+ * It is never removed, as a copy must keep away from the originals after a restart, too. It rules
+ * out only registrations up to that index, and never an address that is listed or that a peer
+ * announces.
  */
 const MOVED_FILE = 'moved-at';
 const ASK_AGAIN_MS = 3_000;
@@ -62,7 +63,9 @@ export class CopyGuard {
     this.#movedAt = Number.parseInt(Buffer.from(await files.readFile(path)).toString(), 10);
   }
 
-  /** Asks again until `close`, as the original may have been down. A copy finds no leader meanwhile. */
+  /**
+   * Asks again until `close`, as the original may have been down. A copy finds no leader meanwhile.
+   */
   watch(onCopy: (error: IdentityError) => void): void {
     if (this.#isClosed) return;
     this.#timer = this.#parts.timers.after(ASK_AGAIN_MS, async () => {

@@ -171,7 +171,10 @@ export class DataDirectory {
     await refuseOlderCopy(path, known, { directoryId, lastEpoch }, this.#env.files);
   }
 
-  /** A folder at a new address may be a copy that lacks the newest records. Call this before `openLogs`. */
+  /**
+   * A folder at a new address may be a copy that lacks the newest records. Call this before
+   * `openLogs`.
+   */
   async noteMove(): Promise<void> {
     const { files } = this.#env;
     const cuts = await TruncatedTails.open(files, this.path, await files.list(this.path));

@@ -24,7 +24,9 @@ export function describeLog(
   return image.removedTopics.has(topicId) ? 'deleted' : 'unknown';
 }
 
-/** A folder keeps an earlier name if its broker was down when the topic was deleted or undeleted. */
+/**
+ * A folder keeps an earlier name if its broker was down when the topic was deleted or undeleted.
+ */
 const hasHadName = ({ topicId, name, formerNames }: TopicImage, folder: string): boolean =>
   folder === name ||
   (isHiddenName(folder) && topicIdIn(folder) === topicId) ||

@@ -58,8 +58,8 @@ export interface HttpEndpoint {
  * - `/` and `/console/…`: the console.
  * - `/metrics`: Prometheus' text format.
  * - `/healthz`: 200 as long as the event loop turns.
- * - `/readyz`: 200 when ready, 503 with the reasons when not (a cluster without a majority is one), how far the
- *   recovery of the logs is, and which partitions are not served.
+ * - `/readyz`: 200 when ready, 503 with the reasons when not (a cluster without a majority is one),
+ *   how far the recovery of the logs is, and which partitions are not served.
  * - `/readyz/replicas`: the same, but also 503 while replicas of the node have to catch up.
  *
  * `address` is `host:port`, an IPv6 host in brackets; port 0 picks a free one. Fails with the

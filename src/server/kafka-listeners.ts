@@ -24,8 +24,8 @@ const PROTOCOLS = ['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL'];
 const DEFAULT_NAME = 'PLAINTEXT';
 
 /**
- * The listeners that the settings ask for. Names, their protocols and advertised addresses are paired as
- * Kafka does it.
+ * The listeners that the settings ask for. Names, their protocols and advertised addresses are
+ * paired as Kafka does it.
  *
  * @throws SettingError
  */

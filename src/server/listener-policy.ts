@@ -42,7 +42,9 @@ export function checkListener(
 export const mustKnowCallers = (listener: string, insecure: boolean): boolean =>
   !insecure && !isLoopback(parseAddress(listener).host);
 
-/** Refuses a gRPC listener beyond loopback that takes calls without TLS, unless `insecure` is set. */
+/**
+ * Refuses a gRPC listener beyond loopback that takes calls without TLS, unless `insecure` is set.
+ */
 export function checkGrpcListener(
   config: Pick<ServerConfig, 'grpcListener' | 'insecure' | 'tlsMode' | 'tlsClientAuth'>,
   tls: TlsOptions | undefined,
@@ -83,7 +85,10 @@ const KAFKA_KEYS: ListenerKeys = {
   tlsPrefix: 'kafka.tls',
 };
 
-/** Checks a Kafka listener as `checkListener` does. One with TLS also needs certificates. SASL_SSL may be anywhere. */
+/**
+ * Checks a Kafka listener as `checkListener` does. One with TLS also needs certificates. SASL_SSL
+ * may be anywhere.
+ */
 export function checkKafkaListener(
   { name, address, advertised, isTls, isSasl }: KafkaListenerPlan,
   tls: TlsOptions | undefined,
@@ -131,8 +136,8 @@ export function checkPeerListener(
 }
 
 /**
- * Refuses an HTTP listener beyond loopback unless `insecure` is set, as metrics and health have no login.
- * With TLS it may serve other machines the console alone.
+ * Refuses an HTTP listener beyond loopback unless `insecure` is set, as metrics and health have no
+ * login. With TLS it may serve other machines the console alone.
  */
 export function checkHttpListener(listener: string, insecure: boolean, hasTls = false): void {
   if (isLoopback(parseAddress(listener).host) || insecure || hasTls) return;

@@ -17,7 +17,10 @@ const problems = [
   { code: 'ENOTFOUND', problem: 'has a host name that nobody knows', mend: thisMachine },
 ];
 
-/** Waits until a listener is open. If its address cannot be had, the error names the setting and what helps. */
+/**
+ * Waits until a listener is open. If its address cannot be had, the error names the setting and
+ * what helps.
+ */
 export async function listening<T>(
   setting: string,
   address: Address | string,

@@ -94,8 +94,8 @@ export class MetadataNode {
     const { quorum, identity } = this.#data;
     this.#data.checkRecoveryEnded();
     const registrations = lastRegistrations(quorum.storedRecords());
-    // A broker serves under an epoch only after its registration is on its disk. So a lower epoch than
-    // the cluster knows shows an older copy of the disk.
+    // A broker serves under an epoch only after its registration is on its disk. So a lower epoch
+    // than the cluster knows shows an older copy of the disk.
     this.#previousBrokerEpoch = registrations.get(identity.nodeId)?.brokerEpoch ?? NO_BROKER_EPOCH;
     if (this.#peers === undefined) {
       await this.#data.leadAlone(this.replica);

@@ -32,7 +32,10 @@ interface Parts {
   readonly metrics: Metrics;
 }
 
-/** What a node needs for access control beside its broker: the settings, the audit log and the first users. */
+/**
+ * What a node needs for access control beside its broker: the settings, the audit log and the first
+ * users.
+ */
 export class NodeAccess {
   readonly accessConfig: AccessConfig;
   readonly loginConfig: LoginConfig;
@@ -86,7 +89,10 @@ export class NodeAccess {
     });
   }
 
-  /** Gives the cluster the first users and rights, unless it has had them. The node serves nobody before. */
+  /**
+   * Gives the cluster the first users and rights, unless it has had them. The node serves nobody
+   * before.
+   */
   async applyFirst({ controller, replica, closing: signal }: MetadataNode): Promise<void> {
     const first = this.#first;
     this.#first = undefined;

@@ -2,7 +2,10 @@
 const OTHER_FILES = 128;
 const FEWEST_WRITERS = 16;
 
-/** The most files that a process may have open, from the text of `/proc/self/limits`; undefined if it does not say. */
+/**
+ * The most files that a process may have open, from the text of `/proc/self/limits`; undefined if
+ * it does not say.
+ */
 export function openFileLimit(limits: string): number | undefined {
   const text = /^Max open files\s+(\d+)/m.exec(limits)?.[1];
   return text === undefined ? undefined : Number(text);

@@ -37,9 +37,10 @@ const SHARED_AUTHORITY = `the authority of the nodes (peer.tls.ca.file) also sig
 /**
  * Decides which certificates the peer listener takes. Whoever gets in there may do everything.
  *
- * If the nodes' authority also signs clients and no list names the nodes, rights cannot be switched on. A node may
- * still come to enforce them, through a change at another node or a restart with other settings. To stop would be
- * an outage. So it then takes only certificates with its own subject, or for the host of a known node.
+ * If the nodes' authority also signs clients and no list names the nodes, rights cannot be switched
+ * on. A node may still come to enforce them, through a change at another node or a restart with
+ * other settings. To stop would be an outage. So it then takes only certificates with its own
+ * subject, or for the host of a known node.
  */
 export class PeerGate {
   readonly #options: PeerGateOptions;
@@ -85,7 +86,10 @@ export class PeerGate {
     if (this.#isEnforced && !wasEnforced) this.#tighten();
   }
 
-  /** Makes the handlers refuse all but nodes, also on streams that were opened before rights were enforced. */
+  /**
+   * Makes the handlers refuse all but nodes, also on streams that were opened before rights were
+   * enforced.
+   */
   guard(table: HandlerTable): void {
     table.admit = (call) => this.#admit(call);
     for (const [path, handler] of table.streams)
@@ -142,7 +146,8 @@ export class PeerGate {
   #refusal({ connection, peer }: Credentials): ApiError | undefined {
     const { certificate } = connection;
     const isOpen = this.#listed.size === 0 && !(this.#isEnforced && this.#isShared);
-    // The listener takes a connection without a certificate only if the settings allow one without TLS.
+    // The listener takes a connection without a certificate only if the settings allow one without
+    // TLS.
     if (isOpen || certificate === undefined || this.#nodes.has(connection)) return undefined;
     if (this.#listed.size > 0 ? this.#isListed(certificate) : this.#isOfKnownNode(certificate)) {
       this.#nodes.add(connection);

@@ -88,7 +88,10 @@ export interface PeerServerParts {
   endStart(reason: string, error: Error): void;
 }
 
-/** This node among its peers: it listens for them, forms or joins a cluster with them, and carries Raft. */
+/**
+ * This node among its peers: it listens for them, forms or joins a cluster with them, and carries
+ * Raft.
+ */
 export class PeerServer {
   /** For calls to the other nodes. */
   readonly channels: NodeChannels;
@@ -221,8 +224,8 @@ export class PeerServer {
   }
 
   /**
-   * Makes an empty node part of a cluster, however long that takes. Rejects after `giveUp`, and if the
-   * folder is a copy of one that is in use.
+   * Makes an empty node part of a cluster, however long that takes. Rejects after `giveUp`, and if
+   * the folder is a copy of one that is in use.
    *
    * @param registrations the newest ones in the folder
    */
@@ -294,8 +297,8 @@ export class PeerServer {
   }
 
   /**
-   * After a restart of all nodes, an election timeout would only prolong the outage. But a voter that
-   * has not answered may have been recovered, and needs that time to say so.
+   * After a restart of all nodes, an election timeout would only prolong the outage. But a voter
+   * that has not answered may have been recovered, and needs that time to say so.
    */
   #electSoon(quorum: MetadataQuorum): void {
     const { configuration, epoch } = quorum.status;
@@ -307,14 +310,16 @@ export class PeerServer {
   }
 
   /**
-   * Keeps old voters that return from reviving their cluster. A process that has known a leader goes
-   * on: the recovery may be a mistake, and one node must not stop a working majority.
+   * Keeps old voters that return from reviving their cluster. A process that has known a leader
+   * goes on: the recovery may be a mistake, and one node must not stop a working majority.
    */
   #superseded(detail: string): void {
     if (!this.#hasKnownLeader) this.#parts.endStart('its cluster was recovered', new Error(detail));
   }
 
-  /** A node that has moved says so itself when it starts; the settings help when many have moved. */
+  /**
+   * A node that has moved says so itself when it starts; the settings help when many have moved.
+   */
   #addressesOf(id: NodeId): string[] {
     const broker = this.#image()?.brokers.get(id);
     const registered = broker && this.#guard?.mayDial(broker) !== false ? broker.peerAddress : '';

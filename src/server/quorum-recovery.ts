@@ -27,9 +27,9 @@ export interface SurvivorReport {
 /**
  * The data directory of a stopped node whose cluster has lost the majority of its voters.
  *
- * `recover` and `rejoin` make two atomic writes: the new cluster id, then a snapshot in place of the
- * metadata log. After a crash between them, a voter refuses to start (`checkRecoveryEnded`), and the
- * command can be repeated. Neither touches the records.
+ * `recover` and `rejoin` make two atomic writes: the new cluster id, then a snapshot in place of
+ * the metadata log. After a crash between them, a voter refuses to start (`checkRecoveryEnded`),
+ * and the command can be repeated. Neither touches the records.
  */
 export class Survivor {
   readonly #data: DataDirectory;

@@ -443,7 +443,9 @@ export class Server {
     return this.#metadata;
   }
 
-  /** Plans the listeners. It refuses one that would be open to strangers before anything is touched. */
+  /**
+   * Plans the listeners. It refuses one that would be open to strangers before anything is touched.
+   */
   async #checkListeners() {
     const config = this.#config;
     const { env, logger } = this.#parts;

@@ -5,7 +5,9 @@ import { canonicalAddress } from '../model/hosts.ts';
 
 const familyOf = (address: string): 'ipv4' | 'ipv6' => (isIPv4(address) ? 'ipv4' : 'ipv6');
 
-/** The proxies that end TLS in front of the console, and whose word on the browser's address counts. */
+/**
+ * The proxies that end TLS in front of the console, and whose word on the browser's address counts.
+ */
 export class TrustedProxies {
   readonly #list = new BlockList();
 
@@ -29,8 +31,8 @@ export class TrustedProxies {
   }
 
   /**
-   * The browser's address in `X-Forwarded-For`; undefined if that is none. Each proxy adds its peer at
-   * the end, and what stands before the last stranger is only that stranger's word.
+   * The browser's address in `X-Forwarded-For`; undefined if that is none. Each proxy adds its peer
+   * at the end, and what stands before the last stranger is only that stranger's word.
    */
   browserIn(header: string): string | undefined {
     const hops = header.split(',').map((hop) => canonicalAddress(hop.trim()));

@@ -17,9 +17,14 @@ export type AuditSink = (line: Readonly<Record<string, unknown>>) => boolean;
 
 /** The repeats of a login or denial are counted for this long. */
 const WINDOW_MS = 60_000;
-/** Different lines of one kind in a window. Each kind has its own, so that failed logins push out no denial. */
+/**
+ * Different lines of one kind in a window. Each kind has its own, so that failed logins push out no
+ * denial.
+ */
 const MAX_DIFFERENT = 10_000;
-/** Those of one principal, or of one address if there is none, so that one caller hides no other. */
+/**
+ * Those of one principal, or of one address if there is none, so that one caller hides no other.
+ */
 const MAX_DIFFERENT_OF_CALLER = 500;
 
 /** The events of one kind in this window. */
@@ -56,7 +61,10 @@ export class AuditLog {
       .labels();
   }
 
-  /** @param countsRepeats whether equal events within a minute share a line. Changes do not, as their order matters. */
+  /**
+   * @param countsRepeats whether equal events within a minute share a line. Changes do not, as
+   *   their order matters.
+   */
   record(event: AuditEvent, countsRepeats: boolean = event.event !== 'change'): void {
     const isOk = `${event.outcome === 'ok'}`;
     this.#events.labels(event.event, isOk).add(1);

@@ -1,4 +1,7 @@
-/** What a line of the log carries beside its message. An error goes under `err`. Never payloads or keys. */
+/**
+ * What a line of the log carries beside its message. An error goes under `err`. Never payloads or
+ * keys.
+ */
 export type LogFields = Readonly<Record<string, unknown>>;
 
 /**

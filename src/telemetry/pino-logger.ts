@@ -19,10 +19,10 @@ export interface PinoLoggerOptions {
 }
 
 /**
- * One JSON object a line: `level` by name, `time` in ISO 8601, the fields, `msg`. Errors carry type, message,
- * stack, own fields and their chain of causes. Lines are written at once, so the last one before a crash
- * is there; a broker logs events, not requests, and can afford it. No call throws: a line that the destination does
- * not take is lost.
+ * One JSON object a line: `level` by name, `time` in ISO 8601, the fields, `msg`. Errors carry
+ * type, message, stack, own fields and their chain of causes. Lines are written at once, so the
+ * last one before a crash is there; a broker logs events, not requests, and can afford it. No call
+ * throws: a line that the destination does not take is lost.
  */
 export function pinoLogger({ level, destination }: PinoLoggerOptions): Logger {
   const options = {

@@ -1,7 +1,9 @@
 import type { Clock, File, OpenMode } from '../env/ports.ts';
 import type { Histogram } from './metrics.ts';
 
-/** Wraps a file so that `seconds` observes each successful fsync, and each write that includes one. */
+/**
+ * Wraps a file so that `seconds` observes each successful fsync, and each write that includes one.
+ */
 export function timedFile(file: File, mode: OpenMode, clock: Clock, seconds: Histogram): File {
   const timed = async (sync: () => Promise<void>): Promise<void> => {
     const beganMs = clock.monotonicMs();

@@ -2,9 +2,9 @@ import { describeError } from './describe-error.ts';
 import type { LogFields, Logger } from './logger.ts';
 
 /**
- * `logger` without its exceptions: a line that cannot be logged must not end the process. A line that
- * fails is logged with errors as plain data, because pino, for one, writes to the errors that it is given and
- * fails on a frozen one. If that fails, too, the message is logged alone.
+ * `logger` without its exceptions: a line that cannot be logged must not end the process. A line
+ * that fails is logged with errors as plain data, because pino, for one, writes to the errors that
+ * it is given and fails on a frozen one. If that fails, too, the message is logged alone.
  */
 export function unfailingLogger(logger: Logger): Logger {
   const line =

@@ -64,7 +64,9 @@ export class ClusterNode {
     return this.#run !== undefined;
   }
 
-  /** The metadata as the node knows them; undefined unless it serves. Throws if the node has failed. */
+  /**
+   * The metadata as the node knows them; undefined unless it serves. Throws if the node has failed.
+   */
   get image(): MetadataImage | undefined {
     if (this.#run?.failure !== undefined) throw this.#run.failure;
     return this.#run?.server?.image;

@@ -9,7 +9,10 @@ import {
   type Transport,
 } from '../rpc/transport.ts';
 
-/** The address of a node's peer listener. It exists only in a `PeerNetwork`, so it needs no free port. */
+/**
+ * The address of a node's peer listener. It exists only in a `PeerNetwork`, so it needs no free
+ * port.
+ */
 export const peerAddress = (id: number): string => `127.0.0.1:${id}`;
 
 interface Service {
@@ -44,7 +47,10 @@ class Link extends InProcessListener {
   }
 }
 
-/** The network between the nodes of a test cluster. It lies inside the process, where a test can cut it. */
+/**
+ * The network between the nodes of a test cluster. It lies inside the process, where a test can cut
+ * it.
+ */
 export class PeerNetwork {
   readonly #services = new Map<string, Service>();
   readonly #isolated = new Set<string>();

@@ -3,7 +3,8 @@ import { parseAddress } from '../rpc/address.ts';
 
 /**
  * A port of the loopback that passes its connections on to a node. It stays bound while the node is
- * down. So the node keeps its address over a restart, and no parallel test can take the port meanwhile.
+ * down. So the node keeps its address over a restart, and no parallel test can take the port
+ * meanwhile.
  */
 export class PortForward {
   readonly #server = createServer({ noDelay: true }, (socket) => this.#accept(socket));

@@ -66,7 +66,10 @@ export class TestBroker implements AsyncDisposable {
     return this.#server.kafkaAddresses[0] ?? '';
   }
 
-  /** A client of this broker, for the caller to close. It keeps the process alive only until the broker is closed. */
+  /**
+   * A client of this broker, for the caller to close. It keeps the process alive only until the
+   * broker is closed.
+   */
   connect(options: Omit<ConnectOptions, 'brokers'> = {}): Promise<Client> {
     return this.#clients.connect({ ...options, brokers: [this.address] });
   }
@@ -94,7 +97,8 @@ export class TestBroker implements AsyncDisposable {
  * const client = await broker.connect();
  * ```
  *
- * @throws Error if the folder is in use or is not this broker's, or a setting or a topic is not valid
+ * @throws Error if the folder is in use or is not this broker's, or a setting or a topic is not
+ *   valid
  */
 export async function startBroker(options: TestBrokerOptions = {}): Promise<TestBroker> {
   const logger = unfailingLogger(options.logger ?? testLogger());

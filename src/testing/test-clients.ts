@@ -11,9 +11,9 @@ interface Closable {
 }
 
 /**
- * Makes the clients of a test broker. A client keeps the process alive while it waits for its broker.
- * Once the broker is closed it would do so for ever, and a test that failed before it closed its client
- * would never exit.
+ * Makes the clients of a test broker. A client keeps the process alive while it waits for its
+ * broker. Once the broker is closed it would do so for ever, and a test that failed before it
+ * closed its client would never exit.
  */
 export class TestClients implements Timers {
   readonly #timers = new NodeTimers({ keepProcess: true });
@@ -58,7 +58,9 @@ export class TestClients implements Timers {
     this.#timers.nextTurn(fn);
   }
 
-  /** A test may close its client after its broker. The process must not end in the middle of that. */
+  /**
+   * A test may close its client after its broker. The process must not end in the middle of that.
+   */
   #guardClose<T extends Closable>(closable: T): T {
     const close = closable.close.bind(closable);
     return Object.assign(closable, {

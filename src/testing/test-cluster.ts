@@ -40,13 +40,22 @@ export interface TestCluster extends AsyncDisposable {
   readonly kafkaAddresses: string[];
   /** For `connect({ auth })`: a user that may do everything. Only with `users` or `grants`. */
   readonly adminAuth: AdminAuth;
-  /** A client of this cluster, for the caller to close. It keeps the process alive only until the cluster is closed. */
+  /**
+   * A client of this cluster, for the caller to close. It keeps the process alive only until the
+   * cluster is closed.
+   */
   connect(options?: Omit<ConnectOptions, 'brokers'>): Promise<Client>;
   /** Ends a node as `kill -9` does. Resolves when other nodes lead in its place. */
   kill(id: number): Promise<void>;
-  /** Starts a node with its data, after killing it if it runs. Resolves when its replicas are in sync. */
+  /**
+   * Starts a node with its data, after killing it if it runs. Resolves when its replicas are in
+   * sync.
+   */
   restart(id: number): Promise<void>;
-  /** Cuts a node off from the other nodes; clients still reach it. Resolves when others lead in its place. */
+  /**
+   * Cuts a node off from the other nodes; clients still reach it. Resolves when others lead in its
+   * place.
+   */
   isolate(id: number): Promise<void>;
   /** Ends all isolation. Resolves when the replicas of those nodes are in sync. */
   heal(): Promise<void>;

@@ -6,7 +6,10 @@ import type { Grant } from '../model/grants.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import { loadClient } from './load-client.ts';
 
-/** Topics by name, each with its number of partitions, its kind (an event store or a table), or all that `createTopic` takes. */
+/**
+ * Topics by name, each with its number of partitions, its kind (an event store or a table), or all
+ * that `createTopic` takes.
+ */
 export type TestTopics = {
   readonly [name: string]: number | 'events' | 'table' | Omit<TopicSpec, 'name'>;
 };
@@ -15,7 +18,10 @@ export type TestTopics = {
 export interface TestOptions {
   /** Topics that exist when the start resolves, such as `{ orders: 3 }`. */
   readonly topics?: TestTopics;
-  /** Passwords by user name. With it or with `grants`, rights are enforced, and Kafka's clients log in with SASL. */
+  /**
+   * Passwords by user name. With it or with `grants`, rights are enforced, and Kafka's clients log
+   * in with SASL.
+   */
   readonly users?: { readonly [name: string]: string };
   /** What `admin.grant` takes, such as `[{ user: 'shop', producer: 'orders' }]`. */
   readonly grants?: readonly Grant[];

@@ -17,8 +17,8 @@ import {
 } from './transaction-state.ts';
 
 /**
- * Kafka's TransactionLogKey and version 1 of its TransactionLogValue, so that its tools can read the topic. The tags
- * from 10,000 on are Varve's own.
+ * Kafka's TransactionLogKey and version 1 of its TransactionLogValue, so that its tools can read
+ * the topic. The tags from 10,000 on are Varve's own.
  */
 const KEY_TYPE = 0;
 const VALUE_VERSION = 1;

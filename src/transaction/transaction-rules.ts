@@ -10,8 +10,8 @@ import {
 } from './transaction-state.ts';
 
 /**
- * The decisions of a transaction coordinator. Each takes the state of one transactional id, and returns the next one;
- * the same object if nothing changes. A refusal is an `ApiError`.
+ * The decisions of a transaction coordinator. Each takes the state of one transactional id, and
+ * returns the next one; the same object if nothing changes. A refusal is an `ApiError`.
  */
 
 /** Only markers have this epoch. It fences the last epoch in which the producer id could write. */
@@ -22,7 +22,10 @@ export const MAX_PARTITIONS = 20_000;
 /** What a decision needs from outside. */
 export interface Moment {
   readonly nowMs: number;
-  /** An unused producer id. The caller must give one if `isExhausted`, and for a new transactional id. */
+  /**
+   * An unused producer id. The caller must give one if `isExhausted`, and for a new transactional
+   * id.
+   */
   readonly spareId: ProducerId | undefined;
 }
 
@@ -34,7 +37,10 @@ export interface EnlistedPartition {
 
 export interface EndRequest extends ProducerEpoch {
   readonly commits: boolean;
-  /** The second protocol (KIP-890) gives each transaction an epoch of its own, so no late request meets the next. */
+  /**
+   * The second protocol (KIP-890) gives each transaction an epoch of its own, so no late request
+   * meets the next.
+   */
   readonly raisesEpoch: boolean;
 }
 
@@ -53,9 +59,11 @@ export const ownerOf = ({
     : { producerId: nextProducerId, producerEpoch: 0 };
 
 /**
- * Gives the id to a producer. An open transaction is only aborted; the caller asks again when that is complete.
+ * Gives the id to a producer. An open transaction is only aborted; the caller asks again when that
+ * is complete.
  *
- * @param claim what a producer that recovers has had (KIP-360); null for a new one, which fences all before it
+ * @param claim what a producer that recovers has had (KIP-360); null for a new one, which fences
+ *   all before it
  */
 export function initTransactions(
   known: Transaction | undefined,
@@ -67,7 +75,8 @@ export function initTransactions(
   const base = { ...empty, updatedMs: moment.nowMs, previous: claim, nextProducerId: null };
   if (known === undefined) {
     const first = { producerId: spareOf(moment), producerEpoch: 0 };
-    // A claim on an unknown id may be anything, even what the producer now gets. That epoch is not over.
+    // A claim on an unknown id may be anything, even what the producer now gets. That epoch is not
+    // over.
     return { ...base, ...first, previous: isSame(first, claim) ? null : claim };
   }
   if (claim !== null && !isSame(claim, ownerOf(known)) && !isSame(claim, known.previous))
@@ -129,7 +138,10 @@ export function endTransaction(
   return { ...ending, status, updatedMs: moment.nowMs };
 }
 
-/** Aborts an ongoing transaction without its producer. The raised epoch keeps that producer's next batches out. */
+/**
+ * Aborts an ongoing transaction without its producer. The raised epoch keeps that producer's next
+ * batches out.
+ */
 export const abortTransaction = (ongoing: Transaction, moment: Moment): Transaction => ({
   ...raised(ongoing, moment),
   status: 'PrepareAbort',
@@ -146,7 +158,10 @@ export const completeTransaction = (ending: Transaction, nowMs: number): Transac
   nextProducerId: null,
 });
 
-/** How long an ongoing transaction has left. A new coordinator whose clock is behind grants one time-out at most. */
+/**
+ * How long an ongoing transaction has left. A new coordinator whose clock is behind grants one
+ * time-out at most.
+ */
 export const timeLeftMs = ({ startedMs, timeoutMs }: Transaction, nowMs: number): number =>
   Math.max(0, Math.min(timeoutMs, startedMs + timeoutMs - nowMs));
 

@@ -26,7 +26,10 @@ export interface EnlistedTopic {
   readonly partitions: readonly number[];
 }
 
-/** A transactional id, with its current or last transaction. While that is ending, its markers have this epoch. */
+/**
+ * A transactional id, with its current or last transaction. While that is ending, its markers have
+ * this epoch.
+ */
 export interface Transaction extends ProducerEpoch {
   readonly status: TransactionStatus;
   readonly timeoutMs: number;
@@ -35,7 +38,10 @@ export interface Transaction extends ProducerEpoch {
   /** Wall clock times; -1 if no transaction has begun. */
   readonly startedMs: number;
   readonly updatedMs: number;
-  /** What the owner had before the epoch was raised. It may not have heard of that. Null once it has, or is fenced. */
+  /**
+   * What the owner had before the epoch was raised. It may not have heard of that. Null once it
+   * has, or is fenced.
+   */
   readonly previous: ProducerEpoch | null;
   /** The id that takes over when the transaction is complete, because the epochs are used up. */
   readonly nextProducerId: ProducerId | null;

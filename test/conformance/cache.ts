@@ -5,9 +5,9 @@ import { join } from 'node:path';
 import { MissingToolchainError } from './check.ts';
 
 /**
- * A folder of `$VARVE_CACHE`, else `~/.cache/varve-conformance`, filled by `fill` if it is not there.
- * What it is made of is part of its name, so a changed version is a folder of its own; `ready` is
- * there only when it is complete, so an install that was cut short is done again.
+ * A folder of `$VARVE_CACHE`, else `~/.cache/varve-conformance`, filled by `fill` if it is not
+ * there. What it is made of is part of its name, so a changed version is a folder of its own;
+ * `ready` is there only when it is complete, so an install that was cut short is done again.
  *
  * @throws MissingToolchainError if `fill` fails: then this machine cannot have it
  */
@@ -32,7 +32,9 @@ export async function installOnce(
   return folder;
 }
 
-/** The text of all files of a folder whose names end so, to be part of the name of what they make. */
+/**
+ * The text of all files of a folder whose names end so, to be part of the name of what they make.
+ */
 export function textOf(folder: string, extension: string): string {
   const names = readdirSync(folder).filter((name) => name.endsWith(extension));
   return names

@@ -1,7 +1,9 @@
 /** Checks that share what it takes to run them: a toolchain and a client made with it. */
 export interface Suite<Prepared extends AsyncDisposable> {
   readonly name: string;
-  /** @throws MissingToolchainError if this machine cannot run it; any other error fails all checks */
+  /**
+   * @throws MissingToolchainError if this machine cannot run it; any other error fails all checks
+   */
   prepare(folder: string): Promise<Prepared>;
   readonly checks: { readonly [name: string]: (prepared: Prepared) => Promise<void> };
 }

@@ -42,13 +42,14 @@ import { queueSuite } from './queue/suite.ts';
 type Suites = Readonly<Record<string, (folder: string) => Promise<Result[]>>>;
 
 /**
- * `npm run conformance [-- --suite ID … --client ID,… --server HOST:PORT|kafka --write-table --results FILE | --admin-methods]`:
- * what others wrote, against a broker of ours: stubs made from `proto/` with the tools of other languages, the
- * clients written for Kafka, Kafka's own definitions of its messages, and files that it and we exchange; and clusters
- * whose networks or power are cut, which takes root. What a machine has no tools for is skipped, and said so. With
- * `--suite` only those suites run; with `--client` or `--server` only clients of Kafka: those named, against that
- * server, which may be an Apache Kafka that is started for it (`kafka`). `--admin-methods` writes what becomes of every
- * method of two admin libraries.
+ * `npm run conformance [-- --suite ID … --client ID,… --server HOST:PORT|kafka --write-table
+ * --results FILE | --admin-methods]`: what others wrote, against a broker of ours: stubs made from
+ * `proto/` with the tools of other languages, the clients written for Kafka, Kafka's own
+ * definitions of its messages, and files that it and we exchange; and clusters whose networks or
+ * power are cut, which takes root. What a machine has no tools for is skipped, and said so. With
+ * `--suite` only those suites run; with `--client` or `--server` only clients of Kafka: those
+ * named, against that server, which may be an Apache Kafka that is started for it (`kafka`).
+ * `--admin-methods` writes what becomes of every method of two admin libraries.
  */
 const suites: Suites = {
   python: (folder) => runSuite(pythonSuite, folder),
@@ -107,7 +108,8 @@ async function main(): Promise<void> {
     process.exitCode = (await writeAdminMethods()) === 0 ? 0 : 1;
     return;
   }
-  // Java takes sources, and what it prints, for the text of the machine's language, which may be ASCII.
+  // Java takes sources, and what it prints, for the text of the machine's language, which may be
+  // ASCII.
   process.env['LC_ALL'] = 'C.UTF-8';
   const results: Result[] = [];
   const wantsClients = values.server !== undefined || values.client !== undefined;

@@ -17,8 +17,9 @@ import { adminMethods } from '../../src/rpc/api/services.ts';
  */
 export const MAX_HEAP_PER_BYTE = 4;
 /**
- * Once in a process, not once a connection: a request of a stream is dealt with in the turn in which it is
- * decoded, and that of a unary call is charged to the memory of all for as long as it is kept.
+ * Once in a process, not once a connection: a request of a stream is dealt with in the turn in
+ * which it is decoded, and that of a unary call is charged to the memory of all for as long as it
+ * is kept.
  */
 export const FIXED_HEAP_BYTES: number = 3 * 1024 * 1024;
 
@@ -172,7 +173,8 @@ const collectGarbage = runInNewContext('gc') as () => void;
 
 /** Bytes that the process holds after everything that can go has gone. */
 export async function settledHeap(): Promise<number> {
-  // The memory of buffers is given back in a later turn, and what hung on it with the next collection.
+  // The memory of buffers is given back in a later turn, and what hung on it with the next
+  // collection.
   for (let i = 0; i < 2; i++) {
     collectGarbage();
     await nextTurn();

@@ -13,8 +13,8 @@ const MADE = 3;
 const FOLDER = new URL('../fixtures/kafka-frames/', import.meta.url);
 
 /**
- * Requests of every API that is served: those that clients of others were recorded sending, and for every
- * version some that are made of the schema table, so that none is missing.
+ * Requests of every API that is served: those that clients of others were recorded sending, and for
+ * every version some that are made of the schema table, so that none is missing.
  */
 export function kafkaCorpus(): KafkaCorpus {
   const frames = [...recorded(), ...made()];

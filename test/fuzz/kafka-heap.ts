@@ -18,8 +18,8 @@ export interface KafkaHeapMeasure {
 }
 
 /**
- * Requests that are cheap to send and dear to hold: of the newest version of every API, one for each of its
- * lists, with a great many of its smallest elements.
+ * Requests that are cheap to send and dear to hold: of the newest version of every API, one for
+ * each of its lists, with a great many of its smallest elements.
  */
 export async function measureKafkaHeap(
   apis: readonly Api[] = servedApis,

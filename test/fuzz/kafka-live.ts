@@ -18,11 +18,17 @@ const MIB = 1024 * 1024;
 /** So many connections attack at a time, each with so many frames at once. */
 const CONNECTIONS = 16;
 const FRAMES = 8;
-/** How long answers are waited for: a mutated size or wait may keep one back for as long as it likes. */
+/**
+ * How long answers are waited for: a mutated size or wait may keep one back for as long as it
+ * likes.
+ */
 const PATIENCE_MS = 100;
 /** Of the frames so many get a mutated size, and with that an end that nobody knows. */
 const WRONG_SIZES = 0.02;
-/** Of the frames so many are drawn again, a few times, until a decoder takes them: these get beyond it. */
+/**
+ * Of the frames so many are drawn again, a few times, until a decoder takes them: these get beyond
+ * it.
+ */
 const TAKEN = 0.8;
 const DRAWS = 10;
 const ROUND_FRAMES = 20_000;
@@ -31,9 +37,15 @@ const TENTHS = 10;
 const OTHERS_TOPICS: readonly [string, string] = ['bystander', 'kafka-bystander'];
 const DELETE_TOPICS = 20;
 const MAX_GROWTH_BYTES = 192 * MIB;
-/** Names of reasons for which connections end; more of them would be memory that mutated frames take. */
+/**
+ * Names of reasons for which connections end; more of them would be memory that mutated frames
+ * take.
+ */
 const MAX_REASONS = 12;
-/** A version question without anything to mutate: it comes behind the frames, to tell that they are done. */
+/**
+ * A version question without anything to mutate: it comes behind the frames, to tell that they are
+ * done.
+ */
 const LAST_ID = 0x7ead_beef;
 const LAST = framed(Buffer.from(`00120000${LAST_ID.toString(16)}ffff`, 'hex'));
 
@@ -50,12 +62,16 @@ export interface KafkaLiveTotals {
   readonly grownBytes: number;
   /** Resident memory of the broker after each tenth of the frames. */
   readonly residentBytes: readonly number[];
-  /** Records of mutated requests that the broker has taken: some get through, or nothing was tried. */
+  /**
+   * Records of mutated requests that the broker has taken: some get through, or nothing was tried.
+   */
   readonly appended: number;
   readonly violations: readonly string[];
 }
 
-/** Sends mutated requests to the Kafka listener of a broker in a process of its own, over sockets. */
+/**
+ * Sends mutated requests to the Kafka listener of a broker in a process of its own, over sockets.
+ */
 export async function fuzzKafkaLive(plan: FuzzPlan): Promise<KafkaLiveTotals> {
   using folder = new TemporaryFolder();
   const settings = ['max.partitions.per.topic=4', 'log.tail.cache.bytes=1MiB'];
@@ -104,7 +120,9 @@ async function besideBystanders(broker: BrokerProcess, plan: FuzzPlan): Promise<
   return { ...counts, ended, bystanderRecords, violations };
 }
 
-/** Mutated requests make topics and delete them: each round begins with the one that they are for. */
+/**
+ * Mutated requests make topics and delete them: each round begins with the one that they are for.
+ */
 async function attackInRounds(attack: KafkaAttack, admin: Admin, frames: number): Promise<number> {
   let appended = 0;
   for (let left = frames; left > 0 && attack.violations.length === 0; left -= ROUND_FRAMES) {

@@ -22,7 +22,9 @@ import { scheduleTargets } from './schedule-targets.ts';
 const MIB = 1024 * 1024;
 /** Streams of one connection, which is fewer than a connection may have. */
 const STREAMS = 50;
-/** How long answers are waited for before the next connection is made; no answer is no violation. */
+/**
+ * How long answers are waited for before the next connection is made; no answer is no violation.
+ */
 const PATIENCE_MS = 30;
 /** The value of each job. */
 const JOB = 'work to do';
@@ -36,7 +38,9 @@ export interface LiveTotals {
   /** Records that somebody else produced and read back meanwhile. */
   readonly bystanderRecords: number;
   readonly grownBytes: number;
-  /** Records of mutated requests that the broker has taken: some get through, or nothing was tried. */
+  /**
+   * Records of mutated requests that the broker has taken: some get through, or nothing was tried.
+   */
   readonly appended: number;
   readonly violations: readonly string[];
 }
@@ -189,7 +193,9 @@ class LiveAttack {
     return { path, corpus: corpus.map(forFuzzedTopic) };
   }
 
-  /** A session of an honest client whose frames are damaged, left out, doubled or in another order. */
+  /**
+   * A session of an honest client whose frames are damaged, left out, doubled or in another order.
+   */
   async #damagedSession(): Promise<void> {
     const random = this.#random;
     const frames = [...this.#frames];
@@ -208,7 +214,10 @@ class LiveAttack {
   }
 }
 
-/** Sends a sound first request, and waits a while for jobs: an acknowledgement reaches only a job that its stream holds. */
+/**
+ * Sends a sound first request, and waits a while for jobs: an acknowledgement reaches only a job
+ * that its stream holds.
+ */
 async function takeJobs(raw: RawConnection, stream: number, request: Uint8Array): Promise<void> {
   const before = raw.received.length;
   await raw.send(frame(Frame.data, 0, stream, grpcMessage(request)));

@@ -5,7 +5,9 @@ import { ADMIN, LOG, nextMessage, produce, Stranger } from '../integration/stran
 /** The topic that mutated traffic is for. */
 export const FUZZED_TOPIC = 'fuzzed';
 
-/** The frames that an honest client sends in a session of administration, producing and fetching. */
+/**
+ * The frames that an honest client sends in a session of administration, producing and fetching.
+ */
 export async function recordSession(address: string): Promise<Buffer[]> {
   const [host, port] = address.split(':') as [string, string];
   const sent: Buffer[] = [];

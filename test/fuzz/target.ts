@@ -6,12 +6,15 @@ export interface Target {
   /** Of so many inputs this target gets as many as it weighs. */
   readonly weight: number;
   /**
-   * Decodes all there is, as who uses it does. Throws `Refusal`s that `refuses` knows, and nothing else;
-   * what it says of the input is checked here, and a broken promise is an `Error`.
+   * Decodes all there is, as who uses it does. Throws `Refusal`s that `refuses` knows, and nothing
+   * else; what it says of the input is checked here, and a broken promise is an `Error`.
    */
   run(bytes: Uint8Array): void | Promise<void>;
   readonly refuses: (error: unknown) => boolean;
-  /** Makes checksums right again, so that what stands behind them is tried; half of the inputs get it. */
+  /**
+   * Makes checksums right again, so that what stands behind them is tried; half of the inputs get
+   * it.
+   */
   mend?(bytes: Uint8Array): void;
 }
 

@@ -11,7 +11,9 @@ import {
   recordsIn,
 } from '../support/kafka-caller.ts';
 
-/** Three nodes in processes of their own: what clients see of them, and what is left when one fails. */
+/**
+ * Three nodes in processes of their own: what clients see of them, and what is left when one fails.
+ */
 
 let cluster: ClusterProcesses;
 const clients: Client[] = [];

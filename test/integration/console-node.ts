@@ -58,7 +58,9 @@ export class Browser {
   }
 }
 
-/** A node that enforces rights. `root` may do everything; `ann`, `bob` and `nobody` have no rights. */
+/**
+ * A node that enforces rights. `root` may do everything; `ann`, `bob` and `nobody` have no rights.
+ */
 export async function consoleNode(settings: Record<string, string> = {}) {
   await using stack = new AsyncDisposableStack();
   const { path } = stack.use(new TemporaryFolder());

@@ -7,7 +7,10 @@ import { type Browser, consoleNode } from './console-node.ts';
 
 type Node = Awaited<ReturnType<typeof consoleNode>>;
 
-/** A caller has to name these. All others have `secret` in their names, and no answer may hold that word. */
+/**
+ * A caller has to name these. All others have `secret` in their names, and no answer may hold that
+ * word.
+ */
 const topic = 'known-topic';
 const group = 'known-group';
 const queue = 'known-queue';

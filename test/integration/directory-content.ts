@@ -10,13 +10,19 @@ import { ADMIN, LOG, type Message, nextMessage, Stranger } from './stranger.ts';
 export const archiveOf = (name: string): string =>
   fileURLToPath(new URL(`../fixtures/${name}.tar.gz`, import.meta.url));
 
-/** Who has left data directories: a lone node that was stopped, one that was killed, three of a cluster. */
+/**
+ * Who has left data directories: a lone node that was stopped, one that was killed, three of a
+ * cluster.
+ */
 export type Released = 'clean' | 'killed' | 'cluster';
 
 /** By the level of their metadata. */
 export type Level = 2 | 3 | 4;
 
-/** Gives nodes that have not started yet the data directories of earlier ones; returns what is in them. */
+/**
+ * Gives nodes that have not started yet the data directories of earlier ones; returns what is in
+ * them.
+ */
 export function giveReleased(
   cluster: ClusterProcesses,
   which: Released,
@@ -97,7 +103,10 @@ export async function allocateProducerId(client: Client): Promise<number> {
   return producer_id;
 }
 
-/** Sends batches as they are to each partition of a topic; returns what became of them, by partition. */
+/**
+ * Sends batches as they are to each partition of a topic; returns what became of them, by
+ * partition.
+ */
 export async function sendBatches(
   client: Client,
   topic: string,

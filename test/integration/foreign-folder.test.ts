@@ -3,7 +3,10 @@ import { chmodSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { TemporaryFolder } from '../support/processes.ts';
 
-/** Root may write everywhere, so the second start runs as nobody. The first has loaded all code by then. */
+/**
+ * Root may write everywhere, so the second start runs as nobody. The first has loaded all code by
+ * then.
+ */
 const PROGRAM = `
   import { chmodSync, readdirSync } from 'node:fs';
   import { startServer } from ${JSON.stringify(new URL('../../src/server/main.ts', import.meta.url).href)};

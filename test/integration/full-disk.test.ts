@@ -57,7 +57,8 @@ test.skipIf(disk === undefined)(
     ]);
     const value = new Uint8Array(100_000).map((_, i) => (i * 7919) >> 3);
     const producer = client.producer({ deliveryTimeoutMs: 3_000 });
-    // A follower may be the first to refuse records: then its leader waits for it, and the producer for both.
+    // A follower may be the first to refuse records: then its leader waits for it, and the producer
+    // for both.
     await until('a refusal names the setting', async () => {
       const sent = Array.from({ length: 40 }, () => producer.send({ topic: 'large', value }));
       const outcomes = await Promise.allSettled(sent);

@@ -89,7 +89,10 @@ test('after SIGTERM under load nothing is lost, and the next start recovers noth
   expect((await consume()).sort()).toEqual(values.sort());
 });
 
-/** Runs `varve start` by way of a shell that does not pass signals on, as npm does; ready when it resolves. */
+/**
+ * Runs `varve start` by way of a shell that does not pass signals on, as npm does; ready when it
+ * resolves.
+ */
 async function startByShell(): Promise<ChildProcess> {
   const entry = fileURLToPath(new URL('../../src/cli/main.ts', import.meta.url));
   const words = [process.execPath, entry, 'start', '--json', '--data-dir', dataDir, ...anyPort];

@@ -7,7 +7,10 @@ import { until } from '../support/cluster-processes.ts';
 import { example, examplesOf, root, usersPages } from '../support/examples.ts';
 import { BrokerProcess, finished, LineOutput, TemporaryFolder } from '../support/processes.ts';
 
-/** The examples of the manual, as they stand there, but for the address and the folder. Conformance runs the others. */
+/**
+ * The examples of the manual, as they stand there, but for the address and the folder. Conformance
+ * runs the others.
+ */
 
 const folder = new TemporaryFolder();
 const broker = new BrokerProcess(`${folder.path}/data`);

@@ -91,8 +91,8 @@ function expectSame(consumed: readonly Consumed[], produced: readonly Line[]): v
 }
 
 /**
- * Sends the flights by `varve produce` and calls `disturb` so many times in the middle of it. All of them must be
- * there then, once, in order by key, and each where its acknowledgement said.
+ * Sends the flights by `varve produce` and calls `disturb` so many times in the middle of it. All
+ * of them must be there then, once, in order by key, and each where its acknowledgement said.
  */
 async function sendFlights(
   brokers: string,

@@ -66,7 +66,9 @@ export class Stranger implements Disposable {
     return this.#channel.getConnectivityState(false) === connectivityState.READY;
   }
 
-  /** Calls `varve.v1.AdminService/CreateTopics` and the like; fails with grpc-js's `ServiceError`. */
+  /**
+   * Calls `varve.v1.AdminService/CreateTopics` and the like; fails with grpc-js's `ServiceError`.
+   */
   unary(method: string, request: Message): Promise<Message> {
     return new Promise((resolve, reject) => {
       const answer = (error: ServiceError | null, response: Message): void => {
@@ -138,7 +140,10 @@ export function endOf(stream: Stream): Promise<ServiceError> {
 export const errorName = (error: ServiceError): string | undefined =>
   error.metadata.get('varve-error-name')[0]?.toString();
 
-/** Sends requests, one after another, to a Produce stream and returns what became of their partitions. */
+/**
+ * Sends requests, one after another, to a Produce stream and returns what became of their
+ * partitions.
+ */
 export async function produce(
   stranger: Stranger,
   requests: readonly Message[],

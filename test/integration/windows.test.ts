@@ -11,7 +11,8 @@ import { TemporaryFolder } from '../support/processes.ts';
 import { type LogLine, recordingLogger } from '../support/recording-logger.ts';
 import { WindowsDisk } from '../support/windows-disk.ts';
 
-// A real server on real files, behind a port that refuses what Windows refuses. No Windows runs here.
+// A real server on real files, behind a port that refuses what Windows refuses. No Windows runs
+// here.
 
 const settings = new Map(
   Object.entries({

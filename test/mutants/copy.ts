@@ -18,7 +18,9 @@ const ROOT = join(import.meta.dirname, '../..');
 /** What a suite needs of the repository. */
 const PARTS = ['src', 'test', 'proto', 'package.json', 'tsconfig.json'];
 
-/** A copy of the repository in the folder for temporary files, in which one mutant at a time lives. */
+/**
+ * A copy of the repository in the folder for temporary files, in which one mutant at a time lives.
+ */
 export class Copy {
   readonly #path: string;
   /** Kills what is running. */

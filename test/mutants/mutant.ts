@@ -23,7 +23,10 @@ export class MutantError extends Error {
 const FIELDS = ['bug', 'file', 'suite'] as const;
 const BODY = /^find:\n([\s\S]*)\nreplace:(?:\n([\s\S]*))?\n$/;
 
-/** Reads the text of a mutant: fields, an empty line, `find:` and `replace:` with lines taken as they are. */
+/**
+ * Reads the text of a mutant: fields, an empty line, `find:` and `replace:` with lines taken as
+ * they are.
+ */
 export function parseMutant(name: string, text: string): Mutant {
   const end = text.indexOf('\n\n');
   const fields = new Map<string, string>();

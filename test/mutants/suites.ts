@@ -139,7 +139,9 @@ const client: Suite = {
   verdict: verdictOfSimulation,
 };
 
-/** A file of `test/property`. It knows itself how many seeds it tries, or how many runs from one. */
+/**
+ * A file of `test/property`. It knows itself how many seeds it tries, or how many runs from one.
+ */
 const property = (file: string, seeds: number, mostHunts = 2): Suite => ({
   ...vitest(file, [`test/property/${file}.test.ts`]),
   replayedSeeds: seeds,

@@ -31,7 +31,9 @@ const steps = fc.array(fc.oneof(fc.record(fields), fc.record(fields), fc.nat()),
 });
 const runs = { numRuns: effort(500, 150) };
 
-/** The image after the steps, by way of a snapshot half of the time, and the same ACLs as a list. */
+/**
+ * The image after the steps, by way of a snapshot half of the time, and the same ACLs as a list.
+ */
 function build(all, isRestored) {
   const model = new Map();
   let image = noAccess;

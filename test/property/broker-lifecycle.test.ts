@@ -75,12 +75,17 @@ class Lifecycle {
   readonly #leaderEpochs = new Map<string, number>();
   /** The last broker epoch in which a directory has served. */
   readonly #served = new Map<string, BrokerEpoch>();
-  /** The last broker epoch that a directory has had on its disk, before it was put back if it was. */
+  /**
+   * The last broker epoch that a directory has had on its disk, before it was put back if it was.
+   */
   readonly #known = new Map<string, BrokerEpoch>();
   readonly #brokerEpochs = new Set<BrokerEpoch>();
   /** Of each partition how many records are safe, and how many of them each replica has. */
   readonly #records = new Map<string, { safe: number; readonly on: Map<NodeId, number> }>();
-  /** What the leader of an epoch was told last by a follower: how many records it has, and its broker epoch. */
+  /**
+   * What the leader of an epoch was told last by a follower: how many records it has, and its
+   * broker epoch.
+   */
   readonly #heard = new Map<string, Map<NodeId, readonly [BrokerEpoch, number]>>();
   readonly done: Map<string, number>;
   #serial = 0;

@@ -91,7 +91,9 @@ const brokerConfigs = configsOf(alterableSettings);
 const asObject = (configs) =>
   configs.map((all) => Object.fromEntries(all.map(({ name, value }) => [name, value])));
 
-/** A request of Kafka in any version. The fields that are not given here are drawn from its schema. */
+/**
+ * A request of Kafka in any version. The fields that are not given here are drawn from its schema.
+ */
 function kafka(name, fields) {
   const api = apiNamed(name);
   const all = versionsOf(api).map((version) =>

@@ -95,7 +95,8 @@ function check({ controller }: ControllerNode, told: Told): void {
     if (outcome === 'NOT_CONTROLLER' && there.has(name)) {
       told.violations.push(`${name} was said not to be made and is there`);
     }
-    // Each was asked for once, so one that exists already was made by a request that was made twice.
+    // Each was asked for once, so one that exists already was made by a request that was made
+    // twice.
     if (!['ok', 'NOT_CONTROLLER', 'REQUEST_TIMED_OUT'].includes(outcome)) {
       told.violations.push(`${name} ended with ${outcome}`);
     }

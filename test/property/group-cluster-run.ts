@@ -17,8 +17,8 @@ const partitionCount = 4;
 const FINISHING_MS = 120_000;
 
 /**
- * A busy group on a cluster with a fifth of the usual faults. In the full storm of the cluster simulation a group is
- * seldom served; here it rebalances and commits all the time.
+ * A busy group on a cluster with a fifth of the usual faults. In the full storm of the cluster
+ * simulation a group is seldom served; here it rebalances and commits all the time.
  */
 export async function runGroupCluster(seed: number): Promise<History> {
   const plan = drawPlan(seed);

@@ -23,8 +23,8 @@ interface Sent {
 }
 
 /**
- * A client that sends requests, cut anywhere, and what else can happen to a connection meanwhile, in an
- * order drawn from a seed; what may be seen of it is looked at after every step.
+ * A client that sends requests, cut anywhere, and what else can happen to a connection meanwhile,
+ * in an order drawn from a seed; what may be seen of it is looked at after every step.
  */
 export class KafkaConnectionRun {
   /** How often what was done. */

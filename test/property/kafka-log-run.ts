@@ -38,7 +38,9 @@ interface Question {
   readonly partitionMaxBytes: number;
 }
 
-/** Producers and readers of Kafka's protocol on one broker, beside a model of what it has to hold. */
+/**
+ * Producers and readers of Kafka's protocol on one broker, beside a model of what it has to hold.
+ */
 export class KafkaLogRun {
   readonly did = new Map<string, number>();
   readonly #random: SimulatedRandom;
@@ -250,7 +252,10 @@ export class KafkaLogRun {
     return bytes.length;
   }
 
-  /** The batch is as it was sent, but for what the broker sets. One that is not answered yet is not known. */
+  /**
+   * The batch is as it was sent, but for what the broker sets. One that is not answered yet is not
+   * known.
+   */
   #checkBatch(partition: number, from: number, batch: Uint8Array): void {
     const stored = this.#stored[partition]!.find((each) => each.from === from);
     if (stored === undefined && from < this.#endOf(partition))

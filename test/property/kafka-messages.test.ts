@@ -116,7 +116,10 @@ describe.each(messageCases().map((one) => [one.name, one] as const))(
   },
 );
 
-/** librdkafka ends its question for the metadata of all topics with three bytes too many; Kafka passes over them. */
+/**
+ * librdkafka ends its question for the metadata of all topics with three bytes too many; Kafka
+ * passes over them.
+ */
 function strayBytes({ name }: Api, body: Uint8Array): number {
   const isStray = name === 'Metadata' && Buffer.from(body).toString('hex') === '00000000010000';
   return isStray ? 3 : 0;

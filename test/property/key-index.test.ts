@@ -9,7 +9,10 @@ import { keyedBatch, LogWorld, recordsIn } from '../unit/log/log-world.ts';
 const SEEDS = effort(120);
 const STEPS = 70;
 
-/** One log with a key index, to which everything happens. The log itself says what the index must know. */
+/**
+ * One log with a key index, to which everything happens. The log itself says what the index must
+ * know.
+ */
 class KeyIndexRun {
   readonly did = new Set<string>();
   readonly #random: SimulatedRandom;
@@ -98,7 +101,10 @@ class KeyIndexRun {
     }
   }
 
-  /** Mostly above the high watermark. After a forced election other records get the offsets below it, too. */
+  /**
+   * Mostly above the high watermark. After a forced election other records get the offsets below
+   * it, too.
+   */
   async #truncate(): Promise<void> {
     const { log } = this.#world;
     const random = this.#random;
@@ -173,7 +179,9 @@ class KeyIndexRun {
       : offsetOf(pointer);
   }
 
-  /** A look-up that began before some appends either knows them, or says that it must be repeated. */
+  /**
+   * A look-up that began before some appends either knows them, or says that it must be repeated.
+   */
   async #lookUpBesideAppends(): Promise<void> {
     const tables = await this.#current();
     const lookUp = await this.#world.run(

@@ -4,7 +4,9 @@ import { FetchConnection } from '../../src/client/consumer/fetch-connection.ts';
 import { PrefetchBudget } from '../../src/client/consumer/prefetch-budget.ts';
 import { fetchRequestCodec } from '../../src/rpc/api/log-codecs.ts';
 
-/** A stream, with the credit as its broker counts it and the batches that the reader has not taken. */
+/**
+ * A stream, with the credit as its broker counts it and the batches that the reader has not taken.
+ */
 function open(budget) {
   const stream = { credit: 0, unread: [] as number[], isOpen: true };
   const send = (bytes) => {

@@ -7,7 +7,10 @@ const SEEDS = 25;
 const NODES = [1, 2, 3];
 const ROUNDS = 80;
 
-/** A cluster under faults: appends all the time, machines that die and come back, wires that are cut. */
+/**
+ * A cluster under faults: appends all the time, machines that die and come back, wires that are
+ * cut.
+ */
 class Storm {
   readonly cluster: DriverCluster;
   readonly #starting = new Set<number>();

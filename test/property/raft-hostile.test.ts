@@ -78,7 +78,8 @@ function runHostile(seed: number): { readonly thrown: string[]; readonly ignored
     }
   }
   const ignored = cluster.counts.get('ignored impossible') ?? 0;
-  // Lies about votes and logs break what holds among nodes; they must not break the node that hears them.
+  // Lies about votes and logs break what holds among nodes; they must not break the node that hears
+  // them.
   const faults = cluster.violations.filter(({ checker }) => checker === 'noInvariantBreaks');
   return { thrown: faults.map(({ problem }) => problem), ignored };
 }

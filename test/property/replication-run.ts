@@ -41,15 +41,19 @@ interface Node {
   deafUntilMs: number;
 }
 
-/** The last record of a batch, known by its timestamp, that was answered as safe, or told to a reader. */
+/**
+ * The last record of a batch, known by its timestamp, that was answered as safe, or told to a
+ * reader.
+ */
 interface Promised {
   readonly offset: number;
   readonly timestampMs: number;
 }
 
 /**
- * The real replicas of one partition, which moves among four machines, under the real decisions of the controller, which is
- * everywhere at once and never fails: what it decides comes late to some, and its answers get lost.
+ * The real replicas of one partition, which moves among four machines, under the real decisions of
+ * the controller, which is everywhere at once and never fails: what it decides comes late to some,
+ * and its answers get lost.
  */
 export class ReplicationRun {
   readonly problems: string[] = [];
@@ -190,7 +194,9 @@ export class ReplicationRun {
     return this.#nodes.get(this.#state.leader ?? 0);
   }
 
-  /** In place of an older one of the same name, if there is one: nothing of that counts any more. */
+  /**
+   * In place of an older one of the same name, if there is one: nothing of that counts any more.
+   */
   #makeTopic(): void {
     const older = [...this.#metadata.image.topics.keys()];
     this.#metadata.write(older.map((id) => ({ type: 'remove-topic', topicId: id })));
@@ -203,7 +209,9 @@ export class ReplicationRun {
     this.#publish();
   }
 
-  /** A client that comes to any node with the id of the topic is sent only to who led that topic. */
+  /**
+   * A client that comes to any node with the id of the topic is sent only to who led that topic.
+   */
   #find({ manager, logs }: Node): void {
     if (!isRunning(logs) || manager.outOfService !== null) return;
     const place = { topic: TOPIC, partition: 0, topicId: Buffer.from(this.#topicId, 'base64url') };
@@ -494,7 +502,10 @@ export class ReplicationRun {
     );
   }
 
-  /** Whoever is in sync may lead next, so it has all that was promised, whatever the leader knows of the set. */
+  /**
+   * Whoever is in sync may lead next, so it has all that was promised, whatever the leader knows of
+   * the set.
+   */
   #checkInSync(): void {
     if (this.#promisedEnd === 0) return;
     for (const id of this.#state.isr) {

@@ -13,7 +13,9 @@ export const ends = ['clean', 'killed'] as const;
 export type End = (typeof ends)[number];
 
 export const harms = ['flip', 'zero', 'truncate', 'extend', 'older'] as const;
-/** A bit flips, a page is zeros, the end is missing, something follows it, an older version is back. */
+/**
+ * A bit flips, a page is zeros, the end is missing, something follows it, an older version is back.
+ */
 export type Harm = (typeof harms)[number];
 
 type Reactions = { readonly [harm in Harm]?: readonly Reaction[] };

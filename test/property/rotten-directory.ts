@@ -267,7 +267,10 @@ export async function makeDirectory(env: Env, path: string): Promise<Directory> 
   return { older, killed, clean, truth, startOffset };
 }
 
-/** Makes a directory whose process was killed when the journal alone had the last batches of `orders-0`. */
+/**
+ * Makes a directory whose process was killed when the journal alone had the last batches of
+ * `orders-0`.
+ */
 export async function makeJournaledDirectory(env: Env, path: string): Promise<Directory> {
   const isMemory = (await env.files.stat('/tmp')) === undefined;
   const node = await Node.open(env, path, journaling);

@@ -13,8 +13,9 @@ const PATIENCE_MS = 30_000;
 const features = [{ name: METADATA_VERSION, min: 1, max: HAND_OVER_LEVEL }];
 
 /**
- * A broker is elected for three partitions whose tails it has cut. The test plays the other brokers and the
- * controller. All logs of a partition are prefixes of each other, so their ends say everything.
+ * A broker is elected for three partitions whose tails it has cut. The test plays the other brokers
+ * and the controller. All logs of a partition are prefixes of each other, so their ends say
+ * everything.
  */
 class Election {
   readonly outcomes: string[] = [];

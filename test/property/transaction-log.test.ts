@@ -9,7 +9,10 @@ import { effort } from '../support/effort.ts';
 import { firstSeed } from '../support/property-seed.ts';
 import { epoch0, LogWorld, recordsIn } from '../unit/log/log-world.ts';
 
-/** A log with interleaved transactions, beside a list of what was appended. Each batch has one offset. */
+/**
+ * A log with interleaved transactions, beside a list of what was appended. Each batch has one
+ * offset.
+ */
 
 type Entry = { readonly producer: number } & (
   | { readonly record: string }

@@ -15,7 +15,10 @@ import { recoverSwaps } from '../../src/log/segment/segment-swap.ts';
 import { type Offset, partitionName } from '../../src/model/ids.ts';
 import { HardStateFile } from '../../src/quorum/hard-state-file.ts';
 
-/** A batch that begins later has an entry in the offset index, or one before it has: the largest interval. */
+/**
+ * A batch that begins later has an entry in the offset index, or one before it has: the largest
+ * interval.
+ */
 const SURELY_INDEXED_POSITION = 4096;
 
 /** Looks at the data directory from outside, in no time, and changes nothing. */
@@ -30,7 +33,10 @@ export class DiskInspection {
     this.#path = path;
   }
 
-  /** Up to which entry of the metadata the file `hard-state` vouches for the store; -1 if it is not there. */
+  /**
+   * Up to which entry of the metadata the file `hard-state` vouches for the store; -1 if it is not
+   * there.
+   */
   async vouchedIndex(): Promise<number> {
     const file = await HardStateFile.open(this.#files, this.#path);
     if (file === undefined) return -1;
@@ -38,7 +44,10 @@ export class DiskInspection {
     return file.state.last.index;
   }
 
-  /** What the checkpoints vouch for and is not on the disk, and small files that are neither old nor new. */
+  /**
+   * What the checkpoints vouch for and is not on the disk, and small files that are neither old nor
+   * new.
+   */
   async afterCrash(): Promise<string[]> {
     if ((await this.#files.stat(this.#path)) === undefined) return [];
     await this.#finishSwaps();

@@ -130,7 +130,10 @@ async function dropSite(
   return undefined;
 }
 
-/** A line that only hands the call of a sync on, under the same name, is not a place that decides to. */
+/**
+ * A line that only hands the call of a sync on, under the same name, is not a place that decides
+ * to.
+ */
 const handsOn = /^(sync|syncDirectory): \(.*\.\1\(/;
 
 /** The twins of the ports, and the store of backups, whose own test checks its syncs. */

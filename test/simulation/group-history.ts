@@ -1,12 +1,17 @@
 /** A coordinator has assigned a partition. */
 export interface Grant {
-  /** The instance id of a static member, which keeps its epoch when it restarts; otherwise the member id. */
+  /**
+   * The instance id of a static member, which keeps its epoch when it restarts; otherwise the
+   * member id.
+   */
   readonly owner: string;
   readonly epoch: number;
   readonly partition: number;
 }
 
-/** The time from when a member hears that it has a partition until it says that it has given it up. */
+/**
+ * The time from when a member hears that it has a partition until it says that it has given it up.
+ */
 export interface Ownership {
   readonly memberId: string;
   readonly partition: number;
@@ -43,8 +48,9 @@ export class GroupHistory {
   settled: SettledGroup | undefined;
 
   /**
-   * The ownerships, cut to the time in which the member was certainly in the group. An expelled member learns that
-   * late, and a deposed coordinator still answers heartbeats. Only a stored commit is proof.
+   * The ownerships, cut to the time in which the member was certainly in the group. An expelled
+   * member learns that late, and a deposed coordinator still answers heartbeats. Only a stored
+   * commit is proof.
    */
   provenOwnerships(): Ownership[] {
     const lastCommitMs = new Map(this.commits.map(({ memberId, sentMs }) => [memberId, sentMs]));

@@ -58,7 +58,9 @@ export interface Read {
   readonly era: number;
 }
 
-/** What the broker said of a partition; the marks of one partition were asked for one after another. */
+/**
+ * What the broker said of a partition; the marks of one partition were asked for one after another.
+ */
 export interface Mark {
   readonly topic: string;
   readonly partition: number;
@@ -122,7 +124,10 @@ export interface FinalLog {
   readonly reads: readonly Read[];
 }
 
-/** Everything that happened in a run, as those saw it who used the broker. Checkers look at nothing else. */
+/**
+ * Everything that happened in a run, as those saw it who used the broker. Checkers look at nothing
+ * else.
+ */
 export class History {
   /** There are several brokers, of which each knows only what it has heard of. */
   readonly isCluster: boolean;
@@ -152,7 +157,10 @@ export class History {
   faults = 0;
   /** Of those, lives that the broker ended itself, because of it. */
   faultyEnds = 0;
-  /** Power cuts that may have taken something: not those after a clean stop, which leaves all on disk. */
+  /**
+   * Power cuts that may have taken something: not those after a clean stop, which leaves all on
+   * disk.
+   */
   era = 0;
 
   constructor(isCluster = false) {

@@ -9,8 +9,8 @@ export type LifeEnd = 'power cut' | 'process crash' | 'clean stop';
 export interface LifePlan {
   readonly end: LifeEnd;
   /**
-   * From when on the end is due: from its very start, so that it comes during recovery; after so many
-   * acknowledgements; or from when a clean stop is begun, which then is not finished.
+   * From when on the end is due: from its very start, so that it comes during recovery; after so
+   * many acknowledgements; or from when a clean stop is begun, which then is not finished.
    */
   readonly from: 'start' | 'stop' | { readonly acknowledgements: number };
   /** The end comes after this sync has begun, `delayMs` later. */
@@ -46,8 +46,8 @@ export interface PlanContext {
 }
 
 /**
- * Draws a plan. A crash is aimed at a sync, since that is where what is durable changes: at each site
- * with the same likelihood, however rare it is.
+ * Draws a plan. A crash is aimed at a sync, since that is where what is durable changes: at each
+ * site with the same likelihood, however rare it is.
  */
 export function drawLifePlan(random: SimulatedRandom, context: PlanContext): LifePlan {
   const { aim, sites, withPowerCuts } = context;

@@ -1,5 +1,6 @@
 /**
- * What is needed of `all` for it to fail, as far as so many runs tell: leaves parts out that are ever smaller (Zeller and Hildebrandt, "Simplifying and isolating", 2002).
+ * What is needed of `all` for it to fail, as far as so many runs tell: leaves parts out that are
+ * ever smaller (Zeller and Hildebrandt, "Simplifying and isolating", 2002).
  */
 export async function withoutNeedless<T>(
   all: readonly T[],

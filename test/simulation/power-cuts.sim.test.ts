@@ -24,7 +24,9 @@ let unharmed: ReturnType<typeof runSeed> | undefined;
 /** Tells the canaries where the broker calls fsync. */
 const unharmedRun = () => (unharmed ??= runSeed({ seed: 2, lives: LIVES }));
 
-/** The canaries: a broker without these must be found out. `--drop-syncs` does this for every fsync. */
+/**
+ * The canaries: a broker without these must be found out. `--drop-syncs` does this for every fsync.
+ */
 test.each([
   [
     'the segment',

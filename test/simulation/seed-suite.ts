@@ -167,7 +167,9 @@ const isGreen = <Plan extends PlannedParts, Result extends SeedOutcome>(
   result: Result,
 ): boolean => result.violations.length === 0 && voidReason(result) === null;
 
-/** What went wrong, how to see it again, and how it looks with all left out that it does not need. */
+/**
+ * What went wrong, how to see it again, and how it looks with all left out that it does not need.
+ */
 async function explain<Plan extends PlannedParts, Result extends SeedOutcome>(
   suite: SeedSuite<Plan, Result>,
   failed: Result,

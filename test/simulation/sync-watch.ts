@@ -2,8 +2,8 @@ import type { SimulatedDisk } from './env/simulated-disk.ts';
 import { syncSite } from './sync-sites.ts';
 
 /**
- * Waits for a sync: the next one of a site, the n-th of any, the n-th that concerns a new folder, or the
- * n-th of a file or folder with such a path.
+ * Waits for a sync: the next one of a site, the n-th of any, the n-th that concerns a new folder,
+ * or the n-th of a file or folder with such a path.
  */
 export type SyncTrigger =
   | { readonly site: string }
@@ -12,8 +12,8 @@ export type SyncTrigger =
   | { readonly path: RegExp; readonly count: number };
 
 /**
- * Sees every sync of a machine: knows from which places of the program they come, tells when one that
- * is waited for begins, and can let those of one place do nothing.
+ * Sees every sync of a machine: knows from which places of the program they come, tells when one
+ * that is waited for begins, and can let those of one place do nothing.
  */
 export class SyncWatch {
   /** How often each site was reached, in the order in which they were first. */

@@ -20,8 +20,9 @@ const CLOSED: RpcStatus = { code: RpcCode.CANCELLED, message: 'the channel was c
 const KEEPALIVE_MS = 40_000;
 
 /**
- * A simulated network whose wires can go dead without a word, in one direction or both: what is sent is swallowed,
- * connections on which that happened stay dead, and nobody is told before keepalive is.
+ * A simulated network whose wires can go dead without a word, in one direction or both: what is
+ * sent is swallowed, connections on which that happened stay dead, and nobody is told before
+ * keepalive is.
  */
 export class Wires {
   readonly #network: SimulatedNetwork;
@@ -33,7 +34,10 @@ export class Wires {
   attempts = 0;
   /** Messages that were swallowed. */
   swallowed = 0;
-  /** Stands between the network and each service that begins to listen. It lives and dies with the process. */
+  /**
+   * Stands between the network and each service that begins to listen. It lives and dies with the
+   * process.
+   */
   intercept: (host: string, service: ServerHandlers) => ServerHandlers = (_, service) => service;
 
   constructor(network: SimulatedNetwork) {

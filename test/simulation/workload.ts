@@ -14,8 +14,8 @@ import type { SimulatedTopic } from './history.ts';
 import type { LastingTopic } from './topics.ts';
 
 /**
- * Those who use the broker all at once: owners, producers, consumers and observers of topics, each with
- * clients that outlive every crash. They are drawn from the seed.
+ * Those who use the broker all at once: owners, producers, consumers and observers of topics, each
+ * with clients that outlive every crash. They are drawn from the seed.
  */
 export class Workload {
   readonly #scene: Scene;
@@ -44,7 +44,9 @@ export class Workload {
     return folders;
   }
 
-  /** Folders of partitions that have lost records for their size, with what has to be left of them. */
+  /**
+   * Folders of partitions that have lost records for their size, with what has to be left of them.
+   */
   get leastBytes(): Map<string, number> {
     const { history } = this.#scene;
     const least = new Map<string, number>();
@@ -83,7 +85,8 @@ export class Workload {
     }
     for (let number = random.between(2, 4); number > 0; number--) {
       const wanted = topics.filter((_, at) => at === 0 || random.chance(0.6));
-      // What the leader of a cluster acknowledges alone promises nothing: one of them waits for all replicas.
+      // What the leader of a cluster acknowledges alone promises nothing: one of them waits for all
+      // replicas.
       const options = scene.history.isCluster && number === 1 ? ({ acks: 'all' } as const) : {};
       all.push(this.#produce(`producer ${number}`, wanted, options));
     }

@@ -125,7 +125,10 @@ export class World {
     }
   }
 
-  /** One life without a crash, until `use` is done with it; it ends in order, and then the power fails. */
+  /**
+   * One life without a crash, until `use` is done with it; it ends in order, and then the power
+   * fails.
+   */
   async heal(use: () => Promise<void>): Promise<void> {
     const life = this.#beginLife();
     const server = await this.#start(life);

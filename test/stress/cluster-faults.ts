@@ -20,7 +20,10 @@ const FAULT_MS = 2_500;
 /** So long replicas have to get into sync at full load. */
 const FULL_LOAD_MS = 10_000;
 
-/** The default cache of open segments takes hours to fill at this load, and until then it looks like a leak. */
+/**
+ * The default cache of open segments takes hours to fill at this load, and until then it looks like
+ * a leak.
+ */
 const SMALL_CACHE = { VARVE_LOG_OPEN_SEGMENTS_MAX: '32' };
 
 /** The load on a cluster, for those who have to lower it. */
@@ -39,7 +42,10 @@ interface Fault {
 /** So many faults happen, or they go on for so long. */
 export type Extent = { readonly faults: number } | { readonly ms: number };
 
-/** A timed run ends the process of this node in the first round only, so that a leak has time to show. */
+/**
+ * A timed run ends the process of this node in the first round only, so that a leak has time to
+ * show.
+ */
 export const SURVIVOR = IDS[0]!;
 
 /** What is tried, and what is done to it. */
@@ -51,7 +57,10 @@ export interface Subject extends AsyncDisposable {
   disturb(client: Client, load: Load): Promise<number>;
 }
 
-/** Three nodes, to which one fault after the other happens. Root can also cut their networks and their power, and fill their disk. */
+/**
+ * Three nodes, to which one fault after the other happens. Root can also cut their networks and
+ * their power, and fill their disk.
+ */
 export async function threeNodes(topic: string, extent: Extent): Promise<Subject> {
   await using stack = new AsyncDisposableStack();
   const wires = NamespaceWires.isPossible
@@ -136,8 +145,8 @@ const lasting = (
 });
 
 /**
- * Two faults at a time could cost records for good. Followers catch up only if the machine can copy more than is sent:
- * the longer they take, the less is sent.
+ * Two faults at a time could cost records for good. Followers catch up only if the machine can copy
+ * more than is sent: the longer they take, the less is sent.
  */
 async function untilInSync(client: Client, topic: string, load: Load): Promise<void> {
   const sinceMs = performance.now();
@@ -150,7 +159,10 @@ async function untilInSync(client: Client, topic: string, load: Load): Promise<v
   load.restMs = 0;
 }
 
-/** In the middle of the oldest segment, if it is closed. Each partition is damaged on one node alone. */
+/**
+ * In the middle of the oldest segment, if it is closed. Each partition is damaged on one node
+ * alone.
+ */
 async function flipBit(cluster: ClusterProcesses, id: number, topic: string): Promise<void> {
   const folder = join(cluster.dataDir(id), `${topic}-${id}`);
   const [first, next] = (await readdir(folder)).filter((name) => name.endsWith('.log')).sort();

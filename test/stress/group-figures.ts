@@ -31,7 +31,10 @@ export function wasCommitted(
   return record!.offset < committed;
 }
 
-/** From when the reader of a partition gives it up to its next record. The events are in order of time. */
+/**
+ * From when the reader of a partition gives it up to its next record. The events are in order of
+ * time.
+ */
 export function handoversOf(events: readonly WorkerEvent[]): Span[] {
   const handovers: Span[] = [];
   const last = new Map<number, WorkerEvent>();

@@ -19,8 +19,8 @@ const CHANGE_EVERY_MS = 2_000;
 const RECORDS_A_SECOND = 2_000;
 
 /**
- * Members of a group come, leave, freeze and die, and brokers die in between. Says whether each acknowledged record was
- * processed, and no committed one again.
+ * Members of a group come, leave, freeze and die, and brokers die in between. Says whether each
+ * acknowledged record was processed, and no committed one again.
  */
 export async function stressGroups(minutes: number): Promise<boolean> {
   await using cluster = await ClusterProcesses.started();

@@ -4,7 +4,10 @@ export interface Place {
   readonly offset: number;
 }
 
-/** The records of a run, numbered per key from 0; how many were sent and acknowledged, and where they are. */
+/**
+ * The records of a run, numbered per key from 0; how many were sent and acknowledged, and where
+ * they are.
+ */
 export class Ledger {
   readonly #sent: Uint32Array;
   readonly #acknowledged: Uint32Array;
@@ -106,7 +109,9 @@ export class Reading {
   }
 }
 
-/** A sum over records and their places, the same in whatever order they come: memory for one number. */
+/**
+ * A sum over records and their places, the same in whatever order they come: memory for one number.
+ */
 class PlaceSum {
   #sum = 0;
 

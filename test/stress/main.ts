@@ -65,7 +65,10 @@ function makeValue(key: number, number: number): Uint8Array {
   return value;
 }
 
-/** Sends keyed records as fast as the load lets it until the faults are over and all are acknowledged. */
+/**
+ * Sends keyed records as fast as the load lets it until the faults are over and all are
+ * acknowledged.
+ */
 async function produce(
   client: Client,
   ledger: Ledger,
@@ -110,8 +113,8 @@ async function read(consumer: Consumer<'string', 'bytes'>, reading: Reading): Pr
 }
 
 /**
- * kill -9 and start again, over and over, so often that half of the time at least there is a service;
- * resolves with the number of kills, and leaves it running.
+ * kill -9 and start again, over and over, so often that half of the time at least there is a
+ * service; resolves with the number of kills, and leaves it running.
  */
 async function killUntil(broker: BrokerProcess, everyMs: number, endMs: number): Promise<number> {
   const isOver = (): boolean => performance.now() >= endMs;

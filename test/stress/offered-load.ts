@@ -38,9 +38,9 @@ const newPhase = (): Phase => ({
 });
 
 /**
- * Produce streams, one a connection and partition, that send what they are told and never again. They
- * keep to the credit that they are granted, as every client should, or do not care. A request is one
- * batch, made beforehand, so that to offer costs less than to take.
+ * Produce streams, one a connection and partition, that send what they are told and never again.
+ * They keep to the credit that they are granted, as every client should, or do not care. A request
+ * is one batch, made beforehand, so that to offer costs less than to take.
  */
 export class OfferedLoad {
   /** Base offsets that were acknowledged, by partition. */

@@ -21,14 +21,15 @@ const GOODPUT = 0.8;
 /** What an idle broker takes, its caches, and the limit twice: in requests, and in the sockets. */
 const MEMORY_MIB = 320;
 /**
- * What is unanswered, N bytes, and the rate R say how long an answer takes on average, N/R. The worst of
- * a hundred may take so many times as long: some wait for an fsync that takes long, or are unlucky.
+ * What is unanswered, N bytes, and the rate R say how long an answer takes on average, N/R. The
+ * worst of a hundred may take so many times as long: some wait for an fsync that takes long, or are
+ * unlucky.
  */
 const WORST_TIMES = 5;
 
 /**
- * Offers three times what the broker can take, with one core for each. True if it still takes most of
- * its best, within its memory, in a bounded time, and keeps all that it acknowledged.
+ * Offers three times what the broker can take, with one core for each. True if it still takes most
+ * of its best, within its memory, in a bounded time, and keeps all that it acknowledged.
  */
 export async function overload(seconds: number): Promise<boolean> {
   if (cpus().length < 2 || spawnSync('taskset', ['-V']).status !== 0) {

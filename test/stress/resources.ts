@@ -4,7 +4,10 @@ import { median } from '../../bench/system.ts';
 
 const SAMPLE_MS = 5_000;
 const QUARTERS = [0, 1, 2, 3];
-/** A figure is flat if the last quarter exceeds the second by at most this factor, plus `SLACK`. The first warms up. */
+/**
+ * A figure is flat if the last quarter exceeds the second by at most this factor, plus `SLACK`. The
+ * first warms up.
+ */
 const GROWTH_MAX = 1.15;
 const SLACK = 5;
 /** In a shorter run, retention and caches have not come to their level by the second quarter. */
@@ -35,7 +38,10 @@ function targetOf(link: string): string {
   }
 }
 
-/** Reads the gauges until `signal` aborts, and prints the median of each quarter of the time. True if all are flat. */
+/**
+ * Reads the gauges until `signal` aborts, and prints the median of each quarter of the time. True
+ * if all are flat.
+ */
 export async function stayFlat(gauges: Gauges, signal: AbortSignal): Promise<boolean> {
   const series = Object.entries(gauges).map(([name, read]) => ({
     name,

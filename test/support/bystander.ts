@@ -4,8 +4,8 @@ import { connect } from '../../src/client/main.ts';
 const LEAST_RECORDS = 5;
 
 /**
- * An honest client beside what somebody else does: it produces numbered records one after another and
- * reads them back, and every one must come once, whole and in order.
+ * An honest client beside what somebody else does: it produces numbered records one after another
+ * and reads them back, and every one must come once, whole and in order.
  */
 export class Bystander {
   readonly #topic: string;

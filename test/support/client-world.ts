@@ -11,8 +11,8 @@ export interface ClusterOptions {
 const SPREAD_MS = 20;
 
 /**
- * Real brokers on virtual time, for tests of the client. Node 1 is the only voter. The methods work through a client of
- * their own, so the client under test learns nothing from them.
+ * Real brokers on virtual time, for tests of the client. Node 1 is the only voter. The methods work
+ * through a client of their own, so the client under test learns nothing from them.
  */
 export class OperatedCluster {
   readonly servers = new ServerCluster(1, [1]);
@@ -48,7 +48,10 @@ export class OperatedCluster {
     await this.servers.pass(1);
   }
 
-  /** Creates a topic, in place of one of that name. Partition 0 is on node 1, partition 1 on node 2, and so on. */
+  /**
+   * Creates a topic, in place of one of that name. Partition 0 is on node 1, partition 1 on node 2,
+   * and so on.
+   */
   async addTopic(name: string, partitionCount = 1): Promise<{ topicId: string }> {
     const admin = this.#operator.admin();
     await this.servers.run(admin.deleteTopics([name], { purge: true }));

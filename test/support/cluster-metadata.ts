@@ -16,7 +16,10 @@ import type { MetadataRecord } from '../../src/metadata/metadata-records.ts';
 import { leaderEpoch, NO_BROKER_EPOCH, nodeId, topicId } from '../../src/model/ids.ts';
 import { registrationOf } from './broker-registration.ts';
 
-/** The metadata of a cluster, and decisions that are carried out at once: each is an entry of its own. */
+/**
+ * The metadata of a cluster, and decisions that are carried out at once: each is an entry of its
+ * own.
+ */
 export class ClusterMetadata {
   image: MetadataImage = emptyImage;
   /** How many topics there were of a name. */

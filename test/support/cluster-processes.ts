@@ -9,7 +9,9 @@ import { BrokerProcess, type Finished, TemporaryFolder } from './processes.ts';
 /** Much more than anything here takes. */
 const PATIENCE_MS = 60_000;
 
-/** With these options a busy machine fences no broker. One that is killed is still fenced at once. */
+/**
+ * With these options a busy machine fences no broker. One that is killed is still fenced at once.
+ */
 export const LONG_SESSIONS = ['--set', 'broker.session.timeout.ms=20000'];
 
 /** Nodes of a cluster, a process each, whose ports stay the same. */
@@ -55,7 +57,10 @@ export class ClusterProcesses implements AsyncDisposable {
     return cluster;
   }
 
-  /** Starts a node again and returns its partitions to it. The controller would do that in the middle of a later test. */
+  /**
+   * Starts a node again and returns its partitions to it. The controller would do that in the
+   * middle of a later test.
+   */
   async bringBack(id: number, client: Client): Promise<void> {
     await this.start(id);
     const probe = `http://${this.node(id).httpAddress}/readyz/replicas`;
@@ -179,7 +184,10 @@ function drawPort(): number {
   return PORTS.from + SLICES * randomInt(PORTS.count / SLICES) + (Number(worker) % SLICES);
 }
 
-/** Below the ports that systems give to outgoing connections, so no connection takes it while a node is down. */
+/**
+ * Below the ports that systems give to outgoing connections, so no connection takes it while a node
+ * is down.
+ */
 export async function freePort(): Promise<number> {
   for (;;) {
     const port = drawPort();

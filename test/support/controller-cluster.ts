@@ -42,7 +42,10 @@ export interface ControllerNode {
   stop(): void;
 }
 
-/** Controllers on simulated machines, each reaching the others in every way; all of it under one seed. */
+/**
+ * Controllers on simulated machines, each reaching the others in every way; all of it under one
+ * seed.
+ */
 export class ControllerCluster {
   readonly scheduler: Scheduler;
   /** Nodes that run. */

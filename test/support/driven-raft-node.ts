@@ -91,7 +91,9 @@ export class DrivenRaftNode {
     this.run(this.node.step(memberOf(from), memberOf(1), message));
   }
 
-  /** Elected by node 2, with an answer of its own for the empty entry if that is to be committed. */
+  /**
+   * Elected by node 2, with an answer of its own for the empty entry if that is to be committed.
+   */
   lead(isCommitted = true): void {
     this.tick(DEFAULT_RAFT_CONFIG.electionTicks);
     const { epoch } = this.node.status;

@@ -1,7 +1,10 @@
 import { deepStrictEqual } from 'node:assert/strict';
 import type * as testing from '../../src/testing/main.ts';
 
-/** Uses most timers of brokers and clients: a group works through a failover. Returns the records' times. */
+/**
+ * Uses most timers of brokers and clients: a group works through a failover. Returns the records'
+ * times.
+ */
 export async function failoverStory({ startCluster }: typeof testing): Promise<number[]> {
   const cluster = await startCluster({ topics: { orders: 1 } });
   const client = await cluster.connect();

@@ -32,7 +32,9 @@ export type ProduceAction =
   | { readonly error: ProtocolError }
   | { readonly storeThenError: ProtocolError };
 
-/** What happens to a request with appends. `drop after` ends the stream in place of the next answer. */
+/**
+ * What happens to a request with appends. `drop after` ends the stream in place of the next answer.
+ */
 export type AppendAction =
   | 'answer'
   | 'drop before'

@@ -38,7 +38,9 @@ export interface Stored {
 /** The events that a reader has found, by airport and in their order. */
 export type Histories = ReadonlyMap<string, readonly { offset: number; value: Departure }[]>;
 
-/** Eight processes store flights as events of their airports, while they and the brokers are killed. */
+/**
+ * Eight processes store flights as events of their airports, while they and the brokers are killed.
+ */
 export class FlightRace implements Disposable {
   readonly flights: readonly Flight[];
   /** The flights of each airport go to the workers in turn, so all workers compete for it. */
@@ -64,7 +66,10 @@ export class FlightRace implements Disposable {
     return this.#answers.reduce((sum, { conflicts }) => sum + conflicts, 0);
   }
 
-  /** Each round stores a part of the flights. In its course a worker and the leader of a partition are killed. */
+  /**
+   * Each round stores a part of the flights. In its course a worker and the leader of a partition
+   * are killed.
+   */
   async run(client: Client, rounds: number): Promise<void> {
     const admin = client.admin();
     await admin.createTopic({

@@ -1,4 +1,5 @@
-// A process of `flight-race.ts`: it stores the flights that its parent sends as events of their airports.
+// A process of `flight-race.ts`: it stores the flights that its parent sends as events of their
+// airports.
 import { connect, VarveError } from '../../src/client/main.ts';
 import type { Departure, Flight, Stored } from './flight-race.ts';
 

@@ -1,7 +1,8 @@
 import { lz4Compress, snappyCompress } from '@platformatic/wasm-utils';
 
-// Blocks and frames that another implementation makes. It can make none of no bytes once its memory has grown,
-// as it looks for that only when it is given something: what it writes for them stands here.
+// Blocks and frames that another implementation makes. It can make none of no bytes once its memory
+// has grown, as it looks for that only when it is given something: what it writes for them stands
+// here.
 // biome-ignore format: fields of the frame
 const EMPTY_LZ4 = Uint8Array.of(
   0x04, 0x22, 0x4d, 0x18, 0x60, 0x40, 0x82, 0, 0, 0, 0);

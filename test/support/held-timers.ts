@@ -1,7 +1,10 @@
 import { NodeTimers } from '../../src/env/node-timers.ts';
 import type { Timer, Timers } from '../../src/env/ports.ts';
 
-/** Real timers, but that delays of `ms` are over when the test says so: no stall of the machine ends them early. */
+/**
+ * Real timers, but that delays of `ms` are over when the test says so: no stall of the machine ends
+ * them early.
+ */
 export class HeldTimers implements Timers {
   readonly #others = new NodeTimers({ keepProcess: false });
   readonly #ms: number;

@@ -3,8 +3,8 @@ import { batchOf, fetchRequest, KafkaCaller, produceRequest, recordsIn } from '.
 const LEAST_RECORDS = 5;
 
 /**
- * A client of Kafka's protocol beside what somebody else does, on one connection: each record that it
- * produces has to get the next offset, and to come back when it is fetched.
+ * A client of Kafka's protocol beside what somebody else does, on one connection: each record that
+ * it produces has to get the next offset, and to come back when it is fetched.
  */
 export class KafkaBystander {
   readonly #client: KafkaCaller;

@@ -12,7 +12,8 @@ import type { Message } from './kafka-messages.ts';
 import { apiNamed } from './kafka-requests.ts';
 import { scramClient } from './scram-client.ts';
 
-// What every Kafka API answers to users who lack rights. It speaks only the protocol, so it runs against Apache Kafka too.
+// What every Kafka API answers to users who lack rights. It speaks only the protocol, so it runs
+// against Apache Kafka too.
 
 export type Ask = (api: string, version: number, request: Message) => Promise<Message>;
 
@@ -20,7 +21,10 @@ export type Ask = (api: string, version: number, request: Message) => Promise<Me
 export interface Names {
   readonly topic: string;
   readonly topicId: Uint8Array;
-  /** A classic group, one of the newer protocol, and a share group. Each has a member that reads the topic. */
+  /**
+   * A classic group, one of the newer protocol, and a share group. Each has a member that reads the
+   * topic.
+   */
   readonly group: string;
   readonly modern: string;
   readonly share: string;
@@ -56,7 +60,10 @@ export const WALKERS = {
 } satisfies Record<string, Omit<Grant, 'user'>[]>;
 export type Walker = keyof typeof WALKERS;
 
-/** A request with one item in each list of structs. Fields take their values from `given` by name, at any depth. */
+/**
+ * A request with one item in each list of structs. Fields take their values from `given` by name,
+ * at any depth.
+ */
 export const filled = (fields: Fields, given: Message): Message =>
   Object.fromEntries(
     Object.entries(fields).map(([name, { shape, default: empty }]) => {
@@ -89,7 +96,10 @@ export interface Row {
   /** The first version that can say this. */
   readonly since?: number;
   given(names: Names): Message;
-  /** The error code for each walker, or 0. `viewer` is as `nobody` unless it stands here; `member` walks only if it does. */
+  /**
+   * The error code for each walker, or 0. `viewer` is as `nobody` unless it stands here; `member`
+   * walks only if it does.
+   */
   readonly codes: { readonly nobody: number; readonly viewer?: number; readonly member?: number };
 }
 

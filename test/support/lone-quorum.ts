@@ -103,7 +103,10 @@ export class LoneQuorum {
     });
   }
 
-  /** For `open`. True if that is for the owner to know: what fails while it leads for the first time is thrown. */
+  /**
+   * For `open`. True if that is for the owner to know: what fails while it leads for the first time
+   * is thrown.
+   */
   failed(error: Error): boolean {
     this.#failure = error;
     for (const { reject } of this.#waiting.splice(0)) reject(error);

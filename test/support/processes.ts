@@ -25,7 +25,10 @@ export function varve(...args: readonly string[]): ChildProcess {
 
 type Variables = Readonly<Record<string, string>>;
 
-/** The same, with environment variables beside those of this process, but for the one that is of the test run. */
+/**
+ * The same, with environment variables beside those of this process, but for the one that is of the
+ * test run.
+ */
 export function varveWith(
   variables: Variables,
   args: readonly string[],

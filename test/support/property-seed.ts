@@ -1,6 +1,9 @@
 import fc from 'fast-check';
 
-/** `PROPERTY_SEED` lets property tests begin with another seed. Without it each run tries the same cases. */
+/**
+ * `PROPERTY_SEED` lets property tests begin with another seed. Without it each run tries the same
+ * cases.
+ */
 const text = process.env['PROPERTY_SEED'];
 
 /** The first seed of tests that go through seeds of their own. */

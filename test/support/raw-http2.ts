@@ -138,7 +138,9 @@ export class RawConnection implements Disposable {
     settled.abort();
   }
 
-  /** Sends the same bytes again and again, in pieces of about 64 KiB, until the connection is cut. */
+  /**
+   * Sends the same bytes again and again, in pieces of about 64 KiB, until the connection is cut.
+   */
   async flood(times: number, make: (at: number) => Uint8Array): Promise<void> {
     let batch: Uint8Array[] = [];
     let bytes = 0;

@@ -1,5 +1,8 @@
 import type { Logger } from '../../src/telemetry/logger.ts';
 import { pinoLogger } from '../../src/telemetry/pino-logger.ts';
 
-/** The logger of a node at its most talkative, writing to nowhere: what is logged goes through all of it. */
+/**
+ * The logger of a node at its most talkative, writing to nowhere: what is logged goes through all
+ * of it.
+ */
 export const realLogger: Logger = pinoLogger({ level: 'debug', destination: { write() {} } });

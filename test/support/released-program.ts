@@ -4,7 +4,9 @@ import { createRequire } from 'node:module';
 import { resolve } from 'node:path';
 import type { BrokerProcess } from './processes.ts';
 
-/** `0.1.0` keeps one replica of each partition. `3079f07` has metadata.version 4, and `ef47f196` 5. */
+/**
+ * `0.1.0` keeps one replica of each partition. `3079f07` has metadata.version 4, and `ef47f196` 5.
+ */
 export type Release = '0.1.0' | '3079f07' | 'ef47f196';
 
 /** Unpacks a release into a folder, and returns its program. */
@@ -14,7 +16,10 @@ export function releasedProgram(folder: string, release: Release = '0.1.0'): str
   return `${folder}/dist/cli/main.js`;
 }
 
-/** Starts a node on a data directory that the first release has made. The release is unpacked into `folder`. */
+/**
+ * Starts a node on a data directory that the first release has made. The release is unpacked into
+ * `folder`.
+ */
 export async function startOnReleasedData(node: BrokerProcess, folder: string): Promise<void> {
   node.program = releasedProgram(folder);
   await node.start();
@@ -23,6 +28,9 @@ export async function startOnReleasedData(node: BrokerProcess, folder: string): 
   await node.start();
 }
 
-/** The client library of the release that is unpacked in a folder. Node loads it, not the test runner. */
+/**
+ * The client library of the release that is unpacked in a folder. Node loads it, not the test
+ * runner.
+ */
 export const releasedClient = (folder: string): typeof import('../../src/client/main.ts') =>
   createRequire(import.meta.url)(`${folder}/dist/client/main.js`);

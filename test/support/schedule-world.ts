@@ -11,7 +11,10 @@ type Detour = (handle: () => Promise<Uint8Array>) => Promise<Uint8Array>;
 
 export const lostAnswer = (): RpcError => new RpcError(rpcStatusOfError(Errors.NETWORK_EXCEPTION));
 
-/** Brokers on virtual time with the topic `t`. `__scheduled` has one partition, unless the settings say otherwise. */
+/**
+ * Brokers on virtual time with the topic `t`. `__scheduled` has one partition, unless the settings
+ * say otherwise.
+ */
 export async function scheduleWorld(options: ClusterOptions & { partitions?: number } = {}) {
   const settings = { 'offsets.topic.num.partitions': '1', ...options.settings };
   const world = await clientWorld({ ...options, settings });

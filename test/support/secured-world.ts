@@ -46,7 +46,10 @@ export async function securedWorld({ nodes = 1, settings }: ClusterOptions = {})
       const claims = JSON.stringify({ sub, iat, exp: iat + lifeMs / 1000 });
       return `head.${Buffer.from(claims).toString('base64url')}.SIGNATURE`;
     },
-    /** Brokers take tokens without a signature, whose check runs on threads that no scheduler knows of. */
+    /**
+     * Brokers take tokens without a signature, whose check runs on threads that no scheduler knows
+     * of.
+     */
     believeTokens(): void {
       const spy = vi.spyOn(Tokens.prototype, 'check').mockImplementation(async (_, token) => {
         if (!token.endsWith('.SIGNATURE'))

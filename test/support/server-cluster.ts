@@ -171,7 +171,10 @@ export class ServerCluster {
     }
   }
 
-  /** Says by way of a node that the disk of another one is lost; false if that is refused. Lets no time pass. */
+  /**
+   * Says by way of a node that the disk of another one is lost; false if that is refused. Lets no
+   * time pass.
+   */
   async replaceBroker(id: number, lostId: number): Promise<boolean> {
     const channel = this.#connect(id);
     try {

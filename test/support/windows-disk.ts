@@ -11,7 +11,8 @@ import {
  * Makes a POSIX file system behave as Node's does on Windows with NTFS, by libuv's `src/win/fs.c`:
  *
  * - A path may have a drive and backslashes. Names keep their case, but are found in any case.
- * - A rename fails while its target, or a file in the renamed folder, is open. It replaces no folder.
+ * - A rename fails while its target, or a file in the renamed folder, is open. It replaces no
+ *   folder.
  * - An open file can be renamed and removed, and its name is free at once.
  * - An fsync fails for a folder, and for a file that is open only for reading.
  * - Every file seems open to all users.

@@ -2,7 +2,10 @@ import { expect, test } from 'vitest';
 import { type Example, examplesOf, usersPages } from '../support/examples.ts';
 import { filesUnder, withoutComments } from './source-files.ts';
 
-/** Blocks that would change the machine of the test, or need a daemon on it. test/conformance/deploy/README.md says what is tested of them. */
+/**
+ * Blocks that would change the machine of the test, or need a daemon on it.
+ * test/conformance/deploy/README.md says what is tested of them.
+ */
 const notRun: ReadonlyMap<string, string> = new Map([
   ['deploy/README.md, Docker Compose, 1', 'needs a container engine'],
   ['deploy/README.md, systemd, 2', 'adds a user and a service to the machine'],

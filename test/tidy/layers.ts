@@ -84,7 +84,8 @@ const computingModules = [
 /** Modules of Node that modules outside `env/` may import beside the computing ones. */
 export const nodeModules: ReadonlyMap<string, readonly string[]> = new Map([
   ['codec', ['node:module']],
-  // For CommonJS packages, for telling an IP address from a name, and for the names in certificates.
+  // For CommonJS packages, for telling an IP address from a name, and for the names in
+  // certificates.
   ['rpc', ['node:module', 'node:net', 'node:tls']],
   ['kafka', ['node:net', 'node:tls']],
   // A clone bundles the page from its sources.

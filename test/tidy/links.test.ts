@@ -32,7 +32,9 @@ test("each link of the users' pages leads to a file and a heading that exist", (
   expect(broken).toEqual([]);
 });
 
-/** Whether npm packs a file. The last pattern of `files` that fits it, or a folder of it, decides. */
+/**
+ * Whether npm packs a file. The last pattern of `files` that fits it, or a folder of it, decides.
+ */
 function isPacked(path: string): boolean {
   const { files } = JSON.parse(read('package.json')) as { files: string[] };
   const fits = (pattern: string): boolean => posix.matchesGlob(path, `${pattern}{,/**}`);

@@ -44,7 +44,9 @@ export function checkReadmes(files: readonly SourceFile[]): string[] {
 
 const narrowed = /\b(?:test|it|describe|suite)(?:\.\w+)*\.(only|skip|todo|fails)\w*\s*[.(]/g;
 
-/** Tests that are switched off without a reason beside or above them, or on at the cost of others. */
+/**
+ * Tests that are switched off without a reason beside or above them, or on at the cost of others.
+ */
 export function checkNarrowedTests(files: readonly SourceFile[]): string[] {
   return files.flatMap((file) => {
     const lines = file.text.split('\n');

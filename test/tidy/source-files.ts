@@ -44,7 +44,9 @@ export const withoutComments = (text: string): string =>
     quoted === undefined ? blank(match) : match,
   );
 
-/** The text without comments and without texts in quotes; template literals stay, as they hold code. */
+/**
+ * The text without comments and without texts in quotes; template literals stay, as they hold code.
+ */
 export const codeOnly = (text: string): string =>
   text.replace(stringsAndComments, (match, quoted: string | undefined) =>
     quoted?.startsWith('`') ? match : blank(match),

@@ -1,6 +1,6 @@
 /**
- * A text of blocks with an empty line between them: comments (`# …`), commands, `----`, and what came of
- * them. Returns the text with what comes of them now.
+ * A text of blocks with an empty line between them: comments (`# …`), commands, `----`, and what
+ * came of them. Returns the text with what comes of them now.
  *
  * @param run does a command and returns the lines that tell what came of it
  */

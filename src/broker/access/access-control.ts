@@ -43,8 +43,8 @@ export const whoIs = ({
 });
 
 /**
- * Decides what callers may do at this broker, and how fast. It reads the committed metadata at each decision,
- * so a revocation holds as soon as it is here.
+ * Decides what callers may do at this broker, and how fast. It reads the committed metadata at each
+ * decision, so a revocation holds as soon as it is here.
  */
 export class AccessControl {
   readonly #config: AccessConfig;
@@ -58,7 +58,10 @@ export class AccessControl {
   readonly #unfollow: () => void;
   #mode: AccessMode;
 
-  /** The node must have caught up with the metadata, as an empty image would say that the mode is `off`. */
+  /**
+   * The node must have caught up with the metadata, as an empty image would say that the mode is
+   * `off`.
+   */
   constructor(config: AccessConfig, parts: AccessControlParts) {
     const { metadata, metrics } = parts;
     this.#config = config;
@@ -98,7 +101,9 @@ export class AccessControl {
     return this.#staleness.error;
   }
 
-  /** Calls `listener` in the turn in which a right or a login may have ended. The result removes it. */
+  /**
+   * Calls `listener` in the turn in which a right or a login may have ended. The result removes it.
+   */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
@@ -154,7 +159,10 @@ export class AccessControl {
     return need.or !== undefined && isAllowed(access, caller, need.or);
   }
 
-  /** The redriven jobs of a queue are copies from its topics, so their reader needs Read on those, too. */
+  /**
+   * The redriven jobs of a queue are copies from its topics, so their reader needs Read on those,
+   * too.
+   */
   #sourceLacking(caller: Subject, right: Right): Right | undefined {
     const { image } = this.#parts.metadata;
     const isRead = right.operation === 'Read' && right.resource === 'topic';
@@ -180,8 +188,8 @@ export class AccessControl {
   }
 
   /**
-   * Counts `amount` against a quota, and returns the milliseconds for which the client is over it. With 0 it only
-   * asks. Whoever waits asks again each second, as the quota may have changed.
+   * Counts `amount` against a quota, and returns the milliseconds for which the client is over it.
+   * With 0 it only asks. Whoever waits asks again each second, as the quota may have changed.
    */
   charge(client: Omit<Caller, 'signal'>, key: QuotaKey, amount: number): number {
     const { metadata, clock } = this.#parts;

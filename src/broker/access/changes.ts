@@ -3,7 +3,10 @@ import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
 import type { AuditLog } from '../../telemetry/audit-log.ts';
 import { whoIs } from './access-control.ts';
 
-/** What one item of a request is about to change. `settings` may hold a secret unless the change is accepted. */
+/**
+ * What one item of a request is about to change. `settings` may hold a secret unless the change is
+ * accepted.
+ */
 export type Change = Readonly<Record<string, unknown>> & { readonly settings?: object };
 
 const MAX_SUBJECT = 16_384;
@@ -51,7 +54,10 @@ function bounded(subject: object, maxLength: number): unknown {
 
 const isFailed = (item: unknown): boolean => outcomeOf(item) !== 'ok';
 
-/** Use cases tell an error as an exception, a `ProtocolError`, or a field `error` that holds one of them. */
+/**
+ * Use cases tell an error as an exception, a `ProtocolError`, or a field `error` that holds one of
+ * them.
+ */
 function outcomeOf(result: unknown): string {
   if (result instanceof Error && !(result instanceof ApiError))
     return Errors.UNKNOWN_SERVER_ERROR.name;

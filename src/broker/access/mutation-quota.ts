@@ -4,9 +4,14 @@ import type { AccessControl } from './access-control.ts';
 
 /** Counts the partitions that one request creates or deletes (KIP-599). */
 export interface MutationQuota {
-  /** Charges an item before it runs, so that requests at the same time see it. Refuses it while there is a debt. */
+  /**
+   * Charges an item before it runs, so that requests at the same time see it. Refuses it while
+   * there is a debt.
+   */
   take(partitions: number): Refusal | undefined;
-  /** Corrects the charge to the partitions that the request has really changed: none if it fails. */
+  /**
+   * Corrects the charge to the partitions that the request has really changed: none if it fails.
+   */
   settle<Result>(request: Promise<Result>, changed: (result: Result) => number): Promise<Result>;
 }
 

@@ -15,8 +15,8 @@ export interface StalenessParts {
 const MAX_INTERVAL_MS = 5_000;
 
 /**
- * Knows whether the broker may have missed a revocation. An answered heartbeat would not prove the opposite, as
- * the metadata come over another stream.
+ * Knows whether the broker may have missed a revocation. An answered heartbeat would not prove the
+ * opposite, as the metadata come over another stream.
  */
 export class Staleness {
   readonly #maxMs: number;

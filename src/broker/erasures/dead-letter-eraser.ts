@@ -67,7 +67,9 @@ export class DeadLetterEraser implements Dependant {
     this.#parts.erasures.peers.close();
   }
 
-  /** @throws ApiError unless each log has had a pass that the store has answered since its deletion */
+  /**
+   * @throws ApiError unless each log has had a pass that the store has answered since its deletion
+   */
   checkErased(request: CheckErasedRequest): void {
     const { nodeId, logs, replicas } = this.#parts;
     const { image } = replicas;
@@ -101,7 +103,8 @@ export class DeadLetterEraser implements Dependant {
     const pass = log && this.#passes.get(log);
     const store = pass?.topics.get(topicId as TopicId);
     if (pass === undefined || store?.deletion?.deletedAtMs !== deletedAtMs) return false;
-    // A replica that is down may have what this one has removed, and could lead before its first pass.
+    // A replica that is down may have what this one has removed, and could lead before its first
+    // pass.
     if (isOneDown && pass.search.hasGaps) return false;
     return store.formerNames!.every((name) => pass.search.hasHeardFrom(name));
   }

@@ -65,8 +65,8 @@ export interface GroupCoordinatorParts extends Pick<GroupLagParts, 'endOffsets'>
 }
 
 /**
- * The groups that this broker coordinates: those of the partitions of `__consumer_offsets` that it leads. It finds the
- * coordinator of any group.
+ * The groups that this broker coordinates: those of the partitions of `__consumer_offsets` that it
+ * leads. It finds the coordinator of any group.
  */
 export class GroupCoordinator implements Dependant {
   readonly answers: Answers = {
@@ -119,7 +119,10 @@ export class GroupCoordinator implements Dependant {
     for (const shard of this.#host.loaded) shard.modern.topicsChanged();
   }
 
-  /** Whether the groups of a partition of `__consumer_offsets` are out of service because of a record in it. */
+  /**
+   * Whether the groups of a partition of `__consumer_offsets` are out of service because of a
+   * record in it.
+   */
   hasFailed(index: number): boolean {
     return this.#host.hasFailed(index);
   }
@@ -132,7 +135,8 @@ export class GroupCoordinator implements Dependant {
   }
 
   /**
-   * The broker that coordinates a group. The topic of the groups is created when the first one comes.
+   * The broker that coordinates a group. The topic of the groups is created when the first one
+   * comes.
    *
    * @throws ApiError COORDINATOR_NOT_AVAILABLE if there is none at the moment
    */
@@ -217,7 +221,10 @@ export class GroupCoordinator implements Dependant {
     return this.#shardToBegin(groupId, Errors.GROUP_ID_NOT_FOUND);
   }
 
-  /** See `GroupOffsets.listStable`. A deposed coordinator would miss what transactions have committed at the new one. */
+  /**
+   * See `GroupOffsets.listStable`. A deposed coordinator would miss what transactions have
+   * committed at the new one.
+   */
   async stableOffsets(groupId: string, asker?: OffsetsAsker): Promise<readonly StableOffset[]> {
     const shard = await this.shardOf(groupId);
     if (topicByName(this.#parts.image(), TRANSACTIONS_TOPIC) !== undefined) {
@@ -278,7 +285,10 @@ export class GroupCoordinator implements Dependant {
     return (await this.#host.all()).flatMap((shard) => shard.list());
   }
 
-  /** For requests that create a missing group. Kafka's clients know a queue as a share group, and a group has one type. */
+  /**
+   * For requests that create a missing group. Kafka's clients know a queue as a share group, and a
+   * group has one type.
+   */
   async #shardToBegin(groupId: string, error: ProtocolError): Promise<GroupShard> {
     const shard = await this.shardOf(groupId);
     if (!this.#parts.image().queues.has(groupId) || shard.knows(groupId)) return shard;

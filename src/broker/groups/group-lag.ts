@@ -21,7 +21,10 @@ export interface GroupLagParts {
 /** This many offsets take a few milliseconds. */
 const OFFSETS_PER_TURN = 5_000;
 
-/** The `limit` largest lags of all groups in these shards, the largest first. They are chosen by offsets, and only they are counted. */
+/**
+ * The `limit` largest lags of all groups in these shards, the largest first. They are chosen by
+ * offsets, and only they are counted.
+ */
 export async function largestLags(
   shards: readonly GroupState[],
   limit: number,

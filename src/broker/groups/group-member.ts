@@ -63,7 +63,10 @@ export class GroupMember {
   #assignment: Assignment = new Map();
   /** Those that the member knows of, as topic id and index. */
   #told: ReadonlySet<string>;
-  /** The others. A transaction of their last owner is about to commit their offsets, so the member gets them later. */
+  /**
+   * The others. A transaction of their last owner is about to commit their offsets, so the member
+   * gets them later.
+   */
   #heldBack: readonly TopicPartition[] = [];
   #unwatchOffsets: () => void = () => {};
   #isLookDue = false;
@@ -112,7 +115,8 @@ export class GroupMember {
    */
   heartbeat(owned: readonly TopicPartitions[] | null, assignmentNumber = 0): Promise<MemberNews> {
     return this.#inTurn(() => {
-      // An outdated list lacks partitions that the member is about to read. They must not count as given up.
+      // An outdated list lacks partitions that the member is about to read. They must not count as
+      // given up.
       const isOutdated = assignmentNumber !== 0 && assignmentNumber < this.#assignmentNumber;
       return this.#tell(isOutdated ? null : owned);
     });

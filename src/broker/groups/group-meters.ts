@@ -1,7 +1,10 @@
 import type { Counter, Family, Gauge, Histogram, Metrics } from '../../telemetry/metrics.ts';
 import type { GroupLag } from './group-lag.ts';
 
-/** There may be very many groups, so only the lag has their names as labels, and its series are limited. */
+/**
+ * There may be very many groups, so only the lag has their names as labels, and its series are
+ * limited.
+ */
 export class GroupMeters {
   readonly expiredOffsets: Counter;
   readonly #commitSeconds: Histogram;

@@ -40,7 +40,10 @@ import { OffsetExpiry } from './offset-expiry.ts';
 export interface CommitRequest extends MemberClaim {
   readonly generation: number;
   readonly offsets: readonly OffsetToCommit[];
-  /** In a transaction, refuses a commit that names no member while the group has some. Others are always refused. */
+  /**
+   * In a transaction, refuses a commit that names no member while the group has some. Others are
+   * always refused.
+   */
   readonly isStrict?: boolean;
 }
 
@@ -87,7 +90,8 @@ export class GroupOffsets {
   /**
    * One outcome for each offset. It appends before it awaits anything.
    *
-   * @param producer makes the offsets part of its transaction, which must be allowed to write to this partition
+   * @param producer makes the offsets part of its transaction, which must be allowed to write to
+   *   this partition
    */
   async commit(
     groupId: string,
@@ -152,7 +156,10 @@ export class GroupOffsets {
     return this.#runtime.onCommitted(listener);
   }
 
-  /** As `list`, but it gives no offset that is pending: its reader would repeat what the transaction has done. */
+  /**
+   * As `list`, but it gives no offset that is pending: its reader would repeat what the transaction
+   * has done.
+   */
   listStable(groupId: string, asker?: OffsetsAsker): StableOffset[] {
     const found = new Map<string, StableOffset>();
     for (const each of this.list(groupId, asker)) found.set(partitionName(each.partition), each);
@@ -164,7 +171,10 @@ export class GroupOffsets {
     return [...found.values()];
   }
 
-  /** A Kafka producer that names no member is not checked, as its consumer may be in the group all the same (KIP-447). */
+  /**
+   * A Kafka producer that names no member is not checked, as its consumer may be in the group all
+   * the same (KIP-447).
+   */
   #checkInTransaction(groupId: string, request: CommitRequest): ProtocolError {
     const { memberId, instanceId, generation, isStrict } = request;
     if (!isStrict && memberId === '' && instanceId === null && generation < 0) return Errors.NONE;
@@ -271,7 +281,10 @@ export class GroupOffsets {
     }
   }
 
-  /** Gives offsets the name under which their topic was undeleted, for those who read the log and go by its keys. */
+  /**
+   * Gives offsets the name under which their topic was undeleted, for those who read the log and go
+   * by its keys.
+   */
   #followRenames(groupId: string): void {
     const image = this.#parts.image();
     for (const stored of offsetsOf(this.#runtime.latest, groupId).values()) {

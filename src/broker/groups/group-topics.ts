@@ -7,8 +7,8 @@ import {
 } from '../../metadata/image.ts';
 
 /**
- * The topics of the cluster as groups see them. An unchanged topic stays the same object, so that groups need not look at
- * it again.
+ * The topics of the cluster as groups see them. An unchanged topic stays the same object, so that
+ * groups need not look at it again.
  */
 export class GroupTopicCache {
   #image: MetadataImage | undefined;

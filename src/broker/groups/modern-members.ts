@@ -71,7 +71,10 @@ export interface MemberWatcher {
   replaced(): void;
 }
 
-/** The members of modern groups in one shard: their sessions, and the connections to notify when a group changes. */
+/**
+ * The members of modern groups in one shard: their sessions, and the connections to notify when a
+ * group changes.
+ */
 export class ModernMembers {
   readonly #config: GroupConfig;
   readonly #runtime: GroupRuntime;
@@ -207,7 +210,8 @@ export class ModernMembers {
       ({ records } = decided);
       return decided;
     });
-    // The write has taken place; only its commit is waited for. A refused request is no sign of life.
+    // The write has taken place; only its commit is waited for. A refused request is no sign of
+    // life.
     if (records === undefined) return answer;
     if (this.#runtime.latest !== latest) this.#changed(groupId, records);
     if (!isLook) this.#heard(groupId, memberId);
@@ -227,7 +231,10 @@ export class ModernMembers {
     };
   }
 
-  /** Whether a static member has joined by a stream, and has none now. Its process has probably died. */
+  /**
+   * Whether a static member has joined by a stream, and has none now. Its process has probably
+   * died.
+   */
   isDisconnected(groupId: string, instanceId: string): boolean {
     const group = this.#runtime.latest.modern.get(groupId);
     const member = group?.members.get(group.instances.get(instanceId) ?? '');

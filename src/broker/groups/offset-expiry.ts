@@ -13,7 +13,10 @@ const DAY_MS = 86_400_000;
 const KAFKA_RETENTION_MS = 7 * DAY_MS;
 const MAX_LOGGED_OFFSETS = 100;
 
-/** Chooses the retention of each group in a shard, and tells the operator before and after an expiry. */
+/**
+ * Chooses the retention of each group in a shard, and tells the operator before and after an
+ * expiry.
+ */
 export class OffsetExpiry {
   readonly #config: GroupConfig;
   readonly #runtime: GroupRuntime;

@@ -8,8 +8,9 @@ interface Viewer extends Subject {
 }
 
 /**
- * Who the members are that subscribe by a regular expression. It resolves only to topics that all of them may
- * describe. Kafka's records have no place for a principal, so a new coordinator learns it from the next heartbeat.
+ * Who the members are that subscribe by a regular expression. It resolves only to topics that all
+ * of them may describe. Kafka's records have no place for a principal, so a new coordinator learns
+ * it from the next heartbeat.
  */
 export class PatternViewers {
   readonly #access: Pick<AccessControl, 'mode' | 'shows'>;

@@ -23,8 +23,8 @@ export interface AppendParts extends KeyParts {
 export type AppendResult = Omit<KeyAppended, 'correlationId' | 'error'>;
 
 /**
- * Appends one batch if its conditions hold. The check sees records that are not committed yet, so each
- * answer waits until the records that it rests on are.
+ * Appends one batch if its conditions hold. The check sees records that are not committed yet, so
+ * each answer waits until the records that it rests on are.
  *
  * @throws ApiError
  */
@@ -87,7 +87,8 @@ function batchOf(
 ): Uint8Array {
   const builder = new BatchBuilder({ compression: Compression.none });
   for (const { key, value = null, headers: given } of records) {
-    // A record that was read may be appended again. The id of its first append must not count for this one.
+    // A record that was read may be appended again. The id of its first append must not count for
+    // this one.
     const headers = given
       .filter((header) => header.key !== ID_HEADER)
       .map((header) => ({ key: header.key, value: header.value ?? null }));

@@ -7,7 +7,10 @@ import type { KeyRecord } from '../../rpc/generated/varve/v1/key.ts';
 const MAX_NAMED_KEYS = 50;
 const MAX_NAMED_KEY_BYTES = 200;
 
-/** What one write erases in an event store, as the audit log tells it. It holds no view of the request. */
+/**
+ * What one write erases in an event store, as the audit log tells it. It holds no view of the
+ * request.
+ */
 export interface Erasure {
   markers: number;
   /** The first ones. */

@@ -9,7 +9,10 @@ const MAX_WAIT_MS = 30_000;
 
 /** A reader that waits for a key. It holds no records meanwhile. */
 export interface KeyWait {
-  /** Resolves when a read is worthwhile: the key has changed, the time is up, or the read would fail. */
+  /**
+   * Resolves when a read is worthwhile: the key has changed, the time is up, or the read would
+   * fail.
+   */
   readonly ended: Promise<void>;
   cancel(): void;
 }

@@ -53,8 +53,8 @@ export function idBytes(id: string): Uint8Array {
 }
 
 /**
- * A partition with a key index that this broker leads, as one request sees it. The constructor and all
- * methods throw `ApiError`.
+ * A partition with a key index that this broker leads, as one request sees it. The constructor and
+ * all methods throw `ApiError`.
  */
 export class KeyedPartition {
   readonly partition: Partition;
@@ -98,7 +98,10 @@ export class KeyedPartition {
     return log.keyIndex?.current;
   }
 
-  /** Waits a moment for an index that still loads. A loop that repeats a look-up calls this each time. */
+  /**
+   * Waits a moment for an index that still loads. A loop that repeats a look-up calls this each
+   * time.
+   */
   async tables(): Promise<KeyTables> {
     const { clock, timers } = this.#parts;
     const nowMs = clock.monotonicMs();
@@ -160,11 +163,15 @@ export class KeyedPartition {
     });
   }
 
-  /** Resolves if no other broker has committed a record before this call. A leader may be deposed without knowing. */
+  /**
+   * Resolves if no other broker has committed a record before this call. A leader may be deposed
+   * without knowing.
+   */
   async confirm(): Promise<void> {
     const { leader } = this.partition;
     if (leader?.knowsSafeRecords === false) {
-      // Nothing is committed until a replica is back. Reads that waited for that would hold up all others of their stream.
+      // Nothing is committed until a replica is back. Reads that waited for that would hold up all
+      // others of their stream.
       if (!leader.inSync.hasMinInSync) {
         const detail = `the new leader of ${this.name} has too few replicas in sync to know what is committed`;
         throw new ApiError(Errors.LEADER_NOT_AVAILABLE, detail);

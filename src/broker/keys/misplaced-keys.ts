@@ -5,7 +5,10 @@ import { MAX_DECOMPRESSED_BYTES } from '../../records/record-times.ts';
 import { splitBatches } from '../../records/validate-batch.ts';
 import { checkPlace } from './keyed-partition.ts';
 
-/** Refuses a producer's batches if one of their keys belongs to another partition. Its history would be split. */
+/**
+ * Refuses a producer's batches if one of their keys belongs to another partition. Its history would
+ * be split.
+ */
 export function findMisplacedKey(
   records: Uint8Array,
   partition: number,

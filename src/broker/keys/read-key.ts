@@ -43,7 +43,10 @@ export async function readKey(parts: ReadParts, read: KeyRead): Promise<ReadResu
   }
 }
 
-/** Reads from an ordinary topic. Its index may still have records that compaction or retention has removed. */
+/**
+ * Reads from an ordinary topic. Its index may still have records that compaction or retention has
+ * removed.
+ */
 async function lookUp(keyed: KeyedPartition, read: KeyRead): Promise<ReadResult> {
   const { partition } = keyed;
   const limit = Math.min(read.limit || MAX_EVENTS, MAX_EVENTS);
@@ -124,7 +127,10 @@ async function readOnce(
 
 const newestBefore = (to: number): PointerRange => ({ from: 0, to, isBackwards: true, limit: 1 });
 
-/** The log does not have the record of an entry. That is right only if compaction has removed it for a newer one. */
+/**
+ * The log does not have the record of an entry. That is right only if compaction has removed it for
+ * a newer one.
+ */
 async function missed(
   { isTable }: KeyedPartition,
   tables: KeyTables,

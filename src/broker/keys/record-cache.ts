@@ -19,14 +19,18 @@ export interface CachedRecords {
  * Keeps the committed records that reads of keys have needed lately. A key's events are read again
  * for each of its commands, and each would cost a read of a file.
  *
- * When the young generation is full, it replaces the old one. A record that is used moves to the young one.
+ * When the young generation is full, it replaces the old one. A record that is used moves to the
+ * young one.
  */
 export class RecordCache {
   #young: Generation = new WeakMap();
   #old: Generation = new WeakMap();
   #youngBytes = 0;
 
-  /** @param owner must be replaced when an offset can get another record, as the tables of an index are */
+  /**
+   * @param owner must be replaced when an offset can get another record, as the tables of an index
+   *   are
+   */
   of(owner: object): CachedRecords {
     return { get: (at) => this.#get(owner, at), add: (record) => this.#add(owner, record) };
   }

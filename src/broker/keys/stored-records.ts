@@ -48,7 +48,8 @@ export async function readRecords(
     const at = offsets[count]!;
     let record = find(at);
     if (record === undefined && !asked.has(at)) {
-      // The first read tells how large batches are, and how many more records the answer is likely to take.
+      // The first read tells how large batches are, and how many more records the answer is likely
+      // to take.
       const fitting =
         span === 0 || bytes === 0 ? 1 : Math.ceil(((ANSWER_BYTES - bytes) * count) / bytes);
       const next = offsets.slice(count, count + Math.min(fitting, READS_AT_A_TIME));
@@ -83,7 +84,10 @@ interface PointRead {
   maxBytes: number;
 }
 
-/** The first read is that of the first offset. Offsets that may share a batch of `span` offsets get one read. */
+/**
+ * The first read is that of the first offset. Offsets that may share a batch of `span` offsets get
+ * one read.
+ */
 function readsFor(offsets: readonly Offset[], span: number): PointRead[] {
   const reads: PointRead[] = [];
   for (const [index, from] of offsets.entries()) {
@@ -119,7 +123,10 @@ export function versionsOf(records: readonly PlacedRecord[], isTable: boolean): 
   return [...new Map(versions.map((each) => [textOf(each.key), each])).values()];
 }
 
-/** Returns the first wanted offset from this one on; undefined if there is none. Its argument only rises. */
+/**
+ * Returns the first wanted offset from this one on; undefined if there is none. Its argument only
+ * rises.
+ */
 type NextWanted = (from: number) => number | undefined;
 
 function nextAmong(ascending: readonly number[]): NextWanted {
@@ -161,8 +168,8 @@ async function readFrom(
 }
 
 /**
- * The record gets memory of its own, as the cache counts only its bytes. A view would keep its whole batch,
- * and a small `Buffer` the whole pool from which Node cut it.
+ * The record gets memory of its own, as the cache counts only its bytes. A view would keep its
+ * whole batch, and a small `Buffer` the whole pool from which Node cut it.
  */
 function recordAt({ key, value, headers, offset, timestamp }: RecordCursor): KeyRecord {
   let size = key!.length + (value?.length ?? 0);

@@ -34,9 +34,9 @@ export const UNCHECKED: ErasureCheck = { erased: new Set(), recalls: 0, beganMs:
 type Candidate = KeyedRecord & { readonly origin: Origin | undefined };
 
 /**
- * Sees to it that no worker gets an event after the marker that erases it. Each read of a store or of
- * dead letters is checked against the store's markers. A job may wait long after that check. So a
- * marker first recalls its key in all such partitions of the queue, and waits for jobs that run.
+ * Sees to it that no worker gets an event after the marker that erases it. Each read of a store or
+ * of dead letters is checked against the store's markers. A job may wait long after that check. So
+ * a marker first recalls its key in all such partitions of the queue, and waits for jobs that run.
  */
 export class ErasureGate {
   readonly #partition: Partition;

@@ -14,7 +14,9 @@ import type { RecordWalk } from './record-walk.ts';
 import { Retrier } from './retrier.ts';
 import type { SavedJobs } from './saved-jobs.ts';
 
-/** With this many jobs that run, wait for a retry or are dying, a partition hands out no new record. */
+/**
+ * With this many jobs that run, wait for a retry or are dying, a partition hands out no new record.
+ */
 const MAX_UNFINISHED = 100_000;
 /** The same for records that wait for a job of their key. */
 const MAX_BLOCKED = 1_000_000;
@@ -201,7 +203,8 @@ export class JobReader {
     const { filter } = this.#owner.queue;
     if (filter !== this.#filter) [this.#filter, this.#matcher] = [filter, matcherOf(filter)];
     if (this.#matcher === undefined || this.#records.isRedrive) return true;
-    // So many headers are not decoded. The record becomes a dead letter, which loses less than passing it.
+    // So many headers are not decoded. The record becomes a dead letter, which loses less than
+    // passing it.
     if (filter.headers.length > 0 && cursor.headerCount > MAX_HEADERS) return true;
     return this.#matcher(cursor, this.#records.isMarker(cursor));
   }

@@ -57,14 +57,20 @@ export class JobRecords {
     throw new ApiError(read.error, read.detail);
   }
 
-  /** For an offset that the queue has passed. Without this check a read that has ended early would pass for a deleted record. */
+  /**
+   * For an offset that the queue has passed. Without this check a read that has ended early would
+   * pass for a deleted record.
+   */
   async walkCommitted(from: number): Promise<RecordWalk> {
     const walk = await this.walk(from);
     if (walk.nextOffset > from) return walk;
     throw new ApiError(Errors.OFFSET_NOT_AVAILABLE, `offset ${from} is not committed`);
   }
 
-  /** That of the first record from an offset on, unless very many markers and aborted batches come before it. */
+  /**
+   * That of the first record from an offset on, unless very many markers and aborted batches come
+   * before it.
+   */
   async timestampAt(from: number): Promise<number | undefined> {
     for (let at = from, reads = 0; reads < MAX_TIMESTAMP_READS; reads++) {
       const walk = await this.walk(at, reads === 0 ? 1 : READ_BYTES);

@@ -5,7 +5,10 @@ import type { FindQueueStartsRequest } from '../../rpc/generated/varve/internal/
 import type { QueueStart } from '../../rpc/generated/varve/v1/admin.ts';
 import { isStorageFailure, listOffset } from '../offsets.ts';
 
-/** Where the records from a time on begin, in the partitions of a topic that this broker leads; at their ends for -1. */
+/**
+ * Where the records from a time on begin, in the partitions of a topic that this broker leads; at
+ * their ends for -1.
+ */
 export async function findLedStarts(
   replicas: Pick<ReplicaManager, 'image' | 'find'>,
   { topic, timestampMs }: FindQueueStartsRequest,

@@ -20,8 +20,9 @@ export interface LeadEvents {
 }
 
 /**
- * One partition of a queue for as long as this broker leads it in one epoch, and no reset comes. It loads the jobs, and loads them
- * again if a late load of its own has fenced it, or after an unexpected error.
+ * One partition of a queue for as long as this broker leads it in one epoch, and no reset comes. It
+ * loads the jobs, and loads them again if a late load of its own has fenced it, or after an
+ * unexpected error.
  */
 export class PartitionLead {
   readonly start: QueueStart | undefined;

@@ -33,7 +33,10 @@ export interface QueueCoordinatorParts extends Omit<ShardHostParts, 'topic'> {
   image(): MetadataImage;
 }
 
-/** Stores which jobs are unfinished, for the queues whose partition of `__queue_state` this broker leads. */
+/**
+ * Stores which jobs are unfinished, for the queues whose partition of `__queue_state` this broker
+ * leads.
+ */
 export class QueueCoordinator {
   readonly #host: ShardHost<QueueStates, StateRecord, QueueShard>;
 

@@ -24,7 +24,10 @@ const MAX_ACTIVE = 10_000;
 const BETWEEN_WARNINGS_MS = 10_000;
 const DEAD_LETTERS_AT_A_TIME = 1_000;
 
-/** One partition of a queue at its leader. It hands out jobs, saves what becomes of them, and writes dead letters. */
+/**
+ * One partition of a queue at its leader. It hands out jobs, saves what becomes of them, and writes
+ * dead letters.
+ */
 export class QueuePartition {
   readonly gate: ErasureGate;
   readonly #partition: Partition;

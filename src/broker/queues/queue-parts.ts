@@ -33,6 +33,9 @@ export interface QueueParts {
   recallCopies(queue: QueueImage, keyHashes: readonly number[]): Promise<number[]>;
   /** The broker that stores the state of a queue. Rejects with `ApiError`. */
   coordinatorOf(queueId: number): Promise<QueueStateService>;
-  /** Appends a batch to the partition that `spread` chooses, and waits for its replicas. Rejects with `ApiError`. */
+  /**
+   * Appends a batch to the partition that `spread` chooses, and waits for its replicas. Rejects
+   * with `ApiError`.
+   */
   appendDeadLetters(topic: string, spread: number, records: Uint8Array): Promise<void>;
 }

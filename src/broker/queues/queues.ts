@@ -50,11 +50,15 @@ export interface QueuesParts
   connect(nodeId: NodeId): Channel | undefined;
 }
 
-/** The queues of a broker. It hands out the jobs of the partitions that it leads, and stores the states of some queues. */
+/**
+ * The queues of a broker. It hands out the jobs of the partitions that it leads, and stores the
+ * states of some queues.
+ */
 export class Queues implements Dependant {
   readonly answers: Answers = {
     created: 'A queue reads topics by name, and its state names topic ids. So it begins anew.',
-    // `follow` ends its leads, and their stored state stays. So no marker will recall redriven jobs.
+    // `follow` ends its leads, and their stored state stays. So no marker will recall redriven
+    // jobs.
     deleted: (topic) => {
       if (isEventStore(topic)) for (const each of this.#dispatchers.values()) each.recheckCopies();
     },

@@ -88,7 +88,10 @@ export class WorkerSession implements Worker {
     this.#wake();
   }
 
-  /** For a quota: the next message gets no further job once it has so many bytes. Heartbeats are answered also with 0. */
+  /**
+   * For a quota: the next message gets no further job once it has so many bytes. Heartbeats are
+   * answered also with 0.
+   */
   limit(bytes: number): void {
     if (bytes > 0 && Number.isFinite(Math.min(bytes, this.#sliceBytes))) this.#wake();
     this.#sliceBytes = bytes;

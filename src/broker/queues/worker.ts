@@ -2,10 +2,16 @@ import type { ApiError } from '../../model/errors.ts';
 import type { Offer } from './job-records.ts';
 import type { QueuePartition } from './queue-partition.ts';
 
-/** A worker is checked this often within the time of a lock. A broker that stands still counts no checks. */
+/**
+ * A worker is checked this often within the time of a lock. A broker that stands still counts no
+ * checks.
+ */
 export const CHECKS_PER_LOCK = 4;
 
-/** Whoever gets jobs from a `Dispatcher`: the stream of a gRPC worker, or the share session of a Kafka client. */
+/**
+ * Whoever gets jobs from a `Dispatcher`: the stream of a gRPC worker, or the share session of a
+ * Kafka client.
+ */
 export interface Worker {
   readonly isClosed: boolean;
   readonly hasRoom: boolean;

@@ -37,7 +37,10 @@ import type { ScheduleMeters } from './schedule-meters.ts';
 import { ShardLog, type ShardLogParts } from './shard-log.ts';
 import type { Targets } from './targets.ts';
 
-/** A shard has one round in each such period at most. So records, and the shards of a broker, share their writes. */
+/**
+ * A shard has one round in each such period at most. So records, and the shards of a broker, share
+ * their writes.
+ */
 const ROUND_MS = 40;
 /** Rounds lie at most this far apart, as the wall clock may jump. */
 const IDLE_MS = 1_000;
@@ -67,7 +70,10 @@ export interface ShardParts extends ShardLogParts {
   now(): Now;
 }
 
-/** One partition of `__scheduled` while this broker leads it. It stores entries, and delivers them in rounds. */
+/**
+ * One partition of `__scheduled` while this broker leads it. It stores entries, and delivers them
+ * in rounds.
+ */
 export class ScheduleShard {
   readonly #partition: Partition;
   readonly #parts: ShardParts;
@@ -258,7 +264,8 @@ export class ScheduleShard {
       this.#append(round.records);
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
-      // Too few replicas are in sync, or the disk is full. Nothing has changed, and the next round tries again.
+      // Too few replicas are in sync, or the disk is full. Nothing has changed, and the next round
+      // tries again.
       this.#warn({ obstacle: error.message }, 'scheduled records are held up');
       return;
     }
@@ -348,7 +355,10 @@ export class ScheduleShard {
     this.#keepTrying(() => scans.run(scan));
   }
 
-  /** Each leadership has producer ids of its own, so two leaders never give one serial to different batches. */
+  /**
+   * Each leadership has producer ids of its own, so two leaders never give one serial to different
+   * batches.
+   */
   #renewProducer(): void {
     this.#producer = null;
     this.#keepTrying(async () => {

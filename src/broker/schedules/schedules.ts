@@ -60,7 +60,10 @@ export interface SchedulesParts
   connect(nodeId: NodeId): Channel | undefined;
 }
 
-/** The scheduled records of a broker. It brings each entry to the leader of its shard, and hosts the shards that it leads. */
+/**
+ * The scheduled records of a broker. It brings each entry to the leader of its shard, and hosts the
+ * shards that it leads.
+ */
 export class Schedules implements Dependant {
   readonly answers: Answers = {
     created: 'Entries name the topic id, so a new topic gets none of an old one.',
@@ -117,7 +120,8 @@ export class Schedules implements Dependant {
     );
     const steady = new SteadyClock(clock.wallMs(), clock.monotonicMs());
     const now = (): Now => steady.now(clock.wallMs(), clock.monotonicMs());
-    // A jump is doubted for a while after it is noticed, so a broker must notice it before it leads a shard.
+    // A jump is doubted for a while after it is noticed, so a broker must notice it before it leads
+    // a shard.
     const watchClock = (): void => {
       now();
       this.#clockTimer = timers.after(CLOCK_CHECK_MS, watchClock);

@@ -32,8 +32,8 @@ export interface ShardLogParts {
 }
 
 /**
- * A partition of `__scheduled` during one leadership. Reads include what is not committed yet, so nothing may leave the
- * broker before `committed` says so. All methods fail with `ApiError`.
+ * A partition of `__scheduled` during one leadership. Reads include what is not committed yet, so
+ * nothing may leave the broker before `committed` says so. All methods fail with `ApiError`.
  */
 export class ShardLog {
   readonly #partition: Partition;
@@ -74,7 +74,10 @@ export class ShardLog {
     });
   }
 
-  /** Visits the values at these offsets, except those that compaction has removed. `visit` must copy what it keeps. */
+  /**
+   * Visits the values at these offsets, except those that compaction has removed. `visit` must copy
+   * what it keeps.
+   */
   async valuesAt(
     offsets: readonly number[],
     visit: (value: Uint8Array, offset: number) => void,
@@ -89,11 +92,13 @@ export class ShardLog {
   }
 
   /**
-   * Fills a new window, and returns the number of unreadable records. It reads the log twice: first for the live
-   * records, and then for the earliest of them. It calls `onFilled` in the turn in which it reaches the end of the log.
+   * Fills a new window, and returns the number of unreadable records. It reads the log twice: first
+   * for the live records, and then for the earliest of them. It calls `onFilled` in the turn in
+   * which it reaches the end of the log.
    */
   async scan(window: Window, onFilled: () => void): Promise<number> {
-    // A scan that has seen a record must see its tombstone, too. Compaction keeps those that a subscriber lacks.
+    // A scan that has seen a record must see its tombstone, too. Compaction keeps those that a
+    // subscriber lacks.
     const hold = { nextOffset: 0 as Offset, appended: ignore, offsetsMoved: ignore, ended: ignore };
     this.#partition.subscribe(hold);
     try {

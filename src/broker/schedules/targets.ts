@@ -112,7 +112,10 @@ export class Targets {
     return 'delivered';
   }
 
-  /** The records get this broker's time, so no limit on timestamps refuses them, and retention counts from now. */
+  /**
+   * The records get this broker's time, so no limit on timestamps refuses them, and retention
+   * counts from now.
+   */
   async appendHere(request: DeliverScheduledRequest): Promise<void> {
     const { topic, topicId, partition, count } = request;
     const nowMs = this.#parts.clock.wallMs();

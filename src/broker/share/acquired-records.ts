@@ -10,8 +10,8 @@ const MAX_DELIVERY_COUNT = 2 ** 15 - 1;
 const MAX_OFFSET_DELTA = 2 ** 31 - 1;
 
 /**
- * Puts jobs of one partition into new batches, under their own offsets. The batches of the log would also bring the
- * records of other members, and those that a filter holds back.
+ * Puts jobs of one partition into new batches, under their own offsets. The batches of the log
+ * would also bring the records of other members, and those that a filter holds back.
  */
 export function acquiredRecords(offers: readonly Offer[]): AcquiredRecords {
   const ranges: AcquiredRange[] = [];

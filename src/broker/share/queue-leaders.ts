@@ -9,7 +9,8 @@ import type {
 } from '../../rpc/generated/varve/internal/v1/queue_state.ts';
 import type { QueueStart } from '../../rpc/generated/varve/v1/admin.ts';
 
-// Kafka's clients ask only the coordinator of a share group, so it asks the leaders of the partitions for them.
+// Kafka's clients ask only the coordinator of a share group, so it asks the leaders of the
+// partitions for them.
 
 interface Peers {
   peerAt(nodeId: NodeId): QueueStateService;
@@ -47,7 +48,10 @@ export async function describeAtLeaders(
   };
 }
 
-/** Where a topic's records from a time on begin; at its end for -1. Undefined unless that is known for all partitions. */
+/**
+ * Where a topic's records from a time on begin; at its end for -1. Undefined unless that is known
+ * for all partitions.
+ */
 export async function findStarts(
   image: MetadataImage,
   topic: string,

@@ -45,7 +45,10 @@ export class RecordLocks {
     if (isSuspect(job)) this.#suspect = job;
   }
 
-  /** Carries out all outcomes or none, as Kafka does. Resolves when they are stored, or with the reason why not. */
+  /**
+   * Carries out all outcomes or none, as Kafka does. Resolves when they are stored, or with the
+   * reason why not.
+   */
   acknowledge(ranges: readonly AcknowledgedRange[]): Promise<Refusal | undefined> {
     for (const { firstOffset, lastOffset } of ranges) {
       for (let offset = firstOffset; offset <= lastOffset; offset++)

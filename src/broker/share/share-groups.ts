@@ -76,8 +76,9 @@ export interface ShareOffset extends TopicPartition {
 }
 
 /**
- * Queues as Kafka's clients see them. A share group is the queue of its name, and has its members at the broker that
- * would coordinate a consumer group of that name. Its methods reject with `ApiError`.
+ * Queues as Kafka's clients see them. A share group is the queue of its name, and has its members
+ * at the broker that would coordinate a consumer group of that name. Its methods reject with
+ * `ApiError`.
  */
 export class ShareGroups {
   readonly #parts: ShareGroupsParts;
@@ -237,7 +238,10 @@ export class ShareGroups {
     checkQueueName(groupId);
   }
 
-  /** `createQueue` does not ask for groups, so a name can be both. Kafka's clients then see the consumer group. */
+  /**
+   * `createQueue` does not ask for groups, so a name can be both. Kafka's clients then see the
+   * consumer group.
+   */
   async #shardOf(groupId: string): Promise<GroupShard> {
     const shard = await this.#parts.groups.shardOf(groupId);
     if (!shard.knows(groupId)) return shard;
@@ -273,7 +277,10 @@ export class ShareGroups {
     return topics.filter((topic) => !read.includes(topic) && topicByName(image, topic));
   }
 
-  /** Creates the queue if it is missing. It leaves out a topic while the group's start in it cannot be found. */
+  /**
+   * Creates the queue if it is missing. It leaves out a topic while the group's start in it cannot
+   * be found.
+   */
   async #addTopics(groupId: string, topics: readonly string[], asker: Asker): Promise<void> {
     const isDone = (): boolean =>
       this.#parts.image().queues.has(groupId) && this.#lacking(groupId, topics).length === 0;
@@ -295,7 +302,8 @@ export class ShareGroups {
     const isNew = !image.queues.has(name);
     // Whoever may work on the queue reads these topics through it.
     for (const topic of topics) demand(onTopic('Read', topic));
-    // Their records can end among the dead letters. As in Kafka, a plain consumer needs no right for the default.
+    // Their records can end among the dead letters. As in Kafka, a plain consumer needs no right
+    // for the default.
     const deadLetters =
       image.queues.get(name)?.deadLetters ??
       (shareSetting(image, name, 'deadLetters') || deadLettersOf(name));

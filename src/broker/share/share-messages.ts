@@ -6,7 +6,10 @@ import type { PartitionRefusal } from '../../replication/partition-lookup.ts';
 export const OPEN_EPOCH = 0;
 export const CLOSE_EPOCH = -1;
 
-/** What a member says of a record, by Kafka's numbers. `gap` means that it has found no record at the offset. */
+/**
+ * What a member says of a record, by Kafka's numbers. `gap` means that it has found no record at
+ * the offset.
+ */
 export const ShareOutcome = { gap: 0, accept: 1, release: 2, reject: 3, renew: 4 } as const;
 
 export interface SharePartition {

@@ -32,7 +32,10 @@ interface Fetch {
   end(acquired: ReadonlyMap<Partition, AcquiredRecords>): void;
 }
 
-/** One Kafka share consumer at one broker, as a worker of the queue. It has room only while a fetch waits. */
+/**
+ * One Kafka share consumer at one broker, as a worker of the queue. It has room only while a fetch
+ * waits.
+ */
 export class ShareSession implements Worker {
   isClosed = false;
   readonly #parts: ShareSessionParts;
@@ -172,8 +175,8 @@ export class ShareSession implements Worker {
   }
 
   /**
-   * A client sends no acknowledgement while its fetch waits, and the next job of a key or the next suspect waits for
-   * that. So a member that holds jobs waits only as long as it has had them.
+   * A client sends no acknowledgement while its fetch waits, and the next job of a key or the next
+   * suspect waits for that. So a member that holds jobs waits only as long as it has had them.
    */
   #waitMs({ maxWaitMs }: FetchLimits): number {
     if ([...this.#locks.values()].every(({ size }) => size === 0)) return maxWaitMs;

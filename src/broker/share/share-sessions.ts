@@ -92,7 +92,8 @@ export class ShareSessions {
       answer.acknowledgeRefusal ??= refusal;
     });
     if (epoch === CLOSE_EPOCH) session.close('the share consumer was closed');
-    // Fetching afterwards keeps jobs from waiting for the save, and finds those that it has unblocked.
+    // Fetching afterwards keeps jobs from waiting for the save, and finds those that it has
+    // unblocked.
     await Promise.all(stored);
     const isLatest = entry.nextEpoch === nextEpoch && !session.isClosed;
     if (fetch !== undefined && fetch.maxRecords > 0 && isLatest) {

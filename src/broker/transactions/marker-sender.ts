@@ -32,14 +32,17 @@ interface Unwritten {
   settle(): void;
 }
 
-/** Brings the markers of all coordinators of this broker to the leaders of their partitions, and never gives up. */
+/**
+ * Brings the markers of all coordinators of this broker to the leaders of their partitions, and
+ * never gives up.
+ */
 export class MarkerSender {
   readonly #parts: MarkerSenderParts;
   #queued: Unwritten[] = [];
   #failed: Unwritten[] = [];
   /**
-   * Each with the leader epoch of its newest attempt. Only the answer to that attempt counts: its leader must
-   * remember the marker, so that it refuses a copy that comes late.
+   * Each with the leader epoch of its newest attempt. Only the answer to that attempt counts: its
+   * leader must remember the marker, so that it refuses a copy that comes late.
    */
   readonly #sent = new Map<Unwritten, number>();
   #retry: Timer | undefined;
@@ -50,7 +53,10 @@ export class MarkerSender {
     this.#parts = parts;
   }
 
-  /** Resolves when every partition of a decided transaction has its marker. Rejects if the signal has fired by then. */
+  /**
+   * Resolves when every partition of a decided transaction has its marker. Rejects if the signal
+   * has fired by then.
+   */
   async send(
     ending: StoredTransaction,
     coordinatorEpoch: number,
@@ -72,7 +78,10 @@ export class MarkerSender {
     signal.throwIfAborted();
   }
 
-  /** Sends markers again whose leader has changed. The old one may be frozen, and its call would take seconds to fail. */
+  /**
+   * Sends markers again whose leader has changed. The old one may be frozen, and its call would
+   * take seconds to fail.
+   */
   follow(): void {
     const { topics } = this.#parts.image();
     if (topics === this.#topics) return;
@@ -142,7 +151,10 @@ export class MarkerSender {
     }
   }
 
-  /** A topic that this broker does not know may be newer than its metadata. Only current metadata prove a deletion. */
+  /**
+   * A topic that this broker does not know may be newer than its metadata. Only current metadata
+   * prove a deletion.
+   */
   async #dropDeleted(markers: readonly Unwritten[]): Promise<void> {
     let isCurrent = false;
     if (!this.#isCatchingUp) {

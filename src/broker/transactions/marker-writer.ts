@@ -19,7 +19,10 @@ import type { Marker } from '../../rpc/generated/varve/internal/v1/transaction_p
 import type { ProducerEpoch } from '../../transaction/transaction-state.ts';
 import type { GroupCoordinator } from '../groups/group-coordinator.ts';
 
-/** Shorter than the time-out of a call between brokers, so that one slow partition does not fail the others. */
+/**
+ * Shorter than the time-out of a call between brokers, so that one slow partition does not fail the
+ * others.
+ */
 const COMMIT_TIMEOUT_MS = 3_000;
 
 export interface MarkerWriterParts {
@@ -36,8 +39,9 @@ export interface CoordinatorPosition {
 }
 
 /**
- * Compares the decision behind the last marker of a producer with a position; above 0 if the decision is later. The
- * log has only its coordinator epoch. The offset is known if this leader wrote the marker, and no other can be late here.
+ * Compares the decision behind the last marker of a producer with a position; above 0 if the
+ * decision is later. The log has only its coordinator epoch. The offset is known if this leader
+ * wrote the marker, and no other can be late here.
  */
 export const compareLastMarker = (
   producer: ProducerState | undefined,
@@ -48,7 +52,10 @@ export const compareLastMarker = (
 
 type Append = (marker: TransactionMarker) => void;
 
-/** Writes markers into the partitions that this broker leads. Its methods resolve when a marker is safe, and throw `ApiError`. */
+/**
+ * Writes markers into the partitions that this broker leads. Its methods resolve when a marker is
+ * safe, and throw `ApiError`.
+ */
 export class MarkerWriter {
   readonly #parts: MarkerWriterParts;
 
@@ -121,7 +128,8 @@ export class MarkerWriter {
     claim: PartitionClaim,
     decide: (partition: Partition, append: Append) => Offset | undefined,
   ): Promise<void> {
-    // The shard of the groups is the only writer of its partition. If it ends during this wait, it refuses the append.
+    // The shard of the groups is the only writer of its partition. If it ends during this wait, it
+    // refuses the append.
     const shard =
       claim.topic === GROUPS_TOPIC ? await this.#parts.groups.shardAt(claim.partition) : undefined;
     const found = this.#parts.lookup(claim);

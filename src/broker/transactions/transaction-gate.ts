@@ -14,13 +14,19 @@ import { compareLastMarker } from './marker-writer.ts';
 /** How a request takes part in a transaction. */
 export interface TransactionTerms {
   readonly transactionalId: string;
-  /** In the second protocol a write adds its partition to the transaction. In the first the client has done that. */
+  /**
+   * In the second protocol a write adds its partition to the transaction. In the first the client
+   * has done that.
+   */
   readonly adds: boolean;
 }
 
 export type TransactionClaim = TransactionTerms & ProducerEpoch;
 
-/** Must append in the same turn if there is no refusal. A retriable refusal means that nothing is known yet. */
+/**
+ * Must append in the same turn if there is no refusal. A retriable refusal means that nothing is
+ * known yet.
+ */
 export type Proceed = (refusal: Refusal | null) => void;
 
 interface Write {
@@ -28,13 +34,16 @@ interface Write {
   readonly proceed: Proceed;
 }
 
-/** More void answers than this come from a coordinator that has been deposed. The client then tries again. */
+/**
+ * More void answers than this come from a coordinator that has been deposed. The client then tries
+ * again.
+ */
 const MAX_QUESTIONS = 3;
 
 /**
- * Lets a transactional write into a partition only if a marker will follow it. Otherwise it would hold the readers
- * of committed records back for ever. So the first write of a transaction waits for the word of the coordinator, and
- * the producer's later writes wait behind it, in order.
+ * Lets a transactional write into a partition only if a marker will follow it. Otherwise it would
+ * hold the readers of committed records back for ever. So the first write of a transaction waits
+ * for the word of the coordinator, and the producer's later writes wait behind it, in order.
  */
 export class TransactionGate {
   readonly #enlist: (request: EnlistRequest) => Promise<EnlistResponse>;
@@ -119,7 +128,9 @@ export class TransactionGate {
   }
 }
 
-/** The caller's right is for the transactional id, so only that id may add to the open transaction. */
+/**
+ * The caller's right is for the transactional id, so only that id may add to the open transaction.
+ */
 const isOpen = (
   { log }: Partition,
   { producerId, producerEpoch, transactionalId }: TransactionClaim,
@@ -143,7 +154,10 @@ function judge(
   return open === undefined || open.producerEpoch === producerEpoch ? null : OLDER;
 }
 
-/** One marker would end both transactions with the same outcome. It happens after the loss of a marker or a decision. */
+/**
+ * One marker would end both transactions with the same outcome. It happens after the loss of a
+ * marker or a decision.
+ */
 const OLDER: Refusal = {
   error: Errors.TRANSACTION_ABORTABLE,
   detail:

@@ -47,7 +47,10 @@ export const transactionShard: PartitionedShard<Transactions, TransactionRecord>
   decode: decodeTransactionRecord,
 };
 
-/** How long a request waits for the markers of the previous transaction. Clients back off for longer than that takes. */
+/**
+ * How long a request waits for the markers of the previous transaction. Clients back off for longer
+ * than that takes.
+ */
 const ENDING_PATIENCE_MS = 1_000;
 const RETRY_MS = 100;
 /** The memory for the transactional ids of one shard: about 120,000 of 40 characters. */
@@ -75,9 +78,9 @@ export interface TransactionShardParts {
 type Decide = (known: Transaction | undefined, moment: Moment) => Transaction;
 
 /**
- * The transactional ids of one partition of `__transaction_state`, for as long as this broker coordinates them.
- * Markers and time-outs follow from the committed state alone, so a new coordinator goes on where the last one was.
- * Its methods throw `ApiError`.
+ * The transactional ids of one partition of `__transaction_state`, for as long as this broker
+ * coordinates them. Markers and time-outs follow from the committed state alone, so a new
+ * coordinator goes on where the last one was. Its methods throw `ApiError`.
  */
 export class TransactionShard {
   /** The transactions whose markers are being written. */
@@ -136,7 +139,8 @@ export class TransactionShard {
     try {
       for (;;) {
         await this.#whenComplete(id);
-        // The caller may have died or asked again meanwhile. This request would then fence the one that came after it.
+        // The caller may have died or asked again meanwhile. This request would then fence the one
+        // that came after it.
         if (this.#newestInits.get(id) !== init)
           throw new ApiError(Errors.CONCURRENT_TRANSACTIONS, 'a newer request asks for this id');
         const { next } = await this.#write(id, init, { creates: true });
@@ -192,7 +196,8 @@ export class TransactionShard {
   ): Promise<{ readonly next: Transaction; readonly offset: number }> {
     const latest = this.#runtime.latest.get(transactionalId);
     const needsId = latest === undefined ? creates : isExhausted(latest);
-    // Without this wait the state stays as it was seen. With it, any state has the id that it may need.
+    // Without this wait the state stays as it was seen. With it, any state has the id that it may
+    // need.
     const spareId = needsId ? await this.#parts.nextProducerId() : undefined;
     try {
       const written = await this.#runtime.write((state, offset) => {
@@ -213,7 +218,10 @@ export class TransactionShard {
     }
   }
 
-  /** An answer that stores nothing may come from a deposed coordinator, which has missed later transactions. */
+  /**
+   * An answer that stores nothing may come from a deposed coordinator, which has missed later
+   * transactions.
+   */
   async #confirm(): Promise<void> {
     if (!(await this.#parts.isCurrent()) || this.#ended.signal.aborted)
       throw new ApiError(
@@ -242,7 +250,8 @@ export class TransactionShard {
     this.endingCount++;
     await markers.send(ending, coordinatorEpoch, this.#ended.signal);
     this.endingCount--;
-    // Nothing else changes an id while it is ending. The requests that wait need no commit of this: theirs covers it.
+    // Nothing else changes an id while it is ending. The requests that wait need no commit of this:
+    // theirs covers it.
     await this.#persevere(async () => {
       const transaction = completeTransaction(ending, clock.wallMs());
       this.#runtime.append([{ transactionalId, transaction }]);

@@ -84,8 +84,9 @@ export interface TransactionParts extends PeerParts {
 }
 
 /**
- * A broker's part in transactions. It coordinates the ids of the partitions of `__transaction_state` that it leads,
- * and guards and ends transactions in all partitions that it leads. Its methods throw `ApiError`.
+ * A broker's part in transactions. It coordinates the ids of the partitions of
+ * `__transaction_state` that it leads, and guards and ends transactions in all partitions that it
+ * leads. Its methods throw `ApiError`.
  */
 export class Transactions implements Dependant {
   readonly answers: Answers = {
@@ -154,7 +155,10 @@ export class Transactions implements Dependant {
     return this.#host.hasFailed(index);
   }
 
-  /** Resolves when this broker coordinates the ids of a partition, and has begun to write their missing markers. */
+  /**
+   * Resolves when this broker coordinates the ids of a partition, and has begun to write their
+   * missing markers.
+   */
   async loaded(index: number): Promise<void> {
     await this.#host.shardAt(index);
   }
@@ -165,7 +169,8 @@ export class Transactions implements Dependant {
   }
 
   /**
-   * Gives the id to a producer, and fences those before it. Only its coordinator serves this and the next four.
+   * Gives the id to a producer, and fences those before it. Only its coordinator serves this and
+   * the next four.
    *
    * @param claim what a producer that recovers has had; null for a new one
    */
@@ -198,7 +203,8 @@ export class Transactions implements Dependant {
   async end(transactionalId: string, request: EndRequest): Promise<ProducerEpoch> {
     const shard = await this.#shardOf(transactionalId);
     const next = await shard.endTransaction(transactionalId, request);
-    // A backup that holds the markers lacks this transaction, so it must lack what the answer causes.
+    // A backup that holds the markers lacks this transaction, so it must lack what the answer
+    // causes.
     await this.#parts.commitHold.over;
     return next;
   }
@@ -239,7 +245,10 @@ export class Transactions implements Dependant {
     return found;
   }
 
-  /** The transactions that have no marker in the partitions that this broker leads, the oldest first. */
+  /**
+   * The transactions that have no marker in the partitions that this broker leads, the oldest
+   * first.
+   */
   listOpen(): OpenTransaction[] {
     const nowMs = this.#parts.clock.wallMs();
     const found: OpenTransaction[] = [];
@@ -258,7 +267,10 @@ export class Transactions implements Dependant {
     return this.#writer.abortHanging(partition, producer);
   }
 
-  /** Commits offsets as part of a transaction, at the coordinator of the group. One outcome for each offset. */
+  /**
+   * Commits offsets as part of a transaction, at the coordinator of the group. One outcome for each
+   * offset.
+   */
   async commitOffsets(
     groupId: string,
     request: CommitRequest,

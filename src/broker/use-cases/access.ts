@@ -16,9 +16,15 @@ import { type Context, demand, type UseCaseTable } from './use-case.ts';
 export interface AccessUseCases {
   describeCaller(): messages.DescribeCallerResponse;
   explainAccess(request: messages.ExplainAccessRequest): messages.ExplainAccessResponse;
-  /** The operations that the caller may do on a resource, whether or not it exists. The cluster needs no name. */
+  /**
+   * The operations that the caller may do on a resource, whether or not it exists. The cluster
+   * needs no name.
+   */
   allowedOperations(resource: Resource, name?: string): Operation[];
-  /** For a part of an answer that is left out without the right. That is no denial, so the audit log does not get it. */
+  /**
+   * For a part of an answer that is left out without the right. That is no denial, so the audit log
+   * does not get it.
+   */
   may(operation: Operation, resource: Resource, name: string): boolean;
   createAcls(request: messages.CreateAclsRequest): Promise<messages.CreateAclsResponse>;
   deleteAcls(request: messages.DeleteAclsRequest): Promise<messages.DeleteAclsResponse>;

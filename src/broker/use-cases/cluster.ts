@@ -34,7 +34,9 @@ export interface ClusterView {
   readonly controllerId: number;
   /** Sorted by node id. Those that are out of service are among them. */
   readonly brokers: readonly BrokerView[];
-  /** The brokers that left service within the last seconds, without handing over their partitions. */
+  /**
+   * The brokers that left service within the last seconds, without handing over their partitions.
+   */
   readonly departedIds: readonly NodeId[];
   /** The level of each feature. */
   readonly features: Iterable<readonly [string, number]>;

@@ -118,8 +118,8 @@ function textsOf(change: ConfigChanges): readonly ConfigText[] {
   ];
 }
 
-// An older controller knows no changes of brokers' and groups' settings. None can take effect before the
-// cluster is upgraded, so until then this node decides by itself what to answer.
+// An older controller knows no changes of brokers' and groups' settings. None can take effect
+// before the cluster is upgraded, so until then this node decides by itself what to answer.
 export const configUseCases: UseCaseTable<ConfigUseCases> = {
   describeTopicConfigs: {
     isSync: true,

@@ -17,7 +17,9 @@ import {
   watchRights,
 } from './use-case.ts';
 
-/** A member as a listener holds it. Only `commitAsMember` commits, as that needs rights on topics. */
+/**
+ * A member as a listener holds it. Only `commitAsMember` commits, as that needs rights on topics.
+ */
 export type OpenMember = Omit<GroupMember, 'commit'>;
 
 /** `GroupCoordinator` documents these. */
@@ -121,7 +123,8 @@ export const groupUseCases: UseCaseTable<GroupUseCases> = {
   },
   commitOffsets: {
     needs: read,
-    // A commit from outside the group is a reset, or comes from a consumer that chooses its own partitions.
+    // A commit from outside the group is a reset, or comes from a consumer that chooses its own
+    // partitions.
     isRoutine: true,
     changes: (group, { memberId, offsets }) =>
       memberId === ''

@@ -17,7 +17,10 @@ const CONFIRM_MS = 3_000;
 
 /** What operators ask when something is wrong. None of it needs a controller to answer. */
 export interface IncidentUseCases {
-  /** Catches up with the controller, if it can. A node knows a dead controller as its leader for a while. */
+  /**
+   * Catches up with the controller, if it can. A node knows a dead controller as its leader for a
+   * while.
+   */
   confirmMetadata(): Promise<ClusterConfirmation>;
   describeBroker(request: DescribeBrokerRequest): Promise<DescribeBrokerResponse>;
   listClusterEvents(): ListClusterEventsResponse;

@@ -19,7 +19,10 @@ import { listRetentionHolds } from './retention-holds.ts';
 import { type Needs, onDeadLetters, onGroup, onTopic, onTopicsOfQueue } from './rights.ts';
 import { type UseCaseTable, watchRights } from './use-case.ts';
 
-/** The use cases of queues. `admin.proto` and `queue.proto` document them. A queue has the rights of a group. */
+/**
+ * The use cases of queues. `admin.proto` and `queue.proto` document them. A queue has the rights of
+ * a group.
+ */
 export interface QueueUseCases {
   createQueue(request: CreateQueueRequest): Promise<CreateQueueResponse>;
   resetQueue(request: ResetQueueRequest): Promise<ResetQueueResponse>;
@@ -36,7 +39,8 @@ const toWorkOn = (queue: string): Needs => [onGroup('Read', queue), onTopicsOfQu
 
 export const queueUseCases: UseCaseTable<QueueUseCases> = {
   createQueue: {
-    // The records of these topics can end among the dead letters, so the creator must be allowed to read them.
+    // The records of these topics can end among the dead letters, so the creator must be allowed to
+    // read them.
     needs: ({ name, topics, deadLetters }) => [
       onGroup('AlterConfigs', name),
       ...topics.map((topic) => onTopic('Read', topic)),

@@ -44,7 +44,10 @@ import {
   whileCalling,
 } from './use-case.ts';
 
-/** A fetch session as a listener holds it. Only `beginFetch` adds a partition, as that needs a right. */
+/**
+ * A fetch session as a listener holds it. Only `beginFetch` adds a partition, as that needs a
+ * right.
+ */
 export type OpenFetch = Omit<FetchSession, 'begin' | 'refuse' | 'refuseTopics'>;
 
 export interface RecordUseCases {
@@ -73,7 +76,10 @@ export interface RecordUseCases {
   allocateProducerId(): Promise<ProducerId>;
 }
 
-/** How long a deletion of records waits for the other replicas: longer than a slow one stays in sync. */
+/**
+ * How long a deletion of records waits for the other replicas: longer than a slow one stays in
+ * sync.
+ */
 const DELETE_TIMEOUT_MS = 30_000;
 
 export const recordUseCases: UseCaseTable<RecordUseCases> = {
@@ -234,7 +240,8 @@ function byTopic<Item extends { readonly topic: string }>(
 function refusalToRead(context: Context, { topic, topicId }: PartitionClaim): Refusal | undefined {
   if (topic !== '') return refusalOf(context, [onTopic('Read', topic)]);
   const id = Buffer.from(topicId).toString('base64url') as TopicId;
-  // The look-up reads the image that the broker has carried out, which can still have a deleted topic.
+  // The look-up reads the image that the broker has carried out, which can still have a deleted
+  // topic.
   return refusalOf(context, onTopicWithId('Read', id)(context.replicas.image));
 }
 

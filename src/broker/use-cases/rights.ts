@@ -9,7 +9,10 @@ export interface Need extends Right {
   readonly or?: Right;
   /** The operation on any one resource of the kind does. */
   readonly isOnAny?: true;
-  /** Stands for the resource in a refusal, if the caller has not named it and must not learn its name. */
+  /**
+   * Stands for the resource in a refusal, if the caller has not named it and must not learn its
+   * name.
+   */
   readonly shownAs?: string;
 }
 
@@ -40,7 +43,10 @@ export const onCluster = (operation: Operation): Right => ({
   name: CLUSTER_NAME,
 });
 
-/** Create on the cluster counts for every topic, as in Kafka, but for those that brokers create themselves. */
+/**
+ * Create on the cluster counts for every topic, as in Kafka, but for those that brokers create
+ * themselves.
+ */
 export function toCreate(topic: string): Need {
   const right = onTopic('Create', topic);
   return needsExactName(right) || checkedRight(right) !== right

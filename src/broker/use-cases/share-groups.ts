@@ -43,7 +43,8 @@ export const shareUseCases: UseCaseTable<ShareUseCases> = {
     run: (context, beat) => context.shareGroups.heartbeat(beat, askerOf(context)),
   },
   continueShareSession: {
-    // A session remembers its partitions, so the right to read is asked for each of them, at each request.
+    // A session remembers its partitions, so the right to read is asked for each of them, at each
+    // request.
     needs: ({ groupId }) => [onGroup('Read', groupId)],
     async run(context, request) {
       const group = onGroup('Read', request.groupId);
@@ -54,7 +55,8 @@ export const shareUseCases: UseCaseTable<ShareUseCases> = {
         refusalOn: (topic) => refusalOf(context, [group, { ...onTopic('Read', topic), shownAs }]),
         onRightsChange: (listener) => context.access.onChange(listener),
       });
-      // Clients expect this refusal for the whole request, also if the right has ended during its wait.
+      // Clients expect this refusal for the whole request, also if the right has ended during its
+      // wait.
       demand(context, [group]);
       return answer;
     },

@@ -40,7 +40,9 @@ export interface TopicView {
   readonly deletion: TopicImage['deletion'];
   /** By partition index. */
   readonly partitions: readonly PartitionView[];
-  /** Computed on demand: most answers do without it, and a topic may have thousands of partitions. */
+  /**
+   * Computed on demand: most answers do without it, and a topic may have thousands of partitions.
+   */
   healthOf(partition: PartitionView): ReplicaStates & { readonly minInSync: number };
 }
 
@@ -49,7 +51,10 @@ export interface TopicUseCases {
   listTopics(): TopicView[];
   /** All that takes room on brokers, so also the deleted topics. */
   listStoredTopics(): TopicView[];
-  /** The topics that have a partition whose replicas are being moved. Also deleted ones, as a drain must wait for them. */
+  /**
+   * The topics that have a partition whose replicas are being moved. Also deleted ones, as a drain
+   * must wait for them.
+   */
   listMovingTopics(): TopicView[];
   findTopic(name: string): TopicView | undefined;
   findTopicById(topicId: TopicId): TopicView | undefined;

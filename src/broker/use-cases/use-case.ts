@@ -10,7 +10,10 @@ export interface Context extends BrokerServices {
   readonly caller: Caller;
 }
 
-/** Says that `run` checks each item with `allowedItems` or `refusalOf`, so that one refusal leaves the others alone. */
+/**
+ * Says that `run` checks each item with `allowedItems` or `refusalOf`, so that one refusal leaves
+ * the others alone.
+ */
 export const EACH_ITEM = 'each item';
 
 /** One thing that a client can ask of a broker. */
@@ -31,8 +34,8 @@ export interface UseCase<Args extends readonly unknown[], Result> {
 }
 
 /**
- * A use case for each method of `Api`. One that returns no promise says `isSync`, so that its denial is
- * thrown, while that of the others is a rejection.
+ * A use case for each method of `Api`. One that returns no promise says `isSync`, so that its
+ * denial is thrown, while that of the others is a rejection.
  */
 export type UseCaseTable<Api> = {
   readonly [name in keyof Api]: Api[name] extends (...args: infer Args) => infer Result
@@ -48,8 +51,8 @@ type AnyUseCase = Omit<UseCase<unknown[], unknown>, 'shows'> & {
 const CONTEXT = Symbol('context');
 
 /**
- * Gives the use cases of a table as one caller may use them. Nothing else calls `run`. Each connection and each
- * call has its own caller, so a use case is bound to it only when it is used.
+ * Gives the use cases of a table as one caller may use them. Nothing else calls `run`. Each
+ * connection and each call has its own caller, so a use case is bound to it only when it is used.
  */
 export function authorizing<Api>(table: UseCaseTable<Api>): (context: Context) => Api {
   const shared = {};
@@ -100,7 +103,8 @@ async function carryOutChange(
   const wasAudited = isAudited(context);
   const rules = metadata.image.access;
   const record = (result: unknown, consequences: readonly Change[] = []): void => {
-    // While access control is off, the log of the node tells only what changes access control itself.
+    // While access control is off, the log of the node tells only what changes access control
+    // itself.
     if (!wasAudited && !isAudited(context) && rules === metadata.image.access) return;
     const kind = { action: name, isRoutine: useCase.isRoutine ?? false };
     recordChanges(audit, caller, kind, useCase.changes!(...args), result);
@@ -154,8 +158,8 @@ export function allowedItems<Item, Result>(
 }
 
 /**
- * For something that stays open: calls `onRefusal` in the turn in which the caller loses one of the rights. The
- * watch ends then, or with the caller's signal.
+ * For something that stays open: calls `onRefusal` in the turn in which the caller loses one of the
+ * rights. The watch ends then, or with the caller's signal.
  */
 export function watchRights(
   context: Context,

@@ -44,7 +44,10 @@ const table = (acls: readonly Acl[]): string =>
     ]),
   );
 
-/** Why an ACL will match nothing, or not what was meant. Kafka takes such ACLs, so the broker does, too. */
+/**
+ * Why an ACL will match nothing, or not what was meant. Kafka takes such ACLs, so the broker does,
+ * too.
+ */
 function doubtAbout({ operation, resource, name, pattern }: Acl): string | undefined {
   const known = OPERATIONS_ON[resource];
   if (operation !== 'All' && !known.includes(operation))

@@ -9,7 +9,10 @@ export interface ClusterDescribeOptions extends ConnectionOptions {
   readonly json?: boolean;
 }
 
-/** `varve cluster describe`: the cluster, its active controller and its brokers, also those that are down. */
+/**
+ * `varve cluster describe`: the cluster, its active controller and its brokers, also those that are
+ * down.
+ */
 export async function describeCluster(
   options: ClusterDescribeOptions,
   context: CommandContext,

@@ -39,8 +39,9 @@ export interface ClusterHealthOptions extends ConnectionOptions {
 }
 
 /**
- * `varve cluster health`: lists unhealthy partitions. Fails if there are any, or no controller answers.
- * A queue with an obstacle or an overdue transaction is only a warning: rolling updates wait for this command, and neither must stop them.
+ * `varve cluster health`: lists unhealthy partitions. Fails if there are any, or no controller
+ * answers. A queue with an obstacle or an overdue transaction is only a warning: rolling updates
+ * wait for this command, and neither must stop them.
  */
 export async function checkHealth(
   options: ClusterHealthOptions,
@@ -93,7 +94,8 @@ export async function checkHealth(
       unfinished ?? [],
     );
     for (const text of warnings) errors.tell(`warning: ${text}\n`);
-    // Offline partitions would explain the obstacles, and delay the answer. Older brokers know no queues.
+    // Offline partitions would explain the obstacles, and delay the answer. Older brokers know no
+    // queues.
     const asksQueues = isHealthy && topics.some(({ name }) => isOfQueues(name));
     const queues = asksQueues ? await heldUpQueues(admin, signal) : [];
     for (const { name, obstacles, heldTopics } of queues) {

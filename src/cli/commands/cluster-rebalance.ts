@@ -26,7 +26,10 @@ export interface ClusterRebalanceOptions extends AdminOptions, HarmOptions {
 /** `--json` has all. */
 const MAX_SHOWN_MOVES = 100;
 
-/** `varve cluster rebalance`: evens out the brokers. The controller carries out the moves, also if this command ends. */
+/**
+ * `varve cluster rebalance`: evens out the brokers. The controller carries out the moves, also if
+ * this command ends.
+ */
 export async function rebalanceCluster(
   options: ClusterRebalanceOptions,
   context: CommandContext,

@@ -12,7 +12,10 @@ export interface LocalCommandOptions {
   readonly config?: string;
 }
 
-/** The listeners of node 1 if the settings say nothing else; those of the next node have ports ten higher. */
+/**
+ * The listeners of node 1 if the settings say nothing else; those of the next node have ports ten
+ * higher.
+ */
 const LISTENERS = {
   kafka: { key: 'kafka.listeners', address: '127.0.0.1:9092' },
   peer: { key: 'peer.listener', address: '127.0.0.1:9093' },
@@ -29,8 +32,8 @@ interface LocalNode {
 }
 
 /**
- * `varve local`: a cluster on this machine, for trying and developing. Each node is a process of its own
- * with its own folder, so that one can be killed and started again.
+ * `varve local`: a cluster on this machine, for trying and developing. Each node is a process of
+ * its own with its own folder, so that one can be killed and started again.
  */
 export async function local(options: LocalCommandOptions, context: CommandContext): Promise<void> {
   const { output, errors, signal } = context;
@@ -87,7 +90,10 @@ async function reasonOf({ ended, lastLine }: NodeProcess): Promise<string> {
     : (await lastLine()).replace(/^varve: /, '');
 }
 
-/** Upgrades a cluster of an older version automatically. Topics keep their replicas. The call also shows whether clients need a login. */
+/**
+ * Upgrades a cluster of an older version automatically. Topics keep their replicas. The call also
+ * shows whether clients need a login.
+ */
 async function upgrade(
   nodes: readonly LocalNode[],
   context: CommandContext,

@@ -14,8 +14,8 @@ export interface LogVerifyOptions {
 }
 
 /**
- * `varve log verify`: checks every batch, every index entry, every snapshot and the journal, offline. What is
- * wrong goes to the output, a line each; anything wrong is a failure.
+ * `varve log verify`: checks every batch, every index entry, every snapshot and the journal,
+ * offline. What is wrong goes to the output, a line each; anything wrong is a failure.
  */
 export async function verifyLog(
   path: string,

@@ -9,7 +9,10 @@ export interface OffsetsOptions extends ConnectionOptions {
   readonly json?: boolean;
 }
 
-/** `varve offsets`: the first offset of each partition, and the one that its next record will have, with the last stable offset if that is lower. */
+/**
+ * `varve offsets`: the first offset of each partition, and the one that its next record will have,
+ * with the last stable offset if that is lower.
+ */
 export async function showOffsets(
   topic: string,
   options: OffsetsOptions,

@@ -26,7 +26,10 @@ export async function describeQueue(
   );
 }
 
-/** The columns add up to the counts of the queue, whose `retrying` includes the dying jobs. What is not known is null. */
+/**
+ * The columns add up to the counts of the queue, whose `retrying` includes the dying jobs. What is
+ * not known is null.
+ */
 const partitionsOf = ({ partitions }: QueueDescription) =>
   partitions.map(({ topic, partition, waiting, running, retrying, dying, ...rest }) => ({
     topic,

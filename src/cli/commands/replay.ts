@@ -17,7 +17,9 @@ export interface ReplayOptions extends ConnectionOptions, LineFormat {
 
 const SAVE_INTERVAL_MS = 1_000;
 
-/** `varve replay`: prints the old records of a topic, says when it has caught up, and goes on live. */
+/**
+ * `varve replay`: prints the old records of a topic, says when it has caught up, and goes on live.
+ */
 export async function replay(
   topic: string,
   options: ReplayOptions,

@@ -28,7 +28,10 @@ export async function createTopic(
   });
 }
 
-/** `varve events create` and `varve table create`. Like the client's calls, they accept such a topic that exists. */
+/**
+ * `varve events create` and `varve table create`. Like the client's calls, they accept such a topic
+ * that exists.
+ */
 export async function createKeyedTopic(
   name: string,
   kind: KeyIndex,

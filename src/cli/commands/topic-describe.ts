@@ -11,7 +11,9 @@ export interface TopicDescribeOptions extends ConnectionOptions {
   readonly json?: boolean;
 }
 
-/** `varve topic describe`: partitions, and the settings that are not built in; all of them in JSON. */
+/**
+ * `varve topic describe`: partitions, and the settings that are not built in; all of them in JSON.
+ */
 export async function describeTopics(
   names: readonly string[],
   options: TopicDescribeOptions,

@@ -27,7 +27,9 @@ export interface TransactionAbortOptions extends AdminOptions {
 const HEAD = ['ID', 'STATE', 'AGE', 'TIME-OUT', 'PARTITIONS', 'PRODUCER', 'COORDINATOR'];
 const STRAY_HEAD = ['TOPIC', 'PARTITION', 'STATE', 'AGE', 'FIRST-OFFSET', 'PRODUCER'];
 
-/** `varve transaction list`: what the coordinators have open, and then what only partitions have. */
+/**
+ * `varve transaction list`: what the coordinators have open, and then what only partitions have.
+ */
 export async function listTransactions(
   options: TransactionListOptions,
   context: CommandContext,

@@ -56,7 +56,10 @@ export interface AccessExplanation {
   readonly mode: AccessMode;
 }
 
-/** A user, a client id, both, or an IP address. `*` stands for each one that has no quota of its own. */
+/**
+ * A user, a client id, both, or an IP address. `*` stands for each one that has no quota of its
+ * own.
+ */
 export interface QuotaEntity {
   readonly user?: string | undefined;
   readonly clientId?: string | undefined;
@@ -127,12 +130,18 @@ export class AccessAdmin {
     return (await this.#call(adminMethods.describeCaller, {}, options)) as CallerDescription;
   }
 
-  /** Creates a user without rights. The password does not leave this process, only a salted hash of it. */
+  /**
+   * Creates a user without rights. The password does not leave this process, only a salted hash of
+   * it.
+   */
   async createUser(name: string, password: string, options: CallOptions = {}): Promise<void> {
     await this.#alterUser(name, { passwords: this.#salted(password), exists: false }, options);
   }
 
-  /** Gives a user another password. Its open streams and Kafka connections go on, but each new gRPC call needs the new one. */
+  /**
+   * Gives a user another password. Its open streams and Kafka connections go on, but each new gRPC
+   * call needs the new one.
+   */
   async setPassword(name: string, password: string, options: CallOptions = {}): Promise<void> {
     await this.#alterUser(name, { passwords: this.#salted(password), exists: true }, options);
   }
@@ -173,7 +182,10 @@ export class AccessAdmin {
     return deleted.flat();
   }
 
-  /** Sorted by principal, then by resource. With `limit` the broker chooses which of them it returns. `timeoutMs` holds for each 1,000. */
+  /**
+   * Sorted by principal, then by resource. With `limit` the broker chooses which of them it
+   * returns. `timeoutMs` holds for each 1,000.
+   */
   async listAcls(
     filter: AclFilter = {},
     { limit, ...options }: CallOptions & { readonly limit?: number } = {},
@@ -209,7 +221,9 @@ export class AccessAdmin {
     return sorted(await this.#delete([checked(filter)], options));
   }
 
-  /** The queues for whose unfinished jobs retention waits, in topics whose settings you may read. */
+  /**
+   * The queues for whose unfinished jobs retention waits, in topics whose settings you may read.
+   */
   async listRetentionHolds({
     topics = [],
     endedBy,
@@ -422,7 +436,10 @@ function orThrow({ results }: { readonly results: readonly messages.ItemResult[]
   throw varveErrorOf(error, message);
 }
 
-/** If a later request fails, the earlier ones must not leave an ACL that allows without the one that denies. */
+/**
+ * If a later request fails, the earlier ones must not leave an ACL that allows without the one that
+ * denies.
+ */
 function beginningWith(first: Acl['permission'], acls: readonly Acl[]): Acl[] {
   return acls.toSorted((a, b) => Number(b.permission === first) - Number(a.permission === first));
 }

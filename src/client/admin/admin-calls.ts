@@ -23,8 +23,8 @@ export interface PurgeOption {
 
 export interface HiddenOption {
   /**
-   * True to list all that takes room on brokers. That adds the deleted topics, as `NAME~ID`. With Describe on the cluster
-   * it also adds the topics that the caller may not describe.
+   * True to list all that takes room on brokers. That adds the deleted topics, as `NAME~ID`. With
+   * Describe on the cluster it also adds the topics that the caller may not describe.
    */
   readonly withHidden?: boolean;
 }
@@ -35,7 +35,10 @@ export interface TopicDescription {
   readonly internal: boolean;
   /** The setting `key.index`, if the topic has set it. */
   readonly keyIndex?: string | undefined;
-  /** Set if the topic was restored from a backup. It has the records of each origin before those `ends`, by partition. */
+  /**
+   * Set if the topic was restored from a backup. It has the records of each origin before those
+   * `ends`, by partition.
+   */
   readonly restore?:
     | {
         readonly isRunning: boolean;
@@ -65,11 +68,14 @@ export interface PartitionOffset extends TopicPartition {
    * too old to report it.
    */
   readonly tombstonesFrom: number;
-  /** With `earliest`: compaction has left one record for each key before this offset. 0 likewise. */
+  /**
+   * With `earliest`: compaction has left one record for each key before this offset. 0 likewise.
+   */
   readonly compactedTo: number;
   /**
-   * With `countFrom`: the records up to the last stable offset, without markers and aborted records. In a partition
-   * with transactions it is an estimate beyond the first 128 KiB. Missing if the broker is too old.
+   * With `countFrom`: the records up to the last stable offset, without markers and aborted
+   * records. In a partition with transactions it is an estimate beyond the first 128 KiB. Missing
+   * if the broker is too old.
    */
   readonly recordCount?: number | undefined;
 }

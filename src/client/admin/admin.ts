@@ -88,7 +88,10 @@ const keyedNames = {
   timeoutMs: true,
 } as const;
 
-/** An event store or a table to create. It has one partition unless `partitionCount` says otherwise, and cannot get more later. */
+/**
+ * An event store or a table to create. It has one partition unless `partitionCount` says otherwise,
+ * and cannot get more later.
+ */
 export interface KeyedTopicOptions extends Omit<TopicSpec, 'name'>, CallOptions {}
 
 export interface EventStoreOptions extends KeyedTopicOptions {
@@ -117,7 +120,10 @@ export interface ConfigEntry {
   /** Where the value comes from. `alterBrokerConfigs` has set those of `node` and `cluster`. */
   readonly source: 'topic' | 'node' | 'cluster' | 'broker' | 'default' | 'unknown';
   readonly documentation: string;
-  /** The value that counts if this one is unset. Missing for a built-in value, and from older brokers. */
+  /**
+   * The value that counts if this one is unset. Missing for a built-in value, and from older
+   * brokers.
+   */
   readonly fallback?: string | undefined;
 }
 
@@ -162,7 +168,10 @@ export interface ReassignmentRequest {
   readonly partitions?: readonly (TopicPartition & { readonly replicaIds: readonly number[] })[];
   /** How many replicas each partition of a topic is to have. */
   readonly topics?: readonly { readonly topic: string; readonly replicationFactor: number }[];
-  /** Brokers that are to hold no partition afterwards. They get no new ones while `cordoned.log.dirs` is set. */
+  /**
+   * Brokers that are to hold no partition afterwards. They get no new ones while
+   * `cordoned.log.dirs` is set.
+   */
   readonly drainedIds?: readonly number[];
 }
 
@@ -272,7 +281,10 @@ export class Admin extends AccessAdmin {
     return only(await this.createTopics([topic], options));
   }
 
-  /** Creates a topic for `client.eventStore`, unless it exists. The broker pins the settings that keep its history whole. */
+  /**
+   * Creates a topic for `client.eventStore`, unless it exists. The broker pins the settings that
+   * keep its history whole.
+   */
   async createEventStore(name: string, options: EventStoreOptions = {}): Promise<CreatedTopic> {
     onlyKnown('`createEventStore`', options, { ...keyedNames, snapshots: true });
     const { snapshots = false, ...ofEvents } = options;
@@ -322,7 +334,10 @@ export class Admin extends AccessAdmin {
     this.#logger.warn({}, text);
   }
 
-  /** Every instance of a service may call this at its start, so a topic of the right kind is no error. */
+  /**
+   * Every instance of a service may call this at its start, so a topic of the right kind is no
+   * error.
+   */
   async #createKeyed(
     name: string,
     kind: string,
@@ -356,8 +371,9 @@ export class Admin extends AccessAdmin {
   }
 
   /**
-   * Deletes topics. Their names are free at once. Each can be undeleted until its `purgeAtMs`, which is missing if it is
-   * gone for good. An event store takes its table of snapshots along, also when it is undeleted or purged.
+   * Deletes topics. Their names are free at once. Each can be undeleted until its `purgeAtMs`,
+   * which is missing if it is gone for good. An event store takes its table of snapshots along,
+   * also when it is undeleted or purged.
    */
   async deleteTopics(
     names: readonly string[],
@@ -385,9 +401,10 @@ export class Admin extends AccessAdmin {
   }
 
   /**
-   * Brings a deleted topic back with its id, records and settings, and the offsets of its groups. Of several deleted
-   * topics of this name it takes the last, or that of `topicId`. Retention goes on at once, and deletes the records that have
-   * expired meanwhile. `configs` changes settings before that.
+   * Brings a deleted topic back with its id, records and settings, and the offsets of its groups.
+   * Of several deleted topics of this name it takes the last, or that of `topicId`. Retention goes
+   * on at once, and deletes the records that have expired meanwhile. `configs` changes settings
+   * before that.
    */
   async undeleteTopic(
     name: string,
@@ -414,7 +431,8 @@ export class Admin extends AccessAdmin {
   }
 
   /**
-   * Removes the deleted topics of this name for good, or only that of `topicId`. It never touches a topic that is in use.
+   * Removes the deleted topics of this name for good, or only that of `topicId`. It never touches a
+   * topic that is in use.
    *
    * @returns their ids
    */
@@ -481,8 +499,8 @@ export class Admin extends AccessAdmin {
   }
 
   /**
-   * Changes settings of all brokers, or of one, while they run. The cluster keeps the values, and they override those that
-   * the brokers are started with.
+   * Changes settings of all brokers, or of one, while they run. The cluster keeps the values, and
+   * they override those that the brokers are started with.
    */
   async alterBrokerConfigs(
     changes: Omit<ConfigChanges, 'name'> & { readonly nodeId?: number | undefined },
@@ -519,7 +537,8 @@ export class Admin extends AccessAdmin {
   /**
    * Looks up offsets. A partition whose leader does not answer in time gets an error of its own.
    * With `confirmed`, `latest` comes only from a leader that has confirmed that it still leads.
-   * With `read_committed` it lies before the first transaction that stays open for half a second more.
+   * With `read_committed` it lies before the first transaction that stays open for half a second
+   * more.
    */
   async listOffsets(
     partitions: readonly OffsetQuery[],
@@ -598,7 +617,9 @@ export class Admin extends AccessAdmin {
     return answers.map((one) => outcome(one, `${one.topic}-${one.partition}`));
   }
 
-  /** @param options with `confirmed`, `controllerId` is -1 unless a controller answers within 3 s */
+  /**
+   * @param options with `confirmed`, `controllerId` is -1 unless a controller answers within 3 s
+   */
   describeCluster(
     options: CallOptions & { readonly confirmed?: boolean } = {},
   ): Promise<ClusterDescription> {
@@ -607,7 +628,10 @@ export class Admin extends AccessAdmin {
     return this.#call(adminMethods.describeCluster, { confirmed }, options);
   }
 
-  /** Calls every broker, and says whether the metadata are current. It takes up to 5 s if brokers hang. */
+  /**
+   * Calls every broker, and says whether the metadata are current. It takes up to 5 s if brokers
+   * hang.
+   */
   surveyCluster(options: CallOptions = {}): Promise<ClusterSurvey> {
     this.#check('surveyCluster', options);
     const describe = (confirmed: boolean) =>
@@ -615,7 +639,9 @@ export class Admin extends AccessAdmin {
     return surveyCluster(this.#channels, describe, options.signal);
   }
 
-  /** The disk and the traffic of a broker in service. `withReplicas` adds the size of each replica. */
+  /**
+   * The disk and the traffic of a broker in service. `withReplicas` adds the size of each replica.
+   */
   async describeBroker(
     nodeId: number,
     options: CallOptions & { readonly withReplicas?: boolean } = {},
@@ -713,8 +739,8 @@ export class Admin extends AccessAdmin {
   }
 
   /**
-   * Moves partitions while they are in use. Answers when the moves have begun; `describeTopics` shows in `addingIds`
-   * and `removingIds` what is under way.
+   * Moves partitions while they are in use. Answers when the moves have begun; `describeTopics`
+   * shows in `addingIds` and `removingIds` what is under way.
    */
   async reassignPartitions(
     moves: ReassignmentRequest,
@@ -769,15 +795,19 @@ export class Admin extends AccessAdmin {
   }
 
   /**
-   * Plans moves that keep racks apart, and even out the replicas, bytes and preferred leaders of the brokers. Changes nothing.
-   * Refused while partitions move, or a broker with replicas is out of service.
+   * Plans moves that keep racks apart, and even out the replicas, bytes and preferred leaders of
+   * the brokers. Changes nothing. Refused while partitions move, or a broker with replicas is out
+   * of service.
    */
   async planRebalance(options: CallOptions = {}): Promise<RebalancePlan> {
     this.#check('planRebalance', options);
     return await planRebalance(this, this.#env, options);
   }
 
-  /** Begins the moves of a plan, as `reassignPartitions` does. Refused if those partitions have other replicas by now. */
+  /**
+   * Begins the moves of a plan, as `reassignPartitions` does. Refused if those partitions have
+   * other replicas by now.
+   */
   async rebalance(
     plan: Pick<RebalancePlan, 'moves'>,
     options: CallOptions = {},
@@ -799,8 +829,8 @@ export class Admin extends AccessAdmin {
   }
 
   /**
-   * Gives up all records of a partition whose brokers are gone for good: it gets empty replicas on others. Refused while
-   * a replica is in service, and for an event store or a table.
+   * Gives up all records of a partition whose brokers are gone for good: it gets empty replicas on
+   * others. Refused while a replica is in service, and for an event store or a table.
    *
    * @returns where the new replicas are, and the brokers that had all records
    */
@@ -894,7 +924,10 @@ export class Admin extends AccessAdmin {
     return this.#transactions.describe(transactionalId, options);
   }
 
-  /** Aborts the open transaction of an id, as its time-out would. False if it has none. Its producer may begin another. */
+  /**
+   * Aborts the open transaction of an id, as its time-out would. False if it has none. Its producer
+   * may begin another.
+   */
   abortTransaction(transactionalId: string, options: CallOptions = {}): Promise<boolean> {
     this.#check('abortTransaction', options);
     return this.#transactions.abort(transactionalId, options);
@@ -907,8 +940,8 @@ export class Admin extends AccessAdmin {
   }
 
   /**
-   * Aborts a transaction in one partition, past its coordinator. Use it only for one that no coordinator knows any more:
-   * if a coordinator commits it elsewhere, it is torn.
+   * Aborts a transaction in one partition, past its coordinator. Use it only for one that no
+   * coordinator knows any more: if a coordinator commits it elsewhere, it is torn.
    */
   abortHangingTransaction(
     transaction: PartitionTransaction,
@@ -918,7 +951,10 @@ export class Admin extends AccessAdmin {
     return this.#transactions.abortHanging(transaction, options);
   }
 
-  /** Creates a queue, or gives an existing one these settings. Those that are left out get their defaults, except `deadLetters`. */
+  /**
+   * Creates a queue, or gives an existing one these settings. Those that are left out get their
+   * defaults, except `deadLetters`.
+   */
   createQueue(
     name: string,
     spec: QueueSpec,
@@ -937,16 +973,17 @@ export class Admin extends AccessAdmin {
   }
 
   /**
-   * Moves the dead letters that a queue has now back to that queue alone, at least once, and returns their number.
-   * They get all attempts again.
+   * Moves the dead letters that a queue has now back to that queue alone, at least once, and
+   * returns their number. They get all attempts again.
    */
   redrive(name: string, options: RedriveOptions = {}): Promise<number> {
     return this.#queues.redrive(name, options);
   }
 
   /**
-   * Makes a queue go on at other offsets, and returns them. Records before them count as finished, and all others as new.
-   * Workers lose the jobs that they hold. Dead letters and redriven jobs stay.
+   * Makes a queue go on at other offsets, and returns them. Records before them count as finished,
+   * and all others as new. Workers lose the jobs that they hold. Dead letters and redriven jobs
+   * stay.
    */
   resetQueue(
     name: string,
@@ -956,7 +993,10 @@ export class Admin extends AccessAdmin {
     return this.#queues.reset(name, reset, options);
   }
 
-  /** Deletes a queue, and forgets which of its jobs are finished. Its topics and its dead letters stay. */
+  /**
+   * Deletes a queue, and forgets which of its jobs are finished. Its topics and its dead letters
+   * stay.
+   */
   deleteQueue(name: string, options: CallOptions = {}): Promise<void> {
     return this.#queues.delete(name, options);
   }
@@ -997,7 +1037,10 @@ export class Admin extends AccessAdmin {
     return this.#leaders.call(method, items, requestOf, isFinal, { timeoutMs, signal });
   }
 
-  /** Repeats the items that a broker has put off, for a quota or for stale metadata, while there is time. */
+  /**
+   * Repeats the items that a broker has put off, for a quota or for stale metadata, while there is
+   * time.
+   */
   async #withinQuota<Item, Answer extends { readonly error?: ErrorMessage | undefined }>(
     items: readonly Item[],
     call: (items: Item[], limits: CallOptions) => Promise<{ readonly topics: readonly Answer[] }>,
@@ -1026,7 +1069,8 @@ export class Admin extends AccessAdmin {
     request: Request,
     { timeoutMs = this.#timeoutMs, signal }: CallOptions,
   ): Promise<Response> {
-    // When a broker hangs, another one can answer a read. A change is not repeated: it may be under way.
+    // When a broker hangs, another one can answer a read. A change is not repeated: it may be under
+    // way.
     const isRead = /\/(Describe|Explain|Get|List)[A-Za-z]*$/.test(method.path);
     const patience = isRead ? { attemptTimeoutMs: READ_ATTEMPT_MS } : {};
     return this.#channels.callAny(method, request, { timeoutMs, signal, ...patience });

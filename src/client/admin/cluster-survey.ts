@@ -15,7 +15,10 @@ export interface ClusterSurvey {
   readonly clusterId: string;
   /** -1 if none answers. */
   readonly controllerId: number;
-  /** No controller has confirmed the metadata. Leaders, in-sync replicas and `isInService` are then the last known ones. */
+  /**
+   * No controller has confirmed the metadata. Leaders, in-sync replicas and `isInService` are then
+   * the last known ones.
+   */
   readonly isStale: boolean;
   /** The level that the cluster uses. Undefined if only older brokers answer. */
   readonly metadataVersion: number | undefined;

@@ -2,7 +2,10 @@ import { VarveError } from '../errors.ts';
 import type { Admin } from './admin.ts';
 import type { CallOptions } from './admin-calls.ts';
 
-/** Whether the caller has Describe on every topic, or on every group. A denial of single names escapes this. */
+/**
+ * Whether the caller has Describe on every topic, or on every group. A denial of single names
+ * escapes this.
+ */
 export async function describesAll(
   admin: Admin,
   resource: 'topic' | 'group',

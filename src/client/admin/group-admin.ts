@@ -71,7 +71,9 @@ export interface GroupPartition extends TopicPartition {
 
 export interface GroupDescription extends Omit<GroupListing, 'coordinatorId'> {
   readonly members: readonly GroupMember[];
-  /** The partitions that a member reads or that have a committed offset. Sorted by topic and index. */
+  /**
+   * The partitions that a member reads or that have a committed offset. Sorted by topic and index.
+   */
   readonly partitions: readonly GroupPartition[];
 }
 
@@ -232,7 +234,9 @@ export class GroupAdmin {
     }
   }
 
-  /** Nothing for partitions whose leaders do not answer soon, so that they do not delay the rest. */
+  /**
+   * Nothing for partitions whose leaders do not answer soon, so that they do not delay the rest.
+   */
   async #offsetsAt(
     queries: readonly OffsetQuery[],
     options: CallOptions,

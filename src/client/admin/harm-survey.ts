@@ -25,11 +25,14 @@ import {
 } from './harm.ts';
 import { measureLogs } from './measure-logs.ts';
 
-// Asks the cluster for the facts that `harm.ts` needs. A failure becomes a warning: it must not stop a change in an incident.
+// Asks the cluster for the facts that `harm.ts` needs. A failure becomes a warning: it must not
+// stop a change in an incident.
 
 const TOPICS_AT_A_TIME = 200;
 const MODE = 'access.mode';
-/** The next check of retention may be this far away, and also deletes what has expired until then. */
+/**
+ * The next check of retention may be this far away, and also deletes what has expired until then.
+ */
 const NEXT_CHECK_MS = logSettings.retentionCheckIntervalMs.default;
 
 export interface Asking {

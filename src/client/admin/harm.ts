@@ -18,7 +18,10 @@ export interface Harm {
 export interface LogSize {
   readonly records: number;
   readonly bytes: number;
-  /** The records before the first one that the new `retention.ms` keeps. Missing if they were not counted. */
+  /**
+   * The records before the first one that the new `retention.ms` keeps. Missing if they were not
+   * counted.
+   */
   readonly expired?: number | undefined;
 }
 
@@ -48,7 +51,10 @@ export const WATCHED_KEYS: readonly string[] = [
 
 const NO_LIMIT = Number.POSITIVE_INFINITY;
 
-/** What settings promise. A value that cannot be read counts as the default: the broker refuses it anyway. */
+/**
+ * What settings promise. A value that cannot be read counts as the default: the broker refuses it
+ * anyway.
+ */
 export function promisesOf(texts: Settings): Promises {
   const read = <T>(setting: Setting<T>): T =>
     (texts.has(setting.key) ? readSetting(setting, texts.get(setting.key)!) : undefined) ??
@@ -175,7 +181,10 @@ export function harmsOfSettings(changes: readonly TopicChange[]): Harm[] {
   );
 }
 
-/** Retention deletes whole segments, and compaction only what is replaced. So the count is an upper bound. */
+/**
+ * Retention deletes whole segments, and compaction only what is replaced. So the count is an upper
+ * bound.
+ */
 function lossOf(
   logs: readonly (LogSize | undefined)[],
   deleted: (log: LogSize) => number | undefined,
@@ -285,7 +294,10 @@ export function harmsOfDeletingQueue(queue: QueueDescription): Harm[] {
   return [{ text, deletes: true }];
 }
 
-/** Nobody could read a deleted topic, but its records have aged. A short pause costs a reader that keeps up nothing. */
+/**
+ * Nobody could read a deleted topic, but its records have aged. A short pause costs a reader that
+ * keeps up nothing.
+ */
 export function harmsOfUndeleting(
   {
     name,

@@ -4,7 +4,10 @@ import type { Admin } from './admin.ts';
 import type { CallOptions } from './admin-calls.ts';
 import { BRIEFLY, orNothing } from './briefly.ts';
 
-/** The console shares the event loop with its broker, so one call asks for about this many partitions. */
+/**
+ * The console shares the event loop with its broker, so one call asks for about this many
+ * partitions.
+ */
 export const PAGE_PARTITIONS = 500;
 
 export type LogExtent = Pick<
@@ -12,7 +15,10 @@ export type LogExtent = Pick<
   'logStartOffset' | 'logEndOffset' | 'sizeBytes' | 'replicas'
 >;
 
-/** The logs by partition name. Each leader is asked by itself, so one that hangs hides only its own partitions. */
+/**
+ * The logs by partition name. Each leader is asked by itself, so one that hangs hides only its own
+ * partitions.
+ */
 export async function measureLogs(
   admin: Admin,
   partitions: readonly (TopicPartition & { readonly leaderId: number })[],

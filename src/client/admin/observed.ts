@@ -28,8 +28,8 @@ export interface ObservedPartition extends PartitionDescription {
 }
 
 /**
- * Corrects stale metadata: brokers that do not answer count as down. Current metadata stay as they are, because the
- * controller may hear a broker that this client cannot reach.
+ * Corrects stale metadata: brokers that do not answer count as down. Current metadata stay as they
+ * are, because the controller may hear a broker that this client cannot reach.
  */
 export function observer(
   survey: ClusterSurvey,
@@ -41,7 +41,8 @@ export function observer(
     const offlineIds = known.replicaIds.filter(
       (id) => gone.has(id) || known.offlineIds.includes(id),
     );
-    // Only a controller can take a replica out of the in-sync set, so the leader waits for each of them.
+    // Only a controller can take a replica out of the in-sync set, so the leader waits for each of
+    // them.
     const isBlocked =
       leaderId < 0 || isrIds.length < Math.max(known.minInSync, known.isrIds.length);
     return { ...known, leaderId, isrIds, offlineIds, isBlocked };
@@ -64,7 +65,10 @@ export function silenceText(survey: ClusterSurvey): string {
 export const copiesOf = ({ replicaIds, addingIds }: PartitionDescription): number =>
   replicaIds.length - addingIds.length;
 
-/** The partitions of a topic that have one copy although there are more brokers, or fewer copies than the others. */
+/**
+ * The partitions of a topic that have one copy although there are more brokers, or fewer copies
+ * than the others.
+ */
 export function withFewCopies<Partition extends PartitionDescription>(
   partitions: readonly Partition[],
   brokerCount: number,

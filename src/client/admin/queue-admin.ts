@@ -22,7 +22,10 @@ import { type QueueSettings, type QueueSpec, requestOf, settingsOf } from './que
 
 /** The unfinished jobs of a queue. */
 export interface QueueDescription extends QueueSettings {
-  /** They wait for their first attempt. With a filter this counts all records that the queue has not read yet. */
+  /**
+   * They wait for their first attempt. With a filter this counts all records that the queue has not
+   * read yet.
+   */
   readonly waiting: number;
   /** Those of them that are known to wait for an earlier job of their key. */
   readonly blocked: number;
@@ -36,11 +39,17 @@ export interface QueueDescription extends QueueSettings {
   readonly oldestMs: number | null;
   /** The topics that exceed their retention for the sake of this queue. */
   readonly heldTopics: readonly string[];
-  /** The topics whose retention does not wait for this queue in spite of `holdRetention`, if there are any. */
+  /**
+   * The topics whose retention does not wait for this queue in spite of `holdRetention`, if there
+   * are any.
+   */
   readonly unheldTopics?: readonly string[];
   /** Why partitions make no progress. The counts may lack the jobs of such a partition. */
   readonly obstacles: readonly string[];
-  /** Its topics that the caller may not describe. The counts lack their jobs or dead letters, but no job waits for that. */
+  /**
+   * Its topics that the caller may not describe. The counts lack their jobs or dead letters, but no
+   * job waits for that.
+   */
   readonly deniedTopics: readonly { readonly topic: string; readonly message: string }[];
   /** With the partition through which dead letters are redriven. */
   readonly partitions: readonly QueuePartition[];
@@ -61,7 +70,9 @@ export interface QueueReset {
 type QueueClient = { admin(): TopicQueries } & RedriveClient;
 
 const READ_ATTEMPT_MS = 2_000;
-/** How long a description waits for a partition that has no leader, or whose leader still loads it. */
+/**
+ * How long a description waits for a partition that has no leader, or whose leader still loads it.
+ */
 const DESCRIBE_PATIENCE_MS = 3_000;
 
 /** The calls of `Admin` for queues. */

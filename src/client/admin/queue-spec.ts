@@ -22,9 +22,14 @@ export interface QueueSpec {
   readonly filter?: JobFilter;
   /** How often a job is tried before it becomes a dead letter; 5 by default. */
   readonly attempts?: number;
-  /** The wait before a retry doubles from `firstMs` (1 s) up to `maxMs` (10 minutes). Each is shortened at random by up to a half. */
+  /**
+   * The wait before a retry doubles from `firstMs` (1 s) up to `maxMs` (10 minutes). Each is
+   * shortened at random by up to a half.
+   */
   readonly backoff?: { readonly firstMs?: number; readonly maxMs?: number };
-  /** The topic for dead letters, which is created if it is missing; `NAME.dead-letters` by default. */
+  /**
+   * The topic for dead letters, which is created if it is missing; `NAME.dead-letters` by default.
+   */
   readonly deadLetters?: string;
   /** How long a worker may be silent before its jobs go to others; 30,000 by default. */
   readonly lockMs?: number;
@@ -83,7 +88,8 @@ export function requestOf(
 }
 
 function filterOf(filter: JobFilter): QueueFilter {
-  // A function, a Map or a RegExp has no options, and would pass for a filter that takes everything.
+  // A function, a Map or a RegExp has no options, and would pass for a filter that takes
+  // everything.
   const plain = <T extends object>(what: string, given: T, example: string): T => {
     if (Object.prototype.toString.call(given) === '[object Object]') return given;
     throw argumentError(`${what} must be an object such as ${example}`);

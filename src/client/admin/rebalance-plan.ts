@@ -48,7 +48,10 @@ const MIN_GAP_BYTES = 16 * GRAIN_BYTES;
 /** An exchange must shift this share of the bytes that it copies. */
 const MIN_GAIN = 0.1;
 const TRIED_EXCHANGES = 16;
-/** A step may look at all replicas of two brokers, so it makes this share of the moves that are left. */
+/**
+ * A step may look at all replicas of two brokers, so it makes this share of the moves that are
+ * left.
+ */
 const SHARE_A_STEP = 1 / 8;
 const MOVED_AT_ONCE_FROM = 64;
 const GOLDEN_RATIO = (1 + Math.sqrt(5)) / 2;
@@ -57,7 +60,10 @@ interface Partition {
   readonly placed: PlacedPartition;
   readonly replicas: Broker[];
   readonly grains: number;
-  /** From 0 to 1 within its topic. In this order, neighbours of equal size are a fair sample of all topics. */
+  /**
+   * From 0 to 1 within its topic. In this order, neighbours of equal size are a fair sample of all
+   * topics.
+   */
   readonly share: number;
 }
 
@@ -96,7 +102,8 @@ class Broker {
   offers(to: Broker, bytes: number, limit = 1): Partition[] {
     const found: Partition[] = [];
     const grains = Math.round(bytes / GRAIN_BYTES);
-    // Each taker begins elsewhere among equal sizes, so that two new brokers do not get the same partitions.
+    // Each taker begins elsewhere among equal sizes, so that two new brokers do not get the same
+    // partitions.
     let above = this.indexOf({ grains, share: (to.given.nodeId * GOLDEN_RATIO) % 1 });
     for (
       let below = above - 1;
@@ -144,8 +151,8 @@ function handOver(partition: Partition, from: Broker, to: Broker): void {
 }
 
 /**
- * Plans moves that spread partitions over racks, and then even out replicas, bytes and preferred leaders. Pure.
- * It yields after each step, so that its caller can share the event loop.
+ * Plans moves that spread partitions over racks, and then even out replicas, bytes and preferred
+ * leaders. Pure. It yields after each step, so that its caller can share the event loop.
  */
 export function* planMoves(
   given: readonly RebalanceBroker[],
@@ -211,8 +218,8 @@ function* spreadOverRacks(
 }
 
 /**
- * Lets `step` act on two brokers, the most different ones first, until it finds nothing to do for any pair.
- * Returns whether it has done anything.
+ * Lets `step` act on two brokers, the most different ones first, until it finds nothing to do for
+ * any pair. Returns whether it has done anything.
  */
 function* evenOut(
   open: readonly Broker[],
@@ -244,7 +251,9 @@ function* evenOut(
 const meanOf = (open: readonly Broker[], amount: (broker: Broker) => number): number =>
   open.reduce((sum, broker) => sum + amount(broker), 0) / open.length;
 
-/** Each move takes a partition of the size that brings the bytes of both brokers near the mean, too. */
+/**
+ * Each move takes a partition of the size that brings the bytes of both brokers near the mean, too.
+ */
 function evenOutReplicas(open: readonly Broker[]): Generator<void, boolean> {
   const count = meanOf(open, ({ held }) => held.length);
   const bytes = meanOf(open, (broker) => broker.bytes);
@@ -297,14 +306,16 @@ function* evenOutLeaders(open: readonly Broker[]): Generator<void> {
     const least = Math.min(...left.map(({ led }) => led.size));
     if (from.led.size - least <= 1) return;
     const reached = passLeadership(from, least);
-    // What `from` reaches leads about as much, and has no replica of its partitions outside that set.
+    // What `from` reaches leads about as much, and has no replica of its partitions outside that
+    // set.
     if (reached !== undefined) left = left.filter((broker) => !reached.has(broker));
   }
 }
 
 /**
  * Passes one leadership along the shortest chain of brokers to one that leads least.
- * Returns the brokers that it has reached if none of them leads at least two partitions fewer than `from`.
+ * Returns the brokers that it has reached if none of them leads at least two partitions fewer than
+ * `from`.
  */
 function passLeadership(from: Broker, least: number): ReadonlyMap<Broker, unknown> | undefined {
   const via = new Map<Broker, Partition | null>([[from, null]]);

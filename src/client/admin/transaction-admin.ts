@@ -20,7 +20,10 @@ import type { CallOptions, TopicQueries } from './admin-calls.ts';
 /** A transactional id in a list. */
 export interface TransactionListing {
   readonly transactionalId: string;
-  /** Kafka's names: `Empty`, `Ongoing`, `PrepareCommit`, `PrepareAbort`, `CompleteCommit` or `CompleteAbort`. */
+  /**
+   * Kafka's names: `Empty`, `Ongoing`, `PrepareCommit`, `PrepareAbort`, `CompleteCommit` or
+   * `CompleteAbort`.
+   */
   readonly state: string;
   readonly producerId: number;
   readonly producerEpoch: number;

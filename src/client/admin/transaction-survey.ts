@@ -57,8 +57,9 @@ export type Surveyor = Pick<
 >;
 
 /**
- * Compares what the leaders have open with what the coordinators know. A coordinator knows a transaction from before its
- * first batch until after its last marker. So one hangs only if it is open both before and after they have denied it.
+ * Compares what the leaders have open with what the coordinators know. A coordinator knows a
+ * transaction from before its first batch until after its last marker. So one hangs only if it is
+ * open both before and after they have denied it.
  */
 export async function surveyTransactions(
   admin: Surveyor,
@@ -107,7 +108,10 @@ export function oldestOf({ coordinated, stray }: TransactionSurvey): OldestTrans
   return all.sort((a, b) => +b.isOverdue - +a.isOverdue || b.ageMs - a.ageMs)[0] ?? null;
 }
 
-/** The transaction of a producer in a partition, if it hangs. Otherwise it throws why it must not be aborted there. */
+/**
+ * The transaction of a producer in a partition, if it hangs. Otherwise it throws why it must not be
+ * aborted there.
+ */
 export function hangingIn(
   { coordinated, stray, doubt, errors }: TransactionSurvey,
   wanted: Pick<OpenTransaction, 'topic' | 'partition' | 'producerId'>,
@@ -156,7 +160,9 @@ async function unknownOf(
   return unknown;
 }
 
-/** Asks the coordinators again, makes sure that none was missed, and then asks the leaders again. */
+/**
+ * Asks the coordinators again, makes sure that none was missed, and then asks the leaders again.
+ */
 async function confirm(
   admin: Surveyor,
   suspects: readonly OpenTransaction[],
@@ -180,7 +186,10 @@ async function confirm(
   };
 }
 
-/** A list lacks the ids of a partition of the coordinators that has no leader, or changes it, and does not say so. */
+/**
+ * A list lacks the ids of a partition of the coordinators that has no leader, or changes it, and
+ * does not say so.
+ */
 async function askAllCoordinators(
   admin: Surveyor,
   suspects: readonly OpenTransaction[],

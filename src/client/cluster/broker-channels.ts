@@ -234,7 +234,8 @@ export class BrokerChannels {
     const avoided = new Set([...doubted].map((nodeId) => this.#addresses.get(nodeId)));
     const candidates = this.#candidates;
     const others = candidates.filter((address) => !avoided.has(address));
-    // When all others have failed, only a doubted node can still name the brokers that have replaced them.
+    // When all others have failed, only a doubted node can still name the brokers that have
+    // replaced them.
     const rest = candidates.filter((address) => avoided.has(address));
     const isTurnOfRest = rest.length > 0 && attempt % (others.length + 1) === others.length;
     const all = isTurnOfRest ? rest : others;

@@ -11,7 +11,10 @@ import { TokenSource } from './token-source.ts';
 export type ClientAuth =
   | { readonly username: string; readonly password: string }
   | {
-      /** Returns a token of the cluster's OpenID provider. The client calls it again before the token expires. */
+      /**
+       * Returns a token of the cluster's OpenID provider. The client calls it again before the
+       * token expires.
+       */
       readonly token: () => string | Promise<string>;
     };
 

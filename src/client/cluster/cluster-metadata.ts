@@ -47,7 +47,10 @@ export const UNKNOWN_TOPIC_PATIENCE_MS: number = 3000;
  * came from a copy of the cluster, or the cluster was restored from a backup.
  */
 const CONTRADICTIONS = { count: 5, ms: 5000 };
-/** A final refusal stands for this long. Then the client asks again, as the right may have been granted. */
+/**
+ * A final refusal stands for this long. Then the client asks again, as the right may have been
+ * granted.
+ */
 export const REFUSAL_MS = 1000;
 /** A broker that takes longer is skipped: any other can answer as well. */
 const ATTEMPT_TIMEOUT_MS = 5000;
@@ -183,7 +186,8 @@ export class ClusterMetadata {
   }
 
   async #run(): Promise<void> {
-    // A topic that is asked for while a call is under way goes into the next call: the answer of this one may be too old.
+    // A topic that is asked for while a call is under way goes into the next call: the answer of
+    // this one may be too old.
     while (this.#wanted.size > 0 && !this.#closed) await this.#ask();
     // Cleared synchronously, so that the next request starts a new refresh.
     this.#refreshing = undefined;

@@ -30,7 +30,10 @@ export const transactionCoordinator = (transactionalId: string): Coordinator => 
       .catch((error: unknown) => Promise.reject(withoutTransactions(error))),
 });
 
-/** Says plainly why a released broker does not know a call of `TransactionService`. Other errors stay as they are. */
+/**
+ * Says plainly why a released broker does not know a call of `TransactionService`. Other errors
+ * stay as they are.
+ */
 export function withoutTransactions<E>(error: E): E | VarveError {
   if (!VarveError.is(error) || !(error.cause instanceof RpcError)) return error;
   const { code, errorCode } = error.cause.status;
@@ -48,7 +51,9 @@ interface Patience {
 export interface CoordinatorCallOptions<Response> extends Patience {
   /** Throws the error of an item that shows that the coordinator has moved. */
   readonly check?: (response: Response) => void;
-  /** Called after an attempt that the coordinator may have carried out, although it has not said so. */
+  /**
+   * Called after an attempt that the coordinator may have carried out, although it has not said so.
+   */
   readonly onUnsure?: () => void;
 }
 
@@ -103,7 +108,10 @@ export class CoordinatorCalls {
     return this.#persist(attempt, ({ retriable }) => retriable, options);
   }
 
-  /** Asks every broker in service. One that does not answer gives an error in its place. Fails if none does. */
+  /**
+   * Asks every broker in service. One that does not answer gives an error in its place. Fails if
+   * none does.
+   */
   async askAll<Request, Response>(
     method: Method<Request, Response>,
     request: Request,

@@ -13,8 +13,8 @@ export interface Watched {
 const ASK_TIMEOUT_MS = 1000;
 
 /**
- * A broker that hangs or is cut off closes no connection. While one is silent, this asks the others whether the
- * cluster has fenced it. The answer is small, however many partitions there are.
+ * A broker that hangs or is cut off closes no connection. While one is silent, this asks the others
+ * whether the cluster has fenced it. The answer is small, however many partitions there are.
  */
 export class FenceWatch {
   readonly #everyMs: number;

@@ -124,7 +124,9 @@ export class LeaderCalls {
     }
   }
 
-  /** Asks all leaders at once; an item has its answer, or the failure of the call that it was in. */
+  /**
+   * Asks all leaders at once; an item has its answer, or the failure of the call that it was in.
+   */
   async #round<Item extends TopicPartition, Request, Answer extends object>(
     method: PartitionsMethod<Request, Answer>,
     items: readonly Item[],

@@ -77,10 +77,14 @@ export class TokenChannel implements Channel {
     return this.#inner.close();
   }
 
-  /** A stream that sends nothing, and closes when there is a token. Its owner then opens the next one. */
+  /**
+   * A stream that sends nothing, and closes when there is a token. Its owner then opens the next
+   * one.
+   */
   #awaitToken(events: StreamEvents): MessageStream {
     const closed = Promise.withResolvers<RpcStatus>();
-    // The call shows whether the broker takes the new token. Else the owner would open streams for ever.
+    // The call shows whether the broker takes the new token. Else the owner would open streams for
+    // ever.
     call(this, adminMethods.getCapabilities, {}, PROBE).then(
       () => closed.resolve(OPEN_AGAIN),
       (error: unknown) => closed.resolve(error instanceof RpcError ? error.status : OPEN_AGAIN),
@@ -97,7 +101,10 @@ export class TokenChannel implements Channel {
     };
   }
 
-  /** Any call with the new token prolongs the open streams. If none gets through, they end and are opened again. */
+  /**
+   * Any call with the new token prolongs the open streams. If none gets through, they end and are
+   * opened again.
+   */
   async #prolong(): Promise<void> {
     const { timers, random } = this.#env;
     const { signal } = this.#closing;
@@ -122,7 +129,9 @@ function accepted(token: Token): void {
   if (token.state === 'doubted') token.state = 'good';
 }
 
-/** Notes that a broker has called the token expired, and returns what the owner of the call is told. */
+/**
+ * Notes that a broker has called the token expired, and returns what the owner of the call is told.
+ */
 function expired(token: Token, status: RpcStatus): RpcStatus {
   if (token.isUsable) token.state = token.state === 'good' ? 'expired' : 'hopeless';
   if (token.state === 'expired') return status;

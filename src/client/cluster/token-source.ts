@@ -11,7 +11,9 @@ export class Token {
   readonly #text: string;
   /** On the monotonic clock. Infinite if the token does not tell. */
   readonly expiresMs: number;
-  /** `doubted`: a broker has called the token before it expired, and none has taken this one yet. */
+  /**
+   * `doubted`: a broker has called the token before it expired, and none has taken this one yet.
+   */
   state: 'good' | 'doubted' | 'expired' | 'hopeless';
 
   constructor(text: string, expiresMs: number, state: Token['state']) {
@@ -132,7 +134,10 @@ export const tokenFailure = (what: string, cause?: Error): RpcError =>
     ...(cause === undefined ? {} : { cause }),
   });
 
-/** The milliseconds that a token has left. Its whole life counts where this machine's clock is clearly wrong. */
+/**
+ * The milliseconds that a token has left. Its whole life counts where this machine's clock is
+ * clearly wrong.
+ */
 function lifeOf(token: string, nowMs: number): number {
   try {
     const { exp, iat } = JSON.parse(Buffer.from(token.split('.')[1]!, 'base64url').toString());

@@ -23,7 +23,8 @@ export type TopicChoice =
 
 /**
  * Where to begin: at the first record there is, after the last one, at an offset, or at the first
- * record of a time or later (after the last one if there is none), or this many offsets before the end.
+ * record of a time or later (after the last one if there is none), or this many offsets before the
+ * end.
  */
 export type StartPosition =
   | 'earliest'
@@ -49,13 +50,13 @@ export interface ConsumerOptions<
   /** Bytes that may be fetched ahead of the reader, together; 8 MiB by default. */
   readonly prefetchBytes?: number;
   /**
-   * `read_committed` (the default) leaves out the records of aborted transactions, and waits before those of an open one.
-   * `read_uncommitted` gives all records at once.
+   * `read_committed` (the default) leaves out the records of aborted transactions, and waits before
+   * those of an open one. `read_uncommitted` gives all records at once.
    */
   readonly isolation?: 'read_uncommitted' | 'read_committed';
   /**
-   * Rack or zone that the consumer is in: replicas there serve it in place of the leaders, if the brokers have
-   * `replica.selector.class`. Leaders serve it if nothing is given.
+   * Rack or zone that the consumer is in: replicas there serve it in place of the leaders, if the
+   * brokers have `replica.selector.class`. Leaders serve it if nothing is given.
    */
   readonly rack?: string;
   /**
@@ -67,7 +68,10 @@ export interface ConsumerOptions<
   readonly onUnreadable?: OnUnreadable;
   /** Whether the checksum of each batch is computed; true by default. */
   readonly checkCrcs?: boolean;
-  /** The most that the records of one compressed batch may take when they are unpacked; 64 MiB by default. */
+  /**
+   * The most that the records of one compressed batch may take when they are unpacked; 64 MiB by
+   * default.
+   */
   readonly maxDecompressedBytes?: number;
   /** Time limit for finding topics and offsets at the start, in ms; the client's by default. */
   readonly requestTimeoutMs?: number;

@@ -15,7 +15,10 @@ export interface BatchSource {
   take(): FetchedBatch | undefined;
   /** As in `Puller`. */
   wait(): Promise<boolean>;
-  /** Records below `offset` were handed out. Before the reader's end a puller may tell only the reader. */
+  /**
+   * Records below `offset` were handed out. Before the reader's end a puller may tell only the
+   * reader.
+   */
   advance(reader: PartitionReader, offset: number): void;
   /** As in `Puller`. */
   end(failure?: Failure): void;

@@ -46,7 +46,10 @@ export interface ConsumerParts extends FetcherParts {
   readonly unknown: UnknownOptions;
   readonly requestTimeoutMs: number;
   readonly onClosed: () => void;
-  /** Called when a loop has consumed all buffered records and asks for more. The loop waits for its promise. */
+  /**
+   * Called when a loop has consumed all buffered records and asks for more. The loop waits for its
+   * promise.
+   */
   readonly onWaiting?: () => Promise<void> | undefined;
   /** Called when a loop ends with a read error. */
   readonly onFailed?: (error: unknown) => void;
@@ -104,8 +107,8 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
   }
 
   /**
-   * The same records, a batch at a time, as producers made them. The position moves past a batch when
-   * it is handed out.
+   * The same records, a batch at a time, as producers made them. The position moves past a batch
+   * when it is handed out.
    */
   batches(): AsyncIterable<ConsumedBatch<OutputOf<K>, OutputOf<V>>> {
     return {
@@ -264,7 +267,9 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
     this.#lateFrom = pinned(from, startMs);
   }
 
-  /** Where partitions are to be read; undefined for those whose leaders have not answered in time. */
+  /**
+   * Where partitions are to be read; undefined for those whose leaders have not answered in time.
+   */
   async #findRanges(
     partitions: readonly TopicPartition[],
     from: LookupPosition,

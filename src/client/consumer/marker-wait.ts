@@ -6,8 +6,9 @@ import type { Waited } from '../cluster/leader-calls.ts';
 const PATIENCE_MS = 500;
 
 /**
- * A commit is answered before its markers are written. So one look-up of the committed ends waits a moment for the
- * transactions that are open at its first answers, and a program reads what it has just committed. Pure.
+ * A commit is answered before its markers are written. So one look-up of the committed ends waits a
+ * moment for the transactions that are open at its first answers, and a program reads what it has
+ * just committed. Pure.
  */
 export class MarkerWait {
   readonly #first = new Map<string, { readonly highWatermark: number; readonly atMs: number }>();

@@ -4,16 +4,16 @@ import type { Clock, Timers } from '../../env/ports.ts';
 const SLICE_MS = 10;
 /**
  * A fast loop reads the clock once for this many records. Once for four still slows it by a tenth.
- * This many records may run without a pause if the loop suddenly gets slow. With 16, records of 3 ms
- * pass the 50 ms that the client simulation allows.
+ * This many records may run without a pause if the loop suddenly gets slow. With 16, records of 3
+ * ms pass the 50 ms that the client simulation allows.
  */
 const FAST_STRIDE = 12;
 const FAST_MS = 0.1;
 const CHECKS_UNTIL_FAST = 64;
 
 /**
- * Makes the readers of a client return to the event loop. A loop that has records at hand runs on promise reactions alone,
- * and would starve heartbeats, commits and the program's own timers.
+ * Makes the readers of a client return to the event loop. A loop that has records at hand runs on
+ * promise reactions alone, and would starve heartbeats, commits and the program's own timers.
  */
 export class Pacer {
   readonly #clock: Clock;

@@ -81,7 +81,10 @@ export class PartitionReader implements TopicPartition {
     return this.#position >= this.endOffset;
   }
 
-  /** False for a record that the program has finished before. Only a member of a group knows such records. */
+  /**
+   * False for a record that the program has finished before. Only a member of a group knows such
+   * records.
+   */
   wants(_offset: number): boolean {
     return true;
   }

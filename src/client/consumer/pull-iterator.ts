@@ -2,8 +2,8 @@ import type { Pacer } from './pacer.ts';
 
 export interface Puller<T> {
   /**
-   * The next item if it is here; `undefined` if none is, and a promise of either if it takes time to
-   * make. May throw, which ends the iteration.
+   * The next item if it is here; `undefined` if none is, and a promise of either if it takes time
+   * to make. May throw, which ends the iteration.
    */
   pull(): T | undefined | Promise<T | undefined>;
   /** Waits until `pull` may have one; false at the end. */
@@ -41,7 +41,8 @@ export class PullIterator<T> implements AsyncIterator<T, undefined> {
       const item = this.#puller.pull();
       if (item === undefined) return this.#inTurn(undefined, undefined);
       if (isPromise(item)) return this.#inTurn(undefined, item);
-      // In this order the object has the shape of V8's own results, for which it skips the search for `then`.
+      // In this order the object has the shape of V8's own results, for which it skips the search
+      // for `then`.
       return Promise.resolve({ value: item, done: false });
     } catch (error) {
       this.#end({ error });

@@ -22,8 +22,9 @@ export interface ConsumerRecord<K = Uint8Array, V = Uint8Array> {
 }
 
 /**
- * What a reader does with a record whose key or value it cannot decode: end with the error, leave the record out, or call
- * a function. The function gets the record as bytes. The reader goes on when it returns, and ends if it throws.
+ * What a reader does with a record whose key or value it cannot decode: end with the error, leave
+ * the record out, or call a function. The function gets the record as bytes. The reader goes on
+ * when it returns, and ends if it throws.
  */
 export type OnUnreadable =
   | 'fail'
@@ -86,8 +87,8 @@ export class RecordDecoder<K, V> {
   }
 
   /**
-   * Moves on to the next record that is wanted: not before the reader's position, nor at or beyond its
-   * end. False if the batch has no more.
+   * Moves on to the next record that is wanted: not before the reader's position, nor at or beyond
+   * its end. False if the batch has no more.
    */
   advance(cursor: RecordCursor, reader: PartitionReader): boolean {
     try {

@@ -33,7 +33,10 @@ export class GroupCommits {
     this.#send = send;
   }
 
-  /** Resolves when what counts as processed now is stored, for all partitions that the member still has. */
+  /**
+   * Resolves when what counts as processed now is stored, for all partitions that the member still
+   * has.
+   */
   store(): Promise<void> {
     this.#next ??= this.inTurn(() => {
       this.#next = undefined;

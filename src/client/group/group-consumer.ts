@@ -22,12 +22,14 @@ import { type Handler, RecordRunner, type RunOptions } from './record-runner.ts'
 type RecordPlace = TopicPartition & { readonly offset: number };
 
 /**
- * A member of a consumer group. It reads the partitions that the group gives to it, and the group keeps how far:
+ * A member of a consumer group. It reads the partitions that the group gives to it, and the group
+ * keeps how far:
  *
  *     for await (const record of consumer) …
  *
- * A record counts as processed when the loop asks for the next one. Whatever happens, each record is
- * processed at least once. `batches()` and `run()` are two more ways to read; a member has one loop at a time.
+ * A record counts as processed when the loop asks for the next one. Whatever happens, each record
+ * is processed at least once. `batches()` and `run()` are two more ways to read; a member has one
+ * loop at a time.
  */
 export class GroupConsumer<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>
   implements AsyncIterable<ConsumerRecord<OutputOf<K>, OutputOf<V>>>
@@ -50,7 +52,10 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
     return this.#loop((source) => new RecordPuller(source, this.#decoder));
   }
 
-  /** The same records, a batch at a time. A batch counts as processed when the loop asks for the next one. */
+  /**
+   * The same records, a batch at a time. A batch counts as processed when the loop asks for the
+   * next one.
+   */
   batches(): AsyncIterable<ConsumedBatch<OutputOf<K>, OutputOf<V>>> {
     return {
       [Symbol.asyncIterator]: () => this.#loop((source) => new BatchPuller(source, this.#decoder)),
@@ -58,9 +63,9 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
   }
 
   /**
-   * Works on many records at a time. A record counts as processed when its handler has returned. Ends after `stop` or
-   * `close`, or rejects with the first error that a handler throws, which gets a property `record`. In each case no further
-   * handler begins, and those that run are waited for.
+   * Works on many records at a time. A record counts as processed when its handler has returned.
+   * Ends after `stop` or `close`, or rejects with the first error that a handler throws, which gets
+   * a property `record`. In each case no further handler begins, and those that run are waited for.
    */
   run(handler: Handler<ConsumerRecord<OutputOf<K>, OutputOf<V>>>): Promise<void>;
   run(
@@ -88,12 +93,18 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
     return this.#driver.state.held.all.filter(({ isStarted }) => isStarted).map(placeOf);
   }
 
-  /** Offset of the record that is handed out next; `undefined` if this member does not have the partition. */
+  /**
+   * Offset of the record that is handed out next; `undefined` if this member does not have the
+   * partition.
+   */
   position(place: TopicPartition): number | undefined {
     return this.#heldOf(place)?.position;
   }
 
-  /** For each partition of this member, how many records it has not been handed yet. Asks the leaders. */
+  /**
+   * For each partition of this member, how many records it has not been handed yet. Asks the
+   * leaders.
+   */
   async lag(): Promise<(TopicPartition & { readonly lag: number })[]> {
     const { state, start } = this.#driver;
     const held = [...state.held.all];
@@ -109,8 +120,9 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
   }
 
   /**
-   * Goes on in a partition of this member at an offset, or at the first record of a time or later. When it has resolved, no
-   * record from before begins. The group's offset follows, but with `commit: 'manual'` only backwards.
+   * Goes on in a partition of this member at an offset, or at the first record of a time or later.
+   * When it has resolved, no record from before begins. The group's offset follows, but with
+   * `commit: 'manual'` only backwards.
    */
   async seek(target: SeekTarget): Promise<void> {
     const position = positionOf(target);
@@ -134,7 +146,10 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
     this.#driver.update();
   }
 
-  /** Begins no record of these partitions until `resume`. The member keeps them, and pauses them also if it gets them later. */
+  /**
+   * Begins no record of these partitions until `resume`. The member keeps them, and pauses them
+   * also if it gets them later.
+   */
   pause(partitions: readonly TopicPartition[]): void {
     this.#driver.state.setPaused(namesOf(partitions), true);
     this.#driver.update();
@@ -168,7 +183,10 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
     if (held.isLost && (held.stored?.offset ?? -1) <= record.offset) throw lostError(record);
   }
 
-  /** The work on a record goes on outside the loop: the offset does not pass it until `finish`, and the partition stays. */
+  /**
+   * The work on a record goes on outside the loop: the offset does not pass it until `finish`, and
+   * the partition stays.
+   */
   begin(record: RecordPlace): void {
     this.#heldOf(checked(record))?.begin(offsetOf(record));
   }
@@ -189,15 +207,19 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
     this.#driver.update();
   }
 
-  /** Begins no more records, and ends the loop after those that it works on. `close` then stores the offsets, and leaves. */
+  /**
+   * Begins no more records, and ends the loop after those that it works on. `close` then stores the
+   * offsets, and leaves.
+   */
   stop(): void {
     this.#driver.state.stop();
     this.#driver.update();
   }
 
   /**
-   * Begins no more records, waits for those that run, stores the offsets, and leaves the group. It waits at most for
-   * `closeTimeoutMs` or until the signal aborts, and never for the handler or loop that calls it.
+   * Begins no more records, waits for those that run, stores the offsets, and leaves the group. It
+   * waits at most for `closeTimeoutMs` or until the signal aborts, and never for the handler or
+   * loop that calls it.
    */
   close(options?: { readonly signal?: AbortSignal }): Promise<void> {
     this.#parts.unknown.check('`close`', options, { signal: true });

@@ -299,7 +299,10 @@ export class GroupDriver {
     this.update();
   }
 
-  /** Neither a hook nor the coordinator holds up `close` any longer. The coordinator ends the session by itself. */
+  /**
+   * Neither a hook nor the coordinator holds up `close` any longer. The coordinator ends the
+   * session by itself.
+   */
   #giveUp(): void {
     this.#isOutOfTime = true;
     this.#hook?.abandon();

@@ -7,7 +7,10 @@ import type { Work } from './held-partition.ts';
 
 type Item = AnyRecord | ConsumedBatch<unknown, unknown>;
 
-/** `for await` over records or batches of a member. An item is finished when the loop asks for the next one. */
+/**
+ * `for await` over records or batches of a member. An item is finished when the loop asks for the
+ * next one.
+ */
 export class GroupLoop<T extends Item> implements Puller<T>, View, Caller {
   readonly kind = 'in order';
   isOver = false;

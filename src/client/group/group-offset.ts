@@ -19,8 +19,9 @@ export interface StoredOffset {
 export const MAX_METADATA_BYTES: number = 4_000;
 
 /**
- * `varve:100+20-0,3,7` says that the 20 records from offset 100 on are finished, except 100, 103 and 107. A long list
- * follows a `~` instead: the steps from gap to gap (`0,3,4`), deflated, in base64url.
+ * `varve:100+20-0,3,7` says that the 20 records from offset 100 on are finished, except 100, 103
+ * and 107. A long list follows a `~` instead: the steps from gap to gap (`0,3,4`), deflated, in
+ * base64url.
  */
 const FORMAT = /^varve:(\d{1,15})\+(\d{1,15})(?:-(.+)|~([\w-]+))$/;
 const LIST = /^0(?:,\d{1,15})*$/;
@@ -33,7 +34,8 @@ export function toStored({ end, pending }: GroupOffset, maxBytes: number): Store
   const offset = pending[0] ?? end;
   for (let count = Math.min(pending.length, MAX_GAPS); ; count = Math.floor(count * 0.8)) {
     let limit = pending[count] ?? end;
-    // Pending records at the very end need no mention. So a loop, which finishes in order, stores no text.
+    // Pending records at the very end need no mention. So a loop, which finishes in order, stores
+    // no text.
     while (count > 0 && pending[count - 1] === limit - 1) limit = pending[--count]!;
     if (count === 0 || maxBytes === 0) return { offset, metadata: '' };
     const gaps = pending.slice(0, count).map((each) => each - offset);

@@ -24,31 +24,49 @@ export interface GroupConsumerOptions<
   /** Id of the group. Its members share the partitions. */
   readonly group: string;
   /**
-   * Names of topics, or an expression for them, which also finds topics that are made later. An expression without `^` and
-   * `$` has to match the whole name.
+   * Names of topics, or an expression for them, which also finds topics that are made later. An
+   * expression without `^` and `$` has to match the whole name.
    */
   readonly topics: readonly string[] | RegExp;
-  /** Where a group without any offset begins; `earliest` by default. Partitions that come later begin at their first record. */
+  /**
+   * Where a group without any offset begins; `earliest` by default. Partitions that come later
+   * begin at their first record.
+   */
   readonly from?: 'earliest' | 'latest';
-  /** What to do when the log no longer has the group's offset; `earliest` by default, with a warning. */
+  /**
+   * What to do when the log no longer has the group's offset; `earliest` by default, with a
+   * warning.
+   */
   readonly onOutOfRange?: 'error' | 'earliest' | 'latest';
-  /** `auto`: a record counts as processed when its handler returns or the loop asks for the next one (the default). `manual`: when `commit` says so. */
+  /**
+   * `auto`: a record counts as processed when its handler returns or the loop asks for the next one
+   * (the default). `manual`: when `commit` says so.
+   */
   readonly commit?: 'auto' | 'manual';
   /** How often offsets are stored, in ms; 500 by default. */
   readonly commitIntervalMs?: number;
   /** A member that is silent for this long is out of the group, in ms; 10,000 by default. */
   readonly sessionTimeoutMs?: number;
-  /** How long the member may take to finish its work on partitions that it gives up, in ms; by default the maximum, 24 days. */
+  /**
+   * How long the member may take to finish its work on partitions that it gives up, in ms; by
+   * default the maximum, 24 days.
+   */
   readonly rebalanceTimeoutMs?: number;
   /** How long `close` waits for handlers and for the body of a loop, in ms; 10,000 by default. */
   readonly closeTimeoutMs?: number;
-  /** A name that outlives restarts: a member that comes back under it within the session gets its partitions back. */
+  /**
+   * A name that outlives restarts: a member that comes back under it within the session gets its
+   * partitions back.
+   */
   readonly instanceId?: string;
   /** The program, as tools show it; `varve` by default. */
   readonly clientId?: string;
   /** Called before records of new partitions come; they wait until it is done. */
   readonly onAssigned?: (partitions: readonly TopicPartition[]) => void | Promise<void>;
-  /** Called when partitions are given up: their records are processed, and their offsets are not stored yet. */
+  /**
+   * Called when partitions are given up: their records are processed, and their offsets are not
+   * stored yet.
+   */
   readonly onRevoked?: (partitions: readonly TopicPartition[]) => void | Promise<void>;
 }
 

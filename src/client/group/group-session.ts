@@ -66,7 +66,10 @@ const MAX_HEARTBEAT_MS = 3_000;
 /** A broker that takes longer to name the coordinator may be frozen, so another is asked. */
 const ATTEMPT_TIMEOUT_MS = 3_000;
 
-/** Only a stream that lasts this long ends the backoff: a coordinator that cannot write takes a member and then drops it. */
+/**
+ * Only a stream that lasts this long ends the backoff: a coordinator that cannot write takes a
+ * member and then drops it.
+ */
 const STEADY_MS = 1_000;
 
 /** Errors that mean that the coordinator has removed the member. */
@@ -123,19 +126,28 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
     return { memberId: this.#memberId, memberEpoch: this.#memberEpoch };
   }
 
-  /** The member has carried out the newest assignment, and reads these partitions. The rest goes to others. */
+  /**
+   * The member has carried out the newest assignment, and reads these partitions. The rest goes to
+   * others.
+   */
   owns(partitions: readonly OwnedPartition[]): void {
     this.#owned = partitions;
     const assignmentNumber = this.#assignmentNumber;
     if (assignmentNumber !== undefined) this.#send({ owned: { partitions, assignmentNumber } });
   }
 
-  /** Resolves when the offsets are stored. Rejects if one is not, as the partition belongs to another member. */
+  /**
+   * Resolves when the offsets are stored. Rejects if one is not, as the partition belongs to
+   * another member.
+   */
   async commit(commits: readonly OffsetCommit[]): Promise<void> {
     expectStored(await this.#ask({ commits, leave: false }));
   }
 
-  /** Leaves the group after a last commit. Rejects if the offsets are not stored; the session is over in any case. */
+  /**
+   * Leaves the group after a last commit. Rejects if the offsets are not stored; the session is
+   * over in any case.
+   */
   async leave(commits: readonly OffsetCommit[] = []): Promise<void> {
     try {
       // The coordinator may have accepted a join that it has not answered yet.

@@ -27,7 +27,10 @@ export class GroupStart {
   readonly #parts: GroupParts;
   readonly #closed = new AbortController();
   #isPrepared = false;
-  /** The ends of the partitions when this member found the group without offsets, by topic id and index. */
+  /**
+   * The ends of the partitions when this member found the group without offsets, by topic id and
+   * index.
+   */
   readonly #ends = new Map<string, number>();
   #patternCheck: Timer | undefined;
 
@@ -79,7 +82,10 @@ export class GroupStart {
     return await this.#parts.offsets.find(partitions, at, { readCommitted, timeoutMs, signal });
   }
 
-  /** The committed records from each position on. Undefined where offsets tell that, or the leader does not count. */
+  /**
+   * The committed records from each position on. Undefined where offsets tell that, or the leader
+   * does not count.
+   */
   async countRecords(
     partitions: readonly (TopicPartition & { readonly position: number })[],
   ): Promise<(number | undefined)[]> {
@@ -133,7 +139,8 @@ export class GroupStart {
       partitions.map((_, partition) => ({ topic, topicId, partition })),
     );
     const ends = await this.find(places, 'latest', this.#closed.signal);
-    // Another member may have placed the group meanwhile, and these ends would lie beyond records that it has to read.
+    // Another member may have placed the group meanwhile, and these ends would lie beyond records
+    // that it has to read.
     if (places.length === 0 || (await this.#hasOffsets())) return;
     for (const [at, { topicId, partition }] of places.entries()) {
       this.#ends.set(`${topicId}/${partition}`, ends[at]!);

@@ -19,8 +19,9 @@ export interface HeldRules {
 /**
  * A partition that a member of a group reads, and which of its records are finished. Pure.
  *
- * A record that the reader hands out is *open* until it is finished or given back. One that was given back comes *again*:
- * the reader goes back to it, and leaves out the finished records after it.
+ * A record that the reader hands out is *open* until it is finished or given back. One that was
+ * given back comes *again*: the reader goes back to it, and leaves out the finished records after
+ * it.
  */
 export class HeldPartition extends PartitionReader {
   /** `onAssigned` has returned for it. */
@@ -95,7 +96,10 @@ export class HeldPartition extends PartitionReader {
     return offset < met || offset === this.#unreadable;
   }
 
-  /** The log no longer has the position. If it has lost its end, other records have taken the offsets. */
+  /**
+   * The log no longer has the position. If it has lost its end, other records have taken the
+   * offsets.
+   */
   override jumpTo(offset: number): void {
     if (offset < this.position) this.seek(offset);
     else this.moveTo(offset);
@@ -123,7 +127,10 @@ export class HeldPartition extends PartitionReader {
     if (!isFinished) this.recall();
   }
 
-  /** Takes back the records that wait for their turn, and goes back to the first record that comes again. */
+  /**
+   * Takes back the records that wait for their turn, and goes back to the first record that comes
+   * again.
+   */
   recall(): void {
     this.#round++;
     this.#dropRemoved();
@@ -201,7 +208,9 @@ export class HeldPartition extends PartitionReader {
     return { end, pending };
   }
 
-  /** The reader has passed these without handing them out: retention or compaction has removed them. */
+  /**
+   * The reader has passed these without handing them out: retention or compaction has removed them.
+   */
   #dropRemoved(): void {
     for (const offset of this.#again) if (offset < this.position) this.#again.delete(offset);
   }

@@ -23,8 +23,9 @@ export const partitionKey = ({ topicId, partition }: OwnedPartition): string =>
   `${topicId}/${partition}`;
 
 /**
- * All decisions of a member of a group. Pure: the methods tell it what has happened, and `nextStep` says what follows from
- * the state as it is now. So the order of events does not matter, and a newer assignment simply replaces an older one.
+ * All decisions of a member of a group. Pure: the methods tell it what has happened, and `nextStep`
+ * says what follows from the state as it is now. So the order of events does not matter, and a
+ * newer assignment simply replaces an older one.
  */
 export class MemberState {
   readonly held: ReaderTable<HeldPartition> = new ReaderTable();
@@ -80,7 +81,10 @@ export class MemberState {
     return this.#failure;
   }
 
-  /** The member should `rest` if this lasts. One that has not begun its first loop yet keeps its partitions. */
+  /**
+   * The member should `rest` if this lasts. One that has not begun its first loop yet keeps its
+   * partitions.
+   */
   get isUnused(): boolean {
     const isOver = this.#loop === 'ended' || (this.#isBlocked && this.#loop === 'not yet');
     return isOver && this.#goal === 'read';
@@ -138,7 +142,10 @@ export class MemberState {
     this.#openOrClose();
   }
 
-  /** Holds those of the partitions that the member is still to read. They can be moved, and are not read before `start`. */
+  /**
+   * Holds those of the partitions that the member is still to read. They can be moved, and are not
+   * read before `start`.
+   */
   hold(partitions: readonly AssignedPartition[], starts: readonly number[]): HeldPartition[] {
     return partitions.flatMap((each, at) => {
       if (this.#goal !== 'read' || !this.#assigned.has(partitionKey(each))) return [];
@@ -216,7 +223,10 @@ export class MemberState {
     work.held.end(work, isFinished);
   }
 
-  /** The member no longer waits for this work. Its records count only if it finishes before the last commit. */
+  /**
+   * The member no longer waits for this work. Its records count only if it finishes before the last
+   * commit.
+   */
   abandon(work: Work): void {
     this.#running.delete(work);
     this.#waitsForBegun &&= !work.held.hasBegunRecords;

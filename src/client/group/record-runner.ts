@@ -17,7 +17,10 @@ export interface RunOptions {
 }
 
 export interface HandlerContext {
-  /** Aborts when the work no longer counts: the member has lost the partition, or `close` has stopped waiting. */
+  /**
+   * Aborts when the work no longer counts: the member has lost the partition, or `close` has
+   * stopped waiting.
+   */
   readonly signal: AbortSignal;
 }
 
@@ -263,7 +266,10 @@ export class RecordRunner<R extends AnyRecord> implements View {
 /** Errors to which `withRecord` has added `record`. A program may throw the same object again. */
 const marked = new WeakSet<object>();
 
-/** Adds `record` to an error, unless the program uses that name itself. Loggers do not print it: it holds the value. */
+/**
+ * Adds `record` to an error, unless the program uses that name itself. Loggers do not print it: it
+ * holds the value.
+ */
 function withRecord(error: unknown, record: AnyRecord): unknown {
   if (typeof error !== 'object' || error === null) return error;
   if (Reflect.get(error, 'record') !== undefined && !marked.has(error)) return error;

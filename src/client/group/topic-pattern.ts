@@ -6,7 +6,10 @@ const PART = /\\.|\[(?:\\.|[^\]\\])*\]|([$^])/gsu;
 const isAnchored = ({ source }: RegExp): boolean =>
   [...source.matchAll(PART)].some(([, anchor]) => anchor !== undefined);
 
-/** With `^` or `$` an expression matches as in JavaScript. Without them it has to match the whole name, as in Kafka. */
+/**
+ * With `^` or `$` an expression matches as in JavaScript. Without them it has to match the whole
+ * name, as in Kafka.
+ */
 const wholeSource = (topics: RegExp): string =>
   isAnchored(topics) ? `.*(?:${topics.source}).*` : topics.source;
 

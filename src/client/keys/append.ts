@@ -10,14 +10,20 @@ import { type Key, shownKey } from './key-codec.ts';
 import { APPENDS, ITEM_BYTES } from './key-stream.ts';
 import type { KeyedTopic } from './keyed-topic.ts';
 
-/** The offset of a key's newest record; `none` if it has no record, or was deleted from a table. 0 is a version. */
+/**
+ * The offset of a key's newest record; `none` if it has no record, or was deleted from a table. 0
+ * is a version.
+ */
 export type Version = number | 'none';
 
 /** The version that a key must have for a write to succeed. */
 export type Expected = Version | 'any';
 
 export interface WriteOptions extends CallOptions {
-  /** Names the write, so that a repeat stores nothing: at most 256 bytes, and random by default. It counts for its first key. */
+  /**
+   * Names the write, so that a repeat stores nothing: at most 256 bytes, and random by default. It
+   * counts for its first key.
+   */
   readonly id?: string | undefined;
   /** Headers for each record of the write. */
   readonly headers?: ProducerRecord<never, never>['headers'];
@@ -30,7 +36,10 @@ export interface Written {
   /** The offset of its last record. */
   readonly offset: number;
   readonly id: string;
-  /** True if the `id` that the caller gave was stored already, by an earlier call or an earlier attempt of this one. */
+  /**
+   * True if the `id` that the caller gave was stored already, by an earlier call or an earlier
+   * attempt of this one.
+   */
   readonly duplicate: boolean;
 }
 
@@ -51,13 +60,22 @@ export interface AppendOutcome {
 export const writeNames = { id: true, headers: true, signal: true, timeoutMs: true } as const;
 
 const MAX_ID_BYTES = 256;
-/** Of one append: its records, their headers and its conditions. A broker limits the memory of a decoded request. */
+/**
+ * Of one append: its records, their headers and its conditions. A broker limits the memory of a
+ * decoded request.
+ */
 const MAX_PARTS = 10_000;
 const PART_BYTES = 64;
-/** How long a leader waits for its replicas. Then it answers, and the client looks for another leader. */
+/**
+ * How long a leader waits for its replicas. Then it answers, and the client looks for another
+ * leader.
+ */
 const BROKER_TIMEOUT_MS = 5_000;
 
-/** One atomic write. The constructor checks it, and `send` repeats it with one id until its outcome is known. */
+/**
+ * One atomic write. The constructor checks it, and `send` repeats it with one id until its outcome
+ * is known.
+ */
 export class Append {
   readonly #topic: KeyedTopic;
   readonly #changes: readonly Change[];

@@ -12,14 +12,19 @@ import { type SnapshotOptions, Snapshots } from './snapshots.ts';
 export interface StateOptions<State, Event> {
   /** The state of a key without events. */
   readonly initial: State;
-  /** Returns the state after an event, or changes it in place and returns nothing. It must be synchronous and deterministic. */
+  /**
+   * Returns the state after an event, or changes it in place and returns nothing. It must be
+   * synchronous and deterministic.
+   */
   // biome-ignore lint/suspicious/noConfusingVoidType: a function without `return` has this type
   readonly apply: (state: State, event: Event) => State | void;
   /** How many keys have their state in memory; 10,000 by default. */
   readonly cacheSize?: number;
   /** Makes a deep copy of a state. Only a state with instances of classes needs it. */
   readonly clone?: (state: State) => State;
-  /** Keeps snapshots in the table `TOPIC.snapshots`, so that a load need not read a long history. */
+  /**
+   * Keeps snapshots in the table `TOPIC.snapshots`, so that a load need not read a long history.
+   */
   readonly snapshots?: SnapshotOptions;
 }
 
@@ -37,7 +42,10 @@ export interface Loaded<State> extends Known<State> {
   readonly hasId: boolean;
 }
 
-/** Builds the states of an entity from the cache, from snapshots, and from the events that follow them. */
+/**
+ * Builds the states of an entity from the cache, from snapshots, and from the events that follow
+ * them.
+ */
 export class EntityStates<State, Event> {
   readonly clone: (state: State) => State;
   readonly #topic: KeyedTopic;
@@ -91,7 +99,8 @@ export class EntityStates<State, Event> {
   }
 
   /**
-   * The state after these events. It works on a copy, so an `apply` that throws leaves nothing half done.
+   * The state after these events. It works on a copy, so an `apply` that throws leaves nothing half
+   * done.
    *
    * @param explain makes the error to throw if `apply` throws for the event with this index
    */

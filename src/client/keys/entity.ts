@@ -36,7 +36,10 @@ export interface Handled<State, Event> extends EntityState<State>, RecordPlace {
   readonly duplicate: boolean;
 }
 
-/** Returns the events of a command, or throws to refuse it. It may run several times, so it should have no side effects. */
+/**
+ * Returns the events of a command, or throws to refuse it. It may run several times, so it should
+ * have no side effects.
+ */
 export type Decide<State, Event> = (state: State) => readonly Event[] | Promise<readonly Event[]>;
 
 const AFTER_CONFLICT: Backoff = { firstMs: 2, mostMs: 100 };
@@ -80,7 +83,10 @@ export class Entity<State, KeyInput, EventInput, Event> {
     return { state: this.#states.clone(state), version };
   }
 
-  /** Loads the state, lets `decide` choose events, and appends them unless the key has changed. Then it begins again. */
+  /**
+   * Loads the state, lets `decide` choose events, and appends them unless the key has changed. Then
+   * it begins again.
+   */
   async handle(
     key: KeyInput,
     decide: Decide<State, EventInput>,
@@ -127,8 +133,9 @@ export class Entity<State, KeyInput, EventInput, Event> {
       deadline.obstacle = outcome;
       loaded = await states.load(key, confirmed, deadline, loaded);
       if (loaded.hasId) break;
-      // A busy key nearly always has an append under way, so a retry at a random moment would starve. This
-      // pause ends with that append and brings its events: one round trip before its writer has loaded again.
+      // A busy key nearly always has an append under way, so a retry at a random moment would
+      // starve. This pause ends with that append and brings its events: one round trip before its
+      // writer has loaded again.
       const { random } = this.#topic.client.parts.env;
       const maxWaitMs = Math.ceil(backoffMs(AFTER_CONFLICT, conflicts - 1, random));
       loaded = await states.load(key, { stale: true, appendId, maxWaitMs }, deadline, loaded);
@@ -146,7 +153,8 @@ export class Entity<State, KeyInput, EventInput, Event> {
   ): Promise<Handled<State, EventInput> | VarveError> {
     const values = Array.from(events, (event) => this.#topic.codec.value(event));
     const append = new Append(this.#topic, [{ key, expected: loaded.version, values }], options);
-    // An event that cannot be read or applied would make every later load fail, so it is tried first.
+    // An event that cannot be read or applied would make every later load fail, so it is tried
+    // first.
     const state = this.#states.fold(loaded.state, await deadline.race(this.#asRead(values)));
     const outcome = await append.send(deadline).catch((error: unknown) => {
       if (error instanceof VarveError && error.code === 'VERSION_CONFLICT') return error;

@@ -57,7 +57,10 @@ interface StartOptions {
 }
 
 export interface SubscribeOptions extends StartOptions {
-  /** Is called when the events up to this version were erased, before any later event. Delete what you derived from them. */
+  /**
+   * Is called when the events up to this version were erased, before any later event. Delete what
+   * you derived from them.
+   */
   readonly onErase?: (version: number) => void | Promise<void>;
 }
 
@@ -69,7 +72,10 @@ export interface ReadOptions extends StartOptions, CallOptions {
   readonly backwards?: boolean | undefined;
   /** The most events; all by default. */
   readonly limit?: number | undefined;
-  /** Saves the leader's check that it still leads. During a failover the newest events may then be missing. */
+  /**
+   * Saves the leader's check that it still leads. During a failover the newest events may then be
+   * missing.
+   */
   readonly stale?: boolean | undefined;
 }
 
@@ -85,7 +91,10 @@ const readNames = {
   timeoutMs: true,
 };
 
-/** The events of a topic with `key.index=events`, key by key. An event's offset is the version that it gave to its key. */
+/**
+ * The events of a topic with `key.index=events`, key by key. An event's offset is the version that
+ * it gave to its key.
+ */
 export class EventStore<V extends Serialization = 'bytes', K extends Serialization = 'string'> {
   readonly #topic: KeyedTopic;
 
@@ -94,7 +103,10 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
     this.#topic = topic;
   }
 
-  /** Stores all events or none. Fails with VERSION_CONFLICT if the key does not have the expected version. */
+  /**
+   * Stores all events or none. Fails with VERSION_CONFLICT if the key does not have the expected
+   * version.
+   */
   async append(
     key: InputOf<K>,
     events: readonly InputOf<V>[],
@@ -133,7 +145,10 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
     return { versions: stored, ...written };
   }
 
-  /** The events that the key has when the loop begins. They include every append that was acknowledged before. */
+  /**
+   * The events that the key has when the loop begins. They include every append that was
+   * acknowledged before.
+   */
   async *read(
     key: InputOf<K>,
     options: ReadOptions = {},
@@ -160,7 +175,10 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
     }
   }
 
-  /** The events of a key, old and then new ones, each once and in order. The loop ends when the client closes. */
+  /**
+   * The events of a key, old and then new ones, each once and in order. The loop ends when the
+   * client closes.
+   */
   async *subscribe(
     key: InputOf<K>,
     options: SubscribeOptions = {},
@@ -183,8 +201,9 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
   }
 
   /**
-   * Erases all events of a key, and its snapshot. Reads miss them at once, and the brokers remove them from
-   * their files within the topic's `max.compaction.lag.ms`. The key itself stays, with a new version.
+   * Erases all events of a key, and its snapshot. Reads miss them at once, and the brokers remove
+   * them from their files within the topic's `max.compaction.lag.ms`. The key itself stays, with a
+   * new version.
    */
   async erase(key: InputOf<K>, options: EraseOptions = {}): Promise<Appended> {
     onlyKnown('`erase`', options, { expected: true, signal: true, timeoutMs: true });
@@ -201,13 +220,16 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
         throw cause;
       // A repeat would meet the same refusal, and its message says that a snapshot may remain.
       if (cause.code === 'TOPIC_AUTHORIZATION_FAILED') throw cause;
-      // The marker has changed the version, so a repeat that expects the old one would not reach the snapshot.
+      // The marker has changed the version, so a repeat that expects the old one would not reach
+      // the snapshot.
       const message = `key ${shownKey(change.key)} of ${this.#topic.name} may be erased only in part; call \`erase\` again, without \`expected\``;
       throw new VarveError('OUTCOME_UNKNOWN', message, { cause, retriable: cause.retriable });
     }
   }
 
-  /** Views each key as a state that follows from its events. Make it once, as it holds the cache. */
+  /**
+   * Views each key as a state that follows from its events. Make it once, as it holds the cache.
+   */
   entity<State>(
     options: EntityOptions<State, OutputOf<V>>,
   ): Entity<State, InputOf<K>, InputOf<V>, OutputOf<V>> {

@@ -12,7 +12,10 @@ import { Slots } from '../slots.ts';
 import { KeyRouter } from './key-router.ts';
 import { Turns } from './turns.ts';
 
-/** A table keeps the id of a write for 10 minutes. The client must have stopped repeating the write by then. */
+/**
+ * A table keeps the id of a write for 10 minutes. The client must have stopped repeating the write
+ * by then.
+ */
 const MAX_TIMEOUT_MS = 300_000;
 
 export interface KeyParts {
@@ -24,7 +27,9 @@ export interface KeyParts {
   readonly limits: ProducerLimits;
 }
 
-/** What all event stores and tables of a client share: the streams, the order of calls, and the end. */
+/**
+ * What all event stores and tables of a client share: the streams, the order of calls, and the end.
+ */
 export class KeyClient {
   readonly parts: KeyParts;
   readonly router: KeyRouter;

@@ -17,7 +17,10 @@ import {
 } from './key-stream.ts';
 
 const WATCH_MS = 100;
-/** After this long without an answer, the client asks the other brokers whether the silent one is fenced. */
+/**
+ * After this long without an answer, the client asks the other brokers whether the silent one is
+ * fenced.
+ */
 const SILENT_MS = 1_000;
 /** A stream that owes answers and brings none for this long is replaced. */
 const DEAD_MS = 10_000;
@@ -118,7 +121,10 @@ export class KeyRouter {
     return stream;
   }
 
-  /** Closes the streams that are idle or dead. Returns the silent brokers, or undefined if no stream is left. */
+  /**
+   * Closes the streams that are idle or dead. Returns the silent brokers, or undefined if no stream
+   * is left.
+   */
   #inspect(): number[] | undefined {
     const nowMs = this.#env.clock.monotonicMs();
     // A long poll is silent on purpose, so it causes only one question a second.
@@ -136,7 +142,9 @@ export class KeyRouter {
     return this.#streams.length === 0 ? undefined : [...silent];
   }
 
-  /** Stops waiting for a fenced broker once another one leads. Until then its answer may still come. */
+  /**
+   * Stops waiting for a fenced broker once another one leads. Until then its answer may still come.
+   */
   async #leave(nodeId: number): Promise<void> {
     const streams = this.#streams.filter((stream) => stream.nodeId === nodeId);
     const topics = new Set(

@@ -38,7 +38,10 @@ export interface StreamKind<Item extends KeyItem = KeyItem, Answer extends KeyAn
   readonly waitMs: number;
   /** A stream with this many unanswered bytes gets no more items. Another stream is opened. */
   readonly maxBytes: number;
-  /** Further items wait in the client. If their time runs out there, it is sure that they were not carried out. */
+  /**
+   * Further items wait in the client. If their time runs out there, it is sure that they were not
+   * carried out.
+   */
   readonly maxSent: number;
   requestOf(items: readonly Item[]): unknown;
   answersOf(response: unknown): readonly Answer[];
@@ -62,14 +65,20 @@ export const READS: StreamKind<KeyRead, KeyRecords> = {
   answersOf: ({ reads }: { reads: KeyRecords[] }) => reads,
 };
 
-/** A broker stops reading a stream that has 8 MiB of parked reads. So long polls have streams of their own. */
+/**
+ * A broker stops reading a stream that has 8 MiB of parked reads. So long polls have streams of
+ * their own.
+ */
 export const POLLS: StreamKind<KeyRead, KeyRecords> = {
   ...READS,
   waitMs: 20_000,
   maxBytes: 4 * 1024 * 1024,
 };
 
-/** Each item counts this much beside its keys and records. So a message has far fewer than the 10,000 items that a broker takes. */
+/**
+ * Each item counts this much beside its keys and records. So a message has far fewer than the
+ * 10,000 items that a broker takes.
+ */
 export const ITEM_BYTES = 256;
 const MESSAGE_BYTES = 1024 * 1024;
 
@@ -110,18 +119,27 @@ export class Attempt {
   }
 }
 
-/** One stream of the key service to one broker. The items of one turn of the event loop share a message. */
+/**
+ * One stream of the key service to one broker. The items of one turn of the event loop share a
+ * message.
+ */
 export class KeyStream implements TypedStreamEvents<unknown> {
   readonly kind: StreamKind;
   readonly nodeId: number;
-  /** Ticks of the router since the broker last answered, or began to owe an answer. A program that blocks its event loop adds none. */
+  /**
+   * Ticks of the router since the broker last answered, or began to owe an answer. A program that
+   * blocks its event loop adds none.
+   */
   quietTicks = 0;
   readonly #env: ClientEnv;
   readonly #name: string;
   readonly #messageBytes: number;
   readonly #stream: TypedStream<unknown>;
   readonly #unsent = new Fifo<Attempt>();
-  /** What the broker has not answered yet, by correlation id. The call of such an attempt may have ended. */
+  /**
+   * What the broker has not answered yet, by correlation id. The call of such an attempt may have
+   * ended.
+   */
   readonly #sent = new Slots<Attempt>();
   #bytes = 0;
   #mayWrite = true;

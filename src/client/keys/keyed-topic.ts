@@ -37,7 +37,10 @@ const kinds = {
   table: { noun: 'a table', open: 'table', create: 'createTable' },
 } as const;
 
-/** A topic with a key index, as one event store or table sees it. It stays bound to the id that it finds first. */
+/**
+ * A topic with a key index, as one event store or table sees it. It stays bound to the id that it
+ * finds first.
+ */
 export class KeyedTopic {
   readonly name: string;
   readonly client: KeyClient;
@@ -118,7 +121,10 @@ export class KeyedTopic {
     );
   }
 
-  /** One read of a subscription. It outlasts an outage, and warns of it. Undefined if the client was closed. */
+  /**
+   * One read of a subscription. It outlasts an outage, and warns of it. Undefined if the client was
+   * closed.
+   */
   async poll(key: Key, query: Query, signal: AbortSignal | undefined): Promise<Page | undefined> {
     const options = { timeoutMs: 2 * POLLS.waitMs, ...(signal === undefined ? {} : { signal }) };
     while (!this.client.isClosed) {

@@ -26,7 +26,10 @@ const LOAD_TIMEOUT_MS = 5_000;
 /** A broker that takes longer may be cut off from the controller, so the next one is asked. */
 const ATTEMPT_TIMEOUT_MS = 5_000;
 
-/** The snapshots of an entity, in the table `TOPIC.snapshots`. They only save time, so an outage of the table is a warning. */
+/**
+ * The snapshots of an entity, in the table `TOPIC.snapshots`. They only save time, so an outage of
+ * the table is a warning.
+ */
 export class Snapshots {
   readonly every: number;
   readonly #schema: number;
@@ -51,7 +54,10 @@ export class Snapshots {
     snapshotUsers.set(name, `${apply}`);
   }
 
-  /** Undefined if none fits. Throws if the table is missing, of another kind or not allowed, which the program must mend. */
+  /**
+   * Undefined if none fits. Throws if the table is missing, of another kind or not allowed, which
+   * the program must mend.
+   */
   async load({ bytes }: Key, topicId: string): Promise<Snapshot | undefined> {
     const table = this.#table;
     try {
@@ -72,8 +78,9 @@ export class Snapshots {
   }
 
   /**
-   * Never rejects. A snapshot must not bring erased events back. `erase` first stores its marker, and then
-   * replaces the snapshot. So either this sees the marker, or its write comes before that one, or conflicts.
+   * Never rejects. A snapshot must not bring erased events back. `erase` first stores its marker,
+   * and then replaces the snapshot. So either this sees the marker, or its write comes before that
+   * one, or conflicts.
    */
   async save(ofEvents: Key, topicId: string, { state, version }: Snapshot): Promise<void> {
     try {
@@ -133,8 +140,9 @@ export async function eraseSnapshot(
 }
 
 /**
- * A broker describes topics from its own metadata, which may lag. The active controller checks a creation, so a dry
- * run of one tells for sure that there is no table. A producer has the right to it.
+ * A broker describes topics from its own metadata, which may lag. The active controller checks a
+ * creation, so a dry run of one tells for sure that there is no table. A producer has the right to
+ * it.
  */
 async function isTable({ name, client }: KeyedTopic, options: CallOptions): Promise<boolean> {
   const { channels, metadata, limits } = client.parts;

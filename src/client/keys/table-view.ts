@@ -21,7 +21,10 @@ interface Row {
   readonly version: number;
 }
 
-/** A record that cannot be read fails only the look-ups of its key, and only until the key is written again. */
+/**
+ * A record that cannot be read fails only the look-ups of its key, and only until the key is
+ * written again.
+ */
 interface Unreadable {
   readonly error: unknown;
 }
@@ -32,7 +35,10 @@ type Rows = Map<string, Row | Unreadable>;
 /** Makes a projection of the table's topic. */
 export type Project = (options: ProjectionOptions<Rows>) => Projection<Rows>;
 
-/** A whole table in memory, a little behind the broker. Every look-up throws once the view has failed or is closed. */
+/**
+ * A whole table in memory, a little behind the broker. Every look-up throws once the view has
+ * failed or is closed.
+ */
 export class TableView<KeyInput, Key, Value> {
   readonly #topic: KeyedTopic;
   readonly #projection: Projection<Rows>;

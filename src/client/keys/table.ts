@@ -17,12 +17,17 @@ import type { KeyedTopic, Page } from './keyed-topic.ts';
 import { ABSENT, type Project, type TableEntry, TableView } from './table-view.ts';
 
 export interface GetOptions extends CallOptions {
-  /** Saves the leader's check that it still leads. During a failover the value may then be an older one. */
+  /**
+   * Saves the leader's check that it still leads. During a failover the value may then be an older
+   * one.
+   */
   readonly stale?: boolean | undefined;
 }
 
 export interface PutOptions extends WriteOptions {
-  /** The version that the key must have: a number, `none` for an absent key, or `any` (the default). */
+  /**
+   * The version that the key must have: a number, `none` for an absent key, or `any` (the default).
+   */
   readonly expected?: Expected;
 }
 
@@ -46,7 +51,10 @@ export class Table<V extends Serialization = 'bytes', K extends Serialization = 
     return await this.#get(this.#topic.codec.key(key), options);
   }
 
-  /** The entries in the order of the keys. Each key is read on its own, so they need not be of one moment. */
+  /**
+   * The entries in the order of the keys. Each key is read on its own, so they need not be of one
+   * moment.
+   */
   async getMany(
     keys: readonly InputOf<K>[],
     options: GetOptions = {},
@@ -77,7 +85,10 @@ export class Table<V extends Serialization = 'bytes', K extends Serialization = 
     return { version: 'none', ...(await this.#write(key, undefined, options)) };
   }
 
-  /** The entry of a key now, and after each change. A slow loop skips to the newest. It ends when the client closes. */
+  /**
+   * The entry of a key now, and after each change. A slow loop skips to the newest. It ends when
+   * the client closes.
+   */
   async *watch(
     key: InputOf<K>,
     options: { readonly signal?: AbortSignal } = {},
@@ -95,7 +106,10 @@ export class Table<V extends Serialization = 'bytes', K extends Serialization = 
     }
   }
 
-  /** Reads the whole table into memory, and keeps following it. Resolves when the view has all that was there at the call. */
+  /**
+   * Reads the whole table into memory, and keeps following it. Resolves when the view has all that
+   * was there at the call.
+   */
   async view(
     options: { readonly signal?: AbortSignal } = {},
   ): Promise<TableView<InputOf<K>, OutputOf<K>, OutputOf<V>>> {

@@ -6,7 +6,9 @@ interface Turn {
   left: PromiseWithResolvers<void> | undefined;
 }
 
-/** Lets the calls that share a name run one after the other, in the order in which they were made. */
+/**
+ * Lets the calls that share a name run one after the other, in the order in which they were made.
+ */
 export class Turns {
   /** The newest call of each name. */
   readonly #last = new Map<string, Turn>();

@@ -27,7 +27,9 @@ export interface AdmissionParts {
   readonly sender: Sender;
 }
 
-/** The batch that has taken a record as its last one, or the promise of a record that has to wait. */
+/**
+ * The batch that has taken a record as its last one, or the promise of a record that has to wait.
+ */
 export type Admitted = ProducerBatch | Promise<RecordMetadata>;
 
 /** A record that waits for its topic, its partition or buffer space. */
@@ -197,7 +199,10 @@ export class Admission {
     };
   }
 
-  /** The topic or partition that a record waits for, as a key of `#waitingForMetadata`; undefined if it is known. */
+  /**
+   * The topic or partition that a record waits for, as a key of `#waitingForMetadata`; undefined if
+   * it is known.
+   */
   #missing(topic: TopicQueues | undefined, name: string, wanted: number): string | undefined {
     if (topic === undefined) return name;
     const isLacking = wanted >= topic.metadata.partitions.length;

@@ -9,7 +9,10 @@ const MAX_WASTE_DOUBLINGS = 2;
  */
 export class BatchMemory {
   readonly #mostKeptBytes: number;
-  /** At index n the buffers of 2^n bytes or more. The last one may still be in the processor's cache. */
+  /**
+   * At index n the buffers of 2^n bytes or more. The last one may still be in the processor's
+   * cache.
+   */
   readonly #free: Uint8Array<ArrayBuffer>[][] = Array.from({ length: 32 }, () => []);
   #keptBytes = 0;
 

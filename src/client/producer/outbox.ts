@@ -38,7 +38,10 @@ export interface EncodedRecord {
 
 const NO_HEADERS: readonly RecordHeader[] = [];
 
-/** Encodes records and delivers them to their partitions, for a plain producer or a transactional one. */
+/**
+ * Encodes records and delivers them to their partitions, for a plain producer or a transactional
+ * one.
+ */
 export class Outbox {
   /** While it is set, new records are refused. */
   isClosing = false;

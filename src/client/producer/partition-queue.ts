@@ -12,7 +12,10 @@ export interface PartitionQueueSettings {
   readonly isIdempotent: boolean;
   readonly lingerMs: number;
   readonly deliveryTimeoutMs: number;
-  /** Batches from the oldest without an answer to the newest sent: a broker recognises the last five. */
+  /**
+   * Batches from the oldest without an answer to the newest sent: a broker recognises the last
+   * five.
+   */
   readonly maxInFlight: number;
 }
 
@@ -173,7 +176,9 @@ export class PartitionQueue {
     return isReady ? first : undefined;
   }
 
-  /** The batch that `next` gave is being sent; its sequence is fixed and it takes no more records. */
+  /**
+   * The batch that `next` gave is being sent; its sequence is fixed and it takes no more records.
+   */
   take(batch: ProducerBatch): void {
     if (batch === this.#waiting[0]) {
       this.#waiting.shift();
@@ -307,7 +312,8 @@ export class PartitionQueue {
   }
 
   #outOfSequence(batch: ProducerBatch, error: VarveError): void {
-    // The broker refuses a batch when the one before it is missing. The queue sends it again after that one.
+    // The broker refuses a batch when the one before it is missing. The queue sends it again after
+    // that one.
     if (batch !== this.#sent[0]) return;
     // If it were stored now, it would follow batches that were sent after it.
     if (batch.wasOvertaken || this.#isInTransaction) this.#giveUp(batch, error);

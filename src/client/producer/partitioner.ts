@@ -9,7 +9,10 @@ import { wholeNumber } from '../options.ts';
  */
 export type Partitioner = (topic: string, key: Uint8Array | null, partitionCount: number) => number;
 
-/** The partition to which a producer sends a key by default, as Kafka's Java client does. A text counts as UTF-8. */
+/**
+ * The partition to which a producer sends a key by default, as Kafka's Java client does. A text
+ * counts as UTF-8.
+ */
 export function partitionForKey(key: Uint8Array | string, partitionCount: number): number {
   if (typeof key !== 'string' && !(key instanceof Uint8Array)) {
     throw argumentError(`a key is a Uint8Array or a string as it is stored, not ${String(key)}`);

@@ -42,7 +42,8 @@ export function reactionTo(
   error: ErrorMessage,
   batch?: { readonly hasMixedKeys: boolean; readonly hasMixedTimes: boolean },
 ): ProduceReaction {
-  // A broker refuses a whole batch for one record. Halving it until its records are alike spares the others.
+  // A broker refuses a whole batch for one record. Halving it until its records are alike spares
+  // the others.
   if (error.code === Errors.INVALID_RECORD.code && batch?.hasMixedKeys) return 'split';
   if (error.code === Errors.INVALID_TIMESTAMP.code && batch?.hasMixedTimes) return 'split';
   return reactions.get(error.code) ?? (error.retriable ? 'retry' : 'fail');

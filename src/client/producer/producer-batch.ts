@@ -15,7 +15,9 @@ export interface RecordMetadata {
   readonly partition: number;
   /** -1 if the record is stored at an offset that the broker no longer knows (a late retry). */
   readonly offset: number;
-  /** Time of the record in ms since 1970: its own, or that of the append if the topic keeps that. */
+  /**
+   * Time of the record in ms since 1970: its own, or that of the append if the topic keeps that.
+   */
   readonly timestampMs: number;
 }
 
@@ -48,7 +50,9 @@ export interface ProducerBatchPlace {
   readonly serial: number;
 }
 
-/** The producer of a batch: with its id and epoch the broker recognises a batch that comes again. */
+/**
+ * The producer of a batch: with its id and epoch the broker recognises a batch that comes again.
+ */
 export interface ProducerIdentity {
   readonly id: ProducerId;
   readonly epoch: number;
@@ -181,7 +185,8 @@ export class ProducerBatch {
   }
 
   /**
-   * Lends the whole batch. The bytes do not change before `returnBytes`, even if the batch is given up.
+   * Lends the whole batch. The bytes do not change before `returnBytes`, even if the batch is given
+   * up.
    *
    * @param identity undefined for a producer that is not idempotent
    */

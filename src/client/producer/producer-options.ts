@@ -30,13 +30,14 @@ export interface ProducerOptions<
   /** `none` by default. */
   readonly compression?: CompressionName;
   /**
-   * `all` (the default): a record counts as stored when every in-sync replica has it; `leader`: when
-   * the leader has it, and then the loss of that one broker can lose it.
+   * `all` (the default): a record counts as stored when every in-sync replica has it; `leader`:
+   * when the leader has it, and then the loss of that one broker can lose it.
    */
   readonly acks?: 'all' | 'leader';
   /**
-   * True (the default): a record that is sent again after a lost answer is not stored twice. When that
-   * cannot be known, `send` fails with OUTCOME_UNKNOWN. Without it, records may repeat and swap.
+   * True (the default): a record that is sent again after a lost answer is not stored twice. When
+   * that cannot be known, `send` fails with OUTCOME_UNKNOWN. Without it, records may repeat and
+   * swap.
    */
   readonly idempotent?: boolean;
   /** After this time a record is given up, in ms; 120,000 by default. */

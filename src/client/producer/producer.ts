@@ -27,7 +27,8 @@ export interface SendOptions {
 }
 
 /**
- * Sends records, in batches. Calls to one partition are stored in the order in which they were made.
+ * Sends records, in batches. Calls to one partition are stored in the order in which they were
+ * made.
  */
 export class Producer<K extends Serialization = 'bytes', V extends Serialization = 'bytes'> {
   readonly #tracing: Tracing | undefined;
@@ -60,8 +61,8 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
   }
 
   /**
-   * Sends records and waits for all. It is faster than `send` for each, as the records share one promise.
-   * Fails with the first error; the others are sent nonetheless.
+   * Sends records and waits for all. It is faster than `send` for each, as the records share one
+   * promise. Fails with the first error; the others are sent nonetheless.
    */
   sendBatch(
     records: readonly ProducerRecord<InputOf<K>, InputOf<V>>[],
@@ -71,8 +72,9 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
   }
 
   /**
-   * Stores a record that the cluster appends to its topic when it is due: once, and never early. It replaces a waiting
-   * record of that topic with the same `id`. Resolves when the record is durable, and fails like `send`.
+   * Stores a record that the cluster appends to its topic when it is due: once, and never early. It
+   * replaces a waiting record of that topic with the same `id`. Resolves when the record is
+   * durable, and fails like `send`.
    */
   schedule(
     record: ScheduledRecord<InputOf<K>, InputOf<V>>,
@@ -89,7 +91,9 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
     return this.#tracing?.send([record], schedule) ?? schedule();
   }
 
-  /** Removes the scheduled record with this id, if it still waits. Resolves when that is durable. */
+  /**
+   * Removes the scheduled record with this id, if it still waits. Resolves when that is durable.
+   */
   async cancel(scheduled: Scheduled, options?: SendOptions): Promise<void> {
     await this.#change('`cancel`', scheduled, options, () => cancellationOf(scheduled));
   }
@@ -110,8 +114,8 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
   }
 
   /**
-   * Takes no more records, waits for those that are under way (or the signal), and ends the streams.
-   * What has no answer by then fails.
+   * Takes no more records, waits for those that are under way (or the signal), and ends the
+   * streams. What has no answer by then fails.
    */
   close(options?: SendOptions): Promise<void> {
     this.#closing ??= this.#close(this.#signalOf('`close`', options));

@@ -1,12 +1,18 @@
 import type { Admitted } from './admission.ts';
 import { type BatchOutcome, ProducerBatch, type RecordMetadata } from './producer-batch.ts';
 
-/** Collects where the records of one call are stored, with a promise for each batch instead of each record. */
+/**
+ * Collects where the records of one call are stored, with a promise for each batch instead of each
+ * record.
+ */
 export class Receipts {
   readonly #outcomes: Promise<BatchOutcome>[] = [];
   /** The index of each batch in `#outcomes`. */
   readonly #slots = new Map<Admitted, number>();
-  /** Three numbers for each run of records that follow each other in a batch: its slot, its start and its end. */
+  /**
+   * Three numbers for each run of records that follow each other in a batch: its slot, its start
+   * and its end.
+   */
   readonly #runs: number[] = [];
   #last: Admitted | undefined;
 

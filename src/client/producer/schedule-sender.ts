@@ -156,7 +156,10 @@ export class ScheduleSender {
     return calls;
   }
 
-  /** Settles the calls. All attempts have the same serial, and lose entries at most, so a broker stores only one. */
+  /**
+   * Settles the calls. All attempts have the same serial, and lose entries at most, so a broker
+   * stores only one.
+   */
   async #request(line: Line, given: readonly Call[]): Promise<void> {
     const { clock, timers, random } = this.#env;
     const { signal } = this.#closing;

@@ -6,9 +6,15 @@ import { argumentError } from '../errors.ts';
 import { milliseconds, onlyKnown, partitionIndex, text, wholeNumber } from '../options.ts';
 import type { ProducerRecord } from './producer-record.ts';
 
-/** A record to schedule, with either `delayMs` or `at`. Its timestamp will be the time of its arrival. */
+/**
+ * A record to schedule, with either `delayMs` or `at`. Its timestamp will be the time of its
+ * arrival.
+ */
 export type ScheduledRecord<K, V> = Omit<ProducerRecord<K, V>, 'timestampMs'> & {
-  /** Names the record within its topic, to replace or cancel it: at most 256 bytes, and unique by default. */
+  /**
+   * Names the record within its topic, to replace or cancel it: at most 256 bytes, and unique by
+   * default.
+   */
   readonly id?: string;
 } & (
     | {

@@ -188,7 +188,9 @@ export class Sender {
       .map(([nodeId]) => nodeId);
   }
 
-  /** Stops waiting for a fenced broker once another one leads. Until then its answer may still come. */
+  /**
+   * Stops waiting for a fenced broker once another one leads. Until then its answer may still come.
+   */
   #fenced(nodeId: number): void {
     void this.#refreshTopicsOf(nodeId).then(() => {
       const connection = this.#connections.get(nodeId);

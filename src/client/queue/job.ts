@@ -13,8 +13,9 @@ export interface RetryOptions {
 }
 
 /**
- * A record that a queue has handed to this worker. Call at most one of its methods. Each resolves when the outcome is
- * stored, and rejects with JOB_LOST if that is not known. You need not await it.
+ * A record that a queue has handed to this worker. Call at most one of its methods. Each resolves
+ * when the outcome is stored, and rejects with JOB_LOST if that is not known. You need not await
+ * it.
  */
 export class Job<K = Uint8Array, V = Uint8Array> implements ConsumerRecord<K, V> {
   readonly topic: string;
@@ -47,7 +48,10 @@ export class Job<K = Uint8Array, V = Uint8Array> implements ConsumerRecord<K, V>
     return this.#acknowledge(AcknowledgeType.accept, '', undefined);
   }
 
-  /** This attempt has failed. The job returns later, or becomes a dead letter if it was the last attempt. */
+  /**
+   * This attempt has failed. The job returns later, or becomes a dead letter if it was the last
+   * attempt.
+   */
   retry(options: RetryOptions = {}): Promise<void> {
     onlyKnown('`retry`', options, { delayMs: true, reason: true });
     const { delayMs, reason = 'the worker has asked for a retry' } = options;

@@ -77,7 +77,10 @@ export class LeaderStreams {
     }
   }
 
-  /** Asks each time another broker, as one that is cut off knows only old leaders. It outlasts an outage. */
+  /**
+   * Asks each time another broker, as one that is cut off knows only old leaders. It outlasts an
+   * outage.
+   */
   async #describe(round: number): Promise<Queue> {
     const { env, channels, logger } = this.#parts;
     const { signal } = this.#stopping;

@@ -7,8 +7,9 @@ const WORK_MS = 50;
 const MAX_PER_FINISHED = 4;
 
 /**
- * How many jobs a worker takes ahead. It goes by the time in which the worker had jobs. By the whole time, a worker
- * that waits for a distant or busy broker would seem slow, and so would keep waiting.
+ * How many jobs a worker takes ahead. It goes by the time in which the worker had jobs. By the
+ * whole time, a worker that waits for a distant or busy broker would seem slow, and so would keep
+ * waiting.
  */
 export class Prefetch {
   jobs = 0;

@@ -31,7 +31,9 @@ export interface QueueOptions<
 export interface WorkOptions {
   /** How many jobs run at a time; 16 by default, and at most 10,000. */
   readonly concurrency?: number;
-  /** After this long a handler's signal aborts, and its attempt has failed; 30 minutes by default. */
+  /**
+   * After this long a handler's signal aborts, and its attempt has failed; 30 minutes by default.
+   */
   readonly timeoutMs?: number;
 }
 
@@ -62,7 +64,10 @@ export class Queue<K extends Serialization = 'bytes', V extends Serialization = 
     this.#parts = parts;
   }
 
-  /** Calls the handler for each job. A return accepts the job, and a throw retries it. Resolves after `close`. */
+  /**
+   * Calls the handler for each job. A return accepts the job, and a throw retries it. Resolves
+   * after `close`.
+   */
   run(handler: Handler<Job<OutputOf<K>, OutputOf<V>>>): Promise<void>;
   run(options: WorkOptions, handler: Handler<Job<OutputOf<K>, OutputOf<V>>>): Promise<void>;
   async run(first: WorkOptions | Handler<never>, second?: Handler<never>): Promise<void> {
@@ -90,7 +95,8 @@ export class Queue<K extends Serialization = 'bytes', V extends Serialization = 
       if (done) return { done, value: undefined };
       return {
         done: false,
-        // The loop reads this in the context of its body, so `close` can tell that the body calls it.
+        // The loop reads this in the context of its body, so `close` can tell that the body calls
+        // it.
         get value() {
           continueAs(value.delivery);
           return value.job as Job<OutputOf<K>, OutputOf<V>>;
@@ -104,9 +110,10 @@ export class Queue<K extends Serialization = 'bytes', V extends Serialization = 
   }
 
   /**
-   * Begins no more jobs, waits for those that run, and leaves when their outcomes are stored. It waits for jobs at most
-   * for `closeTimeoutMs` or until the signal aborts, and never for the handler or loop that calls it. Unfinished jobs go
-   * to other workers, and their attempts do not count.
+   * Begins no more jobs, waits for those that run, and leaves when their outcomes are stored. It
+   * waits for jobs at most for `closeTimeoutMs` or until the signal aborts, and never for the
+   * handler or loop that calls it. Unfinished jobs go to other workers, and their attempts do not
+   * count.
    */
   async close(options?: { readonly signal?: AbortSignal }): Promise<void> {
     const signal = options?.signal;

@@ -26,7 +26,9 @@ export interface RedriveClient {
   };
 }
 
-/** Copies dead letters to the queue's redrive topic, and then deletes them. Returns their number. */
+/**
+ * Copies dead letters to the queue's redrive topic, and then deletes them. Returns their number.
+ */
 export async function redrive(
   client: RedriveClient,
   findQueue: () => Promise<Queue>,
@@ -105,7 +107,9 @@ async function moveLetters(
   }
 }
 
-/** A redrive deletes what it has copied, so it must not touch records that others have put there. */
+/**
+ * A redrive deletes what it has copied, so it must not touch records that others have put there.
+ */
 const foreignRecord = (
   queue: string,
   { topic, partition, offset }: FailedRecord,

@@ -38,7 +38,9 @@ export class WorkStream implements TypedStreamEvents<WorkResponse> {
   #holdsSuspect = false;
   /** When the next heartbeat is due, on the monotonic clock. */
   #heartbeatMs = Number.NEGATIVE_INFINITY;
-  /** Counted in ticks, so a program that blocks its event loop does not take the broker for silent. */
+  /**
+   * Counted in ticks, so a program that blocks its event loop does not take the broker for silent.
+   */
   #msSinceHeard = 0;
   #state: 'open' | 'leaving' | 'closed' = 'open';
 
@@ -71,7 +73,9 @@ export class WorkStream implements TypedStreamEvents<WorkResponse> {
     this.#send(this.#capacity);
   }
 
-  /** The broker takes back the jobs without an outcome, confirms the others, and ends the stream. */
+  /**
+   * The broker takes back the jobs without an outcome, confirms the others, and ends the stream.
+   */
   leave(): void {
     if (this.#state !== 'open') return;
     this.#send(0);

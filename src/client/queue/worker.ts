@@ -61,7 +61,10 @@ export class Worker {
     });
   }
 
-  /** The next job that may begin, which counts as running until `finish`. Undefined once the worker closes. */
+  /**
+   * The next job that may begin, which counts as running until `finish`. Undefined once the worker
+   * closes.
+   */
   async next(): Promise<Delivery | undefined> {
     while (this.#state === 'working') {
       const mayBegin = this.#arrived.size > 0 && this.#running.size < this.#concurrency;
@@ -90,7 +93,10 @@ export class Worker {
     this.#flushSoon();
   }
 
-  /** Begins no more jobs, and leaves when those that run have finished. It does not wait for its caller. */
+  /**
+   * Begins no more jobs, and leaves when those that run have finished. It does not wait for its
+   * caller.
+   */
   close(timeoutMs: number): void {
     for (const caller of currentCallers() as Delivery[]) this.#abort(caller);
     if (this.#state !== 'working') return;

@@ -43,7 +43,10 @@ type AnyOptions = DatabaseProjectionOptions<Serialization, Serialization>;
 const MAX_RECORDS = 1_000;
 const names = { load: true, write: true, clear: true, version: true, ...replayNames };
 
-/** A projection whose state is in the program's database. Each record changes the rows exactly once, also over a crash. */
+/**
+ * A projection whose state is in the program's database. Each record changes the rows exactly once,
+ * also over a crash.
+ */
 export class DatabaseProjection {
   readonly #options: AnyOptions;
   readonly #parts: ProjectionParts;
@@ -83,7 +86,10 @@ export class DatabaseProjection {
     return this.#caughtUp.promise;
   }
 
-  /** Resolves when the projection was closed; rejects if one of its functions or the reading has failed. */
+  /**
+   * Resolves when the projection was closed; rejects if one of its functions or the reading has
+   * failed.
+   */
   get done(): Promise<void> {
     this.#awaited.add('done');
     return this.#done;

@@ -24,7 +24,10 @@ import {
 type Applied<State> = State | void;
 
 export interface Versioned {
-  /** Change it when the code of the projection changes. What another version has saved is then built again from the first record. */
+  /**
+   * Change it when the code of the projection changes. What another version has saved is then built
+   * again from the first record.
+   */
   readonly version?: number | string;
 }
 
@@ -37,7 +40,8 @@ interface Keeping<State, K, V> extends Versioned {
     record: ConsumerRecord<K, V>,
   ) => Applied<State> | Promise<Applied<State>>;
   /** Keeps the state over restarts; without it each start replays all. */
-  // The second type keeps `fileCheckpoints(path)` without a type argument from making `State` unknown.
+  // The second type keeps `fileCheckpoints(path)` without a type argument from making `State`
+  // unknown.
   readonly store?: CheckpointStore<State> | CheckpointStore<unknown>;
   /** How often the state is saved, in ms; 10,000 by default. */
   readonly saveIntervalMs?: number;
@@ -150,25 +154,35 @@ export class Projection<State> {
     return this.#former === undefined ? this.#state : this.#former.state;
   }
 
-  /** Resolves when the state has in it all that was there at the start. Rejects if that cannot be. */
+  /**
+   * Resolves when the state has in it all that was there at the start. Rejects if that cannot be.
+   */
   get caughtUp(): Promise<void> {
     if (!this.#isCaughtUp) this.#awaited.add('caughtUp');
     return this.#caughtUp.promise;
   }
 
-  /** Resolves when the projection was closed; rejects if `apply`, the loading or the reading has failed. */
+  /**
+   * Resolves when the projection was closed; rejects if `apply`, the loading or the reading has
+   * failed.
+   */
   get done(): Promise<void> {
     this.#awaited.add('done');
     return this.#done;
   }
 
-  /** Resolves when `state` includes a record: pass the result of a write. It waits for `requestTimeoutMs` by default. */
+  /**
+   * Resolves when `state` includes a record: pass the result of a write. It waits for
+   * `requestTimeoutMs` by default.
+   */
   reached(written: RecordPlace, options: CallOptions = {}): Promise<void> {
     this.#settleSoon();
     return this.#waits.add(written, options);
   }
 
-  /** The replay may have handed out a record that the loop has not got yet. In a new turn it has. */
+  /**
+   * The replay may have handed out a record that the loop has not got yet. In a new turn it has.
+   */
   #settleSoon(): void {
     this.#parts.timers.nextTurn(() => this.#settle());
   }
@@ -179,7 +193,10 @@ export class Projection<State> {
     if (replay !== undefined) this.#waits.settle(replay, (partition) => replay.position(partition));
   }
 
-  /** Saves the state, after the record that is being applied. So `apply` may call it, but must not await it. */
+  /**
+   * Saves the state, after the record that is being applied. So `apply` may call it, but must not
+   * await it.
+   */
   async save(): Promise<void> {
     if (!this.#isApplying || !currentCallers().includes(this.#caller))
       return await this.#saveSoon();
@@ -202,7 +219,10 @@ export class Projection<State> {
     await this.#due.promise;
   }
 
-  /** Ends after the record that is being applied, and saves the state. After the signal it neither waits nor saves. */
+  /**
+   * Ends after the record that is being applied, and saves the state. After the signal it neither
+   * waits nor saves.
+   */
   close(options?: { readonly signal?: AbortSignal }): Promise<void> {
     const isWithin = currentCallers().includes(this.#caller);
     if (isWithin && !this.#isApplying) this.#impatience.abort();
@@ -234,7 +254,10 @@ export class Projection<State> {
     }
   }
 
-  /** An `apply` that has not returned by the next turn may wait for `close`. The projection then ends in the background. */
+  /**
+   * An `apply` that has not returned by the next turn may wait for `close`. The projection then
+   * ends in the background.
+   */
   async #closeFromApply(closing: Promise<void>): Promise<void> {
     // It may fail before the next turn.
     closing.catch(() => {});

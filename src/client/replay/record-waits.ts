@@ -6,7 +6,10 @@ import { argumentError } from '../errors.ts';
 import { milliseconds, onlyKnown, partitionIndex, wholeNumber } from '../options.ts';
 import type { Replay } from './replay.ts';
 
-/** Where a record is: the result of a write, or a record that was read. An offset of -1 stands for no record. */
+/**
+ * Where a record is: the result of a write, or a record that was read. An offset of -1 stands for
+ * no record.
+ */
 export interface RecordPlace {
   readonly topic: string;
   readonly partition: number;
@@ -69,7 +72,8 @@ export class RecordWaits {
   }
 
   /**
-   * A replay that has passed a record may have missed its tombstone. Such a wait goes on until the rebuild has passed it.
+   * A replay that has passed a record may have missed its tombstone. Such a wait goes on until the
+   * rebuild has passed it.
    *
    * @param positionOf the offset of the first record that the projection lacks
    */

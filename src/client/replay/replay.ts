@@ -20,7 +20,10 @@ export interface Checkpoint {
   readonly topicId: string;
   /** By partition: the offset of the next record. */
   readonly offsets: readonly number[];
-  /** By partition: up to where no tombstone was missed. Left out where that is the same as `offsets`. */
+  /**
+   * By partition: up to where no tombstone was missed. Left out where that is the same as
+   * `offsets`.
+   */
   readonly tombstonesSeenTo?: readonly number[];
   /** Those of the further topics, if the replay reads several. */
   readonly others?: readonly Checkpoint[];
@@ -58,9 +61,15 @@ type Shared<K extends Serialization, V extends Serialization> = Omit<
 
 export interface ReplayOptions<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>
   extends Shared<K, V> {
-  /** Where to begin: `earliest` by default, an offset, a time, the last records, or where a checkpoint was made. */
+  /**
+   * Where to begin: `earliest` by default, an offset, a time, the last records, or where a
+   * checkpoint was made.
+   */
   readonly from?: Exclude<StartPosition, 'latest'> | Checkpoint;
-  /** What to do if records or tombstones are gone that the replay never saw: `warn` (the default), or `fail`. */
+  /**
+   * What to do if records or tombstones are gone that the replay never saw: `warn` (the default),
+   * or `fail`.
+   */
   readonly onIncomplete?: 'warn' | 'fail';
 }
 
@@ -165,8 +174,8 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
   }
 
   /**
-   * Resolves when all that was there at the start is processed: the loop has asked for the next record. Tells where that
-   * was. Rejects if the loop fails or the replay is closed before that.
+   * Resolves when all that was there at the start is processed: the loop has asked for the next
+   * record. Tells where that was. Rejects if the loop fails or the replay is closed before that.
    */
   get caughtUp(): Promise<Checkpoint> {
     return this.#caughtUp.promise;
@@ -192,7 +201,10 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
     );
   }
 
-  /** The offset after the record of a partition that the loop has got last. Undefined until the replay has begun. */
+  /**
+   * The offset after the record of a partition that the loop has got last. Undefined until the
+   * replay has begun.
+   */
   position(partition: TopicPartition): number | undefined {
     return this.#tracks.length === 0 ? undefined : this.#consumer.position(partition);
   }
@@ -204,15 +216,18 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
   }
 
   /**
-   * Checks now whether tombstones were missed, as the replay does once a minute. False if that ends the loop. It asks the
-   * leaders only if the replay has passed removed records.
+   * Checks now whether tombstones were missed, as the replay does once a minute. False if that ends
+   * the loop. It asks the leaders only if the replay has passed removed records.
    */
   checkTombstones(): Promise<boolean> {
     this.#lastCheck = this.#lastCheck.then(() => this.#check());
     return this.#lastCheck;
   }
 
-  /** Like `checkTombstones`, but asks until the leaders have answered. False if the replay closes first. */
+  /**
+   * Like `checkTombstones`, but asks until the leaders have answered. False if the replay closes
+   * first.
+   */
   async confirmTombstones(): Promise<boolean> {
     while (await this.checkTombstones()) {
       if (this.#wasAnswered || this.#isClosed) return this.#wasAnswered;
@@ -411,7 +426,9 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
     return !this.#interruption.signal.aborted;
   }
 
-  /** After a failure the watch stays in doubt, so a replay from a later checkpoint finds the same. */
+  /**
+   * After a failure the watch stays in doubt, so a replay from a later checkpoint finds the same.
+   */
   #judge(track: Track, answer: PartitionOffset): void {
     const watch = this.#watchOf(track, answer.partition);
     if (answer.tombstonesFrom > watch.seenTo)
@@ -477,7 +494,10 @@ export function quietResolvers<T>(): {
   return resolvers;
 }
 
-/** A checkpoint of another topic fits only a restored copy of that topic, and only as far as the backup went. */
+/**
+ * A checkpoint of another topic fits only a restored copy of that topic, and only as far as the
+ * backup went.
+ */
 function checkOrigin(
   { topic, topicId, offsets }: Checkpoint,
   restore: TopicDescription['restore'],

@@ -2,8 +2,8 @@ import { types } from 'node:util';
 import { VarveError } from '../errors.ts';
 
 /**
- * A state as JSON. What JSON cannot express stands as `{"$varve": TYPE, "value": …}`. A state of plain data has no such
- * tags, and its text is that of `JSON.stringify`.
+ * A state as JSON. What JSON cannot express stands as `{"$varve": TYPE, "value": …}`. A state of
+ * plain data has no such tags, and its text is that of `JSON.stringify`.
  */
 const TAG = '$varve';
 /** Also ends the walk of a state that contains itself. */
@@ -45,7 +45,10 @@ export class StateWriter {
   readonly #seen: Set<object> | undefined;
   #text = '';
 
-  /** @param options with `findsRepeats`, an object in two places is a `change`. That costs memory for each object */
+  /**
+   * @param options with `findsRepeats`, an object in two places is a `change`. That costs memory
+   *   for each object
+   */
   constructor({ findsRepeats }: { readonly findsRepeats?: boolean } = {}) {
     this.#seen = findsRepeats ? new Set() : undefined;
   }

@@ -3,13 +3,16 @@ import type { PartitionReader } from '../consumer/partition-reader.ts';
 /**
  * Tells whether a replay has missed tombstones in one partition. Pure.
  *
- * Compaction drops a tombstone after `delete.retention.ms`, and the leader knows from which offset on it still has all.
- * Nothing is missed while that offset is at most `seenTo`.
+ * Compaction drops a tombstone after `delete.retention.ms`, and the leader knows from which offset
+ * on it still has all. Nothing is missed while that offset is at most `seenTo`.
  */
 export class TombstoneWatch {
   readonly #reader: Pick<PartitionReader, 'position' | 'unbrokenTo'>;
   #seenTo: number;
-  /** The reader has passed removed records, and the leader has not said yet that no tombstone was among them. */
+  /**
+   * The reader has passed removed records, and the leader has not said yet that no tombstone was
+   * among them.
+   */
   #isInDoubt = false;
 
   /** @param seenTo below it, the replay has seen the tombstones of all records that it has read */

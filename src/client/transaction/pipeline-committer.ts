@@ -25,7 +25,10 @@ export interface PipelineCommitterParts {
   onFailed(error: unknown): void;
 }
 
-/** The group refuses the offsets, or an input is deleted. The session learns by itself what the member still has. */
+/**
+ * The group refuses the offsets, or an input is deleted. The session learns by itself what the
+ * member still has.
+ */
 const rebalancing: ReadonlySet<string> = new Set([
   'UNKNOWN_MEMBER_ID',
   'STALE_MEMBER_EPOCH',
@@ -39,8 +42,9 @@ export const isDue = (held: HeldPartition): boolean =>
   held.isStarted && !held.isLost && finishedTo(held) !== held.stored?.offset;
 
 /**
- * Writes the results of finished records in one transaction with the offsets after them. The group takes no offsets
- * from a former owner, and the next owner waits for the outcome. After an abort the results stay for the next transaction.
+ * Writes the results of finished records in one transaction with the offsets after them. The group
+ * takes no offsets from a former owner, and the next owner waits for the outcome. After an abort
+ * the results stay for the next transaction.
  */
 export class PipelineCommitter implements Committer {
   readonly #parts: PipelineCommitterParts;
@@ -54,7 +58,9 @@ export class PipelineCommitter implements Committer {
     this.#parts = parts;
   }
 
-  /** Why the last commit has left finished records uncommitted that nobody else is about to take. */
+  /**
+   * Why the last commit has left finished records uncommitted that nobody else is about to take.
+   */
   get unstored(): { readonly error: unknown } | undefined {
     return this.#unstored;
   }
@@ -82,8 +88,9 @@ export class PipelineCommitter implements Committer {
   }
 
   /**
-   * Commits what is finished now. Under a quota or on a slow link that may not fit into one time-out, and the same
-   * transaction would be aborted for ever. So each time-out makes the next ones smaller.
+   * Commits what is finished now. Under a quota or on a slow link that may not fit into one
+   * time-out, and the same transaction would be aborted for ever. So each time-out makes the next
+   * ones smaller.
    */
   async #commitAll(partitions: readonly HeldPartition[]): Promise<void> {
     const { transactor, clock, logger, group } = this.#parts;
@@ -91,8 +98,8 @@ export class PipelineCommitter implements Committer {
     for (let isCut = true; isCut && !this.#isOver; ) {
       const writes = await transactor.begin();
       const beganMs = clock.monotonicMs();
-      // Offsets, results and member are taken in one turn. Handlers go on meanwhile, and the session may end.
-      // A partition that the member gets after that waits for the next commit.
+      // Offsets, results and member are taken in one turn. Handlers go on meanwhile, and the
+      // session may end. A partition that the member gets after that waits for the next commit.
       ends ??= new Map(partitions.filter(isDue).map((held) => [held, finishedTo(held)]));
       const { shares, bytes, count } = this.#parts.results.take(ends, this.#maxBytes);
       isCut = bytes >= this.#maxBytes;

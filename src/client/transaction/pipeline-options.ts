@@ -13,19 +13,26 @@ export interface PipelineOptions<
   OutV extends Serialization = V,
 > extends Omit<GroupConsumerOptions<K, V>, 'commit' | 'commitIntervalMs' | 'isolation'>,
     RunOptions {
-  /** The pause between two transactions, in ms; 100 by default. Readers get the results about this much later. */
+  /**
+   * The pause between two transactions, in ms; 100 by default. Readers get the results about this
+   * much later.
+   */
   readonly commitEveryMs?: number;
   /**
-   * How records are written. `key` and `value` are those of the input by default. The pipeline stops reading while
-   * `bufferBytes` (16 MiB) wait for their commit. `deliveryTimeoutMs` is the request timeout by default.
+   * How records are written. `key` and `value` are those of the input by default. The pipeline
+   * stops reading while `bufferBytes` (16 MiB) wait for their commit. `deliveryTimeoutMs` is the
+   * request timeout by default.
    */
   readonly output?: Omit<ProducerOptions<OutK, OutV>, 'acks' | 'idempotent'>;
   /**
-   * By default the group, a hyphen and a random text. An id that outlives restarts aborts at once what a crash has left
-   * open. Each running process needs its own.
+   * By default the group, a hyphen and a random text. An id that outlives restarts aborts at once
+   * what a crash has left open. Each running process needs its own.
    */
   readonly transactionalId?: string;
-  /** How long a crash may hold readers back, in ms; 10,000 by default. The time of handlers does not count. */
+  /**
+   * How long a crash may hold readers back, in ms; 10,000 by default. The time of handlers does not
+   * count.
+   */
   readonly transactionTimeoutMs?: number;
 }
 

@@ -48,8 +48,8 @@ export class PipelineResults {
   }
 
   /**
-   * What one transaction takes: the results before the end of each partition, in the order of their records. It stops
-   * after the result that reaches `maxBytes`.
+   * What one transaction takes: the results before the end of each partition, in the order of their
+   * records. It stops after the result that reaches `maxBytes`.
    */
   take(
     ends: ReadonlyMap<HeldPartition, number>,

@@ -19,7 +19,10 @@ import { Transactor } from './transactor.ts';
 /** Takes the results of one record. */
 export interface PipelineOutput<K = Uint8Array | string, V = Uint8Array | string>
   extends HandlerContext {
-  /** The record is written once the handler has returned, and not if it throws. Throws if the record is not valid. */
+  /**
+   * The record is written once the handler has returned, and not if it throws. Throws if the record
+   * is not valid.
+   */
   send(record: ProducerRecord<K, V>): void;
 }
 
@@ -35,7 +38,10 @@ export interface Pipeline extends Promise<void>, AsyncDisposable {
 
 type AnyHandler = PipelineHandler<AnyRecord, unknown, unknown>;
 
-/** A member of a group whose handlers only collect results. So no handler, however slow, keeps a transaction open. */
+/**
+ * A member of a group whose handlers only collect results. So no handler, however slow, keeps a
+ * transaction open.
+ */
 export class RunningPipeline {
   /** What the program gets. */
   readonly handle: Pipeline;
@@ -156,7 +162,10 @@ export class RunningPipeline {
       void this.#driver.commits.store();
   }
 
-  /** If neither a handler nor a commit can make room, the results wait for a record that is still to be read. */
+  /**
+   * If neither a handler nor a commit can make room, the results wait for a record that is still to
+   * be read.
+   */
   get #isFull(): boolean {
     if (this.#results.bytes < this.#transactor.settings.bufferBytes) return false;
     return this.#running > 0 || this.#driver.state.held.all.some(isDue);

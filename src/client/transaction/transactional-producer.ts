@@ -20,7 +20,9 @@ export interface NextOffset extends TopicPartition {
   readonly nextOffset: number;
 }
 
-/** An open transaction. Nobody has to await its writes. If one fails, the transaction is aborted. */
+/**
+ * An open transaction. Nobody has to await its writes. If one fails, the transaction is aborted.
+ */
 export interface Transaction<K = Uint8Array | string, V = Uint8Array | string> {
   /** Resolves when the record is stored. It counts only once the transaction is committed. */
   send(record: ProducerRecord<K, V>, options?: SendOptions): Promise<RecordMetadata>;
@@ -30,8 +32,8 @@ export interface Transaction<K = Uint8Array | string, V = Uint8Array | string> {
     options?: SendOptions,
   ): Promise<RecordMetadata[]>;
   /**
-   * Moves offsets of a group when the transaction commits. It is for a reader that chooses its own partitions: a group
-   * with members refuses it. `client.pipeline` does this for members.
+   * Moves offsets of a group when the transaction commits. It is for a reader that chooses its own
+   * partitions: a group with members refuses it. `client.pipeline` does this for members.
    */
   commitOffsets(group: string, offsets: readonly NextOffset[]): Promise<void>;
 }
@@ -80,9 +82,10 @@ export class TransactionalProducer<
   }
 
   /**
-   * Calls `work` once, in a transaction. Commits when it has returned and all its writes are stored, and returns its
-   * result. Aborts when it throws or a write fails, and rejects with that error. Only OUTCOME_UNKNOWN leaves open whether
-   * the transaction is committed. Calls that overlap take turns.
+   * Calls `work` once, in a transaction. Commits when it has returned and all its writes are
+   * stored, and returns its result. Aborts when it throws or a write fails, and rejects with that
+   * error. Only OUTCOME_UNKNOWN leaves open whether the transaction is committed. Calls that
+   * overlap take turns.
    */
   async transaction<T>(work: (tx: Transaction<InputOf<K>, InputOf<V>>) => T): Promise<Awaited<T>> {
     if (typeof work !== 'function')
@@ -119,8 +122,9 @@ export class TransactionalProducer<
   }
 
   /**
-   * Begins no more transactions, and waits for those that were asked for, or the signal. It does not wait for a
-   * transaction whose function calls it: that one is aborted, and those behind it fail.
+   * Begins no more transactions, and waits for those that were asked for, or the signal. It does
+   * not wait for a transaction whose function calls it: that one is aborted, and those behind it
+   * fail.
    */
   close(options?: SendOptions): Promise<void> {
     this.#parts.unknown.check('`close`', options, { signal: true });
@@ -163,7 +167,10 @@ export class TransactionalProducer<
     return result;
   }
 
-  /** The cluster has aborted the transaction by its time-out. A function that never returns must not hold up the producer. */
+  /**
+   * The cluster has aborted the transaction by its time-out. A function that never returns must not
+   * hold up the producer.
+   */
   async #inTime<T>(work: () => T): Promise<Awaited<T>> {
     const { id, timeoutMs } = this.#transactor;
     const late = Promise.withResolvers<never>();
@@ -222,7 +229,10 @@ export class TransactionalProducer<
     return Object.assign(tx, { schedule: () => add(() => Promise.reject(noSchedules())) });
   }
 
-  /** The program may not await this write, and the transaction can no longer report it. So it is a warning, too. */
+  /**
+   * The program may not await this write, and the transaction can no longer report it. So it is a
+   * warning, too.
+   */
   #refuseLate({ failure }: Writes): Promise<never> {
     const err = new VarveError(
       'INVALID_TXN_STATE',

@@ -28,8 +28,9 @@ export interface TransactionalProducerOptions<
   V extends Serialization = 'bytes',
 > extends ProducerOptions<K, V> {
   /**
-   * Names this producer across restarts. With its first transaction it fences every earlier producer of that name, and
-   * aborts what that one has left open. Each running process needs its own.
+   * Names this producer across restarts. With its first transaction it fences every earlier
+   * producer of that name, and aborts what that one has left open. Each running process needs its
+   * own.
    */
   readonly transactionalId: string;
   /** The cluster aborts a transaction this long after its first write, in ms; 60,000 by default. */
@@ -40,10 +41,16 @@ export interface TransactionalProducerOptions<
   readonly idempotent?: true;
 }
 
-/** After this idle time the id may have expired. Asking first saves the next transaction from an abort. */
+/**
+ * After this idle time the id may have expired. Asking first saves the next transaction from an
+ * abort.
+ */
 const IDLE_MS = 60_000;
 
-/** What a broker says when the coordinator has ended the epoch of a write, or the partition has lost track of it. */
+/**
+ * What a broker says when the coordinator has ended the epoch of a write, or the partition has lost
+ * track of it.
+ */
 const overtaken: ReadonlySet<string> = new Set([
   'INVALID_PRODUCER_EPOCH',
   'INVALID_PRODUCER_ID_MAPPING',
@@ -55,8 +62,9 @@ const overtaken: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * Owns a transactional id, and speaks Kafka's second protocol (KIP-890) for it. The caller runs one transaction at a time:
- * `begin`, some writes, and then `commit` or `abort`. Every epoch comes from the coordinator.
+ * Owns a transactional id, and speaks Kafka's second protocol (KIP-890) for it. The caller runs one
+ * transaction at a time: `begin`, some writes, and then `commit` or `abort`. Every epoch comes from
+ * the coordinator.
  */
 export class Transactor {
   readonly id: string;
@@ -70,7 +78,9 @@ export class Transactor {
   /** The coordinator of the group whose offsets were committed last. */
   #group: { readonly id: string; readonly coordinator: Coordinator } | undefined;
   #epoch: ProducerEpoch | undefined;
-  /** When the coordinator gave `#epoch`; in the far past if a transaction may have used it since. */
+  /**
+   * When the coordinator gave `#epoch`; in the far past if a transaction may have used it since.
+   */
   #freshMs = Number.NEGATIVE_INFINITY;
   #fenced: VarveError | undefined;
   #writes: Writes | undefined;
@@ -97,7 +107,10 @@ export class Transactor {
     this.outbox = new Outbox(plain, this.settings, env, parts);
   }
 
-  /** Makes sure of an unused epoch. That takes over the id, or settles a transaction whose end is not known. */
+  /**
+   * Makes sure of an unused epoch. That takes over the id, or settles a transaction whose end is
+   * not known.
+   */
   async prepare(): Promise<void> {
     if (this.#fenced !== undefined) throw this.#fenced;
     if (this.#env.clock.monotonicMs() - this.#freshMs < IDLE_MS) return;
@@ -154,7 +167,10 @@ export class Transactor {
     }
   }
 
-  /** Waits for the writes, and commits them. Of its errors only OUTCOME_UNKNOWN leaves open whether they count. */
+  /**
+   * Waits for the writes, and commits them. Of its errors only OUTCOME_UNKNOWN leaves open whether
+   * they count.
+   */
   async commit(writes: Writes): Promise<void> {
     await writes.finish();
     if (writes.failure !== undefined) throw await this.abort(writes, writes.failure.error);
@@ -181,8 +197,9 @@ export class Transactor {
   }
 
   /**
-   * Never rejects: without an answer, the next `begin` or the time-out aborts the transaction. Returns the error for
-   * the program. That is `reason`, unless the abort shows that a write has failed because the producer is fenced.
+   * Never rejects: without an answer, the next `begin` or the time-out aborts the transaction.
+   * Returns the error for the program. That is `reason`, unless the abort shows that a write has
+   * failed because the producer is fenced.
    */
   async abort(writes: Writes, reason: unknown): Promise<unknown> {
     writes.fail(reason);
@@ -227,7 +244,10 @@ export class Transactor {
     return this.#fenced;
   }
 
-  /** A partition cannot tell a time-out from a new owner. The abort that follows asks the coordinator. */
+  /**
+   * A partition cannot tell a time-out from a new owner. The abort that follows asks the
+   * coordinator.
+   */
   #explained(error: unknown): unknown {
     if (!VarveError.is(error) || !overtaken.has(error.code)) return error;
     const why =

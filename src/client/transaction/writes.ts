@@ -1,7 +1,10 @@
 import { VarveError } from '../errors.ts';
 import type { Outbox } from '../producer/outbox.ts';
 
-/** The writes of one transaction. The first that fails dooms it, and ends all others with the same error. */
+/**
+ * The writes of one transaction. The first that fails dooms it, and ends all others with the same
+ * error.
+ */
 export class Writes {
   readonly #outbox: Pick<Outbox, 'flush' | 'discard'>;
   readonly #explain: (error: unknown) => unknown;

@@ -64,7 +64,10 @@ export interface Loaded<T> {
   readonly isDenied?: boolean;
 }
 
-/** Keeps the answer of a call fresh. After a failure it has the error, and the last answer unless that is now denied. */
+/**
+ * Keeps the answer of a call fresh. After a failure it has the error, and the last answer unless
+ * that is now denied.
+ */
 export function useCall<Name extends keyof Api>(
   name: Name,
   input: Input<Name>,

@@ -47,7 +47,9 @@ export const someOf = (names: readonly string[]): string =>
 /** An exact duration, in the largest unit that divides it. */
 export const duration = (ms: number): string => describeQuantity(ms, timeUnits);
 
-/** A rough duration, in whole units. A clock that is ahead of the browser's gives no negative one. */
+/**
+ * A rough duration, in whole units. A clock that is ahead of the browser's gives no negative one.
+ */
 export function age(ms: number): string {
   const [unit, factor] = AGE_UNITS.find(([, each]) => ms >= 2 * each) ?? ['s', 1000];
   return `${count(Math.max(0, Math.floor(ms / factor)))} ${unit}`;

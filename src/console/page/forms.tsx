@@ -55,7 +55,10 @@ const Lines = ({ label, name, blank }: FieldProps): VNode => (
 
 type Options = readonly (readonly [value: string, text: string])[];
 
-/** Chooses an option once, so that a refresh of the page does not undo what the user has chosen since. */
+/**
+ * Chooses an option once, so that a refresh of the page does not undo what the user has chosen
+ * since.
+ */
 function useInitial(initial: string | undefined): RefObject<HTMLSelectElement | null> {
   const select = useRef<HTMLSelectElement>(null);
   useLayoutEffect(() => {

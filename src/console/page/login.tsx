@@ -7,7 +7,10 @@ import { Badge, Notice, valuesOf } from './parts.tsx';
 /** The place in the console, while the browser is at the OpenID provider. */
 const PLACE_KEY = 'varve-place';
 
-/** Completes a login if the provider has sent the browser here. Resolves to what went wrong, or to ''. */
+/**
+ * Completes a login if the provider has sent the browser here. Resolves to what went wrong, or to
+ * ''.
+ */
 export async function finishOidc(): Promise<string> {
   const query = location.search;
   if (!new URLSearchParams(query).has('state')) return '';

@@ -136,7 +136,10 @@ function Frame({
   );
 }
 
-/** Stands above every page, as each would otherwise pass stale metadata or an empty store off as true. */
+/**
+ * Stands above every page, as each would otherwise pass stale metadata or an empty store off as
+ * true.
+ */
 function Contact(): VNode | false {
   const { data, error } = useCall('contact', {});
   if (data === undefined || error !== undefined) return false;

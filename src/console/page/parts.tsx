@@ -64,7 +64,10 @@ const PROBLEMS = {
   none: ['good', 'Healthy'],
 } as const;
 
-/** Of a partition, or the worst of `partitionCount`. The others may serve, so the whole is not called offline. */
+/**
+ * Of a partition, or the worst of `partitionCount`. The others may serve, so the whole is not
+ * called offline.
+ */
 export function Health({
   problem,
   partitionCount = 1,

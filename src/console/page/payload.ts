@@ -30,8 +30,8 @@ export const hexDump = (bytes: Uint8Array): string =>
   }).join('\n');
 
 /**
- * The tokens of a JSON text, indented; `undefined` if it is no JSON. To print the parsed value would
- * round large numbers, reorder keys and drop repeated ones.
+ * The tokens of a JSON text, indented; `undefined` if it is no JSON. To print the parsed value
+ * would round large numbers, reorder keys and drop repeated ones.
  */
 export function jsonTokens(text: string): string[] | undefined {
   try {

@@ -7,8 +7,8 @@ import { createAcls } from './acls.ts';
 import { alterUsers } from './users.ts';
 
 /**
- * Adds the users and ACLs of a node's access file, all or none. Returns false if the cluster has had this
- * revision: what people have changed since then must not come back at a restart.
+ * Adds the users and ACLs of a node's access file, all or none. Returns false if the cluster has
+ * had this revision: what people have changed since then must not come back at a restart.
  *
  * @throws ApiError
  */

@@ -15,7 +15,11 @@ import { checkAccessLevel, resultOf } from './access-checks.ts';
 
 const MAX_USERS = 50_000;
 
-/** The errors are those of Kafka's `ScramControlManager`. @throws ApiError if the cluster is not upgraded */
+/**
+ * The errors are those of Kafka's `ScramControlManager`.
+ *
+ * @throws ApiError if the cluster is not upgraded
+ */
 export function alterUsers(
   plan: ChangePlan,
   changes: readonly messages.UserChange[],
@@ -85,7 +89,9 @@ function checkChange(change: messages.UserChange): Refusal | null {
   return problem === undefined ? null : refuse('UNACCEPTABLE_CREDENTIAL', problem);
 }
 
-/** A colon ends the name in HTTP's Basic scheme, and follows the prefix of the subjects of tokens. */
+/**
+ * A colon ends the name in HTTP's Basic scheme, and follows the prefix of the subjects of tokens.
+ */
 export function problemOfUserName(name: string): string | undefined {
   if (name === '*' || `User:${name}` === ANONYMOUS) return `the name ${name} is reserved`;
   if (/^[^:\p{C}]{1,256}$/u.test(name)) return undefined;

@@ -59,7 +59,9 @@ import type { QuorumApi } from './quorum-api.ts';
 type Messages<Name extends keyof AdminMethods> =
   AdminMethods[Name] extends Method<infer Request, infer Response> ? [Request, Response] : never;
 
-/** An operation with the name, the request and the response of a call of `varve.v1.AdminService`. */
+/**
+ * An operation with the name, the request and the response of a call of `varve.v1.AdminService`.
+ */
 export type AdminCall<Name extends keyof AdminMethods> = (
   request: Messages<Name>[0],
   caller: Caller,
@@ -307,7 +309,8 @@ export const operations: {
   changeIsr: {
     // The controller refuses a repeated change, and that answer would hide the result of the first.
     isRepeatable: never,
-    // A leader asks for no other change meanwhile, so one lost call would keep its partitions below their minimum.
+    // A leader asks for no other change meanwhile, so one lost call would keep its partitions below
+    // their minimum.
     timeoutMs: 5_000,
     run: ({ controller }, request) =>
       controller.write(

@@ -5,7 +5,10 @@ import type { Logger } from '../../telemetry/logger.ts';
 import { type EventKind, type Happening, NAMED_MAX } from './events-of.ts';
 
 const KEPT_MAX = 200;
-/** Changes of leaders for one reason make one event in this time. A large move ends in thousands of entries. */
+/**
+ * Changes of leaders for one reason make one event in this time. A large move ends in thousands of
+ * entries.
+ */
 const GATHER_MS = 5_000;
 /** Ids follow the positions in the metadata log, so those of the next controller are higher. */
 const IDS_PER_POSITION = 1_000;
@@ -25,8 +28,8 @@ const LINES: { readonly [kind in EventKind]: readonly ['info' | 'warn', string, 
 type Unnumbered = Happening & Pick<ClusterEvent, 'timeMs' | 'reason'>;
 
 /**
- * The latest events of the cluster, in memory. The active controller makes and logs them. The other nodes get copies in
- * the answers to their heartbeats, so the events outlive the controller.
+ * The latest events of the cluster, in memory. The active controller makes and logs them. The other
+ * nodes get copies in the answers to their heartbeats, so the events outlive the controller.
  */
 export class EventLog {
   readonly #clock: Clock;
@@ -45,7 +48,10 @@ export class EventLog {
     return this.#events.at(-1)?.id ?? 0;
   }
 
-  /** The events after `id`, the oldest first. Heartbeats call this all the time, so gathering needs no timer. */
+  /**
+   * The events after `id`, the oldest first. Heartbeats call this all the time, so gathering needs
+   * no timer.
+   */
   after(id: number): ClusterEvent[] {
     this.release(this.#clock.monotonicMs());
     return id < this.lastId ? this.#events.filter((event) => event.id > id) : [];

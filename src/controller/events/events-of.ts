@@ -22,13 +22,19 @@ export interface Happening {
   readonly changes: readonly EventChange[];
 }
 
-/** An event names so many partitions, and an entry has events for so many topics or groups. The rest is counted. */
+/**
+ * An event names so many partitions, and an entry has events for so many topics or groups. The rest
+ * is counted.
+ */
 export const NAMED_MAX = 10;
 const VALUE_LENGTH_MAX = 200;
 /** No topic has a longer name. */
 const SUBJECT_LENGTH_MAX = 249;
 
-/** What operators should know of one entry of the metadata log. Users, rights and quotas are for the audit log. */
+/**
+ * What operators should know of one entry of the metadata log. Users, rights and quotas are for the
+ * audit log.
+ */
 export const eventsOf = (
   before: MetadataImage,
   records: readonly MetadataRecord[],

@@ -18,7 +18,8 @@ export interface IsrRequest {
  * Each change succeeds or fails on its own. A change that keeps the same replicas still raises the
  * partition epoch, so that earlier requests become invalid.
  *
- * @param leaving brokers on their way out of service; they must not return to the sets that they have left
+ * @param leaving brokers on their way out of service; they must not return to the sets that they
+ *   have left
  * @throws ApiError STALE_BROKER_EPOCH if the broker has registered again since
  */
 export function changeIsr(
@@ -53,7 +54,8 @@ function decide(
   if (topic === undefined || partition === undefined) return Errors.UNKNOWN_TOPIC_ID;
   const { replicas, isr } = partition;
   if (partition.leader !== leader) return Errors.FENCED_LEADER_EPOCH;
-  // This rules out an older leader epoch, too: every change of a partition raises its partition epoch.
+  // This rules out an older leader epoch, too: every change of a partition raises its partition
+  // epoch.
   if (partitionEpoch !== partition.partitionEpoch) return Errors.INVALID_UPDATE_VERSION;
   for (const { nodeId, brokerEpoch } of followers) {
     if (!replicas.includes(nodeId)) return Errors.INVALID_REQUEST;

@@ -115,8 +115,8 @@ export function resignLeaderships(
 }
 
 /**
- * The first `limit` changes of `resignLeaderships` that leave their partition with a leader. Each is
- * valid while those brokers are still in service, also if they are never fenced.
+ * The first `limit` changes of `resignLeaderships` that leave their partition with a leader. Each
+ * is valid while those brokers are still in service, also if they are never fenced.
  */
 export function resignSome(
   image: MetadataImage,
@@ -212,8 +212,8 @@ export interface ChangeScope {
 }
 
 /**
- * Changes partitions of many topics. Looking at them is cheap compared with the changes, which every
- * node replays and carries out.
+ * Changes partitions of many topics. Looking at them is cheap compared with the changes, which
+ * every node replays and carries out.
  *
  * @param wanted returns the new state of a partition, or undefined to leave it alone
  */

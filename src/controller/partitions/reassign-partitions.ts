@@ -126,7 +126,9 @@ function changeReplicationFactor(
   });
 }
 
-/** Moves all replicas of a broker to other brokers, so that it can be removed. It gets no new ones. */
+/**
+ * Moves all replicas of a broker to other brokers, so that it can be removed. It gets no new ones.
+ */
 function drainBroker(plan: ChangePlan, nodeId: NodeId): ReassignedPartition[] | Refusal {
   const { image } = plan;
   if (!image.brokers.has(nodeId)) {
@@ -143,7 +145,8 @@ function drainBroker(plan: ChangePlan, nodeId: NodeId): ReassignedPartition[] | 
       const rest = target.filter((node) => node !== nodeId);
       const next = findPlace(image, rest, loads);
       const wanted = target.flatMap((node) => (node === nodeId ? (next ?? []) : node));
-      // Nobody can lower the replication factor of a deleted topic, so it makes do with fewer copies.
+      // Nobody can lower the replication factor of a deleted topic, so it makes do with fewer
+      // copies.
       const refusal =
         next !== undefined || (topic.deletion !== undefined && rest.length > 0)
           ? move(plan, topic, index, wanted)

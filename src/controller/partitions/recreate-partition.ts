@@ -13,8 +13,9 @@ import { checkCanMove, findPlace, loadsOf } from './reassign-partitions.ts';
  * gets new empty replicas on other brokers.
  *
  * @throws ApiError ELECTION_NOT_NEEDED if the partition has a leader; INVALID_REQUEST if a replica
- * in service could save some records, or if the topic is an event store or a table; ELIGIBLE_LEADERS_NOT_AVAILABLE if no broker is in service;
- * INVALID_UPDATE_VERSION if the cluster must be upgraded first
+ * in service could save some records, or if the topic is an event store or a table;
+ * ELIGIBLE_LEADERS_NOT_AVAILABLE if no broker is in service; INVALID_UPDATE_VERSION if the cluster
+ * must be upgraded first
  */
 export function recreatePartition(
   plan: ChangePlan,
@@ -42,7 +43,8 @@ export function recreatePartition(
     const detail = `${shown} has a replica on broker ${rest}, which may have some records: save them with "varve partition elect ${topicName} ${index} --unclean"`;
     throw refused('INVALID_REQUEST', detail);
   }
-  // Readers and writers hold versions and states of this topic id, which new records would seem to continue.
+  // Readers and writers hold versions and states of this topic id, which new records would seem to
+  // continue.
   if (hasVersions(topic.configs)) {
     const detail = `${shown} cannot begin empty: its topic has key.index=${topic.configs.get('key.index')}, and would give out its versions a second time; copy what the other partitions have, then delete the topic and create it again`;
     throw refused('INVALID_REQUEST', detail);

@@ -238,7 +238,8 @@ function checkNamedTopics(
     throw invalid(
       `reads topic "${left}", whose jobs would be dropped; name it, too, or delete the queue first`,
     );
-  // A queue may watch dead letters, but dead letters must not land among the jobs of another queue by a slip.
+  // A queue may watch dead letters, but dead letters must not land among the jobs of another queue
+  // by a slip.
   if ([known?.deadLetters, deadLettersOf(name), ...topics].includes(deadLetters)) return;
   const reader = [...image.queues.values()].find(
     (other) => other.name !== name && other.topics.includes(deadLetters),

@@ -38,7 +38,10 @@ export function askForHolds(
     putHolds(plan, queue, { ...holds, byAdmin: queue.topics, ended: [] });
 }
 
-/** Earlier versions did not store who had asked. It was an admin if nobody else may create the queue. */
+/**
+ * Earlier versions did not store who had asked. It was an admin if nobody else may create the
+ * queue.
+ */
 export function adoptHolds(
   plan: ChangePlan,
   before: MetadataImage,

@@ -7,8 +7,8 @@ import { deadLettersOf, putQueue, type QueueSettings, resetQueue, unknownQueue }
 import { QUEUE_SETTINGS, shareSetting, shareSettings, valueIn } from './share-settings.ts';
 
 /**
- * Adds topics to the queue of a share group, or takes them away. A missing queue is created so that it behaves as a
- * share group does in Kafka. Any other keeps its settings.
+ * Adds topics to the queue of a share group, or takes them away. A missing queue is created so that
+ * it behaves as a share group does in Kafka. Any other keeps its settings.
  *
  * @throws ApiError
  */

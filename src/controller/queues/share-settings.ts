@@ -5,7 +5,10 @@ import type { QueueImage } from '../../metadata/queues.ts';
 const ISO_DURATION =
   /^by_duration:P(?=.)(?:(\d{1,6})D)?(?:T(?=.)(?:(\d{1,8})H)?(?:(\d{1,9})M)?(?:(\d{1,11}(?:\.\d{0,9})?)S)?)?$/i;
 
-/** How old the first records of a new topic may be: 0 for `latest`, infinite for `earliest`. Undefined for a wrong text. */
+/**
+ * How old the first records of a new topic may be: 0 for `latest`, infinite for `earliest`.
+ * Undefined for a wrong text.
+ */
 export function startAgeMs(text: string): number | undefined {
   if (text === 'latest') return 0;
   if (text === 'earliest') return Number.POSITIVE_INFINITY;
@@ -100,7 +103,9 @@ export interface ShareSettings extends Pick<QueueImage, 'attempts' | 'lockMs' | 
   readonly assignmentMs: number;
 }
 
-/** The settings that are part of the queue. While that exists, its record has the values in force. */
+/**
+ * The settings that are part of the queue. While that exists, its record has the values in force.
+ */
 export const QUEUE_SETTINGS = ['attempts', 'lockMs', 'deadLetters'] as const;
 
 /** The value of a setting among the texts of a group. */

@@ -57,7 +57,9 @@ class BrokerConfigRules extends TopicConfigRules {
 
 const rules = new BrokerConfigRules(alterableSettings);
 
-/** Changes dynamic settings. As in Kafka, a name is the id of a broker, or empty for all brokers. */
+/**
+ * Changes dynamic settings. As in Kafka, a name is the id of a broker, or empty for all brokers.
+ */
 export function alterBrokerConfigs(
   plan: ChangePlan,
   changes: readonly ConfigChanges[],

@@ -76,7 +76,8 @@ export function groupTimes(
   if (configs === undefined) return defaults;
   const session = ownValue(configs, sessionTimeoutMs) ?? defaults.sessionTimeoutMs;
   const heartbeat = ownValue(configs, heartbeatMs) ?? defaults.heartbeatMs;
-  // The controller does not know the defaults of brokers, so it cannot refuse every pair that does not fit.
+  // The controller does not know the defaults of brokers, so it cannot refuse every pair that does
+  // not fit.
   const fitting = heartbeat < session ? heartbeat : Math.ceil(session / 3);
   return { heartbeatMs: fitting, sessionTimeoutMs: session };
 }

@@ -105,7 +105,8 @@ function operated(
   const wanted = new Map<string, string | null>();
   for (const operation of operations) {
     const { key } = operation;
-    // As in Kafka, any key can be deleted. MirrorMaker deletes all that the source leaves at their defaults.
+    // As in Kafka, any key can be deleted. MirrorMaker deletes all that the source leaves at their
+    // defaults.
     const result =
       operation.operation === 'delete' ? null : afterOperation(operation, configs.get(key), rules);
     if (result !== null && typeof result !== 'string') return result;

@@ -12,8 +12,9 @@ const KEYS_OF_LEVEL_6 = [
 ];
 
 /**
- * Refuses settings that older nodes of the cluster would misread. Nodes below metadata.version 4 would
- * delete the old segments of a compacted topic. Nodes below 5 end at a value that they cannot parse.
+ * Refuses settings that older nodes of the cluster would misread. Nodes below metadata.version 4
+ * would delete the old segments of a compacted topic. Nodes below 5 end at a value that they cannot
+ * parse.
  *
  * @param configs as they would be stored, by the keys of topics or of brokers
  */

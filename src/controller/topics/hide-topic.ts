@@ -11,13 +11,16 @@ import { hiddenName } from '../../model/hidden-name.ts';
 export type KeptPeriod = Omit<TopicDeletion, 'name'>;
 
 /**
- * A coordinator makes its topic anew at once, and its old state would contradict all that has happened since. A topic
- * that is being restored has nothing that its backup lacks.
+ * A coordinator makes its topic anew at once, and its old state would contradict all that has
+ * happened since. A topic that is being restored has nothing that its backup lacks.
  */
 export const canBeKept = (image: MetadataImage, { name, restore }: TopicImage): boolean =>
   canUndelete(image) && !COORDINATOR_TOPICS.has(name) && restore?.isRunning !== true;
 
-/** Frees the name of a topic and hides it from clients. Its replicas stay, and so do the sets of those that may lead. */
+/**
+ * Frees the name of a topic and hides it from clients. Its replicas stay, and so do the sets of
+ * those that may lead.
+ */
 export const hideTopic = (
   image: MetadataImage,
   { topicId, name, formerNames = [], namedFrom = [] }: TopicImage,

@@ -3,7 +3,10 @@ import type { WantedConfigs } from '../settings/config-changes.ts';
 
 const KEY_INDEX = 'key.index';
 
-/** A client repeats an append for less long than this, and the record with its id must still be there. */
+/**
+ * A client repeats an append for less long than this, and the record with its id must still be
+ * there.
+ */
 export const MIN_COMPACTION_LAG_MS = 600_000;
 
 /** A setting that a topic with a key index must have, and why. */

@@ -19,9 +19,9 @@ export function knownPlaces(image: MetadataImage, voters: readonly NodeId[]): Pl
 }
 
 /**
- * Chooses the replicas of new partitions among the brokers in service that are not cordoned. If there
- * are too few, each partition gets all of them, then cordoned ones, and then nodes that will copy the
- * records when they start.
+ * Chooses the replicas of new partitions among the brokers in service that are not cordoned. If
+ * there are too few, each partition gets all of them, then cordoned ones, and then nodes that will
+ * copy the records when they start.
  *
  * @param startOf the index of the broker that leads the first partition, in order of node ids
  */

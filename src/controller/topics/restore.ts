@@ -49,7 +49,8 @@ export function beginRestore(
   const created = createTopics(draft, [topic], context)[0]!;
   orThrow(created.error);
   const topicId = created.topicId!;
-  // The original may have had many more leaders after the backup, and clients remember their epochs.
+  // The original may have had many more leaders after the backup, and clients remember their
+  // epochs.
   const first = leaderEpoch((Math.floor(request.leaderEpoch / EPOCH_GAP) + 1) * EPOCH_GAP);
   const records = draft.records.map((record) =>
     record.type === 'partition' ? { ...record, leaderEpoch: first } : record,
@@ -70,7 +71,9 @@ export function finishRestore(plan: ChangePlan, topicIds: readonly string[]): vo
   }
 }
 
-/** Adds what the cluster lacks, and removes what an access file has seeded. A repeat does no harm. */
+/**
+ * Adds what the cluster lacks, and removes what an access file has seeded. A repeat does no harm.
+ */
 export function restoreMetadata(plan: ChangePlan, encoded: readonly Uint8Array[]): void {
   checkBackupLevel(plan.image);
   const records = encoded.map(decoded);

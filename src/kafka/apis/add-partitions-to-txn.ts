@@ -25,7 +25,10 @@ const response = {
   }),
 };
 
-/** Adds all partitions to a transaction of the first protocol, or none. Only Kafka's brokers use later versions. */
+/**
+ * Adds all partitions to a transaction of the first protocol, or none. Only Kafka's brokers use
+ * later versions.
+ */
 export const addPartitionsToTxn: Api = api(
   { key: 24, name: 'AddPartitionsToTxn', versions: '0-3', flexible: '3+', request, response },
   async (asked, context) => {

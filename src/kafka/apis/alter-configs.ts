@@ -16,7 +16,9 @@ const response = {
   responses: alteredResources,
 };
 
-/** Replaces all settings of resources. Missing ones go back to their defaults, except safeguards. */
+/**
+ * Replaces all settings of resources. Missing ones go back to their defaults, except safeguards.
+ */
 export const alterConfigs: Api = api(
   { key: 33, name: 'AlterConfigs', versions: '0-2', flexible: '2+', request, response },
   async ({ resources, validateOnly }, context) => ({

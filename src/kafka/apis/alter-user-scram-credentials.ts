@@ -26,7 +26,9 @@ const response = {
 /** Kafka's numbers begin with 1. The use case refuses any other. */
 const nameOf = (mechanism: number): string => SCRAM_MECHANISMS[mechanism - 1] ?? `${mechanism}`;
 
-/** Sets and removes passwords. A user begins with its first one, and ends with its last (KIP-554). */
+/**
+ * Sets and removes passwords. A user begins with its first one, and ends with its last (KIP-554).
+ */
 export const alterUserScramCredentials: Api = api(
   {
     key: 51,

@@ -50,7 +50,10 @@ const response = {
   }),
 };
 
-/** @throws ApiError if the client may not describe one of the topics, so that it gets nothing of the group, as in Kafka */
+/**
+ * @throws ApiError if the client may not describe one of the topics, so that it gets nothing of the
+ *   group, as in Kafka
+ */
 const shown = (of: Assignment, broker: UseCases) => ({
   topicPartitions: [...of].map(([topicId, partitions]) => ({
     topicId: Buffer.from(topicId, 'base64url'),

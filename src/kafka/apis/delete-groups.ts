@@ -21,7 +21,10 @@ async function deleted(groupId: string, broker: UseCases): Promise<ProtocolError
   );
 }
 
-/** Deletes groups without members, with all that they have committed. A share group goes with its queue. */
+/**
+ * Deletes groups without members, with all that they have committed. A share group goes with its
+ * queue.
+ */
 export const deleteGroups: Api = api(
   { key: 42, name: 'DeleteGroups', versions: '0-2', flexible: '2+', request, response },
   async ({ groupsNames }, { broker }) => {

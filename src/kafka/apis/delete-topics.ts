@@ -42,7 +42,10 @@ function choiceOf({ name, topicId }: Named): TopicChoice {
   return isTopicId(topicId) ? { name, topicId: idText(topicId) } : { name };
 }
 
-/** As in Kafka, a client that may describe a topic hears that it is missing, rather than that it may not delete it. */
+/**
+ * As in Kafka, a client that may describe a topic hears that it is missing, rather than that it may
+ * not delete it.
+ */
 const isMissing = (name: string, refusal: Refusal | undefined, broker: UseCases): boolean =>
   refusal?.error === Errors.TOPIC_AUTHORIZATION_FAILED &&
   name !== '' &&

@@ -41,7 +41,10 @@ const topicsOf = (member: { metadata: Uint8Array; assignment: Uint8Array }): str
   ...(assignedPartitions(member.assignment) ?? []).map(({ topic }) => topic),
 ];
 
-/** Describes groups and their members. It hides what a member reads if the client may not describe all of that. */
+/**
+ * Describes groups and their members. It hides what a member reads if the client may not describe
+ * all of that.
+ */
 export const describeGroups: Api = api(
   { key: 15, name: 'DescribeGroups', versions: '0-6', flexible: '5+', request, response },
   async ({ groups, includeAuthorizedOperations }, { broker, version }) => {

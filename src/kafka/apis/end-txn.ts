@@ -21,7 +21,10 @@ const response = {
 
 const SECOND_PROTOCOL = 5;
 
-/** Commits or aborts a transaction. The answer comes when the outcome is final, and the markers follow. */
+/**
+ * Commits or aborts a transaction. The answer comes when the outcome is final, and the markers
+ * follow.
+ */
 export const endTxn: Api = api(
   { key: 26, name: 'EndTxn', versions: '0-5', flexible: '3+', request, response },
   async ({ transactionalId, producerId, producerEpoch, committed: commits }, context) => {
@@ -35,7 +38,8 @@ export const endTxn: Api = api(
       return { throttleTimeMs: 0, errorCode: Errors.NONE.code, ...next };
     } catch (thrown) {
       const { error, detail } = outcomeOf(thrown);
-      // The commit has come after the time-out. Kafka Streams recovers from being fenced, and dies of the other error.
+      // The commit has come after the time-out. Kafka Streams recovers from being fenced, and dies
+      // of the other error.
       const told = error === Errors.TRANSACTION_ABORTABLE ? Errors.PRODUCER_FENCED : error;
       const fields = coordinatorFields({ error: told, detail }, version, { fenced: 2 });
       return { throttleTimeMs: 0, transactionalId, ...fields, producerId: -1, producerEpoch: -1 };

@@ -115,8 +115,8 @@ const NO_ID = new Uint8Array(0);
 const FULL: ReadonlySet<number> = new Set([0, -1]);
 
 /**
- * Reads whole batches, and sends those with records as they are in the log. The answer never opens a
- * fetch session, as KIP-227 allows, so clients name all their partitions in every request.
+ * Reads whole batches, and sends those with records as they are in the log. The answer never opens
+ * a fetch session, as KIP-227 allows, so clients name all their partitions in every request.
  */
 export const fetch: Api = api(
   {
@@ -185,7 +185,8 @@ function questionsOf(
   const canReach = (node: NodeId): boolean => endpoints().some(({ nodeId }) => nodeId === node);
   return topics.flatMap(({ topic, topicId, partitions }) => {
     const hasId = version >= IDS_SINCE;
-    // With an empty name the broker looks the id up for each partition, and tells what is wrong with it.
+    // With an empty name the broker looks the id up for each partition, and tells what is wrong
+    // with it.
     const found = hasId ? topicWithId(broker, idText(topicId)) : undefined;
     const name = isTopic(found) ? found.name : topic;
     return partitions.map(({ partition, currentLeaderEpoch, fetchOffset, partitionMaxBytes }) => ({

@@ -61,8 +61,9 @@ async function coordinatorOf(key: string, keyType: number, context: RequestConte
 }
 
 /**
- * For a cluster that is not upgraded yet. librdkafka, which uses versions up to 2, goes on asking until its time is
- * over, unless the error is about rights. Then it stops at once, and shows the text.
+ * For a cluster that is not upgraded yet. librdkafka, which uses versions up to 2, goes on asking
+ * until its time is over, unless the error is about rights. Then it stops at once, and shows the
+ * text.
  */
 const toldAs = (error: ProtocolError, version: number): ProtocolError =>
   error === Errors.UNSUPPORTED_VERSION && version <= 2

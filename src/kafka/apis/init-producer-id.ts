@@ -20,8 +20,8 @@ const response = {
 };
 
 /**
- * Gives a transactional id to a producer, which may name the epoch that it had (KIP-360). A producer that is only
- * idempotent always gets a new id.
+ * Gives a transactional id to a producer, which may name the epoch that it had (KIP-360). A
+ * producer that is only idempotent always gets a new id.
  */
 export const initProducerId: Api = api(
   { key: 22, name: 'InitProducerId', versions: '0-5', flexible: '2+', request, response },

@@ -74,7 +74,8 @@ export const metadata: Api = api(
     const topics = await topicsOf(given, context);
     const { clusterId, departedIds } = context.broker.describeCluster();
     // @platformatic/kafka waits for ever for a coordinator that vanishes from this list before a
-    // heartbeat to it has failed. Requests that name no topic get only live brokers, as admin tools call them all.
+    // heartbeat to it has failed. Requests that name no topic get only live brokers, as admin tools
+    // call them all.
     const departed = given.topics?.length ? departedIds : [];
     return {
       throttleTimeMs: 0,

@@ -37,7 +37,10 @@ const response = {
   nodeEndpoints: shareEndpoints,
 };
 
-/** A member of a share group accepts, releases, rejects or renews records. The answer comes when that is stored. */
+/**
+ * A member of a share group accepts, releases, rejects or renews records. The answer comes when
+ * that is stored.
+ */
 export const shareAcknowledge: Api = api(
   { key: 79, name: 'ShareAcknowledge', versions: '1-2', flexible: '0+', request, response },
   async (asked, context) => {

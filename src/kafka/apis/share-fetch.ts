@@ -78,7 +78,10 @@ function fieldsOf({ fetchRefusal, acknowledgeRefusal, acquired }: SharePartition
   };
 }
 
-/** A member of a share group acknowledges records and gets more. It never gets more than `maxRecords`, in either mode. */
+/**
+ * A member of a share group acknowledges records and gets more. It never gets more than
+ * `maxRecords`, in either mode.
+ */
 export const shareFetch: Api = api(
   {
     key: 78,

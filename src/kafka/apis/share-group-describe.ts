@@ -69,7 +69,10 @@ async function described(groupId: string, withOperations: boolean, { broker }: R
   }
 }
 
-/** Describes share groups with their members. It answers each once, so a short request gets no huge answer. */
+/**
+ * Describes share groups with their members. It answers each once, so a short request gets no huge
+ * answer.
+ */
 export const shareGroupDescribe: Api = api(
   { key: 77, name: 'ShareGroupDescribe', versions: '1', flexible: '0+', request, response },
   async ({ groupIds, includeAuthorizedOperations: withOperations }, context) => ({

@@ -24,7 +24,9 @@ const response = {
   }),
 };
 
-/** With this one request a member joins a share group, gets its partitions, and leaves (KIP-932). */
+/**
+ * With this one request a member joins a share group, gets its partitions, and leaves (KIP-932).
+ */
 export const shareGroupHeartbeat: Api = api(
   { key: 76, name: 'ShareGroupHeartbeat', versions: '1', flexible: '0+', request, response },
   async (asked, { broker, clientId, clientHost }) => {

@@ -29,7 +29,10 @@ const response = {
 
 const NO_COMMITS = refuse('INVALID_REQUEST', 'only its coordinator commits a transaction');
 
-/** Aborts hanging transactions for an operator (KIP-664). Coordinators send their markers another way. */
+/**
+ * Aborts hanging transactions for an operator (KIP-664). Coordinators send their markers another
+ * way.
+ */
 export const writeTxnMarkers: Api = api(
   { key: 27, name: 'WriteTxnMarkers', versions: '1', flexible: '1+', request, response },
   async (asked, { broker }) => {
@@ -57,7 +60,8 @@ function refusalOf(thrown: unknown): Refusal | undefined {
   const { error, detail } = outcomeOf(thrown);
   // Nothing is open. That succeeds as in Kafka, because the request may be a repeat.
   if (error === Errors.INVALID_TXN_STATE) return undefined;
-  // Only this error makes the tool look for the leader again, also where the partition has a coordinator.
+  // Only this error makes the tool look for the leader again, also where the partition has a
+  // coordinator.
   const isElsewhere = error.retriable && error !== Errors.UNKNOWN_TOPIC_OR_PARTITION;
   return { error: isElsewhere ? Errors.NOT_LEADER_OR_FOLLOWER : error, detail };
 }

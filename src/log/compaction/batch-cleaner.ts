@@ -43,8 +43,9 @@ export interface CleanedBatch {
  * A tombstone stays until the delete horizon of its batch. A horizon in the dirty part was set by
  * another replica and says nothing about this log, so the cleaner sets it again.
  *
- * Aborted records go. A transaction's marker stays while any of its batches does, be it an empty one: a replica that
- * copies such a batch opens the transaction. After that the marker is a tombstone.
+ * Aborted records go. A transaction's marker stays while any of its batches does, be it an empty
+ * one: a replica that copies such a batch opens the transaction. After that the marker is a
+ * tombstone.
  */
 export class BatchCleaner {
   /** Every tombstone from this offset on is still there. */
@@ -64,7 +65,10 @@ export class BatchCleaner {
     return new BatchCleaner(this.#rules);
   }
 
-  /** Returns what stays of a batch; `null` if nothing does. Batches come in order. Throws `CorruptError`. */
+  /**
+   * Returns what stays of a batch; `null` if nothing does. Batches come in order. Throws
+   * `CorruptError`.
+   */
   clean(batch: BatchView): CleanedBatch | null {
     if (batch.isControl) {
       const isNeeded = this.#unmarked.delete(batch.producerId) || !batch.isTransactional;
@@ -78,7 +82,10 @@ export class BatchCleaner {
     return cleaned;
   }
 
-  /** @param kind whether newer records supersede those of the batch, they all stay, or they are all tombstones */
+  /**
+   * @param kind whether newer records supersede those of the batch, they all stay, or they are all
+   *   tombstones
+   */
   #keepRecords(batch: BatchView, kind: 'keyed' | 'kept' | 'tombstones'): CleanedBatch | null {
     const { firstDirtyOffset, endOffset, nowMs, deleteHorizonMs } = this.#rules;
     const records = recordsOf(batch, MAX_DECOMPRESSED_BYTES);

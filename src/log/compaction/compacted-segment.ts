@@ -6,8 +6,8 @@ import { SegmentIndexes } from '../format/segment-indexes.ts';
 import type { CleanedBatch } from './batch-cleaner.ts';
 
 /**
- * Builds the segment that takes the place of others when a log is compacted. No offset goes missing:
- * a run of removed batches becomes one empty batch for each leader epoch.
+ * Builds the segment that takes the place of others when a log is compacted. No offset goes
+ * missing: a run of removed batches becomes one empty batch for each leader epoch.
  */
 export class CompactedSegment {
   readonly indexes: SegmentIndexes;

@@ -84,7 +84,8 @@ interface Output {
  * the segments from the first one on again, without the records that newer ones supersede, and
  * joins small ones. Only the swap of files runs in the lane of the log, so appends go on meanwhile.
  *
- * In a log of events only erase markers supersede records, and only the segments that lose some are written.
+ * In a log of events only erase markers supersede records, and only the segments that lose some are
+ * written.
  *
  * The pass ends early when it is stopped, or when the log is closed or truncated.
  */
@@ -161,8 +162,8 @@ export class CompactionPass {
   }
 
   /**
-   * Removes the chosen records before `endOffset`, and no others. They must lie in segments that may
-   * be replaced. Returns false if it ended early, and throws as `run` does.
+   * Removes the chosen records before `endOffset`, and no others. They must lie in segments that
+   * may be replaced. Returns false if it ended early, and throws as `run` does.
    */
   remove(isRemoved: (offset: number) => boolean, endOffset: Offset): Promise<boolean> {
     const cleaner = new BatchCleaner({
@@ -208,8 +209,8 @@ export class CompactionPass {
   }
 
   /**
-   * Adds the keys of a batch from `from` on. Returns the offset of the first record for which there is
-   * no room; `null` if there is for all. Throws `CorruptError`.
+   * Adds the keys of a batch from `from` on. Returns the offset of the first record for which there
+   * is no room; `null` if there is for all. Throws `CorruptError`.
    */
   async #addKeys(map: OffsetMap, batch: BatchView, from: Offset): Promise<Offset | null> {
     if (batch.isControl || this.#aborted.has(batch)) return null;
@@ -272,7 +273,9 @@ export class CompactionPass {
     }
   }
 
-  /** A pass that cannot end would fill the disk in vain, and deleted topics would be purged for it. */
+  /**
+   * A pass that cannot end would fill the disk in vain, and deleted topics would be purged for it.
+   */
   async #checkSpace(source: Segment, cleaner: BatchCleaner): Promise<void> {
     const { space } = this.#shared;
     if (source.sizeInBytes <= space.roomToCompact) return;

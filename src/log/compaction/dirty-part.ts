@@ -20,8 +20,9 @@ export interface DirtyPart {
 const MIN_ROLL_BYTES = 1024 * 1024;
 
 /**
- * Whether to close the active segment for compaction: its records have waited too long, or the log is too dirty with
- * them. Otherwise a log with few keys would take a whole segment, which each of its readers would have to replay.
+ * Whether to close the active segment for compaction: its records have waited too long, or the log
+ * is too dirty with them. Otherwise a log with few keys would take a whole segment, which each of
+ * its readers would have to replay.
  */
 export function isActiveSegmentDue(
   { active, segments, firstDirtyOffset }: LogState,
@@ -37,7 +38,10 @@ export function isActiveSegmentDue(
   return bytesOf(dirty) / bytesOf(segments) > config.minCleanableDirtyRatio;
 }
 
-/** A segment may be replaced only after the checkpoint has moved past it, and its records are stable. */
+/**
+ * A segment may be replaced only after the checkpoint has moved past it, and its records are
+ * stable.
+ */
 export const isReplaceable = ({ isFinished, endOffset }: Segment, state: LogState): boolean =>
   isFinished && endOffset <= Math.min(state.durable?.segmentBase ?? 0, state.lastStableOffset);
 

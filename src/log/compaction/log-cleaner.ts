@@ -116,7 +116,9 @@ export class LogCleaner<Log extends Cleanable> {
     return this.#pause((bytes * 1000) / this.#settings.cleanerBytesPerSecond);
   }
 
-  /** See `Log.removeRecords`. It runs beside the compaction of another log, which may take hours. */
+  /**
+   * See `Log.removeRecords`. It runs beside the compaction of another log, which may take hours.
+   */
   async removeRecords(log: Log, find: RecordSearch): Promise<boolean> {
     let isDone = false;
     await this.#pass(log, -1, async (context) => {

@@ -18,9 +18,14 @@ export interface DerivedState {
   apply(batch: BatchView, nowMs: number): void;
   /** Encodes the state after the last batch that was applied. */
   snapshot(): Snapshot;
-  /** The last snapshot stands at the base offset of a new segment, and stays as long as that segment. */
+  /**
+   * The last snapshot stands at the base offset of a new segment, and stays as long as that
+   * segment.
+   */
   rolled?(): void;
-  /** Restores the newest readable snapshot in the range. Recovery then applies the later batches. */
+  /**
+   * Restores the newest readable snapshot in the range. Recovery then applies the later batches.
+   */
   load(range: SnapshotRange): Promise<Loaded>;
   /** Forgets the batches that a truncation has removed. The state may be read meanwhile. */
   truncate(rest: RemainingLog): Promise<void>;
@@ -28,9 +33,14 @@ export interface DerivedState {
   expire?(nowMs: number): void;
   /** The last offsets of the batches whose headers compaction must keep for a rebuild. */
   pinnedBatches?(): Iterable<Offset>;
-  /** Whether a file in the log's folder is its own and of no more use. Recovery removes such files. */
+  /**
+   * Whether a file in the log's folder is its own and of no more use. Recovery removes such files.
+   */
   isLeftOver?(name: string): boolean;
-  /** Begins work in the background, once the log is open. Called again when the topic's settings change. */
+  /**
+   * Begins work in the background, once the log is open. Called again when the topic's settings
+   * change.
+   */
   start?(log: LiveLog): void;
   /** Ends that work. Afterwards the state touches no file. */
   stop?(): Promise<void>;

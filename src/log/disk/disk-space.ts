@@ -85,7 +85,10 @@ export class DiskSpace {
     return this.#isShort;
   }
 
-  /** What the last check lacked to find twice the reserve free. Space that is made by then keeps records from being refused. */
+  /**
+   * What the last check lacked to find twice the reserve free. Space that is made by then keeps
+   * records from being refused.
+   */
   get missingBytes(): number {
     return Math.max(2 * this.#reserveBytes - this.#freeBytes, this.#isShort ? 1 : 0);
   }

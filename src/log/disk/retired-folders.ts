@@ -4,7 +4,10 @@ import type { PartitionId, TopicId } from '../../model/ids.ts';
 import { type Retirement, retiredFolder } from '../format/file-names.ts';
 import type { LogReporter } from '../log-reporter.ts';
 
-/** The thread pool also serves the writes of all logs. They must not wait behind thousands of renames. */
+/**
+ * The thread pool also serves the writes of all logs. They must not wait behind thousands of
+ * renames.
+ */
 const RENAMES_AT_A_TIME = 4;
 
 /** Partition folders that are being deleted. They are first renamed and later removed. */

@@ -67,7 +67,10 @@ export interface LogCheckpoint extends DurablePoint {
   readonly firstDirtyOffset: Offset;
   /** The log has every tombstone from this offset on. Earlier ones may be gone. */
   readonly tombstonesFrom: Offset;
-  /** The log was closed cleanly: nothing lies above the checkpoint, and the two sizes below are exact. */
+  /**
+   * The log was closed cleanly: nothing lies above the checkpoint, and the two sizes below are
+   * exact.
+   */
   readonly isClean: boolean;
   readonly segmentCount: number;
   readonly totalBytes: number;

@@ -52,8 +52,9 @@ export type JournalEntry = JournalWrite | JournalVoid;
  * that of the first frame with the checksum of the header. So a frame is valid only behind the
  * frames that were written before it. `chain` is the last checksum.
  *
- * Without the mark, frames that have turned to zeros would look like room that was never used. Earlier
- * versions write no mark. They take it for a torn frame, so they still read all frames before it.
+ * Without the mark, frames that have turned to zeros would look like room that was never used.
+ * Earlier versions write no mark. They take it for a torn frame, so they still read all frames
+ * before it.
  */
 const MAGIC = 0x56_52_56_4a; // "VRVJ"
 const VERSION = 1;

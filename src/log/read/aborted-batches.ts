@@ -11,8 +11,8 @@ interface Read {
 }
 
 /**
- * Tells which batches of a log are aborted. Take it before the read: compaction forgets an abort once its batches
- * are gone, and a read that began earlier may still bring them.
+ * Tells which batches of a log are aborted. Take it before the read: compaction forgets an abort
+ * once its batches are gone, and a read that began earlier may still bring them.
  */
 export class AbortedBatches {
   readonly #aborts: AbortList;
@@ -29,7 +29,10 @@ export class AbortedBatches {
     return !batch.isControl && this.#abortOf(batch) !== undefined;
   }
 
-  /** Puts an empty batch in the place of each aborted one, so that a reader still gets past its offsets. */
+  /**
+   * Puts an empty batch in the place of each aborted one, so that a reader still gets past its
+   * offsets.
+   */
   leaveOut<Whole extends Read>(read: Whole, from: Offset): Whole {
     const all = this.#batchesOf(read, from);
     if (!all.some((batch) => this.has(batch))) return read;
@@ -43,8 +46,9 @@ export class AbortedBatches {
   }
 
   /**
-   * The aborts that have a batch or their marker in a read, by first offset, as Kafka's clients need them. It lists
-   * no others: a client that never meets the marker of a listed abort drops all later records of that producer.
+   * The aborts that have a batch or their marker in a read, by first offset, as Kafka's clients
+   * need them. It lists no others: a client that never meets the marker of a listed abort drops all
+   * later records of that producer.
    */
   listFor(read: Read, from: Offset): Abort[] {
     const found = new Map<Offset, Abort>();

@@ -22,7 +22,10 @@ export class AbortCheck {
     }
   }
 
-  /** The snapshots that lack an abort. They may have more, whose batches compaction or retention has removed. */
+  /**
+   * The snapshots that lack an abort. They may have more, whose batches compaction or retention has
+   * removed.
+   */
   async *finish(
     files: FileSystem,
     folder: string,

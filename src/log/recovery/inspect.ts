@@ -67,8 +67,8 @@ function segmentFiles(names: readonly string[]): SegmentFile[] {
 
 /**
  * Finds problems in a partition folder. For tools that run without a broker. It checks every batch,
- * every index entry against its batch, the checksums of snapshots, and their aborted transactions. Gaps between offsets are
- * fine, because Kafka's compaction leaves them.
+ * every index entry against its batch, the checksums of snapshots, and their aborted transactions.
+ * Gaps between offsets are fine, because Kafka's compaction leaves them.
  */
 export async function* verifyFolder(files: FileSystem, folder: string): AsyncGenerator<Finding> {
   const names = await files.list(folder);

@@ -30,7 +30,10 @@ import { TruncatedTails } from './truncated-tails.ts';
 export interface FoundJournal {
   /** The file names of its parts. */
   readonly parts: readonly string[];
-  /** The bytes after the last sound frame, or those that the operator has given up; `null` if the journal ends cleanly. */
+  /**
+   * The bytes after the last sound frame, or those that the operator has given up; `null` if the
+   * journal ends cleanly.
+   */
   readonly torn: { readonly where: string; readonly bytes: number } | null;
   /** The number for the next part. No earlier part had it. */
   readonly nextNumber: number;
@@ -39,9 +42,10 @@ export interface FoundJournal {
 }
 
 /**
- * Reads the commit journal of a data directory. After the last sound frame, anything but an end mark
- * and zeros counts as torn. Throws `StorageError` if durable frames are missing: below the
- * checkpoint, in a part that another part follows, or with the whole part that the checkpoint names.
+ * Reads the commit journal of a data directory. After the last sound frame, anything but an end
+ * mark and zeros counts as torn. Throws `StorageError` if durable frames are missing: below the
+ * checkpoint, in a part that another part follows, or with the whole part that the checkpoint
+ * names.
  */
 export async function readJournal(
   files: FileSystem,
@@ -239,8 +243,8 @@ function joined(writes: readonly JournalWrite[]): Pick<JournalWrite, 'position' 
 }
 
 /**
- * Raises the checkpoint of a damaged log to the end that the journal proved durable. The next start has
- * no journal, and must still find the damage.
+ * Raises the checkpoint of a damaged log to the end that the journal proved durable. The next start
+ * has no journal, and must still find the damage.
  */
 export function raisedCheckpoint(
   checkpoint: LogCheckpoint | null,

@@ -62,8 +62,8 @@ interface FoundFolder {
 }
 
 /**
- * Loads a data directory at start. It reads the checkpoints and the commit journal, decides what each
- * folder is, and recovers the logs of the topics that exist.
+ * Loads a data directory at start. It reads the checkpoints and the commit journal, decides what
+ * each folder is, and recovers the logs of the topics that exist.
  */
 export class LogLoader {
   readonly #path: string;
@@ -89,8 +89,8 @@ export class LogLoader {
   async load(): Promise<LoadedDirectory> {
     const path = this.#path;
     const { config, files, clock } = this.#shared;
-    // The previous process may have died after it replaced the checkpoints, but before that was durable.
-    // The steps below delete files by what the checkpoints say.
+    // The previous process may have died after it replaced the checkpoints, but before that was
+    // durable. The steps below delete files by what the checkpoints say.
     await files.syncDirectory(path);
     const {
       logs: checkpoints,
@@ -119,7 +119,8 @@ export class LogLoader {
     const progress = new RecoveryProgress(folders.length, clock, this.#reporter, (state) =>
       this.#owner.onRecovery?.(state),
     );
-    // A power cut may keep only one of the two: the new name of a folder, or the checkpoints that have it.
+    // A power cut may keep only one of the two: the new name of a folder, or the checkpoints that
+    // have it.
     const byId = new Map([...checkpoints.values()].map((each) => [idOf(each), each]));
     await forEachLimited(folders, config.recoveryThreads, async ({ name, topicPartition }) => {
       const topicId = await this.#readTopicId(name, topicPartition, checkpoints.get(name));

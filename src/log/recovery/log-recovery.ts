@@ -247,8 +247,8 @@ class Recovery {
   }
 
   /**
-   * Loads the index entries that the checkpoint vouches for. Returns false if the files do not have them
-   * or the checkpoint belongs to another segment. The indexes then begin empty.
+   * Loads the index entries that the checkpoint vouches for. Returns false if the files do not have
+   * them or the checkpoint belongs to another segment. The indexes then begin empty.
    */
   async #adoptIndexes(segment: Segment): Promise<boolean> {
     const checkpoint = this.#checkpoint;
@@ -440,6 +440,8 @@ class Recovery {
   }
 }
 
-/** Whether the log had no records when its checkpoint was made. Then only its start offset matters. */
+/**
+ * Whether the log had no records when its checkpoint was made. Then only its start offset matters.
+ */
 const isEmpty = ({ endOffset, logStartOffset, segmentBase, position }: LogCheckpoint): boolean =>
   endOffset === logStartOffset && endOffset === segmentBase && position === 0;

@@ -22,13 +22,14 @@ export interface WalkContext {
 }
 
 /**
- * Checks one segment during recovery. It compares every batch with the one before, the checkpoint and the
- * leader epochs. It fills in indexes, epochs and derived state, and rewrites the bytes above the checkpoint.
- * It stops at the first problem and leaves the decision to its caller.
+ * Checks one segment during recovery. It compares every batch with the one before, the checkpoint
+ * and the leader epochs. It fills in indexes, epochs and derived state, and rewrites the bytes
+ * above the checkpoint. It stops at the first problem and leaves the decision to its caller.
  */
 export class RecoveryWalk {
   /**
-   * The bytes from this position on are above the checkpoint. Infinite if the whole segment is below it.
+   * The bytes from this position on are above the checkpoint. Infinite if the whole segment is
+   * below it.
    */
   readonly rewriteFrom: number;
   readonly #segment: Segment;

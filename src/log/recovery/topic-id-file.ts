@@ -16,9 +16,9 @@ export interface TopicIdHints {
 
 /**
  * Reads the topic id of a log's folder. `undefined` if the folder was never finished, so that it
- * has no records. The file has no checksum. If its topic is unknown but the checkpoints name an existing
- * one, the file is rewritten from the checkpoints. Throws `StorageError` if the topic cannot be found
- * out.
+ * has no records. The file has no checksum. If its topic is unknown but the checkpoints name an
+ * existing one, the file is rewritten from the checkpoints. Throws `StorageError` if the topic
+ * cannot be found out.
  */
 export async function readTopicId(
   folder: string,

@@ -45,7 +45,10 @@ export class TruncatedTails {
     return this.#names.has(name) || this.#names.has(ALL_LOGS);
   }
 
-  /** Whether the operator has written the name of this part of the journal. A node never writes such a line. */
+  /**
+   * Whether the operator has written the name of this part of the journal. A node never writes such
+   * a line.
+   */
   givesUp(part: string): boolean {
     return this.#names.has(part);
   }

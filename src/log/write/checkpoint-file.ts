@@ -68,8 +68,8 @@ export class CheckpointFile {
 
   /** Resolves when the current checkpoints, or later ones, are durable. */
   save(): Promise<void> {
-    // A running write may have collected its checkpoints before the change, so this waits for the next
-    // one.
+    // A running write may have collected its checkpoints before the change, so this waits for the
+    // next one.
     this.#next ??= this.#running
       .catch(() => undefined)
       .then(() => {
@@ -109,7 +109,10 @@ export class CheckpointFile {
   }
 }
 
-/** Reads the checkpoints of a data directory; empty if they were never written. Throws `StorageError`. */
+/**
+ * Reads the checkpoints of a data directory; empty if they were never written. Throws
+ * `StorageError`.
+ */
 export async function readCheckpoints(files: FileSystem, directory: string): Promise<Checkpoints> {
   const path = `${directory}/${CHECKPOINT_FILE}`;
   const bytes = await readIfThere(files, path);

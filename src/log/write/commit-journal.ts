@@ -69,7 +69,10 @@ interface Part {
 export const SMALL_COMMIT_BYTES: number = 16 * 1024;
 /** The most zeros that are written ahead at a time. The commit that writes them waits for them. */
 const ZEROS_BYTES = 256 * 1024;
-/** A part is full with this much for each of its logs. Few logs settle quickly, and a start replays less. */
+/**
+ * A part is full with this much for each of its logs. Few logs settle quickly, and a start replays
+ * less.
+ */
 const PART_BYTES_PER_LOG = 2 * 1024 * 1024;
 /** A part that has had no commit for this long is removed, if no log needs it. */
 const IDLE_MS = 5_000;
@@ -85,8 +88,8 @@ const SETTLED_AT_A_TIME = 2;
  * files would take the disk many times as long. The bytes are written to the files of the logs
  * later, in larger pieces.
  *
- * A small commit overwrites zeros that an earlier one has written ahead. The file then keeps its size
- * and its blocks, so the file system has nothing of its own to make durable.
+ * A small commit overwrites zeros that an earlier one has written ahead. The file then keeps its
+ * size and its blocks, so the file system has nothing of its own to make durable.
  *
  * The journal has at most two parts. When one is full, the next begins. The logs with entries in
  * the full part then write and fsync their own files, and the part is removed. If the second part
@@ -174,7 +177,10 @@ export class CommitJournal {
     return [this.#part, this.#settling].some((part) => part?.owners.has(owner) === true);
   }
 
-  /** Resolves when the parts that have entries of this log, or of any, at the call are removed, whether they are full or not. */
+  /**
+   * Resolves when the parts that have entries of this log, or of any, at the call are removed,
+   * whether they are full or not.
+   */
   async release(owner?: JournalUser): Promise<void> {
     const part = this.#part;
     await this.#drained;
@@ -291,7 +297,10 @@ export class CommitJournal {
     });
   }
 
-  /** Runs only between two frames, so that no log is added to a part that is being settled. `due` counts as full. */
+  /**
+   * Runs only between two frames, so that no log is added to a part that is being settled. `due`
+   * counts as full.
+   */
   #settleIfFull(due?: Part): void {
     const part = this.#part;
     if (part === null || this.#settling !== null) return;

@@ -21,8 +21,8 @@ import { checkFollowedBatches, checkLedBatches, type LedOrigin } from './append-
  * Where appended batches come from.
  *
  * - `client`, `transaction`, `coordinator`: this broker is the leader and assigns the offsets. With
- * `transaction` the caller vouches that a coordinator knows the transaction of the first batch. Only a
- * coordinator may write control batches.
+ * `transaction` the caller vouches that a coordinator knows the transaction of the first batch.
+ * Only a coordinator may write control batches.
  * - `leader`: this broker is a follower and keeps the offsets and epochs of the batches.
  * - `leader-of-old`: the same, for batches that were stored before leaders checked headers. The
  * times in those headers are only claims of clients.

@@ -125,7 +125,9 @@ export class LogDisk {
     await this.#files.syncDirectory(folder);
   }
 
-  /** Writes `leader-epoch-checkpoint` for Kafka. Varve reads the epochs from its own checkpoints. */
+  /**
+   * Writes `leader-epoch-checkpoint` for Kafka. Varve reads the epochs from its own checkpoints.
+   */
   saveEpochs(text: string): Promise<void> {
     const content = new TextEncoder().encode(text);
     return replaceFile(this.#files, this.#place.folder, EPOCHS_FILE, content);
@@ -246,8 +248,8 @@ export class LogDisk {
 
   /**
    * Removes old snapshots. It keeps those at the base offsets of segments, the newest, and
-   * the one before it: the checkpoints may not have reached the newest yet, and a whole segment would
-   * then be replayed after a crash.
+   * the one before it: the checkpoints may not have reached the newest yet, and a whole segment
+   * would then be replayed after a crash.
    */
   async #removeOldSnapshots(newest: Offset): Promise<void> {
     const { folder } = this.#place;

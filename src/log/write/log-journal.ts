@@ -30,8 +30,8 @@ export class LogJournal {
   }
 
   /**
-   * Whether the log is busy, and little is queued. A log that seldom commits would write most of its
-   * commits twice, and an idle broker would have to make a journal for each.
+   * Whether the log is busy, and little is queued. A log that seldom commits would write most of
+   * its commits twice, and an idle broker would have to make a journal for each.
    */
   get isWorthwhile(): boolean {
     const { journalCommitsMin } = this.#shared.config;

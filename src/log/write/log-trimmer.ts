@@ -161,8 +161,8 @@ export class LogTrimmer {
   }
 
   /**
-   * Deletes all records and restarts the log at `startOffset`. The checkpoints change first. A crash
-   * after that leaves either the old log or an empty one at the new offset.
+   * Deletes all records and restarts the log at `startOffset`. The checkpoints change first. A
+   * crash after that leaves either the old log or an empty one at the new offset.
    */
   async truncateFullyAndStartAt(startOffset: Offset): Promise<void> {
     const { checkpoints, readers } = this.#shared;

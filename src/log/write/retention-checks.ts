@@ -2,14 +2,20 @@ import type { Clock, Timer, Timers } from '../../env/ports.ts';
 import type { LogReporter } from '../log-reporter.ts';
 import { hasClockJumped } from './retention.ts';
 
-/** Kafka waits as long after a start. A new leader deletes nothing before it has loaded its queues, which takes less. */
+/**
+ * Kafka waits as long after a start. A new leader deletes nothing before it has loaded its queues,
+ * which takes less.
+ */
 const HASTENED_MS = 30_000;
 
 export interface RetentionChecksParts {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly reporter: LogReporter;
-  /** Checks all logs. `nowMs` is `null` if the clock cannot be trusted. Returns false if no check may follow. */
+  /**
+   * Checks all logs. `nowMs` is `null` if the clock cannot be trusted. Returns false if no check
+   * may follow.
+   */
   check(nowMs: number | null): Promise<boolean>;
 }
 
@@ -20,7 +26,10 @@ export class RetentionChecks {
   #last = { wallMs: 0, monotonicMs: 0 };
   /** `null` before the start, during a check, and after the stop. */
   #next: { readonly timer: Timer; readonly atMs: number } | null = null;
-  /** A check that begins before this time may be too early for the newest leadership, so another follows soon. */
+  /**
+   * A check that begins before this time may be too early for the newest leadership, so another
+   * follows soon.
+   */
   #wantedAtMs = Number.NEGATIVE_INFINITY;
   /** The last check saw a jump. The operator then has a whole interval to correct the clock. */
   #hasJumped = false;
@@ -42,7 +51,10 @@ export class RetentionChecks {
     this.#cancel();
   }
 
-  /** Brings the next check forward. Only a leader deletes, and a leadership can end before the interval does. */
+  /**
+   * Brings the next check forward. Only a leader deletes, and a leadership can end before the
+   * interval does.
+   */
   hasten(): void {
     this.#wantedAtMs = this.#parts.clock.monotonicMs() + HASTENED_MS;
     if (this.#hasJumped || this.#next === null || this.#next.atMs <= this.#wantedAtMs) return;

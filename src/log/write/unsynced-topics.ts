@@ -12,8 +12,8 @@ interface UnsyncedTopic {
 }
 
 /**
- * The topics that may lose acknowledged records in a power cut. The checkpoints on disk name a topic
- * before that can happen, because afterwards nothing else may show that there were records.
+ * The topics that may lose acknowledged records in a power cut. The checkpoints on disk name a
+ * topic before that can happen, because afterwards nothing else may show that there were records.
  */
 export class UnsyncedTopics {
   readonly #note: () => Promise<void>;

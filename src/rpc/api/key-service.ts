@@ -14,7 +14,9 @@ import { MAX_ENTRIES } from './log-codecs.ts';
 
 const MIB = 1024 * 1024;
 
-/** The transport limits the size of a request. Its decoded form may have some 200,000 small records. */
+/**
+ * The transport limits the size of a request. Its decoded form may have some 200,000 small records.
+ */
 const requestHeapBytes = (messageBytes: number): number =>
   Math.min(32 * messageBytes + 8 * MIB, 2 * messageBytes + 64 * MIB);
 

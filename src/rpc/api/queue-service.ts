@@ -18,7 +18,8 @@ import { MAX_ENTRIES } from './log-codecs.ts';
 import type { PlainRecord } from './log-messages.ts';
 import { plainRecordCodec } from './plain-record-codec.ts';
 
-// The messages of `proto/varve/v1/queue.proto`, which documents them. Their codecs follow the rules of `log-codecs.ts`.
+// The messages of `proto/varve/v1/queue.proto`, which documents them. Their codecs follow the rules
+// of `log-codecs.ts`.
 
 export const AcknowledgeType = { accept: 1, retry: 2, reject: 3, release: 4 } as const;
 

@@ -26,7 +26,8 @@ import {
 import { MAX_ENTRIES } from './log-codecs.ts';
 import { headerCodec } from './plain-record-codec.ts';
 
-// The call of `proto/varve/v1/schedule.proto`. The codec of its request follows the rules of `log-codecs.ts`.
+// The call of `proto/varve/v1/schedule.proto`. The codec of its request follows the rules of
+// `log-codecs.ts`.
 
 export const MAX_SCHEDULE_REQUEST_BYTES: number = 5 * 1024 * 1024;
 /** The most bytes of key, value and headers of one record. */

@@ -10,7 +10,9 @@ export const adminMethods: AdminMethods = reflectedMethods('varve/v1/admin.proto
 
 export type BackupMethods = MethodsOf<BackupService>;
 
-/** Its requests carry batches, which only the largest message limits. Decoding does not copy them. */
+/**
+ * Its requests carry batches, which only the largest message limits. Decoding does not copy them.
+ */
 export const backupMethods: BackupMethods = reflectedMethods('varve/v1/backup.proto', {
   ...ADMIN_BUDGET,
   maxBytes: Number.POSITIVE_INFINITY,

@@ -252,7 +252,8 @@ class GrpcClientStream implements MessageStream {
 
   sendPieces(pieces: readonly Uint8Array[], sent: () => void): boolean {
     if (!this.#isSending) return false;
-    // A message must not pass those that grpc-js still holds. Without a retry buffer, they all count here.
+    // A message must not pass those that grpc-js still holds. Without a retry buffer, they all
+    // count here.
     if (!this.#wire?.writable || this.#duplex.writableLength > 0) {
       realTime.queueMicrotask(sent);
       return this.send(joined(pieces));
@@ -345,7 +346,8 @@ function clientOptions(maxMessageBytes: number): ClientOptions {
     // repetitions count as sent, which would hide from the sender that the peer does not keep up.
     'grpc.enable_retries': 0,
     'grpc.per_rpc_retry_buffer_size': 0,
-    // Neither DNS records nor proxy variables of the environment may change how brokers are reached.
+    // Neither DNS records nor proxy variables of the environment may change how brokers are
+    // reached.
     'grpc.service_config_disable_resolution': 1,
     'grpc.enable_http_proxy': 0,
   };

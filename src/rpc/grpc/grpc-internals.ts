@@ -13,8 +13,8 @@ import { FRAME_BYTES, MessageAssembler } from './message-assembler.ts';
 
 /**
  * Features that Varve needs and grpc-js 1.14 does not offer, reached through its private fields.
- * Each function checks the fields first, and returns false or nothing where grpc-js has changed; tests then
- * fail. So package.json allows only the version that is tested.
+ * Each function checks the fields first, and returns false or nothing where grpc-js has changed;
+ * tests then fail. So package.json allows only the version that is tested.
  */
 
 /**
@@ -53,8 +53,8 @@ const MAX_HEADER_BYTES = 16 * 1024;
 
 /**
  * Sets what grpc-js has no options for on servers: the receive window, for each stream and for the
- * connection, the limits of HTTP/2, and optional client certificates. `onServer` gets each server before it listens. Must be
- * called before binding.
+ * connection, the limits of HTTP/2, and optional client certificates. `onServer` gets each server
+ * before it listens. Must be called before binding.
  */
 export function setUpSessions(
   server: Server,
@@ -135,7 +135,10 @@ export function sendMessage(
   return true;
 }
 
-/** Whether a call's stream is closed or reset. Node then ends its readable side, as if the peer had done that. */
+/**
+ * Whether a call's stream is closed or reset. Node then ends its readable side, as if the peer had
+ * done that.
+ */
 export function isBrokenOff(call: ServerInterceptingCallInterface): boolean {
   const { stream } = call as unknown as CallFields;
   return stream !== undefined && (stream.aborted || stream.closed || stream.destroyed);
@@ -164,7 +167,9 @@ function innermostCall(
   return retrying?.underlyingCalls?.at(-1)?.call?.child ?? undefined;
 }
 
-/** Lets a `MessageAssembler` take over a client's call. Call it when the server's headers arrive. */
+/**
+ * Lets a `MessageAssembler` take over a client's call. Call it when the server's headers arrive.
+ */
 export function useAssembler(duplex: ClientDuplexStream<Uint8Array, Uint8Array>): boolean {
   const call = innermostCall(duplex);
   if (call?.decoder === undefined) return false;

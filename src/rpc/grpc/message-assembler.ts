@@ -1,10 +1,12 @@
-/** gRPC's frame before a message: one byte that tells whether it is compressed, four for its length. */
+/**
+ * gRPC's frame before a message: one byte that tells whether it is compressed, four for its length.
+ */
 export const FRAME_BYTES = 5;
 
 /**
- * Assembles the messages that a client receives on one stream. It copies each piece at once, while the
- * piece is in the processor's cache. grpc-js keeps all pieces until the last one, so that many outlive
- * the young generation of the heap and cause full collections.
+ * Assembles the messages that a client receives on one stream. It copies each piece at once, while
+ * the piece is in the processor's cache. grpc-js keeps all pieces until the last one, so that many
+ * outlive the young generation of the heap and cause full collections.
  *
  * It allocates what a frame announces. A server must not trust that, and has `MessageIntake`.
  */

@@ -39,8 +39,9 @@ export type MethodsOf<Service> = {
 };
 
 /**
- * The methods of the one service of a `.proto` file, with codecs by reflection. It finds their names in the
- * text, as protobufjs is not loaded yet. `buf lint` makes sure that the messages of a call are named after it.
+ * The methods of the one service of a `.proto` file, with codecs by reflection. It finds their
+ * names in the text, as protobufjs is not loaded yet. `buf lint` makes sure that the messages of a
+ * call are named after it.
  */
 export function reflectedMethods<Methods>(
   file: string,

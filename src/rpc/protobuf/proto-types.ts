@@ -11,8 +11,8 @@ interface Definition {
 const DEFINITION = /^(?:message|enum) (\w+) \{(?:.*\}$|[\s\S]*?^\})/gm;
 
 /**
- * The messages of the `.proto` files. It parses a message, and those that it refers to, at its first use:
- * a start needs few of them.
+ * The messages of the `.proto` files. It parses a message, and those that it refers to, at its
+ * first use: a start needs few of them.
  */
 class ProtoTypes {
   // protobufjs alone takes 20 ms to load.

@@ -6,7 +6,9 @@ import { buildPackage } from '../../../bench/varve.ts';
 import { TemporaryFolder } from '../../support/processes.ts';
 import { PAGES, sendOrders, startScene, visit } from './scene.ts';
 
-/** Times the console of the built package, with 1,000 topics and a million messages in one of them. */
+/**
+ * Times the console of the built package, with 1,000 topics and a million messages in one of them.
+ */
 using folder = new TemporaryFolder();
 await using scene = await startScene(join(buildPackage(folder.path), 'dist/cli/main.js'));
 for (let made = 0; made < 1_000; made += 50) {

@@ -6,7 +6,10 @@ import { until } from '../../support/cluster-processes.ts';
 import { PAGES, PHONE, sendOrders, startScene, visit } from './scene.ts';
 import { logIn, startSecured } from './secured.ts';
 
-/** `npx node test/conformance/console/screenshots.ts FOLDER`: each page in light, in dark and on a phone, and with nodes down. */
+/**
+ * `npx node test/conformance/console/screenshots.ts FOLDER`: each page in light, in dark and on a
+ * phone, and with nodes down.
+ */
 const folder = process.argv[2];
 if (folder === undefined) throw new Error('name the folder for the pictures');
 

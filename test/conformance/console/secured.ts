@@ -13,8 +13,9 @@ import { createGroup, createQueue, pem, WITH_CERTIFICATES } from './scene.ts';
 const CLIENT_SECRET = 'secret-of-the-console';
 
 /**
- * Two nodes that enforce rights and ask for client certificates, with the console over TLS, and an OpenID
- * provider. `root` may do everything, and `ann` may consume `shop-*`. A password is the name backward.
+ * Two nodes that enforce rights and ask for client certificates, with the console over TLS, and an
+ * OpenID provider. `root` may do everything, and `ann` may consume `shop-*`. A password is the name
+ * backward.
  */
 export interface Secured extends AsyncDisposable {
   readonly client: Client;

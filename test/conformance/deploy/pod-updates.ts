@@ -9,7 +9,10 @@ import { execute } from '../command.ts';
 import { startApiServer } from './manifests.ts';
 import { Daemon, deployPath, owning, PROJECT, tool } from './tools.ts';
 
-/** Kubernetes' API server and controllers. There are no machines: the checks say which pods are ready. */
+/**
+ * Kubernetes' API server and controllers. There are no machines: the checks say which pods are
+ * ready.
+ */
 interface ControlPlane extends AsyncDisposable {
   readonly folder: string;
   run(program: string, ...args: readonly string[]): Promise<string>;

@@ -61,7 +61,10 @@ async function serve(
   return stack.move();
 }
 
-/** The examples that start processes or install packages. Only ports, hosts and folders differ from the manual. */
+/**
+ * The examples that start processes or install packages. Only ports, hosts and folders differ from
+ * the manual.
+ */
 export const exampleSuite: Suite<Site> = {
   name: 'examples',
   prepare,

@@ -3,8 +3,8 @@ import { ask, int8, int32, text } from './raw-request.ts';
 
 /**
  * The codecs of the first batches of partition 0 of a topic, read by a Fetch request of version 4.
- * What a client was told to compress says nothing: some silently do not, when they miss something in
- * the versions that a broker announces.
+ * What a client was told to compress says nothing: some silently do not, when they miss something
+ * in the versions that a broker announces.
  */
 export async function batchCodecs(server: string, topic: string): Promise<Codec[]> {
   const limits = [int32(-1), int32(1_000), int32(1), int32(MAX_BYTES), int8(0)];

@@ -14,7 +14,10 @@ export async function askOnce(
   }
 }
 
-/** The node that coordinates a group, or with key type 1 a transactional id. Undefined while there is none. */
+/**
+ * The node that coordinates a group, or with key type 1 a transactional id. Undefined while there
+ * is none.
+ */
 export async function coordinatorOf(
   server: string,
   key: string,

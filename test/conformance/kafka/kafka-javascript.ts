@@ -8,9 +8,10 @@ import { librariesOf, unpackDebian } from './debian-packages.ts';
 import { nodeProgram } from './node-clients.ts';
 
 /**
- * The binding's install script downloads a binary from the releases of its repository; here it is built of what the
- * registries have: its package brings the sources of librdkafka, Debian's has the headers of zstd, and the package
- * of the Node that runs this brings those of V8. OpenSSL, zlib and a compiler have to be there.
+ * The binding's install script downloads a binary from the releases of its repository; here it is
+ * built of what the registries have: its package brings the sources of librdkafka, Debian's has the
+ * headers of zstd, and the package of the Node that runs this brings those of V8. OpenSSL, zlib and
+ * a compiler have to be there.
  */
 export const kafkaJavascript: Client = {
   name: 'kafka-javascript 1.10 (Node, librdkafka)',
@@ -46,7 +47,8 @@ async function build(folder: string): Promise<void> {
   await execute(process.execPath, [gyp, 'rebuild', `--nodedir=${headers}`, '--jobs', JOBS], {
     cwd,
     env: {
-      // Link with what was built above: by itself it would build it with all that it needs, from elsewhere.
+      // Link with what was built above: by itself it would build it with all that it needs, from
+      // elsewhere.
       BUILD_LIBRDKAFKA: '0',
       // What npm is set to for the Node of the machine would count more than the option.
       npm_config_nodedir: headers,
@@ -65,7 +67,9 @@ const END_LINES = 15;
 const JOBS = String(availableParallelism());
 const QUICKLY = '--disable-debug-symbols';
 
-/** A folder whose `include/node` is of the running Node: its own, or that of the package it came in. */
+/**
+ * A folder whose `include/node` is of the running Node: its own, or that of the package it came in.
+ */
 function nodeHeaders(): string {
   const require = createRequire(process.execPath);
   const id = `node-${process.platform}-${process.arch}/package.json`;

@@ -29,7 +29,9 @@ export interface NamedListener {
 
 export type ListenerName = 'PLAINTEXT' | 'EXTERNAL' | 'TLS' | 'MUTUAL';
 
-/** On ports that nobody listens on; by where they are advertised no two can be taken for each other. */
+/**
+ * On ports that nobody listens on; by where they are advertised no two can be taken for each other.
+ */
 export async function planListeners(): Promise<Readonly<Record<ListenerName, NamedListener>>> {
   const local = '127.0.0.1';
   const plan = async (
@@ -71,7 +73,9 @@ const listOf = (
 const protocolsOf = (plans: readonly NamedListener[]): string =>
   plans.map(({ name, protocol }) => `${name}:${protocol}`).join(',');
 
-/** Arguments of `varve start`. A broker asks at all its TLS listeners for certificates, or at none. */
+/**
+ * Arguments of `varve start`. A broker asks at all its TLS listeners for certificates, or at none.
+ */
 export function varveArguments(
   plans: readonly NamedListener[],
   asksForCertificates: boolean,

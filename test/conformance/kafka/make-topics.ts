@@ -5,8 +5,8 @@ const METADATA = 3;
 const CREATE_TOPICS = 19;
 
 /**
- * Makes topics for a client that cannot; `topics` are their numbers of partitions. Returns, when each of their
- * partitions has a leader, the addresses of those of partition 0.
+ * Makes topics for a client that cannot; `topics` are their numbers of partitions. Returns, when
+ * each of their partitions has a leader, the addresses of those of partition 0.
  */
 export async function makeTopics(
   server: string,
@@ -38,7 +38,10 @@ async function create(server: string, topics: ReadonlyMap<string, number>): Prom
   }
 }
 
-/** The addresses of the leaders of partition 0, by an answer to Metadata 1; only of topics that are led as a whole. */
+/**
+ * The addresses of the leaders of partition 0, by an answer to Metadata 1; only of topics that are
+ * led as a whole.
+ */
 function leadersIn(answer: Buffer): Map<string, string> {
   let at = 0;
   const number = (bytes: 1 | 2 | 4): number => {

@@ -1,7 +1,9 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
 
-/** Requests of versions without tagged fields, built by hand: a judge that is none of the clients. */
+/**
+ * Requests of versions without tagged fields, built by hand: a judge that is none of the clients.
+ */
 export const int8 = (value: number): Buffer => Buffer.from([value & 255]);
 export const int16 = (value: number): Buffer => Buffer.from([(value >> 8) & 255, value & 255]);
 export const int32 = (value: number): Buffer =>

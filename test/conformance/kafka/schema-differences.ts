@@ -103,7 +103,9 @@ function ownRow(path: string, field: Field<unknown>, { version, served }: Place)
   };
 }
 
-/** Whether a field is ever what its default says; structs are as the defaults of their fields say. */
+/**
+ * Whether a field is ever what its default says; structs are as the defaults of their fields say.
+ */
 const isLeftOut = (range: VersionRange, served: readonly number[], tag: number): boolean =>
   tag >= 0 || served.some((version) => !includes(range, version));
 

@@ -36,8 +36,8 @@ export interface ServerListeners extends Listeners {
 export const externalServer = (address: string): Server => ({ name: address, address });
 
 /**
- * A broker from the built package, a second one for the listener that asks for certificates, and three that are a
- * cluster.
+ * A broker from the built package, a second one for the listener that asks for certificates, and
+ * three that are a cluster.
  */
 export async function startVarve(workspace: Workspace): Promise<Server> {
   const root = buildPackage(workspace.makeFolder('package'));

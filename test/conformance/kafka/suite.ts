@@ -103,7 +103,10 @@ async function runOne(client: Client, server: Server): Promise<Run> {
   }
 }
 
-/** As many topics as there are brokers twice over: of placement by chance, nearly every broker leads some. */
+/**
+ * As many topics as there are brokers twice over: of placement by chance, nearly every broker leads
+ * some.
+ */
 async function clusterFor(
   prefix: string,
   servers: readonly string[] | undefined,
@@ -118,7 +121,9 @@ async function clusterFor(
   return { servers, topics };
 }
 
-/** The features of codecs whose batches were not sent with them, though the client thought all well. */
+/**
+ * The features of codecs whose batches were not sent with them, though the client thought all well.
+ */
 async function wrongCodecs(job: Job, outcomes: Outcomes): Promise<Map<Feature, Outcome>> {
   const wrong = new Map<Feature, Outcome>();
   for (const codec of CODECS) {

@@ -48,8 +48,8 @@ export class FragileDisk implements AsyncDisposable {
   }
 
   /**
-   * Shows what is left. Nobody may use the disk any more, nor have begun a mount namespace since it was mounted: that
-   * would hold on to the file system that has no power.
+   * Shows what is left. Nobody may use the disk any more, nor have begun a mount namespace since it
+   * was mounted: that would hold on to the file system that has no power.
    */
   async restorePower(): Promise<void> {
     await execute('umount', [this.#path]);

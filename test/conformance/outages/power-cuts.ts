@@ -46,7 +46,10 @@ async function prepare(folder: string): Promise<Prepared> {
   };
 }
 
-/** The power of all nodes of a cluster is cut, or their disk is filled, while records are sent to them. */
+/**
+ * The power of all nodes of a cluster is cut, or their disk is filled, while records are sent to
+ * them.
+ */
 export const powerCutSuite: Suite<Prepared> = {
   name: 'power cuts',
   prepare,

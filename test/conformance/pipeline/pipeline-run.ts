@@ -137,7 +137,10 @@ export class PipelineRun implements Disposable {
     return id;
   }
 
-  /** Tries until the process is frozen with results that it has not committed, or no more flights come. */
+  /**
+   * Tries until the process is frozen with results that it has not committed, or no more flights
+   * come.
+   */
   async #freezeInTransaction(index: number): Promise<void> {
     const worker = this.#workers[index]!;
     for (;;) {

@@ -1,4 +1,7 @@
-/** The flights pass these topics in this order. The pipeline that reads one has its name as the group. */
+/**
+ * The flights pass these topics in this order. The pipeline that reads one has its name as the
+ * group.
+ */
 export const TOPICS = ['departures', 'en-route', 'arrivals'] as const;
 
 export interface Flight {

@@ -2,7 +2,8 @@ import { connect, json } from '../../../src/client/main.ts';
 import { warningLogger } from '../../../src/client/warnings.ts';
 import { type Flight, TIMEOUT_MS, TOPICS } from './stages.ts';
 
-// A process with both pipelines: `worker.ts NAME BROKER…`. With an empty name its transactional ids are random.
+// A process with both pipelines: `worker.ts NAME BROKER…`. With an empty name its transactional ids
+// are random.
 
 const [name, ...brokers] = process.argv.slice(2);
 // Each fault makes it warn.

@@ -4,13 +4,15 @@ export const Step = { begun: 0, failed: 1, accepted: 2, confirmed: 3 } as const;
 export type Step = (typeof Step)[keyof typeof Step];
 
 /**
- * A file to which all worker processes append their steps, each with one write. So SIGKILL loses no step, and the
- * order of the file is the order in time, without a clock.
+ * A file to which all worker processes append their steps, each with one write. So SIGKILL loses no
+ * step, and the order of the file is the order in time, without a clock.
  */
 export class Journal implements Disposable {
   /** By flight, its steps as far as `follow` has read them. */
   readonly steps: Map<number, Step[]> = new Map();
-  /** The flights that a worker has accepted, each with the place in the file of its first accept. */
+  /**
+   * The flights that a worker has accepted, each with the place in the file of its first accept.
+   */
   readonly accepted: Map<number, number> = new Map();
   /** By flight, the places in the file at which it first and last began. */
   readonly begins: Map<number, { readonly first: number; last: number }> = new Map();

@@ -25,7 +25,10 @@ export class QueueRun implements Disposable {
     writeFileSync(`${cluster.folder.path}/failures`, new Uint8Array(flights.length));
   }
 
-  /** Each round kills a worker process and a leader, and later gives that node its partitions back, both amid jobs. */
+  /**
+   * Each round kills a worker process and a leader, and later gives that node its partitions back,
+   * both amid jobs.
+   */
   async run(rounds: number): Promise<void> {
     const admin = this.#client.admin();
     await admin.createTopic({ name: TOPIC, partitionCount: PARTITIONS, replicationFactor: 3 });

@@ -16,7 +16,10 @@ import { Journal, Step } from './journal.ts';
 
 const [folder, ...brokers] = process.argv.slice(2);
 const journal = new Journal(`${folder}/journal`);
-/** A byte for each flight. `attempt` would not do, as it also counts jobs that a killed worker has never begun. */
+/**
+ * A byte for each flight. `attempt` would not do, as it also counts jobs that a killed worker has
+ * never begun.
+ */
 const failures = openSync(`${folder}/failures`, 'r+');
 
 function hasFailed(number: number): boolean {

@@ -11,7 +11,10 @@ export const IDS = [1, 2, 3];
 export const TOPIC = 't';
 export const STALENESS_MS = 2_000;
 
-/** No node has a mode of its own, so one that decides before it knows the metadata lets everybody in. */
+/**
+ * No node has a mode of its own, so one that decides before it knows the metadata lets everybody
+ * in.
+ */
 const SETTINGS = {
   'access.file': '/access.json',
   'super.users': 'User:admin',

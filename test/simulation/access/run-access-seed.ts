@@ -37,8 +37,9 @@ class Tenure {
 }
 
 /**
- * Users get rights and lose them again, while nodes crash and are cut off. A revocation must hold at each node
- * from the time that it has shown it, and at all nodes after `access.max.staleness.ms`.
+ * Users get rights and lose them again, while nodes crash and are cut off. A revocation must hold
+ * at each node from the time that it has shown it, and at all nodes after
+ * `access.max.staleness.ms`.
  */
 export async function runPlan(
   { seed, faults }: AccessPlan,
@@ -106,7 +107,10 @@ class AccessRun {
     await Promise.all(sends);
   }
 
-  /** A caller without a login, and one whose rights ended long ago, also try in the first moments of a node. */
+  /**
+   * A caller without a login, and one whose rights ended long ago, also try in the first moments of
+   * a node.
+   */
   async #intrude(id: number): Promise<void> {
     const world = this.#world;
     for (; !world.isOver; await world.sleep(world.cluster.node(id).server ? 300 : 20)) {

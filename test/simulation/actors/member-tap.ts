@@ -11,7 +11,10 @@ import type { Scene } from './scene.ts';
 
 const { join } = groupMethods;
 
-/** A transport that writes into the history what members of the group and their coordinators tell each other. */
+/**
+ * A transport that writes into the history what members of the group and their coordinators tell
+ * each other.
+ */
 export const tappedTransport = (scene: Scene): Transport => ({
   listen: (...given) => scene.transport.listen(...given),
   connect(address, options) {

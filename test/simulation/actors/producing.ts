@@ -90,8 +90,8 @@ export class RecordingProducer {
         timestampMs: send.timestampMs,
         headers: { producer: this.name },
       });
-      // What one broker of several has may go with it. And an answer that was under way during a power cut may be
-      // of before it.
+      // What one broker of several has may go with it. And an answer that was under way during a
+      // power cut may be of before it.
       const isBinding = history.isBinding({ topic: send.topic, era });
       const isSafe = (this.#options.acks === 'all' || !history.isCluster) && isBinding;
       send.outcome = isSafe ? 'ok' : 'unknown';

@@ -15,8 +15,8 @@ interface Marks {
 
 /**
  * Reads a whole topic, to which nothing is sent any more, and writes down what it holds. Again, if
- * retention has moved a start meanwhile, or a new leader has found more records to be safe. And until
- * no broker serves an older topic of that name any more.
+ * retention has moved a start meanwhile, or a new leader has found more records to be safe. And
+ * until no broker serves an older topic of that name any more.
  */
 export async function readWhole(
   scene: Scene,
@@ -55,7 +55,10 @@ export async function readWhole(
   }
 }
 
-/** A deposed leader that is cut off still tells its old end. A loss shows in that the end stays there. */
+/**
+ * A deposed leader that is cut off still tells its old end. A loss shows in that the end stays
+ * there.
+ */
 const endsTooEarly = ({ history }: Scene, { key }: SimulatedTopic, marks: Marks[]): boolean =>
   history.sends.some(
     (send) =>
@@ -65,7 +68,10 @@ const endsTooEarly = ({ history }: Scene, { key }: SimulatedTopic, marks: Marks[
       send.offset >= (marks[send.partition]?.end ?? Number.POSITIVE_INFINITY),
   );
 
-/** A node that is cut off still serves a deleted topic. An empty one shows only in that nothing is read. */
+/**
+ * A node that is cut off still serves a deleted topic. An empty one shows only in that nothing is
+ * read.
+ */
 function isOfOlderTopic(reads: Read[], topic: SimulatedTopic, marks: Marks[]): boolean {
   if (reads.length > 0) return reads.some((read) => read.topic !== topic.key);
   return topic.key !== topic.name && marks.some(({ start, end }) => end > start);

@@ -46,8 +46,8 @@ export async function connected(
 }
 
 /**
- * No topic can be made while all brokers are out of service, and a broker that lags behind tells of an older topic of
- * the same name. Both pass.
+ * No topic can be made while all brokers are out of service, and a broker that lags behind tells of
+ * an older topic of the same name. Both pass.
  */
 const isPassing = (error: VarveError): boolean =>
   error.retriable || ['INVALID_REPLICATION_FACTOR', 'INCONSISTENT_TOPIC_ID'].includes(error.code);

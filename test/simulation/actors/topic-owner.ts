@@ -4,8 +4,8 @@ import type { Deletion, FoundTopic, SimulatedTopic, TopicFacts } from '../histor
 import { answered, type Scene } from './scene.ts';
 
 /**
- * The only one who changes a topic, one change after another. So it always knows what the topic has to
- * be, and asks the broker whether it is.
+ * The only one who changes a topic, one change after another. So it always knows what the topic has
+ * to be, and asks the broker whether it is.
  */
 export class TopicOwner {
   readonly topic: SimulatedTopic;

@@ -10,7 +10,10 @@ const GROUP = 'workers';
 /** Several times the longest session of a member that is gone. */
 const REBALANCE_MS = 30_000;
 
-/** Works in a group on the records of a topic, again and again as it leaves it, until the group has done all of them. */
+/**
+ * Works in a group on the records of a topic, again and again as it leaves it, until the group has
+ * done all of them.
+ */
 export async function work(
   name: string,
   scene: Scene,

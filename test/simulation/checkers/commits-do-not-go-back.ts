@@ -1,6 +1,9 @@
 import type { History } from '../history.ts';
 
-/** Nobody resets the group, so no later commit, next owner or last look finds an offset below an acknowledged one. */
+/**
+ * Nobody resets the group, so no later commit, next owner or last look finds an offset below an
+ * acknowledged one.
+ */
 export function commitsDoNotGoBack({ group }: History): string[] {
   const check = (what: string, partition: number, offset: number, atMs: number): string[] => {
     const higher = group.commits.find(

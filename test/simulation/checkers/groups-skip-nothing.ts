@@ -1,6 +1,8 @@
 import { byPartition, type History, partitionOf } from '../history.ts';
 
-/** Whatever became of members and coordinators, each record that stays was processed by the group. */
+/**
+ * Whatever became of members and coordinators, each record that stays was processed by the group.
+ */
 export function groupsSkipNothing(history: History): string[] {
   const processed = byPartition(history.processed);
   const problems: string[] = [];

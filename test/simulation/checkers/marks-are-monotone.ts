@@ -1,9 +1,10 @@
 import { byPartition, type History, type Mark, partitionOf } from '../history.ts';
 
 /**
- * C11: the start and the end that the broker tells of a partition never fall, and the end lies above
- * every record that was acknowledged before it was asked for. Of several brokers one may be asked that does not
- * know yet that another one leads; but no leader tells less than those of earlier leader epochs have.
+ * C11: the start and the end that the broker tells of a partition never fall, and the end lies
+ * above every record that was acknowledged before it was asked for. Of several brokers one may be
+ * asked that does not know yet that another one leads; but no leader tells less than those of
+ * earlier leader epochs have.
  */
 export function marksAreMonotone(history: History): string[] {
   const problems: string[] = [];
@@ -27,8 +28,9 @@ export function marksAreMonotone(history: History): string[] {
 }
 
 /**
- * Whoever led in an earlier leader epoch may still answer, but never with more than its successor. Of a topic that has
- * the name of an older one, a broker may answer for the older one, as the question names no id.
+ * Whoever led in an earlier leader epoch may still answer, but never with more than its successor.
+ * Of a topic that has the name of an older one, a broker may answer for the older one, as the
+ * question names no id.
  */
 function endsThatFell(history: History): string[] {
   const isOnlyOne = (mark: Mark): boolean => history.topicOf(mark).name === mark.topic;

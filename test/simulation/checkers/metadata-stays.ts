@@ -1,8 +1,8 @@
 import type { Description, FoundTopic, History } from '../history.ts';
 
 /**
- * Acknowledged changes of topics stay, deletions too; and C12: the id of a topic never changes, never
- * comes back, and the leader epochs of its partitions never fall.
+ * Acknowledged changes of topics stay, deletions too; and C12: the id of a topic never changes,
+ * never comes back, and the leader epochs of its partitions never fall.
  */
 export function metadataStays(history: History): string[] {
   const problems: string[] = [];

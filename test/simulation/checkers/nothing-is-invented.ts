@@ -1,8 +1,8 @@
 import type { History } from '../history.ts';
 
 /**
- * C10: what is read was sent, to that partition, and is as it was sent; and nothing is read of which
- * the producer was told that it is not stored.
+ * C10: what is read was sent, to that partition, and is as it was sent; and nothing is read of
+ * which the producer was told that it is not stored.
  */
 export function nothingIsInvented(history: History): string[] {
   const problems: string[] = [];

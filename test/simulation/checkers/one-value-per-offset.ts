@@ -1,8 +1,8 @@
 import { byPartition, type History, type Read } from '../history.ts';
 
 /**
- * C2 and the first half of C3: all that is ever read or acknowledged at an offset is the same record.
- * After a power cut the tail of a topic with `durability=replicated` may be written anew.
+ * C2 and the first half of C3: all that is ever read or acknowledged at an offset is the same
+ * record. After a power cut the tail of a topic with `durability=replicated` may be written anew.
  */
 export function oneValuePerOffset(history: History): string[] {
   const problems: string[] = [];

@@ -1,7 +1,10 @@
 import type { SettledGroup } from '../group-history.ts';
 import type { History } from '../history.ts';
 
-/** The coordinator calls the group stable, and the living members read each partition once, in even shares. */
+/**
+ * The coordinator calls the group stable, and the living members read each partition once, in even
+ * shares.
+ */
 export function isBalanced({
   state,
   partitionCount,

@@ -1,6 +1,6 @@
 /**
- * What the programs of a seed have done and seen. Each `…At` is a tick: ticks rise from event to event, also within one moment
- * of virtual time. Infinity stands for never.
+ * What the programs of a seed have done and seen. Each `…At` is a tick: ticks rise from event to
+ * event, also within one moment of virtual time. Infinity stands for never.
  */
 
 /** A record, by the name of its partition. */

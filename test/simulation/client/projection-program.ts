@@ -6,7 +6,10 @@ import { TABLE } from './writer.ts';
 
 type Table = Map<string, bigint>;
 
-/** Keeps the compacted table in a projection with a file. It is closed, killed and away for longer than tombstones stay. */
+/**
+ * Keeps the compacted table in a projection with a file. It is closed, killed and away for longer
+ * than tombstones stay.
+ */
 export class ProjectionProgram {
   readonly #world: ClientWorld;
   readonly #random: SimulatedRandom;

@@ -18,12 +18,15 @@ const PATIENCE_MS = 120_000;
 /** In which the last member has to catch up. */
 const CATCH_UP_MS = 30_000;
 
-/** One seed: programs under faults, then a calm member that finishes the rest, then the checkers. */
+/**
+ * One seed: programs under faults, then a calm member that finishes the rest, then the checkers.
+ */
 export async function runPlan(
   plan: ClientPlan,
   print: ((line: string) => void) | null = null,
 ): Promise<ClientResult> {
-  // The scheduler waits for promise reactions only if it is called from one, and a worker's message is none.
+  // The scheduler waits for promise reactions only if it is called from one, and a worker's message
+  // is none.
   await Promise.resolve();
   const world = new ClientWorld(plan, print);
   const { cluster, history } = world;
@@ -126,7 +129,10 @@ class Storm {
     else await world.startNode(id);
   }
 
-  /** Clients still reach the node. It takes twice as long, so that they meet a leader that has been replaced. */
+  /**
+   * Clients still reach the node. It takes twice as long, so that they meet a leader that has been
+   * replaced.
+   */
   async #cutOff(id: number, forMs: number): Promise<void> {
     const { wires } = this.#world.cluster;
     const others = NODES.filter((other) => other !== id).map(hostOf);

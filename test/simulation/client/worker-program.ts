@@ -22,7 +22,10 @@ const slowJson = {
   '~standard': { version: 1, vendor: 'test', validate: async (value: unknown) => ({ value }) },
 } as const;
 
-/** A program with one member of the group. It draws its options, its ways of reading, and what it does with each record. */
+/**
+ * A program with one member of the group. It draws its options, its ways of reading, and what it
+ * does with each record.
+ */
 export class WorkerProgram {
   readonly member: Member;
   readonly #world: ClientWorld;

@@ -4,7 +4,10 @@ import { SimulatedRandom } from '../env/simulated-random.ts';
 import type { FaultKind, PlannedFault } from './cluster-plan.ts';
 import type { ClusterWorld } from './cluster-world.ts';
 
-/** How long what is broken stays so: too short to be noticed, or long enough for others to take over. */
+/**
+ * How long what is broken stays so: too short to be noticed, or long enough for others to take
+ * over.
+ */
 const SPAN_MS = [
   [20, 400],
   [300, 2_500],
@@ -179,8 +182,9 @@ export class ClusterFaults {
   }
 
   /**
-   * An operator says that the disk of a node is lost, and starts it with an empty one. While that is refused, because
-   * others lack records or nobody answers, it is not lost, and serves again in the end.
+   * An operator says that the disk of a node is lost, and starts it with an empty one. While that
+   * is refused, because others lack records or nobody answers, it is not lost, and serves again in
+   * the end.
    */
   async #replace(id: number, random: SimulatedRandom): Promise<void> {
     const tries = random.between(2, 6);

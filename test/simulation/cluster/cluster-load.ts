@@ -5,7 +5,9 @@ import type { ClusterWorld } from './cluster-world.ts';
 import { holdsTable, TABLE, writeTable } from './compacted-table.ts';
 import type { ReplicaCheck } from './compare-replicas.ts';
 
-/** Those who use a cluster during a seed. Suites share the world and its faults, and differ in this. */
+/**
+ * Those who use a cluster during a seed. Suites share the world and its faults, and differ in this.
+ */
 export interface ClusterLoad {
   /** Who has not come to an end. */
   readonly busy: readonly string[];
@@ -13,7 +15,9 @@ export interface ClusterLoad {
   readonly operations: number;
   /** What else has occurred too seldom for the load to end. */
   readonly lacking: readonly string[];
-  /** What each replica of a compacted partition must hold in the end, by the name of the partition. */
+  /**
+   * What each replica of a compacted partition must hold in the end, by the name of the partition.
+   */
   readonly compacted: ReadonlyMap<string, ReplicaCheck>;
   /** Resolves when the load is over, and everybody is answered. */
   run(): Promise<unknown>;

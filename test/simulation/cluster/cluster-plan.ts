@@ -79,7 +79,10 @@ export function drawPlan(seed: number): ClusterPlan {
   return { seed, shape, faults: faults.sort((a, b) => a.atMs - b.atMs) };
 }
 
-/** The same faults, further apart. A broker whose clock has jumped back still takes the records of the others. */
+/**
+ * The same faults, further apart. A broker whose clock has jumped back still takes the records of
+ * the others.
+ */
 export function stretched({ seed, shape, faults }: ClusterPlan, factor: number): ClusterPlan {
   const settings = { ...shape.settings, 'log.message.timestamp.after.max.ms': '10d' };
   return {

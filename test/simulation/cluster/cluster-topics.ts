@@ -29,7 +29,9 @@ const cached = (random: SimulatedRandom): LastingTopic =>
 const trimmed = (random: SimulatedRandom): LastingTopic =>
   lasting('trimmed', random, { changes: ['delete records'] });
 
-/** Loses them by size: who was away for long finds that the log begins later now than its own ends. */
+/**
+ * Loses them by size: who was away for long finds that the log begins later now than its own ends.
+ */
 const capped = (random: SimulatedRandom): LastingTopic => {
   const beyondBytes = random.pick([16_000, 40_000]);
   const configs = { 'retention.bytes': String(beyondBytes) };

@@ -8,7 +8,10 @@ import { FolderCopies } from './folder-copies.ts';
 import { RiskyTopic } from './risky-topic.ts';
 import { UndeletedTopic } from './undeleted-topic.ts';
 
-/** Clients rest so many times longer than with a single broker, to which all of a seed happens in less time. */
+/**
+ * Clients rest so many times longer than with a single broker, to which all of a seed happens in
+ * less time.
+ */
 const EASE = 60;
 
 export type Print = (line: string) => void;
@@ -148,8 +151,8 @@ export class ClusterWorld {
       for (const listener of this.#powerCutListeners) listener();
     } else {
       this.history.processCrashes++;
-      // A broker cannot tell a crash from a power cut. So a replica that was cut off from its page cache may lead
-      // where another one has only crashed.
+      // A broker cannot tell a crash from a power cut. So a replica that was cut off from its page
+      // cache may lead where another one has only crashed.
       if (this.history.powerCuts > 0) this.history.era++;
     }
     this.note(() => `node ${id} ends by a crash of the ${kind}`);
@@ -166,7 +169,10 @@ export class ClusterWorld {
     this.cluster.wipe(id);
   }
 
-  /** Flips a bit on the rotting disk, or one in the newest bytes of each log, whether its node runs or not. False if it has no records. */
+  /**
+   * Flips a bit on the rotting disk, or one in the newest bytes of each log, whether its node runs
+   * or not. False if it has no records.
+   */
   rot(random: SimulatedRandom, inNewest: boolean): boolean {
     const { id, machine } = this.cluster.node(this.#shape.rottingId!);
     const disk = machine.disk.state;

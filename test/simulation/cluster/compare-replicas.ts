@@ -26,8 +26,9 @@ interface Copy {
 }
 
 /**
- * Says where replicas of a partition do not hold the same bytes, up to the same end. Each replica of a
- * compacted partition compacts for itself, and must pass the check that `compacted` has for it.
+ * Says where replicas of a partition do not hold the same bytes, up to the same end. Each replica
+ * of a compacted partition compacts for itself, and must pass the check that `compacted` has for
+ * it.
  *
  * @param ids in the order in which they have stopped
  * @param lost the partitions that may stay damaged
@@ -85,8 +86,8 @@ function* recordsOf({ batches }: Copy): Iterable<StoredRecord> {
 const textOf = (bytes: Uint8Array | null): string | null => bytes && Buffer.from(bytes).toString();
 
 /**
- * What lies before the start of one of them may be gone there, or not yet. And brokers themselves go on to write to
- * internal topics when the first nodes have stopped.
+ * What lies before the start of one of them may be gone there, or not yet. And brokers themselves
+ * go on to write to internal topics when the first nodes have stopped.
  *
  * @param one of the node that stopped first
  */

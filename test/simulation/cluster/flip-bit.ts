@@ -36,7 +36,10 @@ export const oldPlaces = (disk: DiskState, random: SimulatedRandom): Place[] =>
       position: random.below(random.chance(0.2) ? Math.min(UNCHECKED_BYTES, marked) : marked),
     }));
 
-/** A place in the first batch above the checkpoints of each log. After a crash, damage there passes for a torn write. */
+/**
+ * A place in the first batch above the checkpoints of each log. After a crash, damage there passes
+ * for a torn write.
+ */
 export const newPlaces = (disk: DiskState): Place[] =>
   [...segmentsOf(disk)]
     .filter(({ topic }) => !SPARED.includes(topic))

@@ -8,7 +8,9 @@ import type { ClusterWorld } from './cluster-world.ts';
 const FIRST = 10;
 const APART = 5;
 
-/** Backups of the nodes' folders, which somebody starts on other machines while the cluster runs. */
+/**
+ * Backups of the nodes' folders, which somebody starts on other machines while the cluster runs.
+ */
 export class FolderCopies {
   readonly #world: ClusterWorld;
   readonly #backups: ReadonlyMap<number, DiskState>[] = [];
@@ -32,7 +34,10 @@ export class FolderCopies {
     this.#backups.push(new Map(disks));
   }
 
-  /** Starts some folders of a backup with a list of voters that names only copies. Returns what ends them. */
+  /**
+   * Starts some folders of a backup with a list of voters that names only copies. Returns what ends
+   * them.
+   */
   startApart(random: SimulatedRandom): () => void {
     const { cluster, ids } = this.#world;
     const { backup, base } = this.#next(random);
@@ -60,14 +65,18 @@ export class FolderCopies {
     };
   }
 
-  /** Starts one folder with the settings of its original, perhaps but for its own address. Returns what ends it. */
+  /**
+   * Starts one folder with the settings of its original, perhaps but for its own address. Returns
+   * what ends it.
+   */
   startBeside(id: number, random: SimulatedRandom): () => void {
     const { backup, base } = this.#next(random);
     const disk = backup.get(id);
     const machine = base + id;
     const original = this.#world.peerAddress(id);
     const hasOwnAddress = random.chance(0.5);
-    // The folder of a disk that was replaced since, or that knows an older address, has no original to find.
+    // The folder of a disk that was replaced since, or that knows an older address, has no original
+    // to find.
     if (disk === undefined || (hasOwnAddress && this.#world.hasChanged(id))) return () => {};
     if (hasOwnAddress) this.#needs.set(machine, original);
     this.#start(machine, id, disk, {

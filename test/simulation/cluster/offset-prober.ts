@@ -4,7 +4,8 @@ import { type Scene, sleep } from '../actors/scene.ts';
 
 /**
  * Asks each broker for the end of what is acknowledged in a topic, as a reader with old
- * metadata would. A broker may refuse, but never as out of range: the reader would lose its position.
+ * metadata would. A broker may refuse, but never as out of range: the reader would lose its
+ * position.
  */
 export async function probeOffsets(
   scene: Scene,

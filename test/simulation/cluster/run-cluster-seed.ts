@@ -82,7 +82,10 @@ export async function runPlan(
   };
 }
 
-/** All nodes share this signal, which never aborts. The listeners of crashed ones would keep each seed in memory. */
+/**
+ * All nodes share this signal, which never aborts. The listeners of crashed ones would keep each
+ * seed in memory.
+ */
 function forgetDeadProcesses(): void {
   const { signal } = nodeCaller;
   for (const listener of getEventListeners(signal, 'abort'))
@@ -176,7 +179,9 @@ async function play(
   );
 }
 
-/** In the storm too little works for a deposed leader to fall behind while clients still reach it. */
+/**
+ * In the storm too little works for a deposed leader to fall behind while clients still reach it.
+ */
 async function isolateOne({ seed, shape }: ClusterPlan, world: ClusterWorld): Promise<number> {
   const { cluster, ids } = world;
   const alone = ids[seed % ids.length]!;
@@ -188,8 +193,9 @@ async function isolateOne({ seed, shape }: ClusterPlan, world: ClusterWorld): Pr
 }
 
 /**
- * A partition that is made while two of its brokers are down has one copy. If that rots, it rightly waits for an
- * operator. Only those of deleted topics can be left by now, as all others are in sync.
+ * A partition that is made while two of its brokers are down has one copy. If that rots, it rightly
+ * waits for an operator. Only those of deleted topics can be left by now, as all others are in
+ * sync.
  */
 function rottedAlone({ shape }: ClusterPlan, { cluster }: ClusterWorld): Set<string> {
   const names = deletedTopics(cluster.node(1).server!.image).flatMap(({ name, partitions }) =>

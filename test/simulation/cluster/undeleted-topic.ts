@@ -24,13 +24,17 @@ interface Promised {
   readonly topicId: TopicId;
   /** By `PARTITION@OFFSET`. */
   readonly records: Map<string, string>;
-  /** The text that each group has committed. A group commits once, so that no late repeat can overwrite it. */
+  /**
+   * The text that each group has committed. A group commits once, so that no late repeat can
+   * overwrite it.
+   */
   readonly commits: Map<string, string>;
 }
 
 /**
- * A topic that is deleted under load and undeleted again and again, under either of two names. Meanwhile other topics take
- * its name, are read by the same group, and are purged. All that was acknowledged must be there in the end.
+ * A topic that is deleted under load and undeleted again and again, under either of two names.
+ * Meanwhile other topics take its name, are read by the same group, and are purged. All that was
+ * acknowledged must be there in the end.
  */
 export class UndeletedTopic {
   readonly counts = new Map<string, number>();
@@ -106,7 +110,9 @@ export class UndeletedTopic {
     return this.#world.scene;
   }
 
-  /** The newest metadata that any node has had. An operator would need many calls to learn as much. */
+  /**
+   * The newest metadata that any node has had. An operator would need many calls to learn as much.
+   */
   get #image(): MetadataImage {
     for (const image of this.#images)
       if (image.position > this.#newest.position) this.#newest = image;
@@ -183,7 +189,8 @@ export class UndeletedTopic {
       );
       this.#count('names of deleted topics taken');
       await this.#write(producerOf(client), name);
-      // A coordinator that lags would take the commit for the deleted topic, and so would any after a long delay.
+      // A coordinator that lags would take the commit for the deleted topic, and so would any after
+      // a long delay.
       const isKnown = this.#images.every(({ topics }) => topics.get(own)?.name !== name);
       const beganMs = this.#world.nowMs;
       const isDone = isKnown && (await commit(client, group, name, 'of another topic'));

@@ -108,8 +108,8 @@ export async function checkDirectory(
 }
 
 /**
- * Reads what an opened directory has of one log and holds it against what must be. Nothing of the log
- * changes.
+ * Reads what an opened directory has of one log and holds it against what must be. Nothing of the
+ * log changes.
  *
  * @throws ViolationError
  */
@@ -184,8 +184,8 @@ async function checkBatches(name: string, log: Log, expected: ExpectedLog): Prom
 }
 
 /**
- * No offset is missing, every record is the one that was taken at its offset, and one that is gone has
- * a newer one with its key.
+ * No offset is missing, every record is the one that was taken at its offset, and one that is gone
+ * has a newer one with its key.
  */
 async function checkCompacted(name: string, log: Log, expected: ExpectedLog): Promise<number> {
   const taken = new Map<number, string>();

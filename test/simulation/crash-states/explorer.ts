@@ -9,7 +9,9 @@ export type CrashKind = 'process' | 'power';
 
 /** Something that keeps things on a disk, and what has to be there after a crash of it. */
 export interface Subject<Expected> {
-  /** What a crash must leave if it comes now. Values of one run that say the same have the same key. */
+  /**
+   * What a crash must leave if it comes now. Values of one run that say the same have the same key.
+   */
   expected(): Expected;
   keyOf(expected: Expected): string;
   /**
@@ -51,8 +53,8 @@ export const noTotals = (): Totals => ({
 export interface ExploreSettings {
   readonly seed: number;
   /**
-   * A moment with more ways for a power cut is sampled: the first for the crash of a script, the next
-   * for a crash during the recovery from that, and so on, as many as there are.
+   * A moment with more ways for a power cut is sampled: the first for the crash of a script, the
+   * next for a crash during the recovery from that, and so on, as many as there are.
    */
   readonly mostWays: readonly number[];
   /** Of how many moments of a script one is tried, drawn from the seed; all if not given. */
@@ -82,8 +84,8 @@ const SAMPLES = 60;
 
 /**
  * Plays scripts and lets a crash come before every change of the disk: opens every state that the
- * crash may leave, and lets a second crash come at every step of that. Each different state is tried
- * once.
+ * crash may leave, and lets a second crash come at every step of that. Each different state is
+ * tried once.
  */
 export class Explorer {
   readonly totals: Totals = noTotals();

@@ -18,7 +18,10 @@ import type { CrashScript, Subject } from './explorer.ts';
 const KEYS = ['a', 'b', 'c'];
 const EVERYTHING = { from: 0, to: Number.MAX_SAFE_INTEGER, isBackwards: false, limit: 1_000 };
 
-/** A log of events, each batch of which becomes a key file. Its methods wait, and the caller lets time pass. */
+/**
+ * A log of events, each batch of which becomes a key file. Its methods wait, and the caller lets
+ * time pass.
+ */
 export class KeyedLog {
   readonly #world: LogWorld;
   readonly #log: Log;

@@ -307,7 +307,10 @@ export interface AppendOptions {
   readonly producer?: number;
 }
 
-/** Opens the directory of a machine as a process does that knows from the metadata which topics there are. */
+/**
+ * Opens the directory of a machine as a process does that knows from the metadata which topics
+ * there are.
+ */
 export function openDirectory(
   machine: SimulatedMachine,
   opening: { readonly expected: readonly ExpectedLog[]; readonly complaints: string[] },

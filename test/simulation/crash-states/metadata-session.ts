@@ -134,7 +134,10 @@ export class MetadataSession implements Subject<ExpectedMetadata> {
 const textOf = (bytes: Uint8Array): string =>
   bytes[0] === 0 ? CLUSTER : new TextDecoder().decode(bytes);
 
-/** Entries that were found: the first of the possible ones, and at least those that were acknowledged. */
+/**
+ * Entries that were found: the first of the possible ones, and at least those that were
+ * acknowledged.
+ */
 function entriesFound(
   found: readonly string[],
   { possible, acknowledged }: ExpectedMetadata,

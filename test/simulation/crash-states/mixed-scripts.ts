@@ -12,7 +12,10 @@ const STEPS = 40;
 const BATCH_OVERHEAD_BYTES = 100;
 const NAMES = ['a', 'a', 'a', 'b'];
 
-/** Everything that logs can do, in an order drawn from the seed, with crashes and clean stops between. */
+/**
+ * Everything that logs can do, in an order drawn from the seed, with crashes and clean stops
+ * between.
+ */
 export const mixedLogScript = (
   seed: number,
   fixed: SessionSettings['broker'] = {},

@@ -12,7 +12,10 @@ import { mixedLogScript, mixedMetadataScript } from './mixed-scripts.ts';
 
 export interface CrashStatesOptions {
   readonly firstSeed: number;
-  /** Orders in which the operations of a short script that are under way at once overtake each other. */
+  /**
+   * Orders in which the operations of a short script that are under way at once overtake each
+   * other.
+   */
   readonly orders: number;
   /** See `ExploreSettings`. */
   readonly mostWays: readonly number[];

@@ -34,10 +34,10 @@ export function rotFile(state: DiskState, path: string, rot: FileRot): void {
 }
 
 /**
- * Lets a closed store rot as one of LevelDB does (1.20, tried): from a damaged place in a log file on
- * the batches up to the end of the block are gone without a word, and later ones are there; a damaged
- * table gives changed keys and values, as nobody checks its checksums; a damaged manifest keeps the
- * store from opening.
+ * Lets a closed store rot as one of LevelDB does (1.20, tried): from a damaged place in a log file
+ * on the batches up to the end of the block are gone without a word, and later ones are there; a
+ * damaged table gives changed keys and values, as nobody checks its checksums; a damaged manifest
+ * keeps the store from opening.
  */
 export function rotStore(state: DiskState, path: string, random: SimulatedRandom): void {
   const store = state.storeOf(state.tree.folder(path, 'rot'));

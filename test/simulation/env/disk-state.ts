@@ -18,8 +18,8 @@ export interface DiskStore {
 }
 
 /**
- * What a disk holds: what its processes see (the page cache) and, beside it, what would be left by a
- * power cut.
+ * What a disk holds: what its processes see (the page cache) and, beside it, what would be left by
+ * a power cut.
  */
 export class DiskState {
   readonly tree: FileTree = new FileTree();

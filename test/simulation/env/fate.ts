@@ -63,8 +63,8 @@ interface Choice {
 
 /**
  * Takes every way, one after another: `while (fate.next()) ...` with one power cut inside. What is
- * asked of it must depend on its earlier answers alone. One sector is torn at most, the one that was
- * being written, and one place in it stands for all.
+ * asked of it must depend on its earlier answers alone. One sector is torn at most, the one that
+ * was being written, and one place in it stands for all.
  */
 export class EveryFate implements Fate {
   /** The answers of the present way, in the order in which they were asked for. */

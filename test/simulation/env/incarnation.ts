@@ -5,8 +5,8 @@ const STEP_MS = 0.001;
 
 /**
  * One life of a process, from its start to its crash. What reaches the process (an answer of the
- * disk, a timer, a message) goes through `deliver`, so that nothing of it runs after its death, nor while
- * it stands still.
+ * disk, a timer, a message) goes through `deliver`, so that nothing of it runs after its death, nor
+ * while it stands still.
  */
 export class Incarnation {
   #isAlive = true;

@@ -176,5 +176,8 @@ const reactions = (): Promise<void> =>
     process.nextTick(resolve);
   });
 
-/** A run may begin outside a reaction, as in a worker's handler of messages. A seed must mean the same there. */
+/**
+ * A run may begin outside a reaction, as in a worker's handler of messages. A seed must mean the
+ * same there.
+ */
 const firstReactions = (): Promise<void> => Promise.resolve().then(reactions);

@@ -69,7 +69,9 @@ export class SimulatedMachine {
     this.#incarnation.pause();
   }
 
-  /** It goes on, and is given all that has come meanwhile: timers, messages, answers of the disk. */
+  /**
+   * It goes on, and is given all that has come meanwhile: timers, messages, answers of the disk.
+   */
   resume(): void {
     this.#incarnation.resume(this.scheduler);
   }

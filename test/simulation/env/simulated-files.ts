@@ -157,7 +157,9 @@ class SimulatedFile implements File {
       : this.#writeToCache(position, buffers, []);
   }
 
-  /** As in the kernel: an ordinary write, then a sync of only those bytes. A crash may come between. */
+  /**
+   * As in the kernel: an ordinary write, then a sync of only those bytes. A crash may come between.
+   */
   #writeThrough(position: number, buffers: readonly Uint8Array[]): Promise<void> {
     const { disk, incarnation, node, path } = this.#file;
     const isDropped = disk.isSyncDropped('file', path);
@@ -260,7 +262,8 @@ class SimulatedFile implements File {
   }
 
   /**
-   * The buffers are read now: who changed them meanwhile sees it. Returns how many bytes found space.
+   * The buffers are read now: who changed them meanwhile sees it. Returns how many bytes found
+   * space.
    */
   #write(
     position: number,

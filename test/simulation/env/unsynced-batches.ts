@@ -46,7 +46,9 @@ export class UnsyncedBatches {
     return this.#batches.filter(({ isDurable }) => !isDurable).length;
   }
 
-  /** What is found if the store is opened now: all that was written, also by a batch that failed. */
+  /**
+   * What is found if the store is opened now: all that was written, also by a batch that failed.
+   */
   content(): SortedBytes {
     const content = this.#base.clone();
     for (const { operations } of this.#batches) content.apply(operations);

@@ -99,8 +99,8 @@ export class UnsyncedContent {
    * after the last durable one. Of the writes to one sector any number, from the first, has
    * arrived, and the one after them perhaps in part: the page cache holds one version of a sector,
    * which contains all earlier writes. What was there before stays where a torn write did not come
-   * to. A size that arrived without its data gives zeros; so does what a truncation that arrived cut
-   * off.
+   * to. A size that arrived without its data gives zeros; so does what a truncation that arrived
+   * cut off.
    */
   survivor(fate: Fate): FileContent {
     const changes = this.#changes;
@@ -152,7 +152,9 @@ function lastDurableOf(changes: readonly Pending[]): Map<number, number> {
   return result;
 }
 
-/** Whether a write changes nothing; beyond the end there are zeros as soon as the file is that long. */
+/**
+ * Whether a write changes nothing; beyond the end there are zeros as soon as the file is that long.
+ */
 function holds(content: FileContent, position: number, bytes: Uint8Array): boolean {
   const present = content.read(position, bytes.length);
   return (

@@ -57,7 +57,9 @@ export class UnsyncedNames {
     return this.#changes.length;
   }
 
-  /** The same of another tree, in which `twinOf` gives the node that stands for one of this tree. */
+  /**
+   * The same of another tree, in which `twinOf` gives the node that stands for one of this tree.
+   */
   clone(folders: Iterable<FolderNode>, twinOf: TwinOf): UnsyncedNames {
     const copy = new UnsyncedNames();
     for (const folder of folders) {
@@ -90,8 +92,8 @@ export class UnsyncedNames {
   }
 
   /**
-   * Decides which unsynced changes survive a power cut, makes them durable and forgets the others. Of
-   * the changes of one name any number, from the first, has arrived. A rename concerns two names
+   * Decides which unsynced changes survive a power cut, makes them durable and forgets the others.
+   * Of the changes of one name any number, from the first, has arrived. A rename concerns two names
    * and arrives whole or not at all, and never into a folder whose making did not arrive.
    */
   cut(fate: Fate): void {

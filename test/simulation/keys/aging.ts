@@ -15,8 +15,9 @@ import type { KeyUser } from './key-users.ts';
 const STEP_MS = 0.6 * COMPACTION_LAG_MS;
 
 /**
- * Moves all wall clocks ahead, so that the cleaner removes old values and erased events. It keeps the two conditions
- * that the checkers need: a record outlasts the repeats of its append, and the history has it before it goes.
+ * Moves all wall clocks ahead, so that the cleaner removes old values and erased events. It keeps
+ * the two conditions that the checkers need: a record outlasts the repeats of its append, and the
+ * history has it before it goes.
  */
 export async function age(world: ClusterWorld, scene: KeyScene, user: KeyUser): Promise<void> {
   const { keys } = scene;
@@ -34,7 +35,10 @@ export async function age(world: ClusterWorld, scene: KeyScene, user: KeyUser): 
   const setting = (async () => {
     for (; !scene.isOver(); setClocks()) await sleep(scene, 0.5);
   })();
-  /** Appends a record, and waits until the history has it. So it has all records from before the last step. */
+  /**
+   * Appends a record, and waits until the history has it. So it has all records from before the
+   * last step.
+   */
   const copyAll = async (topic: KeyTopic, partition: number, id: string): Promise<boolean> => {
     const key = spareKeyOf(topic, partition);
     const write = keys.begin({ id, topic, records: [{ key, value: id }], conditions: new Map() });

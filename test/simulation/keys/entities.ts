@@ -11,8 +11,9 @@ import { passingCodeOf } from './key-users.ts';
 const PATIENCE_MS = 2_000;
 
 /**
- * Two programs load and command the keys that all others write and erase. One has a cache, and the other one
- * begins at the snapshots. Now and then they race for a key, with two commands or with the same one.
+ * Two programs load and command the keys that all others write and erase. One has a cache, and the
+ * other one begins at the snapshots. Now and then they race for a key, with two commands or with
+ * the same one.
  */
 export async function useEntities(scene: KeyScene): Promise<void> {
   const { keys } = scene;

@@ -1,6 +1,9 @@
 import { crc32 } from 'node:zlib';
 
-/** The state of an entity is a checksum of its events. So a lost, repeated or moved event changes it. */
+/**
+ * The state of an entity is a checksum of its events. So a lost, repeated or moved event changes
+ * it.
+ */
 export const INITIAL = 0;
 
 export const stateAfter = (state: number, event: string): number => crc32(event, state);

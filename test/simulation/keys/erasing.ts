@@ -76,7 +76,10 @@ async function checkSnapshot(
   }
 }
 
-/** A replica has the records of the log and no others. It may lack only those that a later marker of their key erases. */
+/**
+ * A replica has the records of the log and no others. It may lack only those that a later marker of
+ * their key erases.
+ */
 export const lacksOnlyErased =
   (history: KeyHistory): ReplicaCheck =>
   (records) => {

@@ -32,7 +32,9 @@ export const HOT_KEYS: readonly string[] = ['', 'a', 'b'];
 /** The id of a plain producer's record. The broker does not know this header. */
 const PLAIN_ID = 'plain-id';
 
-/** The other keys drift, so that no later record hides a wrong state. Some come back from the files. */
+/**
+ * The other keys drift, so that no later record hides a wrong state. Some come back from the files.
+ */
 export function drawKey({ keys }: KeyScene, random: SimulatedRandom): string {
   if (random.chance(0.3)) return random.pick(HOT_KEYS);
   const newest = Math.floor(keys.writes.length / 25);
@@ -119,7 +121,10 @@ export async function producePlainly(scene: KeyScene, client: Client): Promise<v
   }
 }
 
-/** Copies every committed record into the history with a plain consumer, which does not use the index. */
+/**
+ * Copies every committed record into the history with a plain consumer, which does not use the
+ * index.
+ */
 export async function copyLogs(
   { keys }: KeyScene,
   client: Client,

@@ -95,7 +95,10 @@ function* appendsAreStoredOnce(history: KeyHistory, log: KeyedLog): Iterable<str
   }
 }
 
-/** The log consists of whole appends, and nothing else. An `erase` with an unknown outcome accounts for one marker. */
+/**
+ * The log consists of whole appends, and nothing else. An `erase` with an unknown outcome accounts
+ * for one marker.
+ */
 function* appendsAreWhole(history: KeyHistory, log: KeyedLog): Iterable<string> {
   const byId = new Map(writesTo(history, log).map((write) => [write.id, write]));
   const unsure = [...byId.values()].filter(
@@ -150,8 +153,9 @@ function* toldVersionsAreStored(history: KeyHistory, log: KeyedLog): Iterable<st
 }
 
 /**
- * Each call takes effect at a position, and no call at an earlier one than a call that had ended before
- * it began. That holds across the keys of a partition. The earliest position that fits is always the best choice.
+ * Each call takes effect at a position, and no call at an earlier one than a call that had ended
+ * before it began. That holds across the keys of a partition. The earliest position that fits is
+ * always the best choice.
  */
 function* keysAreLinearizable(history: KeyHistory, log: KeyedLog): Iterable<string> {
   const writes = writesTo(history, log).flatMap((write) =>
@@ -187,8 +191,9 @@ function* keysAreLinearizable(history: KeyHistory, log: KeyedLog): Iterable<stri
 }
 
 /**
- * Readers get the events since the newest marker, each once and in order, and of a table the record with its version.
- * That version is linearizable, so no read that begins after an erasure gives older events.
+ * Readers get the events since the newest marker, each once and in order, and of a table the record
+ * with its version. That version is linearizable, so no read that begins after an erasure gives
+ * older events.
  */
 function* readersSeeTheLog({ readings }: KeyHistory, log: KeyedLog): Iterable<string> {
   for (const { what, topic, key, after, upTo, records } of readings) {
@@ -201,7 +206,10 @@ function* readersSeeTheLog({ readings }: KeyHistory, log: KeyedLog): Iterable<st
   }
 }
 
-/** A subscriber gets each event once and in order. It skips only what was erased, and hears of that first. */
+/**
+ * A subscriber gets each event once and in order. It skips only what was erased, and hears of that
+ * first.
+ */
 function* subscribersMissNothing({ subscriptions }: KeyHistory, log: KeyedLog): Iterable<string> {
   for (const { topic, key, records } of subscriptions) {
     if (!log.has(topic, key)) continue;
@@ -220,7 +228,10 @@ function* subscribersMissNothing({ subscriptions }: KeyHistory, log: KeyedLog): 
   }
 }
 
-/** The events of a command name the state that they were decided on. It is the state just before them. */
+/**
+ * The events of a command name the state that they were decided on. It is the state just before
+ * them.
+ */
 function* commandsSawTheTrueState(history: KeyHistory, log: KeyedLog): Iterable<string> {
   for (const write of writesTo(history, log)) {
     for (const at of log.placesOf(write)) {
@@ -232,7 +243,10 @@ function* commandsSawTheTrueState(history: KeyHistory, log: KeyedLog): Iterable<
   }
 }
 
-/** An entity gives the state that follows from the events up to its version, also from a cache or a snapshot. */
+/**
+ * An entity gives the state that follows from the events up to its version, also from a cache or a
+ * snapshot.
+ */
 function* statesFollowFromTheLog({ states }: KeyHistory, log: KeyedLog): Iterable<string> {
   for (const { what, topic, key, version, state } of states) {
     if (!log.has(topic, key)) continue;

@@ -20,7 +20,10 @@ const PATIENCE_MS = 10_000;
 
 const addressOf = (id: number): string => `${hostOf(id)}:9095`;
 
-/** Three nodes with one partition that has a key index. Node 1 leads it at first. Each call goes to the node that a scenario names. */
+/**
+ * Three nodes with one partition that has a key index. Node 1 leads it at first. Each call goes to
+ * the node that a scenario names.
+ */
 export class KeyCluster {
   readonly cluster: ServerCluster;
   readonly topic: KeyTopic;
@@ -90,8 +93,8 @@ export class KeyCluster {
   }
 
   /**
-   * Records are `key=value`, or `key` alone for no value. Resolves to `a@3`, `duplicate a@3`, `VERSION_CONFLICT a@none`,
-   * the name of another error, or `no answer`. It lets no time pass.
+   * Records are `key=value`, or `key` alone for no value. Resolves to `a@3`, `duplicate a@3`,
+   * `VERSION_CONFLICT a@none`, the name of another error, or `no answer`. It lets no time pass.
    */
   async sendAppend(
     node: number,

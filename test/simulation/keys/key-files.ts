@@ -18,7 +18,10 @@ export function* keyFilesOf(disk: DiskState): Iterable<{ path: string; size: num
   }
 }
 
-/** Flips bits in key files during the storm. Any disk may have them, as each log can rebuild its own index. */
+/**
+ * Flips bits in key files during the storm. Any disk may have them, as each log can rebuild its own
+ * index.
+ */
 export async function rotKeyFiles(
   world: ClusterWorld,
   scene: Scene,

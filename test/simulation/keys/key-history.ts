@@ -25,7 +25,10 @@ export interface Write extends Omit<Append, 'id'> {
   refusal?: string;
 }
 
-/** A conflict or a confirmed read: the keys had these versions at one moment between call and answer. */
+/**
+ * A conflict or a confirmed read: the keys had these versions at one moment between call and
+ * answer.
+ */
 export interface Observation {
   readonly what: string;
   readonly topic: KeyTopic;
@@ -39,7 +42,10 @@ export interface SeenRecord {
   readonly value: string | null;
 }
 
-/** What a read gave. Of events it must be all in the range that were not erased by its end, once and in order. */
+/**
+ * What a read gave. Of events it must be all in the range that were not erased by its end, once and
+ * in order.
+ */
 export interface Reading {
   readonly what: string;
   readonly topic: KeyTopic;
@@ -50,7 +56,9 @@ export interface Reading {
   readonly records: readonly SeenRecord[];
 }
 
-/** What one subscriber of events got, in its order. A call of `onErase` is a record without a value. */
+/**
+ * What one subscriber of events got, in its order. A call of `onErase` is a record without a value.
+ */
 export interface Subscription {
   readonly topic: KeyTopic;
   readonly key: string;
@@ -80,7 +88,9 @@ export interface LoggedRecord extends SeenRecord {
   readonly id: string | undefined;
 }
 
-/** All that the users of keys saw. Its times only order events: each is later than the one before. */
+/**
+ * All that the users of keys saw. Its times only order events: each is later than the one before.
+ */
 export class KeyHistory {
   readonly writes: Write[] = [];
   readonly observations: Observation[] = [];

@@ -46,7 +46,10 @@ const LEAST = {
   erasures: 2,
 };
 
-/** Writers, readers and subscribers of keys, entities, an eraser, a view, a plain producer, and a consumer that copies the logs. */
+/**
+ * Writers, readers and subscribers of keys, entities, an eraser, a view, a plain producer, and a
+ * consumer that copies the logs.
+ */
 export class KeyLoad implements ClusterLoad {
   readonly #world: ClusterWorld;
   readonly #keys = new KeyHistory();
@@ -197,7 +200,10 @@ export class KeyLoad implements ClusterLoad {
     await client.close();
   }
 
-  /** A node misses deletions until their tombstones are gone. In the storm compaction is too slow for that. */
+  /**
+   * A node misses deletions until their tombstones are gone. In the storm compaction is too slow
+   * for that.
+   */
   async #deleteDuringAbsence(): Promise<void> {
     const [world, scene] = [this.#world, this.#scene];
     const random = scene.random.fork('absence');
@@ -216,7 +222,9 @@ export class KeyLoad implements ClusterLoad {
     world.start(absent);
   }
 
-  /** Each partition must take one more append. When the history has that one, it has all before it. */
+  /**
+   * Each partition must take one more append. When the history has that one, it has all before it.
+   */
   async #completeLogs(): Promise<void> {
     for (const topic of KEY_TOPICS) {
       for (let partition = 0; partition < topic.partitionCount; partition++) {
@@ -236,7 +244,10 @@ export class KeyLoad implements ClusterLoad {
     await this.#waitFor(() => keys.logOfKey(topic, key).some((record) => record.id === id));
   }
 
-  /** Makes each replica the leader in turn, and reads all keys from it. So the checkers compare each index with the log. */
+  /**
+   * Makes each replica the leader in turn, and reads all keys from it. So the checkers compare each
+   * index with the log.
+   */
   async #askEachReplica(topic: KeyTopic): Promise<void> {
     const scene = this.#scene;
     const admin = this.#client!.admin();

@@ -24,7 +24,10 @@ export const EVENTS: KeyTopic = {
   configs: { 'key.index': 'events', 'segment.bytes': '16384', 'index.interval.bytes': '512' },
 };
 
-/** What a seed adds to the settings of its topics: only `aging.ts` may let the cleaner remove a record. */
+/**
+ * What a seed adds to the settings of its topics: only `aging.ts` may let the cleaner remove a
+ * record.
+ */
 export const SEED_CONFIGS: KeyTopic['configs'] = lagOf(COMPACTION_LAG_MS);
 
 /** Its tombstones go sooner than many a replica comes back. */
@@ -43,7 +46,10 @@ export const TABLE: KeyTopic = {
 
 export const KEY_TOPICS: readonly KeyTopic[] = [EVENTS, TABLE];
 
-/** Only keys of this partition of `EVENTS` are erased. The replicas of the other one keep the same bytes. */
+/**
+ * Only keys of this partition of `EVENTS` are erased. The replicas of the other one keep the same
+ * bytes.
+ */
 export const ERASED_PARTITION = 0;
 
 /** Of the entities of `EVENTS`. No clock reaches its lag, so its replicas keep the same bytes. */

@@ -21,12 +21,15 @@ export interface KeyUser {
 }
 
 const PATIENCE_MS = 2_000;
-/** How often a call makes its store or table anew. It then looks up the topic, which costs more than the call. */
+/**
+ * How often a call makes its store or table anew. It then looks up the topic, which costs more than
+ * the call.
+ */
 const ANEW = 0.05;
 
 /**
- * Sends each call to all brokers at once, and goes on with the first answer. So it asks deposed leaders
- * while their successors serve, and its repeats race with earlier attempts.
+ * Sends each call to all brokers at once, and goes on with the first answer. So it asks deposed
+ * leaders while their successors serve, and its repeats race with earlier attempts.
  */
 export class RawUser implements KeyUser {
   readonly #scene: Scene;

@@ -9,7 +9,10 @@ interface Line<Request, Response> {
   close(): void;
 }
 
-/** Makes single attempts at single brokers. It uses a stream again once that has answered, as a new one costs more than a call. */
+/**
+ * Makes single attempts at single brokers. It uses a stream again once that has answered, as a new
+ * one costs more than a call.
+ */
 export class RawCaller {
   readonly #parts: Pick<Scene, 'env' | 'transport'>;
   /** By address and method. */

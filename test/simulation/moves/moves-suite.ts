@@ -10,7 +10,10 @@ import { Rebalancer } from './rebalancer.ts';
 /** Without these, green seeds say little. */
 const NEEDED = [...ALL_FAULTS, 'disks replaced', 'moves of a plan', 'moves cancelled'];
 
-/** The cluster suite on four or five nodes whose partitions move all the time. A plan needs all brokers, so faults lie further apart. */
+/**
+ * The cluster suite on four or five nodes whose partitions move all the time. A plan needs all
+ * brokers, so faults lie further apart.
+ */
 export const movesSuite: SeedSuite<ClusterPlan, ClusterResult> = {
   ...clusterSuite,
   name: 'moves',

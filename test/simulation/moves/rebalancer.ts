@@ -11,7 +11,10 @@ const CALL = { timeoutMs: 3_000 };
 /** Every topic of this load is created with so many. */
 const REPLICAS = 3;
 
-/** An operator who scatters partitions, rebalances them, and cancels moves. The other checkers see what that loses. */
+/**
+ * An operator who scatters partitions, rebalances them, and cancels moves. The other checkers see
+ * what that loses.
+ */
 export class Rebalancer {
   readonly counts = { 'moves by hand': 0, 'moves of a plan': 0, 'moves cancelled': 0 };
   readonly violations: Violation[] = [];

@@ -60,7 +60,10 @@ export function countsOf(history: QueueHistory): [string, number][] {
   ];
 }
 
-/** In the end a program has done each acknowledged job, and a broker has heard of it; or it is a dead letter. */
+/**
+ * In the end a program has done each acknowledged job, and a broker has heard of it; or it is a
+ * dead letter.
+ */
 function* noJobIsLost(history: QueueHistory): Iterable<string> {
   const { jobs, runs, deliveries, lastLetters } = history;
   if (lastLetters === undefined) return;
@@ -75,7 +78,9 @@ function* noJobIsLost(history: QueueHistory): Iterable<string> {
   }
 }
 
-/** Jobs, dead letters and redriven jobs have the topic, key and headers of the record that was sent. */
+/**
+ * Jobs, dead letters and redriven jobs have the topic, key and headers of the record that was sent.
+ */
 function* recordsAreUnchanged({ jobs, runs, letters }: QueueHistory): Iterable<string> {
   const describe = ({ topic, key, headers }: SeenRecord): string =>
     JSON.stringify({ topic, key, headers });
@@ -88,8 +93,8 @@ function* recordsAreUnchanged({ jobs, runs, letters }: QueueHistory): Iterable<s
 }
 
 /**
- * Once a broker has confirmed the last outcome of a job, only a deposed leader sends it again. That is another broker,
- * and it can store no outcome. An accepted job becomes no dead letter.
+ * Once a broker has confirmed the last outcome of a job, only a deposed leader sends it again. That
+ * is another broker, and it can store no outcome. An accepted job becomes no dead letter.
  */
 function* finishedJobsDoNotReturn(history: QueueHistory): Iterable<string> {
   for (const [last, late] of lateDeliveries(history)) {
@@ -105,8 +110,8 @@ function* finishedJobsDoNotReturn(history: QueueHistory): Iterable<string> {
 }
 
 /**
- * A job is sent only after the one before it with its key has ended. From then on no broker stores an outcome of that
- * one, and only a deposed leader sends it.
+ * A job is sent only after the one before it with its key has ended. From then on no broker stores
+ * an outcome of that one, and only a deposed leader sends it.
  */
 function* keysStayInOrder(history: QueueHistory): Iterable<string> {
   for (const [before, [next]] of keyPairs(history)) {
@@ -156,7 +161,9 @@ function* onlyFailuresCount({ deliveries }: QueueHistory): Iterable<string> {
   }
 }
 
-/** By the wall clocks of the broker that took the retry, and of the one that sends the job again. */
+/**
+ * By the wall clocks of the broker that took the retry, and of the one that sends the job again.
+ */
 function* retriesWait(history: QueueHistory): Iterable<string> {
   const { firstMs, maxMs } = history.rules.backoff;
   for (const [one, next] of storedPairs(history)) {
@@ -178,7 +185,10 @@ const hasJumped = (
   deliveries.findLast((each) => each.host === host && each.sent.step < since)?.sent.jumps !==
   sent.jumps;
 
-/** A dead letter names an attempt that was rejected, or that was the last and has failed. Only such jobs are redriven. */
+/**
+ * A dead letter names an attempt that was rejected, or that was the last and has failed. Only such
+ * jobs are redriven.
+ */
 function* lettersAreDeserved({ deliveries, letters, rules }: QueueHistory): Iterable<string> {
   const fatal = Map.groupBy(
     deliveries.filter((each) => isFatal(each, rules)),
@@ -259,7 +269,10 @@ const tellsOfLostWorker = ({ error }: DeadLetter): boolean =>
 
 const idsOf = (records: readonly SeenRecord[]): Set<string> => new Set(records.map(idOf));
 
-/** A producer stores a record twice if retention has deleted the first one before the repeat comes. Those are two jobs. */
+/**
+ * A producer stores a record twice if retention has deleted the first one before the repeat comes.
+ * Those are two jobs.
+ */
 const idOf = ({
   value,
   partition,

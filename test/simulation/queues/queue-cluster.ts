@@ -30,8 +30,8 @@ export interface ScenarioWorker {
 }
 
 /**
- * Three nodes with a queue on one partition, whose retention is short. Node 1 leads the partition at first, and node 3
- * is the coordinator.
+ * Three nodes with a queue on one partition, whose retention is short. Node 1 leads the partition
+ * at first, and node 3 is the coordinator.
  */
 export class QueueCluster {
   readonly cluster: ServerCluster = new ServerCluster(1, NODES);
@@ -73,12 +73,18 @@ export class QueueCluster {
     throw new Error(`${topic} does not move to nodes ${replicaIds}`);
   }
 
-  /** The next such call between two nodes goes through `detour`, which lets it reach the coordinator, or not. */
+  /**
+   * The next such call between two nodes goes through `detour`, which lets it reach the
+   * coordinator, or not.
+   */
   divert(call: Call, detour: Detour): void {
     this.#detours.set(call, detour);
   }
 
-  /** Holds the next such call up. The result lets it arrive, and gives `done` or the message of its error. */
+  /**
+   * Holds the next such call up. The result lets it arrive, and gives `done` or the message of its
+   * error.
+   */
   holdUp(call: Call): () => Promise<string> {
     let arrive: (() => Promise<unknown>) | undefined;
     this.divert(call, (handle) => {

@@ -21,7 +21,10 @@ const NEEDED = [
   'a replica cuts off records that were never safe',
 ];
 
-/** A job needs its leader, a coordinator and a worker at once. Faults lie further apart, so that they meet running jobs. */
+/**
+ * A job needs its leader, a coordinator and a worker at once. Faults lie further apart, so that
+ * they meet running jobs.
+ */
 const STRETCH = 3;
 
 /** The clusters and faults of the cluster suite, used by the producers and workers of a queue. */

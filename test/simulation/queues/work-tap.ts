@@ -11,8 +11,8 @@ import {
 } from './queue-history.ts';
 
 /**
- * Writes into the history what brokers and workers tell each other. It listens at the broker, because a job that a dead
- * wire swallows counts as an attempt, too.
+ * Writes into the history what brokers and workers tell each other. It listens at the broker,
+ * because a job that a dead wire swallows counts as an attempt, too.
  */
 export function tapWork(world: ClusterWorld, history: QueueHistory): void {
   const clocks = new Map<string, () => Moment>();

@@ -150,7 +150,8 @@ export class WorkerMachine {
       if (scene.isOver()) return;
       if (this.#client === undefined) continue;
       const mishap = random.pick(MISHAPS);
-      // The checks of progress call from that host, too. Only the faults of the cluster may cut it off.
+      // The checks of progress call from that host, too. Only the faults of the cluster may cut it
+      // off.
       if (mishap === 'cut off' && this.#host === 'clients') continue;
       const spanMs = random.below(3 * this.#history.rules.lockMs);
       this.#world.note(() => `the worker on ${this.#host} is ${mishap}`);

@@ -15,8 +15,8 @@ import type { QuorumCluster, RunningNode } from './quorum-cluster.ts';
 const ROUND_MS = 400;
 
 /**
- * Changes who takes part, as people do it: by requests to the leader, tried again until they are done. Never
- * takes so much away that no majority is left with what it knew.
+ * Changes who takes part, as people do it: by requests to the leader, tried again until they are
+ * done. Never takes so much away that no majority is left with what it knew.
  */
 export class Administrator {
   readonly #cluster: QuorumCluster;
@@ -50,8 +50,9 @@ export class Administrator {
   }
 
   /**
-   * A disk is replaced by an empty one, if the others can go on without it. So nobody may have a change of
-   * members in its log that is not committed: with it, and without the disk, there may be no majority.
+   * A disk is replaced by an empty one, if the others can go on without it. So nobody may have a
+   * change of members in its log that is not committed: with it, and without the disk, there may be
+   * no majority.
    */
   wipe(node: ClusterNode): boolean {
     const { leader, lost, nodes } = this.#cluster;

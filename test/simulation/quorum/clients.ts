@@ -24,7 +24,10 @@ const NAMES = Array.from({ length: 40 }, (_, at) => `topic-${at}`);
 
 type Answer<T> = { readonly value: T } | 'no-answer';
 
-/** People's programs: each does what is planned for it, one after another, at whatever node it finds. */
+/**
+ * People's programs: each does what is planned for it, one after another, at whatever node it
+ * finds.
+ */
 export class Clients {
   readonly #cluster: QuorumCluster;
   readonly #history: History;

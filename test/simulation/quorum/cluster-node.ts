@@ -41,7 +41,10 @@ export interface NodeSurroundings {
   count(name: string): void;
 }
 
-/** A machine with a disk, and the metadata quorum and controller of a broker on it, as far as they run. */
+/**
+ * A machine with a disk, and the metadata quorum and controller of a broker on it, as far as they
+ * run.
+ */
 export class ClusterNode implements ObservedNode {
   readonly member: Member;
   readonly machine: SimulatedMachine;
@@ -97,7 +100,9 @@ export class ClusterNode implements ObservedNode {
     this.machine.restart();
   }
 
-  /** Whatever comes from outside goes through here: not to the dead, and late to who stands still. */
+  /**
+   * Whatever comes from outside goes through here: not to the dead, and late to who stands still.
+   */
   deliver(fn: (life: Life) => void): boolean {
     const { life } = this;
     if (life === null) return false;

@@ -7,7 +7,10 @@ import type { ChangeKind, FaultKind, PlannedFault } from './plan.ts';
 import type { QuorumCluster } from './quorum-cluster.ts';
 import type { Link } from './simulated-peers.ts';
 
-/** How long what is broken stays so; often too short for an election, sometimes long enough for several. */
+/**
+ * How long what is broken stays so; often too short for an election, sometimes long enough for
+ * several.
+ */
 const SPAN_MS = [
   [20, 400],
   [300, 3_000],

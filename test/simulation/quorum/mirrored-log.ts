@@ -3,8 +3,8 @@ import type { StorageBatch } from '../../../src/quorum/raft-storage.ts';
 import type { Member } from '../../../src/raft/configuration.ts';
 
 /**
- * What the disk of a node holds for certain, as its storage has said. Of entries that a snapshot stands
- * for nothing is known but that they are there.
+ * What the disk of a node holds for certain, as its storage has said. Of entries that a snapshot
+ * stands for nothing is known but that they are there.
  */
 export class MirroredLog {
   epoch = 0;

@@ -66,8 +66,8 @@ const textOf = (value: Uint8Array): string => new TextDecoder().decode(value);
 const addressOf = (id: number): string => `node-${id}:9093`;
 
 /**
- * Nodes that form a cluster, and run Raft over streams: the real code on simulated machines and wires, put
- * together as a server does it, without brokers.
+ * Nodes that form a cluster, and run Raft over streams: the real code on simulated machines and
+ * wires, put together as a server does it, without brokers.
  */
 export class NodeWorld {
   readonly scheduler: Scheduler;
@@ -162,7 +162,9 @@ export class NodeWorld {
     this.check();
   }
 
-  /** What must not happen whatever fails: an error nobody expects, two clusters of one bootstrap. */
+  /**
+   * What must not happen whatever fails: an error nobody expects, two clusters of one bootstrap.
+   */
   check(): void {
     if (this.errors.length > 0) throw this.errors[0];
   }

@@ -1,7 +1,9 @@
 import type { QuorumTiming, RaftLimits } from '../../../src/quorum/quorum-config.ts';
 import { SimulatedRandom } from '../env/simulated-random.ts';
 
-/** What a seed stands for: all that will be done, in advance, so that parts of it can be left out. */
+/**
+ * What a seed stands for: all that will be done, in advance, so that parts of it can be left out.
+ */
 export interface Plan {
   readonly seed: number;
   readonly shape: ClusterShape;

@@ -85,7 +85,10 @@ export class QuorumCluster {
     return this.leader?.life.quorum.status.configuration;
   }
 
-  /** Voters and learners whose disk is gone, as it is committed or in the eyes of some member that runs. */
+  /**
+   * Voters and learners whose disk is gone, as it is committed or in the eyes of some member that
+   * runs.
+   */
   get lost(): Member[] {
     const retired = this.#everyone.filter(({ isRetired }) => isRetired);
     const { configuration } = this.ledger;

@@ -23,7 +23,9 @@ export interface QuorumResult {
 /** A seed in which less happens is void. */
 export const LEAST = { virtualMs: 60_000, acknowledged: 200, faults: 10 };
 
-/** When all is healed, within so long somebody leads and all members have what is asked for then. */
+/**
+ * When all is healed, within so long somebody leads and all members have what is asked for then.
+ */
 const HEALING_MS = 20_000;
 /** And within so long the clients have done what they wanted. */
 const FINISHING_MS = 120_000;

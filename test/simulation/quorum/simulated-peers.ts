@@ -17,7 +17,9 @@ export interface PeersListener {
   count(name: string): void;
 }
 
-/** The network between the nodes: it loses, repeats, delays and reorders, and links of it are cut. */
+/**
+ * The network between the nodes: it loses, repeats, delays and reorders, and links of it are cut.
+ */
 export class SimulatedPeers {
   readonly #scheduler: Scheduler;
   readonly #random: SimulatedRandom;

@@ -5,7 +5,10 @@ import type { RaftMessage } from '../../../src/raft/messages.ts';
 import { describeConfiguration, describeEntry, nameOf } from './describe.ts';
 import { historyOf, keyOf, type Ledger, type Observation } from './ledger.ts';
 
-/** Says what in a call breaks one invariant (reference F1 to F13), and writes down what the next will need. */
+/**
+ * Says what in a call breaks one invariant (reference F1 to F13), and writes down what the next
+ * will need.
+ */
 export type RaftChecker = (seen: Observation) => string[];
 
 const sent = ({ effects }: Observation): RaftMessage[] =>
@@ -56,7 +59,10 @@ export const logMatching: RaftChecker = ({ machine, effects, ledger }) =>
     });
   });
 
-/** F4: who leads has all that was committed in older epochs; one that is elected late may lead an epoch that is over. */
+/**
+ * F4: who leads has all that was committed in older epochs; one that is elected late may lead an
+ * epoch that is over.
+ */
 export const leaderCompleteness: RaftChecker = ({ machine, before, after, ledger }) => {
   if (after.role !== 'leader' || (before.role === 'leader' && before.epoch === after.epoch)) {
     return [];
@@ -70,7 +76,10 @@ export const leaderCompleteness: RaftChecker = ({ machine, before, after, ledger
   });
 };
 
-/** F5: at an index all take the same entry for committed. Applying in order is asserted by the machine. */
+/**
+ * F5: at an index all take the same entry for committed. Applying in order is asserted by the
+ * machine.
+ */
 export const stateMachineSafety: RaftChecker = ({ machine, before, after, effects, ledger }) => {
   const claimed: Entry[] = [];
   for (let index = before.commitIndex + 1; index <= after.commitIndex; index++) {
@@ -120,7 +129,10 @@ export const epochNeverFalls: RaftChecker = ({ machine, before, after }) => {
   return isChanged ? [`${keyOf(machine)} takes its vote of epoch ${after.epoch} back`] : [];
 };
 
-/** F7: only entries of the leader's own epoch are committed by counting, and a majority has them durably. */
+/**
+ * F7: only entries of the leader's own epoch are committed by counting, and a majority has them
+ * durably.
+ */
 export const commitIsOnMajority: RaftChecker = ({ machine, machines, before, after }) => {
   const isLeading = before.role === 'leader' && before.epoch === after.epoch;
   if (!isLeading || after.commitIndex <= before.commitIndex) return [];
@@ -146,7 +158,10 @@ export const commitNeverFalls: RaftChecker = ({ machine, before, after }) => {
     : [`${keyOf(machine)}: commit ${before.commitIndex} to ${commitIndex}, log to ${last.index}`];
 };
 
-/** F9: one voter at a time, one change at a time, and none before an entry of the epoch is committed. */
+/**
+ * F9: one voter at a time, one change at a time, and none before an entry of the epoch is
+ * committed.
+ */
 export const configurationsOverlap: RaftChecker = ({ machine, before, after, effects }) => {
   if (before.role !== 'leader') return [];
   return effects.flatMap((effect) => {
@@ -175,7 +190,10 @@ export const readsAreLinearizable: RaftChecker = ({ effects, ledger }) =>
       : [`read ${effect.requestId} sees ${effect.index}, ${committed} was committed before it`];
   });
 
-/** F11: a snapshot is the fold of what is before it, with the members as of there; leaders load none. */
+/**
+ * F11: a snapshot is the fold of what is before it, with the members as of there; leaders load
+ * none.
+ */
 export const snapshotsAreFolds: RaftChecker = ({ machine, before, effects, ledger }) => {
   const metas = effects.flatMap((effect): SnapshotMeta[] => {
     if (effect.kind === 'restore') return [effect.snapshot];
@@ -235,7 +253,9 @@ export const persistBeforeSend: RaftChecker = (seen) => {
   });
 };
 
-/** What a state machine has is durable on its own disk: it may be asked to make a snapshot of it. */
+/**
+ * What a state machine has is durable on its own disk: it may be asked to make a snapshot of it.
+ */
 export const appliedIsDurable: RaftChecker = ({ machine, effects }) =>
   effects.flatMap((effect) => {
     if (effect.kind !== 'apply') return [];

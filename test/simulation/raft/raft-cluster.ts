@@ -32,7 +32,9 @@ export const memberOf = (id: number, directoryId = `d${id}`): Member => ({
   directoryId,
 });
 
-/** Nodes, their disks and what is on its way between them. Every call is looked at by all checkers. */
+/**
+ * Nodes, their disks and what is on its way between them. Every call is looked at by all checkers.
+ */
 export class RaftCluster {
   readonly #config: RaftConfig;
   readonly #random: (id: number) => () => number;

@@ -1,7 +1,9 @@
 import { type PerformanceEntry, PerformanceObserver } from 'node:perf_hooks';
 import { setImmediate } from 'node:timers/promises';
 
-/** One callback with all its promise reactions. The system counts CPU time in ticks of about 4 ms. */
+/**
+ * One callback with all its promise reactions. The system counts CPU time in ticks of about 4 ms.
+ */
 export interface Turn extends Owner {
   readonly cpuMs: number;
 }
@@ -18,8 +20,8 @@ interface TimedTurn extends Turn {
 }
 
 /**
- * Charges the thread's CPU time to the nodes, turn by turn. It leaves out garbage collection: the nodes share one
- * heap, so a collection says nothing of the node that it interrupts.
+ * Charges the thread's CPU time to the nodes, turn by turn. It leaves out garbage collection: the
+ * nodes share one heap, so a collection says nothing of the node that it interrupts.
  */
 export class CpuMeter {
   readonly #collections: PerformanceEntry[] = [];
@@ -55,7 +57,8 @@ export class CpuMeter {
 
   /** Returns the turns in which the system has counted CPU time. */
   async stop(): Promise<Turn[]> {
-    // Node reports collections in later turns of the real event loop, which a simulation never lets happen.
+    // Node reports collections in later turns of the real event loop, which a simulation never lets
+    // happen.
     for (let turn = 0; turn < 3; turn++) await setImmediate();
     this.#observer.disconnect();
     return this.#turns.map((turn) => ({

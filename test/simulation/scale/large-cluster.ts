@@ -19,7 +19,10 @@ export interface Cost {
   readonly turns: readonly Turn[];
 }
 
-/** Whole servers with their default settings, whose messages and CPU time are counted. Three of them vote. */
+/**
+ * Whole servers with their default settings, whose messages and CPU time are counted. Three of them
+ * vote.
+ */
 export class LargeCluster {
   readonly #cluster = new ServerCluster(1, VOTERS);
   readonly #failures: unknown[] = this.#cluster.errors;

@@ -8,7 +8,10 @@ import { KINDS } from './traffic.ts';
 /** Five brokers leave two that do not vote, and each node has a loopback address of its own. */
 const [LEAST_BROKERS, MOST_BROKERS] = [5, 250];
 
-/** `npm run sim -- --suite scale`: prints what each event costs a cluster of one size. Returns the exit code. */
+/**
+ * `npm run sim -- --suite scale`: prints what each event costs a cluster of one size. Returns the
+ * exit code.
+ */
 export async function runScale(args: readonly string[]): Promise<number> {
   const size = sizeOf(args);
   // Steps of marking would hide in the turns of nodes, as only whole collections are reported.

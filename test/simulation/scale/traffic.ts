@@ -1,6 +1,9 @@
 import type { MessageStream, ServerHandlers } from '../../../src/rpc/transport.ts';
 
-/** What nodes say to each other: the metadata log, calls of the controller and of others, and replication. */
+/**
+ * What nodes say to each other: the metadata log, calls of the controller and of others, and
+ * replication.
+ */
 export const KINDS = ['raft', 'calls', 'replication'] as const;
 export type Kind = (typeof KINDS)[number];
 

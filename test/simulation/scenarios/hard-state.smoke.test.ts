@@ -19,9 +19,9 @@ const open = (env: Env): Promise<LoneQuorum> =>
     realLogger,
   );
 
-// Crash states of "appends of metadata": the process died between the write of a slot and its sync, the
-// next one believed that slot and wrote the other, and the power failed: the first had never become
-// durable, the second was torn, and the node refused to start.
+// Crash states of "appends of metadata": the process died between the write of a slot and its sync,
+// the next one believed that slot and wrote the other, and the power failed: the first had never
+// become durable, the second was torn, and the node refused to start.
 test('a slot of the hard state that was only in the page cache is durable before the other one is written', async () => {
   const machine = simulatedEnv({ seed: 1 });
   const { scheduler, disk } = machine;

@@ -5,8 +5,8 @@ import { DataDirectory } from '../../../src/server/data-directory.ts';
 import { realLogger } from '../../support/real-logger.ts';
 import { simulatedEnv } from '../env/simulated-env.ts';
 
-// Seed 279: the first start was killed after it had made the folder, the second one found it there and
-// did not make its name durable, and a power cut long after took everything.
+// Seed 279: the first start was killed after it had made the folder, the second one found it there
+// and did not make its name durable, and a power cut long after took everything.
 test('a data directory whose making was interrupted outlives a power cut once it is in use', async () => {
   for (let seed = 0; seed < 100; seed++) {
     const machine = simulatedEnv({ seed });

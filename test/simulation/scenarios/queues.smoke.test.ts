@@ -10,7 +10,10 @@ const FENCED = 'another leader has loaded the state of the queue';
 
 const hang = (): Promise<never> => new Promise(() => {});
 
-/** A handler that rejects the jobs named `bad`, and accepts the others. `told` gets what their promises say. */
+/**
+ * A handler that rejects the jobs named `bad`, and accepts the others. `told` gets what their
+ * promises say.
+ */
 function outcomes() {
   const told: string[] = [];
   const handler = (job) =>

@@ -10,7 +10,8 @@ describe.each(syncScenarios)('$name', (scenario) => {
     }
   });
 
-  // The canary: one that misses no sync tries nothing. `npm run sim -- --drop-syncs` tries them all.
+  // The canary: one that misses no sync tries nothing. `npm run sim -- --drop-syncs` tries them
+  // all.
   it('misses a sync that is taken out', async () => {
     const { sites } = await playScenario(scenario, { seed: 1 });
     const found: string[] = [];

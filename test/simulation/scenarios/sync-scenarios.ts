@@ -27,7 +27,8 @@ import { type SyncTrigger, SyncWatch } from '../sync-watch.ts';
 
 /**
  * A short story of one log, for syncs that matter only if crashes come at just the right places, or
- * that the broker does not come to by itself. Under every seed all is well, unless a sync is taken out.
+ * that the broker does not come to by itself. Under every seed all is well, unless a sync is taken
+ * out.
  */
 export interface SyncScenario {
   readonly name: string;
@@ -88,7 +89,9 @@ class Stage {
     world.crash(kind);
   }
 
-  /** Twelve batches of one record, in segments of three: bases 0, 3, 6 and 9. The marks know all. */
+  /**
+   * Twelve batches of one record, in segments of three: bases 0, 3, 6 and 9. The marks know all.
+   */
   async twelveBatches(): Promise<void> {
     const { world } = this;
     world.topicConfig = { ...world.topicConfig, segmentBytes: 700 };
@@ -164,7 +167,10 @@ async function compactedProblem({ world }: Stage): Promise<string | undefined> {
   return lost === undefined ? undefined : `${lost} is lost, there is ${found}`;
 }
 
-/** One partition has bytes in the first part of the journal, and a void in the second; then it was written anew. */
+/**
+ * One partition has bytes in the first part of the journal, and a void in the second; then it was
+ * written anew.
+ */
 async function voidInSecondPart(
   stage: Stage,
   /** What holds up the first part, so that there are two at a time. */
@@ -447,7 +453,8 @@ export const syncScenarios: readonly SyncScenario[] = [
     },
   },
   {
-    // A torn file loses no record. But its parts are gone, so the start would have to read their records again.
+    // A torn file loses no record. But its parts are gone, so the start would have to read their
+    // records again.
     name: 'a merged key file',
     async play({ world }) {
       const log = await world.run(KeyedLog.open(world.machine));

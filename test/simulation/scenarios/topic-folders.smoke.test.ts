@@ -42,8 +42,9 @@ test('a log that is deleted before it has a folder leaves the folder of its pred
   });
 });
 
-// Seed 56, aimed at the producer snapshots of recovery: the power failed while the next start emptied
-// the folder of a deleted topic, and the folder was there again without the file that says whose it is.
+// Seed 56, aimed at the producer snapshots of recovery: the power failed while the next start
+// emptied the folder of a deleted topic, and the folder was there again without the file that says
+// whose it is.
 test('power cuts at any time while a start removes a deleted topic leave a folder that starts', async () => {
   for (let seed = 0; seed < 150; seed++) {
     const world = new LogWorld(seed);

@@ -9,8 +9,8 @@ import { SimulatedMachine } from '../env/simulated-env.ts';
 const batchOf = (baseSequence: number): Uint8Array =>
   makeBatch({ producer: { id: producerId(1), epoch: 0, baseSequence } });
 
-// Crash states of "mixed logs", seed 48: the checkpoints were prepared between the beginning of a truncation
-// and its turn, and the producers of the cut batches were saved as those of the new end.
+// Crash states of "mixed logs", seed 48: the checkpoints were prepared between the beginning of a
+// truncation and its turn, and the producers of the cut batches were saved as those of the new end.
 test('a batch that was cut is taken again, although the producers were saved just before the cut', async () => {
   const world = new LogWorld(1);
   world.config = { ...world.config, producerSnapshotBytes: 1 };
@@ -47,17 +47,17 @@ test('a crash while retention and a cut wait for each other leaves a log that is
 /** The seeds below need flushes that go to the files. */
 const ownFiles = { journalCommitsMin: 0 };
 
-// A flush that a truncation overtook had finished two segments, and other checkpoints told of them; the cut
-// took files of theirs away, and left the checkpoints, as the durable end was below it.
+// A flush that a truncation overtook had finished two segments, and other checkpoints told of them;
+// the cut took files of theirs away, and left the checkpoints, as the durable end was below it.
 test('the marks on disk tell of no finished segment that is being cut', async () => {
   const explorer = new Explorer({ seed: 720, mostWays: [0], oneMomentIn: 40, samples: 2 });
   await explorer.explore(mixedLogScript(720, ownFiles));
   expect(explorer.totals.states).toBeGreaterThan(20);
 });
 
-// Checkpoints told of segments as finished that such a flush had finished above the durable end. The next start
-// removed their producer snapshots as too new, and did not make them again: after retention had taken
-// the batches before them, repetitions were stored once more.
+// Checkpoints told of segments as finished that such a flush had finished above the durable end.
+// The next start removed their producer snapshots as too new, and did not make them again: after
+// retention had taken the batches before them, repetitions were stored once more.
 test.each([50, 422, 454])(
   'the marks tell of no finished segment above the durable end (seed %i)',
   async (seed) => {

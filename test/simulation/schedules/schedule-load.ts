@@ -20,7 +20,10 @@ const PARTITIONS = 3;
 const LONGEST_DELAY_MS = 8_000;
 /** So that compaction removes records and tombstones while shards read their logs. */
 const COMPACT_SOON = { 'max.compaction.lag.ms': 3_000, 'delete.retention.ms': 1_000 };
-/** How long the end waits for records that are owed. It is longer than a broker doubts a jump of its clock. */
+/**
+ * How long the end waits for records that are owed. It is longer than a broker doubts a jump of its
+ * clock.
+ */
 const PATIENCE_MS = 150_000;
 
 /** In the end nothing waits, and no outbox is left. */
@@ -29,7 +32,9 @@ const isEmptied: ReplicaCheck = (records) =>
     value === null ? [] : JSON.stringify(key),
   );
 
-/** Producers that schedule, replace and cancel, and a reader that notes when each record arrives. */
+/**
+ * Producers that schedule, replace and cancel, and a reader that notes when each record arrives.
+ */
 export class ScheduleLoad implements ClusterLoad {
   readonly compacted: ReadonlyMap<string, ReplicaCheck> = new Map(
     [0, 1].map((shard) => [`${SCHEDULED_TOPIC}-${shard}`, isEmptied]),
@@ -82,7 +87,8 @@ export class ScheduleLoad implements ClusterLoad {
     const [scene, history] = [this.#scene, this.#history];
     await this.#pause(LONGEST_DELAY_MS + 1_000);
     const endMs = this.#world.nowMs + PATIENCE_MS;
-    // A clock that was wrong may have made records due hours later. Brokers believe the new time after a minute.
+    // A clock that was wrong may have made records due hours later. Brokers believe the new time
+    // after a minute.
     if (this.#keeper.jumps > 0) {
       this.#keeper.outrunJumps();
       await this.#pause(63_000);

@@ -18,7 +18,10 @@ const NEEDED = [
   'seeds that check the time strictly despite a jump',
 ];
 
-/** A record needs the leaders of two partitions. Faults lie further apart, so that they meet records under way. */
+/**
+ * A record needs the leaders of two partitions. Faults lie further apart, so that they meet records
+ * under way.
+ */
 const STRETCH = 2;
 
 function drawSchedulesPlan(seed: number): ClusterPlan {
@@ -34,7 +37,10 @@ function drawSchedulesPlan(seed: number): ClusterPlan {
   };
 }
 
-/** The clusters and faults of the cluster suite, used by producers that schedule, replace and cancel records. */
+/**
+ * The clusters and faults of the cluster suite, used by producers that schedule, replace and cancel
+ * records.
+ */
 export const schedulesSuite: SeedSuite<ClusterPlan, ClusterResult> = {
   ...clusterSuite,
   name: 'schedules',

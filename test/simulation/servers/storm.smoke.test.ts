@@ -19,7 +19,10 @@ interface Told {
   readonly producerIds: number[];
 }
 
-/** Whole servers that are killed, stopped, started and asked in turn; at most one voter is missing at a time. */
+/**
+ * Whole servers that are killed, stopped, started and asked in turn; at most one voter is missing
+ * at a time.
+ */
 class Storm {
   readonly told: Told = {
     created: new Set(),

@@ -20,8 +20,9 @@ export type Call<Result> = (api: UseCases, services: BrokerServices) => Result |
 export type Answer<Result> = { readonly result: Result } | { readonly error: string };
 
 /**
- * Calls the use cases of brokers over the simulated wires, as the Kafka listener would, which has no simulated
- * sockets. It also makes the calls between coordinators and leaders come late, or twice.
+ * Calls the use cases of brokers over the simulated wires, as the Kafka listener would, which has
+ * no simulated sockets. It also makes the calls between coordinators and leaders come late, or
+ * twice.
  */
 export class BrokerCalls {
   readonly counts = new Map<string, number>();
@@ -63,7 +64,8 @@ export class BrokerCalls {
   }
 
   /**
-   * Mostly asks the node that answered last, and then any, until an answer is final. So deposed leaders are asked, too.
+   * Mostly asks the node that answered last, and then any, until an answer is final. So deposed
+   * leaders are asked, too.
    *
    * @param onDoubt called after each attempt that may have taken effect unseen, or may still do so
    * @param attempts after these the answer is `lost`
@@ -97,7 +99,10 @@ export class BrokerCalls {
     this.#world.scene.env.timers.after(this.#lateMs(), () => void this.at(id, call));
   }
 
-  /** The markers of the last epoch of a producer id fail for a while, so that its coordinator may end meanwhile. */
+  /**
+   * The markers of the last epoch of a producer id fail for a while, so that its coordinator may
+   * end meanwhile.
+   */
   #holdsUp(path: string, request: Uint8Array): boolean {
     const { writeMarkers } = transactionPeerMethods;
     if (path !== writeMarkers.path) return false;

@@ -89,7 +89,9 @@ export const fetchStored = (place: Place): Call<Fetched<StoredBatch>> =>
     }),
   );
 
-/** What a replica would give to readers of committed records if it led. Null if the node has none. */
+/**
+ * What a replica would give to readers of committed records if it led. Null if the node has none.
+ */
 export async function readReplica(
   { replicas }: BrokerServices,
   topic: string,

@@ -5,7 +5,10 @@ import { SimulatedMachine } from '../env/simulated-env.ts';
 import { COPIES, LEDGER } from './transaction-history.ts';
 import type { Stage } from './transactor.ts';
 
-/** Runs one pipeline after the other on a machine. They copy the ledger, and are closed, killed or cut off. */
+/**
+ * Runs one pipeline after the other on a machine. They copy the ledger, and are closed, killed or
+ * cut off.
+ */
 export async function copyLedger(
   { world, calls }: Stage,
   host: string,

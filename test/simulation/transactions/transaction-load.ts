@@ -172,7 +172,10 @@ export class TransactionLoad implements ClusterLoad {
     for (const life of lives) await life;
   }
 
-  /** Puts the record of an id near its last epoch into the log, and waits until a new coordinator has read it. */
+  /**
+   * Puts the record of an id near its last epoch into the log, and waits until a new coordinator
+   * has read it.
+   */
   async #wearOut(transactionalId: string): Promise<void> {
     const route = `id ${transactionalId}`;
     await this.#sure(route, async (api, { replicas, clock }) => {

@@ -19,7 +19,10 @@ const NEEDED = [
   'a replica begins anew: its records do not go with those of its leader',
 ];
 
-/** The clusters and faults of the cluster suite, used by transactions. These need several leaders at once, so faults lie further apart. */
+/**
+ * The clusters and faults of the cluster suite, used by transactions. These need several leaders at
+ * once, so faults lie further apart.
+ */
 export const transactionsSuite: SeedSuite<ClusterPlan, ClusterResult> = {
   ...clusterSuite,
   name: 'transactions',

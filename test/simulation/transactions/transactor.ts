@@ -47,10 +47,12 @@ export const stableInput =
   };
 
 /**
- * One life of a producer that processes a numbered input exactly once. It has a group of the same name as its id.
+ * One life of a producer that processes a numbered input exactly once. It has a group of the same
+ * name as its id.
  *
- * In the first protocol a late request can meet the next transaction, and no broker can tell. So there the producer
- * asks for a new epoch after every call that is in doubt, and only its batches are echoed.
+ * In the first protocol a late request can meet the next transaction, and no broker can tell. So
+ * there the producer asks for a new epoch after every call that is in doubt, and only its batches
+ * are echoed.
  */
 export class Transactor {
   readonly #stage: Stage;

@@ -6,8 +6,9 @@ const KEYS = ['a', 'b', 'c', 'd', 'e'];
 const value = json<number>();
 
 /**
- * Two writers race to count up the same keys of an event store. A projection checks that each key counts without a
- * gap or a repeat. Each writer also puts its newest count into a table that is compacted all the time.
+ * Two writers race to count up the same keys of an event store. A projection checks that each key
+ * counts without a gap or a repeat. Each writer also puts its newest count into a table that is
+ * compacted all the time.
  */
 export const events: Workload = {
   async prepare(client) {

@@ -7,8 +7,8 @@ const DELAY_MS = 1_000;
 const value = json<{ number: number; dueMs: number }>();
 
 /**
- * A queue and a consumer group read numbered jobs from a topic whose retention deletes all the time. Every fourth
- * job is scheduled, and every tenth fails once.
+ * A queue and a consumer group read numbered jobs from a topic whose retention deletes all the
+ * time. Every fourth job is scheduled, and every tenth fails once.
  */
 export const jobs: Workload = {
   async prepare(client) {

@@ -8,7 +8,10 @@ const PRODUCERS = 2;
 
 type Told = 'committed' | 'aborted' | 'unknown';
 
-/** Producers write numbered transactions with one record in each partition, and abort every fifth. A pipeline copies the records. */
+/**
+ * Producers write numbered transactions with one record in each partition, and abort every fifth. A
+ * pipeline copies the records.
+ */
 export const transactions: Workload = {
   async prepare(client) {
     for (const name of [WRITTEN, COPIED])

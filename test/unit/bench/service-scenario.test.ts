@@ -8,7 +8,10 @@ const measurementOf = (...metrics: Metric[]): Measurement => ({
   seconds: 2,
 });
 
-/** A system is half its own rate, or 0 if it fails. Returns the measurements that were made, and those that count. */
+/**
+ * A system is half its own rate, or 0 if it fails. Returns the measurements that were made, and
+ * those that count.
+ */
 async function steadyRates(systems: readonly number[]) {
   const made: number[] = [];
   const outcomes = await atOneRate(systems, async (system, most) => {

@@ -3,7 +3,9 @@ import { FetchOnce } from '../../../src/broker/fetch-once.ts';
 import { keyedBatch, recordsIn } from '../log/log-world.ts';
 import { ReplicaWorld } from '../replication/replica-world.ts';
 
-/** A partition of which a run of batches at the start, and the first records of another, are gone. */
+/**
+ * A partition of which a run of batches at the start, and the first records of another, are gone.
+ */
 async function compacted() {
   const world = await ReplicaWorld.open([1]);
   const { logs, partition } = world.replica(1);

@@ -12,8 +12,9 @@ const MIB = 1024 * 1024;
 const BATCH = makeBatch().length;
 
 /**
- * A partition whose reads with `read_committed` pass over the offsets below `hiddenTo` one by one, without bytes, as
- * they would over aborted records. Each batch has one record unless a test says otherwise.
+ * A partition whose reads with `read_committed` pass over the offsets below `hiddenTo` one by one,
+ * without bytes, as they would over aborted records. Each batch has one record unless a test says
+ * otherwise.
  */
 async function filtered(hiddenTo: number) {
   const world = await PartitionWorld.open();

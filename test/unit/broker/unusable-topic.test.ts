@@ -4,7 +4,10 @@ import { partitionName } from '../../../src/model/ids.ts';
 import { makeBatch } from '../log/log-world.ts';
 import { BrokerWorld, item, told } from './broker-world.ts';
 
-/** Topics `t` and `other` with a record each. Records expire after a second unless a topic says otherwise. */
+/**
+ * Topics `t` and `other` with a record each. Records expire after a second unless a topic says
+ * otherwise.
+ */
 async function withRecords() {
   const world = await BrokerWorld.open({
     'log.retention.ms': '1000',

@@ -5,7 +5,10 @@ import { hostOf, ServerCluster } from '../../support/server-cluster.ts';
 
 const IDS = [1, 2, 3];
 
-/** A partition whose leader is the only broker that the client is told of, and can be cut off from the other nodes. */
+/**
+ * A partition whose leader is the only broker that the client is told of, and can be cut off from
+ * the other nodes.
+ */
 async function ledByOne(seed) {
   const cluster = await ServerCluster.started(seed);
   const { env } = cluster.clients;

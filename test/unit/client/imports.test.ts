@@ -6,7 +6,10 @@ const main = new URL('../../../src/client/main.ts', import.meta.url).href;
 const transport = new URL('../../../src/rpc/grpc/grpc-transport.ts', import.meta.url).href;
 const modules = ['client', 'codec', 'env', 'model', 'records', 'rpc', 'telemetry'];
 
-/** The URLs of all modules that a program loads which imports `urls`, and makes the transport if one has it. */
+/**
+ * The URLs of all modules that a program loads which imports `urls`, and makes the transport if one
+ * has it.
+ */
 async function loadedBy(...urls: string[]): Promise<string[]> {
   const program = `
     import { registerHooks } from 'node:module';

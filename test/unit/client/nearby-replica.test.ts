@@ -5,7 +5,9 @@ import { hostOf, ServerCluster } from '../../support/server-cluster.ts';
 const IDS = [1, 2, 3];
 const RACKS = { 1: 'a', 2: 'b', 3: 'c' };
 
-/** Three nodes, each in a rack of its own, with a topic, and a producer that is cut off from nobody. */
+/**
+ * Three nodes, each in a rack of its own, with a topic, and a producer that is cut off from nobody.
+ */
 async function racked(seed, selector = 'RackAwareReplicaSelector') {
   const cluster = new ServerCluster(seed, IDS);
   const settingsOf = (id) => ({

@@ -5,7 +5,10 @@ import { Session } from '../../../src/console/session.ts';
 import { type LogLine, recordingLogger } from '../../support/recording-logger.ts';
 import { hostOf, ServerCluster } from '../../support/server-cluster.ts';
 
-/** The calls of the console against a simulated cluster that has the topic `t` with three partitions. */
+/**
+ * The calls of the console against a simulated cluster that has the topic `t` with three
+ * partitions.
+ */
 export async function consoleWorld(ids: readonly number[] = [1]) {
   const cluster = new ServerCluster(1, ids);
   const run = <T>(promise: Promise<T>): Promise<T> => cluster.run(promise);

@@ -116,7 +116,8 @@ test.for(['stops', 'has a disk that fails'])(
   },
 );
 
-// Seed 4825 of the raft suite: a topic that a new leader had made was said not to be there by the old one.
+// Seed 4825 of the raft suite: a topic that a new leader had made was said not to be there by the
+// old one.
 test('a leader that nobody hears refuses nothing: somebody else may have made what it does not know', async () => {
   const cluster = await ControllerCluster.started();
   const leader = cluster.active!;

@@ -4,7 +4,10 @@ import { refuse } from '../../../src/model/refusal.ts';
 import { failure } from '../../support/api-failure.ts';
 import { MemoryPartition, texts } from './memory-partition.ts';
 
-/** A coordinator that knows nothing of groups. Key "b" is in partition 0, which this broker leads; "a" is in 1. */
+/**
+ * A coordinator that knows nothing of groups. Key "b" is in partition 0, which this broker leads;
+ * "a" is in 1.
+ */
 function hostOfNotes(refusal?) {
   const led = Object.assign(new MemoryPartition(), { isLed: true });
   const created = [];

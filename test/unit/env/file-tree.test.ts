@@ -9,7 +9,9 @@ import { type Twin, twins } from './twins.ts';
 const longest = 'n'.repeat(255);
 const tooLong = 'ä'.repeat(128);
 
-/** Few names, so that most operations meet something: files, folders, and files taken for folders. */
+/**
+ * Few names, so that most operations meet something: files, folders, and files taken for folders.
+ */
 const names = [
   ...['a', 'b', 'a/x', 'b/x', 'b/y', 'a/x/deep', 'b/x/deep'],
   ...[longest, tooLong, `a/${tooLong}`, `${tooLong}/x`],

@@ -20,7 +20,10 @@ import {
 import { basic, type SecuredWorld, securedWorld } from '../../support/secured-world.ts';
 import { ApiWorld } from './api-world.ts';
 
-/** Walks every method as a stranger and as a user without rights. All that exists has `secret` in its name. */
+/**
+ * Walks every method as a stranger and as a user without rights. All that exists has `secret` in
+ * its name.
+ */
 
 const namesWith = (word: string) => ({
   topic: `${word}-topic`,

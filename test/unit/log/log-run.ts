@@ -162,7 +162,9 @@ export class LogRun {
     this.#count('repeat');
   }
 
-  /** A batch comes before the one that it follows: what is between would be lost without a trace. */
+  /**
+   * A batch comes before the one that it follows: what is between would be lost without a trace.
+   */
   #skipSequences(): void {
     const producer = this.#random.pick(this.#producers);
     const { log } = this.world;
@@ -287,7 +289,9 @@ export class LogRun {
     this.#count(kind);
   }
 
-  /** So that what was only written before is made durable together with something new, or is not. */
+  /**
+   * So that what was only written before is made durable together with something new, or is not.
+   */
   async #switchDurability(): Promise<void> {
     await this.world.settle(this.#random.below(20));
     this.#durability = this.#durability === 'durable' ? 'replicated' : 'durable';
@@ -403,7 +407,10 @@ export class LogRun {
     return lost;
   }
 
-  /** Producers send again what was lost, or give it up: the same sequences never come with other bytes. */
+  /**
+   * Producers send again what was lost, or give it up: the same sequences never come with other
+   * bytes.
+   */
   #afterLoss(lost: readonly Stored[]): void {
     if (lost.length === 0) return;
     if (this.#random.chance(0.5)) {

@@ -8,7 +8,10 @@ const newer = topicId('AAAAAAAAAAAAAAAAAAAAAg');
 const HIDDEN = hiddenName('orders', orders);
 const at = (topic: string) => ({ topic, partition: 0 });
 
-/** `orders-0` has the offsets from 3 to 20, in several segments. The last ones are only in the journal. */
+/**
+ * `orders-0` has the offsets from 3 to 20, in several segments. The last ones are only in the
+ * journal.
+ */
 async function filled(seed: number, valueBytes = 500): Promise<LogWorld> {
   const world = new LogWorld(seed);
   world.config = { ...world.config, journalPartitionsMin: 1 };

@@ -2,7 +2,9 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { PartitionJobs } from '../../../src/queue/partition-jobs.ts';
 
-/** A leader over a log of key hashes, with the stored state and what is known to be finished in it. */
+/**
+ * A leader over a log of key hashes, with the stored state and what is known to be finished in it.
+ */
 function partition(log: number[]) {
   const stored = { nextOffset: 0, chunks: new Map(), finished: new Set<number>() };
   let [jobs, taken, finished] = [new PartitionJobs(0, [], 0), [], []];

@@ -12,7 +12,10 @@ const others = [member(1, 'd1'), member(3, 'd3')];
 const formed: Configuration = { voters: [...others, member(2, 'd2')], learners: [] };
 const epoch = leaderEpoch(1);
 
-/** A directory that was begun, has stored a batch, and whose process was killed; then it is started as `self`. */
+/**
+ * A directory that was begun, has stored a batch, and whose process was killed; then it is started
+ * as `self`.
+ */
 async function restarted(begun: Configuration | null, batch: Partial<StorageBatch>, self: Member) {
   const machine = simulatedEnv({ seed: 1 });
   const done = <T>(promise: Promise<T>) => machine.scheduler.complete(promise);

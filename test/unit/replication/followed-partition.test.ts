@@ -9,7 +9,10 @@ import { makeBatch } from '../log/log-world.ts';
 import { PartitionWorld } from './partition-world.ts';
 import { ReplicaWorld } from './replica-world.ts';
 
-/** What a leader has: batches of `counts` records under epoch 1. And an empty replica that follows it. */
+/**
+ * What a leader has: batches of `counts` records under epoch 1. And an empty replica that follows
+ * it.
+ */
 async function following(...counts: number[]) {
   const world = await ReplicaWorld.open([1, 2]);
   world.elect(1, 1, { told: [1], minInSync: 1, isr: [1] });

@@ -4,7 +4,10 @@ import { IsrChanges } from '../../../src/replication/isr-changes.ts';
 import { recordingLogger } from '../../support/recording-logger.ts';
 import { ReplicaWorld } from './replica-world.ts';
 
-/** A leader whose replica 3 has caught up and is not in sync, and a controller that answers as it is told. */
+/**
+ * A leader whose replica 3 has caught up and is not in sync, and a controller that answers as it is
+ * told.
+ */
 async function withReplicaToJoin() {
   const world = await ReplicaWorld.open();
   world.elect(1, 1, { isr: [1, 2] });

@@ -80,7 +80,8 @@ test('a replica that is elected while its log is prepared keeps the beginning of
   world.elect(2, 2);
   await world.pass(100);
   logs.machine.disk.plan({ operation: 'sync', path: /durable-marks/, delayMs: 800, times: 3 });
-  // The log has to forget epoch 2, in which nothing was written. That takes longer than two connections live.
+  // The log has to forget epoch 2, in which nothing was written. That takes longer than two
+  // connections live.
   world.elect(1, 3);
   for (let count = 0; count < 2; count++) {
     await world.pass(200);

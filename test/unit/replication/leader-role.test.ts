@@ -3,7 +3,8 @@ import { leaderEpoch, nodeId, offset } from '../../../src/model/ids.ts';
 import { LeaderRole } from '../../../src/replication/leader-role.ts';
 import { LogWorld, makeBatch } from '../log/log-world.ts';
 
-// Seed 105 of the transactions: a follower had a record of its own where the marker was, and kept the transaction open.
+// Seed 105 of the transactions: a follower had a record of its own where the marker was, and kept
+// the transaction open.
 test('a follower begins anew if retention has deleted the epochs by which its last records could be compared', async () => {
   const world = new LogWorld(1);
   await world.start();

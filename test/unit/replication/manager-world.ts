@@ -8,7 +8,10 @@ import { ClusterMetadata } from '../../support/cluster-metadata.ts';
 import { type LogLine, recordingLogger } from '../../support/recording-logger.ts';
 import { LogWorld } from '../log/log-world.ts';
 
-/** The replicas of broker 1, which cannot reach brokers 2 and 3, and the metadata that the test makes. */
+/**
+ * The replicas of broker 1, which cannot reach brokers 2 and 3, and the metadata that the test
+ * makes.
+ */
 export class ManagerWorld {
   readonly logs = new LogWorld(1);
   readonly metadata = ClusterMetadata.formed();

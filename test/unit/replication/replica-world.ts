@@ -33,8 +33,8 @@ interface Sets {
 }
 
 /**
- * Replicas of one partition on machines of their own, with the real streams between them. The test stands in for the
- * controller: it says who leads, and who is in sync.
+ * Replicas of one partition on machines of their own, with the real streams between them. The test
+ * stands in for the controller: it says who leads, and who is in sync.
  */
 export class ReplicaWorld {
   readonly scheduler: Scheduler;
@@ -47,7 +47,9 @@ export class ReplicaWorld {
   #brokerEpochs = 0;
   /** The processes that the metadata know. */
   readonly #incarnations = new Map();
-  /** Whether replicas reach the controller to confirm their roles, and how often they have asked it. */
+  /**
+   * Whether replicas reach the controller to confirm their roles, and how often they have asked it.
+   */
   readonly controller = { isReached: true, asked: 0 };
   #tag = 0;
 

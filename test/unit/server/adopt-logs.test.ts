@@ -60,7 +60,8 @@ test('a log of another cluster is read, and written on under newer epochs by new
   const { foreign, own } = await twoClusters(folder);
   await cp(`${foreign}/t-0`, `${own}/t-0`, { recursive: true });
   expect(await adopt(own)).toEqual([{ partition: 't-0', logStartOffset: 0, logEndOffset: 3 }]);
-  // The first producer here would have the id of the first one there, and its record be a repetition.
+  // The first producer here would have the id of the first one there, and its record be a
+  // repetition.
   for (const [at, value] of ['d', 'e'].entries()) {
     await using broker = await startBroker({ dataDir: own });
     expect(await send(broker, value)).toBe(3 + at);

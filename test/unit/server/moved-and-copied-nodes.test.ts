@@ -162,7 +162,8 @@ test('a copy with the very settings of a running voter gives up, and the voter g
     expect(reasons(cluster, id)).toMatch(/runs already .* has a copy of its folder/);
   }
   expect(reasons(cluster, copied)).toBe('');
-  // The voter counts when its vote is needed, although the copy was the first to speak to the third node.
+  // The voter counts when its vote is needed, although the copy was the first to speak to the third
+  // node.
   cluster.crash(leader);
   expect(await cluster.createTopic(copied, 'after')).toBe('ok');
   await cluster.pass(30_000);

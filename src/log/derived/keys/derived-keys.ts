@@ -13,8 +13,8 @@ import { isKeyFileName } from './key-file-format.ts';
 import { KeyIndex } from './key-index.ts';
 
 /**
- * Gives a key index to the logs of topics with `key.index`. The index is too large for snapshots. So it
- * keeps files of its own, and catches up after the log has opened.
+ * Gives a key index to the logs of topics with `key.index`. The index is too large for snapshots.
+ * So it keeps files of its own, and catches up after the log has opened.
  */
 export class DerivedKeys implements DerivedState {
   static readonly decoders: Record<never, never> = {};
@@ -53,7 +53,10 @@ export class DerivedKeys implements DerivedState {
     this.index?.apply(batch);
   }
 
-  /** The files then cover each closed segment, long before compaction can drop one of its tombstones. */
+  /**
+   * The files then cover each closed segment, long before compaction can drop one of its
+   * tombstones.
+   */
   snapshot(): Snapshot {
     this.index?.seal();
     return [];

@@ -6,8 +6,8 @@ import { KeyFile } from './key-file.ts';
 import { isKeyFileName, type KeyFileRange, keyFileName } from './key-file-format.ts';
 
 /**
- * Opens the key files that cover a log from its start without a gap, and removes all others. This one
- * recovery serves a restart, a truncation and a damaged file.
+ * Opens the key files that cover a log from its start without a gap, and removes all others. This
+ * one recovery serves a restart, a truncation and a damaged file.
  *
  * @param damaged the paths of files that must not be used
  */
@@ -93,6 +93,9 @@ function fits(
   );
 }
 
-/** Compaction may have dropped a tombstone behind the files. Its key would keep the version that they have. */
+/**
+ * Compaction may have dropped a tombstone behind the files. Its key would keep the version that
+ * they have.
+ */
 const lacksTombstones = (chain: readonly KeyFile[], { tombstonesFrom }: LiveLog): boolean =>
   (chain.at(-1)?.footer.endOffset ?? tombstonesFrom) < tombstonesFrom;

@@ -12,8 +12,8 @@ import { ENTRY_BYTES, Entries } from './entries.ts';
  *
  *     blocks | footer | length of the footer u32
  *
- * A block has 170 entries in the machine's byte order, and a checksum. The footer is a checked file with
- * the range and the counts, the first entry of each block, and a Bloom filter.
+ * A block has 170 entries in the machine's byte order, and a checksum. The footer is a checked file
+ * with the range and the counts, the first entry of each block, and a Bloom filter.
  */
 export const BLOCK_BYTES = 4096;
 export const BLOCK_ENTRIES = 170;
@@ -31,14 +31,20 @@ export interface KeyFileRange {
   readonly baseOffset: Offset;
   /** Exclusive. */
   readonly endOffset: Offset;
-  /** The leader epoch of the last batch. A log that has this epoch at that offset has the same records before it. */
+  /**
+   * The leader epoch of the last batch. A log that has this epoch at that offset has the same
+   * records before it.
+   */
   readonly lastEpoch: LeaderEpoch;
   /** 0 for a memtable's file, and one more after each merge. */
   readonly level: number;
 }
 
 export interface KeyFileFooter extends KeyFileRange {
-  /** A random number in each block's checksum. So a block of another file, or at another place, is no valid block. */
+  /**
+   * A random number in each block's checksum. So a block of another file, or at another place, is
+   * no valid block.
+   */
   readonly salt: number;
   readonly count: number;
   readonly hashCount: number;

@@ -21,8 +21,8 @@ export interface SortedSource {
   readonly count: number;
   readonly hashCount: number;
   /**
-   * Copies the next hash into `hash`, and returns its pointer. It returns `empty` if it must be filled
-   * first, and `end` after the last entry.
+   * Copies the next hash into `hash`, and returns its pointer. It returns `empty` if it must be
+   * filled first, and `end` after the last entry.
    */
   next(hash: Hash): Pointer | 'empty' | 'end';
   fill(): Promise<void>;
@@ -36,8 +36,8 @@ export interface WriteTarget {
 }
 
 /**
- * Writes a key file and opens it. Its name need not be durable: without the file, the next start reads
- * the records again.
+ * Writes a key file and opens it. Its name need not be durable: without the file, the next start
+ * reads the records again.
  */
 export async function writeKeyFile(
   target: WriteTarget,
@@ -64,7 +64,8 @@ export async function writeKeyFile(
       await file.write(position, [chunk, ...footer]);
       position += chunk.length;
     }
-    // Checksums would find what a power cut has torn, but perhaps only after the merged files are gone.
+    // Checksums would find what a power cut has torn, but perhaps only after the merged files are
+    // gone.
     await file.sync();
     await file.close();
     await files.rename(file.path, path);

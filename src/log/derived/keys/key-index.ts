@@ -13,7 +13,10 @@ import { MergeSource, memtableSource } from './sorted-sources.ts';
 
 /** This many files of one level become one file of the next. */
 const MERGE_WIDTH = 4;
-/** The index stops taking batches while this many full memtables wait for the disk or the high watermark. */
+/**
+ * The index stops taking batches while this many full memtables wait for the disk or the high
+ * watermark.
+ */
 const MAX_SEALED = 8;
 /** How often a full memtable checks whether its records are safe. */
 const SAFE_CHECK_MS = 100;
@@ -21,8 +24,8 @@ const RETRY_MS = 5_000;
 const READ_BYTES = 256 * 1024;
 
 /**
- * Keeps the key index of one log in step with it: it loads the files, reads the batches that they lack,
- * and then takes each batch within its append. In the background it writes and merges files.
+ * Keeps the key index of one log in step with it: it loads the files, reads the batches that they
+ * lack, and then takes each batch within its append. In the background it writes and merges files.
  *
  * After a truncation or a failure it drops all that it has in memory, and loads again.
  */
@@ -47,7 +50,9 @@ export class KeyIndex {
     this.#running = after?.then(() => this.#run()) ?? this.#run();
   }
 
-  /** The tables, if they have every batch of the log. Look-ups must ask again after each `await`. */
+  /**
+   * The tables, if they have every batch of the log. Look-ups must ask again after each `await`.
+   */
   get current(): KeyTables | undefined {
     return this.#tables?.endOffset === this.#log.logEndOffset ? this.#tables : undefined;
   }

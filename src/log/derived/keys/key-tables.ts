@@ -33,12 +33,15 @@ export interface KeyTablesSettings {
   onDamage(path: string, problem: string): void;
 }
 
-/** The newest pointer of each hash at this moment, or -1. Undefined if the look-up has to be repeated. */
+/**
+ * The newest pointer of each hash at this moment, or -1. Undefined if the look-up has to be
+ * repeated.
+ */
 export type Newest = () => Pointer[] | undefined;
 
 /**
- * The entries of a key index, oldest first: files, sealed memtables, and the memtable that takes new
- * entries. They cover the log from its start to `endOffset`.
+ * The entries of a key index, oldest first: files, sealed memtables, and the memtable that takes
+ * new entries. They cover the log from its start to `endOffset`.
  */
 export class KeyTables {
   readonly seed: HashSeed;
@@ -84,7 +87,9 @@ export class KeyTables {
     return into;
   }
 
-  /** The erase markers of a key have entries of their own, so that a read finds the newest at once. */
+  /**
+   * The erase markers of a key have entries of their own, so that a read finds the newest at once.
+   */
   hashOfMarker(ofKey: Hash, into: Hash = new Uint32Array(4)): Hash {
     for (let word = 0; word < 4; word++) into[word] = ~ofKey[word]!;
     return into;
@@ -148,8 +153,8 @@ export class KeyTables {
   }
 
   /**
-   * Looks hashes up in the files. The result adds what memory has when it is called. So a caller can check
-   * versions and append in one synchronous step, and needs no lock.
+   * Looks hashes up in the files. The result adds what memory has when it is called. So a caller
+   * can check versions and append in one synchronous step, and needs no lock.
    */
   async lookUp(hashes: readonly Hash[]): Promise<Newest> {
     const { files } = this;
@@ -167,7 +172,10 @@ export class KeyTables {
         : hashes.map((hash, at) => Math.max(stored[at]!, this.#newestInMemory(hash)));
   }
 
-  /** The pointers of a hash within a range, in its order. Undefined if the look-up has to be repeated. */
+  /**
+   * The pointers of a hash within a range, in its order. Undefined if the look-up has to be
+   * repeated.
+   */
   async find(hash: Hash, range: PointerRange): Promise<Pointer[] | undefined> {
     const { isBackwards, limit } = range;
     let recent = this.#active.find(hash, range);
@@ -183,8 +191,8 @@ export class KeyTables {
   }
 
   /**
-   * Calls `watcher` inside each append that may have the hash, and when the tables are retired. Returns a
-   * function that ends this.
+   * Calls `watcher` inside each append that may have the hash, and when the tables are retired.
+   * Returns a function that ends this.
    */
   watch(hash: Hash, watcher: () => void): () => void {
     const word = hash[0]!;
@@ -217,7 +225,8 @@ export class KeyTables {
       const cursor = new RecordCursor(batch, { maxDecompressedBytes: MAX_DECOMPRESSED_BYTES });
       while (cursor.advance()) this.#addRecord(cursor);
     } catch (error) {
-      // Only a log from before leaders checked records can have such a batch. No reader gets its keys either.
+      // Only a log from before leaders checked records can have such a batch. No reader gets its
+      // keys either.
       if (!(error instanceof CorruptError)) throw error;
     }
   }
@@ -259,7 +268,8 @@ export class KeyTables {
     const found: Pointer[] = [];
     while (left.length > 0 && found.length < range.limit) {
       const rest = { ...range, limit: range.limit - found.length };
-      // Each read waits for a thread, so the reads overlap. Most of these files have an entry at least.
+      // Each read waits for a thread, so the reads overlap. Most of these files have an entry at
+      // least.
       const finds = left
         .splice(0, rest.limit)
         .map((file) => file.find(hash, rest).catch((error) => this.#failedToRead(file, error)));

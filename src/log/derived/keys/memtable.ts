@@ -4,8 +4,8 @@ import { ENTRY_BYTES, Entries, type Hash, type Pointer, type PointerRange } from
 const FIRST_CAPACITY = 16;
 
 /**
- * The entries of the newest batches, in memory. It is a hash table in typed arrays, so that the garbage
- * collector has nothing to trace. It begins small, as most partitions are idle.
+ * The entries of the newest batches, in memory. It is a hash table in typed arrays, so that the
+ * garbage collector has nothing to trace. It begins small, as most partitions are idle.
  */
 export class Memtable {
   readonly baseOffset: Offset;
@@ -58,8 +58,8 @@ export class Memtable {
   /** All entries, by hash and then by offset. */
   sorted(): Entries {
     const entries = this.#entries;
-    // A sort of plain numbers is ten times as fast as one with a callback. Each holds the first bits of a
-    // hash and the index of its entry.
+    // A sort of plain numbers is ten times as fast as one with a callback. Each holds the first
+    // bits of a hash and the index of its entry.
     const span = 2 ** Math.ceil(Math.log2(this.count + 1));
     const divisor = Math.max(1, span / 2 ** 21);
     const order = new Float64Array(this.count);

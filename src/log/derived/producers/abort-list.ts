@@ -8,8 +8,8 @@ export interface Abort {
 }
 
 /**
- * The aborted transactions of a log, in the order of their markers. A list only grows. `without` makes a new one,
- * so a reader can keep the list that fits the bytes that it is reading.
+ * The aborted transactions of a log, in the order of their markers. A list only grows. `without`
+ * makes a new one, so a reader can keep the list that fits the bytes that it is reading.
  */
 export class AbortList {
   readonly #all: Abort[] = [];
@@ -40,7 +40,10 @@ export class AbortList {
     return this.#all.slice(indexOf(this.#all, from), indexOf(this.#all, end));
   }
 
-  /** The abort to which a transactional batch of this producer at this offset belongs, be it its marker. */
+  /**
+   * The abort to which a transactional batch of this producer at this offset belongs, be it its
+   * marker.
+   */
   find(producerId: ProducerId, offset: Offset): Abort | undefined {
     const own = this.#byProducer.get(producerId);
     const next = own?.[indexOf(own, offset)];

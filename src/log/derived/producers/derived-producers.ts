@@ -23,7 +23,9 @@ import { TransactionIndex } from './transaction-index.ts';
 
 type Suffix = '.producers' | '.snapshot';
 
-/** Later snapshots repeat fewer aborts than this. For more they refer to the snapshot that has them. */
+/**
+ * Later snapshots repeat fewer aborts than this. For more they refer to the snapshot that has them.
+ */
 const MAX_REPEATED_ABORTS = 256;
 
 /** Keeps the states of the idempotent producers, and their transactions, in step with a log. */
@@ -67,15 +69,18 @@ export class DerivedProducers implements DerivedState {
     this.#refersToNext = this.transactions.aborts.countFrom(this.#earlierAt) >= MAX_REPEATED_ABORTS;
   }
 
-  /** The log has lost the markers before `end`, except those in `kept`, and may have lost the snapshots there. */
+  /**
+   * The log has lost the markers before `end`, except those in `kept`, and may have lost the
+   * snapshots there.
+   */
   forgetAborts(end: Offset, kept?: ReadonlySet<number>): void {
     this.transactions.aborts = this.transactions.aborts.without(end, kept);
     if (kept !== undefined) [this.#earlierAt, this.#refersToNext] = [-1, false];
   }
 
   /**
-   * Kafka's snapshots keep only one batch of each producer, and no aborts. So only the one at the first offset
-   * is of use, if there is no `.producers` file.
+   * Kafka's snapshots keep only one batch of each producer, and no aborts. So only the one at the
+   * first offset is of use, if there is no `.producers` file.
    */
   async load(range: SnapshotRange): Promise<Loaded> {
     const { files, folder } = this.#context;
@@ -127,7 +132,10 @@ export class DerivedProducers implements DerivedState {
     }
   }
 
-  /** A snapshot and those with its earlier aborts, the newest first. Otherwise the offset of one that is not there. */
+  /**
+   * A snapshot and those with its earlier aborts, the newest first. Otherwise the offset of one
+   * that is not there.
+   */
   async #readChain(
     newest: Offset,
     firstOffset: Offset,

@@ -109,7 +109,8 @@ export class ProducerStates {
       const detail = `producer ${state.id} has epoch ${state.epoch} here, the batch has ${batch.producerEpoch}`;
       return { error: Errors.INVALID_PRODUCER_EPOCH, detail };
     }
-    // No coordinator checks a plain batch. With a newer epoch it would fence the producer and its markers.
+    // No coordinator checks a plain batch. With a newer epoch it would fence the producer and its
+    // markers.
     const hasTransactions = state.currentTxnFirstOffset >= 0 || state.coordinatorEpoch >= 0;
     if (hasTransactions && !batch.isTransactional) {
       const detail = `producer ${state.id} writes in transactions, the batch is not part of one`;

@@ -17,8 +17,8 @@ export interface OpenTransaction {
 /**
  * The open and the aborted transactions of a log.
  *
- * Its queries take `plainBefore`. Transactional batches before that offset were stored when no coordinator knew
- * of them, and count as plain records.
+ * Its queries take `plainBefore`. Transactional batches before that offset were stored when no
+ * coordinator knew of them, and count as plain records.
  */
 export class TransactionIndex {
   aborts: AbortList = new AbortList();
@@ -26,7 +26,10 @@ export class TransactionIndex {
   isUsed = false;
   /** In the order of their first offsets. */
   readonly #open = new Map<ProducerId, OpenTransaction>();
-  /** Transactions whose marker may not be below the high watermark yet, in the order of their markers. */
+  /**
+   * Transactions whose marker may not be below the high watermark yet, in the order of their
+   * markers.
+   */
   #ended: { readonly firstOffset: Offset; readonly markerOffset: Offset }[] = [];
 
   /** Takes in a transactional batch. Throws `CorruptError` for a bad marker. */
@@ -74,7 +77,9 @@ export class TransactionIndex {
       this.#ended = this.#ended.filter(({ markerOffset }) => markerOffset >= highWatermark);
   }
 
-  /** The high watermark, or the first offset of the oldest transaction whose marker is not below it. */
+  /**
+   * The high watermark, or the first offset of the oldest transaction whose marker is not below it.
+   */
   lastStableOffset(highWatermark: Offset, plainBefore: number): number {
     let first = this.open(plainBefore).next().value?.firstOffset ?? Number.POSITIVE_INFINITY;
     for (const { firstOffset, markerOffset } of this.#ended)

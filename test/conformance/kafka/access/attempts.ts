@@ -35,7 +35,10 @@ export interface Credentials {
   readonly key?: string;
 }
 
-/** A client logs in, writes the name of the topic into it, and reads that in a group of the same name. */
+/**
+ * A client logs in, writes the name of the topic into it, and reads that in a group of the same
+ * name.
+ */
 export interface Attempt extends Credentials {
   readonly topic: string;
   /** Only for Java: it writes and reads many records, until it has logged in again so often. */
@@ -104,7 +107,10 @@ const inScript = (client: Client, script: string) => async (): Promise<Program> 
   args: [join(here, script), client.id],
 });
 
-/** Each program takes its attempts as JSON, and prints a line for each: the value that it has read, or its error. */
+/**
+ * Each program takes its attempts as JSON, and prints a line for each: the value that it has read,
+ * or its error.
+ */
 export const PROGRAMS = {
   Java: async (attempts: readonly Attempt[]): Promise<Program> => {
     const urls = attempts.flatMap(({ tokenFile }) => (tokenFile ? `file:${tokenFile}` : []));

@@ -25,7 +25,8 @@ const clients = {
       brokers: [server],
       logLevel: logLevel.NOTHING,
       ssl: tlsOf(attempt),
-      // It logs in again before each request once less than this is left of a session; by default 10 s.
+      // It logs in again before each request once less than this is left of a session; by default
+      // 10 s.
       reauthenticationThreshold: 1_000,
       connectionTimeout: 10_000,
       ...(!cert && { sasl }),

@@ -40,7 +40,10 @@ import {
   PROGRAMS,
 } from './attempts.ts';
 
-/** `host:port` of the listeners of a broker that enforces rights. At `open` every client is a super user. */
+/**
+ * `host:port` of the listeners of a broker that enforces rights. At `open` every client is a super
+ * user.
+ */
 interface Secured {
   readonly open: string;
   readonly sasl: string;

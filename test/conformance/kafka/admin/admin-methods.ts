@@ -50,10 +50,11 @@ const LIBRARIES: readonly Library[] = [
 ];
 
 /**
- * Calls every method of admin libraries on a broker of ours and on an Apache Kafka as it comes, and writes
- * `ADMIN.md`.
+ * Calls every method of admin libraries on a broker of ours and on an Apache Kafka as it comes, and
+ * writes `ADMIN.md`.
  *
- * @returns the number of faults: what hangs, or fails neither by the name of a missing API nor as it does there
+ * @returns the number of faults: what hangs, or fails neither by the name of a missing API nor as
+ *   it does there
  */
 export async function writeAdminMethods(): Promise<number> {
   const workspace = new Workspace();

@@ -53,7 +53,9 @@ async function ownSettings(client: Client, topic: string): Promise<Record<string
   return Object.fromEntries(own.map(({ name, value }) => [name, value]));
 }
 
-/** Waits until a topic has so many records. Returns them as `partition offset key value`, sorted. */
+/**
+ * Waits until a topic has so many records. Returns them as `partition offset key value`, sorted.
+ */
 async function copied(client: Client, topic: string, count: number): Promise<string[]> {
   const admin = client.admin();
   const hasAll = async (): Promise<boolean> => {

@@ -55,7 +55,10 @@ const COMMANDS = [
   'kafka-topics --delete --topic same',
 ];
 
-/** The parts of Kafka's errors that say what is wrong. The rest says what would be right, which may differ. */
+/**
+ * The parts of Kafka's errors that say what is wrong. The rest says what would be right, which may
+ * differ.
+ */
 const REASONS = [
   /Topic '\w+' already exists\./,
   /Topic name is invalid:/,

@@ -51,7 +51,10 @@ async function prepare(): Promise<Prepared> {
   };
 }
 
-/** Has a consumer in the rack of a follower read ten records, of which the follower serves the first five. */
+/**
+ * Has a consumer in the rack of a follower read ten records, of which the follower serves the first
+ * five.
+ */
 async function readNearby(
   cluster: ClusterProcesses,
   client: Client,
@@ -172,7 +175,8 @@ export const clusterSuite: Suite<Prepared> = {
         ),
       ),
 
-    // The old librdkafka of kcat waits five minutes for a replica that is down before it asks the leader.
+    // The old librdkafka of kcat waits five minutes for a replica that is down before it asks the
+    // leader.
     'librdkafka reads from a replica in its rack, and goes on when that is back': async ({
       cluster,
       client,

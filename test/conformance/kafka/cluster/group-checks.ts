@@ -63,7 +63,9 @@ const hasCommitted = (
     return PARTITIONS.every((partition) => offsets[partition] === end);
   });
 
-/** Kills the coordinator of a group, and runs `body` when another broker has taken over the offsets. */
+/**
+ * Kills the coordinator of a group, and runs `body` when another broker has taken over the offsets.
+ */
 async function afterFailover(
   prepared: Prepared,
   { groupId }: GroupScene,

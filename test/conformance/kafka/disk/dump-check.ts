@@ -7,13 +7,14 @@ import type { Dump, DumpedBatch } from './dump-log.ts';
 const INDEX_INTERVAL_BYTES = 4096;
 
 /**
- * What the tool read fits together: no complaint, no gap, every byte of a segment is in a batch, the
- * indexes hold what Kafka's rules put there, and the snapshots what the batches say. After a clean stop
- * all indexes are complete; those that a killed broker leaves may end early.
+ * What the tool read fits together: no complaint, no gap, every byte of a segment is in a batch,
+ * the indexes hold what Kafka's rules put there, and the snapshots what the batches say. After a
+ * clean stop all indexes are complete; those that a killed broker leaves may end early.
  */
 export function checkDump(dump: Dump, folder: string, isClean: boolean): void {
   const bases = [...dump.logs.keys()].sort((a, b) => a - b);
-  // The kernel ends a write early when its process is killed, so the last segment may end within a batch.
+  // The kernel ends a write early when its process is killed, so the last segment may end within a
+  // batch.
   const torn = new RegExp(
     `^Found (\\d+) invalid bytes at the end of ${nameOf(bases.at(-1)!, '.log')}$`,
   );
@@ -68,7 +69,10 @@ function checkIndexes(dump: Dump, base: number, isComplete: boolean): void {
   }
 }
 
-/** By Kafka's rules: an entry when more than the interval was written since the last one (LogSegment.append). */
+/**
+ * By Kafka's rules: an entry when more than the interval was written since the last one
+ * (LogSegment.append).
+ */
 function expectedIndexes(batches: readonly DumpedBatch[]) {
   const offsets: { offset: number; position: number }[] = [];
   const times: { timestamp: number; offset: number }[] = [];

@@ -37,7 +37,10 @@ export interface Dump {
   readonly complaints: string[];
 }
 
-/** Has Kafka's `DumpLogSegments` read every file of a partition that it knows, in all of its three ways. */
+/**
+ * Has Kafka's `DumpLogSegments` read every file of a partition that it knows, in all of its three
+ * ways.
+ */
 export async function dumpFolder(classPath: readonly string[], folder: string): Promise<Dump> {
   const dump: Dump = {
     logs: new Map(),
@@ -48,8 +51,8 @@ export async function dumpFolder(classPath: readonly string[], folder: string): 
     complaints: [],
   };
   const names = new Set(readdirSync(folder));
-  // A time index is written before the index beside it, without which the tool cannot look at it: a broker
-  // that is killed may leave it alone.
+  // A time index is written before the index beside it, without which the tool cannot look at it: a
+  // broker that is killed may leave it alone.
   const files = [...names].filter(
     (name) =>
       /\.(log|index|snapshot)$/.test(name) ||
@@ -82,7 +85,9 @@ export async function dumpFolder(classPath: readonly string[], folder: string): 
   }
 }
 
-/** Fills in what stands in the output; each file must be dumped once, and every line be understood. */
+/**
+ * Fills in what stands in the output; each file must be dumped once, and every line be understood.
+ */
 function readPrinted(lines: readonly string[], expected: Set<string>, dump: Dump): void {
   let take: (line: string) => boolean = () => false;
   for (const line of lines) {

@@ -13,7 +13,9 @@ export interface ToldRecord extends PortableRecord {
 }
 
 export interface ProduceRequest {
-  /** Producers are kept by name, with their ids and sequences, also when the server is another one. */
+  /**
+   * Producers are kept by name, with their ids and sequences, also when the server is another one.
+   */
   readonly producer: string;
   readonly topic: string;
   readonly compression: CompressionName;

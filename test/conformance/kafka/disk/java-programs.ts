@@ -24,7 +24,8 @@ export function javaClassPath(from: string = SOURCES): readonly string[] {
     const programs = installOnce(`kafka-programs-utf8-${digestOf(from)}`, (folder) => {
       requireProgram('javac', '-version');
       const sources = readdirSync(from).map((name) => join(from, name));
-      // Where the locale says nothing, a compiler of Java 17 takes ASCII for granted, and so does a program.
+      // Where the locale says nothing, a compiler of Java 17 takes ASCII for granted, and so does a
+      // program.
       const args = ['-encoding', 'UTF-8', '-cp', classPath[0]!, '-d', folder, ...sources];
       runInstaller({ file: 'javac', args, cwd: folder });
     });

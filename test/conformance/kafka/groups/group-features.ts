@@ -21,7 +21,10 @@ type Tell = (feature: Feature, body: () => Promise<void>) => Promise<void>;
 
 type Story = (scene: GroupScene, tell: Tell) => Promise<void>;
 
-/** Puts a client through what it does in groups. Each of its programs is a member, or administers groups. */
+/**
+ * Puts a client through what it does in groups. Each of its programs is a member, or administers
+ * groups.
+ */
 export async function runGroupFeatures(
   program: Program,
   server: string,

@@ -13,7 +13,10 @@ export interface GroupJob {
   readonly sessionTimeoutMs: number;
 }
 
-/** What it prints, a line each: its partitions when they change, each record, and an answer to each command. */
+/**
+ * What it prints, a line each: its partitions when they change, each record, and an answer to each
+ * command.
+ */
 type Line =
   | { readonly partitions: readonly number[] }
   | { readonly record: ReadRecord }
@@ -28,8 +31,8 @@ export type ReadRecord = readonly [partition: number, offset: number, value: str
 export class UnsupportedCommand extends Error {}
 
 /**
- * A client in a process of its own, which can join a group, die, and ask about groups. It does what it is told by lines
- * of JSON, one after another, and ends when its input does.
+ * A client in a process of its own, which can join a group, die, and ask about groups. It does what
+ * it is told by lines of JSON, one after another, and ends when its input does.
  */
 export class GroupProgram implements Disposable {
   /** What it was assigned, one after another. */

@@ -2,7 +2,10 @@ import { deepStrictEqual } from 'node:assert/strict';
 import type { Program } from '../client.ts';
 import { type GroupJob, GroupProgram, type ReadRecord } from './group-program.ts';
 
-/** Writes so many records, whose values are `record` and their offsets, to the ends of so many partitions. */
+/**
+ * Writes so many records, whose values are `record` and their offsets, to the ends of so many
+ * partitions.
+ */
 export type Produce = (
   topic: string,
   partitionCount: number,
@@ -82,7 +85,10 @@ export class GroupScene implements Disposable {
     this.#end += BATCH;
   }
 
-  /** Resolves when the group has read each record from an offset on, since `forget`; fails if one came twice. */
+  /**
+   * Resolves when the group has read each record from an offset on, since `forget`; fails if one
+   * came twice.
+   */
   async hasRead(from = 0): Promise<void> {
     const wanted = await this.hasReachedEnd(from);
     const surplus = this.#read().filter((each) => !wanted.delete(each));

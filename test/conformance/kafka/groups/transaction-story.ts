@@ -7,10 +7,16 @@ import type { Feature } from '../features.ts';
 import type { GroupProgram } from './group-program.ts';
 import { type GroupScene, PARTITIONS } from './group-scene.ts';
 
-/** Longer than a fetch of any member waits, so one that reads open transactions would have the records. */
+/**
+ * Longer than a fetch of any member waits, so one that reads open transactions would have the
+ * records.
+ */
 const OPEN_MS = 400;
 
-/** A member of a group writes transactions to the topic that it reads. The group's name is its transactional id. */
+/**
+ * A member of a group writes transactions to the topic that it reads. The group's name is its
+ * transactional id.
+ */
 export async function transactions(
   scene: GroupScene,
   tell: (feature: Feature, body: () => Promise<void>) => Promise<void>,

@@ -21,9 +21,10 @@ const whole = ({ message, errors = [], cause }) =>
   [message, ...errors.map(whole), ...(cause instanceof Error ? [whole(cause)] : [])].join(': ');
 
 /**
- * Four features, by what a client can do at a place `{ server, ca?, cert?, key? }`; the last three are files.
- * `told(place)` are the addresses of the brokers in its metadata; `roundTrip(place, topic)` writes to its first
- * partition, reads it and compares; `unproven` matches what a client says when it shows no certificate and must.
+ * Four features, by what a client can do at a place `{ server, ca?, cert?, key? }`; the last three
+ * are files. `told(place)` are the addresses of the brokers in its metadata; `roundTrip(place,
+ * topic)` writes to its first partition, reads it and compares; `unproven` matches what a client
+ * says when it shows no certificate and must.
  */
 export async function listenerFeatures({ told, roundTrip, unproven = UNPROVEN }) {
   const { certificates } = job;

@@ -94,7 +94,8 @@ await serve({
   async leave() {
     const leaving = consumer;
     consumer = undefined;
-    // The binding frees the consumer on another thread, even while a `consume` holds messages of it.
+    // The binding frees the consumer on another thread, even while a `consume` holds messages of
+    // it.
     await polling;
     await call(leaving, 'disconnect');
   },

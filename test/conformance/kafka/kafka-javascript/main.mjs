@@ -1,4 +1,5 @@
-// librdkafka through @confluentinc/kafka-javascript: producer, consumer with assigned partitions, admin.
+// librdkafka through @confluentinc/kafka-javascript: producer, consumer with assigned partitions,
+// admin.
 import { createRequire } from 'node:module';
 import {
   BASE_TIME,
@@ -71,8 +72,9 @@ async function fails(code, body) {
 }
 
 /**
- * A producer, and what was reported of each record, in the order in which they were sent. The reports
- * themselves come in any order: a flush takes them out of the queue on a thread of its own, beside the polls.
+ * A producer, and what was reported of each record, in the order in which they were sent. The
+ * reports themselves come in any order: a flush takes them out of the queue on a thread of its own,
+ * beside the polls.
  */
 async function withProducer(more, work) {
   const producer = new Producer({ ...settings, 'linger.ms': 5, dr_cb: true, ...more });
@@ -109,7 +111,8 @@ async function withProducer(more, work) {
     equal(reported, produced, 'the number of reports');
     return reports;
   } finally {
-    // The binding frees the producer on another thread, and its poll takes no lock: both at once crash the process.
+    // The binding frees the producer on another thread, and its poll takes no lock: both at once
+    // crash the process.
     producer.setPollInterval(0);
     await call(producer, 'disconnect', 5_000);
   }

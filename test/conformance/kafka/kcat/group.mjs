@@ -9,7 +9,10 @@ const COMMIT_MS = 100;
 const nothing = () => unsupported('kcat administers nothing');
 let child;
 let partitions = [];
-/** A process is one transaction, in one partition. It commits at the end of its input, and aborts at a signal. */
+/**
+ * A process is one transaction, in one partition. It commits at the end of its input, and aborts at
+ * a signal.
+ */
 let producer;
 let said = '';
 
@@ -68,7 +71,8 @@ await serve({
   },
   async send({ value }) {
     producer.stdin.write(`${value}${'\n'.repeat(4096)}`);
-    // It reads its input in blocks, and skips empty lines. Only librdkafka's debug log tells of the answer.
+    // It reads its input in blocks, and skips empty lines. Only librdkafka's debug log tells of the
+    // answer.
     await says(/MessageSet with .* delivered/);
   },
   sendOffsets: () => unsupported('kcat does not consume and produce at once'),

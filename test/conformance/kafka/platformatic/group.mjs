@@ -45,7 +45,8 @@ await serve({
     });
     stream.on('data', (message) => {
       const { partition, offset, value } = message;
-      // The client delivers a fetch from before a rebalance, and then goes back to the committed offsets.
+      // The client delivers a fetch from before a rebalance, and then goes back to the committed
+      // offsets.
       const isNew = offset >= (positions.get(partition) ?? 0);
       if (!isNew || !owned().includes(partition)) return;
       latest.set(partition, message);
@@ -70,7 +71,8 @@ await serve({
     await consumer.commit({ offsets });
   },
   async begin() {
-    // Unless it is told otherwise, a new producer says that it is producer 0, and a coordinator that knows the id refuses it.
+    // Unless it is told otherwise, a new producer says that it is producer 0, and a coordinator
+    // that knows the id refuses it.
     const isNew = { producerId: -1n, producerEpoch: -1 };
     producer ??= new Producer({ ...options, ...isNew, transactionalId: groupId, idempotent: true });
     transaction = await producer.beginTransaction();

@@ -32,8 +32,9 @@ export const COMMANDS = {
 export type ShareClient = keyof typeof COMMANDS;
 
 /**
- * A share consumer in a process of its own. It prints `got VALUE COUNT` for each delivery, and `confirmed VALUE` or
- * `unconfirmed VALUE` for each that it has accepted. It accepts all values but these:
+ * A share consumer in a process of its own. It prints `got VALUE COUNT` for each delivery, and
+ * `confirmed VALUE` or `unconfirmed VALUE` for each that it has accepted. It accepts all values but
+ * these:
  *
  * - `reject` it rejects, `poison` it releases, and `release` it releases once.
  * - `renew` takes 4 s, in which it renews the lock.

@@ -8,7 +8,10 @@ import {
 
 const COUNT = 30_000;
 
-/** Kafka's own test program copies a topic and aborts at random, while its coordinator and then it are killed. */
+/**
+ * Kafka's own test program copies a topic and aborts at random, while its coordinator and then it
+ * are killed.
+ */
 export async function copiesOnce(scene: TransactionScene): Promise<void> {
   const [from, to, id] = ['originals', 'copies', 'copier'];
   await scene.createTopics(from, to);

@@ -17,7 +17,9 @@ const SETTLE_MS = 200;
 export const kafkaClassPath = (): readonly string[] =>
   javaClassPath(join(import.meta.dirname, 'java'));
 
-/** Compiles the folder `java` in a folder against jars, once. Returns the class path that runs it. */
+/**
+ * Compiles the folder `java` in a folder against jars, once. Returns the class path that runs it.
+ */
 export async function withClasses(from: string, jars: readonly string[]): Promise<string[]> {
   const sources = join(from, 'java');
   const madeOf = textOf(sources, '.java') + jars.join();
@@ -45,7 +47,10 @@ export class CommittedReader extends RunningProgram {
     return this.lines.flatMap((line) => (line.startsWith('value ') ? [line.slice(6)] : []));
   }
 
-  /** Reads to the end, where no transaction may be open. It must have read each of these once, and nothing else. */
+  /**
+   * Reads to the end, where no transaction may be open. It must have read each of these once, and
+   * nothing else.
+   */
   async hasReadOnce(wanted: readonly string[]): Promise<void> {
     await this.stop();
     const missing = new Set(wanted);
@@ -110,7 +115,10 @@ export class TransactionScene implements AsyncDisposable {
     });
   }
 
-  /** Kills the coordinator of an id inside a transaction of the program. Resolves when the broker is back. */
+  /**
+   * Kills the coordinator of an id inside a transaction of the program. Resolves when the broker is
+   * back.
+   */
   async killCoordinator(program: RunningProgram, topic: string, id: string): Promise<void> {
     await this.freezeInTransaction(program, topic);
     const node = (await coordinatorOf(this.cluster.node(1).kafkaAddress, id, 1))!;

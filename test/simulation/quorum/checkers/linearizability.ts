@@ -14,11 +14,11 @@ interface Cluster {
 }
 
 /**
- * Registers are atomic. As every value is written once, it is enough to look at each value together with
- * the reads that saw it (Gibbons and Korach, "Testing shared memories", 1997). Between `firstTo` and
- * `lastFrom`, if that comes later, the register had that value all the time: no two values may share such
- * time. If it comes earlier the value had some moment between them: that must not lie within
- * the time of another value.
+ * Registers are atomic. As every value is written once, it is enough to look at each value together
+ * with the reads that saw it (Gibbons and Korach, "Testing shared memories", 1997). Between
+ * `firstTo` and `lastFrom`, if that comes later, the register had that value all the time: no two
+ * values may share such time. If it comes earlier the value had some moment between them: that must
+ * not lie within the time of another value.
  */
 export const registersAreAtomic: HistoryChecker = ({ writes, reads }) => {
   const names = new Set(writes.map(({ register }) => register));

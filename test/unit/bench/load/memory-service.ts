@@ -1,6 +1,9 @@
 import type { OrderEvent, ServiceClient } from '../../../../bench/load/service-events.ts';
 
-/** Hands events to the members over a channel. The job's `server` names the channel, and ends with the fault. */
+/**
+ * Hands events to the members over a channel. The job's `server` names the channel, and ends with
+ * the fault.
+ */
 export const client: ServiceClient = {
   async openSender({ server }) {
     const channel = new BroadcastChannel(server);

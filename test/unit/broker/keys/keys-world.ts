@@ -24,7 +24,9 @@ export class KeysWorld {
     this.reads = new StreamClient(grpc, keyMethods.readKey);
   }
 
-  /** Records are `key=value`, or `key` alone for no value. An expected version of null means none. */
+  /**
+   * Records are `key=value`, or `key` alone for no value. An expected version of null means none.
+   */
   sendAppend(
     records: string[],
     expected: Record<string, number | null> = {},

@@ -19,7 +19,10 @@ export const range = (firstOffset: number, lastOffset: number, ...acknowledgeTyp
   acknowledgeTypes,
 });
 
-/** A broker with the topic `t`, and the settings of the group `g`. Everything goes through Kafka's protocol. */
+/**
+ * A broker with the topic `t`, and the settings of the group `g`. Everything goes through Kafka's
+ * protocol.
+ */
 export async function shareWorld(settings: Record<string, string> = EARLIEST, ofBroker = {}) {
   const kafka = await ConnectionWorld.open({ 'offsets.topic.num.partitions': '1', ...ofBroker });
   const { world } = kafka;
@@ -121,7 +124,10 @@ export async function shareWorld(settings: Record<string, string> = EARLIEST, of
   return { kafka, world, idOf, configure, beat, send, member, counts, queue, createQueue };
 }
 
-/** The records of an answer as `OFFSET:VALUE#DELIVERY`. The delivery is undefined for one that is not acquired. */
+/**
+ * The records of an answer as `OFFSET:VALUE#DELIVERY`. The delivery is undefined for one that is
+ * not acquired.
+ */
 export function acquiredIn({ errorCode, responses }): string[] {
   if (errorCode !== 0) throw new Error(nameOf(errorCode));
   const found: string[] = [];

@@ -15,7 +15,8 @@ await run(['produce', 'orders', '--partition', '1'], { input: 'd\n' });
 
 test('a group is shown with its members and how far each partition is behind', async () => {
   await run(['group', 'reset', 'g', '--topic', 'orders:0', '--to', '1']);
-  // Its first periodic commit would store where it begins in orders-1, whose lag would then be known.
+  // Its first periodic commit would store where it begins in orders-1, whose lag would then be
+  // known.
   const silent = { commit: 'manual', commitIntervalMs: 3_600_000 } as const;
   const consumer = client.consumer({ group: 'g', topics: ['orders', 'empty'], ...silent });
   for await (const _ of consumer) break;

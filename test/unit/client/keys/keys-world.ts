@@ -20,7 +20,10 @@ export async function keysWorld(partitionCount = 1) {
   };
 }
 
-/** Three nodes with the topic `k`. A new client knows only the node that led it first, which is not the controller. */
+/**
+ * Three nodes with the topic `k`. A new client knows only the node that led it first, which is not
+ * the controller.
+ */
 export async function threeNodes(seed: number, kind: 'createEventStore' | 'createTable') {
   const cluster = await ServerCluster.started(seed);
   const ports = { env: cluster.clients.env, transport: cluster.transport };

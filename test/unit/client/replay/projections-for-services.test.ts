@@ -174,7 +174,9 @@ test('a database that has missed a deletion is cleared and filled again, once', 
   expect(warnings()).toEqual(['the projection rebuilds its state']);
 });
 
-/** A running projection, and an outage of its reads during which compaction has dropped a tombstone. */
+/**
+ * A running projection, and an outage of its reads during which compaction has dropped a tombstone.
+ */
 async function afterMissedDeletion() {
   const world = await keysWorld();
   const { client, run, pass, wire, env } = world;

@@ -8,7 +8,10 @@ import { type LogLine, recordingLogger } from '../../../support/recording-logger
 export const failedCall = (error: ProtocolError = Errors.NETWORK_EXCEPTION): RpcError =>
   new RpcError(rpcStatusOfError(error));
 
-/** Brokers on virtual time with the topics `in` and `out`, and a client whose calls a test can disturb. */
+/**
+ * Brokers on virtual time with the topics `in` and `out`, and a client whose calls a test can
+ * disturb.
+ */
 export async function transactionWorld(partitionCount = 1, options: ClusterOptions = {}) {
   const settings = { 'offsets.topic.num.partitions': '1', ...options.settings };
   const world = await brokerWorld({ ...options, settings });

@@ -7,7 +7,10 @@ const payments = topicId('AAAAAAAAAAAAAAAAAAAAAg');
 
 let world: LogWorld;
 
-/** Twenty batches of three records, a second apart, in several segments; the cache holds few or none. */
+/**
+ * Twenty batches of three records, a second apart, in several segments; the cache holds few or
+ * none.
+ */
 async function fill(tailCacheBytes: number): Promise<void> {
   world = new LogWorld(4);
   world.config = { ...world.config, tailCacheBytes, openSegmentsMax: 1 };

@@ -8,7 +8,10 @@ import { epoch0, LogWorld, makeBatch, ROOT, topicPartition } from '../log-world.
 const PART = 'commit-journal.00000000000000000001';
 const SEGMENT = '00000000000000000000.log';
 
-/** One batch in the files, three in the journal alone; the checkpoints know up to the first of those. */
+/**
+ * One batch in the files, three in the journal alone; the checkpoints know up to the first of
+ * those.
+ */
 async function journaled(journalBytes = 1_000_000): Promise<LogWorld> {
   const world = new LogWorld(1);
   world.config = { ...world.config, journalPartitionsMin: 1, journalBytes };
@@ -129,7 +132,8 @@ describe('a directory with a journal', () => {
     await world.cutFile(SEGMENT, 10);
     await world.open();
     expect(world.log.corruption).toMatch(/has 10 bytes/);
-    // There is no journal any more; what it held is where it belongs, and the checkpoint tells of it.
+    // There is no journal any more; what it held is where it belongs, and the checkpoint tells of
+    // it.
     await world.crashAndOpen('power');
     expect(world.log.corruption).not.toBeNull();
     expect(await world.sizeOf(SEGMENT)).toBe(4 * makeBatch().length);

@@ -264,13 +264,15 @@ describe('recovery', () => {
       world.topicConfig = { ...world.topicConfig, segmentBytes: 100_000 };
       await world.start();
       for (let i = 0; i < 8; i++) await world.appendDurably(makeBatch({ valueBytes: 150 }));
-      // The checkpoints are written between two fsyncs and know index entries of batches that only wait.
+      // The checkpoints are written between two fsyncs and know index entries of batches that only
+      // wait.
       world.machine.disk.plan({ operation: 'sync', path: /\.log$/, delayMs: 500, times: 2 });
       world.append(makeBatch({ valueBytes: 150 }));
       await world.settle(100);
       for (let i = 0; i < 8; i++) world.append(makeBatch({ valueBytes: 50, count: 3 }));
       await world.settle(700);
-      // From now on checkpoints are written only when something waits for them, and prepare nothing.
+      // From now on checkpoints are written only when something waits for them, and prepare
+      // nothing.
       world.config = { ...world.config, checkpointIntervalMs: 3_600_000, tailCacheBytes: 0 };
       await world.crashAndOpen('power');
       if (world.log.logEndOffset < 33) lost++;

@@ -14,7 +14,9 @@ import { FOLDER, keyedBatch, LogWorld, recordsIn } from '../log-world.ts';
 const range = { from: offset(0), to: offset(2) };
 let world: LogWorld;
 
-/** Three segments of one record each, and a new file for the first two that has the second record. */
+/**
+ * Three segments of one record each, and a new file for the first two that has the second record.
+ */
 beforeEach(async () => {
   world = new LogWorld(3);
   await world.start();

@@ -4,7 +4,10 @@ import { silentLogger } from '../../../../src/telemetry/logger.ts';
 import { Scheduler } from '../../../simulation/env/scheduler.ts';
 import { SimulatedRandom } from '../../../simulation/env/simulated-random.ts';
 
-/** Each check takes 2 s, and the interval is 300 s. `begun` has the second of each, negative if it distrusts the clock. */
+/**
+ * Each check takes 2 s, and the interval is 300 s. `begun` has the second of each, negative if it
+ * distrusts the clock.
+ */
 function started() {
   const scheduler = new Scheduler(new SimulatedRandom(1));
   const wall = { aheadMs: 0 };

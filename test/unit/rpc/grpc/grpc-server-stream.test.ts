@@ -41,7 +41,9 @@ describe('a stream on the server', () => {
     expect((await server.closed()).code).toBe(RpcCode.CANCELLED);
   });
 
-  /** A stream with a client that does not read what more than fills window, read-ahead and sockets. */
+  /**
+   * A stream with a client that does not read what more than fills window, read-ahead and sockets.
+   */
   async function stuck(ms: number) {
     const { connect, streams } = await openGrpc({}, { ownTimers: hurried(ms) });
     const client = new Recorder();

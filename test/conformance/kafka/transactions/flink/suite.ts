@@ -10,7 +10,10 @@ const here = import.meta.dirname;
 const COUNT = 50_000;
 const QUIET = '-Dorg.slf4j.simpleLogger.defaultLogLevel=warn';
 
-/** The next job must commit what the checkpoint names, with an id and an epoch that it has only from there. */
+/**
+ * The next job must commit what the checkpoint names, with an id and an epoch that it has only from
+ * there.
+ */
 const copiesOnce = (naming: 'INCREMENTING' | 'POOLING') => async (scene: TransactionScene) => {
   const { cluster, servers } = scene;
   const classPath = await withClasses(here, [await mavenJars('flink', here)]);

@@ -33,7 +33,10 @@ interface Job {
   expected(numbers: readonly string[]): readonly string[];
 }
 
-/** The input keeps coming while the program and then its coordinator are killed, each inside a transaction. */
+/**
+ * The input keeps coming while the program and then its coordinator are killed, each inside a
+ * transaction.
+ */
 async function survives(scene: TransactionScene, job: Job): Promise<void> {
   await using reader = new CommittedReader(scene.servers, job.output);
   let fed = 0;
@@ -117,7 +120,8 @@ async function connectReads(scene: TransactionScene): Promise<void> {
     // With `required` the worker refuses a connector that does not declare its support.
     'exactly.once.support': 'required',
     'transaction.boundary': 'interval',
-    // A worker that starts reads its own topic of offsets to the end. An open transaction there would stop it until the time-out.
+    // A worker that starts reads its own topic of offsets to the end. An open transaction there
+    // would stop it until the time-out.
     'offsets.storage.topic': 'lines-offsets',
   };
   let isCreated = false;

@@ -39,7 +39,7 @@ const alone = (name: string, include: string) => ({
 });
 
 /** Much more than a test takes: other work may share the machine. */
-const PATIENCE_MS = 180_000;
+const MAX_WAIT_MS = 180_000;
 
 /** Where `.ci/run` wants the counts. */
 const results = process.env['VARVE_TEST_RESULTS'];
@@ -51,8 +51,8 @@ export default defineConfig({
     // Node loads the sources itself, as in production. Vite's runner makes every imported name a
     // getter.
     experimental: { viteModuleRunner: false, nodeLoader: false },
-    testTimeout: PATIENCE_MS,
-    hookTimeout: PATIENCE_MS,
+    testTimeout: MAX_WAIT_MS,
+    hookTimeout: MAX_WAIT_MS,
     // What is asked for again and again comes at once, if the machine has time for it.
     expect: { poll: { timeout: 60_000 } },
     // By default a processor is left to others: of two, half of all.

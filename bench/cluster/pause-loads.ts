@@ -24,7 +24,7 @@ export interface PauseLoad {
 }
 
 const PATIENTLY = { timeoutMs: 120_000 };
-const PATIENCE_MS = 300_000;
+const MAX_WAIT_MS = 300_000;
 const topic = 'load';
 
 /** Work that grows with keys, members, partitions or records, by the names that choose it. */
@@ -202,9 +202,9 @@ export async function until(
   check: () => boolean | Promise<boolean>,
   everyMs = 100,
 ): Promise<void> {
-  const deadlineMs = performance.now() + PATIENCE_MS;
+  const deadlineMs = performance.now() + MAX_WAIT_MS;
   while (!(await check())) {
-    if (performance.now() > deadlineMs) throw new Error(`not ${what} in ${PATIENCE_MS / 1000} s`);
+    if (performance.now() > deadlineMs) throw new Error(`not ${what} in ${MAX_WAIT_MS / 1000} s`);
     await sleep(everyMs);
   }
 }

@@ -15,7 +15,7 @@ const LEAST_RECORDS = 800_000;
 const [AT_ONCE, PRODUCERS] = [4_000, 3];
 /** A prime above any count, so that its multiples hit each number once. */
 const STRIDE = 179_424_673;
-const PATIENCE_MS = 120_000;
+const MAX_WAIT_MS = 120_000;
 
 /**
  * Schedules records in random order, so that 10,000 are due each second from about the time when
@@ -60,7 +60,7 @@ export async function runSchedules(folder: string, records: number): Promise<num
   await nodes.end(nodes.ids[0]!, 'SIGKILL');
   await sleep(dueOf(end) - Date.now());
   const lateMs = arrivals.lateMs.subarray(0, end);
-  while (lateMs.includes(Number.POSITIVE_INFINITY) && Date.now() < dueOf(end) + PATIENCE_MS)
+  while (lateMs.includes(Number.POSITIVE_INFINITY) && Date.now() < dueOf(end) + MAX_WAIT_MS)
     await sleep(500);
   const doubled = await arrivals.stop();
 

@@ -23,22 +23,22 @@ const SINGLE_WARMUP_SHARE = 1 / 3;
 
 /**
  * The work `queue`, the same for every system. Half of the time is for the rate, and half for the
- * latency. It fails unless each job was handled once and acknowledged. `patienceMs` bounds each
+ * latency. It fails unless each job was handled once and acknowledged. `maxWaitMs` bounds each
  * wait for that.
  */
 export async function runWorkers(
   queue: JobQueue,
   job: LoadJob,
-  patienceMs = 30_000,
+  maxWaitMs = 30_000,
 ): Promise<QueueResult> {
-  const jobs = new Jobs(queue, job.recordBytes, patienceMs);
+  const jobs = new Jobs(queue, job.recordBytes, maxWaitMs);
   const run = async (): Promise<QueueResult> => {
     await Promise.all(Array.from({ length: job.clients }, () => queue.startWorker(jobs.handle)));
     jobs.send(1);
     await jobs.settled();
     const steady = await atFullSpeed(jobs, job);
     const toHandler = await oneByOne(jobs, job);
-    await untilNone('jobs were not acknowledged', () => queue.unfinished(), patienceMs);
+    await untilNone('jobs were not acknowledged', () => queue.unfinished(), maxWaitMs);
     return { ...steady, toHandler };
   };
   return await Promise.race([run(), jobs.failure.promise]);
@@ -90,14 +90,14 @@ class Jobs {
   onHandled: (number: number) => void = () => {};
   readonly #queue: JobQueue;
   readonly #values: ValuePool;
-  readonly #patienceMs: number;
+  readonly #maxWaitMs: number;
   readonly #unhandled = new Set<number>();
   #unconfirmed = 0;
 
-  constructor(queue: JobQueue, valueBytes: number, patienceMs: number) {
+  constructor(queue: JobQueue, valueBytes: number, maxWaitMs: number) {
     this.#queue = queue;
     this.#values = new ValuePool(valueBytes, 65_536);
-    this.#patienceMs = patienceMs;
+    this.#maxWaitMs = maxWaitMs;
   }
 
   send(count: number): void {
@@ -124,8 +124,8 @@ class Jobs {
     await untilNone(
       'jobs were not confirmed to their sender',
       () => this.#unconfirmed,
-      this.#patienceMs,
+      this.#maxWaitMs,
     );
-    await untilNone('jobs were not handled', () => this.#unhandled.size, this.#patienceMs);
+    await untilNone('jobs were not handled', () => this.#unhandled.size, this.#maxWaitMs);
   }
 }

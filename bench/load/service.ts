@@ -19,18 +19,18 @@ const STEADY_WARMUP_SHARE = 1 / 3;
 /**
  * The work `service`, the same for every system. Half of the time is for the rate, and half for the
  * latency. It fails unless each event was handled once, in the order of its key, and committed.
- * `patienceMs` bounds each wait for that.
+ * `maxWaitMs` bounds each wait for that.
  *
  * @param module exports a `ServiceClient` as `client`
  */
 export async function runService(
   module: URL,
   job: LoadJob,
-  patienceMs = 30_000,
+  maxWaitMs = 30_000,
 ): Promise<ServiceResult> {
   const { client } = (await import(module.href)) as { readonly client: ServiceClient };
   const sender = await client.openSender(job);
-  const events = new Events(sender, patienceMs);
+  const events = new Events(sender, maxWaitMs);
   const latencies = createHistogram();
   const members = Array.from({ length: job.clients }, (_, index) => {
     const arrivals = events.arrivals.memory;
@@ -43,7 +43,7 @@ export async function runService(
     const full = await atFullSpeed(events, job);
     const steadyRate = Math.min(job.ratePerSecond, Math.ceil(full.records / full.seconds / 2));
     await atSteadyRate(events, job, steadyRate);
-    await untilNone('events were not committed', () => sender.uncommitted(), patienceMs);
+    await untilNone('events were not committed', () => sender.uncommitted(), maxWaitMs);
     return { ...full, steadyRate, endToEnd: summarize(latencies) };
   };
   try {
@@ -89,13 +89,13 @@ class Events {
   readonly failure: PromiseWithResolvers<never> = Promise.withResolvers();
   readonly arrivals: Arrivals = new Arrivals();
   readonly #sender: Sender;
-  readonly #patienceMs: number;
+  readonly #maxWaitMs: number;
   #sent = 0;
   #unconfirmed = 0;
 
-  constructor(sender: Sender, patienceMs: number) {
+  constructor(sender: Sender, maxWaitMs: number) {
     this.#sender = sender;
-    this.#patienceMs = patienceMs;
+    this.#maxWaitMs = maxWaitMs;
   }
 
   get unhandled(): number {
@@ -112,7 +112,7 @@ class Events {
   }
 
   async settled(): Promise<void> {
-    await untilNone('events were not confirmed', () => this.#unconfirmed, this.#patienceMs);
-    await untilNone('events were not handled', () => this.unhandled, this.#patienceMs);
+    await untilNone('events were not confirmed', () => this.#unconfirmed, this.#maxWaitMs);
+    await untilNone('events were not handled', () => this.unhandled, this.#maxWaitMs);
   }
 }

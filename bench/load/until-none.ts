@@ -4,11 +4,11 @@ import { sleep } from './clock.ts';
 export async function untilNone(
   what: string,
   count: () => number | Promise<number>,
-  patienceMs: number,
+  maxWaitMs: number,
 ): Promise<void> {
-  for (const giveUpMs = performance.now() + patienceMs; ; await sleep(20)) {
+  for (const giveUpMs = performance.now() + maxWaitMs; ; await sleep(20)) {
     const left = await count();
     if (left === 0) return;
-    if (performance.now() > giveUpMs) throw new Error(`${left} ${what} within ${patienceMs} ms`);
+    if (performance.now() > giveUpMs) throw new Error(`${left} ${what} within ${maxWaitMs} ms`);
   }
 }

@@ -2,7 +2,7 @@
  * Keeps the batch of a partition well below Kafka's limit of 1 MiB, and lets sender and readers
  * work side by side.
  */
-export const MOST_GATHERED = 5_000;
+export const MAX_GATHERED = 5_000;
 
 /**
  * Batching for a client that has none: what comes while a call is unanswered shares the next call.
@@ -14,7 +14,7 @@ export function gathering<T>(
   let open: T[] | undefined;
   let last: Promise<unknown> = Promise.resolve();
   return (items) => {
-    if (open === undefined || open.length + items.length > MOST_GATHERED) {
+    if (open === undefined || open.length + items.length > MAX_GATHERED) {
       const batch: T[] = [];
       open = batch;
       last = last.then(() => {

@@ -39,7 +39,7 @@ function drawPanel({ title, unit, bars }: Panel, top: number): string {
   const heading = text(0, top + 20, `${title}, ${unit} (${direction})`, ' font-weight="600"');
   const lines = bars.map(({ label, system, value }, i) => {
     const y = top + TITLE_PX + i * BAR_PX;
-    const width = longest > 0 ? Math.max(1, (value / longest) * MOST_PX) : 1;
+    const width = longest > 0 ? Math.max(1, (value / longest) * MAX_PX) : 1;
     return [
       text(LABEL_PX - 8, y + 14, label, ' text-anchor="end"'),
       `<rect x="${LABEL_PX}" y="${y + 2}" width="${width.toFixed(1)}" height="${BAR_PX - 5}" rx="2" fill="${COLOURS[system]}"/>`,
@@ -57,7 +57,7 @@ const heightOf = ({ bars }: Panel): number => TITLE_PX + bars.length * BAR_PX + 
 
 const WIDTH = 880;
 const LABEL_PX = 150;
-const MOST_PX = WIDTH - LABEL_PX - 90;
+const MAX_PX = WIDTH - LABEL_PX - 90;
 const TITLE_PX = 28;
 const BAR_PX = 20;
 const GAP_PX = 12;

@@ -5,7 +5,7 @@ import type { BrokerEpoch, DamagedReplica, NodeId } from '../model/ids.ts';
 import type { Logger } from '../telemetry/logger.ts';
 
 /** A broker that is not in service sends heartbeats this often, as clients wait for it. */
-const IMPATIENT_MS = 100;
+const UNSETTLED_MS = 100;
 
 export interface LifecycleParts {
   readonly timers: Timers;
@@ -58,13 +58,13 @@ export class BrokerLifecycle {
 
   /**
    * Asks the controller to take the broker out of service. Resolves when it has, or after
-   * `patienceMs`.
+   * `maxWaitMs`.
    */
-  async leave(patienceMs: number): Promise<void> {
+  async leave(maxWaitMs: number): Promise<void> {
     if (this.#isOver) return;
     this.#wantsShutdown = true;
     this.#soon();
-    const timer = this.#parts.timers.after(patienceMs, () => this.#left.resolve());
+    const timer = this.#parts.timers.after(maxWaitMs, () => this.#left.resolve());
     await this.#left.promise;
     timer.cancel();
     this.stop();
@@ -95,7 +95,7 @@ export class BrokerLifecycle {
     // The broker may have stopped, or begun to leave, during the heartbeat.
     this.#isBeating = false;
     if (this.#isOver) return;
-    const waitMs = isSettled && this.#wantsShutdown === asked ? this.#intervalMs : IMPATIENT_MS;
+    const waitMs = isSettled && this.#wantsShutdown === asked ? this.#intervalMs : UNSETTLED_MS;
     this.#timer = this.#parts.timers.after(waitMs, () => void this.#beat());
   }
 

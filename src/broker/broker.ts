@@ -90,10 +90,10 @@ export class Broker {
   }
 
   /**
-   * Asks the controller to take the broker out of service before it stops; `patienceMs` at most.
+   * Asks the controller to take the broker out of service before it stops; `maxWaitMs` at most.
    */
-  async leave(patienceMs: number): Promise<void> {
-    await this.#lifecycle?.leave(patienceMs);
+  async leave(maxWaitMs: number): Promise<void> {
+    await this.#lifecycle?.leave(maxWaitMs);
   }
 
   /**

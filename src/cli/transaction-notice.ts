@@ -6,7 +6,7 @@ import type { CommandContext } from './command-context.ts';
 /** Busy producers always have younger transactions open. */
 const NOTABLE_MS = 1_000;
 /** The notice is optional, so a slower broker is skipped. */
-const PATIENCE_MS = 1_000;
+const MAX_WAIT_MS = 1_000;
 
 /**
  * Names the partitions in which an open transaction hides records, so that nobody takes them for
@@ -18,7 +18,7 @@ export async function tellOpenTransactions(
   isRead: (partition: TopicPartition) => boolean,
 ): Promise<void> {
   const open = await admin
-    .listOpenTransactions({ signal, timeoutMs: PATIENCE_MS })
+    .listOpenTransactions({ signal, timeoutMs: MAX_WAIT_MS })
     .catch((error: unknown) => {
       if (signal.aborted || !VarveError.is(error)) throw error;
     });

@@ -1,7 +1,7 @@
 import type { Clock, Timers } from '../env/ports.ts';
 
 /** Reading the clock costs about as much as writing a short record. */
-const MOST_SHARED = 16;
+const MAX_SHARED = 16;
 
 /**
  * Wall time for hot paths: a few calls in one turn of the event loop share one clock read. The time
@@ -29,7 +29,7 @@ export class TurnClock {
       this.#left--;
       return this.#wallMs;
     }
-    this.#left = MOST_SHARED - 1;
+    this.#left = MAX_SHARED - 1;
     this.#wallMs = this.#clock.wallMs();
     if (!this.#turnEndIsDue) {
       this.#turnEndIsDue = true;

@@ -1,7 +1,7 @@
 import { Refusal } from './refusal.ts';
 
 /** Bounds the calls that run at a time, in all and for each owner. */
-export class Slots {
+export class Semaphore {
   readonly #max: number;
   readonly #maxOfOwner: number;
   readonly #owners: (string | undefined)[] = [];

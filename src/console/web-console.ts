@@ -14,7 +14,7 @@ import { Oidc, type OidcParts } from './oidc.ts';
 import { type PageFiles, pageFiles } from './page-files.ts';
 import { isDenial, Refusal } from './refusal.ts';
 import { type SessionParts, Sessions } from './sessions.ts';
-import { Slots } from './slots.ts';
+import { Semaphore } from './slots.ts';
 
 const BODY_BYTES_MAX = 1024 * 1024;
 const LOGIN_BYTES_MAX = 8 * 1024;
@@ -31,13 +31,13 @@ export class WebConsole {
   readonly #gate: Gate;
   readonly #oidc: Oidc | undefined;
   readonly #sessions: Sessions;
-  readonly #calls = new Slots(24, 16);
+  readonly #calls = new Semaphore(24, 16);
   /** Calls that read records take memory and time from the broker. */
-  readonly #reads = new Slots(4, 3);
+  readonly #reads = new Semaphore(4, 3);
   /**
    * By address. Strangers have slots of their own, so that they hold up nobody who is logged in.
    */
-  readonly #logins = new Slots(32, 4);
+  readonly #logins = new Semaphore(32, 4);
   #files: Promise<PageFiles> | undefined;
 
   constructor(config: ConsoleConfig, parts: ConsoleParts) {

@@ -11,7 +11,7 @@ import { ShardTopic, type ShardTopicParts, type ShardTopicSettings } from './sha
 /** Most requests to one shard that wait for a commit. */
 const MAX_WAITING = 100_000;
 /** How long a request waits for a shard that still reads its log. */
-const LOAD_PATIENCE_MS = 1_000;
+const LOAD_MAX_WAIT_MS = 1_000;
 
 /** Answers the requests for the keys of one shard, and keeps what lives only in memory. */
 export interface ShardService {
@@ -95,13 +95,13 @@ export class ShardHost<State, Rec, Service extends ShardService> {
   async shardAt(index: number): Promise<Service> {
     const hosted = this.#host(index);
     if (hosted === undefined) throw new ApiError(Errors.NOT_COORDINATOR);
-    return hosted.service ?? (await this.#patiently(hosted.loading));
+    return hosted.service ?? (await this.#whenLoaded(hosted.loading));
   }
 
   /** The shards of all partitions that this broker leads. */
   all(): Promise<Service[]> {
     this.follow();
-    return Promise.all([...this.#hosted.values()].map(({ loading }) => this.#patiently(loading)));
+    return Promise.all([...this.#hosted.values()].map(({ loading }) => this.#whenLoaded(loading)));
   }
 
   /** The shards that are in service now. */
@@ -162,9 +162,9 @@ export class ShardHost<State, Rec, Service extends ShardService> {
     return hosted;
   }
 
-  async #patiently(loading: Promise<Service>): Promise<Service> {
+  async #whenLoaded(loading: Promise<Service>): Promise<Service> {
     const late = Promise.withResolvers<never>();
-    const timer = this.#parts.timers.after(LOAD_PATIENCE_MS, () =>
+    const timer = this.#parts.timers.after(LOAD_MAX_WAIT_MS, () =>
       late.reject(new ApiError(Errors.COORDINATOR_LOAD_IN_PROGRESS)),
     );
     try {

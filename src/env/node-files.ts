@@ -14,20 +14,20 @@ import {
 } from './ports.ts';
 
 /** IOV_MAX: the most buffers in one call on Linux and macOS. */
-const MOST_BUFFERS = 1024;
+const MAX_BUFFERS = 1024;
 /**
  * The most bytes in one write. For larger writes the kernel uses pages of up to 2 MiB. A virtual
  * machine returns such pages to its host when they are free, and getting them back costs up to ten
  * times as much as the write. It keeps smaller pages.
  */
-const MOST_BYTES = 1024 * 1024;
+const MAX_BYTES = 1024 * 1024;
 /** New files and folders are private to the user who runs the process, as they contain records. */
 const FILE_MODE = 0o600;
 const FOLDER_MODE = 0o700;
 /** The permission of all other users to read a file. */
 const READABLE_BY_ALL = 0o004;
 /** How often in a row a call may be interrupted or write nothing before it fails. */
-const MOST_STALLS = 100;
+const MAX_STALLS = 100;
 
 const { O_CREAT, O_DSYNC, O_RDONLY, O_RDWR } = fs.constants;
 const openFlags: { readonly [mode in OpenMode]: number } = {
@@ -194,7 +194,7 @@ class NodeFile implements File {
         stalls = 0;
       }
       stalls = written > 0 ? 0 : stalls + 1;
-      if (stalls > MOST_STALLS) throw new FileError('EIO', this.path, 'write');
+      if (stalls > MAX_STALLS) throw new FileError('EIO', this.path, 'write');
     }
     if (this.#syncsWrites) await this.#sync();
   }
@@ -231,7 +231,7 @@ class NodeFile implements File {
       if (count === 0) break;
       if (count === INTERRUPTED) {
         stalls++;
-        if (stalls > MOST_STALLS) throw new FileError('EIO', this.path, 'read');
+        if (stalls > MAX_STALLS) throw new FileError('EIO', this.path, 'read');
         continue;
       }
       stalls = 0;
@@ -246,8 +246,8 @@ class NodeFile implements File {
  */
 function firstOf(buffers: readonly Uint8Array[], next: number, done: number): Uint8Array[] {
   const group: Uint8Array[] = [];
-  let room = MOST_BYTES;
-  for (let at = next; at < buffers.length && room > 0 && group.length < MOST_BUFFERS; at++) {
+  let room = MAX_BYTES;
+  for (let at = next; at < buffers.length && room > 0 && group.length < MAX_BUFFERS; at++) {
     const from = at === next ? done : 0;
     const piece = buffers[at]!.subarray(from, from + room);
     group.push(piece);

@@ -2,7 +2,7 @@ import { delay } from './abortable.ts';
 import { FileError, type FileSystem, type Timers } from './ports.ts';
 
 /** How long a rename or removal waits for open handles to be closed. */
-const PATIENCE_MS = 30_000;
+const MAX_WAIT_MS = 30_000;
 const LONGEST_PAUSE_MS = 250;
 
 /** libuv's names for ERROR_ACCESS_DENIED and ERROR_SHARING_VIOLATION, and for a mapped file. */
@@ -26,7 +26,7 @@ export function windowsFiles(files: FileSystem, timers: Timers): FileSystem {
         return await change();
       } catch (error) {
         const isInUse = error instanceof FileError && inUse.has(error.code);
-        if (!isInUse || waitedMs >= PATIENCE_MS) throw error;
+        if (!isInUse || waitedMs >= MAX_WAIT_MS) throw error;
       }
       const pauseMs = Math.min(waitedMs + 1, LONGEST_PAUSE_MS);
       await delay(pauseMs, timers);

@@ -16,7 +16,7 @@ import { LogCleaner } from './compaction/log-cleaner.ts';
 import type { KeyIndex } from './derived/keys/key-index.ts';
 import { DiskHealth } from './disk/disk-health.ts';
 import { DiskSpace } from './disk/disk-space.ts';
-import { patientFiles } from './disk/patient-files.ts';
+import { retryingFiles } from './disk/retrying-files.ts';
 import { RetiredFolders } from './disk/retired-folders.ts';
 import type { LogCheckpoint } from './format/checkpoints.ts';
 import { retiredFolder } from './format/file-names.ts';
@@ -126,12 +126,12 @@ export class LogDirectory {
     reporter: LogReports,
   ) {
     this.#settings = settings;
-    const patient = patientFiles(ports, reporter, () => this.#giveBackHandles());
+    const retrying = retryingFiles(ports, reporter, () => this.#giveBackHandles());
     const fsyncs = ports.metrics.histogram('varve_log_fsync_seconds', 'Time of fsyncs.').labels();
     const files: FileSystem = {
-      ...patient,
+      ...retrying,
       open: async (path, mode) =>
-        timedFile(await patient.open(path, mode), mode, ports.clock, fsyncs),
+        timedFile(await retrying.open(path, mode), mode, ports.clock, fsyncs),
     };
     this.#ports = { ...ports, files };
     this.#owner = owner;

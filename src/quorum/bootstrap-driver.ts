@@ -26,7 +26,7 @@ const ASK_TIMEOUT_MS = 2_000;
 const JOIN_TIMEOUT_MS = 10_000;
 const MAX_ANSWER_BYTES = 1024 * 1024;
 /** A node without a leader looks for one this many times before it logs that. */
-const PATIENT_ROUNDS = 3;
+const SILENT_ROUNDS = 3;
 /**
  * Most addresses that are remembered as silent. Other nodes announce them, and may announce any
  * number.
@@ -225,7 +225,7 @@ export class Bootstrap {
       }
       const outcome = await this.#findLeader(owner.formed().clusterId);
       // An election takes a moment. So does a leader that has just learnt where this node is.
-      if (rounds >= PATIENT_ROUNDS) this.#logTrouble(outcome);
+      if (rounds >= SILENT_ROUNDS) this.#logTrouble(outcome);
     }
   }
 

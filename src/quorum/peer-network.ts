@@ -77,7 +77,7 @@ export interface PeerReceiver extends EntrySource {
  * on a connection of its own, so that nothing else delays a heartbeat. A dead peer costs only an
  * attempt to connect now and then.
  */
-export class Peers implements PeerNetwork {
+export class PeerLinks implements PeerNetwork {
   readonly #options: PeersOptions;
   readonly #parts: PeersParts;
   readonly #intake: PeerIntake;

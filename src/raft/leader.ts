@@ -27,7 +27,7 @@ interface Handover {
  * disk under load, or a large snapshot, may take seconds now and then, and that must not cost the
  * leadership.
  */
-const DISK_PATIENCE = 20;
+const DISK_TIMEOUTS = 20;
 
 /**
  * Leads one epoch. A leader only appends to its own log, and never copies from another (paper 5.3).
@@ -270,7 +270,7 @@ export class Leader implements Role {
     if (log.configuration.voters.length === 1) return false;
     if (writes.persistedIndex >= log.last.index) this.#ticksUnwritten = 0;
     else this.#ticksUnwritten++;
-    return this.#ticksUnwritten >= DISK_PATIENCE * config.electionTicks;
+    return this.#ticksUnwritten >= DISK_TIMEOUTS * config.electionTicks;
   }
 
   #hasQuorum(): boolean {

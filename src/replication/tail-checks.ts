@@ -19,7 +19,7 @@ import type { Partition } from './partition.ts';
 import { findSuccessor, type TailReport } from './successor.ts';
 
 /** How long an elected replica with a truncated tail waits for replicas that may have more. */
-const PATIENCE_MS = 30_000;
+const MAX_WAIT_MS = 30_000;
 const ASK_AGAIN_MS = 100;
 /** The most partitions in one request to the controller. */
 const HAND_OVERS_MAX = 1_000;
@@ -231,7 +231,7 @@ export class TailChecks {
     const { successor, isCertain } = findSuccessor({ nextOffset, others, safe, active, reports });
     const fields = { partition: partitionName(partition.topicPartition), nextOffset, successor };
     if (!isCertain) {
-      if (clock.monotonicMs() - sinceMs < PATIENCE_MS) return;
+      if (clock.monotonicMs() - sinceMs < MAX_WAIT_MS) return;
       logger.warn(
         fields,
         'a replica that has cut its tail waits no longer for the others: acknowledged records may be lost',

@@ -25,7 +25,7 @@ import { hasMoved } from '../quorum/copy-check.ts';
 import { lostDisk } from '../quorum/lost-disk.ts';
 import type { MetadataQuorum } from '../quorum/metadata-quorum.ts';
 import { PEER_MESSAGE_BYTES_MAX } from '../quorum/peer-frames.ts';
-import { Peers } from '../quorum/peer-network.ts';
+import { PeerLinks } from '../quorum/peer-network.ts';
 import {
   type Configuration,
   isMember,
@@ -101,7 +101,7 @@ export class PeerServer {
   readonly #data: DataDirectory;
   readonly #self: Member;
   readonly #address: string;
-  readonly #peers: Peers;
+  readonly #peers: PeerLinks;
   readonly #bootstrap: Bootstrap;
   #listener: Listener | undefined;
   #image: () => MetadataImage | undefined = () => undefined;
@@ -137,7 +137,7 @@ export class PeerServer {
       processId: incarnationId,
       ...(tls === undefined ? {} : { tls }),
     };
-    this.#peers = new Peers(
+    this.#peers = new PeerLinks(
       { ...own, heartbeatIntervalMs, settings: options.settings },
       {
         ...parts.env,

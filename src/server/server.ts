@@ -574,8 +574,8 @@ export class Server {
     if (wasReady) await this.#leaveCluster();
     this.#grpc?.setServing(false);
     this.#grpcApi?.stop();
-    const patienceMs = wasReady ? this.#config.shutdownTimeoutMs : 0;
-    await Promise.all([this.#kafka?.close(patienceMs), this.#grpc?.close(patienceMs)]);
+    const maxWaitMs = wasReady ? this.#config.shutdownTimeoutMs : 0;
+    await Promise.all([this.#kafka?.close(maxWaitMs), this.#grpc?.close(maxWaitMs)]);
     this.#broker?.stop();
     await this.#console?.close();
     await this.#metadata?.close();

@@ -22,7 +22,7 @@ const FRAMES = 8;
  * How long answers are waited for: a mutated size or wait may keep one back for as long as it
  * likes.
  */
-const PATIENCE_MS = 100;
+const MAX_WAIT_MS = 100;
 /** Of the frames so many get a mutated size, and with that an end that nobody knows. */
 const WRONG_SIZES = 0.02;
 /**
@@ -232,7 +232,7 @@ class KafkaAttack {
         isOurs = true;
         socket.destroy();
       };
-      const patience = setTimeout(leave, PATIENCE_MS);
+      const patience = setTimeout(leave, MAX_WAIT_MS);
       socket.on('connect', () => socket.write(Buffer.concat([...bytes, LAST])));
       socket.on('data', (chunk: Buffer) => {
         chunks.push(chunk);

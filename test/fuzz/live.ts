@@ -25,7 +25,7 @@ const STREAMS = 50;
 /**
  * How long answers are waited for before the next connection is made; no answer is no violation.
  */
-const PATIENCE_MS = 30;
+const MAX_WAIT_MS = 30;
 /** The value of each job. */
 const JOB = 'work to do';
 /** Of the inputs so many are whole sessions with damaged frames; they cost a connection each. */
@@ -182,7 +182,7 @@ class LiveAttack {
       }
       if (this.#random.chance(0.8)) await raw.send(frame(Frame.data, END_STREAM, stream));
     }
-    await sleep(PATIENCE_MS);
+    await sleep(MAX_WAIT_MS);
   }
 
   #method(): { path: string; corpus: readonly Uint8Array[] } {

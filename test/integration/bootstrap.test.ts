@@ -6,7 +6,7 @@ import { type NodeId, nodeId } from '../../src/model/ids.ts';
 import { beginStorage } from '../../src/quorum/begin-storage.ts';
 import { Bootstrap } from '../../src/quorum/bootstrap-driver.ts';
 import { PEER_MESSAGE_BYTES_MAX } from '../../src/quorum/peer-frames.ts';
-import { Peers } from '../../src/quorum/peer-network.ts';
+import { PeerLinks } from '../../src/quorum/peer-network.ts';
 import { QuorumDriver } from '../../src/quorum/quorum-driver.ts';
 import { RaftStorage, startState } from '../../src/quorum/raft-storage.ts';
 import type { Entry } from '../../src/raft/entry.ts';
@@ -44,7 +44,7 @@ async function prepare(id: NodeId, voters: Map<NodeId, string>): Promise<() => P
     { ...env, timers: new NodeTimers({ keepProcess: true }) },
   );
   const common = { ...env, logger: silentLogger, transport };
-  const peers = new Peers(
+  const peers = new PeerLinks(
     { self, address: '', heartbeatIntervalMs: 100, processId: '', settings: new Map() },
     {
       ...common,

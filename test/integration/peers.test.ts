@@ -6,7 +6,7 @@ import { NodeRandom } from '../../src/env/node-random.ts';
 import { NodeTimers } from '../../src/env/node-timers.ts';
 import { leaderEpoch, nodeId } from '../../src/model/ids.ts';
 import { exchangeMethod, PEER_MESSAGE_BYTES_MAX } from '../../src/quorum/peer-frames.ts';
-import { type PeerReceiver, Peers } from '../../src/quorum/peer-network.ts';
+import { type PeerReceiver, PeerLinks } from '../../src/quorum/peer-network.ts';
 import type { Member } from '../../src/raft/configuration.ts';
 import type { RaftMessage } from '../../src/raft/messages.ts';
 import { GrpcTransport } from '../../src/rpc/grpc/grpc-transport.ts';
@@ -14,7 +14,7 @@ import { HandlerTable } from '../../src/rpc/method.ts';
 import { roomyListener } from '../support/listen-options.ts';
 import { type LogLine, recordingLogger } from '../support/recording-logger.ts';
 
-/** Peers over real sockets, through a wire that can be cut, or swallow all without a word. */
+/** PeerLinks over real sockets, through a wire that can be cut, or swallow all without a word. */
 const timers = new NodeTimers({ keepProcess: true });
 const epoch = leaderEpoch(3);
 const opened: { close(): unknown }[] = [];
@@ -68,7 +68,7 @@ class TcpProxy {
 
 interface Side {
   readonly member: Member;
-  readonly peers: Peers;
+  readonly peers: PeerLinks;
   readonly told: string[];
   readonly got: RaftMessage[];
   readonly lines: LogLine[];
@@ -87,7 +87,7 @@ async function open(id: number, addressOf: () => string | undefined): Promise<Si
   const lines: LogLine[] = [];
   const refused: string[] = [];
   const parts = { timers, random: new NodeRandom(), logger: recordingLogger(lines), transport };
-  const peers = new Peers(
+  const peers = new PeerLinks(
     { self: member, address: '', heartbeatIntervalMs: 50, processId: '', settings: new Map() },
     {
       ...parts,

@@ -10,8 +10,8 @@ import { effort } from '../support/effort.ts';
 import { LoneQuorum } from '../support/lone-quorum.ts';
 import { firstSeed } from '../support/property-seed.ts';
 
-const MOST_SEEDS = 300;
-const SEEDS = effort(MOST_SEEDS);
+const MAX_SEEDS = 300;
+const SEEDS = effort(MAX_SEEDS);
 const LIVES = 10;
 
 /** The record of the cluster, which `form` writes, stands in the history under this name. */
@@ -147,7 +147,7 @@ test('without any one of its syncs, some crash loses what was committed or the n
   const sites = ['store', 'directory', 'file hard-state.tmp'];
   for (const site of sites) {
     let caught: unknown;
-    for (let seed = firstSeed; seed < firstSeed + MOST_SEEDS && caught === undefined; seed++) {
+    for (let seed = firstSeed; seed < firstSeed + MAX_SEEDS && caught === undefined; seed++) {
       const { failure } = await crashRun(seed, ({ disk }) => {
         disk.onSync = (kind, path) =>
           site === kind || (kind === 'file' && path.endsWith(site.slice(5))) ? 'drop' : undefined;
@@ -225,7 +225,7 @@ test('a store that has lost something acknowledged is never opened', async () =>
 
 test('without the sync of the hard state file such a loss would go unnoticed', async () => {
   let isCaught = false;
-  for (let seed = firstSeed; seed < firstSeed + MOST_SEEDS && !isCaught; seed++) {
+  for (let seed = firstSeed; seed < firstSeed + MAX_SEEDS && !isCaught; seed++) {
     const outcome = await forgetfulRun(seed, ({ disk }) => {
       disk.onSync = (kind, path) =>
         kind === 'file' && path.endsWith('hard-state') ? 'drop' : undefined;

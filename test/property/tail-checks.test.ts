@@ -9,7 +9,7 @@ import { firstSeed } from '../support/property-seed.ts';
 const SEEDS = 300;
 const SELF = 1;
 const OTHERS = [2, 3, 4];
-const PATIENCE_MS = 30_000;
+const MAX_WAIT_MS = 30_000;
 const features = [{ name: METADATA_VERSION, min: 1, max: HAND_OVER_LEVEL }];
 
 /**
@@ -88,7 +88,7 @@ class Election {
       await this.#pass(this.#random.pick([0, 20, 150, 150, 150, 11_000]));
     }
     this.#loss = 0;
-    await this.#pass(PATIENCE_MS + 2_000);
+    await this.#pass(MAX_WAIT_MS + 2_000);
   }
 
   #pass(ms) {
@@ -161,7 +161,7 @@ class Election {
 
   #lead(partition) {
     const { state, ends, log, sinceMs } = partition;
-    const hasWaited = this.#scheduler.nowMs - sinceMs >= PATIENCE_MS;
+    const hasWaited = this.#scheduler.nowMs - sinceMs >= MAX_WAIT_MS;
     const isLonger = (nodeId) => this.#isActive(nodeId) && ends.get(nodeId) > log.logEndOffset;
     if (!hasWaited && state.isr.some(isLonger))
       this.violations.push('the broker leads although a replica in sync and in service has more');

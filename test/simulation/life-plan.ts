@@ -19,7 +19,7 @@ export interface LifePlan {
   /** Comes in the place of the end, which then follows after `pauseMs`. */
   readonly fault: LifeFault | undefined;
   /** After so long it comes without the sync. */
-  readonly patienceMs: number;
+  readonly maxWaitMs: number;
   /** How long the machine is off, or the process not there. */
   readonly pauseMs: number;
   /** The power fails while the process is not there. */
@@ -66,7 +66,7 @@ export function drawLifePlan(random: SimulatedRandom, context: PlanContext): Lif
     trigger: random.pick(triggers),
     delayMs: random.below(random.pick([300, 3000, 10_000, 300_000])) / 1000,
     fault: end !== 'clean stop' && random.chance(FAULTY_LIVES) ? drawLifeFault(random) : undefined,
-    patienceMs: random.pick([20, 300, 1000]),
+    maxWaitMs: random.pick([20, 300, 1000]),
     pauseMs: random.pick([1, 50, 500]),
     cutsWhileDown: withPowerCuts && end !== 'power cut' && random.chance(0.3),
   };

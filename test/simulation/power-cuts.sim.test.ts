@@ -5,7 +5,7 @@ import { describeRed, LIVES, runSeeds } from './run-seeds.ts';
 import { describeTotals, voidReason } from './totals.ts';
 
 /** It takes all of a processor for minutes, and others may share it. */
-const PATIENCE_MS = 900_000;
+const MAX_WAIT_MS = 900_000;
 
 // The smoke test runs the same simulation with a few seeds.
 if (isFull)
@@ -17,7 +17,7 @@ if (isFull)
       expect(voidReason(totals)).toBeNull();
       console.log(describeTotals(totals));
     },
-    PATIENCE_MS,
+    MAX_WAIT_MS,
   );
 
 let unharmed: ReturnType<typeof runSeed> | undefined;

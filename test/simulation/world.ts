@@ -27,13 +27,13 @@ export interface WorldSettings {
 /** The folder above does not exist at first, either. */
 const DATA_DIR = '/var/varve';
 /** How long a life may wait for acknowledgements before its end is due anyhow. */
-const ACKNOWLEDGEMENT_PATIENCE_MS = 5000;
+const ACKNOWLEDGEMENT_MAX_WAIT_MS = 5000;
 
 /** How long the broker lives on at least after the disk has begun to fail. */
 const FAULT_MS = 100;
 
 /** How long everybody may take to come to an end when nothing crashes any more. */
-const HEALING_PATIENCE_MS = 300_000;
+const HEALING_MAX_WAIT_MS = 300_000;
 
 /** The broker or the disk shows that something is broken; there is no use in going on. */
 export class BrokenError extends Error {
@@ -198,7 +198,7 @@ export class World {
   /** Waits for work that nothing disturbs any more. */
   async #healed(work: Promise<void>): Promise<void> {
     const { scheduler } = this;
-    const deadlineMs = scheduler.nowMs + HEALING_PATIENCE_MS;
+    const deadlineMs = scheduler.nowMs + HEALING_MAX_WAIT_MS;
     let isDone = false;
     const done = work.then(() => {
       isDone = true;
@@ -210,7 +210,7 @@ export class World {
     await scheduler.run(() => isDone || this.#isBroken || scheduler.nowMs > deadlineMs);
     this.#throwIfBroken();
     if (!isDone)
-      throw new Error(`the wait is not over after ${HEALING_PATIENCE_MS} ms without a crash`);
+      throw new Error(`the wait is not over after ${HEALING_MAX_WAIT_MS} ms without a crash`);
     await done;
   }
 
@@ -273,7 +273,7 @@ export class World {
     const { history, scheduler } = this;
     const { incarnation } = this.#machine;
     const enough = history.acknowledged + count;
-    const deadlineMs = scheduler.nowMs + ACKNOWLEDGEMENT_PATIENCE_MS;
+    const deadlineMs = scheduler.nowMs + ACKNOWLEDGEMENT_MAX_WAIT_MS;
     await scheduler.run(
       () => history.acknowledged >= enough || scheduler.nowMs >= deadlineMs || !incarnation.isAlive,
     );
@@ -290,12 +290,12 @@ export class World {
     const { fault } = plan;
     if (fault === undefined) {
       this.syncs.arm(plan.trigger, () => this.scheduler.after(plan.delayMs, end));
-      this.scheduler.after(plan.patienceMs, end);
+      this.scheduler.after(plan.maxWaitMs, end);
       return;
     }
     this.syncs.arm(plan.trigger, () => this.#strike(fault, incarnation));
-    this.scheduler.after(plan.patienceMs, () => this.#strike(fault, incarnation));
-    this.scheduler.after(plan.patienceMs + FAULT_MS + plan.pauseMs, end);
+    this.scheduler.after(plan.maxWaitMs, () => this.#strike(fault, incarnation));
+    this.scheduler.after(plan.maxWaitMs + FAULT_MS + plan.pauseMs, end);
   }
 
   /** The disk fails, once in a life. */

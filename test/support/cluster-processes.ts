@@ -7,7 +7,7 @@ import { command } from './command.ts';
 import { BrokerProcess, type Finished, TemporaryFolder } from './processes.ts';
 
 /** Much more than anything here takes. */
-const PATIENCE_MS = 60_000;
+const MAX_WAIT_MS = 60_000;
 
 /**
  * With these options a busy machine fences no broker. One that is killed is still fenced at once.
@@ -148,9 +148,9 @@ export async function controllerOf(clients: readonly Client[]): Promise<number> 
 export async function until(
   what: string,
   check: () => boolean | Promise<boolean>,
-  patienceMs: number = PATIENCE_MS,
+  maxWaitMs: number = MAX_WAIT_MS,
 ): Promise<void> {
-  const deadline = Date.now() + patienceMs;
+  const deadline = Date.now() + maxWaitMs;
   while (!(await check())) {
     if (Date.now() > deadline) throw new Error(`waited in vain: ${what}`);
     await sleep(50);
@@ -160,7 +160,7 @@ export async function until(
 /** Fails if a promise takes much too long. */
 export async function within<T>(promise: Promise<T>, what: string): Promise<T> {
   const over = new AbortController();
-  const late = sleep(PATIENCE_MS, undefined, { signal: over.signal }).then(() => {
+  const late = sleep(MAX_WAIT_MS, undefined, { signal: over.signal }).then(() => {
     throw new Error(`waited in vain: ${what}`);
   });
   late.catch(() => {});

@@ -12,7 +12,7 @@ import type { ReplicaManager } from '../../replication/replica-manager.ts';
 import { readAppend } from './stored-records.ts';
 
 /** How long a request waits for an index that still loads. Then its client is told to retry. */
-const LOAD_PATIENCE_MS = 1_000;
+const LOAD_MAX_WAIT_MS = 1_000;
 const LOAD_CHECK_MS = 5;
 const MAX_ID_BYTES = 256;
 
@@ -109,7 +109,7 @@ export class KeyedPartition {
     for (;;) {
       const tables = this.currentTables;
       if (tables !== undefined) return tables;
-      if (clock.monotonicMs() > nowMs + LOAD_PATIENCE_MS) break;
+      if (clock.monotonicMs() > nowMs + LOAD_MAX_WAIT_MS) break;
       await delay(LOAD_CHECK_MS, timers);
     }
     throw new ApiError(Errors.KEY_INDEX_LOADING, `the key index of ${this.name} is being loaded`);

@@ -34,7 +34,7 @@ import type { Background } from '../../telemetry/background.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { ProducerIds } from '../producer-ids.ts';
 import type { ScheduleMeters } from './schedule-meters.ts';
-import { ShardLog, type ShardLogParts } from './shard-log.ts';
+import { ScheduleLog, type ShardLogParts } from './shard-log.ts';
 import type { Targets } from './targets.ts';
 
 /**
@@ -77,7 +77,7 @@ export interface ShardParts extends ShardLogParts {
 export class ScheduleShard {
   readonly #partition: Partition;
   readonly #parts: ShardParts;
-  readonly #log: ShardLog;
+  readonly #log: ScheduleLog;
   readonly #ending = new AbortController();
   readonly #beganMs: number;
   /** Null until the first scan has ended. */
@@ -99,7 +99,7 @@ export class ScheduleShard {
     this.#partition = partition;
     this.#parts = parts;
     this.#beganMs = parts.clock.monotonicMs();
-    this.#log = new ShardLog(partition, parts, this.#ending.signal);
+    this.#log = new ScheduleLog(partition, parts, this.#ending.signal);
     partition.subscribe({
       nextOffset: Number.POSITIVE_INFINITY as Offset,
       appended: () => {},

@@ -35,7 +35,7 @@ export interface ShardLogParts {
  * A partition of `__scheduled` during one leadership. Reads include what is not committed yet, so
  * nothing may leave the broker before `committed` says so. All methods fail with `ApiError`.
  */
-export class ShardLog {
+export class ScheduleLog {
   readonly #partition: Partition;
   readonly #parts: ShardLogParts;
   readonly #signal: AbortSignal;

@@ -10,7 +10,7 @@ import { notLocked, RecordLocks } from './record-locks.ts';
 import type { AcknowledgedRange, AcquiredRecords, FetchLimits } from './share-messages.ts';
 
 /** Well below the time after which Kafka's clients give up a connection. */
-const SAVE_PATIENCE_MS = 8_000;
+const SAVE_MAX_WAIT_MS = 8_000;
 const SHORTEST_WAIT_MS = 5;
 
 export interface ShareSessionParts {
@@ -66,7 +66,7 @@ export class ShareSession implements Worker {
     const locks = this.#locks.get(partition);
     if (locks === undefined) return notLocked(ranges[0]!.firstOffset);
     const stored = locks.acknowledge(ranges);
-    const timer = this.#parts.timers.after(SAVE_PATIENCE_MS, () =>
+    const timer = this.#parts.timers.after(SAVE_MAX_WAIT_MS, () =>
       locks.abandon(refuse('REQUEST_TIMED_OUT', 'the state of the queue cannot be saved in time')),
     );
     return await stored.finally(() => timer.cancel());

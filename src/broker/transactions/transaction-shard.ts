@@ -51,7 +51,7 @@ export const transactionShard: PartitionedShard<Transactions, TransactionRecord>
  * How long a request waits for the markers of the previous transaction. Clients back off for longer
  * than that takes.
  */
-const ENDING_PATIENCE_MS = 1_000;
+const ENDING_MAX_WAIT_MS = 1_000;
 const RETRY_MS = 100;
 /** The memory for the transactional ids of one shard: about 120,000 of 40 characters. */
 const MAX_ID_BYTES = 64 * 1024 * 1024;
@@ -324,7 +324,7 @@ export class TransactionShard {
     this.#parts.background(what, done);
   }
 
-  /** Resolves when the transaction of an id is no longer ending, or the patience is over. */
+  /** Resolves when the transaction of an id is no longer ending, or the wait times out. */
   #whenComplete(id: string): Promise<void> | undefined {
     if (!isEnding(this.#runtime.latest.get(id)) || this.#ended.signal.aborted) return undefined;
     return new Promise((resolve) => {
@@ -335,7 +335,7 @@ export class TransactionShard {
         if (waiting.size === 0) this.#waiting.delete(id);
         resolve();
       };
-      const timer = this.#parts.timers.after(ENDING_PATIENCE_MS, wake);
+      const timer = this.#parts.timers.after(ENDING_MAX_WAIT_MS, wake);
       this.#waiting.set(id, waiting.add(wake));
     });
   }

@@ -1072,8 +1072,8 @@ export class Admin extends AccessAdmin {
     // When a broker hangs, another one can answer a read. A change is not repeated: it may be under
     // way.
     const isRead = /\/(Describe|Explain|Get|List)[A-Za-z]*$/.test(method.path);
-    const patience = isRead ? { attemptTimeoutMs: READ_ATTEMPT_MS } : {};
-    return this.#channels.callAny(method, request, { timeoutMs, signal, ...patience });
+    const limits = isRead ? { attemptTimeoutMs: READ_ATTEMPT_MS } : {};
+    return this.#channels.callAny(method, request, { timeoutMs, signal, ...limits });
   }
 }
 

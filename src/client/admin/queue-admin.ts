@@ -73,7 +73,7 @@ const READ_ATTEMPT_MS = 2_000;
 /**
  * How long a description waits for a partition that has no leader, or whose leader still loads it.
  */
-const DESCRIBE_PATIENCE_MS = 3_000;
+const DESCRIBE_MAX_WAIT_MS = 3_000;
 
 /** The calls of `Admin` for queues. */
 export class QueueAdmin {
@@ -160,7 +160,7 @@ export class QueueAdmin {
     const startMs = clock.monotonicMs();
     for (let attempt = 0; ; attempt++) {
       const { description, isWhole } = await this.#describeOnce(name, options);
-      if (isWhole || clock.monotonicMs() - startMs > DESCRIBE_PATIENCE_MS) return description;
+      if (isWhole || clock.monotonicMs() - startMs > DESCRIBE_MAX_WAIT_MS) return description;
       await delay(retryMs(attempt, random) / 4, timers, options.signal);
     }
   }
@@ -263,7 +263,7 @@ export class QueueAdmin {
   ): Promise<number> {
     const ask = async (query: Omit<OffsetQuery, keyof TopicPartition>) => {
       const asked = partitions.map((each) => ({ ...each, ...query }));
-      const limits = { ...options, timeoutMs: DESCRIBE_PATIENCE_MS };
+      const limits = { ...options, timeoutMs: DESCRIBE_MAX_WAIT_MS };
       const ends = await this.#client.admin().listOffsets(asked, limits);
       const failed = ends.find(({ error }) => error !== undefined);
       if (failed !== undefined) throw failed.error;

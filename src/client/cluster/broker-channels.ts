@@ -34,7 +34,7 @@ export interface BrokerCallOptions {
 /** How long to wait for one broker before calling the next in parallel. */
 const HEAD_START_MS = 500;
 /** How long a call keeps trying while a node of a different cluster answers. */
-const STRANGER_PATIENCE_MS = 10_000;
+const STRANGER_MAX_WAIT_MS = 10_000;
 /** Largest answer taken. A broker gathers 1 MiB a message, but one batch may be larger. */
 const MAX_MESSAGE_BYTES = 128 * 1024 * 1024;
 
@@ -102,7 +102,7 @@ export class BrokerChannels {
   ): Promise<Response> {
     const { signal } = options;
     const deadlineMs = this.#env.clock.monotonicMs() + options.timeoutMs;
-    const patienceMs = Math.min(STRANGER_PATIENCE_MS, options.timeoutMs / 2);
+    const maxWaitMs = Math.min(STRANGER_MAX_WAIT_MS, options.timeoutMs / 2);
     let strangersFromMs: number | undefined;
     const strangers = new Set<string>();
     let refusal: RpcError | undefined;
@@ -117,7 +117,7 @@ export class BrokerChannels {
         if (this.#clusterId !== '' && clusterId !== this.#clusterId) {
           // The cluster was replaced or recovered if none of its nodes is left.
           strangers.add(address);
-          strangersFromMs ??= this.#env.clock.monotonicMs() + patienceMs;
+          strangersFromMs ??= this.#env.clock.monotonicMs() + maxWaitMs;
           const isAnyLeft = this.#candidates.some((each) => !strangers.has(each));
           if (isAnyLeft && this.#env.clock.monotonicMs() < strangersFromMs)
             throw otherCluster(clusterId);

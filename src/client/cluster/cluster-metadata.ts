@@ -41,7 +41,7 @@ export interface ClusterMetadataSettings {
 }
 
 /** How long an unknown topic or partition is no error yet: it may just have been created. */
-export const UNKNOWN_TOPIC_PATIENCE_MS: number = 3000;
+export const UNKNOWN_TOPIC_MAX_WAIT_MS: number = 3000;
 /**
  * If this many responses in a row, over this long, are older than the cache, the cache is wrong: it
  * came from a copy of the cluster, or the cluster was restored from a backup.
@@ -137,7 +137,7 @@ export class ClusterMetadata {
       const error = this.#errors.get(name);
       const known = error === undefined ? this.#topics.get(name) : undefined;
       const isWhole = known !== undefined && partition < known.partitions.length;
-      if (known !== undefined && (isWhole || isLate || waitedMs >= UNKNOWN_TOPIC_PATIENCE_MS)) {
+      if (known !== undefined && (isWhole || isLate || waitedMs >= UNKNOWN_TOPIC_MAX_WAIT_MS)) {
         return known;
       }
       if (error !== undefined && isHopeless(error, waitedMs)) throw error;
@@ -285,7 +285,7 @@ export const partitionKey = (topic: string, partition: number): string => `${top
 
 /** Whether waiting longer is of no use. */
 export function isHopeless(error: VarveError, waitedMs: number): boolean {
-  if (error.code === 'UNKNOWN_TOPIC_OR_PARTITION') return waitedMs >= UNKNOWN_TOPIC_PATIENCE_MS;
+  if (error.code === 'UNKNOWN_TOPIC_OR_PARTITION') return waitedMs >= UNKNOWN_TOPIC_MAX_WAIT_MS;
   return !error.retriable;
 }
 

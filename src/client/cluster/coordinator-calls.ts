@@ -42,13 +42,13 @@ export function withoutTransactions<E>(error: E): E | VarveError {
   return new VarveError('UNSUPPORTED_VERSION', text, { cause: error });
 }
 
-interface Patience {
+interface WaitLimits {
   /** Of the call with all its retries. */
   readonly timeoutMs?: number | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
-export interface CoordinatorCallOptions<Response> extends Patience {
+export interface CoordinatorCallOptions<Response> extends WaitLimits {
   /** Throws the error of an item that shows that the coordinator has moved. */
   readonly check?: (response: Response) => void;
   /**
@@ -105,7 +105,7 @@ export class CoordinatorCalls {
       coordinator.nodeId = nodeId;
       return response;
     };
-    return this.#persist(attempt, ({ retriable }) => retriable, options);
+    return this.#retry(attempt, ({ retriable }) => retriable, options);
   }
 
   /**
@@ -115,7 +115,7 @@ export class CoordinatorCalls {
   async askAll<Request, Response>(
     method: Method<Request, Response>,
     request: Request,
-    options: Patience,
+    options: WaitLimits,
   ): Promise<{ answers: (Response & { readonly nodeId: number })[]; errors: VarveError[] }> {
     const { timeoutMs = this.#timeoutMs, signal } = options;
     const brokers = await this.#learnBrokers({ timeoutMs, signal });
@@ -126,7 +126,7 @@ export class CoordinatorCalls {
         return await this.#callNode(nodeId, method, request, limits);
       };
       try {
-        const answer = await this.#persist(attempt, ({ code }) => moving.has(code), options);
+        const answer = await this.#retry(attempt, ({ code }) => moving.has(code), options);
         return [{ ...answer, nodeId }];
       } catch (error) {
         if (!VarveError.is(error)) throw error;
@@ -169,10 +169,10 @@ export class CoordinatorCalls {
     return brokers;
   }
 
-  async #persist<T>(
+  async #retry<T>(
     make: (limits: Limits, attempt: number) => Promise<T>,
     passes: (error: VarveError) => boolean,
-    { timeoutMs = this.#timeoutMs, signal }: Patience,
+    { timeoutMs = this.#timeoutMs, signal }: WaitLimits,
   ): Promise<T> {
     const { clock, timers, random } = this.#env;
     const deadlineMs = clock.monotonicMs() + timeoutMs;

@@ -28,7 +28,7 @@ import { PullIterator } from './pull-iterator.ts';
 import { type ConsumerRecord, RecordDecoder } from './record-decoder.ts';
 
 /** Leaders that take longer are not waited for, if others have answered. */
-const PATIENCE_MS = 5_000;
+const MAX_WAIT_MS = 5_000;
 const RETRY_MS = 500;
 /** The most partitions that one log line names. */
 const NAMED_MAX = 10;
@@ -254,7 +254,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
     const partitions = topics.flatMap((topic) =>
       chosenPartitions(topic, subscription.get(topic.name)),
     );
-    let ranges = await this.#findRanges(partitions, from, Math.min(timeoutMs, PATIENCE_MS));
+    let ranges = await this.#findRanges(partitions, from, Math.min(timeoutMs, MAX_WAIT_MS));
     if (!ranges.some((range) => range !== undefined)) {
       // Without any partition the loop fails, and says why.
       await this.#expectLeaders(partitions, timeoutMs);
@@ -322,8 +322,8 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
       try {
         await delay(RETRY_MS, timers, this.#signal);
         const isOver = untilEnd && clock.monotonicMs() >= deadlineMs;
-        if (isOver) await this.#expectLeaders(late, PATIENCE_MS);
-        const ranges = await this.#findRanges(late, this.#lateFrom, PATIENCE_MS);
+        if (isOver) await this.#expectLeaders(late, MAX_WAIT_MS);
+        const ranges = await this.#findRanges(late, this.#lateFrom, MAX_WAIT_MS);
         for (const [at, range] of ranges.entries()) if (range !== undefined) late[at]!.place(range);
         this.#late = late.filter((_, at) => ranges[at] === undefined);
         fetcher.wake();

@@ -3,7 +3,7 @@ import type { OffsetAnswer } from '../../rpc/generated/varve/v1/admin.ts';
 import type { Waited } from '../cluster/leader-calls.ts';
 
 /** Markers take milliseconds. A transaction that takes longer than this counts as open. */
-const PATIENCE_MS = 500;
+const MAX_WAIT_MS = 500;
 
 /**
  * A commit is answered before its markers are written. So one look-up of the committed ends waits a
@@ -20,7 +20,7 @@ export class MarkerWait {
     const name = partitionName(answer);
     const first = this.#first.get(name) ?? { highWatermark, atMs: waitedMs };
     this.#first.set(name, first);
-    return offset >= first.highWatermark || waitedMs - first.atMs >= PATIENCE_MS;
+    return offset >= first.highWatermark || waitedMs - first.atMs >= MAX_WAIT_MS;
   }
 
   /** Records that came during the wait lie beyond the end. */

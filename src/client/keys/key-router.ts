@@ -2,7 +2,7 @@ import { partitionName } from '../../model/ids.ts';
 import { retryMs } from '../backoff.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';
-import { type ClusterMetadata, UNKNOWN_TOPIC_PATIENCE_MS } from '../cluster/cluster-metadata.ts';
+import { type ClusterMetadata, UNKNOWN_TOPIC_MAX_WAIT_MS } from '../cluster/cluster-metadata.ts';
 import { FenceWatch } from '../cluster/fence-watch.ts';
 import type { Deadline } from '../deadline.ts';
 import { errorOfMessage, VarveError } from '../errors.ts';
@@ -74,7 +74,7 @@ export class KeyRouter {
       // A broker that lags may not know a new topic yet, so its word is not final at once.
       goneSinceMs = isGone(outcome) ? (goneSinceMs ?? clock.monotonicMs()) : undefined;
       const goneMs = goneSinceMs === undefined ? 0 : clock.monotonicMs() - goneSinceMs;
-      if (isGone(outcome) ? goneMs >= UNKNOWN_TOPIC_PATIENCE_MS : !outcome.retriable) throw outcome;
+      if (isGone(outcome) ? goneMs >= UNKNOWN_TOPIC_MAX_WAIT_MS : !outcome.retriable) throw outcome;
       deadline.obstacle = outcome;
       const asked = stream instanceof KeyStream ? stream.nodeId : undefined;
       if (asked === undefined) this.#metadata.skipBrokers(attempt);

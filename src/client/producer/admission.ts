@@ -4,7 +4,7 @@ import {
   type ClusterMetadata,
   partitionKey,
   type TopicMetadata,
-  UNKNOWN_TOPIC_PATIENCE_MS,
+  UNKNOWN_TOPIC_MAX_WAIT_MS,
 } from '../cluster/cluster-metadata.ts';
 import { argumentError, VarveError } from '../errors.ts';
 import { Fifo } from '../fifo.ts';
@@ -225,11 +225,11 @@ export class Admission {
       (metadata) => {
         if (this.#waitingForMetadata.get(missing) !== arrived) return;
         if (!isPartition) this.#learned(metadata, arrived);
-        else this.#giveUp(missing, noPartition(metadata, wanted), UNKNOWN_TOPIC_PATIENCE_MS);
+        else this.#giveUp(missing, noPartition(metadata, wanted), UNKNOWN_TOPIC_MAX_WAIT_MS);
       },
       (error: unknown) => {
         if (this.#waitingForMetadata.get(missing) !== arrived) return;
-        this.#giveUp(missing, error, patienceMs(error));
+        this.#giveUp(missing, error, maxWaitMs(error));
       },
     );
   }
@@ -248,16 +248,16 @@ export class Admission {
 
   /**
    * The cluster does not report the topic or partition. Records that came later than the first go
-   * on waiting until they have waited for `patienceMs`, too.
+   * on waiting until they have waited for `maxWaitMs`, too.
    */
-  #giveUp(missing: string, error: unknown, patienceMs: number): void {
+  #giveUp(missing: string, error: unknown, maxWaitMs: number): void {
     const [first, ...others] = this.#waitingForMetadata.get(missing)!;
     this.#waitingForMetadata.delete(missing);
     const nowMs = this.#env.clock.monotonicMs();
     const left: Waiting[] = [];
     const failed = [first!];
     for (const one of others) {
-      const untilMs = Math.min(one.deadlineMs, one.sinceMs + patienceMs);
+      const untilMs = Math.min(one.deadlineMs, one.sinceMs + maxWaitMs);
       if (nowMs < untilMs) left.push(one);
       else failed.push(one);
     }
@@ -345,8 +345,8 @@ export const noPartition = ({ name, partitions }: TopicMetadata, partition: numb
   argumentError(`topic ${name} has partitions 0 to ${partitions.length - 1}, not ${partition}`);
 
 /** How long to retry the metadata after this error. */
-function patienceMs(error: unknown): number {
+function maxWaitMs(error: unknown): number {
   if (!VarveError.is(error) || !error.retriable) return 0;
   const isUnknown = error.code === 'UNKNOWN_TOPIC_OR_PARTITION';
-  return isUnknown ? UNKNOWN_TOPIC_PATIENCE_MS : Number.POSITIVE_INFINITY;
+  return isUnknown ? UNKNOWN_TOPIC_MAX_WAIT_MS : Number.POSITIVE_INFINITY;
 }

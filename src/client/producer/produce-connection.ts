@@ -43,7 +43,7 @@ interface InFlight {
 /** How much longer than the request's own timeout the client waits for the response. */
 const GRACE_MS = 5000;
 /** How long the broker may take to end a stream that we have ended. */
-const CLOSE_PATIENCE_MS = 1000;
+const CLOSE_MAX_WAIT_MS = 1000;
 
 /** One `Produce` stream to the leader of some partitions. */
 export class ProduceConnection implements TypedStreamEvents<ProduceResponse> {
@@ -130,7 +130,7 @@ export class ProduceConnection implements TypedStreamEvents<ProduceResponse> {
   async close(): Promise<void> {
     this.#isClosing = true;
     this.#endWhenIdle();
-    const cut = this.#timers.after(CLOSE_PATIENCE_MS, () => void this.abort());
+    const cut = this.#timers.after(CLOSE_MAX_WAIT_MS, () => void this.abort());
     await this.#closed.promise;
     cut.cancel();
   }

@@ -22,9 +22,9 @@ export interface RecordMetadata {
 }
 
 /** Length, attributes, time, offset, two lengths and a count at their longest. */
-const MOST_RECORD_OVERHEAD_BYTES = 40;
+const MAX_RECORD_OVERHEAD_BYTES = 40;
 /** Two lengths at their longest. */
-const MOST_HEADER_OVERHEAD_BYTES = 10;
+const MAX_HEADER_OVERHEAD_BYTES = 10;
 
 /** The result of each record of a batch; throws for one that failed. */
 export interface BatchOutcome {
@@ -140,10 +140,10 @@ export class ProducerBatch {
 
   /** An upper bound for the bytes that a record adds to `plainBytes`. */
   static boundOf({ key, value, headers }: NewRecord): number {
-    let bytes = MOST_RECORD_OVERHEAD_BYTES + (key?.length ?? 0) + (value?.length ?? 0);
+    let bytes = MAX_RECORD_OVERHEAD_BYTES + (key?.length ?? 0) + (value?.length ?? 0);
     if (headers !== undefined) {
       for (const header of headers) {
-        bytes += MOST_HEADER_OVERHEAD_BYTES + header.key.length * 3 + (header.value?.length ?? 0);
+        bytes += MAX_HEADER_OVERHEAD_BYTES + header.key.length * 3 + (header.value?.length ?? 0);
       }
     }
     return bytes;

@@ -54,9 +54,9 @@ export interface ProducerOptions<
 
 export type ProducerSettings = RecordAccumulatorSettings & SenderSettings & AdmissionSettings;
 
-const MOST_MESSAGE_BYTES = 1024 * 1024;
+const MAX_MESSAGE_BYTES = 1024 * 1024;
 /** The factor by which a batch may grow while it cannot be sent. */
-const MOST_GROWTH = 4;
+const MAX_GROWTH = 4;
 /** Batches of one producer that a broker remembers, to recognise them when they come again. */
 const REMEMBERED_BATCHES = 5;
 
@@ -98,7 +98,7 @@ export function producerSettings(
     );
   }
   const fullBytes = Math.min(wholeNumber('batchBytes', batchBytes, { min: 1024 }), maxBatchBytes);
-  const messageBytes = Math.min(MOST_MESSAGE_BYTES, maxBatchBytes);
+  const messageBytes = Math.min(MAX_MESSAGE_BYTES, maxBatchBytes);
   return {
     lingerMs: milliseconds('lingerMs', lingerMs, 0),
     deliveryTimeoutMs: milliseconds('deliveryTimeoutMs', deliveryTimeoutMs, 1),
@@ -110,7 +110,7 @@ export function producerSettings(
     isIdempotent: idempotent,
     compression: Compression[oneOf('compression', compression, compressions)],
     batchBytes: fullBytes,
-    mostBatchBytes: Math.max(fullBytes, Math.min(MOST_GROWTH * fullBytes, messageBytes)),
+    mostBatchBytes: Math.max(fullBytes, Math.min(MAX_GROWTH * fullBytes, messageBytes)),
     bufferBytes: wholeNumber('bufferBytes', bufferBytes, { min: 1024 }),
     maxInFlight: wholeNumber('maxInFlight', maxInFlight, { min: 1 }),
     messageBytes,

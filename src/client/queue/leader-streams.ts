@@ -5,7 +5,7 @@ import type { Logger } from '../../telemetry/logger.ts';
 import { retryMs } from '../backoff.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';
-import { UNKNOWN_TOPIC_PATIENCE_MS } from '../cluster/cluster-metadata.ts';
+import { UNKNOWN_TOPIC_MAX_WAIT_MS } from '../cluster/cluster-metadata.ts';
 import type { Pacer } from '../consumer/pacer.ts';
 import { VarveError } from '../errors.ts';
 import { type WorkEvents, WorkStream } from './work-stream.ts';
@@ -109,7 +109,7 @@ export class LeaderStreams {
       }
       // A broker that lags may not know a new queue yet.
       unknownSinceMs ??= env.clock.monotonicMs();
-      if (env.clock.monotonicMs() - unknownSinceMs >= UNKNOWN_TOPIC_PATIENCE_MS)
+      if (env.clock.monotonicMs() - unknownSinceMs >= UNKNOWN_TOPIC_MAX_WAIT_MS)
         throw unknownQueue(this.#name);
       await delay(retryMs(attempt, env.random), env.timers, signal);
     }

@@ -107,7 +107,7 @@ export class Projection<State> {
   /** All that `#run` calls runs within it. */
   readonly #caller = { isOver: false };
   /** Aborts when `close` is not to wait for `apply`. */
-  readonly #impatience = new AbortController();
+  readonly #stopWaiting = new AbortController();
   #replay: AnyReplay | undefined;
   #state: State;
   /** What the program sees while the state is rebuilt. */
@@ -225,11 +225,11 @@ export class Projection<State> {
    */
   close(options?: { readonly signal?: AbortSignal }): Promise<void> {
     const isWithin = currentCallers().includes(this.#caller);
-    if (isWithin && !this.#isApplying) this.#impatience.abort();
+    if (isWithin && !this.#isApplying) this.#stopWaiting.abort();
     // Also the signal of a later call ends the wait.
     const closing = this.#closing ?? this.#close(options?.signal);
     if (closing === this.#closing)
-      orAbort(closing, options?.signal).catch(() => this.#impatience.abort());
+      orAbort(closing, options?.signal).catch(() => this.#stopWaiting.abort());
     this.#closing = closing;
     return isWithin && this.#isApplying ? this.#closeFromApply(closing) : closing;
   }
@@ -242,7 +242,7 @@ export class Projection<State> {
     const { store } = this.#options;
     this.#timer?.cancel();
     await this.#replay?.close();
-    await orAbort(orAbort(this.#done, signal), this.#impatience.signal).catch(() => {});
+    await orAbort(orAbort(this.#done, signal), this.#stopWaiting.signal).catch(() => {});
     try {
       await this.#saving?.catch(() => {});
       if (!this.#isApplying) await this.#save();

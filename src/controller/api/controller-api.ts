@@ -197,7 +197,7 @@ export interface Operation<Args extends readonly unknown[], Result> {
   /** Whether repeating the operation does no harm. */
   isRepeatable(...args: Args): boolean;
   /** The search for a controller has no time limit if the caller gives a signal. */
-  readonly isPatient?: boolean;
+  readonly waitsForController?: boolean;
   /** How long the caller waits in all, if not 30 s. */
   readonly timeoutMs?: number;
   /** The caller may read the change from this node next, so the answer waits until it is here. */
@@ -295,7 +295,7 @@ export const operations: {
   },
   registerBroker: {
     isRepeatable: always,
-    isPatient: true,
+    waitsForController: true,
     run: ({ controller, quorum }, registration) => registerNode(controller, quorum, registration),
   },
   heartbeat: {
@@ -470,13 +470,13 @@ export const operations: {
   },
   applyAccessFile: {
     isRepeatable: always,
-    isPatient: true,
+    waitsForController: true,
     run: ({ controller }, request) =>
       controller.plan(false, (plan) => ({ isApplied: applyAccessFile(plan, request) })),
   },
   currentPosition: {
     isRepeatable: always,
-    isPatient: true,
+    waitsForController: true,
     run: ({ controller }) => controller.committedPosition(),
   },
   describeQuorum: {

@@ -45,9 +45,9 @@ export function forwardingController(
   const api: ControllerApi = mapOperations(
     (name, operation) =>
       async (...args: readonly unknown[]) => {
-        const { withoutController, isPatient = false, isReadBack = false, timeoutMs } = operation;
+        const { withoutController, waitsForController = false, isReadBack = false, timeoutMs } = operation;
         const caller = callerIn(args);
-        const isEndless = isPatient && caller !== nodeCaller;
+        const isEndless = waitsForController && caller !== nodeCaller;
         try {
           const answer = await forwarding.ask({
             method: controllerMethods[name] as Method<readonly unknown[], unknown>,

@@ -79,8 +79,8 @@ export class Forwarding {
   async ask<Request, Response>(forwarded: Forwarded<Request, Response>): Promise<Response> {
     const { clock, random } = this.#parts;
     const { signal } = forwarded;
-    const patienceMs = forwarded.timeoutMs ?? REQUEST_TIMEOUT_MS;
-    const deadlineMs = clock.monotonicMs() + patienceMs;
+    const maxWaitMs = forwarded.timeoutMs ?? REQUEST_TIMEOUT_MS;
+    const deadlineMs = clock.monotonicMs() + maxWaitMs;
     let unknown: ApiError | undefined;
     let reason = '';
     for (let attempt = 0; ; attempt++) {
@@ -93,7 +93,7 @@ export class Forwarding {
       if (unknown !== undefined && !forwarded.isRepeatable) throw unknown;
       const pauseMs = backoffMs(BETWEEN_ATTEMPTS, attempt, random);
       if (clock.monotonicMs() + pauseMs >= deadlineMs)
-        throw unknown ?? notFound(reason, patienceMs);
+        throw unknown ?? notFound(reason, maxWaitMs);
       // A new leader becomes active soon, when the first entry of its epoch is committed. So the
       // pauses start short again.
       if (await this.#pause(pauseMs, signal)) attempt = -1;
@@ -206,10 +206,10 @@ function outcomeOf(error: ProtocolError, reason: string): Attempt<never> {
   }
 }
 
-const notFound = (reason: string, patienceMs: number): ApiError =>
+const notFound = (reason: string, maxWaitMs: number): ApiError =>
   new ApiError(
     Errors.NOT_CONTROLLER,
-    `no active controller was found within ${patienceMs / 1000} s (${reason}); nothing was changed`,
+    `no active controller was found within ${maxWaitMs / 1000} s (${reason}); nothing was changed`,
   );
 
 const notKnown = (reason: string): ApiError =>

@@ -59,7 +59,7 @@ type Topic = MessageOf<typeof response>['topics'][number];
 type Cursor = MessageOf<typeof request>['cursor'];
 
 /** The most partitions in one answer (Kafka's `max.request.partition.size.limit`). */
-const MOST_PARTITIONS = 2000;
+const MAX_PARTITIONS = 2000;
 
 /** Describes topics in pages. `nextCursor` says where the next page begins (KIP-966). */
 export const describeTopicPartitions: Api = api(
@@ -69,7 +69,7 @@ export const describeTopicPartitions: Api = api(
     const reachable = reachableNodes(context);
     const named = new Set(topics.map(({ name }) => name));
     const names = named.size > 0 ? [...named].sort() : broker.listTopics().map(({ name }) => name);
-    let left = Math.min(Math.max(responsePartitionLimit, 1), MOST_PARTITIONS);
+    let left = Math.min(Math.max(responsePartitionLimit, 1), MAX_PARTITIONS);
     let nextCursor: Cursor = null;
     const answers: Topic[] = [];
     for (const name of names) {

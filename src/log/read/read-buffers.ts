@@ -1,7 +1,7 @@
 /** Enough for a read of 1 MiB and the search for its first batch, which begins a little before. */
 const BUFFER_BYTES = (1024 + 64) * 1024;
 /** How many returned buffers are kept. Others are left to the garbage collector. */
-const MOST_BUFFERS = 8;
+const MAX_BUFFERS = 8;
 
 /** A buffer that is lent for one read. */
 export interface LentBuffer {
@@ -25,7 +25,7 @@ export class ReadBuffers {
     const buffer = this.#free.pop() ?? new Uint8Array(Buffer.allocUnsafeSlow(BUFFER_BYTES).buffer);
     let isLent = true;
     const giveBack = (): void => {
-      if (isLent && this.#free.length < MOST_BUFFERS) this.#free.push(buffer);
+      if (isLent && this.#free.length < MAX_BUFFERS) this.#free.push(buffer);
       isLent = false;
     };
     return { bytes: buffer, giveBack };

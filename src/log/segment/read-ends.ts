@@ -1,7 +1,7 @@
 import type { Offset } from '../../model/ids.ts';
 
 /** How many readers of one segment are remembered. */
-const MOST_ENDS = 64;
+const MAX_ENDS = 64;
 
 /**
  * The positions where the last reads of a segment ended. A reader that continues there need not
@@ -19,7 +19,7 @@ export class ReadEnds {
 
   add(offset: Offset, position: number): void {
     this.#positions.set(offset, position);
-    if (this.#positions.size <= MOST_ENDS) return;
+    if (this.#positions.size <= MAX_ENDS) return;
     for (const oldest of this.#positions.keys()) {
       this.#positions.delete(oldest);
       break;

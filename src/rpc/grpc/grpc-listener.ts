@@ -35,7 +35,7 @@ import { GrpcServerStream } from './grpc-server-stream.ts';
 import { addStandardServices, isHealth, type StandardServices } from './grpc-standard-services.ts';
 import { toGrpcStatus } from './grpc-status.ts';
 import { MessageIntake } from './message-intake.ts';
-import { Outbox, STALL_TICKS, UnsentMessages } from './unsent-messages.ts';
+import { UnsentMessages, STALL_TICKS, UnsentMessages } from './unsent-messages.ts';
 
 /**
  * Memory that one connection may make Node's HTTP/2 hold, in MiB. Beyond it, new streams are
@@ -284,7 +284,7 @@ class GrpcListener implements Listener {
       resetCall(call);
     };
     // The outbox ends a call only if its client does not read, and then no status would reach it.
-    const outbox = new Outbox({ peer: peerName(call.getPeer()), fail: cut, cut }, this.#unsent);
+    const outbox = new UnsentMessages({ peer: peerName(call.getPeer()), fail: cut, cut }, this.#unsent);
     return chargedCall(call, outbox, {
       start: (next) =>
         next({
@@ -352,7 +352,7 @@ function intercept(
 /** A call whose answers grpc-js sends. They are charged until they have left. */
 function chargedCall(
   call: ServerInterceptingCallInterface,
-  outbox: Outbox,
+  outbox: UnsentMessages,
   responder: Responder,
 ): ServerInterceptingCall {
   const charged = intercept(call, responder);

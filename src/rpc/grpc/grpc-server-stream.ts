@@ -18,7 +18,7 @@ import { peerName, type ServerCallbacks } from './grpc-server-call.ts';
 import { toGrpcStatus } from './grpc-status.ts';
 import type { MessageIntake } from './message-intake.ts';
 import { SendGauge } from './send-gauge.ts';
-import { Outbox, type SendingCall, type UnsentMessages } from './unsent-messages.ts';
+import { UnsentMessages, type SendingCall, type UnsentMessages } from './unsent-messages.ts';
 
 /** How long a peer may take to read the messages before an error status. They use memory. */
 const FAIL_GRACE_MS = 5_000;
@@ -45,7 +45,7 @@ export class GrpcServerStream implements MessageStream, SendingCall {
   readonly #owner: StreamOwner;
   readonly #gone = new AbortController();
   readonly #gauge = new SendGauge();
-  readonly #outbox: Outbox;
+  readonly #outbox: UnsentMessages;
   /** How this side ended the stream; `undefined` while it is open for sending. */
   #outcome: RpcStatus | undefined;
   #resetTimer: Timer | undefined;
@@ -64,7 +64,7 @@ export class GrpcServerStream implements MessageStream, SendingCall {
     this.#timers = timers;
     this.#call = call;
     this.#intake = intake;
-    this.#outbox = new Outbox(this, unsent);
+    this.#outbox = new UnsentMessages(this, unsent);
     this.#callbacks = callbacks;
     this.#owner = new StreamOwner((error) => this.#threw(error));
   }

@@ -18,7 +18,7 @@ export interface SendingCall {
 
 /** A message that grpc-js was given and that has not left yet. */
 interface UnsentMessage {
-  readonly outbox: Outbox;
+  readonly outbox: UnsentMessages;
   readonly bytes: number;
   /** The tick in which it was handed over. */
   readonly tick: number;
@@ -96,7 +96,7 @@ export class UnsentMessages {
  * The messages that wait to be sent on one call. They leave in the order in which they were handed
  * over.
  */
-export class Outbox {
+export class UnsentMessages {
   readonly call: SendingCall;
   readonly #all: UnsentMessages;
   readonly #messages: UnsentMessage[] = [];

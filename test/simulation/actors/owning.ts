@@ -7,7 +7,7 @@ import { readWhole } from './reading-whole.ts';
 import { type Scene, sleep } from './scene.ts';
 import { TopicOwner } from './topic-owner.ts';
 
-const MOST_PARTITIONS = 5;
+const MAX_PARTITIONS = 5;
 
 /** Makes a topic; `tend` it then until the load is over. */
 export async function makeTopic(
@@ -36,7 +36,7 @@ export async function tend(
     const change = changes.length === 0 ? undefined : random.pick(changes);
     if (change === 'settings') {
       await owner.setConfig('segment.ms', String(random.pick([30, 600, 604_800_000])));
-    } else if (change === 'partitions' && owner.partitionCount < MOST_PARTITIONS) {
+    } else if (change === 'partitions' && owner.partitionCount < MAX_PARTITIONS) {
       await owner.addPartitions(owner.partitionCount + 1);
     } else if (change === 'delete records') {
       const partition = random.below(owner.partitionCount);

@@ -14,7 +14,7 @@ export interface ClientResult extends SeedOutcome {
 }
 
 /** Virtual time after the faults, in which all has to end. */
-const PATIENCE_MS = 120_000;
+const MAX_WAIT_MS = 120_000;
 /** In which the last member has to catch up. */
 const CATCH_UP_MS = 30_000;
 
@@ -30,7 +30,7 @@ export async function runPlan(
   await Promise.resolve();
   const world = new ClientWorld(plan, print);
   const { cluster, history } = world;
-  const hang = world.sleep(plan.stormMs + PATIENCE_MS).then(() => {
+  const hang = world.sleep(plan.stormMs + MAX_WAIT_MS).then(() => {
     throw new Error('a program has not ended');
   });
   const violations = await cluster.run(Promise.race([new Storm(world).run(), hang])).then(

@@ -17,7 +17,7 @@ interface Entry extends ScheduledEvent {
 }
 
 /** How much virtual time a wait for a condition may take before it counts as a hang. */
-const PATIENCE_MS = 3_600_000;
+const MAX_WAIT_MS = 3_600_000;
 
 /**
  * Virtual time. Events happen in order of time; which of two at the same microsecond comes first is
@@ -106,8 +106,8 @@ export class Scheduler {
       if (this.#heap.length === 0) {
         throw new Error(`nothing is left to happen at ${this.nowMs} ms, and the wait is not over`);
       }
-      if (this.#nowUs - startUs > PATIENCE_MS * 1000) {
-        throw new Error(`the wait is not over after ${PATIENCE_MS} ms of virtual time`);
+      if (this.#nowUs - startUs > MAX_WAIT_MS * 1000) {
+        throw new Error(`the wait is not over after ${MAX_WAIT_MS} ms of virtual time`);
       }
       await this.#step();
     }

@@ -4,7 +4,7 @@ import type { Scheduler } from './scheduler.ts';
 import type { SimulatedRandom } from './simulated-random.ts';
 
 /** How late a timer may fire. */
-const MOST_LATE_US = 1500;
+const MAX_LATE_US = 1500;
 /** One step of virtual time: what was due at this microsecond comes before the next turn. */
 const TURN_MS = 0.001;
 
@@ -31,7 +31,7 @@ export class SimulatedTimers implements Timers {
   }
 
   after(ms: number, fn: () => void): Timer {
-    const lateMs = this.#random.below(MOST_LATE_US) / 1000;
+    const lateMs = this.#random.below(MAX_LATE_US) / 1000;
     let isCancelled = false;
     const event = this.#scheduler.after(Math.max(0, ms) / this.#clockRate + lateMs, () =>
       this.#incarnation.deliver(() => {

@@ -3,7 +3,7 @@ import { SortedBytes } from '../../../src/env/sorted-bytes.ts';
 import type { Fate } from './fate.ts';
 
 /** How many batches may be lost to a damaged log file. */
-const MOST_RECENT = 32;
+const MAX_RECENT = 32;
 
 const LIKELIHOODS = [0, 0.5, 0.9, 1];
 
@@ -112,6 +112,6 @@ export class UnsyncedBatches {
   #fold(operations: readonly StoreOperation[]): void {
     this.#base.apply(operations);
     this.#recent.push(operations);
-    if (this.#recent.length > MOST_RECENT) this.#beforeRecent.apply(this.#recent.shift()!);
+    if (this.#recent.length > MAX_RECENT) this.#beforeRecent.apply(this.#recent.shift()!);
   }
 }

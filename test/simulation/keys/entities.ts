@@ -8,7 +8,7 @@ import type { KeyHistory, Write } from './key-history.ts';
 import { EVENTS } from './key-topics.ts';
 import { passingCodeOf } from './key-users.ts';
 
-const PATIENCE_MS = 2_000;
+const MAX_WAIT_MS = 2_000;
 
 /**
  * Two programs load and command the keys that all others write and erase. One has a cache, and the
@@ -67,7 +67,7 @@ class Program {
   async look(key: string): Promise<void> {
     const history = this.#history;
     const began = history.now();
-    const options = { timeoutMs: PATIENCE_MS };
+    const options = { timeoutMs: MAX_WAIT_MS };
     const what = this.#random.pick(['a load', 'a command without events']);
     try {
       const { state, version } = await (what === 'a load'
@@ -92,7 +92,7 @@ class Program {
     };
     do {
       try {
-        const options = { id, timeoutMs: random.pick([30, 500, PATIENCE_MS]) };
+        const options = { id, timeoutMs: random.pick([30, 500, MAX_WAIT_MS]) };
         const { state, version, duplicate } = await this.#entity.handle(key, decide, options);
         history.count(duplicate ? 'commands that were duplicates' : 'commands');
         history.succeeded(write, duplicate ? undefined : new Map([[key, version]]));

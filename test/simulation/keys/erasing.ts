@@ -6,7 +6,7 @@ import type { KeyHistory, Write } from './key-history.ts';
 import { ERASED_PARTITION, EVENTS, partitionOfKey, SNAPSHOTS } from './key-topics.ts';
 import { conflictsOf, LibraryUser, passingCodeOf } from './key-users.ts';
 
-const PATIENCE_MS = 2_000;
+const MAX_WAIT_MS = 2_000;
 
 /** Erases keys that all others go on using, and reads each one at once. */
 export async function eraseKeys(scene: KeyScene, client: Client): Promise<void> {
@@ -25,7 +25,7 @@ export async function eraseKeys(scene: KeyScene, client: Client): Promise<void> 
     });
     const version = await whileWriting(
       scene,
-      erase(keys, client, write, random.pick([30, PATIENCE_MS, PATIENCE_MS])),
+      erase(keys, client, write, random.pick([30, MAX_WAIT_MS, MAX_WAIT_MS])),
     );
     await reader.read(EVENTS, key);
     if (version !== undefined) await checkSnapshot(scene, client, key, version);
@@ -65,7 +65,7 @@ async function checkSnapshot(
 ): Promise<void> {
   const table = client.table(SNAPSHOTS.name, { value: 'string' });
   try {
-    const { value = '{}' } = await table.get(key, { timeoutMs: PATIENCE_MS });
+    const { value = '{}' } = await table.get(key, { timeoutMs: MAX_WAIT_MS });
     const { version = marker } = JSON.parse(value);
     if (version < marker)
       scene.history.complaints.push(

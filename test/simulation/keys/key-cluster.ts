@@ -16,7 +16,7 @@ const SETTINGS = {
   'log.cleaner.backoff.ms': '200',
   'leader.imbalance.check.interval.ms': '3600000',
 };
-const PATIENCE_MS = 10_000;
+const MAX_WAIT_MS = 10_000;
 
 const addressOf = (id: number): string => `${hostOf(id)}:9095`;
 
@@ -112,7 +112,7 @@ export class KeyCluster {
       records,
       conditions: new Map(Object.entries(expected)),
     };
-    const answer = await appendAt(this.#caller, addressOf(node), append, PATIENCE_MS);
+    const answer = await appendAt(this.#caller, addressOf(node), append, MAX_WAIT_MS);
     if (answer === undefined) return 'no answer';
     const versions = versionsIn([...answer.versions, ...answer.conflicts]);
     const listed = [...versions].map(([key, version]) => `${key}@${version}`);
@@ -124,7 +124,7 @@ export class KeyCluster {
   /** Resolves to `0:a 2:b @2`, the name of an error, or `no answer`. It lets no time pass. */
   async sendRead(node: number, key: string, more: Partial<KeyRead> = {}): Promise<string> {
     const read = keyRead(this.topic, key, more);
-    const answer = await readAt(this.#caller, addressOf(node), read, PATIENCE_MS);
+    const answer = await readAt(this.#caller, addressOf(node), read, MAX_WAIT_MS);
     if (answer === undefined || answer.error !== undefined)
       return answer?.error?.name ?? 'no answer';
     const listed = recordsIn(answer).map(({ offset, value }) => `${offset}:${value}`);

@@ -20,7 +20,7 @@ export interface KeyUser {
   settled?(): Promise<unknown>;
 }
 
-const PATIENCE_MS = 2_000;
+const MAX_WAIT_MS = 2_000;
 /**
  * How often a call makes its store or table anew. It then looks up the topic, which costs more than
  * the call.
@@ -64,7 +64,7 @@ export class RawUser implements KeyUser {
 
   async readAt(address: string, topic: KeyTopic, read: KeyRead): Promise<Version | undefined> {
     const began = this.#history.now();
-    const answer = await readAt(this.#caller, address, read, PATIENCE_MS);
+    const answer = await readAt(this.#caller, address, read, MAX_WAIT_MS);
     if (answer === undefined || answer.error !== undefined || answer.more)
       return this.#failed(answer?.error?.name);
     const records = read.backwards ? recordsIn(answer).reverse() : recordsIn(answer);
@@ -79,7 +79,7 @@ export class RawUser implements KeyUser {
   }
 
   async #append(address: string, write: Write): Promise<Versions | undefined> {
-    const answer = await appendAt(this.#caller, address, write, PATIENCE_MS);
+    const answer = await appendAt(this.#caller, address, write, MAX_WAIT_MS);
     if (answer?.error?.name === 'VERSION_CONFLICT') {
       this.#history.conflicted(write, versionsIn(answer.conflicts));
       return versionsIn(answer.conflicts);
@@ -178,14 +178,14 @@ export class LibraryUser implements KeyUser {
   }
 
   async #get({ name }: KeyTopic, key: string): Promise<SeenRecord[]> {
-    const { value, version } = await this.#tableOf(name).get(key, { timeoutMs: PATIENCE_MS });
+    const { value, version } = await this.#tableOf(name).get(key, { timeoutMs: MAX_WAIT_MS });
     return version === 'none' ? [] : [{ offset: version, value: value! }];
   }
 
   async #load({ name }: KeyTopic, key: string): Promise<SeenRecord[]> {
     const backwards = this.#random.chance(0.3);
     const store = this.#storeOf(name);
-    const records = await Array.fromAsync(store.read(key, { backwards, timeoutMs: PATIENCE_MS }));
+    const records = await Array.fromAsync(store.read(key, { backwards, timeoutMs: MAX_WAIT_MS }));
     return backwards ? records.reverse() : records;
   }
 

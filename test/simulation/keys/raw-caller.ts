@@ -27,7 +27,7 @@ export class RawCaller {
     address: string,
     method: Method<Request, Response>,
     request: Request,
-    patienceMs: number,
+    maxWaitMs: number,
   ): Promise<Response | undefined> {
     const name = `${address}${method.path}`;
     const idle = this.#idle.get(name) ?? [];
@@ -35,7 +35,7 @@ export class RawCaller {
     let line = idle.pop() as Line<Request, Response> | undefined;
     if (!line?.isOpen) line = this.#open(address, method);
     const { promise, resolve } = Promise.withResolvers<Response | undefined>();
-    const timer = this.#parts.env.timers.after(patienceMs, () => resolve(undefined));
+    const timer = this.#parts.env.timers.after(maxWaitMs, () => resolve(undefined));
     line.onAnswer = resolve;
     line.send(request);
     const answer = await promise;

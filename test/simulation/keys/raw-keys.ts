@@ -13,7 +13,7 @@ export async function appendAt(
   caller: RawCaller,
   address: string,
   { id, topic, records, conditions }: Append,
-  patienceMs: number,
+  maxWaitMs: number,
 ): Promise<KeyAppended | undefined> {
   const append = {
     ...placeOf(topic, records[0]!.key),
@@ -32,7 +32,7 @@ export async function appendAt(
     })),
   };
   const request = { appends: [append] };
-  return (await caller.ask(address, keyMethods.append, request, patienceMs))?.appends[0];
+  return (await caller.ask(address, keyMethods.append, request, maxWaitMs))?.appends[0];
 }
 
 export const keyRead = (topic: KeyTopic, key: string, more: Partial<KeyRead> = {}): KeyRead => ({
@@ -50,9 +50,9 @@ export async function readAt(
   caller: RawCaller,
   address: string,
   read: KeyRead,
-  patienceMs: number,
+  maxWaitMs: number,
 ): Promise<KeyRecords | undefined> {
-  return (await caller.ask(address, keyMethods.readKey, { reads: [read] }, patienceMs))?.reads[0];
+  return (await caller.ask(address, keyMethods.readKey, { reads: [read] }, maxWaitMs))?.reads[0];
 }
 
 const placeOf = (topic: KeyTopic, key: string) => ({

@@ -7,7 +7,7 @@ import { beginStorage } from '../../../src/quorum/begin-storage.ts';
 import type { FormedCluster } from '../../../src/quorum/bootstrap.ts';
 import { Bootstrap } from '../../../src/quorum/bootstrap-driver.ts';
 import { PEER_MESSAGE_BYTES_MAX } from '../../../src/quorum/peer-frames.ts';
-import { Peers } from '../../../src/quorum/peer-network.ts';
+import { PeerLinks } from '../../../src/quorum/peer-network.ts';
 import { QuorumDriver } from '../../../src/quorum/quorum-driver.ts';
 import { RaftStorage, startState } from '../../../src/quorum/raft-storage.ts';
 import { type Configuration, isMember, type Member } from '../../../src/raft/configuration.ts';
@@ -217,7 +217,7 @@ export class NodeWorld {
     const transport = this.wires.endOf(node.address, incarnation, env.timers);
     const parts = { ...env, logger: recordingLogger(node.log), transport };
     const { address } = node;
-    const peers = new Peers(
+    const peers = new PeerLinks(
       {
         self,
         address,
@@ -282,7 +282,7 @@ export class NodeWorld {
     clusterId: string,
     initial: Configuration | null,
     voters: ReadonlyMap<NodeId, string>,
-    peers: Peers,
+    peers: PeerLinks,
   ): FormedCluster {
     const { configuration, leader } = driver.status;
     const addressOfLeader = (id: NodeId): string =>
@@ -302,7 +302,7 @@ export class NodeWorld {
       readonly env: Env;
       readonly storage: RaftStorage;
       readonly start: ReturnType<typeof startState>;
-      readonly peers: Peers;
+      readonly peers: PeerLinks;
     },
   ): QuorumDriver {
     const { env, storage, peers, start } = parts;

@@ -10,7 +10,7 @@ export const VOTERS = [1, 2, 3];
 export const REPLICAS = 3;
 /** How often a wait looks at its condition, in virtual ms. */
 const STEP_MS = 20;
-const PATIENCE_MS = 120_000;
+const MAX_WAIT_MS = 120_000;
 
 /** What a cluster has spent on something. */
 export interface Cost {
@@ -87,7 +87,7 @@ export class LargeCluster {
     const shape = { partitionCount, replicationFactor: REPLICAS, configs: {} };
     const request = { topics: names.map((name) => ({ name, ...shape })), validateOnly: false };
     const { topics } = await this.#complete(
-      call(channel, adminMethods.createTopics, request, { timeoutMs: PATIENCE_MS }),
+      call(channel, adminMethods.createTopics, request, { timeoutMs: MAX_WAIT_MS }),
     );
     for (const { error } of topics) if (error !== undefined) throw new Error(error.message);
   }
@@ -105,13 +105,13 @@ export class LargeCluster {
   /** Resolves when one node's metadata meet the condition, and all nodes have read as far. */
   async untilAll(holds: (image: MetadataImage) => boolean): Promise<void> {
     const { scheduler } = this.#cluster;
-    const endMs = scheduler.nowMs + PATIENCE_MS;
+    const endMs = scheduler.nowMs + MAX_WAIT_MS;
     const isMet = (): boolean => {
       const [first, ...others] = this.images;
       return others.every(({ position }) => position >= first!.position) && holds(first!);
     };
     while (!isMet()) {
-      if (scheduler.nowMs > endMs) throw new Error(`not so after ${PATIENCE_MS} ms: ${holds}`);
+      if (scheduler.nowMs > endMs) throw new Error(`not so after ${MAX_WAIT_MS} ms: ${holds}`);
       await this.pass(STEP_MS);
     }
   }

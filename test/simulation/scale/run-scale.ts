@@ -6,7 +6,7 @@ import { PARTITIONS_PER_TOPIC, type Size, scaleEvents } from './scale-events.ts'
 import { KINDS } from './traffic.ts';
 
 /** Five brokers leave two that do not vote, and each node has a loopback address of its own. */
-const [LEAST_BROKERS, MOST_BROKERS] = [5, 250];
+const [LEAST_BROKERS, MAX_BROKERS] = [5, 250];
 
 /**
  * `npm run sim -- --suite scale`: prints what each event costs a cluster of one size. Returns the
@@ -65,8 +65,8 @@ function sizeOf(args: readonly string[]): Size {
     },
   });
   const [brokers, partitions] = [Number(values.brokers), Number(values.partitions)];
-  if (!Number.isInteger(brokers) || brokers < LEAST_BROKERS || brokers > MOST_BROKERS) {
-    const range = `${LEAST_BROKERS} to ${MOST_BROKERS}`;
+  if (!Number.isInteger(brokers) || brokers < LEAST_BROKERS || brokers > MAX_BROKERS) {
+    const range = `${LEAST_BROKERS} to ${MAX_BROKERS}`;
     throw new Error(`--brokers is ${values.brokers}, and must be a whole number from ${range}`);
   }
   if (!(partitions > 0 && partitions % PARTITIONS_PER_TOPIC === 0)) {

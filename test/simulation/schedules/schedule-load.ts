@@ -24,7 +24,7 @@ const COMPACT_SOON = { 'max.compaction.lag.ms': 3_000, 'delete.retention.ms': 1_
  * How long the end waits for records that are owed. It is longer than a broker doubts a jump of its
  * clock.
  */
-const PATIENCE_MS = 150_000;
+const MAX_WAIT_MS = 150_000;
 
 /** In the end nothing waits, and no outbox is left. */
 const isEmptied: ReplicaCheck = (records) =>
@@ -86,7 +86,7 @@ export class ScheduleLoad implements ClusterLoad {
   async readAll(): Promise<void> {
     const [scene, history] = [this.#scene, this.#history];
     await this.#pause(LONGEST_DELAY_MS + 1_000);
-    const endMs = this.#world.nowMs + PATIENCE_MS;
+    const endMs = this.#world.nowMs + MAX_WAIT_MS;
     // A clock that was wrong may have made records due hours later. Brokers believe the new time
     // after a minute.
     if (this.#keeper.jumps > 0) {

@@ -10,7 +10,7 @@ import type { ClusterWorld } from '../cluster/cluster-world.ts';
 import type { SimulatedRandom } from '../env/simulated-random.ts';
 
 const PATH = '/simulation/Call';
-const PATIENCE_MS = 2_500;
+const MAX_WAIT_MS = 2_500;
 const PEER_CALLS = /TransactionPeerService\/(Enlist|WriteMarkers)$/;
 
 /** Runs in a broker. It throws `ApiError`, or returns plain data. */
@@ -55,7 +55,7 @@ export class BrokerCalls {
       scene.transport.connect(scene.brokers[id - 1]!, { maxMessageBytes: 1 << 26 });
     this.#channels.set(id, channel);
     try {
-      return deserialize(await channel.unary(PATH, serialize(number), { timeoutMs: PATIENCE_MS }));
+      return deserialize(await channel.unary(PATH, serialize(number), { timeoutMs: MAX_WAIT_MS }));
     } catch (error) {
       if (!(error instanceof RpcError)) throw error;
       if (this.#channels.get(id) === channel && this.#channels.delete(id)) void channel.close();

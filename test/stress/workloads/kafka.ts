@@ -3,7 +3,7 @@ import { batchOf, fetchRequest, KafkaCaller, produceRequest } from '../../suppor
 import { repeat, succeeds, valuesOf, type Workload } from './workload.ts';
 
 const TOPIC = 'kafka';
-const PATIENCE_MS = 2_000;
+const MAX_WAIT_MS = 2_000;
 
 interface Produced {
   readonly responses: readonly {
@@ -31,7 +31,7 @@ export const kafka: Workload = {
       if (leader === undefined) return;
       const caller = new KafkaCaller(leader.kafkaAddress);
       // A fault may break the connection, or keep it silent.
-      await Promise.race([roundTrip(caller, number).catch(() => {}), sleep(PATIENCE_MS)]);
+      await Promise.race([roundTrip(caller, number).catch(() => {}), sleep(MAX_WAIT_MS)]);
       caller.close();
     };
     await repeat(signal, 200, (number) => succeeds(step(number)));

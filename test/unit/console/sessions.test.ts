@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { AccessView } from '../../../src/console/gate.ts';
 import { Sessions } from '../../../src/console/sessions.ts';
-import { Slots } from '../../../src/console/slots.ts';
+import { Semaphore } from '../../../src/console/slots.ts';
 import { NO_LOGIN } from '../../../src/login/logins.ts';
 import { consoleWorld } from './console-world.ts';
 
@@ -30,7 +30,7 @@ test('sessions are bounded in number, and end with their logins', async () => {
 });
 
 test('one user cannot take all slots', () => {
-  const slots = new Slots(3, 2);
+  const slots = new Semaphore(3, 2);
   const [free] = [slots.take('a'), slots.take('a')];
   expect(() => slots.take('a')).toThrow('busy');
   slots.take('b');

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { leaderEpoch, nodeId } from '../../../src/model/ids.ts';
-import { Peers } from '../../../src/quorum/peer-network.ts';
+import { PeerLinks } from '../../../src/quorum/peer-network.ts';
 import { silentLogger } from '../../../src/telemetry/logger.ts';
 import { SimulatedMachine } from '../../simulation/env/simulated-env.ts';
 import { NodeWorld } from '../../simulation/quorum/node-world.ts';
@@ -55,7 +55,7 @@ test('a link to a member that is no more is let go', async () => {
   const machine = new SimulatedMachine({ seed: 1, name: 'here', scheduler: world.scheduler });
   const transport = world.wires.endOf('here:1', machine.incarnation, machine.env.timers);
   const memberOf = (id: number) => ({ id: nodeId(id), directoryId: `d${id}` });
-  const peers = new Peers(
+  const peers = new PeerLinks(
     {
       self: memberOf(1),
       address: '',

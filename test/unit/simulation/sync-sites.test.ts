@@ -40,8 +40,8 @@ describe('the site of a sync', () => {
 
   it('leaves out what only hands the call on, and is none outside the program', () => {
     const frames = [
-      'file:///varve/src/log/disk/patient-files.ts:53:44',
-      'Object.syncDirectory (file:///varve/src/log/disk/patient-files.ts:53:29)',
+      'file:///varve/src/log/disk/retrying-files.ts:53:44',
+      'Object.syncDirectory (file:///varve/src/log/disk/retrying-files.ts:53:29)',
       'LogDisk.cut (file:///varve/src/log/write/log-disk.ts:148:25)',
     ];
     const stack = frames.map((frame) => `    at ${frame}`).join('\n');

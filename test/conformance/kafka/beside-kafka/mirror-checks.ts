@@ -10,7 +10,7 @@ import { JVM_FLAGS } from '../disk/java-programs.ts';
 import { mavenJars } from '../maven-jars.ts';
 import type { Prepared } from './suite.ts';
 
-const PATIENCE_MS = 240_000;
+const MAX_WAIT_MS = 240_000;
 
 /** The Kafka here has one node, so MirrorMaker's own topics there have one replica. */
 export const oneNode = (source: string, target: string): string[] => [
@@ -34,7 +34,7 @@ export async function startMirrorMaker(
     name: 'MirrorMaker',
     file: 'java',
     args: [...JVM_FLAGS, '-cp', all, 'org.apache.kafka.connect.mirror.MirrorMaker', file],
-    deadlineMs: 3 * PATIENCE_MS,
+    deadlineMs: 3 * MAX_WAIT_MS,
   });
   const lines: string[] = [];
   child.seek((line) => void lines.push(line)).catch(() => {});
@@ -70,7 +70,7 @@ async function copied(client: Client, topic: string, count: number): Promise<str
     );
     return ends.reduce((sum, { offset }) => sum + (offset ?? 0), 0) >= count;
   };
-  await until(`${count} records are in ${topic}`, hasAll, PATIENCE_MS);
+  await until(`${count} records are in ${topic}`, hasAll, MAX_WAIT_MS);
   const lines: string[] = [];
   const all = { from: 'earliest', until: 'end', key: 'string', value: 'string' } as const;
   for await (const { partition, offset, key, value } of client.consumer({
@@ -178,7 +178,7 @@ export const mirrorChecks: Suite<Prepared>['checks'] = {
           .catch(() => undefined);
         return group?.partitions.reduce((sum, { offset }) => sum + (offset ?? 0), 0) === stop;
       };
-      await until('the offsets of the group are copied', hasOffsets, PATIENCE_MS);
+      await until('the offsets of the group are copied', hasOffsets, MAX_WAIT_MS);
       await produce(source, 'flights', flights.slice(stop));
       await source.run(
         'kafka-configs',
@@ -193,6 +193,6 @@ export const mirrorChecks: Suite<Prepared>['checks'] = {
       sameLines(stored.map((line) => line.replace(/^\S+\t\S+\t/, '')).sort(), flights.toSorted());
       const isChanged = async (): Promise<boolean> =>
         JSON.stringify(await ownSettings(client, 'flights')) === '{"retention.ms":"-1"}';
-      await until('the change of settings is copied', isChanged, PATIENCE_MS);
+      await until('the change of settings is copied', isChanged, MAX_WAIT_MS);
     },
 };

@@ -83,7 +83,7 @@ export class GroupProgram implements Disposable {
   /** Fails with what the program said if it does not come true. */
   async until(what: string, holds: () => boolean): Promise<void> {
     const isOver = () => holds() || this.#end !== null;
-    await until(what, isOver, PATIENCE_MS).catch((error: Error) => {
+    await until(what, isOver, MAX_WAIT_MS).catch((error: Error) => {
       throw new Error(`${error.message}; ${this.#state}`);
     });
     if (!holds()) throw new Error(`no ${what}: it ${this.#end}; ${this.#state}`);
@@ -129,5 +129,5 @@ export class GroupProgram implements Disposable {
   }
 }
 
-const PATIENCE_MS = 45_000;
+const MAX_WAIT_MS = 45_000;
 const MAX_COMPLAINTS = 20;

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { gathering, MOST_GATHERED } from '../../../../bench/peers/gathering.ts';
+import { gathering, MAX_GATHERED } from '../../../../bench/peers/gathering.ts';
 
 test('what comes during a call shares the next one, in order and up to the limit', async () => {
   const calls: (readonly number[])[] = [];
@@ -8,7 +8,7 @@ test('what comes during a call shares the next one, in order and up to the limit
     calls.push([...items]);
     return first.promise;
   });
-  const many = new Array<number>(MOST_GATHERED).fill(4);
+  const many = new Array<number>(MAX_GATHERED).fill(4);
   void send([1]);
   await new Promise(setImmediate);
   const later = [send([2]), send([3]), send(many)];

@@ -271,7 +271,7 @@ test('records are delivered when nobody reads their acknowledgements', async () 
 
 test('a slow reader of acknowledgements holds up the input', async () => {
   const LINES = 150_000;
-  const MOST_OPEN = 65_536;
+  const MAX_OPEN = 65_536;
   /** Takes nothing until it is let go. */
   class Stalled extends Captured {
     #release: (() => void) | undefined;
@@ -294,9 +294,9 @@ test('a slow reader of acknowledgements holds up the input', async () => {
   const stdout = new Stalled();
   const input = Readable.from(chunks(), { objectMode: true, highWaterMark: 1 });
   const running = run(['produce', topic, '--json'], { input, stdout });
-  while (read < MOST_OPEN) await new Promise(setImmediate);
+  while (read < MAX_OPEN) await new Promise(setImmediate);
   for (let turn = 0; turn < 2000; turn++) await new Promise(setImmediate);
-  expect(read).toBeLessThan(MOST_OPEN + 1000);
+  expect(read).toBeLessThan(MAX_OPEN + 1000);
   stdout.letGo();
   const { code, stdout: told } = await running;
   expect(code).toBe(0);

@@ -2,7 +2,7 @@ import * as http2 from 'node:http2';
 import { afterEach, describe, expect, test } from 'vitest';
 import { MemoryBudget } from '../../../../src/broker/memory-budget.ts';
 import { Errors } from '../../../../src/model/errors.ts';
-import { Outbox, UnsentMessages } from '../../../../src/rpc/grpc/unsent-messages.ts';
+import { UnsentMessages, UnsentMessages } from '../../../../src/rpc/grpc/unsent-messages.ts';
 import type { ListenOptions } from '../../../../src/rpc/transport.ts';
 import { bytes, type ServerSide, STREAM, unaryPath, until } from '../transport-world.ts';
 import { closeOpened, echo, hurried, type Opened, opened, openGrpc } from './grpc-world.ts';
@@ -115,7 +115,7 @@ describe('what waits to be sent', () => {
     const memory = new MemoryBudget(MIB);
     const unsent = new UnsentMessages({ memory, stalledReaderMs: 100, onRefused: () => {} });
     const call = { peer: '', fail() {}, cut() {} };
-    const outbox = new Outbox(call, unsent);
+    const outbox = new UnsentMessages(call, unsent);
     const left: (() => void)[] = [];
     const keep = (callback: () => void): unknown => left.push(callback);
     for (const size of [3, 4]) outbox.send(size, keep);

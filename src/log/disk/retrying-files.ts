@@ -14,7 +14,7 @@ const REPORT_MS = 10_000;
  *
  * @param giveBack closes idle files before each new try; returns false to give up
  */
-export function patientFiles(
+export function retryingFiles(
   ports: { readonly files: FileSystem; readonly clock: Clock; readonly timers: Timers },
   reporter: LogReporter,
   giveBack: () => boolean,
@@ -30,7 +30,7 @@ export function patientFiles(
       'waiting for a free file handle: allow this process to open more files, or lower log.open.writers.max',
     );
   };
-  const patiently = async <T>(work: () => Promise<T>): Promise<T> => {
+  const retried = async <T>(work: () => Promise<T>): Promise<T> => {
     for (;;) {
       try {
         return await work();
@@ -42,15 +42,15 @@ export function patientFiles(
     }
   };
   return {
-    open: (path, mode) => patiently(() => files.open(path, mode)),
-    readFile: (path) => patiently(() => files.readFile(path)),
-    list: (path) => patiently(() => files.list(path)),
+    open: (path, mode) => retried(() => files.open(path, mode)),
+    readFile: (path) => retried(() => files.readFile(path)),
+    list: (path) => retried(() => files.list(path)),
     stat: (path) => files.stat(path),
     makeDirectory: (path) => files.makeDirectory(path),
     rename: (from, to) => files.rename(from, to),
     removeFile: (path) => files.removeFile(path),
     removeDirectory: (path) => files.removeDirectory(path),
-    syncDirectory: (path) => patiently(() => files.syncDirectory(path)),
+    syncDirectory: (path) => retried(() => files.syncDirectory(path)),
     space: (path) => files.space(path),
   };
 }

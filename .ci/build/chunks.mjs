@@ -10,7 +10,8 @@ const CLIENT = /\/src\/client\/main\.ts$/;
 /** The embedded broker is the server without the libraries for logs and metrics. */
 const SERVER = /\/src\/testing\/main\.ts$/;
 /** Half of the server. V8 keeps megabytes of memory from parsing all of it in one file. */
-const STORAGE = /\/src\/(server\/(data-directory|metadata-node)|replication\/replica-manager)\.ts$/;
+const STORAGE =
+  /\/src\/(server\/(storage\/data-directory|metadata-node)|replication\/replica-manager)\.ts$/;
 
 /**
  * A chunk has all that its modules import, except what an earlier one here has. So none form a

@@ -4,13 +4,16 @@ import type { ClientEnv } from '../client/client-env.ts';
 import { OPERATIONS, RESOURCES } from '../model/acl.ts';
 import { formatAddress } from '../rpc/address.ts';
 import type { Logger } from '../telemetry/logger.ts';
-import { accessChanges } from './access-changes.ts';
 import type { ChangeName, NodeView, Output, Some, UserApi } from './api.ts';
 import { type Call, call } from './call.ts';
-import { type Change, succeeded } from './change.ts';
-import { clusterChanges } from './cluster-changes.ts';
-import { brokerView, clusterView, contactView } from './cluster-views.ts';
-import { groupChanges } from './group-changes.ts';
+import { accessChanges } from './changes/access-changes.ts';
+import { type Change, succeeded } from './changes/change.ts';
+import { clusterChanges } from './changes/cluster-changes.ts';
+import { groupChanges } from './changes/group-changes.ts';
+import { queueChanges } from './changes/queue-changes.ts';
+import { rebalanceChanges } from './changes/rebalance-changes.ts';
+import { topicChanges } from './changes/topic-changes.ts';
+import { transactionChanges } from './changes/transaction-changes.ts';
 import {
   aclName,
   group,
@@ -25,13 +28,10 @@ import {
   topic,
   user,
 } from './inputs.ts';
-import { exportMessages, readMessage, readMessages } from './messages.ts';
-import { queueChanges } from './queue-changes.ts';
-import { rebalanceChanges } from './rebalance-changes.ts';
+import type { Session } from './login/session.ts';
+import { exportMessages, readMessage, readMessages } from './records/messages.ts';
 import { Refusal } from './refusal.ts';
-import type { Session } from './session.ts';
-import { topicChanges } from './topic-changes.ts';
-import { transactionChanges } from './transaction-changes.ts';
+import { brokerView, clusterView, contactView } from './views/cluster-views.ts';
 import {
   groupsView,
   groupView,
@@ -39,7 +39,7 @@ import {
   topicsView,
   topicView,
   transactionsView,
-} from './views.ts';
+} from './views/views.ts';
 
 export interface CallContext {
   readonly node: NodeView;

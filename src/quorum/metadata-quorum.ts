@@ -9,8 +9,6 @@ import type { Entry } from '../raft/entry.ts';
 import type { RaftMessage } from '../raft/messages.ts';
 import type { RaftStatus } from '../raft/raft-node.ts';
 import type { Logger } from '../telemetry/logger.ts';
-import { DamagedMetadataError } from './damaged-metadata-error.ts';
-import type { LoadedMetadata } from './metadata-store.ts';
 import { DEFAULT_TIMING, type QuorumTiming, type RaftLimits, raftTiming } from './quorum-config.ts';
 import {
   type PeerNetwork,
@@ -20,7 +18,9 @@ import {
   type TransferOutcome,
 } from './quorum-driver.ts';
 import { decodeRecords, encodeRecords } from './quorum-entry.ts';
-import { RaftStorage, startState } from './raft-storage.ts';
+import { DamagedMetadataError } from './storage/damaged-metadata-error.ts';
+import type { LoadedMetadata } from './storage/metadata-store.ts';
+import { RaftStorage, startState } from './storage/raft-storage.ts';
 
 /** Most bytes of records in one entry. */
 const MAX_ENTRY_BYTES = 32 * 1024 * 1024;

@@ -12,12 +12,12 @@ import { RaftNode, type RaftStatus } from '../raft/raft-node.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import { ApplyQueue } from './apply-queue.ts';
 import { IndexWaiters } from './index-waiters.ts';
+import { snapshotChunks } from './peers/snapshot-chunks.ts';
+import { IncomingSnapshot } from './peers/snapshot-stream.ts';
+import { takeInTurns } from './peers/take-in-turns.ts';
 import { cannotStore, notKnown, refusal } from './quorum-errors.ts';
-import type { RaftStorage, StartState } from './raft-storage.ts';
-import { snapshotChunks } from './snapshot-chunks.ts';
-import { IncomingSnapshot } from './snapshot-stream.ts';
-import { takeInTurns } from './take-in-turns.ts';
-import { groupWrites, type WaitingWrite } from './write-groups.ts';
+import type { RaftStorage, StartState } from './storage/raft-storage.ts';
+import { groupWrites, type WaitingWrite } from './storage/write-groups.ts';
 
 /**
  * A snapshot also replaces the new entries when they have this many bytes, as in Kafka. An entry

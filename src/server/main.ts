@@ -10,8 +10,8 @@ import type { Logger } from '../telemetry/logger.ts';
 import { pinoLogger } from '../telemetry/pino-logger.ts';
 import { PrometheusMetrics } from '../telemetry/prometheus-metrics.ts';
 import { unfailingLogger } from '../telemetry/unfailing-logger.ts';
-import { openFileLimit, writersWithin } from './open-files.ts';
 import { Server } from './server.ts';
+import { openFileLimit, writersWithin } from './storage/open-files.ts';
 
 /** Options with which a process starts a node. */
 export interface StartServerOptions {

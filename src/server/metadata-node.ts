@@ -13,8 +13,8 @@ import { lastRegistrations } from '../metadata/registrations.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import { type BrokerEpoch, NO_BROKER_EPOCH } from '../model/ids.ts';
 import type { Logger } from '../telemetry/logger.ts';
-import type { DataDirectory } from './data-directory.ts';
-import type { PeerServer } from './peer-server.ts';
+import type { PeerServer } from './peers/peer-server.ts';
+import type { DataDirectory } from './storage/data-directory.ts';
 
 /** How long a stopping node waits for another one to lead the metadata. */
 const HAND_OVER_MS = 2_000;

@@ -7,7 +7,7 @@ import {
   countLagging,
   countMoving,
 } from '../metadata/partition-health.ts';
-import type { RaftStorage } from '../quorum/raft-storage.ts';
+import type { RaftStorage } from '../quorum/storage/raft-storage.ts';
 import { type Metrics, readGauge, readGauges } from '../telemetry/metrics.ts';
 import { SERVER_VERSION } from './version.ts';
 

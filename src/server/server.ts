@@ -25,16 +25,12 @@ import type { Listener, OnRefused, TlsOptions, Transport } from '../rpc/transpor
 import { makeBackground } from '../telemetry/background.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import type { Metrics } from '../telemetry/metrics.ts';
-import type { CheckedAccess } from './access-file.ts';
 import { allSettings } from './all-settings.ts';
-import { CertificateWatch } from './certificate-watch.ts';
-import type { ServingNode } from './console-client.ts';
-import { ConsoleHandler } from './console-handler.ts';
-import { DataDirectory } from './data-directory.ts';
-import { describeLog } from './describe-log.ts';
-import { type HttpEndpoint, type Readiness, serveHttp } from './http.ts';
-import { type KafkaListenerPlan, planKafkaListeners } from './kafka-listeners.ts';
-import type { KafkaServer } from './kafka-server.ts';
+import type { ServingNode } from './listeners/console-client.ts';
+import { ConsoleHandler } from './listeners/console-handler.ts';
+import { type HttpEndpoint, type Readiness, serveHttp } from './listeners/http.ts';
+import { type KafkaListenerPlan, planKafkaListeners } from './listeners/kafka-listeners.ts';
+import type { KafkaServer } from './listeners/kafka-server.ts';
 import {
   checkAdvertised,
   checkGrpcListener,
@@ -42,13 +38,15 @@ import {
   checkKafkaListener,
   checkPeerListener,
   mustKnowCallers,
-} from './listener-policy.ts';
-import { listening } from './listening.ts';
-import { checkMetadataAge } from './metadata-age.ts';
+} from './listeners/listener-policy.ts';
+import { listening } from './listeners/listening.ts';
 import { MetadataNode } from './metadata-node.ts';
-import { NodeAccess } from './node-access.ts';
-import { PeerRefusals } from './peer-refusals.ts';
-import type { PeerServer } from './peer-server.ts';
+import { PeerRefusals } from './peers/peer-refusals.ts';
+import type { PeerServer } from './peers/peer-server.ts';
+import type { CheckedAccess } from './security/access-file.ts';
+import { CertificateWatch } from './security/certificate-watch.ts';
+import { NodeAccess } from './security/node-access.ts';
+import { type Certificates, readTlsFiles } from './security/tls-files.ts';
 import { type ServerConfig, serverSettings } from './server-config.ts';
 import {
   registerBrokerMetrics,
@@ -56,7 +54,9 @@ import {
   registerQuorumMetrics,
 } from './server-metrics.ts';
 import { checkTogether, sharedSettings } from './setting-rules.ts';
-import { type Certificates, readTlsFiles } from './tls-files.ts';
+import { DataDirectory } from './storage/data-directory.ts';
+import { describeLog } from './storage/describe-log.ts';
+import { checkMetadataAge } from './storage/metadata-age.ts';
 import { SERVER_VERSION } from './version.ts';
 import { parseVoters } from './voters.ts';
 
@@ -404,7 +404,7 @@ export class Server {
       const { accessConfig, loginConfig } = this.#access!;
       this.#notReady = ['waiting for the other nodes'];
       // A node without peers starts faster without this module.
-      const { PeerServer } = await import('./peer-server.ts');
+      const { PeerServer } = await import('./peers/peer-server.ts');
       this.#peers = new PeerServer(
         this.#data!,
         {
@@ -532,7 +532,7 @@ export class Server {
   ): Promise<void> {
     if (plans.length === 0) return;
     const { env } = this.#parts;
-    const { KafkaServer } = await import('./kafka-server.ts');
+    const { KafkaServer } = await import('./listeners/kafka-server.ts');
     this.#kafka = await KafkaServer.open(plans, tls, {
       env,
       broker: this.#broker!.api,

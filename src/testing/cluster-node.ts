@@ -1,7 +1,7 @@
 import { memoryEnv } from '../env/memory-env.ts';
 import type { MetadataImage } from '../metadata/image.ts';
 import { GrpcTransport } from '../rpc/grpc/grpc-transport.ts';
-import type { CheckedAccess } from '../server/access-file.ts';
+import type { CheckedAccess } from '../server/security/access-file.ts';
 import { Server } from '../server/server.ts';
 import { type LogFields, type Logger, silentLogger } from '../telemetry/logger.ts';
 import { noMetrics } from '../telemetry/no-metrics.ts';

@@ -1,7 +1,7 @@
 import { argumentError } from '../client/errors.ts';
 import { NodeRandom } from '../env/node-random.ts';
 import { randomId } from '../env/random-id.ts';
-import { type CheckedAccess, checkFirstAccess } from '../server/access-file.ts';
+import { type CheckedAccess, checkFirstAccess } from '../server/security/access-file.ts';
 import { type AdminAuth, settingTexts, type TestOptions } from './test-options.ts';
 
 /** Access control of a test broker or cluster. */

@@ -5,7 +5,7 @@ import { Refusal } from '../../src/console/refusal.ts';
 import { WebConsole } from '../../src/console/web-console.ts';
 import { memoryEnv } from '../../src/env/memory-env.ts';
 import { wrongPassword } from '../../src/login/login.ts';
-import { TrustedProxies } from '../../src/server/trusted-proxies.ts';
+import { TrustedProxies } from '../../src/server/listeners/trusted-proxies.ts';
 import { silentLogger } from '../../src/telemetry/logger.ts';
 import type { Target } from './target.ts';
 

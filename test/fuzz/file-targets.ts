@@ -50,9 +50,7 @@ import {
   topicId,
 } from '../../src/model/ids.ts';
 import { decodeSnapshotMeta, encodeSnapshotMeta } from '../../src/quorum/configuration-codec.ts';
-import { DamagedMetadataError } from '../../src/quorum/damaged-metadata-error.ts';
-import { INITIAL_HARD_STATE } from '../../src/quorum/hard-state.ts';
-import { HardStateFile } from '../../src/quorum/hard-state-file.ts';
+import { decodeSnapshot, encodeSnapshot } from '../../src/quorum/peers/snapshot-chunks.ts';
 import {
   decodeEntry,
   decodeRecords,
@@ -60,7 +58,9 @@ import {
   encodeRecords,
   type LinkedEntry,
 } from '../../src/quorum/quorum-entry.ts';
-import { decodeSnapshot, encodeSnapshot } from '../../src/quorum/snapshot-chunks.ts';
+import { DamagedMetadataError } from '../../src/quorum/storage/damaged-metadata-error.ts';
+import { INITIAL_HARD_STATE } from '../../src/quorum/storage/hard-state.ts';
+import { HardStateFile } from '../../src/quorum/storage/hard-state-file.ts';
 import type { Entry } from '../../src/raft/entry.ts';
 import { registrationRecord } from '../support/broker-registration.ts';
 import type { Target } from './target.ts';

@@ -1,8 +1,8 @@
 import { crc32c } from '../../src/codec/crc32c.ts';
 import { CorruptError } from '../../src/codec/reader.ts';
 import { leaderEpoch, nodeId } from '../../src/model/ids.ts';
-import { introduceMethod } from '../../src/quorum/introduce-codec.ts';
-import { exchangeMethod, type PeerFrame } from '../../src/quorum/peer-frames.ts';
+import { introduceMethod } from '../../src/quorum/bootstrap/introduce-codec.ts';
+import { exchangeMethod, type PeerFrame } from '../../src/quorum/peers/peer-frames.ts';
 import type { RaftMessage } from '../../src/raft/messages.ts';
 import {
   bytesFieldSize,

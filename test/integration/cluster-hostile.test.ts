@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { NodeClock } from '../../src/env/node-clock.ts';
 import { NodeTimers } from '../../src/env/node-timers.ts';
 import { nodeId } from '../../src/model/ids.ts';
-import { introduceMethod } from '../../src/quorum/introduce-codec.ts';
+import { introduceMethod } from '../../src/quorum/bootstrap/introduce-codec.ts';
 import {
   type ExchangeResponse,
   exchangeMethod,
@@ -12,7 +12,7 @@ import {
   PEER_MESSAGE_BYTES_MAX,
   PROTOCOL_VERSION,
   Refusal,
-} from '../../src/quorum/peer-frames.ts';
+} from '../../src/quorum/peers/peer-frames.ts';
 import { GrpcTransport } from '../../src/rpc/grpc/grpc-transport.ts';
 import { type Channel, RpcCode } from '../../src/rpc/transport.ts';
 import { ClusterProcesses, until, within } from '../support/cluster-processes.ts';

@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
 import { leaderEpoch, nodeId } from '../../src/model/ids.ts';
-import { introduceMethod } from '../../src/quorum/introduce-codec.ts';
+import { introduceMethod } from '../../src/quorum/bootstrap/introduce-codec.ts';
 import {
   exchangeMethod,
   PEER_MESSAGE_BYTES_MAX,
   type PeerFrame,
   PROTOCOL_VERSION,
-} from '../../src/quorum/peer-frames.ts';
+} from '../../src/quorum/peers/peer-frames.ts';
 import type { Channel, MessageStream, StreamEvents } from '../../src/rpc/transport.ts';
 import { SimulatedMachine } from '../simulation/env/simulated-env.ts';
 import { NodeWorld } from '../simulation/quorum/node-world.ts';

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import type { Env, KeyValueStore, StoreOperation } from '../../src/env/ports.ts';
 import { bootstrapRecords } from '../../src/metadata/bootstrap-records.ts';
 import { nodeId } from '../../src/model/ids.ts';
-import { DamagedMetadataError } from '../../src/quorum/damaged-metadata-error.ts';
+import { DamagedMetadataError } from '../../src/quorum/storage/damaged-metadata-error.ts';
 import { silentLogger } from '../../src/telemetry/logger.ts';
 import { type SimulatedMachine, simulatedEnv } from '../simulation/env/simulated-env.ts';
 import { SimulatedRandom } from '../simulation/env/simulated-random.ts';

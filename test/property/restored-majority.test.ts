@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { Survivor } from '../../src/server/quorum-recovery.ts';
+import { Survivor } from '../../src/server/storage/quorum-recovery.ts';
 import { SimulatedRandom } from '../simulation/env/simulated-random.ts';
 import { effort } from '../support/effort.ts';
 import { firstSeed } from '../support/property-seed.ts';

@@ -12,8 +12,8 @@ import {
 } from '../../src/log/topic-config.ts';
 import { nodeId, type Offset, offset, producerId } from '../../src/model/ids.ts';
 import { BatchView } from '../../src/records/batch-view.ts';
-import { DataDirectory } from '../../src/server/data-directory.ts';
-import { checkMetadataAge } from '../../src/server/metadata-age.ts';
+import { DataDirectory } from '../../src/server/storage/data-directory.ts';
+import { checkMetadataAge } from '../../src/server/storage/metadata-age.ts';
 import { type LogFields, type Logger, silentLogger } from '../../src/telemetry/logger.ts';
 import { PrometheusMetrics } from '../../src/telemetry/prometheus-metrics.ts';
 import { type AskedController, asked } from '../support/asked-controller.ts';

@@ -13,7 +13,7 @@ import {
 import { type Finding, readBatches, verifyFolder } from '../../src/log/recovery/inspect.ts';
 import { recoverSwaps } from '../../src/log/segment/segment-swap.ts';
 import { type Offset, partitionName } from '../../src/model/ids.ts';
-import { HardStateFile } from '../../src/quorum/hard-state-file.ts';
+import { HardStateFile } from '../../src/quorum/storage/hard-state-file.ts';
 
 /**
  * A batch that begins later has an entry in the offset index, or one before it has: the largest

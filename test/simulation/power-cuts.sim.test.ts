@@ -33,7 +33,7 @@ test.each([
     /^src\/log\/write\/log-disk\.ts:\d+ < src\/log\/write\/log-disk\.ts:\d+ \(\*\.log\)$/,
   ],
   ['the name of a segment', /^src\/log\/write\/log-disk\.ts:\d+ \(folder of a partition\)$/],
-  ['the metadata', /^src\/quorum\/metadata-store\.ts:\d+ \(metadata store\)$/],
+  ['the metadata', /^src\/quorum\/storage\/metadata-store\.ts:\d+ \(metadata store\)$/],
   ['the marks', /\(durable-marks\.tmp\)$/],
 ])('without the fsync of %s it goes red', async (_, site) => {
   const { sites } = await unharmedRun();

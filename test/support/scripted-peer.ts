@@ -1,4 +1,4 @@
-import { exchangeMethod, type PeerFrame } from '../../src/quorum/peer-frames.ts';
+import { exchangeMethod, type PeerFrame } from '../../src/quorum/peers/peer-frames.ts';
 import type { MessageStream, StreamEvents } from '../../src/rpc/transport.ts';
 
 /** A peer that does only what the test says; it keeps all that comes. */

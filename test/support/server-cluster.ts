@@ -4,7 +4,7 @@ import { adminMethods } from '../../src/rpc/api/services.ts';
 import { call, type Method } from '../../src/rpc/method.ts';
 import { RpcError, type Transport } from '../../src/rpc/transport.ts';
 // Loaded before: a server loads it itself, which takes time that no scheduler knows of.
-import '../../src/server/peer-server.ts';
+import '../../src/server/peers/peer-server.ts';
 import { Server } from '../../src/server/server.ts';
 import type { Metrics } from '../../src/telemetry/metrics.ts';
 import { noMetrics } from '../../src/telemetry/no-metrics.ts';

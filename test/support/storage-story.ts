@@ -1,7 +1,7 @@
 import { leaderEpoch, nodeId } from '../../src/model/ids.ts';
-import type { LoadedMetadata } from '../../src/quorum/metadata-store.ts';
-import type { RaftStorage, StorageBatch } from '../../src/quorum/raft-storage.ts';
-import { encodeSnapshot } from '../../src/quorum/snapshot-chunks.ts';
+import { encodeSnapshot } from '../../src/quorum/peers/snapshot-chunks.ts';
+import type { LoadedMetadata } from '../../src/quorum/storage/metadata-store.ts';
+import type { RaftStorage, StorageBatch } from '../../src/quorum/storage/raft-storage.ts';
 import type { Configuration, Member } from '../../src/raft/configuration.ts';
 import type { Entry, HardState, SnapshotMeta } from '../../src/raft/entry.ts';
 

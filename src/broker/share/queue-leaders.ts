@@ -12,14 +12,14 @@ import type { QueueStart } from '../../rpc/generated/varve/v1/admin.ts';
 // Kafka's clients ask only the coordinator of a share group, so it asks the leaders of the
 // partitions for them.
 
-interface LeaderParts {
+interface QueuePeers {
   peerAt(nodeId: NodeId): QueueStateService;
 }
 
 /** The answers of those brokers that give one. */
 async function askAll<Answer>(
   leaders: Iterable<number>,
-  peers: LeaderParts,
+  peers: QueuePeers,
   ask: (peer: QueueStateService) => Promise<Answer>,
 ): Promise<Answer[]> {
   const answers = Array.from(leaders, async (leader) => {
@@ -37,7 +37,7 @@ async function askAll<Answer>(
 export async function describeAtLeaders(
   image: MetadataImage,
   queue: QueueImage,
-  peers: LeaderParts,
+  peers: QueuePeers,
 ): Promise<DescribeLedQueueResponse & { readonly isWhole: boolean }> {
   const { name, leaderIds } = describeQueue(image, queue);
   const answers = await askAll(leaderIds, peers, (peer) => peer.describeLedQueue({ name }));
@@ -56,7 +56,7 @@ export async function findStarts(
   image: MetadataImage,
   topic: string,
   timestampMs: number,
-  peers: LeaderParts,
+  peers: QueuePeers,
 ): Promise<QueueStart[] | undefined> {
   const { partitions } = topicByName(image, topic)!;
   const leaders = new Set(partitions.flatMap(({ leader }) => leader ?? []));

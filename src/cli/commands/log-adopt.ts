@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import { nodeId } from '../../model/ids.ts';
-import { adoptLogs } from '../../server/adopt-logs.ts';
+import { adoptLogs } from '../../server/storage/adopt-logs.ts';
 import type { CommandContext } from '../command-context.ts';
 import { commandLogger } from '../command-logger.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';

@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import { nameList } from '../../model/name-list.ts';
-import { Survivor, type SurvivorReport } from '../../server/quorum-recovery.ts';
+import { Survivor, type SurvivorReport } from '../../server/storage/quorum-recovery.ts';
 import type { CommandContext } from '../command-context.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 

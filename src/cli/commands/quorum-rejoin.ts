@@ -1,5 +1,5 @@
 import { resolve } from 'node:path';
-import { Survivor } from '../../server/quorum-recovery.ts';
+import { Survivor } from '../../server/storage/quorum-recovery.ts';
 import type { CommandContext } from '../command-context.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import type { QuorumRecoverOptions } from './quorum-recover.ts';

@@ -2,7 +2,7 @@ import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { QueueDescription } from '../../client/admin/queue-admin.ts';
 import type { DeadLetter, Message, QueueRow } from '../api.ts';
-import { deadOf, isHeldUp } from '../obstacles.ts';
+import { deadOf, isHeldUp } from '../views/obstacles.ts';
 import { ActionButton } from './actions.tsx';
 import { Show, useCall } from './data.tsx';
 import { age, atLeast, count, duration, someOf, timeInSeconds, UNKNOWN } from './format.ts';

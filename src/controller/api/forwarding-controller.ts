@@ -45,7 +45,12 @@ export function forwardingController(
   const api: ControllerApi = mapOperations(
     (name, operation) =>
       async (...args: readonly unknown[]) => {
-        const { withoutController, waitsForController = false, isReadBack = false, timeoutMs } = operation;
+        const {
+          withoutController,
+          waitsForController = false,
+          isReadBack = false,
+          timeoutMs,
+        } = operation;
         const caller = callerIn(args);
         const isEndless = waitsForController && caller !== nodeCaller;
         try {

@@ -92,8 +92,7 @@ export class Forwarding {
       else reason = outcome.unchanged;
       if (unknown !== undefined && !forwarded.isRepeatable) throw unknown;
       const pauseMs = backoffMs(BETWEEN_ATTEMPTS, attempt, random);
-      if (clock.monotonicMs() + pauseMs >= deadlineMs)
-        throw unknown ?? notFound(reason, maxWaitMs);
+      if (clock.monotonicMs() + pauseMs >= deadlineMs) throw unknown ?? notFound(reason, maxWaitMs);
       // A new leader becomes active soon, when the first entry of its epoch is committed. So the
       // pauses start short again.
       if (await this.#pause(pauseMs, signal)) attempt = -1;

@@ -3,7 +3,7 @@ import type { BrokerImage, MetadataImage, TopicImage } from '../../metadata/imag
 import type { MetadataRecord, RegisterBrokerRecord } from '../../metadata/metadata-records.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { type BrokerEpoch, brokerEpoch, NO_BROKER_EPOCH, type TopicId } from '../../model/ids.ts';
-import { lostDisk } from '../../quorum/lost-disk.ts';
+import { lostDisk } from '../../quorum/bootstrap/lost-disk.ts';
 import {
   hasReplicas,
   resignLeaderships,

@@ -35,7 +35,7 @@ import { GrpcServerStream } from './grpc-server-stream.ts';
 import { addStandardServices, isHealth, type StandardServices } from './grpc-standard-services.ts';
 import { toGrpcStatus } from './grpc-status.ts';
 import { MessageIntake } from './message-intake.ts';
-import { UnsentMessages, STALL_TICKS, UnsentMessages } from './unsent-messages.ts';
+import { SendQueue, STALL_TICKS, UnsentMessages } from './unsent-messages.ts';
 
 /**
  * Memory that one connection may make Node's HTTP/2 hold, in MiB. Beyond it, new streams are
@@ -280,12 +280,15 @@ class GrpcListener implements Listener {
     intake.isAwaited = isOurs;
     intake.isKept = isOurs;
     const cut = (): void => {
-      outbox.close();
+      sendQueue.close();
       resetCall(call);
     };
-    // The outbox ends a call only if its client does not read, and then no status would reach it.
-    const outbox = new UnsentMessages({ peer: peerName(call.getPeer()), fail: cut, cut }, this.#unsent);
-    return chargedCall(call, outbox, {
+    // The send queue ends a call only if its client does not read, and then no status would reach it.
+    const sendQueue = new SendQueue(
+      { peer: peerName(call.getPeer()), fail: cut, cut },
+      this.#unsent,
+    );
+    return chargedCall(call, sendQueue, {
       start: (next) =>
         next({
           // Not earlier, for the same reason as in `#interceptor`.
@@ -315,7 +318,7 @@ class GrpcListener implements Listener {
             this.#standardCalls.delete(call);
             this.#intakes.delete(intake);
             intake.close();
-            outbox.close();
+            sendQueue.close();
           },
         }),
     });
@@ -352,14 +355,14 @@ function intercept(
 /** A call whose answers grpc-js sends. They are charged until they have left. */
 function chargedCall(
   call: ServerInterceptingCallInterface,
-  outbox: UnsentMessages,
+  sendQueue: SendQueue,
   responder: Responder,
 ): ServerInterceptingCall {
   const charged = intercept(call, responder);
   const send = charged.sendMessage.bind(charged);
   charged.sendMessage = (message: unknown, callback: () => void): void => {
     const bytes = message instanceof Uint8Array ? message.length : STANDARD_ANSWER_BYTES;
-    outbox.send(bytes, (left) =>
+    sendQueue.send(bytes, (left) =>
       send(message, () => {
         left();
         callback();

@@ -18,7 +18,7 @@ import { peerName, type ServerCallbacks } from './grpc-server-call.ts';
 import { toGrpcStatus } from './grpc-status.ts';
 import type { MessageIntake } from './message-intake.ts';
 import { SendGauge } from './send-gauge.ts';
-import { UnsentMessages, type SendingCall, type UnsentMessages } from './unsent-messages.ts';
+import { type SendingCall, SendQueue, type UnsentMessages } from './unsent-messages.ts';
 
 /** How long a peer may take to read the messages before an error status. They use memory. */
 const FAIL_GRACE_MS = 5_000;
@@ -45,7 +45,7 @@ export class GrpcServerStream implements MessageStream, SendingCall {
   readonly #owner: StreamOwner;
   readonly #gone = new AbortController();
   readonly #gauge = new SendGauge();
-  readonly #outbox: UnsentMessages;
+  readonly #sendQueue: SendQueue;
   /** How this side ended the stream; `undefined` while it is open for sending. */
   #outcome: RpcStatus | undefined;
   #resetTimer: Timer | undefined;
@@ -64,7 +64,7 @@ export class GrpcServerStream implements MessageStream, SendingCall {
     this.#timers = timers;
     this.#call = call;
     this.#intake = intake;
-    this.#outbox = new UnsentMessages(this, unsent);
+    this.#sendQueue = new SendQueue(this, unsent);
     this.#callbacks = callbacks;
     this.#owner = new StreamOwner((error) => this.#threw(error));
   }
@@ -99,7 +99,7 @@ export class GrpcServerStream implements MessageStream, SendingCall {
     if (this.#outcome !== undefined) return false;
     const bytes = totalLength(pieces);
     const keepsUp = this.#gauge.queued(bytes);
-    this.#outbox.send(bytes, (left) =>
+    this.#sendQueue.send(bytes, (left) =>
       sendMessage(this.#call, pieces, () => {
         sent();
         left();
@@ -116,7 +116,7 @@ export class GrpcServerStream implements MessageStream, SendingCall {
   /** Ends the stream at once, and drops what waits to be sent. */
   cut(status: RpcStatus): void {
     if (this.#outcome === undefined) this.#outcome = status;
-    this.#outbox.close();
+    this.#sendQueue.close();
     resetCall(this.#call);
   }
 
@@ -186,7 +186,7 @@ export class GrpcServerStream implements MessageStream, SendingCall {
   #closed(): void {
     this.#resetTimer?.cancel();
     this.#intake.close();
-    this.#outbox.close();
+    this.#sendQueue.close();
     const outcome = this.#outcome ?? PEER_IS_GONE;
     this.#outcome = outcome;
     if (outcome === PEER_IS_GONE) this.#gone.abort();

@@ -18,7 +18,7 @@ export interface SendingCall {
 
 /** A message that grpc-js was given and that has not left yet. */
 interface UnsentMessage {
-  readonly outbox: UnsentMessages;
+  readonly sendQueue: SendQueue;
   readonly bytes: number;
   /** The tick in which it was handed over. */
   readonly tick: number;
@@ -65,10 +65,10 @@ export class UnsentMessages {
    */
   shed(): void {
     const { memory, onRefused } = this.#limits;
-    for (const { outbox } of this.#messages) {
+    for (const { sendQueue } of this.#messages) {
       if (memory.hold(0)) return;
-      onRefused('queued.max.request.bytes', outbox.call.peer);
-      outbox.call.cut(
+      onRefused('queued.max.request.bytes', sendQueue.call.peer);
+      sendQueue.call.cut(
         rpcStatusOfError(
           Errors.BROKER_OVERLOADED,
           'requests and answers take all the memory that they may, and this client has left an answer unread longest',
@@ -81,13 +81,13 @@ export class UnsentMessages {
   tick(): void {
     const { stalledReaderMs, onRefused } = this.#limits;
     this.#ticks++;
-    for (const { outbox, tick } of this.#messages) {
+    for (const { sendQueue, tick } of this.#messages) {
       if (this.#ticks - tick <= STALL_TICKS) return;
-      if (outbox.isStalled) continue;
-      outbox.isStalled = true;
-      onRefused('grpc.stalled.reader.ms', outbox.call.peer);
+      if (sendQueue.isStalled) continue;
+      sendQueue.isStalled = true;
+      onRefused('grpc.stalled.reader.ms', sendQueue.call.peer);
       const detail = `the client left a message unread for ${stalledReaderMs} ms (grpc.stalled.reader.ms)`;
-      outbox.call.fail(rpcStatusOfError(Errors.SLOW_READER, detail));
+      sendQueue.call.fail(rpcStatusOfError(Errors.SLOW_READER, detail));
     }
   }
 }
@@ -96,7 +96,7 @@ export class UnsentMessages {
  * The messages that wait to be sent on one call. They leave in the order in which they were handed
  * over.
  */
-export class UnsentMessages {
+export class SendQueue {
   readonly call: SendingCall;
   readonly #all: UnsentMessages;
   readonly #messages: UnsentMessage[] = [];
@@ -116,7 +116,7 @@ export class UnsentMessages {
       send(this.#left);
       return;
     }
-    const message = { outbox: this, bytes, tick: this.#all.ticks };
+    const message = { sendQueue: this, bytes, tick: this.#all.ticks };
     this.#messages.push(message);
     const fits = this.#all.add(message);
     send(this.#left);

@@ -1,6 +1,6 @@
 import { nodeId } from '../../../src/model/ids.ts';
 import { QuorumDriver } from '../../../src/quorum/quorum-driver.ts';
-import { RaftStorage, startState } from '../../../src/quorum/raft-storage.ts';
+import { RaftStorage, startState } from '../../../src/quorum/storage/raft-storage.ts';
 import { type Configuration, isMember, type Member } from '../../../src/raft/configuration.ts';
 import type { RoleName } from '../../../src/raft/effects.ts';
 import type { Entry } from '../../../src/raft/entry.ts';

@@ -1,5 +1,5 @@
-import type { LoadedMetadata } from '../../../src/quorum/metadata-store.ts';
-import type { StorageBatch } from '../../../src/quorum/raft-storage.ts';
+import type { LoadedMetadata } from '../../../src/quorum/storage/metadata-store.ts';
+import type { StorageBatch } from '../../../src/quorum/storage/raft-storage.ts';
 import type { Member } from '../../../src/raft/configuration.ts';
 
 /**

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { MetadataReplica } from '../../../src/controller/metadata-replica.ts';
 import { nodeId } from '../../../src/model/ids.ts';
-import { DataDirectory } from '../../../src/server/data-directory.ts';
+import { DataDirectory } from '../../../src/server/storage/data-directory.ts';
 import { realLogger } from '../../support/real-logger.ts';
 import { simulatedEnv } from '../env/simulated-env.ts';
 

@@ -1,7 +1,7 @@
 import { openClient } from '../../../src/client/client.ts';
 import type { ChangeName, Input, Output, UserApi } from '../../../src/console/api.ts';
 import { type CallContext, calls } from '../../../src/console/calls.ts';
-import { Session } from '../../../src/console/session.ts';
+import { Session } from '../../../src/console/login/session.ts';
 import { type LogLine, recordingLogger } from '../../support/recording-logger.ts';
 import { hostOf, ServerCluster } from '../../support/server-cluster.ts';
 

@@ -3,7 +3,7 @@ import { Readable } from 'node:stream';
 import { expect, test, vi } from 'vitest';
 import { parseSettings } from '../../../src/config/parse-settings.ts';
 import { consoleSettings } from '../../../src/console/console-config.ts';
-import type { AccessView } from '../../../src/console/gate.ts';
+import type { AccessView } from '../../../src/console/login/gate.ts';
 import { WebConsole } from '../../../src/console/web-console.ts';
 import { consoleWorld } from './console-world.ts';
 

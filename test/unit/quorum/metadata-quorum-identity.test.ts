@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { leaderEpoch, nodeId } from '../../../src/model/ids.ts';
-import { DamagedMetadataError } from '../../../src/quorum/damaged-metadata-error.ts';
 import { MetadataQuorum } from '../../../src/quorum/metadata-quorum.ts';
-import type { StorageBatch } from '../../../src/quorum/raft-storage.ts';
+import { DamagedMetadataError } from '../../../src/quorum/storage/damaged-metadata-error.ts';
+import type { StorageBatch } from '../../../src/quorum/storage/raft-storage.ts';
 import type { Configuration, Member } from '../../../src/raft/configuration.ts';
 import { silentLogger } from '../../../src/telemetry/logger.ts';
 import { simulatedEnv } from '../../simulation/env/simulated-env.ts';

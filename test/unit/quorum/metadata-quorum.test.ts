@@ -3,8 +3,8 @@ import { StoreLockedError, type StoreOperation } from '../../../src/env/ports.ts
 import { decodeMetadataRecord } from '../../../src/metadata/metadata-record-codec.ts';
 import { Errors } from '../../../src/model/errors.ts';
 import { nodeId } from '../../../src/model/ids.ts';
-import { DamagedMetadataError } from '../../../src/quorum/damaged-metadata-error.ts';
 import type { SnapshotSource } from '../../../src/quorum/quorum-driver.ts';
+import { DamagedMetadataError } from '../../../src/quorum/storage/damaged-metadata-error.ts';
 import { silentLogger } from '../../../src/telemetry/logger.ts';
 import { simulatedEnv } from '../../simulation/env/simulated-env.ts';
 import { LoneQuorum } from '../../support/lone-quorum.ts';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { ApiError, Errors } from '../../../src/model/errors.ts';
 import { leaderEpoch } from '../../../src/model/ids.ts';
-import { encodeSnapshot } from '../../../src/quorum/snapshot-chunks.ts';
+import { encodeSnapshot } from '../../../src/quorum/peers/snapshot-chunks.ts';
 import type { RaftMessage } from '../../../src/raft/messages.ts';
 import { nothingArrives } from '../../simulation/env/fate.ts';
 import { DriverCluster, memberOf } from '../../simulation/quorum/driver-cluster.ts';

@@ -1,6 +1,6 @@
 import type { MetadataImage } from '../../../../src/metadata/image.ts';
-import type { LoadedMetadata } from '../../../../src/quorum/metadata-store.ts';
-import type { StorageBatch } from '../../../../src/quorum/raft-storage.ts';
+import type { LoadedMetadata } from '../../../../src/quorum/storage/metadata-store.ts';
+import type { StorageBatch } from '../../../../src/quorum/storage/raft-storage.ts';
 import { isVoter, type Member, sameMember } from '../../../../src/raft/configuration.ts';
 import type { RoleName } from '../../../../src/raft/effects.ts';
 import type { Entry, SnapshotMeta } from '../../../../src/raft/entry.ts';

@@ -8,7 +8,7 @@ import { ANONYMOUS } from '../../../../src/model/caller.ts';
 import { adminMethods } from '../../../../src/rpc/api/services.ts';
 import { onBehalfOf } from '../../../../src/rpc/callers.ts';
 import { call } from '../../../../src/rpc/method.ts';
-import { openConsoleClient } from '../../../../src/server/console-client.ts';
+import { openConsoleClient } from '../../../../src/server/listeners/console-client.ts';
 import { silentLogger as logger } from '../../../../src/telemetry/logger.ts';
 import { ApiWorld } from '../../grpc/api-world.ts';
 import { ConnectionWorld } from '../../kafka/connection-world.ts';

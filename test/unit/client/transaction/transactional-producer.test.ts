@@ -378,7 +378,7 @@ test.each(['before', 'within'])(
       if (when === 'within') await tx.send(out(1));
       cluster.servers.crash(2);
       if (when === 'before') await tx.send(out(1));
-      tx.send({ topic: 'in', value: 2 });
+      void tx.send({ topic: 'in', value: 2 });
     });
     await run(committed);
     expect([await values(), await values('in')]).toEqual([[0, 1], [2]]);

@@ -3,7 +3,7 @@ import { registerBroker } from '../../../../src/controller/brokers/register-brok
 import { topicByName } from '../../../../src/metadata/image.ts';
 import { Errors } from '../../../../src/model/errors.ts';
 import { type BrokerEpoch, NO_BROKER_EPOCH, nodeId } from '../../../../src/model/ids.ts';
-import { lostDisk } from '../../../../src/quorum/lost-disk.ts';
+import { lostDisk } from '../../../../src/quorum/bootstrap/lost-disk.ts';
 import { registrationOf } from '../../../support/broker-registration.ts';
 import { ClusterMetadata } from '../../../support/cluster-metadata.ts';
 import { newTopic, partitionsOf, register, started } from '../started-controller.ts';

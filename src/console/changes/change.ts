@@ -1,0 +1,39 @@
+import type { ObjectEntries } from 'valibot';
+import type { Outcome } from '../../client/admin/admin-calls.ts';
+import type { Harm } from '../../client/admin/harm.ts';
+import type { Preview } from '../api.ts';
+import { type Fields, parse } from '../inputs.ts';
+import type { Session } from '../login/session.ts';
+import { isDenial, Refusal } from '../refusal.ts';
+import type { Plan } from './confirmations.ts';
+
+/** Checks an input and makes a plan of it. It changes nothing. */
+export type Change = (input: unknown, session: Session) => Promise<Plan>;
+
+export const change =
+  <Entries extends ObjectEntries>(
+    entries: Entries,
+    plan: (input: Fields<Entries>, session: Session) => Plan | Promise<Plan>,
+  ): Change =>
+  async (input, session) =>
+    plan(parse(entries, input), session);
+
+export const DRY_RUN: { readonly validateOnly: true } = { validateOnly: true };
+
+/** The outcomes, if none has failed. */
+export function succeeded<T>(outcomes: readonly Outcome<T>[]): readonly T[] {
+  const errors = outcomes.flatMap(({ error }) => error ?? []);
+  if (errors.length === 0) return outcomes;
+  if (outcomes.length === 1 || (errors.length === outcomes.length && errors.every(isDenial)))
+    throw errors[0]!;
+  throw new Refusal(409, `${errors.length} of ${outcomes.length} failed. ${errors[0]!.message}`);
+}
+
+/** The warnings of a preview. If records will be deleted, the operator must type `word`. */
+export const warningsOf = (
+  harms: readonly Harm[],
+  word: string,
+): Pick<Preview, 'warnings' | 'typed'> => ({
+  warnings: harms.map(({ text }) => `Warning: ${text}.`),
+  ...(harms.some(({ deletes }) => deletes) && { typed: word }),
+});

@@ -1,0 +1,55 @@
+import * as v from 'valibot';
+import { describesAll } from '../../client/admin/describes-all.ts';
+import {
+  copiedBytesOf,
+  loadCells,
+  MOVE_RATE_KEY,
+  moveRows,
+} from '../../client/admin/rebalance-text.ts';
+import { counted, sizeText } from '../../model/quantities.ts';
+import type { RebalanceChange } from '../api.ts';
+import { text } from '../inputs.ts';
+import { Refusal } from '../refusal.ts';
+import { type Change, change, DRY_RUN, succeeded } from './change.ts';
+
+const MOVES_SHOWN = 500;
+
+export const rebalanceChanges: Readonly<Record<RebalanceChange, Change>> = {
+  rebalance: change({ rate: v.optional(text(1, 64)) }, async ({ rate }, { admin, polling }) => {
+    // A visitor without the right learns that before the plan is made.
+    await admin.reassignPartitions({}, DRY_RUN);
+    const limit = rate === undefined ? undefined : { set: { [MOVE_RATE_KEY]: rate } };
+    if (limit !== undefined) await admin.alterBrokerConfigs(limit, DRY_RUN);
+    const plan = await admin.planRebalance();
+    const { moves } = plan;
+    if (moves.length === 0) throw new Refusal(409, 'no move would make the brokers more even');
+    const limiting =
+      rate === undefined ? '' : ` Sets ${MOVE_RATE_KEY} to ${rate}, also for later moves.`;
+    const cut = moves.length > MOVES_SHOWN ? ` The list has the largest ${MOVES_SHOWN}.` : '';
+    return {
+      summary: `Changes ${counted(moves.length, 'partition')} and copies ${sizeText(copiedBytesOf(plan))}, while clients go on.${limiting}${cut}`,
+      warnings: (await describesAll(polling, 'topic'))
+        ? []
+        : ['The plan leaves out the topics that you may not see.'],
+      table: [
+        ['Broker', 'Replicas', 'Leaders', 'Size'],
+        ...plan.brokers.map((broker) => loadCells(broker, ' → ')),
+      ],
+      details: [['Partition', 'From', 'To', 'Copies'], ...moveRows(plan, MOVES_SHOWN, ', ')],
+      async apply() {
+        if (limit !== undefined) await admin.alterBrokerConfigs(limit);
+        const begun = succeeded(await admin.rebalance(plan));
+        return `Began to move ${counted(begun.length, 'partition')}.`;
+      },
+    };
+  }),
+
+  cancelMoves: change({}, async (_, { admin }) => {
+    await admin.reassignPartitions({}, DRY_RUN);
+    return {
+      summary: 'Takes back all unfinished moves, whoever has begun them. Finished moves stay.',
+      apply: async () =>
+        `Cancelled ${counted(succeeded(await admin.cancelMoves()).length, 'move')}.`,
+    };
+  }),
+};

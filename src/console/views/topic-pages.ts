@@ -1,0 +1,20 @@
+import type { Admin } from '../../client/admin/admin.ts';
+import type { TopicDescription } from '../../client/admin/admin-calls.ts';
+import { PAGE_PARTITIONS } from '../../client/admin/measure-logs.ts';
+
+/** All topics in the order of their names, a few at a time. */
+export async function* topicPages(
+  admin: Admin,
+  options: { readonly timeoutMs?: number } = {},
+): AsyncIterable<TopicDescription[]> {
+  const listed = await admin.listTopics(options);
+  for (let at = 0; at < listed.length; ) {
+    const names: string[] = [];
+    for (let count = 0; at < listed.length && count < PAGE_PARTITIONS; at++) {
+      names.push(listed[at]!.name);
+      count += listed[at]!.partitionCount;
+    }
+    // A topic may have been deleted meanwhile.
+    yield (await admin.describeTopics(names, options)).filter(({ error }) => error === undefined);
+  }
+}

@@ -1,0 +1,155 @@
+import type { IncomingMessage } from 'node:http';
+import { SettingError } from '../../config/setting.ts';
+import { type ConsoleConfig, checkOidc, consoleSettings } from '../../console/console-config.ts';
+import type { HttpAnswer, Route } from '../../console/http-answer.ts';
+import { Refusal } from '../../console/refusal.ts';
+import type { WebConsole } from '../../console/web-console.ts';
+import type { Env } from '../../env/ports.ts';
+import { canonicalAddress, isFromOwnMachine, isLoopback } from '../../model/hosts.ts';
+import { parseAddress } from '../../rpc/address.ts';
+import type { Logger } from '../../telemetry/logger.ts';
+import type { ServerConfig } from '../server-config.ts';
+import { SERVER_VERSION } from '../version.ts';
+import type { ServingNode } from './console-client.ts';
+import { json } from './http.ts';
+import { mustKnowCallers } from './listener-policy.ts';
+import type { TrustedProxies } from './trusted-proxies.ts';
+
+type Config = ConsoleConfig &
+  Pick<
+    ServerConfig,
+    'nodeId' | 'grpcListener' | 'httpListener' | 'httpTlsCertFile' | 'insecure' | 'tlsClientCaFile'
+  >;
+
+export interface ConsoleHandlerParts {
+  readonly env: Env;
+  readonly logger: Logger;
+  /** The node, or the reason why it does not serve. */
+  serving(): ServingNode | string;
+}
+
+/** Decides who reaches the console, and loads it when the first browser comes. */
+export class ConsoleHandler {
+  /** Why the console is off; empty if it is on. */
+  readonly whyOff: string;
+  /** Whether browsers can reach it over TLS, be it that of a proxy. */
+  readonly hasTls: boolean;
+  readonly #needsLogin: boolean;
+  readonly #config: Config;
+  readonly #parts: ConsoleHandlerParts;
+  #proxies: TrustedProxies | undefined;
+  #console: Promise<WebConsole> | undefined;
+
+  constructor(config: Config, parts: ConsoleHandlerParts) {
+    const hasProxies = config.trustedProxies.length > 0;
+    const exposure = exposureOf(config);
+    this.#config = config;
+    this.#parts = parts;
+    this.hasTls = config.httpTlsCertFile !== '' || hasProxies;
+    this.#needsLogin = hasProxies || (this.hasTls && exposure !== '');
+    if (config.enable === 'false') this.whyOff = 'the settings say so';
+    else this.whyOff = config.enable === 'true' || this.hasTls ? '' : exposure;
+  }
+
+  /**
+   * Checks the settings of logins, so that a mistake ends the start.
+   *
+   * @param tokenIssuer of the tokens that the other listeners take
+   * @throws SettingError
+   */
+  async open(tokenIssuer: string): Promise<void> {
+    checkOidc(this.#config, tokenIssuer);
+    await this.#oidcSecret();
+    if (this.#config.trustedProxies.length === 0) return;
+    const { TrustedProxies } = await import('./trusted-proxies.ts');
+    this.#proxies = new TrustedProxies(this.#config.trustedProxies);
+  }
+
+  async answer(request: IncomingMessage, path: string, gone: AbortSignal): Promise<HttpAnswer> {
+    if (this.whyOff !== '') {
+      const withTls =
+        this.#config.enable === 'auto' ? ', and http.tls.cert.file does so with a login' : '';
+      return json(404, {
+        error: `the console is off because ${this.whyOff}; console.enable=true turns it on${withTls}`,
+      });
+    }
+    const route = this.#routeOf(request);
+    if (typeof route === 'string') return json(403, { error: route });
+    this.#console ??= this.#load();
+    return await (await this.#console).answer(request, path, route, gone);
+  }
+
+  async close(): Promise<void> {
+    // A console that could not be loaded must not keep the node from stopping in order.
+    await this.#console?.then(
+      (loaded) => loaded.release(),
+      () => {},
+    );
+  }
+
+  /** A text says why the console does not answer. */
+  #routeOf({ socket, headers }: IncomingMessage): Route | string {
+    const needsLogin = this.#needsLogin;
+    const peer = canonicalAddress(socket.remoteAddress ?? '');
+    if (peer === undefined) return 'the connection has ended';
+    const { 'x-forwarded-for': hops, 'x-forwarded-proto': scheme } = headers;
+    if (hops !== undefined && this.#proxies?.has(peer)) {
+      const host = this.#proxies.browserIn(`${hops}`);
+      if (host === undefined) return 'the proxy must put IP addresses into X-Forwarded-For';
+      if (scheme !== 'https')
+        return 'open the console with https; the proxy must say so in X-Forwarded-Proto';
+      return { host, isEncrypted: true, isPrivate: true, needsLogin };
+    }
+    const isEncrypted = 'encrypted' in socket;
+    const isPrivate = isEncrypted || isFromOwnMachine(socket);
+    if (isPrivate || (this.#config.insecure && !needsLogin))
+      return { host: peer, isEncrypted, isPrivate, needsLogin };
+    return 'without TLS the console answers only its own machine; use a tunnel, set http.tls.cert.file and http.tls.key.file, or name a proxy that sends X-Forwarded-For in console.trusted.proxies';
+  }
+
+  async #oidcSecret(): Promise<string> {
+    const { oidcSecretFile: file } = this.#config;
+    if (file === '') return '';
+    const { key } = consoleSettings.oidcSecretFile;
+    const bytes = await this.#parts.env.files.readFile(file).catch((error: Error) => {
+      throw new SettingError(key, error.message);
+    });
+    const secret = new TextDecoder().decode(bytes).trim();
+    if (secret === '') throw new SettingError(key, `${file} is empty`);
+    return secret;
+  }
+
+  async #load(): Promise<WebConsole> {
+    const [{ WebConsole }, { accessOf, openConsoleClient }] = await Promise.all([
+      import('../../console/web-console.ts'),
+      import('./console-client.ts'),
+    ]);
+    const { nodeId, isReadOnly } = this.#config;
+    const { env, logger, serving } = this.#parts;
+    const node = (): ServingNode => {
+      const found = serving();
+      if (typeof found !== 'string') return found;
+      throw new Refusal(503, `node ${nodeId} does not serve: ${found}`);
+    };
+    return new WebConsole(this.#config, {
+      env,
+      logger,
+      node: { nodeId, isReadOnly, version: SERVER_VERSION },
+      access: () => accessOf(node()),
+      connect: async (caller, address) =>
+        await openConsoleClient(node(), this.#parts, caller, address),
+      oidcSecret: () => this.#oidcSecret(),
+    });
+  }
+}
+
+/**
+ * Why a console without a login would let in more people than the gRPC listener; empty if it would
+ * not.
+ */
+function exposureOf({ httpListener, grpcListener, insecure, tlsClientCaFile }: Config): string {
+  if (!isLoopback(parseAddress(httpListener).host)) return 'http.listener is not on loopback';
+  const open = 'it would let every user of this machine in without';
+  if (tlsClientCaFile !== '') return `${open} a client certificate`;
+  return mustKnowCallers(grpcListener, insecure) ? `${open} a login` : '';
+}

@@ -1,0 +1,217 @@
+import type {
+  IncomingMessage,
+  RequestListener,
+  Server,
+  ServerOptions,
+  ServerResponse,
+} from 'node:http';
+import type { AddressInfo, Socket } from 'node:net';
+import type { HttpAnswer as Answer, AnswersHttp } from '../../console/http-answer.ts';
+import type { RecoveryState } from '../../log/recovery/recovery-progress.ts';
+import { isFromOwnMachine } from '../../model/hosts.ts';
+import { formatAddress, parseAddress } from '../../rpc/address.ts';
+import { ConnectionLimits } from '../../rpc/grpc/connection-limits.ts';
+import type { TlsOptions } from '../../rpc/transport.ts';
+import type { Logger } from '../../telemetry/logger.ts';
+import type { Metrics } from '../../telemetry/metrics.ts';
+
+// An import would read all exports of the module. For `WebSocket`, Node would then load its whole
+// web client, which costs 40 ms of every start.
+const { createServer } = process.getBuiltinModule('node:http');
+
+/** Whether the node should get traffic, and what keeps it from being ready. */
+export interface Readiness {
+  readonly ready: boolean;
+  readonly reasons: readonly string[];
+  /**
+   * At most a hundred partitions that the node should serve and cannot. They do not keep it from
+   * being ready.
+   */
+  readonly unservedPartitions?: readonly string[];
+  /** How many replicas of the node have to catch up; missing if none. */
+  readonly laggingReplicas?: number;
+  /** How far the recovery of the logs is, while it goes on. */
+  readonly recovery?: RecoveryState;
+}
+
+export interface HttpSources {
+  readonly metrics: Metrics;
+  readonly readiness: () => Readiness;
+  readonly logger: Logger;
+  readonly console?: AnswersHttp;
+  readonly tls?: TlsOptions | undefined;
+  /** People on other machines use the console, so there are more connections. */
+  readonly isShared?: boolean;
+  /** Metrics and health are only for this machine. */
+  readonly hidesPages?: boolean;
+}
+
+export interface HttpEndpoint {
+  /** `host:port` with the port that was picked. */
+  readonly address: string;
+  /** Stops listening and ends all connections at once. Prometheus repeats a scrape that fails. */
+  close(): Promise<void>;
+}
+
+/**
+ * Serves metrics, health and the console:
+ * - `/` and `/console/…`: the console.
+ * - `/metrics`: Prometheus' text format.
+ * - `/healthz`: 200 as long as the event loop turns.
+ * - `/readyz`: 200 when ready, 503 with the reasons when not (a cluster without a majority is one),
+ *   how far the recovery of the logs is, and which partitions are not served.
+ * - `/readyz/replicas`: the same, but also 503 while replicas of the node have to catch up.
+ *
+ * `address` is `host:port`, an IPv6 host in brackets; port 0 picks a free one. Fails with the
+ * system's error when it cannot listen there.
+ */
+export async function serveHttp(address: string, sources: HttpSources): Promise<HttpEndpoint> {
+  const { host, port } = parseAddress(address);
+  const serve: RequestListener = (request, response) => void handle(request, response, sources);
+  const { tls, isShared } = sources;
+  const server = tls === undefined ? createServer(limits, serve) : createSecureServer(tls, serve);
+  const counts = new ConnectionLimits({
+    maxConnections: isShared ? MAX_SHARED_CONNECTIONS : MAX_CONNECTIONS,
+    maxConnectionsPerAddress: MAX_CONNECTIONS_OF_ADDRESS,
+  });
+  // `closeAllConnections` does not know those that are still in their TLS handshake.
+  const sockets = new Set<Socket>();
+  server.on('connection', (socket) => {
+    const from = socket.remoteAddress;
+    if (from === undefined || counts.enter(from) !== null) return void socket.destroy();
+    sockets.add(socket);
+    socket.once('close', () => {
+      counts.left(from);
+      sockets.delete(socket);
+    });
+  });
+  server.setTimeout(IDLE_MS);
+  await new Promise<void>((resolve, reject) => {
+    server.once('error', reject);
+    server.listen({ host, port }, () => {
+      server.off('error', reject);
+      resolve();
+    });
+  });
+  const bound = (server.address() as AddressInfo).port;
+  return {
+    address: formatAddress({ host, port: bound }),
+    close: () => closeServer(server, sockets),
+  };
+}
+
+function createSecureServer(tls: TlsOptions, serve: RequestListener): Server {
+  const context = () => ({ cert: Buffer.from(tls.cert!), key: Buffer.from(tls.key!) });
+  const server = process
+    .getBuiltinModule('node:https')
+    .createServer({ ...limits, ...context(), handshakeTimeout: HANDSHAKE_MS }, serve);
+  tls.whenRenewed?.(() => server.setSecureContext(context()));
+  return server;
+}
+
+/** This is enough for scraping. Each connection takes a file descriptor that segments need. */
+const MAX_CONNECTIONS = 64;
+/** A browser keeps up to six. */
+const MAX_SHARED_CONNECTIONS = 512;
+const MAX_CONNECTIONS_OF_ADDRESS = 128;
+const HANDSHAKE_MS = 5_000;
+/** The server closes a connection that is idle for this long. */
+const IDLE_MS = 30_000;
+
+const limits: ServerOptions = {
+  maxHeaderSize: 8 * 1024,
+  headersTimeout: 5_000,
+  requestTimeout: 10_000,
+  connectionsCheckingInterval: 1_000,
+};
+
+async function handle(
+  request: IncomingMessage,
+  response: ServerResponse,
+  sources: HttpSources,
+): Promise<void> {
+  let answer: Answer;
+  try {
+    answer = await route(request, response, sources);
+  } catch (err) {
+    sources.logger.error({ err, path: pathOf(request) }, 'an HTTP request failed');
+    answer = json(500, { error: 'the request failed, the log says why' });
+  }
+  const { status, type, body, headers } = answer;
+  response.writeHead(status, {
+    'content-type': type,
+    'content-length': Buffer.byteLength(body),
+    'cache-control': 'no-store',
+    ...(status === 405 ? { allow: 'GET, HEAD' } : {}),
+    ...headers,
+  });
+  response.end(body);
+}
+
+/** Without the query, which may hold the code of a login. */
+const pathOf = ({ url = '' }: IncomingMessage): string => url.split('?', 1)[0]!;
+
+async function route(
+  request: IncomingMessage,
+  response: ServerResponse,
+  sources: HttpSources,
+): Promise<Answer> {
+  const path = pathOf(request);
+  if (sources.console !== undefined && (path === '/' || path.startsWith('/console/'))) {
+    const gone = new AbortController();
+    response.once('close', () => gone.abort());
+    return sources.console.answer(request, path, gone.signal);
+  }
+  const page = pages.get(path);
+  if (page === undefined) {
+    return json(404, { error: `there is no such page, there are ${[...pages.keys()].join(', ')}` });
+  }
+  if (request.method !== 'GET' && request.method !== 'HEAD') {
+    return json(405, { error: 'this page can only be read, use GET' });
+  }
+  if (sources.hidesPages && !isFromOwnMachine(request.socket)) {
+    return json(403, {
+      error: 'other machines read metrics and health only with http.insecure=true',
+    });
+  }
+  return page(sources);
+}
+
+type Page = (sources: HttpSources) => Answer | Promise<Answer>;
+
+const pages: ReadonlyMap<string, Page> = new Map<string, Page>([
+  ['/metrics', exposeMetrics],
+  ['/healthz', () => json(200, { healthy: true })],
+  ['/readyz', reportReadiness],
+  ['/readyz/replicas', reportReplicas],
+]);
+
+async function exposeMetrics({ metrics }: HttpSources): Promise<Answer> {
+  return { status: 200, type: metrics.contentType, body: await metrics.expose() };
+}
+
+function reportReadiness({ readiness }: HttpSources): Answer {
+  const state = readiness();
+  return json(state.ready ? 200 : 503, state);
+}
+
+/** A rolling restart waits for this before it stops the next node. */
+function reportReplicas({ readiness }: HttpSources): Answer {
+  const state = readiness();
+  if (state.laggingReplicas === undefined) return json(state.ready ? 200 : 503, state);
+  const reasons = [...state.reasons, 'replicas have to catch up'];
+  return json(503, { ...state, ready: false, reasons });
+}
+
+export const json = (status: number, body: unknown): Answer => ({
+  status,
+  type: 'application/json; charset=utf-8',
+  body: `${JSON.stringify(body)}\n`,
+});
+
+function closeServer(server: Server, sockets: ReadonlySet<Socket>): Promise<void> {
+  return new Promise((resolve) => {
+    server.close(() => resolve());
+    for (const socket of sockets) socket.destroy();
+  });
+}

@@ -1,0 +1,105 @@
+import type { BrokerApi } from '../../broker/broker-api.ts';
+import type { Env } from '../../env/ports.ts';
+import type { KafkaConfig } from '../../kafka/kafka-config.ts';
+import { KafkaConnections } from '../../kafka/kafka-connections.ts';
+import { KafkaListener, type ListenerTls } from '../../kafka/kafka-listener.ts';
+import { endpointsOf } from '../../kafka/listener-endpoints.ts';
+import type { BrokerListener } from '../../metadata/metadata-records.ts';
+import { nodeCaller } from '../../model/caller.ts';
+import type { KafkaListenerPlan } from './kafka-listeners.ts';
+import { listening } from './listening.ts';
+
+export interface KafkaServerParts {
+  readonly env: Env;
+  readonly broker: BrokerApi;
+  readonly config: KafkaConfig;
+  onRefused(reason: string, peer: string, detail?: string): void;
+}
+
+/**
+ * The Kafka API with all its listeners. They open before the broker registers, as the registration
+ * holds their addresses. Clients wait until `begin`, when the broker knows the metadata.
+ */
+export class KafkaServer {
+  readonly #parts: KafkaServerParts;
+  readonly #connections: KafkaConnections;
+  readonly #listeners: KafkaListener[] = [];
+  readonly #advertised: BrokerListener[] = [];
+  readonly #begun = Promise.withResolvers<void>();
+
+  private constructor(parts: KafkaServerParts) {
+    this.#parts = parts;
+    this.#connections = new KafkaConnections({ ...parts.env, onRefused: parts.onRefused });
+  }
+
+  /** Opens all listeners, or closes them again and rejects. */
+  static async open(
+    plans: readonly KafkaListenerPlan[],
+    tls: ListenerTls | undefined,
+    parts: KafkaServerParts,
+  ): Promise<KafkaServer> {
+    const server = new KafkaServer(parts);
+    try {
+      for (const plan of plans) await server.#listen(plan, tls);
+    } catch (error) {
+      await server.close(0);
+      throw error;
+    }
+    return server;
+  }
+
+  /** `HOST:PORT` of every listener, in the order of the settings. */
+  get addresses(): string[] {
+    return this.#listeners.map(({ text }) => text);
+  }
+
+  /** Where clients find this broker, for its registration. */
+  get advertised(): readonly BrokerListener[] {
+    return this.#advertised;
+  }
+
+  get connectionCount(): number {
+    return this.#listeners.reduce((sum, { connectionCount }) => sum + connectionCount, 0);
+  }
+
+  /** Starts to serve clients. */
+  begin(): void {
+    this.#begun.resolve();
+  }
+
+  /** Resolves when all requests are answered, or after `timeoutMs`. */
+  async close(timeoutMs: number): Promise<void> {
+    this.#connections.stop();
+    const closed = Promise.all(this.#listeners.map((listener) => listener.close()));
+    const cut = (): void => {
+      for (const listener of this.#listeners) listener.cut();
+    };
+    const timer = timeoutMs > 0 ? this.#parts.env.timers.after(timeoutMs, cut) : null;
+    if (timer === null) cut();
+    await closed;
+    timer?.cancel();
+  }
+
+  async #listen(plan: KafkaListenerPlan, tls: ListenerTls | undefined): Promise<void> {
+    const { broker, config, onRefused } = this.#parts;
+    const { name, isTls, isSasl } = plan;
+    const { describeCluster } = broker.as(nodeCaller);
+    const begun = this.#begun.promise;
+    const opening = KafkaListener.listen(
+      plan.address,
+      this.#connections,
+      {
+        broker,
+        config,
+        needsSasl: isSasl,
+        endpoints: (departed) => endpointsOf(describeCluster().brokers, name, departed),
+      },
+      { onRefused, begun, ...(isTls && tls !== undefined ? { tls } : {}) },
+    );
+    const listener = await listening('kafka.listeners', plan.address, opening);
+    this.#listeners.push(listener);
+    const address = plan.advertised ?? listener.address;
+    const securityProtocol = (isSasl ? 'SASL_' : '') + (isTls ? 'SSL' : 'PLAINTEXT');
+    this.#advertised.push({ name, ...address, securityProtocol });
+  }
+}

@@ -1,0 +1,371 @@
+import type { Broker } from '../../broker/broker.ts';
+import { serveEndOffsets } from '../../broker/end-offsets.ts';
+import { MemoryBudget } from '../../broker/memory-budget.ts';
+import {
+  cutPeerMethods,
+  erasurePeerMethods,
+  queuePeerMethods,
+  schedulePeerMethods,
+  servePeers,
+  transactionPeerMethods,
+} from '../../broker/peer-services.ts';
+import type { ControllerApi, ControllerNode } from '../../controller/api/controller-api.ts';
+import { serveController } from '../../controller/api/controller-service.ts';
+import { forwardingController } from '../../controller/api/forwarding-controller.ts';
+import type { Controller } from '../../controller/controller.ts';
+import type { Env } from '../../env/ports.ts';
+import type { MetadataImage } from '../../metadata/image.ts';
+import type { RegisterBrokerRecord } from '../../metadata/metadata-records.ts';
+import { ApiError, Errors } from '../../model/errors.ts';
+import type { NodeId } from '../../model/ids.ts';
+import type { FormedCluster, KnownLeader } from '../../quorum/bootstrap/bootstrap.ts';
+import { Bootstrap } from '../../quorum/bootstrap/bootstrap-driver.ts';
+import { hasMoved } from '../../quorum/bootstrap/copy-check.ts';
+import { lostDisk } from '../../quorum/bootstrap/lost-disk.ts';
+import type { MetadataQuorum } from '../../quorum/metadata-quorum.ts';
+import { PEER_MESSAGE_BYTES_MAX } from '../../quorum/peers/peer-frames.ts';
+import { PeerLinks } from '../../quorum/peers/peer-network.ts';
+import { beginStorage } from '../../quorum/storage/begin-storage.ts';
+import {
+  type Configuration,
+  isMember,
+  isVoter,
+  type Member,
+  memberOf,
+} from '../../raft/configuration.ts';
+import { serveReplicas } from '../../replication/replica-network.ts';
+import { HandlerTable } from '../../rpc/method.ts';
+import { NodeChannels } from '../../rpc/node-channels.ts';
+import type {
+  Listener,
+  OnRefused,
+  ServerHandlers,
+  TlsOptions,
+  Transport,
+} from '../../rpc/transport.ts';
+import type { Logger } from '../../telemetry/logger.ts';
+import { listening } from '../listeners/listening.ts';
+import { CopyGuard } from '../storage/copy-guard.ts';
+import type { DataDirectory } from '../storage/data-directory.ts';
+import { PeerGate, type PeerGateOptions } from './peer-gate.ts';
+import { serveRelay } from './relay.ts';
+
+/** The memory for messages from peers. It fits the chunks of two snapshots, and other traffic. */
+const MEMORY_BYTES = 4 * PEER_MESSAGE_BYTES_MAX;
+/** A peer opens a few streams of its own, and forwards the calls of its clients. */
+const STREAMS_PER_CONNECTION = 1_000;
+const MAX_CONNECTIONS = 1_000;
+const HANDSHAKE_TIMEOUT_MS = 10_000;
+const IDLE_MS = 600_000;
+const MESSAGE_TIMEOUT_MS = 60_000;
+const CLOSE_GRACE_MS = 0;
+
+export interface PeerServerOptions {
+  /** Where the nodes that form the cluster listen. */
+  readonly voters: ReadonlyMap<NodeId, string>;
+  readonly listener: string;
+  /** If empty, the node advertises its address in `voters`, or else the one where it listens. */
+  readonly advertised: string;
+  /** The cluster that this node must belong to, or empty for any. */
+  readonly clusterId: string;
+  readonly heartbeatIntervalMs: number;
+  readonly tls: TlsOptions | undefined;
+  readonly gate: Omit<PeerGateOptions, 'tls' | 'addresses'>;
+  /** The id under which the broker of this process registers. */
+  readonly incarnationId: string;
+  /** See `sharedSettings`. */
+  readonly settings: ReadonlyMap<string, string>;
+}
+
+export interface PeerServerParts {
+  readonly env: Env;
+  readonly transport: Transport;
+  readonly logger: Logger;
+  readonly onRefused: OnRefused;
+  /** The handlers of the gRPC listener, once it is open. */
+  readonly grpcHandlers: () => ServerHandlers | undefined;
+  /** Makes the node give up its start. */
+  endStart(reason: string, error: Error): void;
+}
+
+/**
+ * This node among its peers: it listens for them, forms or joins a cluster with them, and carries
+ * Raft.
+ */
+export class PeerServer {
+  /** For calls to the other nodes. */
+  readonly channels: NodeChannels;
+  readonly gate: PeerGate;
+  readonly #options: PeerServerOptions;
+  readonly #parts: PeerServerParts;
+  readonly #data: DataDirectory;
+  readonly #self: Member;
+  readonly #address: string;
+  readonly #peers: PeerLinks;
+  readonly #bootstrap: Bootstrap;
+  #listener: Listener | undefined;
+  #image: () => MetadataImage | undefined = () => undefined;
+  /** This node's controller, once the node takes part in the quorum. */
+  #controller: Controller | undefined;
+  #hasKnownLeader = false;
+  /** Missing on a node that has started empty. */
+  #guard: CopyGuard | undefined;
+
+  constructor(data: DataDirectory, options: PeerServerOptions, parts: PeerServerParts) {
+    const { identity } = data;
+    this.#data = data;
+    this.#options = options;
+    this.#parts = parts;
+    this.#self = { id: identity.nodeId, directoryId: identity.directoryId };
+    const { advertised, voters, listener, heartbeatIntervalMs, clusterId } = options;
+    const ofNodes = { tls: options.tls, addresses: [...voters.values()] };
+    this.gate = new PeerGate({ ...options.gate, ...ofNodes }, parts.logger, parts.onRefused);
+    // In the first round of a move to TLS, other nodes do not take it yet.
+    const tls = options.gate.peerTlsMode === 'accept' ? undefined : options.tls;
+    const { incarnationId } = options;
+    this.#address = advertised || (voters.get(this.#self.id) ?? listener);
+    this.channels = new NodeChannels(
+      parts.transport,
+      { maxMessageBytes: PEER_MESSAGE_BYTES_MAX, ...(tls === undefined ? {} : { tls }) },
+      (id) =>
+        this.#peers.addressOf(id) ?? (this.#image()?.brokers.get(id)?.peerAddress || undefined),
+    );
+    tls?.whenRenewed?.(() => this.channels.renew(parts.env.timers));
+    const own = {
+      self: this.#self,
+      address: this.#address,
+      processId: incarnationId,
+      ...(tls === undefined ? {} : { tls }),
+    };
+    this.#peers = new PeerLinks(
+      { ...own, heartbeatIntervalMs, settings: options.settings },
+      {
+        ...parts.env,
+        ...parts,
+        addressesOf: (id) => this.#addressesOf(id),
+        gone: (id, address) => this.#controller?.processIsGone(id, address),
+        superseded: (detail) => this.#superseded(detail),
+        processInService: (id) => this.#image()?.brokers.get(id)?.incarnationId,
+      },
+    );
+    this.#bootstrap = new Bootstrap(
+      { ...own, clusterId, voters },
+      {
+        ...parts.env,
+        ...parts,
+        begin: async (beginning) => {
+          await beginStorage(data.quorum.storage, beginning.initial);
+          await data.nameCluster(beginning.clusterId);
+        },
+        heardOf: (member, address) => this.#peers.learnAddress(member, address),
+      },
+    );
+  }
+
+  /** `HOST:PORT` that others are told. */
+  get advertisedAddress(): string {
+    return this.#address;
+  }
+
+  get connectionCount(): number {
+    return this.#listener?.connectionCount ?? 0;
+  }
+
+  /** Reasons that keep this node from taking part in its cluster; empty if none is known. */
+  get trouble(): string {
+    return this.#bootstrap.trouble;
+  }
+
+  /** Sends the requests of this node to the active controller, wherever that is. */
+  forwarding(node: ControllerNode): ControllerApi {
+    return forwardingController(this.#self.id, node, {
+      ...this.#parts.env,
+      replica: node.controller.replica,
+      channelOf: (id) => this.channels.to(id),
+    });
+  }
+
+  /**
+   * Serves peers, who may ask this node's controller and follow its partitions.
+   *
+   * @param broker undefined until the node has made it
+   */
+  async listen(node: ControllerNode, broker: () => Broker | undefined): Promise<void> {
+    const { transport, onRefused } = this.#parts;
+    const { listener, tls, gate } = this.#options;
+    const table = new HandlerTable(onRefused);
+    serveController(table, node);
+    serveReplicas(table, () => broker()?.services.replicas.network);
+    serveEndOffsets(table, () => broker()?.services.replicas);
+    servePeers(table, queuePeerMethods, () => broker()?.services.queues.service);
+    servePeers(table, cutPeerMethods, () => broker()?.services.cuts.service);
+    servePeers(table, erasurePeerMethods, () => broker()?.services.erasures.service);
+    servePeers(table, schedulePeerMethods, () => broker()?.services.schedules.service);
+    servePeers(table, transactionPeerMethods, () => broker()?.services.transactions.service);
+    serveRelay(table, this.#parts.grpcHandlers);
+    this.#peers.addHandlers(table);
+    this.#bootstrap.addHandlers(table);
+    if (tls !== undefined) this.gate.guard(table);
+    const opening = transport.listen(listener, table, {
+      maxMessageBytes: PEER_MESSAGE_BYTES_MAX,
+      maxStreamsPerConnection: STREAMS_PER_CONNECTION,
+      maxConnections: MAX_CONNECTIONS,
+      maxConnectionsPerAddress: MAX_CONNECTIONS,
+      handshakeTimeoutMs: HANDSHAKE_TIMEOUT_MS,
+      connectionIdleMs: IDLE_MS,
+      messageTimeoutMs: MESSAGE_TIMEOUT_MS,
+      stalledReaderMs: MESSAGE_TIMEOUT_MS,
+      memory: new MemoryBudget(MEMORY_BYTES),
+      onRefused,
+      takesPlain: gate.peerTlsMode !== 'required',
+      ...(tls === undefined ? {} : { tls }),
+    });
+    this.#listener = await listening('peer.listener', listener, opening);
+  }
+
+  /**
+   * Makes an empty node part of a cluster, however long that takes. Rejects after `giveUp`, and if
+   * the folder is a copy of one that is in use.
+   *
+   * @param registrations the newest ones in the folder
+   */
+  async enter(registrations: ReadonlyMap<NodeId, RegisterBrokerRecord>): Promise<void> {
+    const { identity, quorum, path } = this.#data;
+    const { clusterId } = identity;
+    if (clusterId === '') {
+      await this.#bootstrap.run();
+      return;
+    }
+    this.#bootstrap.answerAs(this.#formed(quorum.storedMembers, null));
+    const placed = [...registrations.values()].filter(({ peerAddress }) => peerAddress !== '');
+    const where = {
+      self: this.#self,
+      clusterId,
+      processId: this.#options.incarnationId,
+      address: this.#address,
+      listed: this.#options.voters,
+      recorded: new Map(placed.map(({ nodeId, peerAddress }) => [nodeId, peerAddress])),
+    };
+    const ask = (address: string) => this.#bootstrap.identify(address);
+    this.#guard = new CopyGuard(path, where, { ...this.#parts.env, ask });
+    await this.#guard.check(quorum.storage.hardState.last.index);
+    // A start that was given up leaves the guard without answers, which must not count as a pass.
+    this.#bootstrap.throwIfClosed();
+    if (hasMoved(where)) await this.#data.noteMove();
+  }
+
+  /** Takes part in the quorum, whose log `replica` follows. */
+  takePart(controller: Controller): void {
+    const { quorum, identity } = this.#data;
+    const { replica } = controller;
+    this.#controller = controller;
+    replica.onLeader(() => {
+      this.#hasKnownLeader ||= replica.leaderId !== null;
+      if (this.#hasKnownLeader) this.#guard?.close();
+    });
+    this.#guard?.watch((error) => this.#parts.endStart('its folder is a copy', error));
+    // This waits until the controller is active, as only then can it fence the nodes that it finds
+    // gone.
+    replica.whenActive((isActive) => {
+      if (isActive) this.#peers.retry();
+    });
+    this.#image = () => replica.image;
+    this.gate.follow(replica.image);
+    replica.onImage((_, image) => this.gate.follow(image));
+    this.#peers.start(identity.clusterId, quorum);
+    replica.whenMembersChange(({ voters, learners }) =>
+      this.#peers.keepOnly([...voters, ...learners]),
+    );
+    quorum.start(this.#self, this.#peers, replica);
+    this.#electSoon(quorum);
+    this.#bootstrap.serve({
+      formed: () => this.#formed(quorum.status.configuration, quorum.status.leader),
+      onJoin: (member) => letIn(quorum, member),
+    });
+  }
+
+  /** Stops looking and waiting for a cluster. */
+  giveUp(): void {
+    this.#bootstrap.close();
+    this.#guard?.close();
+  }
+
+  async close(): Promise<void> {
+    this.giveUp();
+    await this.#peers.close();
+    await Promise.all([this.#listener?.close(CLOSE_GRACE_MS), this.channels.close()]);
+  }
+
+  /**
+   * After a restart of all nodes, an election timeout would only prolong the outage. But a voter
+   * that has not answered may have been recovered, and needs that time to say so.
+   */
+  #electSoon(quorum: MetadataQuorum): void {
+    const { configuration, epoch } = quorum.status;
+    if (!isVoter(configuration, this.#self)) return;
+    const others = configuration.voters.filter(({ id }) => id !== this.#self.id);
+    this.#peers.greet(others, () => {
+      if (!this.#hasKnownLeader && quorum.status.epoch === epoch) quorum.hurry();
+    });
+  }
+
+  /**
+   * Keeps old voters that return from reviving their cluster. A process that has known a leader
+   * goes on: the recovery may be a mistake, and one node must not stop a working majority.
+   */
+  #superseded(detail: string): void {
+    if (!this.#hasKnownLeader) this.#parts.endStart('its cluster was recovered', new Error(detail));
+  }
+
+  /**
+   * A node that has moved says so itself when it starts; the settings help when many have moved.
+   */
+  #addressesOf(id: NodeId): string[] {
+    const broker = this.#image()?.brokers.get(id);
+    const registered = broker && this.#guard?.mayDial(broker) !== false ? broker.peerAddress : '';
+    return [registered, this.#options.voters.get(id)].filter(
+      (each) => each !== undefined && each !== '',
+    ) as string[];
+  }
+
+  #formed(current: Configuration, leader: Member | null): FormedCluster {
+    const { quorum, identity } = this.#data;
+    const { snapshot } = quorum.storage;
+    // After a later snapshot the first members are not known any more. A node that begins so late
+    // gets that snapshot.
+    const initial = snapshot?.last.index === 0 ? snapshot.configuration : current;
+    return { clusterId: identity.clusterId, initial, current, leader: this.#known(leader) };
+  }
+
+  #known(leader: Member | null): KnownLeader | undefined {
+    if (leader === null) return undefined;
+    const address = leader.id === this.#self.id ? this.#address : this.#peers.addressOf(leader.id);
+    return { id: leader.id, address: address ?? '' };
+  }
+}
+
+/** Adds a node as a learner, which receives the log and does not vote. */
+async function letIn(quorum: MetadataQuorum, member: Member): Promise<void> {
+  const { configuration } = quorum.status;
+  if (isMember(configuration, member)) return;
+  const namesake = memberOf(configuration, member.id);
+  if (namesake !== undefined) {
+    if (isVoter(configuration, namesake)) {
+      const detail = `node ${member.id} is a voter with data directory ${namesake.directoryId}, this one is ${member.directoryId}: ${lostDisk(member.id)}`;
+      throw new ApiError(Errors.INVALID_REQUEST, detail);
+    }
+    // A learner has no vote, so it can be replaced even if its disk has lost data.
+    await change(quorum, { kind: 'remove', member: namesake });
+  }
+  await change(quorum, { kind: 'add-learner', member });
+}
+
+async function change(
+  quorum: MetadataQuorum,
+  step: Parameters<MetadataQuorum['changeMembership']>[0],
+): Promise<void> {
+  const refused = await quorum.changeMembership(step);
+  if (refused === null) return;
+  const detail = `node ${step.member.id} is not let in now: ${refused}`;
+  throw new ApiError(Errors.NOT_CONTROLLER, detail);
+}

@@ -1,0 +1,103 @@
+import { dirname, resolve } from 'node:path';
+import { accessSettings } from '../../access/access-config.ts';
+import { SettingError } from '../../config/setting.ts';
+import { readYaml } from '../../config/settings-file.ts';
+import { checkAcl } from '../../controller/access/acls.ts';
+import { problemOfUserName } from '../../controller/access/users.ts';
+import { FileError, type FileSystem } from '../../env/ports.ts';
+import type { Acl } from '../../model/acl.ts';
+import { ApiError } from '../../model/errors.ts';
+import { aclsOf, type Grant } from '../../model/grants.ts';
+
+/** The first users and rights of a cluster. */
+export interface FirstAccess {
+  /** The cluster takes them if it has not had this revision, or a higher one. By default 1. */
+  readonly revision?: number | undefined;
+  /** Passwords by user name. */
+  readonly users?: Readonly<Record<string, string>> | undefined;
+  readonly grants?: readonly Grant[] | undefined;
+}
+
+export interface CheckedAccess {
+  /** With `next` the cluster takes them at each start. */
+  readonly revision: number | 'next';
+  readonly users: readonly (readonly [name: string, password: string])[];
+  readonly acls: readonly Acl[];
+}
+
+/** Each takes a few milliseconds to hash. */
+const MAX_USERS = 1_000;
+
+/**
+ * Reads `access.file`. In it a user may also be `{ passwordFile: PATH }`, for secrets that are
+ * mounted as files.
+ *
+ * @throws SettingError, which never holds a password
+ */
+export async function readAccessFile(path: string, files: FileSystem): Promise<CheckedAccess> {
+  const read = async (file: string): Promise<string> =>
+    new TextDecoder().decode(await files.readFile(file));
+  try {
+    const given = (await readYaml(
+      accessSettings.file.key,
+      path,
+      await read(path),
+    )) as FirstAccess | null;
+    const users: Record<string, unknown> = isMap(given?.users) ? given.users : {};
+    for (const [name, user] of Object.entries(users)) {
+      if (!isMap(user) || typeof user['passwordFile'] !== 'string') continue;
+      users[name] = (await read(resolve(dirname(path), user['passwordFile']))).replace(
+        /\r?\n$/,
+        '',
+      );
+    }
+    return checkFirstAccess(
+      given ?? {},
+      (problem) => new SettingError(accessSettings.file.key, problem, path),
+    );
+  } catch (error) {
+    throw error instanceof FileError
+      ? new SettingError(accessSettings.file.key, error.message)
+      : error;
+  }
+}
+
+/** @throws the result of `invalid` */
+export function checkFirstAccess(
+  given: FirstAccess,
+  invalid: (problem: string) => Error,
+): CheckedAccess {
+  if (
+    !isMap(given as unknown) ||
+    Object.keys(given).some((key) => !['revision', 'users', 'grants'].includes(key))
+  )
+    throw invalid('may have only revision, users and grants');
+  const { revision = 1, users = {}, grants = [] } = given;
+  if (!Number.isInteger(revision) || revision < 1 || revision >= 2 ** 31)
+    throw invalid('revision must be a whole number from 1 on');
+  if (!isMap(users) || Object.keys(users).length > MAX_USERS)
+    throw invalid(`users must map at most ${MAX_USERS} names to their passwords`);
+  Object.entries(users).forEach(([name, password], at) => {
+    // A line that lacks its space, such as `alice:secret`, would put the password into the name.
+    if (problemOfUserName(name) !== undefined)
+      throw invalid(
+        `the name of user number ${at + 1} is reserved, or has a colon or a control character`,
+      );
+    if (typeof password !== 'string' || password === '')
+      throw invalid(
+        `user ${JSON.stringify(name)} needs a password right behind its name, in quotes if it looks like a number; access.file also takes { passwordFile: PATH }`,
+      );
+  });
+  if (!Array.isArray(grants)) throw invalid('grants must be a list');
+  try {
+    const acls = grants.flatMap(aclsOf);
+    const wrong = acls.map(checkAcl).find((refusal) => refusal !== null);
+    if (wrong !== undefined) throw invalid(wrong.detail);
+    return { revision, users: Object.entries(users), acls };
+  } catch (error) {
+    throw error instanceof ApiError ? invalid(error.message) : error;
+  }
+}
+
+const isMap = (value: unknown): value is Record<string, unknown> =>
+  typeof value === 'object' && value !== null && !Array.isArray(value);

@@ -1,0 +1,101 @@
+import type { Clock, Timer, Timers } from '../../env/ports.ts';
+import type { Logger } from '../../telemetry/logger.ts';
+import type { Gauge, Metrics } from '../../telemetry/metrics.ts';
+import type { Certificates } from './tls-files.ts';
+
+/** How often the files are read again. */
+const LOOK_MS = 60_000;
+const DAY_MS = 86_400_000;
+/** From this many days before a certificate expires, the node warns once a day. */
+const WARNING_DAYS = 30;
+
+export interface CertificateWatchParts {
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly logger: Logger;
+  readonly metrics: Metrics;
+}
+
+interface Watched {
+  readonly certificates: Certificates;
+  readonly expiry: Gauge;
+  /** The last logged reason why the files could not be loaded. */
+  trouble: string;
+  warnedMs: number;
+}
+
+/** Loads renewed certificates while the node runs, and warns of those that will soon expire. */
+export class CertificateWatch {
+  readonly #parts: CertificateWatchParts;
+  readonly #watched: readonly Watched[];
+  #timer: Timer | undefined;
+  #isClosed = false;
+
+  constructor(all: readonly Certificates[], parts: CertificateWatchParts) {
+    this.#parts = parts;
+    const expiry = parts.metrics.gauge(
+      'varve_server_certificate_expiry_seconds',
+      'When the certificate of a listener expires, in seconds since 1970.',
+      ['settings'],
+    );
+    this.#watched = all.map((certificates) => ({
+      certificates,
+      trouble: '',
+      warnedMs: Number.NEGATIVE_INFINITY,
+      expiry: expiry.labels(certificates.settings.prefix),
+    }));
+    for (const each of this.#watched) this.#tellOfExpiry(each);
+    this.#lookLater();
+  }
+
+  async renew(): Promise<void> {
+    await Promise.all(this.#watched.map((each) => this.#renew(each)));
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+  }
+
+  #lookLater(): void {
+    if (this.#isClosed || this.#watched.length === 0) return;
+    this.#timer = this.#parts.timers.after(LOOK_MS, () => {
+      void this.renew().then(() => this.#lookLater());
+    });
+  }
+
+  async #renew(watched: Watched): Promise<void> {
+    const { certificates } = watched;
+    const { prefix: settings } = certificates.settings;
+    try {
+      const isNew = await certificates.renew();
+      watched.trouble = '';
+      if (isNew) {
+        const expires = new Date(certificates.expiresMs).toISOString();
+        this.#parts.logger.info({ settings, expires }, 'a renewed certificate is in use');
+        watched.warnedMs = Number.NEGATIVE_INFINITY;
+      }
+    } catch (error) {
+      // A certificate and its key are often replaced one after the other.
+      const reason = (error as Error).message;
+      const isKnown = reason === watched.trouble;
+      watched.trouble = reason;
+      const message = 'certificates cannot be read again; those from before stay in use';
+      if (!isKnown) this.#parts.logger.warn({ settings, reason }, message);
+    }
+    this.#tellOfExpiry(watched);
+  }
+
+  #tellOfExpiry(watched: Watched): void {
+    const { expiresMs, settings } = watched.certificates;
+    watched.expiry.set(expiresMs / 1000);
+    const nowMs = this.#parts.clock.wallMs();
+    const leftMs = expiresMs - nowMs;
+    if (leftMs > WARNING_DAYS * DAY_MS || nowMs - watched.warnedMs < DAY_MS) return;
+    watched.warnedMs = nowMs;
+    const expires = new Date(expiresMs).toISOString();
+    const fields = { settings: settings.prefix, file: settings.certFile, expires };
+    if (leftMs > 0) this.#parts.logger.warn(fields, 'a certificate expires soon');
+    else this.#parts.logger.error(fields, 'a certificate has expired: it is refused by others');
+  }
+}

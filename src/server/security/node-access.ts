@@ -1,0 +1,155 @@
+import { fileURLToPath } from 'node:url';
+import {
+  type AccessConfig,
+  accessSettings,
+  modeOf,
+  principalsIn,
+} from '../../access/access-config.ts';
+import { allows } from '../../access/decision.ts';
+import { saltPassword } from '../../codec/scram.ts';
+import { type GivenSettings, parseSettings } from '../../config/parse-settings.ts';
+import { SettingError } from '../../config/setting.ts';
+import { checkAccessLevel } from '../../controller/access/access-checks.ts';
+import type { Env } from '../../env/ports.ts';
+import { principalMapper } from '../../login/certificates.ts';
+import { type LoginConfig, loginSettings } from '../../login/login-config.ts';
+import { checkTokenSettings } from '../../login/tokens.ts';
+import type { MetadataImage } from '../../metadata/image.ts';
+import { CLUSTER_NAME } from '../../model/acl.ts';
+import { nodeCaller } from '../../model/caller.ts';
+import { ApiError } from '../../model/errors.ts';
+import type { UserChange } from '../../rpc/generated/varve/v1/access.ts';
+import { AuditLog, type AuditSink } from '../../telemetry/audit-log.ts';
+import type { Logger } from '../../telemetry/logger.ts';
+import type { Metrics } from '../../telemetry/metrics.ts';
+import type { MetadataNode } from '../metadata-node.ts';
+import { type CheckedAccess, readAccessFile } from './access-file.ts';
+import { AuditFile } from './audit-file.ts';
+
+interface Parts {
+  readonly env: Env;
+  readonly logger: Logger;
+  readonly metrics: Metrics;
+}
+
+/**
+ * What a node needs for access control beside its broker: the settings, the audit log and the first
+ * users.
+ */
+export class NodeAccess {
+  readonly accessConfig: AccessConfig;
+  readonly loginConfig: LoginConfig;
+  readonly audit: AuditLog;
+  readonly #parts: Parts;
+  readonly #file: AuditFile | undefined;
+  #first: CheckedAccess | undefined;
+
+  /** @throws SettingError */
+  constructor(settings: GivenSettings, parts: Parts) {
+    const { env, logger, metrics } = parts;
+    this.#parts = parts;
+    this.accessConfig = parseSettings(accessSettings, settings);
+    this.loginConfig = parseSettings(loginSettings, settings);
+    const { superUsers, auditFile, auditFileBytes } = this.accessConfig;
+    principalsIn(accessSettings.superUsers.key, superUsers);
+    principalMapper(this.loginConfig.principalRules);
+    checkTokenSettings(this.loginConfig);
+    let warnedMs = Number.NEGATIVE_INFINITY;
+    const onLost = (lines: number, err: unknown): void => {
+      this.audit.drop(lines);
+      if (env.clock.monotonicMs() - warnedMs < 10_000) return;
+      warnedMs = env.clock.monotonicMs();
+      logger.error({ err }, 'the audit log cannot be written');
+    };
+    if (auditFile !== '') this.#file = new AuditFile(auditFile, auditFileBytes, { ...env, onLost });
+    const toLogger: AuditSink = ({ time: _, ...audit }) => {
+      logger.info({ audit }, 'audit');
+      return true;
+    };
+    this.audit = new AuditLog(this.#file?.sink ?? toLogger, env, metrics);
+  }
+
+  /**
+   * Opens the files that the settings name.
+   *
+   * @param first stands in place of `access.file`
+   * @throws SettingError
+   */
+  async open(first: CheckedAccess | undefined): Promise<void> {
+    const { file } = this.accessConfig;
+    this.#first =
+      first ?? (file === '' ? undefined : await readAccessFile(file, this.#parts.env.files));
+    const { jwksUrl } = this.loginConfig;
+    if (jwksUrl.startsWith('file:'))
+      await this.#parts.env.files.readFile(fileURLToPath(jwksUrl)).catch((error: Error) => {
+        throw new SettingError(loginSettings.jwksUrl.key, error.message);
+      });
+    await this.#file?.check().catch((error: Error) => {
+      throw new SettingError(accessSettings.auditFile.key, error.message);
+    });
+  }
+
+  /**
+   * Gives the cluster the first users and rights, unless it has had them. The node serves nobody
+   * before.
+   */
+  async applyFirst({ controller, replica, closing: signal }: MetadataNode): Promise<void> {
+    const first = this.#first;
+    this.#first = undefined;
+    if (first === undefined) return;
+    const { fileRevision } = replica.image.access;
+    const revision = first.revision === 'next' ? fileRevision + 1 : first.revision;
+    if (revision <= fileRevision) return;
+    const { random, timers } = this.#parts.env;
+    const { acls } = first;
+    const users: UserChange[] = [];
+    for (const [name, password] of first.users) {
+      users.push({
+        name,
+        passwords: saltPassword(password, random),
+        removedMechanisms: [],
+        removeAll: false,
+      });
+      await new Promise<void>((resolve) => timers.nextTurn(resolve));
+    }
+    try {
+      checkAccessLevel(replica.image);
+      const { isApplied } = await controller.applyAccessFile(
+        { revision, users, acls },
+        { ...nodeCaller, signal },
+      );
+      await replica.reached(await controller.currentPosition(signal), signal);
+      const subject = { revision, users: users.map(({ name }) => name), acls: acls.length };
+      if (isApplied)
+        this.audit.record({
+          event: 'change',
+          principal: nodeCaller.principal,
+          host: '',
+          action: 'applyAccessFile',
+          subject,
+          outcome: 'ok',
+        });
+    } catch (error) {
+      if (!(error instanceof ApiError) || error.error.retriable) throw error;
+      throw new SettingError(accessSettings.file.key, error.message);
+    }
+  }
+
+  /** Warns of settings that leave the cluster open, or without anybody who can manage it. */
+  warnOfSlips(image: MetadataImage): void {
+    const { logger } = this.#parts;
+    const { mode: ownMode, file, superUsers } = this.accessConfig;
+    const mode = modeOf(image, ownMode);
+    if (mode === 'off' && file !== '')
+      logger.warn({ file }, 'access.mode is off, so everybody may do everything');
+    if (mode !== 'enforce' || superUsers !== '') return;
+    for (const { byPattern } of image.access.acls.values())
+      if (byPattern.get(CLUSTER_NAME)?.some((acl) => allows(acl, 'Alter'))) return;
+    logger.warn({}, 'nobody may manage users and ACLs at this node; name a user in super.users');
+  }
+
+  async close(): Promise<void> {
+    this.audit.flush();
+    await this.#file?.written();
+  }
+}

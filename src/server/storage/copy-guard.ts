@@ -1,0 +1,105 @@
+import type { FileSystem, Timer, Timers } from '../../env/ports.ts';
+import { replaceFile } from '../../env/replace-file.ts';
+import { IdentityError } from '../../log/disk/identity.ts';
+import type { BrokerImage } from '../../metadata/image.ts';
+import type { Introduction } from '../../quorum/bootstrap/bootstrap.ts';
+import {
+  addressesToAsk,
+  findCopy,
+  hasMoved,
+  listsOtherAddresses,
+  type Whereabouts,
+} from '../../quorum/bootstrap/copy-check.ts';
+
+/**
+ * Holds the index at which the metadata log ended when the node moved together with other voters.
+ * It is never removed, as a copy must keep away from the originals after a restart, too. It rules
+ * out only registrations up to that index, and never an address that is listed or that a peer
+ * announces.
+ */
+const MOVED_FILE = 'moved-at';
+const ASK_AGAIN_MS = 3_000;
+
+export interface CopyGuardParts {
+  readonly files: FileSystem;
+  readonly timers: Timers;
+  /** Asks which node runs at an address, without telling it this node's address. */
+  ask(address: string): Promise<Introduction | undefined>;
+}
+
+/** Keeps a node that runs on a copy of a data directory away from the cluster of the original. */
+export class CopyGuard {
+  readonly #directory: string;
+  readonly #where: Whereabouts;
+  readonly #parts: CopyGuardParts;
+  #movedAt = -1;
+  #timer: Timer | undefined;
+  #isClosed = false;
+
+  constructor(directory: string, where: Whereabouts, parts: CopyGuardParts) {
+    this.#directory = directory;
+    this.#where = where;
+    this.#parts = parts;
+  }
+
+  /**
+   * Must resolve before the node takes part in the quorum.
+   *
+   * @param lastIndex the end of the metadata log
+   * @throws IdentityError if the original runs
+   */
+  async check(lastIndex: number): Promise<void> {
+    const { files } = this.#parts;
+    const isMoved = hasMoved(this.#where);
+    const isRelisted = listsOtherAddresses(this.#where);
+    const error = isMoved || isRelisted ? await this.#ask() : undefined;
+    if (error !== undefined) throw error;
+    const path = `${this.#directory}/${MOVED_FILE}`;
+    // A node that has never registered has no recorded address to compare.
+    if (isRelisted && (isMoved || !this.#where.recorded.has(this.#where.self.id))) {
+      await replaceFile(files, this.#directory, MOVED_FILE, Buffer.from(`${lastIndex}\n`));
+    }
+    if ((await files.stat(path)) === undefined) return;
+    this.#movedAt = Number.parseInt(Buffer.from(await files.readFile(path)).toString(), 10);
+  }
+
+  /**
+   * Asks again until `close`, as the original may have been down. A copy finds no leader meanwhile.
+   */
+  watch(onCopy: (error: IdentityError) => void): void {
+    if (this.#isClosed) return;
+    this.#timer = this.#parts.timers.after(ASK_AGAIN_MS, async () => {
+      const error = await this.#ask();
+      if (error === undefined) this.watch(onCopy);
+      else if (!this.#isClosed) onCopy(error);
+    });
+  }
+
+  /**
+   * Whether Raft may dial the address of a registration. Voters that have moved together may be
+   * copies whose originals were down when they asked. The old addresses would lead to those.
+   */
+  mayDial({ brokerEpoch }: BrokerImage): boolean {
+    return brokerEpoch > this.#movedAt;
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+  }
+
+  async #ask(): Promise<IdentityError | undefined> {
+    const answers = await Promise.all(
+      addressesToAsk(this.#where).map(async (address) => {
+        const answer = await this.#parts.ask(address);
+        return answer === undefined ? [] : [[address, answer] as const];
+      }),
+    );
+    const found = findCopy(this.#where, new Map(answers.flat()));
+    if (found === undefined) return undefined;
+    const folder = this.#directory;
+    return new IdentityError(
+      `${folder} seems to be a copy, and this node does not start: ${found}. If nodes have moved, stop the old ones first. To make a new cluster of a copy, run "varve quorum recover ${folder}"`,
+    );
+  }
+}

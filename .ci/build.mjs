@@ -12,8 +12,6 @@ import { dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'vite';
 import { pageFiles } from '../src/console/page-files.ts';
-import { ascii } from './build/ascii.mjs';
-import { builtins } from './build/builtins.mjs';
 import { codeSplitting } from './build/chunks.mjs';
 import { portable, WASM_CODECS } from './build/portable.mjs';
 
@@ -47,15 +45,6 @@ const consolePage = {
       : null,
 };
 
-/** After Jest's `resetModules` a late `require` would load a second copy of the client. */
-const eagerClient = {
-  name: 'eager-client',
-  load: (id) =>
-    id.endsWith('/src/testing/load-client.ts')
-      ? "import * as client from '../client/connect.ts'; export const loadClient = async () => client;"
-      : null,
-};
-
 const bundle = (input, output, options) =>
   build({
     root,
@@ -83,7 +72,7 @@ const bundle = (input, output, options) =>
         },
       },
     },
-    plugins: [consolePage, portable(root), builtins, ascii, output.format === 'cjs' && eagerClient],
+    plugins: [consolePage, portable(root)],
   });
 
 const entries = (modules) =>

@@ -7,11 +7,9 @@ const CLI = /\/src\/cli\/run-process\.ts$/;
 /** Not those that run a node or read its files: they may load the whole server. */
 const COMMANDS = /\/cli\/commands\/(?!start|local|backup|log-|snapshot-|quorum-re[cj]|config-docs)/;
 const CLIENT = /\/src\/client\/main\.ts$/;
+const NODE = /\/src\/server\/server\.ts$/;
 /** The embedded broker is the server without the libraries for logs and metrics. */
 const SERVER = /\/src\/testing\/main\.ts$/;
-/** Half of the server. V8 keeps megabytes of memory from parsing all of it in one file. */
-const STORAGE =
-  /\/src\/(server\/(storage\/data-directory|metadata-node)|replication\/replica-manager)\.ts$/;
 
 /**
  * A chunk has all that its modules import, except what an earlier one here has. So none form a
@@ -23,9 +21,8 @@ function chunkOf(id, graph) {
   const isIn = (part) => importers.some((importer) => part.test(importer));
   if (!isIn(CLIENT) && !isIn(SERVER)) return null;
   if (isIn(CLI)) return 'base';
-  if (isIn(CLIENT)) return isIn(SERVER) ? 'protocol' : 'client';
-  if (isIn(COMMANDS)) return 'settings';
-  return isIn(STORAGE) ? 'storage' : 'server';
+  if (isIn(CLIENT)) return isIn(NODE) ? 'protocol' : 'client';
+  return isIn(COMMANDS) ? 'settings' : 'server';
 }
 
 /** The module itself, and all that load it through static imports. */

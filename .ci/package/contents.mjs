@@ -1,32 +1,17 @@
 // What is in the package, and the ways to get it.
-import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { app, check, project, root, run, work } from './workshop.mjs';
 
 export default async function contents() {
-  const dist = join(app(), 'node_modules/varve/dist');
-
-  await check('the code takes one byte for a character in memory', () => {
-    const files = readdirSync(dist, { recursive: true }).filter((file) => /\.c?js$/.test(file));
-    if (files.length === 0) throw new Error(`there is no code in ${dist}`);
-    for (const file of files) {
-      const found = /[^\0-\x7f]/.exec(readFileSync(join(dist, file), 'utf8'));
-      if (found !== null) throw new Error(`${file} contains ${found[0]}`);
-    }
-  });
-
-  await check('an embedded broker loads few files, and the client only when it connects', () => {
+  await check('an embedded broker loads few files', () => {
     const program = `
       import assert from 'node:assert';
       import { registerHooks } from 'node:module';
       const files = [];
       registerHooks({ load(url, context, next) { files.push(url); return next(url, context); } });
-      const hasClient = () => files.some((url) => url.endsWith('/chunks/client.js'));
       const broker = await (await import('varve/testing')).startBroker();
       const own = files.filter((url) => url.includes('/varve/dist/'));
-      assert(own.length <= 16 && !hasClient(), own.join(' '));
-      await (await broker.connect()).close();
-      assert(hasClient());
+      assert(own.length <= 16, own.join(' '));
       await broker.close();`;
     run(app(), process.execPath, ['--input-type=module', '-e', program]);
   });

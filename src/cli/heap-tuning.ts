@@ -2,13 +2,15 @@ import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
 import type { Timers } from '../env/ports.ts';
 
 /** V8 frees young buffers after 64 MB. With less headroom it collects the whole heap first. */
-const HEADROOM_BYTES = 85e6;
-const LEAST_GROWTH_PERCENT = 300;
+const MIN_HEADROOM_BYTES = 85e6;
+const MAX_HEADROOM_BYTES = 500e6;
 const EVERY_MS = 1000;
 
 /** By how much a heap with this many old bytes may grow before the next full collection. */
-const growthPercent = (oldBytes: number): number =>
-  Math.max(LEAST_GROWTH_PERCENT, 100 * Math.round(HEADROOM_BYTES / oldBytes));
+export function growthPercent(oldBytes: number): number {
+  const headroom = Math.min(Math.max(3 * oldBytes, MIN_HEADROOM_BYTES), MAX_HEADROOM_BYTES);
+  return 10 * Math.ceil((10 * headroom) / oldBytes);
+}
 
 /**
  * V8 counts the bytes of buffers as growth of its heap, and gigabytes of them pass through a small

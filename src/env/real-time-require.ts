@@ -16,10 +16,6 @@ export interface RealTimeCopy {
  * the global ones. Its files get them as parameters, the way in which Node gives them `require`.
  * Other packages that it requires are the shared ones.
  *
- * A file is loaded when one of its exports is first read, as a test needs only some. So no file of
- * the package may list the exports of another, call it as a function, or require it only for its
- * effects.
- *
  * @param from the URL of the module that asks for it
  * @returns undefined in a bundle, which has no files of the package
  */
@@ -51,7 +47,7 @@ export function requireInRealTime(name: string, from: string): RealTimeCopy | un
       if (!id.startsWith('.')) return shared(id);
       // Node's own search for the file is slow. The package names each without its `.js`.
       const file = join(dirname(path), id);
-      return id.endsWith('.json') ? shared(file) : atFirstUse(() => load(`${file}.js`));
+      return id.endsWith('.json') ? shared(file) : load(`${file}.js`);
     };
     const scope = {
       ...globals,
@@ -67,12 +63,4 @@ export function requireInRealTime(name: string, from: string): RealTimeCopy | un
   }
 
   return { exports: load(entry), clock: { wallMs: () => RealDate.now() } };
-}
-
-/** Stands for the exports of a file, which is loaded when one of them is read. */
-function atFirstUse(load: () => object): object {
-  const get = (_: object, name: PropertyKey): unknown =>
-    Reflect.get(Object.setPrototypeOf(exports, load()), name);
-  const exports: object = Object.create(new Proxy({}, { get }));
-  return exports;
 }

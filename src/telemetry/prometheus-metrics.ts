@@ -11,12 +11,10 @@ import {
   type Metrics,
 } from './metrics.ts';
 
-// Loads single files: the whole library pulls in the OpenTelemetry API and more, which costs 20 ms
-// at every start.
-const require = createRequire(import.meta.url);
-const ClientCounter: typeof client.Counter = require('@prometheus-io/client/lib/counter.js');
-const ClientGauge: typeof client.Gauge = require('@prometheus-io/client/lib/gauge.js');
-const Registry: typeof client.Registry = require('@prometheus-io/client/lib/registry.js');
+/** The library pulls in the OpenTelemetry API and more, so it is loaded at the first scrape. */
+const library = (): typeof client => createRequire(import.meta.url)('@prometheus-io/client');
+
+type Series = { metricName?: string; labels: object; value: number };
 
 export interface PrometheusOptions {
   /**
@@ -33,62 +31,35 @@ export interface PrometheusOptions {
  * for a value.
  */
 export class PrometheusMetrics implements Metrics {
-  readonly #registry = new Registry(Registry.PROMETHEUS_CONTENT_TYPE);
+  readonly #options: PrometheusOptions;
   readonly #updates: (() => void)[] = [];
-  /** Process metrics are wanted, and there has been no scrape yet. */
-  #lacksProcess: boolean;
+  readonly #metrics = new Map<string, client.Metric>();
+  #registry: client.Registry | undefined;
 
   constructor(options: PrometheusOptions) {
-    this.#lacksProcess = options.processMetrics;
+    this.#options = options;
   }
 
   get contentType(): string {
-    return this.#registry.contentType;
+    return library().Registry.PROMETHEUS_CONTENT_TYPE;
   }
 
   counter(name: string, help: string, labelNames: readonly string[] = []): Family<Counter> {
-    checkMetricName('counter', name);
-    const family = new Members(labelNames, (labels) => new NumberMember(labels));
-    new ClientCounter<string>({
-      name,
-      help,
-      labelNames,
-      registers: [this.#registry],
-      collect() {
-        this.reset();
-        for (const { labels, value } of family.members()) this.inc(labels, value);
-      },
-    });
-    return family;
+    return this.#add('counter', name, help, labelNames, (labels) => new NumberMember(labels));
   }
 
   gauge(name: string, help: string, labelNames: readonly string[] = []): Family<Gauge> {
-    checkMetricName('gauge', name);
-    const family = new Members(labelNames, (labels) => new NumberMember(labels));
-    new ClientGauge<string>({
-      name,
-      help,
-      labelNames,
-      registers: [this.#registry],
-      collect() {
-        this.reset();
-        for (const { labels, value } of family.members()) this.set(labels, value);
-      },
-    });
-    return family;
+    return this.#add('gauge', name, help, labelNames, (labels) => new NumberMember(labels));
   }
 
   histogram(name: string, help: string, labelNames: readonly string[] = []): Family<Histogram> {
-    checkMetricName('histogram', name);
-    const bounds = bucketsFor(name);
-    const family = new Members(labelNames, (labels) => new Buckets(labels, bounds));
-    if (labelNames.length === 0) family.labels();
-    const get = async () => {
-      const values = [...family.members()].flatMap((member) => member.series(name));
-      return { name, help, type: 'histogram', values, aggregator: 'sum' };
-    };
-    this.#registry.registerMetric({ name, get } as unknown as client.Histogram);
-    return family;
+    return this.#add(
+      'histogram',
+      name,
+      help,
+      labelNames,
+      (labels) => new Buckets(labels, bucketsFor(name)),
+    );
   }
 
   beforeExpose(update: () => void): void {
@@ -96,15 +67,36 @@ export class PrometheusMetrics implements Metrics {
   }
 
   async expose(): Promise<string> {
-    if (this.#lacksProcess) this.#collectProcess();
+    this.#registry ??= this.#newRegistry();
     for (const update of this.#updates) update();
+    for (const metric of this.#metrics.values()) this.#registry.registerMetric(metric);
     return this.#registry.metrics();
   }
 
-  #collectProcess(): void {
-    this.#lacksProcess = false;
-    const collect: typeof client.collectDefaultMetrics = require('@prometheus-io/client/lib/defaultMetrics.js');
-    collect({ register: this.#registry });
+  #newRegistry(): client.Registry {
+    const { Registry, collectDefaultMetrics } = library();
+    const register = new Registry(Registry.PROMETHEUS_CONTENT_TYPE);
+    if (this.#options.processMetrics) collectDefaultMetrics({ register });
+    return register;
+  }
+
+  #add<Member extends { series(name: string): Series[] }>(
+    type: 'counter' | 'gauge' | 'histogram',
+    name: string,
+    help: string,
+    labelNames: readonly string[],
+    make: (labels: Labels) => Member,
+  ): Family<Member> {
+    checkMetricName(type, name);
+    assert(!this.#metrics.has(name), 'a metric is registered once');
+    const family = new Members(labelNames, make);
+    if (labelNames.length === 0) family.labels();
+    const get = async () => {
+      const values = [...family.members()].flatMap((member) => member.series(name));
+      return { name, help, type, values, aggregator: 'sum' };
+    };
+    this.#metrics.set(name, { name, get } as unknown as client.Metric);
+    return family;
   }
 }
 
@@ -124,6 +116,10 @@ class NumberMember implements Counter, Gauge {
 
   set(value: number): void {
     this.value = value;
+  }
+
+  series(): Series[] {
+    return [{ labels: this.labels, value: this.value }];
   }
 }
 
@@ -149,7 +145,7 @@ class Buckets implements Histogram {
   }
 
   /** A member with labels has none before its first value. */
-  series(name: string): { metricName: string; labels: object; value: number }[] {
+  series(name: string): Series[] {
     const labels = this.#labels;
     let count = 0;
     const buckets = Array.from(this.#counts, (more, at) => {

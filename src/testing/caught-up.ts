@@ -1,10 +1,10 @@
 import type { Admin } from '../client/admin/admin.ts';
 import type { CallOptions } from '../client/admin/admin-calls.ts';
+import { connect } from '../client/connect.ts';
 import { argumentError, VarveError } from '../client/errors.ts';
 import { milliseconds, onlyKnown, text, topicName } from '../client/options.ts';
 import { partitionName, type TopicPartition } from '../model/ids.ts';
 import { silentLogger } from '../telemetry/logger.ts';
-import { loadClient } from './load-client.ts';
 import type { AdminTarget } from './test-options.ts';
 import { waitUntil } from './wait-until.ts';
 
@@ -37,7 +37,6 @@ export async function caughtUp(
   }
   const timeoutMs = milliseconds('timeoutMs', options.timeoutMs ?? 10_000, 1);
   const names = topics?.map(topicName);
-  const { connect } = await loadClient();
   const client = await connect({ ...target, logger: silentLogger, tracing: false });
   const progress = new GroupProgress(client.admin(), group, names);
   try {

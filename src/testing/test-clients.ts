@@ -1,8 +1,8 @@
 import type { Client } from '../client/client.ts';
 import type { ConnectOptions } from '../client/connect.ts';
+import { connectWith } from '../client/connect.ts';
 import { NodeTimers } from '../env/node-timers.ts';
 import type { Timer, Timers } from '../env/ports.ts';
-import { loadClient } from './load-client.ts';
 
 const NEVER_MS = Number.MAX_SAFE_INTEGER;
 
@@ -22,7 +22,6 @@ export class TestClients implements Timers {
   #isReleased = false;
 
   async connect(options: ConnectOptions): Promise<Client> {
-    const { connectWith } = await loadClient();
     const client = await this.#keepProcess(connectWith(options, this));
     for (const name of ['producer', 'consumer', 'projection', 'databaseProjection'] as const) {
       const make = client[name].bind(client) as (...args: unknown[]) => Closable;

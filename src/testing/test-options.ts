@@ -1,10 +1,10 @@
 import type { TopicSpec } from '../client/admin/admin.ts';
 import type { ConnectOptions } from '../client/connect.ts';
+import { connect } from '../client/connect.ts';
 import { argumentError } from '../client/errors.ts';
 import { onlyKnown, wholeNumber } from '../client/options.ts';
 import type { Grant } from '../model/grants.ts';
 import type { Logger } from '../telemetry/logger.ts';
-import { loadClient } from './load-client.ts';
 
 /**
  * Topics by name, each with its number of partitions, its kind (an event store or a table), or all
@@ -78,7 +78,6 @@ export function topicSpecs(topics: TestTopics = {}): TopicSpec[] {
 /** Leaves a topic as it is if it exists: a broker may start on a folder that it has used before. */
 export async function createTopics(target: AdminTarget, specs: TopicSpec[]): Promise<void> {
   if (specs.length === 0) return;
-  const { connect } = await loadClient();
   const client = await connect({ ...target, tracing: false });
   const outcomes = await client
     .admin()

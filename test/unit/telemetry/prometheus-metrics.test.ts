@@ -95,7 +95,7 @@ test('a wrong number of labels, a name declared twice, a name against the conven
   const metrics = make();
   const family = metrics.counter('varve_a_total', 'A.', ['topic']);
   expect(() => family.labels()).toThrow('a value for each label name');
-  expect(() => metrics.counter('varve_a_total', 'A.')).toThrow('already been registered');
+  expect(() => metrics.counter('varve_a_total', 'A.')).toThrow('registered once');
   expect(() => metrics.counter('varve_a', 'A.')).toThrow('end in _total');
   expect(() => metrics.gauge('varve_b_total', 'B.')).toThrow('end in _total');
   expect(() => metrics.gauge('b', 'B.')).toThrow('varve_ and lower-case words');

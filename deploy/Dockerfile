@@ -10,6 +10,9 @@ COPY .ci .ci
 COPY proto proto
 COPY src src
 RUN node .ci/build.mjs
+# Backups need this optional peer for the role of a pod.
+RUN P=@aws-sdk/credential-provider-node \
+  && npm pkg delete devDependencies.$P peerDependencies.$P && npm pkg set "dependencies.$P=*"
 RUN npm prune --omit=dev --no-save --ignore-scripts --no-audit --no-fund
 
 FROM node:26-slim

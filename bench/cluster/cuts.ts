@@ -15,7 +15,7 @@ const KINDS = {
   killed: 'a cut whose command is killed',
 };
 
-/** The longest that a producer waits for an answer while a backup takes its cut. */
+/** How long a cut holds the high watermarks, and the longest that a producer waits meanwhile. */
 export async function runCuts(nodes: ClusterNodes, rounds: number): Promise<number> {
   await using client = await connect({ brokers: nodes.ids.map((id) => nodes.address(id)) });
   const admin = client.admin();
@@ -48,9 +48,10 @@ export async function runCuts(nodes: ClusterNodes, rounds: number): Promise<numb
     kind,
     name,
     waits: [] as number[],
+    holds: [] as number[],
   }));
   for (let round = 0; round < rounds; round++) {
-    for (const { kind, waits } of results) {
+    for (const { kind, waits, holds } of results) {
       const child = fork(new URL('./cut-command.ts', import.meta.url), [
         nodes.address(1),
         kind,
@@ -60,18 +61,28 @@ export async function runCuts(nodes: ClusterNodes, rounds: number): Promise<numb
         if (code) throw new Error(`the cut ended with ${code}`);
       });
       await Promise.race([once(child, 'message'), ended]);
+      const before = await lastHolds(nodes);
       child.send('go');
       waits.push(await longestWait(ended.then(() => sleep(AFTER_MS))));
+      holds.push(...(await lastHolds(nodes)).filter((ms, at) => ms !== before[at]));
     }
   }
-  console.log(
-    `the longest wait of a producer at ${PARTITIONS} partitions, in ${rounds} rounds (aim: 50 ms)`,
-  );
-  for (const { name, waits } of results) {
-    waits.sort((a, b) => a - b);
-    console.log(
-      `${name}: median ${waits[rounds >> 1]!.toFixed(0)} ms, most ${waits.at(-1)!.toFixed(0)} ms`,
-    );
-  }
+  console.log(`${rounds} rounds at ${PARTITIONS} partitions (aim: a hold of at most 50 ms)`);
+  for (const { name, waits, holds } of results)
+    console.log(`${name}: hold ${spread(holds)}; slowest answer ${spread(waits)}`);
   return 0;
+}
+
+const lastHolds = (nodes: ClusterNodes): Promise<number[]> =>
+  Promise.all(
+    nodes.ids.map(async (id) => {
+      const text = await (await fetch(`http://${nodes.httpAddress(id)}/metrics`)).text();
+      return 1000 * Number(/^varve_backup_last_hold_seconds\S* (\S+)/m.exec(text)![1]);
+    }),
+  );
+
+function spread(times: readonly number[]): string {
+  if (times.length === 0) return 'none';
+  const sorted = times.toSorted((a, b) => a - b).map(Math.round);
+  return `median ${sorted[sorted.length >> 1]} ms, most ${sorted.at(-1)} ms`;
 }

@@ -73,7 +73,7 @@ async function main(): Promise<number> {
   const isFaulty = what === 'failover' || what === 'records';
   const canCut = isFaulty && NamespaceWires.isPossible;
   const wires = canCut ? new NamespaceWires(ids, 'varve-bench', '10.77.77') : loopback;
-  const nodes = new ClusterNodes(folder, ids, wires);
+  const nodes = new ClusterNodes(folder, ids, wires, { servesHttp: what === 'backup' });
   try {
     if (what === 'pauses') return await runPauses(folder, loads, values.compare);
     if (what === 'backup' && values.gib !== '0') await runBackup(folder, Number(values.gib));

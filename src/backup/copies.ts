@@ -96,9 +96,10 @@ export class Copies {
     for (const [folder, copy] of this.byFolder) {
       for (const [at, chunk] of copy.chunks.entries()) {
         const name = chunkName(folder, chunk);
+        const file = files.get(name);
         const problem = series?.damaged.has(name)
           ? 'is damaged'
-          : problemOf(files.get(name), chunk);
+          : problemOf(file?.isTemporary ? { ...file, isArchived: true } : file, chunk);
         if (problem === undefined) continue;
         warnings.add(`${name} ${problem}, so its records are copied again`);
         const begunMs = cluster.env.clock.wallMs();

@@ -73,7 +73,9 @@ export class S3Store implements Store {
   }
 
   async put(name: string, bytes: Uint8Array): Promise<void> {
-    this.#check(await this.#send('PUT', this.#pathOf(name), bytes), 'write', name);
+    // Object Lock demands a checksum. Other stores know this one better than the newer ones.
+    const checksum = { 'content-md5': hash('md5', bytes, 'base64') };
+    this.#check(await this.#send('PUT', this.#pathOf(name), checksum, bytes), 'write', name);
   }
 
   async get(name: string): Promise<Uint8Array | undefined> {
@@ -84,7 +86,7 @@ export class S3Store implements Store {
   async *list(folder: string): AsyncIterable<StoredObject> {
     const query = `?list-type=2&prefix=${encodeURIComponent(this.#prefix + folder)}`;
     for (let more: string | undefined = ''; more !== undefined; ) {
-      const answer = await this.#send('GET', query + more);
+      const answer = await this.#listPage(query + more);
       const page = textOf(this.#check(answer, 'list', folder));
       // Any web server answers with 200, and an empty list would say that there is no backup.
       if (!page.includes('<ListBucketResult'))
@@ -102,20 +104,29 @@ export class S3Store implements Store {
     if (!isMissing(answer)) this.#check(answer, 'remove', name);
   }
 
-  /** An object that was restored from an archive still counts as archived: its copy expires. */
+  /** Asks for the status of restores only where there are archives, as not every store knows it. */
+  async #listPage(query: string): Promise<HttpAnswer> {
+    const answer = await this.#send('GET', query);
+    const page = textOf(answer.body);
+    if (!ARCHIVE_CLASSES.some((each) => page.includes(`<StorageClass>${each}<`))) return answer;
+    return await this.#send('GET', query, { 'x-amz-optional-object-attributes': 'RestoreStatus' });
+  }
+
   async #objectOf(entry: string, nowMs: number): Promise<StoredObject> {
     const name = field(entry, 'Key')!.slice(this.#prefix.length);
     const modifiedMs = Date.parse(field(entry, 'LastModified')!);
     const storageClass = field(entry, 'StorageClass') ?? '';
+    const isTemporary = field(entry, 'RestoreExpiryDate') !== undefined;
     const isArchived =
       storageClass === 'INTELLIGENT_TIERING' && nowMs - modifiedMs >= TIERING_MS
         ? await this.#isInArchiveTier(name, Math.floor(nowMs / DAY_MS))
-        : ARCHIVE_CLASSES.includes(storageClass);
+        : ARCHIVE_CLASSES.includes(storageClass) && !isTemporary;
     return {
       name,
       bytes: Number(field(entry, 'Size')),
       modifiedMs,
       ...(isArchived && { isArchived }),
+      ...(isTemporary && { isTemporary }),
     };
   }
 
@@ -136,14 +147,12 @@ export class S3Store implements Store {
   }
 
   /** Every request may be repeated: it writes or removes a whole object, or only reads. */
-  async #send(method: string, path: string, body?: Uint8Array): Promise<HttpAnswer> {
+  async #send(method: string, path: string, own = {}, body?: Uint8Array): Promise<HttpAnswer> {
     const { http, timers, random, signal } = this.#parts;
-    // Object Lock demands a checksum. Unlike the newer ones, this one is known to all other stores.
-    const checksum = body === undefined ? {} : { 'content-md5': hash('md5', body, 'base64') };
     const request = {
       method,
       url: this.#bucket + path,
-      headers: checksum,
+      headers: own,
       region: this.#region,
       service: 's3',
     };

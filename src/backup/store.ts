@@ -18,6 +18,8 @@ export interface StoredObject {
   readonly modifiedMs: number;
   /** It cannot be read at once, as it is in an archive class of S3. */
   readonly isArchived?: boolean;
+  /** It was restored from an archive class. It can be read, but only for some days. */
+  readonly isTemporary?: boolean;
 }
 
 /** A failure whose message tells the operator what is wrong and what to do. */

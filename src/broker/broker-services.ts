@@ -199,6 +199,13 @@ export function makeServices(
     producerIds,
     catchUp,
   });
+  const cuts = new Cuts({ ...parts, nodeId, replicas, commitHold, transactions });
+  readGauge(
+    metrics,
+    'varve_backup_last_hold_seconds',
+    'How long the last cut of a backup has held the producers and readers of this broker.',
+    () => cuts.lastHoldMs / 1000,
+  );
   const { gate } = transactions;
   const redriveFence = new RedriveFence(clock);
   const produce = new Produce({
@@ -263,7 +270,7 @@ export function makeServices(
     erasures,
     dependants,
     commitHold,
-    cuts: new Cuts({ ...parts, nodeId, replicas, commitHold, transactions }),
+    cuts,
     shareGroups: new ShareGroups({ ...parts, nodeId, groups, queues, image }),
     shareSessions: new ShareSessions({ ...parts, replicas, queues }),
     partitionMeters: byPartition,

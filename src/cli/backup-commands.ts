@@ -9,7 +9,8 @@ import { parseTime } from './start-position.ts';
 
 const PLACE_HELP = `
 A destination is a folder or s3://BUCKET/PREFIX. S3 takes AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY,
-and if needed AWS_SESSION_TOKEN, AWS_REGION and AWS_ENDPOINT_URL.
+and if needed AWS_SESSION_TOKEN, AWS_REGION and AWS_ENDPOINT_URL. In place of keys it takes
+AWS_PROFILE, the role of a pod, or with AWS_EC2_METADATA_DISABLED=false that of the instance.
 A backup has all records, and the hashes of passwords. Only --key-file encrypts it.`;
 
 const RESTORE_HELP = `

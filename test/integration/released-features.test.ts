@@ -3,6 +3,7 @@ import { cpSync, readFileSync } from 'node:fs';
 import { afterEach, expect, test, vi } from 'vitest';
 import { connect } from '../../src/client/main.ts';
 import { ClusterProcesses, LONG_SESSIONS, until } from '../support/cluster-processes.ts';
+import { command } from '../support/command.ts';
 import {
   ANN,
   changeReminders,
@@ -14,6 +15,7 @@ import {
   useEveryFeature,
   valuesOf,
 } from '../support/every-feature.ts';
+import { finished, varveWith } from '../support/processes.ts';
 import { releasedClient, releasedProgram } from '../support/released-program.ts';
 import { archiveOf } from './directory-content.ts';
 
@@ -129,6 +131,41 @@ test('a node of release ef47f196 works beside new ones, and goes on with all tha
   await using client = await cluster.connect();
   await checkEveryFeature(client);
   await finishEveryFeature(client);
+});
+
+test('a backup of a node of release ef47f196 is loose, and that release backs up a new node', async () => {
+  await using cluster = ClusterProcesses.alone(...OPTIONS);
+  const [node, folder] = [cluster.node(1), cluster.folder.path];
+  const released = releasedProgram(folder, 'ef47f196');
+  node.program = released;
+  await cluster.start(1);
+  {
+    await using client = await cluster.connect();
+    await useEveryFeature(client);
+  }
+  expect(await cluster.try(1, 'backup', 'create', `${folder}/by-new`)).toMatchObject({
+    code: 0,
+    stderr: expect.stringContaining('could not fix one moment: that needs metadata.version 6'),
+  });
+  await node.stop();
+  node.program = undefined;
+  await cluster.start(1);
+  const backUp = () =>
+    finished(
+      varveWith(
+        {},
+        ['backup', 'create', `${folder}/by-released`, '--brokers', node.address],
+        released,
+      ),
+    );
+  expect(await backUp()).toMatchObject({ code: 0, stderr: '' });
+  await cluster.ask(1, 'cluster', 'upgrade');
+  // Its backup would lack the metadata of the new level.
+  expect(await backUp()).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('a newer version'),
+  });
+  expect(await command(['backup', 'verify', `${folder}/by-released`])).toMatchObject({ code: 0 });
 });
 
 test('the client of release ef47f196 uses every feature of a new node', async () => {

@@ -1,4 +1,4 @@
-import type { Timer, Timers } from '../../env/ports.ts';
+import type { Clock, Timer, Timers } from '../../env/ports.ts';
 import { TRANSACTIONS_TOPIC } from '../../metadata/image.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { NodeId } from '../../model/ids.ts';
@@ -17,6 +17,7 @@ const KEPT_CUTS = 4;
 const MAX_ID_LENGTH = 64;
 
 export interface CutParts extends PeerParts {
+  readonly clock: Clock;
   readonly timers: Timers;
   readonly replicas: ReplicaManager;
   readonly commitHold: CommitHold;
@@ -25,6 +26,7 @@ export interface CutParts extends PeerParts {
 
 interface Hold {
   readonly cutId: string;
+  readonly beganMs: number;
   readonly timer: Timer;
   readonly leaders: readonly LeaderRole[];
 }
@@ -35,6 +37,8 @@ interface Hold {
  * watermark makes a record readable or acknowledges `acks=all`, whatever the API.
  */
 export class Cuts {
+  /** How long the last cut has held the high watermarks. */
+  lastHoldMs = 0;
   readonly service: CutService = {
     beginCut: ({ cutId, partitions }) => this.holdCommits(cutId, partitions).then(() => ({})),
     holdEnds: async ({ cutId }) => {
@@ -100,10 +104,11 @@ export class Cuts {
 
   /** Producers wait from here on, so `findEnd` confirms the leaders only after the release. */
   #holdEnds(cutId: string): void {
-    const { replicas, commitHold, timers } = this.#parts;
+    const { replicas, commitHold, clock, timers } = this.#parts;
     if (commitHold.id !== cutId || this.#hold !== undefined) throw tooLate();
     const leaders: LeaderRole[] = [];
-    this.#hold = { cutId, leaders, timer: timers.after(HOLD_MS, () => this.#release(cutId)) };
+    const timer = timers.after(HOLD_MS, () => this.#release(cutId));
+    this.#hold = { cutId, leaders, timer, beganMs: clock.monotonicMs() };
     const ends = new WeakMap<LeaderRole, NotedEnd>();
     for (const { leader, log } of replicas.partitions()) {
       if (!leader?.knowsSafeRecords) continue;
@@ -123,6 +128,7 @@ export class Cuts {
     this.#hold = undefined;
     hold.timer.cancel();
     for (const leader of hold.leaders) leader.releaseHighWatermark();
+    this.lastHoldMs = this.#parts.clock.monotonicMs() - hold.beganMs;
     return wereCommitsHeld;
   }
 }

@@ -19,6 +19,7 @@ export class MemoryStore implements Store {
   nowMs = (): number => 0;
   readonly modifiedMs = new Map<string, number>();
   readonly archived = new Set<string>();
+  readonly temporary = new Set<string>();
 
   get dataFiles(): string[] {
     return [...this.objects.keys()].filter((name) => name.startsWith('data/'));
@@ -44,6 +45,7 @@ export class MemoryStore implements Store {
           bytes: length,
           modifiedMs: this.modifiedMs.get(name) ?? 0,
           isArchived: this.archived.has(name),
+          isTemporary: this.temporary.has(name),
         };
   }
 

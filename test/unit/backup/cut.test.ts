@@ -176,14 +176,16 @@ test('a cut has all that was read before one of its records, also if only the le
   const hasty = world.client.producer({ ...strings, acks: 'leader' });
   const stop = repeat(world, () => hasty.send({ topic: 'in', partition: 1, value: 'x' }));
   const reader = world.client.consumer({ group: 'reader', topics: ['in'], from: 'earliest' });
-  const reading = reader.run(
-    () => void world.producer.send({ topic: 'out', partition: 2, value: 'x' }),
-  );
+  const reading = reader.run(() => {
+    for (const partition of PARTITIONS)
+      void world.producer.send({ topic: 'out', partition, value: 'x' });
+  });
   await world.pass(500);
   for (let n = 0; n < 10; n++) {
     const cut = await cutOf(world);
     expect(cut('out-2').endOffset).toBeGreaterThan(0);
-    expect(cut('out-2').endOffset).toBeLessThanOrEqual(cut('in-1').endOffset);
+    for (const partition of PARTITIONS)
+      expect(cut(`out-${partition}`).endOffset).toBeLessThanOrEqual(cut('in-1').endOffset);
   }
   await stop();
   await world.run(Promise.all([reader.close(), reading]));
@@ -235,9 +237,14 @@ test('holds end by themselves, and after five void cuts a backup is loose and sa
     if (call === 'TakeCut') cuts++;
     if (call === 'EndCut') await delay(1_000, world.env.timers);
   });
+  await world.send('in', ['first=x']);
   const stop = repeat(world, () => world.producer.send({ topic: 'in', partition: 0, value: 'x' }));
   expect((await world.backUp()).isLoose).toBe(true);
   expect(await stop()).toBeLessThan(300);
+  expect(world.cluster.servers.node(1).server!.broker.services.cuts.lastHoldMs).toBeCloseTo(
+    250,
+    -1,
+  );
   expect(cuts).toBe(5);
   expect(world.warnings).toEqual([expect.stringMatching(/could not fix one moment.*250 ms/)]);
 });

@@ -139,6 +139,15 @@ test.for(['has failed', 'was interrupted'])(
   },
 );
 
+test('a file that is back from an archive can be restored, but no backup builds on it', async () => {
+  const world = await destination();
+  const file = world.store.dataFiles.at(-1)!;
+  world.store.temporary.add(file);
+  await world.restore({ topic: 't', as: 'u' });
+  await world.backUp();
+  expect(world.warnings).toContainEqual(expect.stringContaining(`${file} is in an archive`));
+});
+
 test('a file in an archive class is named, and no backup builds on it', async () => {
   const world = await destination();
   const file = world.store.dataFiles.at(-1)!;

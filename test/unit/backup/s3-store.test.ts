@@ -96,6 +96,10 @@ test('a list tells which objects are archived, and asks for an old tier once a d
     `<Contents><Key>${name}</Key><LastModified>${year}-01-01T00:00:00Z</LastModified><Size>1</Size><StorageClass>${storageClass}</StorageClass></Contents>`;
   const entries = [
     ...['STANDARD', 'GLACIER_IR', 'GLACIER', 'DEEP_ARCHIVE'].map((name) => entry(name)),
+    entry('restored', 'GLACIER').replace(
+      '<Size>',
+      '<RestoreStatus><RestoreExpiryDate>2021-02-01T00:00:00Z</RestoreExpiryDate></RestoreStatus><Size>',
+    ),
     entry('old', 'INTELLIGENT_TIERING'),
     entry('young', 'INTELLIGENT_TIERING', 2021),
   ];
@@ -105,12 +109,21 @@ test('a list tells which objects are archived, and asks for an old tier once a d
     { date: `${day} Jan 2021 12:00:00 GMT` },
   ];
   const inArchive: Answer = [200, '', { 'x-amz-archive-status': 'ARCHIVE_ACCESS' }];
-  const { store, requests } = storeAt('s3://bucket', [page(1), [200], page(1), page(2), inArchive]);
+  const { store, requests } = storeAt('s3://bucket', [
+    page(1),
+    page(1),
+    [200],
+    ...[1, 1, 2, 2].map(page),
+    inArchive,
+  ]);
   for (const more of [[], [], ['old']]) {
-    const archived = (await Array.fromAsync(store.list(''))).filter((each) => each.isArchived);
+    const all = await Array.fromAsync(store.list(''));
+    expect(all.filter((each) => each.isTemporary)).toMatchObject([{ name: 'restored' }]);
+    const archived = all.filter((each) => each.isArchived);
     expect(archived.map(({ name }) => name)).toEqual(['GLACIER', 'DEEP_ARCHIVE', ...more]);
   }
-  expect(requests.map(({ method }) => method)).toEqual(['GET', 'HEAD', 'GET', 'GET', 'HEAD']);
+  expect(requests.filter(({ method }) => method === 'HEAD')).toHaveLength(2);
+  expect(requests[1]!.headers['x-amz-optional-object-attributes']).toBe('RestoreStatus');
 });
 
 /** Amazon's provider reads the variables of the process. They lead it to this mock and nowhere else. */

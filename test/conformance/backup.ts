@@ -13,6 +13,7 @@ import { installOnce } from './cache.ts';
 import type { Suite } from './check.ts';
 import { execute } from './command.ts';
 import { Daemon, get, owning } from './deploy/tools.ts';
+import { lostSiteDrill } from './lost-site/drill.ts';
 
 const PACKAGE = 'minio-server=2025.01.20.14.49.07';
 const [USER, PASSWORD] = ['backup-test', 'only-for-this-test'];
@@ -116,5 +117,14 @@ export const backupSuite: Suite<Minio> = {
       await rejects(wrong.store.get('x'), /SignatureDoesNotMatch/);
       await rejects(minio.destination('s3://absent').store.get('x'), /NoSuchBucket/);
     },
+  },
+};
+
+export const lostSiteSuite: Suite<Minio> = {
+  name: 'a lost site',
+  prepare,
+  checks: {
+    'a service goes on from a continuous, encrypted backup, and bills each of 200,000 flights once':
+      (minio) => lostSiteDrill(minio.destination('s3://backups/site')),
   },
 };

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { backupSuite } from './backup.ts';
+import { backupSuite, lostSiteSuite } from './backup.ts';
 import { type Result, runSuite, type Verdict } from './check.ts';
 import { consoleSuite } from './console/suite.ts';
 import { alertSuite } from './deploy/alerts.ts';
@@ -86,6 +86,7 @@ const suites: Suites = {
 
 /** These take long, and run only when `--suite` names them. */
 const namedSuites: Suites = {
+  'lost-site': (folder) => runSuite(lostSiteSuite, folder),
   'frameworks-alone': (folder) => runSuite(frameworkSuite, folder),
   flink: (folder) => runSuite(flinkSuite([1]), folder),
   'flink-cluster': (folder) => runSuite(flinkSuite([1, 2, 3]), folder),

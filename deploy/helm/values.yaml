@@ -59,3 +59,23 @@ clusterDomain: cluster.local
 
 # true starts the pods without their nodes, for commands that need a stopped node.
 maintenance: false
+
+# A continuous backup, in a pod of its own. It logs in with the certificate of serverSecret.
+backup:
+  # s3://BUCKET/PREFIX, or a folder below /backups with claimName. Empty: no backup.
+  destination: ""
+  every: 30s
+  # A secret with backup.key, from `varve backup keygen`. Empty: the backups are not encrypted.
+  keySecret: ""
+  # A secret with variables, such as AWS_REGION, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+  envSecret: ""
+  # A service account with a role for the bucket, in place of those keys.
+  serviceAccountName: ""
+  # A PersistentVolumeClaim, which is mounted at /backups.
+  claimName: ""
+  resources:
+    requests:
+      cpu: 250m
+      memory: 1Gi
+    limits:
+      memory: 1Gi

@@ -1,7 +1,9 @@
 import { deepStrictEqual, rejects, strictEqual } from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { hash } from 'node:crypto';
-import { mkdirSync } from 'node:fs';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { AwsClient } from 'aws4fetch';
+import { EncryptedStore, newKey } from '../../src/backup/encrypted-store.ts';
 import { S3Store } from '../../src/backup/s3-store.ts';
 import { nodeHttp } from '../../src/env/http-request.ts';
 import { NodeRandom } from '../../src/env/node-random.ts';
@@ -9,6 +11,7 @@ import { NodeTimers } from '../../src/env/node-timers.ts';
 import { forEachLimited } from '../../src/env/serial-lane.ts';
 import { backupDrill, type Destination } from '../support/backup-drill.ts';
 import { freePort } from '../support/cluster-processes.ts';
+import { TemporaryFolder } from '../support/processes.ts';
 import { installOnce } from './cache.ts';
 import type { Suite } from './check.ts';
 import { execute } from './command.ts';
@@ -111,6 +114,29 @@ export const backupSuite: Suite<Minio> = {
       });
       await store.put('x', Buffer.from('right'));
       strictEqual(`${await store.get('x')}`, 'right');
+    },
+    'the program age opens the files, and its keys serve as well as our own': async (minio) => {
+      const installed = await installOnce('age', 'age', async (target) => {
+        const options = [
+          '--yes',
+          '--quiet',
+          '--prefix',
+          `${target}/env`,
+          '--channel',
+          'conda-forge',
+        ];
+        await execute('micromamba', ['create', ...options, 'age']);
+      });
+      using folder = new TemporaryFolder();
+      const [age, file] = [`${installed}/env/bin/age`, `${folder.path}/key`];
+      const bytes = Buffer.alloc(200_000, 'records');
+      for (const [at, key] of [await newKey(), await execute(`${age}-keygen`, [])].entries()) {
+        const { store } = minio.destination(`s3://backups/age-${at}`);
+        writeFileSync(file, key);
+        await (await EncryptedStore.open(store, file, key)).put('data/a', bytes);
+        const input = await store.get('data/a.age');
+        deepStrictEqual(execFileSync(age, ['--decrypt', '--identity', file], { input }), bytes);
+      }
     },
     'a wrong key and a missing bucket are named': async (minio) => {
       const wrong = minio.destination('s3://backups', { AWS_SECRET_ACCESS_KEY: 'wrong' });

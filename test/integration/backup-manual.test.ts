@@ -54,6 +54,8 @@ test.for([
   ['restore somewhere --topic t --until yesterday', 2, 'a time with its zone'],
   ['restore somewhere --topic t --strict', 2, '--strict needs --until'],
   ['restore somewhere --keep-progress', 2, '--keep-progress needs --topic'],
+  ['create somewhere --every 30', 2, 'from 1s to 1d'],
+  ['create somewhere --every 30s --full', 2, 'cannot be used with'],
   ['prune somewhere', 2, 'say what stays'],
   ['create somewhere --rate 5MB', 2, 'such as 50MiB'],
   ['list gs://bucket', 2, 'must be a folder or s3://BUCKET/PREFIX'],

@@ -7,8 +7,10 @@ import { connect, createServer } from 'node:net';
 import { dirname } from 'node:path';
 import { pipeline } from 'node:stream';
 import { text } from 'node:stream/consumers';
+import { parseEnv } from 'node:util';
 import { parseAllDocuments } from 'yaml';
 import { NamespaceWires } from '../../../bench/cluster/wires.ts';
+import { newKey } from '../../../src/backup/encrypted-store.ts';
 import { freePort } from '../../support/cluster-processes.ts';
 import { MissingToolchainError, type Suite } from '../check.ts';
 import { execute } from '../command.ts';
@@ -136,6 +138,41 @@ async function adminOnly(
 
 const newVolume = ({ folder }: Hosts): string => mkdtempSync(`${folder}/volume-`);
 
+/** Runs a continuous backup in the image until it has the topic of `roundTrip`. */
+async function backUp(
+  { image }: Hosts,
+  network: readonly string[],
+  options: ChrootOptions,
+  command: readonly string[],
+): Promise<void> {
+  const keyFolder = options.mounts[dirname(options.env['VARVE_BACKUP_KEY_FILE']!)];
+  writeFileSync(`${keyFolder}/backup.key`, await newKey());
+  await execute('chown', ['-R', image.user, ...Object.values(options.mounts)]);
+  const line = (words: readonly string[]) => [...network, ...inImage(image, options, words)];
+  await using run = new Daemon(line(command));
+  const list = ['varve', 'backup', 'list', command[command.indexOf('create') + 1]!, '--topic=t'];
+  await run.ready(() => executeLine(line(list)));
+  await rejects(executeLine(line(['env', 'VARVE_BACKUP_KEY_FILE=', ...list])), /is encrypted/);
+  strictEqual(await run.stop(), 0);
+}
+
+async function backUpCompose(hosts: Hosts, brokers: string): Promise<void> {
+  const folder = newVolume(hosts);
+  writeFileSync(`${folder}/backup.env`, '');
+  const files = ['compose.yaml', 'compose.backup.yaml'].flatMap((file) => ['-f', deployPath(file)]);
+  const config = await execute(
+    await tool('docker-compose'),
+    [...files, 'config', '--format=json'],
+    {
+      env: { BACKUP: folder, BACKUP_GID: '0', BACKUP_DESTINATION: '/var/lib/varve/backups' },
+    },
+  );
+  const { command, environment, volumes } = JSON.parse(config).services.backup;
+  const mounts = Object.fromEntries(volumes.map(({ target }) => [target, newVolume(hosts)]));
+  const env = { ...environment, VARVE_BROKERS: brokers };
+  await backUp(hosts, [], { env, mounts }, ['varve', ...command]);
+}
+
 async function runCompose(hosts: Hosts, isSecure: boolean): Promise<void> {
   using stack = new DisposableStack();
   const home = newVolume(hosts);
@@ -187,6 +224,8 @@ async function runCompose(hosts: Hosts, isSecure: boolean): Promise<void> {
         `--tls-ca=${secrets}/client/ca.crt`,
       );
     else await roundTrip(outside, brokers);
+    if (!isSecure)
+      await backUpCompose(hosts, containers[0]!.env['VARVE_GRPC_ADVERTISED_LISTENER']!);
     const place = `${hosts.wires.host(1)}:9644/`;
     const page = await (isSecure ? getOverTls(`https://${place}`) : get(`http://${place}`));
     ok(page.includes('<html'), 'it has the console');
@@ -195,15 +234,20 @@ async function runCompose(hosts: Hosts, isSecure: boolean): Promise<void> {
 
 async function runChart(hosts: Hosts, isSecure: boolean): Promise<void> {
   const values = isSecure ? { access: { enabled: true, secret: 'users', console: true } } : {};
-  const objects = parseAllDocuments(await renderChart(values, 'logs')).map((each) => each.toJS());
+  const backup = { destination: '/backups/logs', claimName: 'far', keySecret: 'key' };
+  const objects = parseAllDocuments(await renderChart({ ...values, backup }, 'logs')).map((each) =>
+    each.toJS(),
+  );
   const { metadata, spec } = objects.find(({ kind }) => kind === 'StatefulSet');
-  const [{ env: variables, volumeMounts, readinessProbe, ports }] = spec.template.spec.containers;
+  const [node] = spec.template.spec.containers;
+  const { readinessProbe, ports } = node;
   const domain = `${spec.serviceName}.shop.svc.cluster.local`;
   const secrets = newVolume(hosts);
   await makeCertificates(secrets, [`*.${domain}`]);
   mkdirSync(`${secrets}/access`);
   writeFileSync(`${secrets}/access/access.yaml`, 'users: { shop: secret }');
-  const pods = IDS.map((_, index): Container => {
+  mkdirSync(`${secrets}/key`);
+  const podOf = ({ env: variables, volumeMounts }: typeof node, index: number): Container => {
     const name = `${metadata.name}-${index}`;
     const fields = new Map([
       ['metadata.name', name],
@@ -221,11 +265,15 @@ async function runChart(hosts: Hosts, isSecure: boolean): Promise<void> {
     }
     // Kubernetes does not run the health check of an image.
     return { hostname: `${name}.${domain}`, env, mounts, healthCheck: [] };
-  });
+  };
+  const pods = IDS.map((_, index) => podOf(node, index));
   const { port, path } = readinessProbe.httpGet;
   const { containerPort } = ports.find(({ name }: { name: string }) => name === port);
   await withContainers(hosts, pods, containerPort + path, async (exec) => {
     await roundTrip(exec);
+    const [copier] = objects.find(({ kind }) => kind === 'Deployment').spec.template.spec
+      .containers;
+    await backUp(hosts, hosts.wires.prefix(1), podOf(copier, 0), ['varve', ...copier.args]);
     if (!isSecure) return;
     const asShop = ['env', 'VARVE_USERNAME=shop', 'VARVE_PASSWORD=secret', 'varve'];
     await rejects(exec([...asShop, 'topic', 'delete', 't']), /User:shop lacks the right Delete/);
@@ -267,6 +315,16 @@ async function runUnit(hosts: Hosts, isSecure: boolean): Promise<void> {
       `--tls-key=${client}/tls.key`,
     );
     await rejects(exec(['varve', 'topic', 'list', ...anonymous]));
+    const state = '/var/lib/varve-backup';
+    const start = /^ExecStart=(.*)/m.exec(deployFile('systemd/varve-backup.service'))![1]!;
+    const env = parseEnv(deployFile('systemd/backup.env')) as Record<string, string>;
+    const mounts = { '/etc/varve': certificates, [state]: newVolume(hosts) };
+    await backUp(
+      hosts,
+      hosts.wires.prefix(1),
+      { env, mounts },
+      start.replace(/\$\{DESTINATION\}/, state).split(' '),
+    );
   });
 }
 
@@ -277,6 +335,7 @@ export const containerSuite: Suite<Hosts> = {
   checks: {
     'the image has no build tools, and does not run as root': async ({ image }) => {
       ok(!existsSync(`${image.root}/opt/varve/node_modules/typescript`));
+      ok(existsSync(`${image.root}/opt/varve/node_modules/@aws-sdk/credential-provider-node`));
       strictEqual(
         await executeLine(inImage(image, { env: {}, mounts: {} }, ['id', '-u'])),
         '10001\n',

@@ -25,7 +25,7 @@ interface ApiServer extends AsyncDisposable {
   /** The file that lets tools work in its namespace `test`. */
   readonly kubeconfig: string;
   /** Rejects if the server refuses a manifest, or warns of it. */
-  validate(manifests: string): Promise<void>;
+  validate(manifests: string, count?: number): Promise<void>;
 }
 
 export async function startApiServer(folder: string): Promise<ApiServer> {
@@ -82,9 +82,9 @@ export async function startApiServer(folder: string): Promise<ApiServer> {
   writeFileSync(kubeconfig, JSON.stringify(config));
   return owning(stack, {
     kubeconfig,
-    async validate(manifests: string) {
+    async validate(manifests: string, count = 4) {
       const objects = parseAllDocuments(manifests).map((document) => document.toJS());
-      strictEqual(objects.length, 4);
+      strictEqual(objects.length, count);
       for (const object of objects) {
         const api = object.apiVersion === 'v1' ? 'api/v1' : `apis/${object.apiVersion}`;
         const path = `/${api}/namespaces/test/${object.kind.toLowerCase()}s`;
@@ -128,7 +128,14 @@ export const kubernetesSuite: Suite<ApiServer> = {
         await renderChart({ access: { enabled: true, secret: 'users', console: true } }),
       );
     },
+    'it accepts the chart with a backup': async (api) => {
+      const bucket = { destination: 's3://b/c', envSecret: 'aws', serviceAccountName: 'backup' };
+      await api.validate(await renderChart({ backup: bucket, tls: { enabled: false } }), 5);
+      const folder = { destination: '/backups/a', claimName: 'far', keySecret: 'key' };
+      await api.validate(await renderChart({ backup: folder }), 5);
+    },
     'the chart refuses values that cannot work': async () => {
+      await rejects(renderChart({ backup: { destination: '/backups/a' } }), /backup.claimName/);
       await rejects(
         renderChart({ access: { enabled: true }, tls: { enabled: false } }),
         /needs tls.enabled/,
@@ -148,11 +155,13 @@ export const systemdSuite: Suite<AsyncDisposable> = {
   },
   checks: {
     'systemd knows each line, and rates the exposure at most 2 of 10': async () => {
-      const unit = deployPath('systemd/varve.service');
-      // An unknown line is only a warning, and other units of the machine may have warnings, too.
-      const said = await execute('sh', ['-c', 'systemd-analyze verify "$0" 2>&1', unit]);
-      deepStrictEqual(said.match(/.*varve\.service.*/g), null);
-      await execute('systemd-analyze', ['security', '--offline=true', '--threshold=20', unit]);
+      for (const name of ['varve', 'varve-backup']) {
+        const unit = deployPath(`systemd/${name}.service`);
+        // An unknown line is only a warning, and other units of the machine may have warnings, too.
+        const said = await execute('sh', ['-c', 'systemd-analyze verify "$0" 2>&1', unit]);
+        deepStrictEqual(said.match(/.*varve(-backup)?\.service.*/g), null);
+        await execute('systemd-analyze', ['security', '--offline=true', '--threshold=20', unit]);
+      }
     },
   },
 };

@@ -1,0 +1,95 @@
+{{- $backup := .Values.backup | default dict }}
+{{- if $backup.destination }}
+{{- if not (or (hasPrefix "s3://" $backup.destination) (and $backup.claimName (hasPrefix "/backups/" $backup.destination))) }}
+{{- fail "backup.destination must be s3://BUCKET/PREFIX, or a folder below /backups with backup.claimName" }}
+{{- end }}
+{{- $brokers := list }}
+{{- range until (int .Values.voters) }}
+{{- $brokers = append $brokers (printf "%s-%d.%s-nodes.$(POD_NAMESPACE).svc.%s:9095" $.Release.Name . $.Release.Name $.Values.clusterDomain) }}
+{{- end }}
+{{- /* Another name than the nodes', so that their services and their budget leave this pod out. */}}
+{{- $labels := dict "app.kubernetes.io/name" "varve-backup" "app.kubernetes.io/instance" .Release.Name | toJson -}}
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: {{ .Release.Name }}-backup
+  labels: {{ $labels }}
+spec:
+  replicas: 1
+  # A claim may fit only one pod. A bucket takes two runs, so an update leaves no gap there.
+  strategy: {type: {{ empty $backup.claimName | ternary "RollingUpdate" "Recreate" }}}
+  selector:
+    matchLabels: {{ $labels }}
+  template:
+    metadata:
+      labels: {{ $labels }}
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      {{- with $backup.serviceAccountName }}
+      serviceAccountName: {{ . }}
+      {{- end }}
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      {{- range $key, $value := pick .Values "nodeSelector" "tolerations" "priorityClassName" }}
+      {{- if $value }}
+      {{ $key }}: {{ toJson $value }}
+      {{- end }}
+      {{- end }}
+      {{- with .Values.image.pullSecrets }}
+      imagePullSecrets: {{ toJson . }}
+      {{- end }}
+      containers:
+        - name: backup
+          image: {{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
+          args: [backup, create, {{ quote $backup.destination }}, --every, {{ $backup.every | default "30s" | quote }}]
+          {{- with $backup.envSecret }}
+          envFrom: [{secretRef: {name: {{ . }}}}]
+          {{- end }}
+          env:
+            - name: POD_NAMESPACE
+              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            - {name: VARVE_BROKERS, value: {{ join "," $brokers | quote }}}
+            {{- if .Values.tls.enabled }}
+            - {name: VARVE_TLS_CA, value: /etc/varve/server/ca.crt}
+            - {name: VARVE_TLS_CERT, value: /etc/varve/server/tls.crt}
+            - {name: VARVE_TLS_KEY, value: /etc/varve/server/tls.key}
+            {{- end }}
+            {{- if $backup.keySecret }}
+            - {name: VARVE_BACKUP_KEY_FILE, value: /etc/varve/backup/backup.key}
+            {{- end }}
+          resources: {{- toYaml $backup.resources | nindent 12 }}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            {{- if .Values.tls.enabled }}
+            - {name: server, mountPath: /etc/varve/server, readOnly: true}
+            {{- end }}
+            {{- if $backup.keySecret }}
+            - {name: key, mountPath: /etc/varve/backup, readOnly: true}
+            {{- end }}
+            {{- if $backup.claimName }}
+            - {name: data, mountPath: /backups}
+            {{- end }}
+      # The mode is 0440.
+      volumes:
+        {{- if .Values.tls.enabled }}
+        - name: server
+          secret: {secretName: {{ .Values.tls.serverSecret }}, defaultMode: 288}
+        {{- end }}
+        {{- with $backup.keySecret }}
+        - name: key
+          secret: {secretName: {{ . }}, defaultMode: 288}
+        {{- end }}
+        {{- with $backup.claimName }}
+        - name: data
+          persistentVolumeClaim: {claimName: {{ . }}}
+        {{- end }}
+{{- end }}
